@@ -3,15 +3,28 @@
 #include "base/assert.h"
 #include "range/formats/entry.h"
 #include "range/gc/gc.h"
+#include "range/import_message.h"
 #include "range/limits.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void try_import(struct slice body) {
+    struct range_import import;
+    struct buf again = {0};
+    ASSERT_CMP(range_import_bytes_from(body, SLICE_LITERAL("m")), <=, body.len);
+    if (!range_import_decode(body, &import)) return;
+    ASSERT_CMP(range_import_bytes_from(body, import.first_key), ==, import.rows.len);
+    range_import_encode(&again, &import);
+    ASSERT(slice_equal(slice_from_buf(&again), body));
+    buf_done(&again);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct range_entry entry;
     enum range_entry_kind kind;
     struct slice body;
     if (range_entry_open(slice_make(data, size), &kind, &body) != STATUS_OK) return 0;
+    if (kind == RANGE_ENTRY_IMPORT) try_import(body);
     if (kind == RANGE_ENTRY_EXPIRY) {
         struct buf why = {0};
         ASSERT((range_expiry_check(body, &why) == STATUS_OK) == (body.len == 3 * sizeof(uint64_t)));

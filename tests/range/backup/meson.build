@@ -11,3 +11,4 @@ endforeach
 subdir('archive')
 subdir('agent')
 subdir('feed')
+subdir('restore')

@@ -1,0 +1,112 @@
+#!/usr/bin/python3
+"""`flotilla restore` into new clusters and a live one, from an encrypted backup of a lost one."""
+
+import json
+import os
+import pathlib
+import tempfile
+import unittest
+
+import cluster
+from backups import Backup, stored_rows
+from cluster import run
+from dev_cluster import lines
+
+RESERVE = ["--add", "a/sum +5", "--insert", "z/first 5", "--request-id", "before"]
+INSERT = ["--insert", "a/new 1", "--request-id", "inserted"]
+REFUSED = ["--add", "a/sum -1 min 0", "--request-id", "refused"]
+LOST = ["--add", "a/sum +7", "--request-id", "after"]
+
+
+def client(servers, *arguments):
+    return run([*arguments, "--router", servers.router_address])
+
+
+def write(servers, *options):
+    code, out, err = client(servers, "write", "--json", *options)
+    assert code == 0, out + err
+    return int(json.loads(out)["version"])
+
+
+class Restore(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        directory = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        for name in "key", "wrong":
+            (directory / name).write_text(os.urandom(32).hex())
+            (directory / name).chmod(0o600)
+        (directory / "rows").write_bytes(lines("k/", 2500))
+        cls.directory = directory
+        cls.backup = Backup(str(directory / "backup"), ["--key-file", directory / "key"])
+        with cluster.Cluster(nodes=1, ranges=2, split_keys="m") as c:
+            c.admin("user", "add", "ada")
+            assert client(c, "import", directory / "rows")[0] == 0
+            assert client(c, "write", *REFUSED)[0] == 1
+            cls.inserted = write(c, *INSERT)
+            assert cls.backup.agent(c, "--keep-history").launch().wait() == 0
+            write(c, "--delete", "k/00007")
+            cls.moment = write(c, *RESERVE)
+            cls.rows = stored_rows(c)
+            cls.lost = write(c, *LOST)
+            assert cls.backup.agent(c).launch().wait() == 0
+        cls.base = max(directory.glob("backup/piece/*"), key=lambda path: path.stat().st_size)
+
+    def refused(self, servers, words, *options, code=1, key="key"):
+        result = run(["restore", "--from", self.backup.url, "--key-file", self.directory / key,
+                      "--placement", servers.placement_address, *options])
+        self.assertEqual(result[:2], (code, ""), result)
+        self.assertRegex(result[2], words)
+
+    def refuses_damage(self, servers, *options):
+        good = self.base.read_bytes()
+        try:
+            self.base.write_bytes(good[:-1] + bytes([good[-1] ^ 1]))
+            self.refused(servers, self.base.name + " is damaged", *options)
+            self.base.unlink()
+            self.refused(servers, self.base.name + " is missing", *options)
+        finally:
+            self.base.write_bytes(good)
+
+    def test_a_new_cluster_opens_only_when_complete_and_serves_each_retry_once(self):
+        with cluster.Cluster(nodes=3, ranges=3, split_keys="k/01000,k/02000") as c:
+            self.refused(c, "key", key="wrong")
+            self.refused(c, "does not cover", "--at", "-1h")
+            self.refused(c, "no date", "--at", "14:05", code=2)
+            self.refuses_damage(c, "--at", self.moment)
+            self.assertIn("being restored", client(c, "get", "a/new", "--timeout-ms", 1000)[2])
+            self.refused(c, f"--at {self.moment}", "--at", self.lost)
+            self.backup.restore(c)
+            self.assertEqual(stored_rows(c), self.rows)
+            self.assertIn("ada", json.dumps(c.admin("user", "list")))
+            self.assertEqual(write(c, *RESERVE), self.moment)
+            self.assertEqual(write(c, *INSERT), self.inserted)
+            self.assertEqual(client(c, "write", *REFUSED)[0], 1)
+            self.assertGreater(write(c, *LOST), self.lost)
+            self.assertEqual(client(c, "get", "a/sum")[1].strip(), "12")
+            self.assertIn("retained", client(c, "watch", "--after", self.lost, "--limit", 1)[2])
+            self.refused(c, "finished already", "--at", self.moment)
+            self.refused(c, "not empty")
+            c.admin("check")
+
+    def test_a_prefix_goes_into_a_live_cluster_with_new_versions(self):
+        with cluster.Cluster(nodes=1, ranges=2, split_keys="old/01500") as c:
+            mine = write(c, "--put", "k/00001 mine", "--put", "k/extra mine")
+            before = stored_rows(c)
+            self.refused(c, "need --prefix", "--into", "old/", code=2)
+            self.refused(c, "--overwrite", "--prefix", "k/")
+            self.refused(c, "no key had this prefix", "--prefix", "q")
+            self.refused(c, "4101 bytes", "--prefix", "k/", "--into", "x" * 4096)
+            self.refuses_damage(c, "--prefix", "k/", "--overwrite")
+            self.assertEqual(stored_rows(c), before)
+            self.backup.restore(c, "--prefix", "k/", "--into", "old/")
+            self.backup.restore(c, "--hex", "--prefix", b"k/".hex(), "--overwrite")
+            rows = stored_rows(c)
+            self.assertEqual(rows.pop(b"k/extra"), (b"mine", mine))
+            self.assertGreater(min(version for _, version in rows.values()), mine)
+            self.assertEqual({key: value for key, (value, _) in rows.items()},
+                             {prefix + key[2:]: b"v" for key in self.rows if key[:2] == b"k/"
+                              for prefix in (b"k/", b"old/")})
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

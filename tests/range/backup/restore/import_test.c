@@ -1,0 +1,101 @@
+/* A range takes rows with old versions only during a restore, and only those that are its own. */
+#include "range/import_message.h"
+#include "tests/range/harness/solo.h"
+#include "tests/seeds.h"
+
+#define BEGUN_TS 100U
+
+SOLO_SUITE(range_import);
+
+static struct range_export_row put(const char *key) {
+    return (struct range_export_row){.kind = RANGE_EXPORT_PUT,
+                                     .key = slice_from_text(key),
+                                     .ts = 7,
+                                     .value = SLICE_LITERAL("v")};
+}
+
+static struct range_request import_of(struct range_export_row row, bool seals) {
+    struct buf bytes = {0};
+    range_import_encode(&bytes, &(struct range_import){.begun_ts = BEGUN_TS, .seals = seals});
+    range_export_row_encode(&bytes, &row);
+    return (struct range_request){
+        .kind = RANGE_IMPORT, .range_id = SOLO_MIDDLE, .import = solo_keep(&bytes)};
+}
+
+static bool is_stored(const char *key) {
+    struct buf value = {0};
+    struct mvcc_version version;
+    enum status status = mvcc_get(&(struct mvcc_reader){.engine = solo.engine},
+                                  slice_from_text(key), MVCC_TS_MAX, &value, &version);
+    buf_done(&value);
+    return status == STATUS_OK;
+}
+
+static void start(void) {
+    solo_start();
+    range_store_set_restore_phase(solo.store, 1);
+}
+
+Test(range_import, is_refused_by_an_open_cluster) {
+    solo_start();
+    SOLO_EXPECT(solo_ask(import_of(put("h"), false)), RANGE_REPLY_UNAVAILABLE);
+    cr_assert_not(is_stored("h"));
+}
+
+Test(range_import, is_void_behind_the_seal_also_after_a_restart) {
+    start();
+    SOLO_EXPECT(solo_ask(import_of(put("h"), true)), RANGE_REPLY_OK);
+    cr_assert_eq(solo_open(), STATUS_OK);
+    range_store_set_restore_phase(solo.store, 1);
+    solo_depose(SOLO_MIDDLE);
+    solo_elect(SOLO_MIDDLE);
+    SOLO_EXPECT(solo_ask(import_of(put("i"), false)), RANGE_REPLY_INVALID);
+    cr_assert(is_stored("h") && !is_stored("i"));
+}
+
+Test(range_import, refuses_what_the_range_could_not_read_or_does_not_hold) {
+    start();
+    struct range_export_row rows[] = {put("a"), put("p"), put("h"), put("h"), put("h"), put("h")};
+    rows[2].ts = BEGUN_TS;
+    rows[3].kind = RANGE_EXPORT_DELETION;
+    rows[4].kind = 99;
+    rows[5].kind = RANGE_EXPORT_RECORD;
+    rows[5].id = SLICE_LITERAL("rid");
+    for (size_t i = 0; i < SOLO_COUNT(rows); i++)
+        SOLO_EXPECT(solo_ask(import_of(rows[i], false)), RANGE_REPLY_INVALID);
+}
+
+Test(range_import, an_entry_with_keys_of_another_range_is_void) {
+    start();
+    struct buf entry = {0};
+    encode_u8(&entry, RANGE_ENTRY_VERSION);
+    encode_u8(&entry, RANGE_ENTRY_IMPORT);
+    buf_append(&entry, import_of(put("x"), false).import);
+    solo_propose(SOLO_MIDDLE, solo_keep(&entry));
+    solo_settle();
+    cr_assert_not(is_stored("x"));
+}
+
+/* The router cuts an import at the end of a range, and both parts must be sound. */
+Test(range_import, can_be_cut_at_any_key) {
+    struct prng prng;
+    prng_init(&prng, 1);
+    solo_start();
+    for (uint64_t round = 0; round < seeds_of(200); round++) {
+        struct buf bytes = {0};
+        struct range_import import = {.begun_ts = prng_between(&prng, 8, UINT64_MAX - 1)}, part;
+        range_import_encode(&bytes, &import);
+        unsigned cut = (unsigned)prng_below(&prng, 22);
+        size_t before = bytes.len;
+        for (unsigned key = 1; key < 20; key += (unsigned)prng_below(&prng, 3)) {
+            struct range_export_row row = put(solo_key('h', key));
+            range_export_row_encode(&bytes, &row);
+            if (key < cut) before = bytes.len;
+        }
+        struct slice all = solo_keep(&bytes), key = slice_from_text(solo_key('h', cut));
+        cr_assert_eq(range_import_bytes_from(all, key), all.len - before);
+        cr_assert(range_import_decode(slice_make(all.data, before), &part));
+        cr_assert(part.begun_ts == import.begun_ts && slice_compare(part.last_key, key) < 0);
+        cr_assert_not(range_import_decode(slice_make(all.data, before - 1), &part));
+    }
+}
