@@ -68,7 +68,7 @@ static void open_cursor(struct scan *scan, struct cursor *cursor, enum storage_f
 }
 
 static bool is_on_key(const struct scan *scan, const struct cursor *cursor) {
-    return range_export_page_is_open(scan->page) &&
+    return cursor->key.len > 0 && range_export_page_is_open(scan->page) &&
            slice_has_prefix(cursor->key, slice_from_buf(&scan->encoded_key));
 }
 
