@@ -103,6 +103,10 @@ static void tell_backup(const struct admin_call *call) {
     if (!driver->state.born) {
         buf_printf(&driver->text, "the cluster has no ranges yet: start its nodes first");
         refuse(call, STATUS_INVALID);
+    } else if (placement_history_restoring(&driver->state.history)) {
+        /* Nobody could tell later whether that restore has finished. */
+        buf_printf(&driver->text, "the cluster is being restored: wait for `flotilla restore`");
+        refuse(call, STATUS_INVALID);
     } else if (bytes.len > PLACEMENT_BACKUP_BYTES_MAX) {
         buf_printf(&driver->text, "its state is too large: copy a stopped member's directory");
         refuse(call, STATUS_TOO_LARGE);

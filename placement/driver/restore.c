@@ -24,13 +24,13 @@ static enum status check_empty(struct storage_engine *engine, struct buf *error)
 }
 
 /* Holds stay, because their jobs may have moved them on and still run. If one was dropped since,
- * the ranges refuse to export what they have forgotten. No restore of data is under way any more.
+ * the ranges refuse to export what they have forgotten.
  */
 static void skip_history(struct placement_state *state, uint64_t skipped) {
     struct placement_history *history = &state->history;
     if (history->permitted_ts == 0) return;
     history->last_generation += skipped;
-    history->restore_phase += 2 * skipped + history->restore_phase % 2;
+    history->restore_phase += 2 * skipped;
     for (uint32_t i = 0; i < history->hold_count; i++)
         history->holds[i].moved_ts = state->timestamp_bound;
 }

@@ -1,6 +1,7 @@
 /* No node is ever permitted to forget what a granted hold keeps, and no hold keeps it for ever. */
 #include <stdio.h>
 
+#include "placement/state/backup.h"
 #include "tests/placement/history/fixture.h"
 
 TestSuite(placement_holds, .init = fixture_begin, .fini = fixture_end);
@@ -110,6 +111,27 @@ Test(placement_holds, only_a_finished_backup_makes_room_in_a_full_table) {
     cr_assert_null(placement_history_find(&driver->state.history, TEXT("h1")));
     cr_assert_eq(on_hold(CONTROL_ACQUIRE, feed("b")), STATUS_TOO_LARGE);
     cr_assert_eq(on_hold(CONTROL_ACQUIRE, feed("h2")), STATUS_EXISTS);
+}
+
+Test(placement_holds, a_placement_from_an_old_backup_keeps_its_holds_and_repeats_no_generation) {
+    struct placement_backup backup = {0};
+    struct buf error = {0};
+    uint64_t held_ts = acquire(feed("a")).ts, member_id;
+    cr_assert_eq(control((struct control_request){.op = CONTROL_BACKUP}), STATUS_OK);
+    cr_assert_eq(placement_backup_decode(reply.backup, &backup, &error), STATUS_OK);
+    const struct placement_restore later = {.wall_ms =
+                                                group.wall_ms + 2 * HISTORY_HOLD_LIFETIME_MS};
+    struct storage_engine *engine = memory_engine_new();
+    struct storage_batch *batch = storage_batch_new(engine);
+    cr_assert_eq(placement_backup_restore(&backup, &later, engine, batch, &error, &member_id),
+                 STATUS_OK);
+    uint64_t bound = backup.state.timestamp_bound;
+    placement_history_permit(&backup.state.history, (struct placement_permit){bound, bound});
+    cr_assert_eq(backup.state.history.permitted_ts, held_ts);
+    cr_assert_geq(backup.state.history.last_generation, acquire(feed("b")).generation);
+    placement_state_done(&backup.state);
+    storage_batch_free(batch);
+    storage_close(engine);
 }
 
 Test(placement_holds, bad_requests_stay_out_of_the_log) {

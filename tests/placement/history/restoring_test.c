@@ -130,3 +130,16 @@ Test(placement_restoring, a_backup_is_sent_again_only_when_the_configuration_has
     set_password(TEXT("root"), 1);
     cr_assert(control(request) == STATUS_OK && reply.backup.len > 0);
 }
+
+Test(placement_restoring, placement_plans_no_merge_and_makes_no_backup_of_itself_meanwhile) {
+    struct result result;
+    set(TEXT("paused"), TEXT("none"));
+    pass(CONTROL_RESTORE_BEGIN);
+    beat_for_ms(300);
+    cr_assert_eq(driver->planning.survey.view.settings.paused, 1u << PLAN_MERGE);
+    call_admin((struct placement_admin_request){.what = PLACEMENT_ADMIN_BACKUP}, &result);
+    cr_assert_eq(settled(&result), STATUS_INVALID);
+    pass(CONTROL_RESTORE_FINISH);
+    beat_for_ms(300);
+    cr_assert_eq(driver->planning.survey.view.settings.paused, 0);
+}
