@@ -42,9 +42,8 @@ static const char *set(const struct backup_kafka_api *api, rd_kafka_conf_t *conf
     secret_done(&name_text);
     secret_done(&value_text);
     if (result == RD_KAFKA_CONF_OK) return NULL;
-    return result == RD_KAFKA_CONF_UNKNOWN
-               ? "librdkafka has no such property; see its CONFIGURATION.md"
-               : "librdkafka refuses the value; see its CONFIGURATION.md";
+    return result == RD_KAFKA_CONF_UNKNOWN ? "librdkafka has no such property; see its manual"
+                                           : "librdkafka refuses the value; see its manual";
 }
 
 static bool is_fixed(struct slice name) {

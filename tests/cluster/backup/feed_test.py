@@ -168,6 +168,20 @@ class Feeds(unittest.TestCase):
         cluster.wait_until("it expires", lambda: self.listed()["state"] == "expired", 60, 0.5)
         self.assertEqual(self.consume(parsed(self.once("-"))), self.written)
 
+    def test_the_permission_backup_is_needed_and_enough(self):
+        self.write(a="1")
+        ada = ["--scan", "--certs-dir", self.c.issue("ada", "user:ada")]
+        self.c.admin("user", "add", "ada")
+        self.once("-", *ada, code=5)
+        self.c.admin("role", "add", "feeds")
+        self.c.admin("role", "grant", "feeds", "backup", "")
+        self.c.admin("user", "grant", "ada", "feeds")
+        scan = ["scan", "--router", self.c.router_address, *ada[1:]]
+        cluster.wait_until("the grant has spread", lambda: cluster.run(scan)[0] == 0)
+        first = self.once("-", *ada)
+        self.write(z="2")
+        self.assertEqual(self.consume(parsed(first + self.once("-", *ada))), self.written)
+
     def kafka(self):
         if not shutil.which("kcat"):
             self.skipTest("kcat is not installed")

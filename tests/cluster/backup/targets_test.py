@@ -65,9 +65,9 @@ class Targets(unittest.TestCase):
 
     def test_a_careless_server_over_tls(self):
         key, certificate = self.c.path("s3.key"), self.c.path("s3.crt")
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=s3",
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes",
                         "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key,
-                        "-out", certificate], check=True)
+                        "-subj", "/CN=s3", "-out", certificate], check=True)
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(certificate, key)
         server = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0), Careless))
@@ -109,7 +109,8 @@ class Targets(unittest.TestCase):
             "--user", f"{minio.ACCESS_KEY}:{minio.SECRET_KEY}",
             f"{s3.endpoint}/{minio.BUCKET}/f/changes/[{1:012}-{count:012}].jsonl"], timeout=60)
         lines = map(json.loads, text.splitlines())
-        self.assertEqual({line["key"]: line["value"] for line in lines if "key" in line}, {"k": "v"})
+        self.assertEqual({line["key"]: line["value"] for line in lines if "key" in line},
+                         {"k": "v"})
 
 
 if __name__ == "__main__":
