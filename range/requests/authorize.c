@@ -88,9 +88,10 @@ static bool permits_export(struct range_permission_check *check,
 static bool permits(struct range_permission_check *check, struct range_worker *worker,
                     const struct range_request *request, bool direct) {
     if (exports(request)) return permits_export(check, request, direct);
-    /* Agents of backups and feeds watch directly. That shows nothing that an export would not. */
-    bool follows = request->kind == RANGE_WATCH || request->kind == RANGE_CLOSE;
-    if (direct && follows && permits_everywhere(check, ACCESS_BACKUP)) return true;
+    /* Agents of backups and feeds read directly. That shows nothing that an export would not. */
+    bool reads =
+        request->kind == RANGE_SCAN || request->kind == RANGE_WATCH || request->kind == RANGE_CLOSE;
+    if (direct && reads && permits_everywhere(check, ACCESS_BACKUP)) return true;
     if (direct && !permits_direct(check, request)) return false;
     switch (request->kind) {
     case RANGE_GET:
