@@ -218,8 +218,8 @@ def postgresql_costs(directory: str, rows: int) -> dict[str, Cost]:
         sql("vacuum ledger")
         sql("checkpoint")
         server.wait_serving(STEP_S_MAX)
-        costs = {name: cost_of(tool("pg_dump", "-Fc", "-t", "ledger", "-f", dump, *more))
-                 for name, more in (("pg_dump -Z0", ["-Z0"]), ("pg_dump", []))}
+        pg_dump = tool("pg_dump", "-Fc", "-t", "ledger", "-f", dump)
+        costs = {"pg_dump -Z0": cost_of([*pg_dump, "-Z0"]), "pg_dump": cost_of(pg_dump)}
     with contextlib.closing(postgresql.Postgresql(os.path.join(directory, "new"))) as server:
         server.start()
         costs["pg_restore"] = cost_of(tool("pg_restore", "--exit-on-error", dump))
