@@ -70,8 +70,9 @@ class Holds(unittest.TestCase):
                 self.assertEqual(error.code(), grpc.StatusCode.PERMISSION_DENIED)
                 return False
             return True
-        for user, expected in ("tenant", []), ("monitor", [ops.LIST]), ("keeper", range(1, ops.BACKUP + 1)):
-            self.assertEqual([op for op in range(1, ops.RESTORE_CANCEL + 1) if allowed(user, op)], list(expected), user)
+        every = list(range(1, ops.RESTORE_CANCEL + 1))
+        for user, wanted in ("tenant", []), ("monitor", [ops.LIST]), ("keeper", every[:ops.BACKUP]):
+            self.assertEqual([op for op in every if allowed(user, op)], wanted, user)
 
     def test_3_a_restore_keeps_clients_out_across_a_crash(self):
         wait_until("it has begun", lambda: control(c, ops.RESTORE_BEGIN))
@@ -88,7 +89,8 @@ class Holds(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    with Cluster(nodes=1, ranges=1, secure=True, node_options=["--retention-s", 1, "--testing-short-retention"]) as c:
+    with Cluster(nodes=1, ranges=1, secure=True,
+                 node_options=["--retention-s", 1, "--testing-short-retention"]) as c:
         c.issue("monitor", "user:monitor")
         for name, prefix in ("keeper", ""), ("tenant", "tenant/"):
             c.issue(name, f"user:{name}")
@@ -96,5 +98,6 @@ if __name__ == "__main__":
             c.admin("role", "add", name)
             c.admin("role", "grant", name, "backup", prefix)
             c.admin("user", "grant", name, name)
-        wait_until("the node knows them", lambda: client("scan", "--certs-dir", c.certs("keeper"))[0] == 0)
+        wait_until("the node knows them",
+                   lambda: client("scan", "--certs-dir", c.certs("keeper"))[0] == 0)
         assert unittest.main(exit=False).result.wasSuccessful()

@@ -1,7 +1,8 @@
 """Single requests to Placement/Control, for states that a real job passes through too quickly."""
 import cluster
 
-FACTS, LIST, ACQUIRE, MOVE, RELEASE, DROP, BACKUP, RESTORE_BEGIN, RESTORE_FINISH, RESTORE_CANCEL = range(1, 11)
+FACTS, LIST, ACQUIRE, MOVE, RELEASE, DROP, BACKUP = range(1, 8)
+RESTORE_BEGIN, RESTORE_FINISH, RESTORE_CANCEL = range(8, 11)
 CONTINUOUS_BACKUP, FEED = 2, 3
 
 
@@ -10,7 +11,9 @@ def control(servers, op, name="", kind=FEED, user="root"):
     from google.protobuf import empty_pb2, unknown_fields
     hold = bytes([len(name)]) + name.encode() + bytes([kind, 0, 0, 1, 0, 0, 0, 0, 0])
     request = bytes([1, op]) + hold + bytes([0, 1, 0, 0])
-    with cluster.grpc_channel(f"127.0.0.1:{servers.placement.port}", certs=servers.certs(user)) as channel:
-        answer = channel.unary_unary("/flotilla.v1.Placement/Control")(bytes([10, len(request)]) + request, timeout=30)
+    address = f"127.0.0.1:{servers.placement.port}"
+    with cluster.grpc_channel(address, certs=servers.certs(user)) as channel:
+        call = channel.unary_unary("/flotilla.v1.Placement/Control")
+        answer = call(bytes([10, len(request)]) + request, timeout=30)
     fields = unknown_fields.UnknownFieldSet(empty_pb2.Empty.FromString(answer))
     return next(field.data for field in fields if field.field_number == 2)[1] == 0
