@@ -50,7 +50,8 @@ static enum status merge_policies(const struct placement_state *state, struct sl
     struct access_policy *lost = NULL;
     enum status status = access_policy_decode(lost_bytes, &lost);
     if (status != STATUS_OK) return status;
-    struct access_policy *own = placement_state_policy(state);
+    struct access_policy *own =
+        state->policy ? access_policy_ref(state->policy) : access_policy_new();
     struct buf bytes = {0};
     encode_u8(&bytes, ACCESS_POLICY_VERSION);
     merge_rows(&bytes, own, lost);
@@ -107,15 +108,12 @@ static enum status merge(const struct placement_state *state, struct slice lost_
     return status;
 }
 
-static void adopt_take(struct placement_state *state, struct configuration *merged,
-                       struct storage_batch *batch) {
+static void adopt_take(struct placement_state *state, struct configuration *merged) {
     placement_options_done(&state->options);
     state->options = merged->options;
-    placement_put_options(state, batch);
     if (merged->policy) {
         access_policy_unref(state->policy);
         state->policy = merged->policy;
-        placement_put_policy(state, batch);
     }
     *merged = (struct configuration){0};
 }
@@ -123,7 +121,7 @@ static void adopt_take(struct placement_state *state, struct configuration *merg
 /* ---- the phases ---- */
 
 static enum status begin(struct placement_state *state, const struct placement_control *control,
-                         struct storage_batch *batch, struct buf *why) {
+                         struct buf *why) {
     struct placement_history *history = &state->history;
     bool restoring = placement_history_restoring(history);
     if (restoring != (history->restore_id == control->request.restore_id)) {
@@ -136,7 +134,6 @@ static enum status begin(struct placement_state *state, const struct placement_c
     history->restore_id = control->request.restore_id;
     placement_history_permit(history, (struct placement_permit){.now_ts = control->now_ts});
     state->timestamp_bound = max_u64(state->timestamp_bound, control->request.above_ts);
-    placement_put_small(state, batch);
     return STATUS_OK;
 }
 
@@ -150,7 +147,7 @@ static void finish(struct placement_history *history, uint64_t now_ts) {
 }
 
 static enum status end(struct placement_state *state, const struct placement_control *control,
-                       struct configuration *merged, struct storage_batch *batch, struct buf *why) {
+                       struct configuration *merged, struct buf *why) {
     struct placement_history *history = &state->history;
     bool restoring = placement_history_restoring(history);
     bool cancels = control->request.op == CONTROL_RESTORE_CANCEL;
@@ -163,22 +160,20 @@ static enum status end(struct placement_state *state, const struct placement_con
         history->restore_id = 0;
         history->restore_phase++;
     } else if (restoring) {
-        adopt_take(state, merged, batch);
+        adopt_take(state, merged);
         finish(history, control->now_ts);
     }
     return STATUS_OK;
 }
 
 enum status placement_apply_restore(struct placement_state *state,
-                                    const struct placement_control *control,
-                                    struct storage_batch *batch, struct buf *why) {
+                                    const struct placement_control *control, struct buf *why) {
     /* BEGIN merges as well, to refuse before the long part what FINISH would refuse after it. */
     struct configuration merged = {0};
     enum status status = merge(state, control->request.backup, &merged, why);
     if (status == STATUS_OK)
-        status = control->request.op == CONTROL_RESTORE_BEGIN
-                     ? begin(state, control, batch, why)
-                     : end(state, control, &merged, batch, why);
+        status = control->request.op == CONTROL_RESTORE_BEGIN ? begin(state, control, why)
+                                                              : end(state, control, &merged, why);
     configuration_done(&merged);
     return status;
 }

@@ -12,9 +12,9 @@
 void placement_configuration_encode(struct buf *out, const struct placement_state *state);
 /* Applies RESTORE_BEGIN, RESTORE_FINISH or RESTORE_CANCEL. In the log, a request's `backup` is only
  * the configuration, and its `above_ts` includes the margin. A refusal appends a sentence and
- * changes nothing. The caller writes the record of the history. */
+ * changes nothing. The caller writes the records. */
 enum status placement_apply_restore(struct placement_state *state,
                                     const struct placement_control *control,
-                                    struct storage_batch *batch, struct buf *why) MUST_CHECK;
+                                    struct buf *why) MUST_CHECK;
 
 #endif

@@ -404,9 +404,14 @@ static void apply_control(struct placement_state *state, const struct placement_
     struct buf *why = outcome->text ? outcome->text : &unwanted;
     outcome->status = placement_control_is_of_hold(control)
                           ? placement_history_apply(&state->history, control, why)
-                          : placement_apply_restore(state, control, batch, why);
-    if (outcome->status == STATUS_OK) placement_put_history(state, batch);
+                          : placement_apply_restore(state, control, why);
     buf_done(&unwanted);
+    if (outcome->status != STATUS_OK) return;
+    placement_put_history(state, batch);
+    if (placement_control_is_of_hold(control)) return;
+    placement_put_small(state, batch);
+    placement_put_options(state, batch);
+    if (state->policy) placement_put_policy(state, batch);
 }
 
 void placement_state_apply(struct placement_state *state, const struct placement_command *command,

@@ -51,7 +51,7 @@ class Holds(unittest.TestCase):
         crash()
         put("newer")
         age_ms = c.admin("holds", "list")["backup_age_ms"]
-        c.wait_status("the retention has passed again", lambda s: s["backup_age_ms"] > age_ms + 1000)
+        c.wait_status("the retention passes again", lambda s: s["backup_age_ms"] > age_ms + 1000)
         self.assertFalse(forgotten(held))
         self.assertIn("the newest restorable moment is", admin("status")[1])
 
