@@ -69,6 +69,7 @@ static void write_batch(struct backup_feed *feed, bool with_mark) {
     feed->batch = (struct backup_feed_batch){
         .feed_id = feed->position.feed_id,
         .after_ts = max_u64(feed->position.start_ts, feed->position.delivered_ts),
+        .continues = feed->position.stored_ts > 0 && !feed->config.new_sink,
         .events = feed->events.items,
         .count = feed->events.count,
         .resolved_ts = with_mark ? feed->source.resolved_ts : 0};

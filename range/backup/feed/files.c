@@ -21,6 +21,7 @@ struct files {
     struct backup_line_style style;
     uint64_t last;        /* the highest number known to be taken; 0: none */
     uint64_t position_ts; /* of that file */
+    uint64_t stored;      /* the number of our own last file */
     /* While it looks for the last file: none lies above `bound`, and it lists above `probe`. */
     uint64_t bound, probe;
 
@@ -92,15 +93,28 @@ static void find_last(struct files *files) {
     list_above(files, files->last);
 }
 
+static void on_predecessor(void *ctx, const struct backup_object_result *result) {
+    struct files *files = ctx;
+    if (result->status == STATUS_NOT_FOUND)
+        find_last(files);
+    else
+        files->cb(files->ctx, result->status, result->error);
+}
+
 static void on_put(void *ctx, const struct backup_object_result *result) {
     struct files *files = ctx;
     buf_done(&files->bytes);
     if (result->status != STATUS_EXISTS && failed(files, result)) return;
     files->last++;
-    if (result->status == STATUS_EXISTS)
+    if (result->status == STATUS_EXISTS) {
         find_last(files);
-    else
-        files->cb(files->ctx, STATUS_OK, NULL);
+        return;
+    }
+    /* The consumer may have passed this number, and deleted another writer's file. It deletes the
+     * oldest first and keeps the newest, so then no file is before ours, and one is after it. */
+    files->stored = files->last;
+    files->objects->get(files->objects, name_of(files->last - 1).text, (struct backup_extent){0, 1},
+                        on_predecessor, files);
 }
 
 static void put_next(struct files *files) {
@@ -134,6 +148,20 @@ static void on_header(void *ctx, const struct backup_object_result *result) {
     }
 }
 
+static void go_on_after_last(struct files *files) {
+    if (files->last == 0 && files->batch->continues)
+        files->cb(files->ctx, STATUS_MISMATCH,
+                  "the feed's earlier files are missing, so its consumer would miss what follows; "
+                  "check that the volume is mounted, or add --new-sink to begin with file 1");
+    else if (files->last == 0)
+        put_next(files);
+    else if (files->last == files->stored)
+        files->cb(files->ctx, STATUS_OK, NULL);
+    else
+        files->objects->get(files->objects, name_of(files->last).text,
+                            (struct backup_extent){0, HEADER_BYTES_MAX}, on_header, files);
+}
+
 /* A year has millions of files, so it bisects instead of listing them all. */
 static void on_listed(void *ctx, const struct backup_object_result *result) {
     struct files *files = ctx;
@@ -146,11 +174,8 @@ static void on_listed(void *ctx, const struct backup_object_result *result) {
                              on_listed, files);
     else if (files->last < files->bound)
         list_above(files, files->last + (files->bound - files->last) / 2);
-    else if (files->last == 0)
-        put_next(files);
     else
-        files->objects->get(files->objects, name_of(files->last).text,
-                            (struct backup_extent){0, HEADER_BYTES_MAX}, on_header, files);
+        go_on_after_last(files);
 }
 
 static void write_batch(struct backup_sink *self, const struct backup_feed_batch *batch,

@@ -8,6 +8,7 @@
 struct backup_feed_batch {
     uint64_t feed_id;  /* the same for the same cluster, name and prefix */
     uint64_t after_ts; /* the feed's position before this batch */
+    bool continues;    /* the sink is known to have taken an earlier batch */
     const struct range_event *events;
     size_t count;
     uint64_t resolved_ts; /* the mark that follows the events; 0: none */

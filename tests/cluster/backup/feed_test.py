@@ -162,6 +162,14 @@ class Feeds(unittest.TestCase):
         self.expect_end(feed, 1, "was dropped")
         self.assertIn("no such feed", self.command("drop", self.name, "--yes", code=1))
 
+    def test_a_volume_that_is_not_mounted_gets_no_changes(self):
+        self.once(self.path)
+        self.write(a="1")
+        self.path.rename(self.path.with_suffix(".away"))
+        self.assertIn("earlier files are missing", self.once(self.path, code=1))
+        self.once(self.path, "--new-sink")
+        self.assertEqual(self.consume(in_files(self.path)), self.written)
+
     def test_an_expired_feed_continues_while_its_history_lasts(self):
         self.once("-", "--expire-after", "1s", "--interval", "100ms")
         self.write(a="1")

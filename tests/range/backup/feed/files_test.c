@@ -71,6 +71,27 @@ Test(feed_files, a_replaced_writer_takes_no_number_twice_and_causes_no_gap) {
     cr_assert(store->count == 4 && memory_objects_find(store, name_of(4)));
 }
 
+static void on_removed(void *ctx, const struct backup_object_result *result) {
+    cr_assert_eq(result->status, STATUS_OK);
+}
+
+static void consume(uint64_t number) {
+    store->objects.remove(&store->objects, name_of(number), on_removed, store);
+    for (uint64_t now_us = 0; now_us != UINT64_MAX;)
+        now_us = memory_objects_tick(store, now_us);
+}
+
+Test(feed_files, a_number_that_the_consumer_has_freed_does_not_count) {
+    cr_assert_eq(WRITE(0, .after_ts = 10, .resolved_ts = 20), STATUS_OK);
+    for (uint64_t number = 1; number <= 2; number++) {
+        cr_assert_eq(WRITE(1, .after_ts = 20), STATUS_OK);
+        consume(number);
+    }
+    cr_assert_eq(WRITE(0, .after_ts = 20, .resolved_ts = 30), STATUS_OK);
+    struct buf *awaited = memory_objects_find(store, name_of(4));
+    cr_assert(awaited && strstr(buf_text(awaited), "{\"resolved\":\"30\"}"));
+}
+
 Test(feed_files, the_last_of_many_files_is_found_in_few_calls) {
     struct prng prng;
     prng_init(&prng, 1);
