@@ -8,10 +8,20 @@ static void add(struct backup_layers *layers, struct backup_source source) {
     layers->sources[layers->count++] = source;
 }
 
+/* Bases follow each other, so few are open at a time. But the request records of a hot key may fill
+ * any number of them, which all begin at that key. Those are reduced like increments. */
+static bool is_plain_base(const struct backup_plan *plan, size_t idx) {
+    const struct backup_coverage *own = &plan->pieces[idx].coverage;
+    if (own->after_ts > 0) return false;
+    if (idx == 0) return true;
+    const struct backup_coverage *before = &plan->pieces[idx - 1].coverage;
+    return before->after_ts > 0 || !slice_equal(before->begin, own->begin);
+}
+
 static void add_pieces(struct backup_layers *layers, bool bases) {
     const struct backup_plan *plan = &layers->spill.state->plan;
     for (size_t i = 0; i < plan->piece_count; i++)
-        if ((plan->pieces[i].coverage.after_ts == 0) == bases)
+        if (is_plain_base(plan, i) == bases)
             add(layers, (struct backup_source){.piece = &plan->pieces[i]});
 }
 

@@ -201,6 +201,18 @@ Test(backup_restore, reads_few_pieces_at_once_and_each_only_once) {
     expect_state_at(TIMES);
 }
 
+/* As the request records of a hot key do. */
+Test(backup_restore, reads_few_pieces_at_once_if_one_key_fills_many_bases) {
+    back_up_letters();
+    for (uint32_t i = 0; i < TIMES; i++)
+        back_up(7, 8, 0, 2);
+    site.config.fan_in = 4;
+    site_begin();
+    for (uint64_t calls = store->calls_made; site_turn(); calls = store->calls_made)
+        if (store->calls_made - calls > TIMES / 4) cr_assert_fail("too many gets at once");
+    expect_state_at(2);
+}
+
 Test(backup_restore, splits_where_bases_begin) {
     back_up_letters();
     site.config.split_bytes = 100;
