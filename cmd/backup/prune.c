@@ -1,14 +1,11 @@
 /* flotilla backup prune */
 #include <inttypes.h>
 #include <stdio.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/numbers.h"
 #include "cmd/backup/moment.h"
 #include "cmd/backup/upkeep.h"
-#include "range/backup/archive/names.h"
 
 struct prune_options {
     struct job_options job;
@@ -46,23 +43,6 @@ static bool parse_ago(const char *duration, uint64_t now_ms, uint64_t *ret_ts) {
     buf_done(&text);
     buf_done(&error);
     return valid;
-}
-
-/* A prune stores a manifest that only its own user can read. Root's would stop the agent. */
-static bool would_lock_out_owner(const char *url, struct buf *error) {
-    struct slice scheme = SLICE_LITERAL("file://");
-    if (slice_has_prefix(slice_from_text(url), scheme)) url += scheme.len;
-    struct buf path = {0};
-    struct stat folder;
-    buf_printf(&path, "%s/" BACKUP_MANIFEST_FOLDER, url);
-    bool foreign = geteuid() == 0 && stat(buf_text(&path), &folder) == 0 && folder.st_uid != 0;
-    if (foreign)
-        buf_printf(error,
-                   "the backup's owner could not read a manifest that root writes; run this "
-                   "command as the owner, with sudo -u '#%u'",
-                   (unsigned)folder.st_uid);
-    buf_done(&path);
-    return foreign;
 }
 
 static void print_json(const struct backup_prune *prune) {
@@ -104,7 +84,6 @@ static int run_prune(struct job *job, void *values) {
             options->keep);
         return CMD_USAGE;
     }
-    if (!prune.dry_run && would_lock_out_owner(options->job.url, &job->error)) return CMD_USAGE;
     struct upkeep upkeep = {job};
     int exit_code = upkeep_open(&upkeep);
     if (exit_code == CMD_OK) {

@@ -18,6 +18,7 @@
 /* An older partial file was left by a writer that died. If not, that writer tries again. */
 #define PARTIAL_AGE_S_MAX 600
 #define OPEN_FOLDER (O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+#define LOCKS_OUT_OWNER (-1) /* in place of an errno */
 
 struct directory {
     struct backup_store store;
@@ -61,6 +62,21 @@ static int write_and_sync(int fd, struct slice bytes) {
     return fsync(fd) == 0 ? 0 : errno;
 }
 
+/* A private file of root's, among another user's files, would stop that user's agent. The new file
+ * itself is asked, because a network file system may give root's files to somebody else. */
+static int check_owner(int root, const char *name, int fd) {
+    if (!strchr(name, '/')) return 0; /* the target's own directory may be anybody's */
+    char *copy = memory_copy_text(name);
+    struct stat file, folder;
+    int failure = 0;
+    if (fstat(fd, &file) != 0 || fstatat(root, dirname(copy), &folder, 0) != 0)
+        failure = errno;
+    else if (file.st_uid == 0 && folder.st_uid != 0 && !(file.st_mode & (S_IRGRP | S_IROTH)))
+        failure = LOCKS_OUT_OWNER;
+    memory_free(copy);
+    return failure;
+}
+
 static int put_file(const struct directory *directory, int root,
                     const struct backup_request *request) {
     int failure = make_folders(root, request->name, directory->folder_mode);
@@ -71,7 +87,8 @@ static int put_file(const struct directory *directory, int root,
     const int fd =
         openat(root, partial, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, directory->file_mode);
     if (fd < 0) return errno == EEXIST ? EAGAIN : errno;
-    failure = write_and_sync(fd, request->bytes);
+    failure = check_owner(root, request->name, fd);
+    if (!failure) failure = write_and_sync(fd, request->bytes);
     if (close(fd) != 0 && !failure) failure = errno;
     if (!failure && linkat(root, partial, root, request->name, 0) != 0)
         failure = errno == EPERM ? EOPNOTSUPP : errno;
@@ -142,6 +159,11 @@ static int remove_file(int root, const char *name) {
 }
 
 static enum status explain(int failure, struct buf *error) {
+    if (failure == LOCKS_OUT_OWNER) {
+        buf_printf(error, ": the folder's owner could not read what root writes; run this command "
+                          "as the owner, with sudo -u");
+        return STATUS_INVALID;
+    }
     char text[128];
     buf_printf(error, ": %s", strerror_r(failure, text, sizeof(text)));
     switch (failure) {

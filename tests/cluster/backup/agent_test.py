@@ -70,6 +70,18 @@ class Agent(unittest.TestCase):
         change = self.result(self.launch("--json", *self.login))
         self.assertEqual((change["kind"], change["rows"]), ("incremental", 2))  # with its record
 
+    def test_root_does_not_lock_the_owner_out(self):
+        manifests = pathlib.Path(self.backup.url, "manifest")
+        manifests.mkdir(parents=True)
+        try:
+            os.chown(manifests, os.geteuid() + 1, -1)
+        except OSError:
+            self.skipTest("only root can give a folder away")
+        agent = self.launch()
+        self.assertEqual(agent.wait(60), 1)
+        self.assertIn("as the owner", agent.log())
+        self.assertEqual(list(manifests.iterdir()), [])
+
     def test_a_second_agent_takes_over_and_stores_the_last_write_when_stopped(self):
         first = self.launch("--continuous")
         self.backup.wait_restorable(first)

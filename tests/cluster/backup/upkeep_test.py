@@ -40,7 +40,7 @@ def mistakes_are_named(c, backup):
         refused(backup, ["prune", f"--keep={keep}"], 2, "such as 7d")
     with contextlib.suppress(OSError):  # only root can give the folder away
         os.chown(f"{backup.url}/manifest", os.geteuid() + 1, -1)
-        refused(backup, ["prune", "--keep=0s"], 2, "as the owner")
+        refused(backup, ["prune", "--keep=0s"], 1, "as the owner")
         os.chown(f"{backup.url}/manifest", os.geteuid(), -1)
 
 
