@@ -74,12 +74,33 @@ static enum status read_private(int fd, const char *path, struct buf *error,
     return STATUS_TOO_LARGE;
 }
 
+/* Windows PowerShell's `>` writes UTF-16. Keys and credentials are ASCII, so they can be narrowed
+ * in place; iconv would leave copies in ordinary memory. */
+static enum status narrow_utf16(const char *path, struct buf *error, struct secret *secret) {
+    const struct slice text = slice_from_secret(secret);
+    const bool big_endian = slice_has_prefix(text, SLICE_LITERAL("\xfe\xff"));
+    if (!big_endian && !slice_has_prefix(text, SLICE_LITERAL("\xff\xfe"))) return STATUS_OK;
+    secret->len = 0;
+    for (size_t i = 2; i < text.len; i += 2) {
+        const size_t low = i + big_endian, high = i + !big_endian;
+        if (i + 1 == text.len || text.data[high] != 0 || text.data[low] == 0 ||
+            text.data[low] > 127) {
+            buf_printf(error, "%s is UTF-16; save it as UTF-8", path);
+            return STATUS_INVALID;
+        }
+        secret->data[secret->len++] = text.data[low];
+    }
+    secret->data[secret->len] = 0;
+    return STATUS_OK;
+}
+
 enum status secret_read_file(const char *path, struct buf *error, struct secret *ret_secret) {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) return unreadable(path, error);
     struct secret secret = secret_make(SECRET_FILE_BYTES_MAX);
     enum status status = read_private(fd, path, error, &secret);
     (void)close(fd); /* only read from */
+    if (status == STATUS_OK) status = narrow_utf16(path, error, &secret);
     if (status == STATUS_OK)
         *ret_secret = secret;
     else

@@ -220,6 +220,11 @@ static int conclude(const struct run *run) {
     }
     if (report.status == STATUS_OK) return CMD_OK;
     buf_printf(&run->job->error, "%s", report.text ? report.text : status_text(report.status));
+    if (report.started && !report.resumed && report.status == STATUS_IO)
+        buf_printf(&run->job->error,
+                   ". The new feed remains and keeps history; if you give it up, run `flotilla "
+                   "feed drop %s`",
+                   run->config.name);
     return report.denied ? CMD_DENIED : common_exit_code(report.status);
 }
 

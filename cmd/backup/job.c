@@ -4,6 +4,8 @@
 
 #include "base/access/secret.h"
 #include "base/config/config_names.h"
+#include "base/config/config_text.h"
+#include "base/memory.h"
 #include "base/numbers.h"
 #include "base/prng.h"
 #include "cmd/admin/admin.h"
@@ -11,6 +13,7 @@
 #include "range/backup/retrying.h"
 #include "rpc/backup/control.h"
 #include "rpc/backup/target.h"
+#include "rpc/backup/url.h"
 
 #define PATIENCE_US 30000000u
 #define WARN_EVERY_US 30000000u
@@ -179,7 +182,47 @@ void job_close(struct job *job) {
     job->objects = NULL;
 }
 
-int job_main(const struct command_args *args, void *values, const struct job_options *options,
+static bool is_given_empty(const struct command_args *args, const char *flag) {
+    const size_t len = strlen(flag);
+    for (size_t i = 0; i < args->count; i++) {
+        if (strncmp(args->words[i], flag, len) != 0) continue;
+        const char *rest = args->words[i] + len;
+        if (strcmp(rest, "=") == 0) return true;
+        if (!rest[0] && i + 1 < args->count && !args->words[i + 1][0]) return true;
+    }
+    return false;
+}
+
+/* An unset shell variable must not select another moment, overwrite the live keys, or turn
+ * encryption off. */
+static bool check_empty_flags(const struct command_args *args, struct buf *error) {
+    static const char *const flags[] = {"--at", "--after", "--into", "--key-file"};
+    for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++) {
+        if (!is_given_empty(args, flags[i])) continue;
+        buf_printf(error, "%s is empty; give it a value, or leave it out", flags[i]);
+        return false;
+    }
+    return true;
+}
+
+/* The option is no CONFIG_PATH, whose errors would print a URL with its credentials. */
+static bool expand_directory(char **location, struct buf *error) {
+    struct backup_url url;
+    if (!*location || backup_url_parse(*location, &url) || url.kind != BACKUP_URL_DIRECTORY)
+        return true;
+    struct buf path = {0};
+    const char *problem = config_text_path((const char *)url.path.data, &path);
+    if (problem) {
+        buf_printf(error, "the directory's path %s", problem);
+    } else {
+        memory_free(*location);
+        *location = memory_copy_text(buf_text(&path));
+    }
+    buf_done(&path);
+    return !problem;
+}
+
+int job_main(const struct command_args *args, void *values, struct job_options *options,
              int (*body)(struct job *job, void *values)) {
     bool has_cluster = config_find_option(args->table, SLICE_LITERAL("placement")) != NULL;
     int exit_code = common_load(args->table, args, values, has_cluster ? &options->common : NULL);
@@ -194,7 +237,9 @@ int job_main(const struct command_args *args, void *values, const struct job_opt
     /* Ahead of the router's hook, which then sends what a tick has submitted. */
     rpc_loop_add_hook(job->loop, &running.hook);
     struct signals *signals = signals_watch(job->loop, caught, &running);
-    exit_code = body(job, values);
+    const bool valid =
+        check_empty_flags(args, &job->error) && expand_directory(&options->url, &job->error);
+    exit_code = valid ? body(job, values) : CMD_USAGE;
     signals_free(signals);
     job_close(job);
     rpc_loop_remove_hook(job->loop, &running.hook);

@@ -67,7 +67,7 @@ struct job {
 
 /* Loads the command's options into `values`, of which `options` is a member, and calls `body`.
  * Returns the exit code, which is that of `body`. Outside of job_run a signal ends the process. */
-int job_main(const struct command_args *args, void *values, const struct job_options *options,
+int job_main(const struct command_args *args, void *values, struct job_options *options,
              int (*body)(struct job *job, void *values));
 
 /* These two return CMD_OK, or the exit code with a sentence in `error`. */

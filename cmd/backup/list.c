@@ -13,7 +13,7 @@ struct list_options {
 };
 
 struct listing {
-    char cluster_id[17];
+    char cluster_id[17], hold[24];
     bool encrypted;
     uint64_t manifests, pieces, bytes;
     struct backup_windows windows;
@@ -35,6 +35,7 @@ static struct listing make_listing(const struct backup_catalog *catalog) {
     struct listing listing = {.manifests = catalog->last_manifest - catalog->first_manifest + 1,
                               .windows = backup_catalog_windows(catalog)};
     snprintf(listing.cluster_id, sizeof listing.cluster_id, "%016" PRIx64, catalog->cluster_id);
+    snprintf(listing.hold, sizeof listing.hold, "backup/%016" PRIx64, catalog->backup_id);
     for (size_t i = 0; i < catalog->run_count; i++) {
         listing.pieces += catalog->runs[i].pieces;
         listing.bytes += catalog->runs[i].bytes;
@@ -45,6 +46,7 @@ static struct listing make_listing(const struct backup_catalog *catalog) {
 static void print_json(const struct listing *listing) {
     cJSON *object = json_object();
     json_add_text(object, "cluster_id", listing->cluster_id);
+    json_add_text(object, "hold", listing->hold);
     json_add_bool(object, "encrypted", listing->encrypted);
     json_add_u64(object, "manifests", listing->manifests);
     json_add_u64(object, "pieces", listing->pieces);
@@ -74,9 +76,9 @@ static void print_text(const struct listing *listing) {
     }
     struct buf rows = {0};
     table_print_take(&table, &rows);
-    printf("backup of cluster %s: %.1f MiB, %s\n%s", listing->cluster_id,
+    printf("backup of cluster %s: %.1f MiB, %s, history hold %s\n%s", listing->cluster_id,
            upkeep_mib(listing->bytes), listing->encrypted ? "encrypted" : "not encrypted",
-           listing->windows.count ? buf_text(&rows) : UPKEEP_INCOMPLETE "\n");
+           listing->hold, listing->windows.count ? buf_text(&rows) : UPKEEP_INCOMPLETE "\n");
     buf_done(&rows);
 }
 

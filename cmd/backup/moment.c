@@ -7,7 +7,9 @@
 
 #include <ctype.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <strings.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #define COUNTER_MASK ((UINT64_C(1) << MVCC_TS_COUNTER_BITS) - 1)
@@ -60,13 +62,19 @@ static bool take_hour(struct slice *rest, int *ret_hour) {
     return take_digits(rest, count_digits(*rest) == 1 ? 1 : 2, ret_hour);
 }
 
+static bool take_noun(struct slice *rest, const char *singular) {
+    if (!take(rest, singular)) return false;
+    take(rest, "s");
+    return true;
+}
+
 static int64_t take_unit_ms(struct slice *rest) {
     if (rest->len > 0 && rest->data[0] == 'M') return 0; /* it could mean months */
     if (take(rest, "ms")) return 1;
-    if (take(rest, "s")) return 1000;
-    if (take(rest, "min") || take(rest, "m")) return 60000;
-    if (take(rest, "h")) return 3600000;
-    return take(rest, "d") ? DAY_S * INT64_C(1000) : 0;
+    if (take_noun(rest, "second") || take(rest, "s")) return 1000;
+    if (take_noun(rest, "minute") || take_noun(rest, "min") || take(rest, "m")) return 60000;
+    if (take_noun(rest, "hour") || take(rest, "h")) return 3600000;
+    return take_noun(rest, "day") || take(rest, "d") ? DAY_S * INT64_C(1000) : 0;
 }
 
 static const char *read_relative(struct slice rest, uint64_t now_ms, int64_t *ret_ms) {
@@ -137,9 +145,40 @@ static long local_offset_s(time_t when) {
     return parts.tm_gmtoff;
 }
 
+/* POSIX's form, such as EST5EDT or <+01>-1. */
+static bool is_zone_rule(const char *zone) {
+    size_t len = 0;
+    while (isalpha((unsigned char)zone[len]))
+        len++;
+    const char *closing = zone[0] == '<' ? strchr(zone, '>') : NULL;
+    if (closing) len = (size_t)(closing - zone) + 1;
+    const bool has_sign = zone[len] == '+' || zone[len] == '-';
+    return len >= 3 && isdigit((unsigned char)zone[len + has_sign]);
+}
+
+/* The C library silently takes a zone that it cannot find for UTC. */
+static bool local_zone_exists(void) {
+    const char *zone = getenv("TZ"), *folder = getenv("TZDIR");
+    if (!zone) return true;
+    if (zone[0] == ':') zone++;
+    if (!zone[0] || strcmp(zone, "UTC") == 0 || is_zone_rule(zone)) return true;
+    struct buf path = {0};
+    if (zone[0] != '/')
+        buf_printf(&path, "%s/", folder && folder[0] ? folder : "/usr/share/zoneinfo");
+    buf_printf(&path, "%s", zone);
+    struct stat found;
+    const bool exists = stat(buf_text(&path), &found) == 0 && S_ISREG(found.st_mode);
+    buf_done(&path);
+    return exists;
+}
+
 /* `shown` is what the local clock showed, read as UTC. Near a change of the clocks, the offsets
  * from before and after the change may both fit, or neither. */
 static const char *find_local_zone(time_t shown, long *ret_offset_s) {
+    if (!local_zone_exists()) {
+        return "is a local time, but this machine does not know the zone in TZ; correct TZ, "
+               "install tzdata, or add an offset like +01:00";
+    }
     tzset();
     long before = local_offset_s(shown - DAY_S), after = local_offset_s(shown + DAY_S);
     bool before_fits = local_offset_s(shown - before) == before;

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/memory.h"
 #include "base/prng.h"
 #include "cmd/backup/job.h"
 #include "cmd/backup/moment.h"
@@ -131,11 +132,31 @@ static void explain_remains(const struct run *run, const struct backup_restore_r
                    report->at_ts);
 }
 
-static int conclude(struct run *run) {
+static void suggest_moment(struct buf *error, const char *side, uint64_t ts) {
+    buf_printf(error, "; the nearest %s it is %s (--at %" PRIu64 ")", side, moment_format(ts).text,
+               ts);
+}
+
+/* The time in UTC reveals a mistake about the zone. */
+static void explain_uncovered(const struct run *run, const struct backup_catalog *catalog) {
+    struct buf *error = &run->job->error;
+    struct backup_windows windows = backup_catalog_windows(catalog);
+    size_t next = 0;
+    while (next < windows.count && windows.items[next].last_ts < run->at.first_ts)
+        next++;
+    buf_printf(error, ", %s", moment_format(run->at.first_ts).text);
+    if (next > 0) suggest_moment(error, "before", windows.items[next - 1].last_ts);
+    if (next < windows.count) suggest_moment(error, "after", windows.items[next].first_ts);
+    buf_printf(error, ". `flotilla backup list` shows all that can be restored");
+    memory_free(windows.items);
+}
+
+static int conclude(struct run *run, const struct backup_archive *archive) {
     struct backup_restore_report report = backup_restore_report(run->restore);
     if (report.keys + report.records > 0) progress_finish(&run->progress);
     if (!report.over || report.status != STATUS_OK) {
         buf_printf(&run->job->error, "%s", report.error);
+        if (report.uncovered) explain_uncovered(run, backup_archive_catalog(archive));
         if (report.begun && report.status != STATUS_MISMATCH) explain_remains(run, &report);
         return report.denied ? CMD_DENIED : CMD_FAILED;
     }
@@ -188,7 +209,7 @@ static int run_restore(struct run *run) {
     run->restore = backup_restore_new(&config);
     progress_init(&run->progress, "imported");
     job_run(run->job, tick, run);
-    int exit_code = conclude(run);
+    int exit_code = conclude(run, config.archive);
     backup_restore_free(run->restore);
     backup_archive_free(config.archive);
     scratch_file_done(&scratch);

@@ -28,11 +28,6 @@ enum status password_read(const char *file, const char *option, const char *prom
             return STATUS_INVALID;
         }
     }
-    if (line_is_utf16(slice_from_secret(&password))) {
-        buf_printf(error, "%s %s is UTF-16; save it as UTF-8", option, file);
-        secret_done(&password);
-        return STATUS_INVALID;
-    }
     struct slice line = slice_make(password.data, strcspn((const char *)password.data, "\r\n"));
     *ret_password = secret_from_slice(line_without_mark(line));
     if (ret_had_mark) *ret_had_mark = ret_password->len < line.len;

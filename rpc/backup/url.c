@@ -61,6 +61,11 @@ static const char *kafka_problem(const struct backup_url *url) {
     return NULL;
 }
 
+static bool resembles_url(const char *text) {
+    if (text[strcspn(text, ":/")] == ':') return true;
+    return (skip(&text, "s3") || skip(&text, "kafka")) && (skip(&text, "//") || skip(&text, ";/"));
+}
+
 const char *backup_url_parse(const char *text, struct backup_url *ret_url) {
     struct backup_url url = {.kind = BACKUP_URL_DIRECTORY, .path = slice_from_text(text)};
     const char *problem = NULL;
@@ -77,10 +82,10 @@ const char *backup_url_parse(const char *text, struct backup_url *ret_url) {
     } else if (skip(&text, "kafka://")) {
         url = split(BACKUP_URL_KAFKA, text);
         problem = strpbrk(text, "@?") ? no_credentials : kafka_problem(&url);
-    } else if (text[strcspn(text, ":/")] == ':') {
+    } else if (resembles_url(text)) {
         /* A mistyped URL must not become a directory on the local disk. */
         problem = "unknown kind of URL; use s3://BUCKET/PATH, kafka://HOST:PORT/TOPIC for a feed, "
-                  "or ./PATH for a directory with a colon in its name";
+                  "or ./PATH for a directory of that name";
     }
     if (!problem) *ret_url = url;
     return problem;

@@ -49,6 +49,7 @@ Test(moment, reads_what_people_and_programs_write) {
     means("2026-12-26 00:05:07.5+01", "2026-12-25T23:05:07.500Z");
     means("-10m", "2026-12-26T13:55:00.000Z");
     means("-1d1h30m1s1ms", "2026-12-25T12:34:58.999Z");
+    means("1 day 2 hours 5 minutes 1 second ago", "2026-12-25T11:59:59.000Z");
     means("10 min ago", "2026-12-26T13:55:00.000Z");
     struct moment version = parse("471411917979648003");
     cr_assert(version.first_ts == 471411917979648003 && version.last_ts == version.first_ts);

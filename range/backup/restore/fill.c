@@ -73,7 +73,8 @@ static void begin_pass(struct backup_fill *fill) {
     if (fill->failed_before && fill->records_end == fill->sender->records_end) {
         backup_restoring_fail(fill->state, STATUS_MISMATCH,
                               "the cluster's rows from key %s on differ from those that were "
-                              "imported; restore into a new cluster",
+                              "imported, perhaps because a client wrote before the cluster closed; "
+                              "restore into a new cluster",
                               log_key(from));
         return;
     }

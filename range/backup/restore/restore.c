@@ -136,16 +136,15 @@ static enum step step_open(struct backup_restore *restore) {
     uint64_t newest_ts = backup_catalog_newest_moment(catalog_of(restore));
     state->report.at_ts =
         state->config.at.last_ts ? lowest_restorable(restore, state->config.at) : newest_ts;
+    state->report.uncovered = newest_ts > 0 && state->report.at_ts == 0;
     if (catalog_of(restore)->last_manifest == 0)
         backup_restoring_fail(state, STATUS_NOT_FOUND, "there is no backup here; check --from");
     else if (newest_ts == 0)
         backup_restoring_fail(
             state, STATUS_NOT_FOUND,
             "the backup is incomplete: its first copy of all keys never finished");
-    else if (state->report.at_ts == 0)
-        backup_restoring_fail(state, STATUS_NOT_FOUND,
-                              "the backup does not cover that moment; `flotilla backup list` shows "
-                              "the moments that can be restored");
+    else if (state->report.uncovered)
+        backup_restoring_fail(state, STATUS_NOT_FOUND, "the backup does not cover that moment");
     return state->config.prefix.len > 0 ? PLAN : ASK;
 }
 

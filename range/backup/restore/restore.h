@@ -56,7 +56,8 @@ struct backup_restore_report {
      * the prefix is not empty, or another restore has begun. */
     enum status status;
     const char *error;
-    bool denied;          /* a node has missed a permission */
+    bool uncovered; /* NOT_FOUND: the backup has moments, but not the one that was asked for */
+    bool denied;    /* a node has missed a permission */
     bool finished_before; /* OK: an earlier run had opened the cluster, and nothing has changed */
 };
 
