@@ -11,6 +11,7 @@ import random
 import signal
 import subprocess
 import sys
+import tarfile
 import time
 import traceback
 
@@ -445,8 +446,44 @@ def cold(options):
         c.close()
 
 
+def backups(options):
+    """Backups, feeds and restores are refused with the way out until the upgrade is final."""
+    c = Cluster(nodes=1, ranges=1, secure=False, clock=())
+    placement = ["--placement", c.placement_address]
+    commands = (["restore", "--from", c.path("plain")],
+                ["backup", "run", "--to", c.path("backup")],
+                ["feed", "run", "audit", "--to", "-", "--once"])
+
+    def expect_refused():
+        for command in commands:
+            code, text = said_by(*command, *placement)
+            assert code == 1 and "upgrade finalize" in text, (command, code, text)
+
+    for process in c.processes():
+        process.program = options.release
+    with c:
+        with tarfile.open(f"{HERE}/../cluster/backup/samples/format-1.tar.xz") as sample:
+            sample.extractall(c.directory)
+        expect_refused()
+        yield "the last release refuses them"
+
+        for process in c.processes():
+            assert process.stop(PATIENCE_S) == 0, process.tail()
+            process.program = NEW
+            process.start(PATIENCE_S)
+        expect_refused()
+        yield "new servers refuse them before the upgrade is final"
+
+        finalize = ["admin", "upgrade", "finalize", *placement]
+        wait_until("finalize succeeds", lambda: run(finalize)[0] == 0, PATIENCE_S, 0.2)
+        for command in commands:
+            code, text = said_by(*command, *placement)
+            assert code == 0, (command, text)
+        yield "the same commands succeed afterwards"
+
+
 SCENARIOS = {"rolling": lambda options: Rolling(options).run(),
-             "contended": lambda options: Contended(options).run(), "cold": cold}
+             "contended": lambda options: Contended(options).run(), "cold": cold, "backups": backups}
 
 
 def main():
