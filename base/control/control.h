@@ -38,6 +38,12 @@ struct history_hold {
     enum history_hold_state state;
 };
 
+/* Only the name is left of a feed that was dropped, or that a restored backup had. It keeps a
+ * supervisor's restart from creating a new feed, which would skip changes. */
+static inline bool history_hold_is_dropped_feed(const struct history_hold *hold) {
+    return hold->kind == HISTORY_HOLD_FEED && hold->state == HISTORY_HOLD_RELEASED;
+}
+
 enum control_op {
     /* Only what every reply has. */
     CONTROL_FACTS = 1,
@@ -56,7 +62,8 @@ enum control_op {
     CONTROL_RELEASE,
     /* Removes the hold with this name and generation (0: any). MISMATCH, NOT_FOUND: as above. */
     CONTROL_DROP,
-    /* Placement's backup, unless users, roles, rules and settings still have this `digest`. */
+    /* Placement's backup, unless users, roles, rules, settings and feed names have this `digest`.
+     */
     CONTROL_BACKUP,
     /* Enters the state "restoring": nodes refuse reads, writes and watches, forget nothing, and do
      * not merge ranges. BUSY until every live node has heard. Check that the cluster is empty
@@ -95,7 +102,8 @@ struct control_reply {
     /* Besides the above: UNSUPPORTED below cluster version 5; INVALID, also for a missing
      * permission; and those of control_may_pass. */
     enum status status;
-    struct slice text;          /* unless OK: the reason and the way out */
+    bool denied;       /* INVALID: a permission is missing; set by the client, and not encoded */
+    struct slice text; /* unless OK: the reason and the way out */
     struct control_facts facts; /* OK */
     uint32_t hold_count;        /* LIST; 1 after ACQUIRE, MOVE and RELEASE */
     const struct history_hold *holds;

@@ -15,13 +15,14 @@
 struct options {
     struct job_options job;
     struct config_list name;
-    bool json, yes;
+    bool json, yes, forget;
 };
 
 struct question {
     struct job *job;
     const struct options *options;
     struct control_request request;
+    struct history_hold *sought; /* a list fills in its generation instead of being printed */
     bool answered;
     enum status status;
 };
@@ -47,6 +48,10 @@ static bool describe(const struct history_hold *hold, uint64_t now_ts,
     if (!backup_feed_definition_decode(hold->note, &ret_feed->definition))
         ret_feed->state = "unknown";
     if (hold->state != HISTORY_HOLD_ACTIVE) ret_feed->state = "expired";
+    if (history_hold_is_dropped_feed(hold)) {
+        ret_feed->state = "dropped";
+        ret_feed->lag_ms = 0;
+    }
     return true;
 }
 
@@ -101,28 +106,43 @@ static void print_table(const struct control_reply *reply) {
 
 /* ---- asking ---- */
 
+static enum status find_generation(const struct control_reply *reply, struct history_hold *sought) {
+    for (uint32_t i = 0; i < reply->hold_count; i++) {
+        if (!slice_equal(reply->holds[i].name, sought->name)) continue;
+        sought->generation = reply->holds[i].generation;
+        return STATUS_OK;
+    }
+    return STATUS_NOT_FOUND;
+}
+
 static void on_reply(void *ctx, const struct control_reply *reply) {
     struct question *question = ctx;
     /* An attempt without an answer may have dropped it. */
     const bool dropped = reply->status == STATUS_NOT_FOUND && control_may_pass(question->status);
     question->answered = true;
     question->status = dropped ? STATUS_OK : reply->status;
+    if (question->status == STATUS_OK && question->sought)
+        question->status = find_generation(reply, question->sought);
+    const bool prints = question->request.op == CONTROL_LIST && !question->sought;
     buf_clear(&question->job->error);
     if (question->status == STATUS_NOT_FOUND)
         buf_printf(&question->job->error, "there is no such feed; see `flotilla feed list`");
+    else if (question->status == STATUS_MISMATCH)
+        buf_printf(&question->job->error, "a process has just taken the feed over; try again");
     else if (question->status != STATUS_OK)
         buf_append(&question->job->error, reply->text);
-    else if (question->request.op == CONTROL_LIST && question->options->json)
+    else if (prints && question->options->json)
         print_json(reply);
-    else if (question->request.op == CONTROL_LIST)
+    else if (prints)
         print_table(reply);
 }
 
-static int ask(struct job *job, const struct options *options, struct control_request request) {
-    const int exit_code = job_connect(job);
-    if (exit_code != CMD_OK) return exit_code;
+static int ask(struct job *job, const struct options *options, struct control_request request,
+               struct history_hold *sought) {
+    rpc_loop_pause(job->loop, 0); /* the loop's clock stands still during a confirmation */
     const uint64_t deadline_us = rpc_loop_now_us(job->loop) + options->job.timeout_ms * 1000;
-    struct question question = {.job = job, .options = options, .request = request};
+    struct question question = {
+        .job = job, .options = options, .request = request, .sought = sought};
     for (;;) {
         question.answered = false;
         job->control->call(job->control, &request, on_reply, &question);
@@ -136,23 +156,37 @@ static int ask(struct job *job, const struct options *options, struct control_re
 }
 
 static int list_feeds(struct job *job, void *values) {
-    return ask(job, values, (struct control_request){.op = CONTROL_LIST});
+    const int exit_code = job_connect(job);
+    if (exit_code != CMD_OK) return exit_code;
+    return ask(job, values, (struct control_request){.op = CONTROL_LIST}, NULL);
+}
+
+static int end_hold(struct job *job, const struct options *options, struct slice name) {
+    const struct control_request list = {.op = CONTROL_LIST};
+    struct control_request end = {.op = options->forget ? CONTROL_DROP : CONTROL_RELEASE,
+                                  .hold = {.name = name, .kind = HISTORY_HOLD_FEED}};
+    int exit_code = ask(job, options, list, &end.hold);
+    if (exit_code != CMD_OK) return exit_code;
+    if (!confirm(job->command, options->yes, "feed %s will lose its position",
+                 options->name.items[0].text))
+        return CMD_FAILED;
+    /* A supervisor may have restarted the feed while the user was deciding. */
+    exit_code = ask(job, options, list, &end.hold);
+    return exit_code == CMD_OK ? ask(job, options, end, NULL) : exit_code;
 }
 
 static int drop_feed(struct job *job, void *values) {
     const struct options *options = values;
     const char *name = options->name.items[0].text;
-    if (!feed_check_name(name, &job->error)) return CMD_USAGE;
-    if (!confirm(job->command, options->yes, "feed %s will lose its position", name))
-        return CMD_FAILED;
+    int exit_code = feed_check_name(name, &job->error) ? job_connect(job) : CMD_USAGE;
+    if (exit_code != CMD_OK) return exit_code;
     struct buf hold = {0};
     buf_printf(&hold, BACKUP_FEED_HOLD_PREFIX "%s", name);
-    const int exit_code =
-        ask(job, options,
-            (struct control_request){.op = CONTROL_DROP,
-                                     .hold = {slice_from_buf(&hold), HISTORY_HOLD_FEED}});
+    exit_code = end_hold(job, options, slice_from_buf(&hold));
     buf_done(&hold);
-    if (exit_code == CMD_OK) printf("dropped feed %s\n", name);
+    if (exit_code == CMD_OK)
+        printf("dropped feed %s%s\n", name,
+               options->forget ? "" : "; to use its name again, drop it with --forget");
     return exit_code;
 }
 
@@ -167,6 +201,8 @@ static const struct config_option list_options[] = {
 static const struct config_option drop_options[] = {
     OPTION_OF(struct options, "yes", CONFIG_BOOL, yes, "false", "", 0, 0,
               "do not ask for confirmation"),
+    OPTION_OF(struct options, "forget", CONFIG_BOOL, forget, "false", "", 0, 0,
+              "also free the name, so that `feed run` can create a new feed with it"),
     JOB_CLUSTER_OPTIONS(struct options),
 };
 
@@ -182,7 +218,8 @@ static const struct config_table list_table = {
 static const struct config_table drop_table = {
     .command = "feed drop",
     .synopsis = "Removes a feed, so that the cluster keeps no more history for it. A process that "
-                "runs the feed stops. The sink is left as it is.",
+                "runs the feed stops. The sink is left as it is. The name stays reserved unless "
+                "you add --forget, so that a restarted process cannot skip changes.",
     .examples = "  flotilla feed drop audit --yes\n",
     TABLE_OPTIONS(drop_options),
     FEED_NAME_OPERAND(struct options),

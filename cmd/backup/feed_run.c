@@ -223,7 +223,7 @@ static int conclude(const struct run *run) {
     if (report.started && !report.resumed && report.status == STATUS_IO)
         buf_printf(&run->job->error,
                    ". The new feed remains and keeps history; if you give it up, run `flotilla "
-                   "feed drop %s`",
+                   "feed drop %s --forget`",
                    run->config.name);
     return report.denied ? CMD_DENIED : common_exit_code(report.status);
 }

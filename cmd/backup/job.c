@@ -193,12 +193,14 @@ static bool is_given_empty(const struct command_args *args, const char *flag) {
     return false;
 }
 
-/* An unset shell variable must not select another moment, overwrite the live keys, or turn
- * encryption off. */
+/* An unset shell variable must not select another moment, overwrite the live keys, turn
+ * encryption off, or restore a whole cluster. A feed's empty prefix is just the shortest one. */
 static bool check_empty_flags(const struct command_args *args, struct buf *error) {
-    static const char *const flags[] = {"--at", "--after", "--into", "--key-file"};
+    static const char *const flags[] = {"--at", "--after", "--into", "--key-file", "--prefix"};
+    const bool restores = strcmp(args->table->command, "restore") == 0;
     for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++) {
         if (!is_given_empty(args, flags[i])) continue;
+        if (!restores && strcmp(flags[i], "--prefix") == 0) continue;
         buf_printf(error, "%s is empty; give it a value, or leave it out", flags[i]);
         return false;
     }
@@ -240,6 +242,8 @@ int job_main(const struct command_args *args, void *values, struct job_options *
     const bool valid =
         check_empty_flags(args, &job->error) && expand_directory(&options->url, &job->error);
     exit_code = valid ? body(job, values) : CMD_USAGE;
+    if (exit_code != CMD_OK && job->control && rpc_backup_control_denied(job->control))
+        exit_code = CMD_DENIED;
     signals_free(signals);
     job_close(job);
     rpc_loop_remove_hook(job->loop, &running.hook);

@@ -6,6 +6,7 @@
 #include "base/table.h"
 #include "cmd/backup/moment.h"
 #include "cmd/backup/upkeep.h"
+#include "cmd/cli/terminal.h"
 
 struct list_options {
     struct job_options job;
@@ -76,8 +77,8 @@ static void print_text(const struct listing *listing) {
     }
     struct buf rows = {0};
     table_print_take(&table, &rows);
-    printf("backup of cluster %s: %.1f MiB, %s, history hold %s\n%s", listing->cluster_id,
-           upkeep_mib(listing->bytes), listing->encrypted ? "encrypted" : "not encrypted",
+    printf("backup of cluster %s: %s, %s, history hold %s\n%s", listing->cluster_id,
+           size_format(listing->bytes).text, listing->encrypted ? "encrypted" : "not encrypted",
            listing->hold, listing->windows.count ? buf_text(&rows) : UPKEEP_INCOMPLETE "\n");
     buf_done(&rows);
 }

@@ -6,6 +6,7 @@
 #include "base/numbers.h"
 #include "cmd/backup/moment.h"
 #include "cmd/backup/upkeep.h"
+#include "cmd/cli/terminal.h"
 
 struct prune_options {
     struct job_options job;
@@ -61,10 +62,9 @@ static const char *plural(uint64_t count) {
 }
 
 static void print_text(const struct backup_prune *prune) {
-    printf("%s %" PRIu64 " manifest%s, %" PRIu64 " piece%s (%.1f MiB) and %" PRIu64
-           " leftover piece%s\n",
+    printf("%s %" PRIu64 " manifest%s, %" PRIu64 " piece%s (%s) and %" PRIu64 " leftover piece%s\n",
            prune->dry_run ? "would remove" : "removed", prune->manifests, plural(prune->manifests),
-           prune->pieces, plural(prune->pieces), upkeep_mib(prune->bytes), prune->orphans,
+           prune->pieces, plural(prune->pieces), size_format(prune->bytes).text, prune->orphans,
            plural(prune->orphans));
     if (prune->oldest_ts == 0)
         puts(UPKEEP_INCOMPLETE);

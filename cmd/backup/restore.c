@@ -153,7 +153,6 @@ static void explain_uncovered(const struct run *run, const struct backup_catalog
 
 static int conclude(struct run *run, const struct backup_archive *archive) {
     struct backup_restore_report report = backup_restore_report(run->restore);
-    if (report.keys + report.records > 0) progress_finish(&run->progress);
     if (!report.over || report.status != STATUS_OK) {
         buf_printf(&run->job->error, "%s", report.error);
         if (report.uncovered) explain_uncovered(run, backup_archive_catalog(archive));
@@ -166,6 +165,7 @@ static int conclude(struct run *run, const struct backup_archive *archive) {
                                      "already, and the cluster is open. Nothing was changed");
         return CMD_FAILED;
     }
+    if (report.keys + report.records > 0) progress_finish(&run->progress);
     if (run->options->json)
         print_json(&report);
     else

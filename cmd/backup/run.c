@@ -86,8 +86,8 @@ static void print_moment(struct run *run, const struct backup_agent_report *repo
         json_add_u64(line, "stored_bytes", report->stored_bytes);
         common_print_json_take(line);
     } else {
-        printf("%s backup: restorable to %s (version %s); %.1f MiB stored\n", kind_of(run, report),
-               time.text, buf_text(&version), (double)report->stored_bytes / (1 << 20));
+        printf("%s backup: restorable to %s (version %s); %s stored\n", kind_of(run, report),
+               time.text, buf_text(&version), size_format(report->stored_bytes).text);
     }
     (void)fflush(stdout); /* a reader who has left must not end the backup */
     buf_done(&version);

@@ -46,7 +46,3 @@ void upkeep_add_moment(cJSON *object, const char *name, uint64_t ts) {
     json_add_known(object, buf_text(&version_name), ts ? ts : UINT64_MAX);
     buf_done(&version_name);
 }
-
-double upkeep_mib(uint64_t bytes) {
-    return (double)bytes / (1 << 20);
-}

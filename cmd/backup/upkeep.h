@@ -31,6 +31,5 @@ backup_done_cb upkeep_answer;
 
 /* Adds `name` as a time and `<name>_version`; both are null for 0. */
 void upkeep_add_moment(cJSON *object, const char *name, uint64_t ts);
-double upkeep_mib(uint64_t bytes);
 
 #endif

@@ -9,6 +9,17 @@
 #define LINE_INTERVAL_US 2000000u
 #define ERASE_TO_THE_RIGHT "\033[K"
 
+struct size_text size_format(uint64_t bytes) {
+    struct size_text size; /* any number fits */
+    if (bytes < 1 << 10)
+        (void)snprintf(size.text, sizeof size.text, "%" PRIu64 " B", bytes);
+    else if (bytes < 1 << 20)
+        (void)snprintf(size.text, sizeof size.text, "%.1f KiB", (double)bytes / (1 << 10));
+    else
+        (void)snprintf(size.text, sizeof size.text, "%.1f MiB", (double)bytes / (1 << 20));
+    return size;
+}
+
 void progress_init(struct progress *progress, const char *verb) {
     uint64_t now_us = clock_monotonic_us(clock_system());
     *progress = (struct progress){.verb = verb,
@@ -19,9 +30,9 @@ void progress_init(struct progress *progress, const char *verb) {
 
 static void print_counts(const struct progress *progress) {
     double seconds = (double)(clock_monotonic_us(clock_system()) - progress->began_us) / 1e6;
-    fprintf(stderr, "%s%s %" PRIu64 " row%s, %.1f MiB in %.1f s",
+    fprintf(stderr, "%s%s %" PRIu64 " row%s, %s in %.1f s",
             progress->in_place ? ERASE_TO_THE_RIGHT : "", progress->verb, progress->rows,
-            progress->rows == 1 ? "" : "s", (double)progress->bytes / (1 << 20), seconds);
+            progress->rows == 1 ? "" : "s", size_format(progress->bytes).text, seconds);
 }
 
 void progress_show(struct progress *progress) {

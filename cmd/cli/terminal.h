@@ -29,9 +29,16 @@ struct progress {
     bool in_place;
 };
 
+struct size_text {
+    char text[32];
+};
+
+/* "512 B", "3.4 KiB" or "1200.0 MiB". */
+struct size_text size_format(uint64_t bytes);
+
 void progress_init(struct progress *progress, const char *verb);
 void progress_show(struct progress *progress); /* if it is time to */
-/* The sum, always: "imported 7 rows, 0.1 MiB in 0.2 s". */
+/* The sum, always: "imported 7 rows, 1.5 KiB in 0.2 s". */
 void progress_finish(const struct progress *progress);
 
 #endif

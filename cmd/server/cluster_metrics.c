@@ -63,7 +63,7 @@ static void render_lags(const struct placement_holds *holds, struct buf *out) {
     prometheus_describe(out, name, "gauge", "how far a continuous backup or a feed is behind");
     for (uint32_t i = 0; i < holds->count; i++) {
         const struct history_hold *hold = &holds->items[i];
-        if (hold->kind == HISTORY_HOLD_BACKUP) continue;
+        if (hold->kind == HISTORY_HOLD_BACKUP || history_hold_is_dropped_feed(hold)) continue;
         uint64_t reached_ts = hold->progress_ts ? hold->progress_ts : hold->ts;
         render_hold(name, hold, (double)placement_holds_age_ms(holds, reached_ts) / 1000, out);
     }

@@ -54,6 +54,7 @@ static void print_duration(uint64_t ms, struct buf *out) {
 
 static void print_feed(const struct placement_holds *holds, const struct history_hold *hold,
                        struct buf *out) {
+    if (history_hold_is_dropped_feed(hold)) return;
     buf_printf(out, "Feed:        %.*s ", (int)hold->name.len, (const char *)hold->name.data);
     if (hold->progress_ts == 0) {
         buf_printf(out, "has resolved nothing yet");

@@ -9,11 +9,16 @@
 struct configuration {
     struct access_policy *policy; /* NULL: the cluster's own stays */
     struct placement_option_set options;
+    struct slice feeds[HISTORY_HOLDS_MAX]; /* the names of their holds, borrowed */
+    uint32_t feed_count;
 };
 
 void placement_configuration_encode(struct buf *out, const struct placement_state *state) {
     encode_bytes(out, state->policy ? access_policy_bytes(state->policy) : SLICE_EMPTY);
     placement_options_encode(out, &state->options);
+    for (uint32_t i = 0; i < state->history.hold_count; i++)
+        if (state->history.holds[i].kind == HISTORY_HOLD_FEED)
+            encode_bytes(out, state->history.holds[i].name);
 }
 
 static void configuration_done(struct configuration *configuration) {
@@ -92,6 +97,8 @@ static enum status merge(const struct placement_state *state, struct slice lost_
         policy = decode_bytes(&in);
         placement_options_decode(&in, &lost);
     }
+    while (!in.failed && !decoder_finished(&in) && merged->feed_count < HISTORY_HOLDS_MAX)
+        merged->feeds[merged->feed_count++] = decode_bytes(&in);
     enum status status = decoder_finished(&in) ? STATUS_OK : STATUS_CORRUPTION;
     /* This setting names a member of the lost placement. */
     if (!status)
@@ -140,10 +147,28 @@ static enum status begin(struct placement_state *state, const struct placement_c
 /* Imported rows have old versions, which a backup or feed of the empty cluster would miss. */
 static void finish(struct placement_history *history, uint64_t now_ts) {
     for (uint32_t i = 0; i < history->hold_count; i++)
-        history->holds[i].state = HISTORY_HOLD_EXPIRED;
+        if (!history_hold_is_dropped_feed(&history->holds[i]))
+            history->holds[i].state = HISTORY_HOLD_EXPIRED;
     placement_history_permit(history,
                              (struct placement_permit){.now_ts = now_ts, .wanted_ts = now_ts});
     history->restore_phase++;
+}
+
+/* As a dropped feed, at a timestamp that nobody can acquire. A table that the new cluster's own
+ * holds have filled refuses the name, but then it refuses a new feed too. */
+static void reserve_feed(struct placement_history *history, struct slice name) {
+    const struct placement_control control = {
+        .request = {.op = CONTROL_ACQUIRE,
+                    .hold = {.name = name, .kind = HISTORY_HOLD_FEED, .owner = 1}},
+        .now_ts = history->permitted_ts};
+    struct buf why = {0};
+    if (!placement_history_find(history, name) &&
+        placement_history_apply(history, &control, &why) == STATUS_OK) {
+        struct history_hold *hold = placement_history_find(history, name);
+        hold->state = HISTORY_HOLD_RELEASED;
+        hold->ts = 0;
+    }
+    buf_done(&why);
 }
 
 static enum status end(struct placement_state *state, const struct placement_control *control,
@@ -160,8 +185,10 @@ static enum status end(struct placement_state *state, const struct placement_con
         history->restore_id = 0;
         history->restore_phase++;
     } else if (restoring) {
-        adopt_take(state, merged);
         finish(history, control->now_ts);
+        for (uint32_t i = 0; i < merged->feed_count; i++)
+            reserve_feed(history, merged->feeds[i]);
+        adopt_take(state, merged);
     }
     return STATUS_OK;
 }

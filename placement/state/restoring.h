@@ -1,7 +1,8 @@
 /* Placement's side of `flotilla restore`: closing the cluster, and opening it with the users,
  * roles, rules and settings of the lost one. Together those are its configuration:
  *
- *   policy bytes (base/access/access_rows.h; empty: never changed) ‖ options (options.h)
+ *   policy bytes (base/access/access_rows.h; empty: never changed) ‖ options (options.h) ‖
+ *   for each feed, the name of its hold as bytes
  *
  * What the new cluster already has stays, so that whoever restores is not locked out. */
 #ifndef FLOTILLA_PLACEMENT_STATE_RESTORING_H

@@ -8,11 +8,13 @@ struct control_port {
     struct backup_control base;
     struct placement_client *client;
     struct list_node calls;
+    bool denied;
 };
 
 /* It lives until the client answers. A cancelled one is in no list. */
 struct port_call {
     struct list_node in_calls;
+    struct control_port *port;
     control_done_fn *done;
     void *ctx;
 };
@@ -21,6 +23,7 @@ static void answered(void *ctx, const struct control_reply *reply) {
     struct port_call *call = ctx;
     bool wanted = !list_empty(&call->in_calls);
     list_remove(&call->in_calls);
+    if (wanted && reply->denied) call->port->denied = true;
     if (wanted) call->done(call->ctx, reply);
     memory_free(call);
 }
@@ -29,7 +32,7 @@ static void begin_call(struct backup_control *self, const struct control_request
                        control_done_fn *done, void *ctx) {
     struct control_port *port = CONTAINER_OF(self, struct control_port, base);
     struct port_call *call = MEMORY_NEW(struct port_call);
-    *call = (struct port_call){.done = done, .ctx = ctx};
+    *call = (struct port_call){.port = port, .done = done, .ctx = ctx};
     list_init(&call->in_calls);
     list_push_back(&port->calls, &call->in_calls);
     placement_client_control(port->client, request, answered, call);
@@ -46,6 +49,10 @@ struct backup_control *rpc_backup_control_new(struct placement_client *client) {
     *port = (struct control_port){.base = {.call = begin_call, .cancel = cancel}, .client = client};
     list_init(&port->calls);
     return &port->base;
+}
+
+bool rpc_backup_control_denied(struct backup_control *control) {
+    return CONTAINER_OF(control, struct control_port, base)->denied;
 }
 
 void rpc_backup_control_free(struct backup_control *control) {

@@ -19,13 +19,14 @@ static void on_freed(void *ctx) {
 
 /* A failed call must not read as one of the verdicts on a hold, such as MISMATCH. */
 static struct control_reply failure_of(enum status status, struct slice text) {
+    const bool denied = status == STATUS_MISMATCH;
     if (status == STATUS_UNSUPPORTED)
         text =
             SLICE_LITERAL("the server is no placement, or is too old for backups, restores and "
                           "feeds: upgrade all servers, then run `flotilla admin upgrade finalize`");
     else if (status != STATUS_NOT_LEADER)
         status = placement_ask_elsewhere(status) ? STATUS_UNAVAILABLE : STATUS_INVALID;
-    return (struct control_reply){.status = status, .text = text};
+    return (struct control_reply){.status = status, .denied = denied, .text = text};
 }
 
 static enum placement_verdict on_answer(void *ctx, enum status status, struct slice text,

@@ -42,11 +42,22 @@ static enum status check_definition(const struct backup_feed_config *config,
     return STATUS_INVALID;
 }
 
+static void explain_dropped(struct backup_position *position) {
+    buf_printf(&position->text,
+               "feed %s was dropped or ended by a restore, and a new one would skip changes; run "
+               "`flotilla feed drop %s --forget`, and begin again with --scan",
+               position->config->name, position->config->name);
+}
+
 static enum status take_list(struct backup_position *position, const struct control_reply *reply) {
     position->op = CONTROL_ACQUIRE;
     for (uint32_t i = 0; i < reply->hold_count; i++) {
         if (!slice_equal(reply->holds[i].name, slice_from_buf(&position->name))) continue;
         position->existed = true;
+        if (history_hold_is_dropped_feed(&reply->holds[i])) {
+            explain_dropped(position);
+            return STATUS_COMPACTED;
+        }
         return check_definition(position->config, &reply->holds[i], &position->text);
     }
     if (position->config->after_ts <= reply->facts.now_ts) return STATUS_OK;
@@ -80,12 +91,16 @@ static void explain(struct backup_position *position, const struct control_reply
         buf_printf(&position->text, "feed %s was dropped", name);
     else if (held && reply->status == STATUS_COMPACTED)
         buf_printf(&position->text,
-                   "feed %s has expired; run it again with a longer --expire-after", name);
+                   "feed %s was dropped or has expired; if it has expired, run it again with a "
+                   "longer --expire-after",
+                   name);
     else if (reply->status == STATUS_COMPACTED && position->existed)
         buf_printf(&position->text,
                    "feed %s stood still for too long, and its changes are no longer retained; run "
-                   "`flotilla feed drop %s`, and begin again with --scan",
+                   "`flotilla feed drop %s --forget`, and begin again with --scan",
                    name, name);
+    else if (reply->status == STATUS_COMPACTED && position->config->after_ts == 0)
+        explain_dropped(position); /* a restore has finished since the list */
     else if (reply->status == STATUS_COMPACTED)
         buf_printf(&position->text,
                    "the changes since --after are no longer retained; begin now, with --scan");

@@ -1,6 +1,5 @@
 #include "range/backup/restore/fill.h"
 
-#include "base/log.h"
 #include "base/memory.h"
 #include "range/router/export.h"
 
@@ -71,11 +70,11 @@ static void prepare_pass(struct backup_fill *fill, struct slice from) {
 static void begin_pass(struct backup_fill *fill) {
     struct slice from = slice_from_buf(&fill->open.start);
     if (fill->failed_before && fill->records_end == fill->sender->records_end) {
-        backup_restoring_fail(fill->state, STATUS_MISMATCH,
-                              "the cluster's rows from key %s on differ from those that were "
-                              "imported, perhaps because a client wrote before the cluster closed; "
-                              "restore into a new cluster",
-                              log_key(from));
+        backup_restoring_fail(
+            fill->state, STATUS_MISMATCH,
+            "the cluster's rows differ from the backup's, probably because a client wrote just "
+            "before the restore closed the cluster. It stays closed, and another run will not "
+            "help: restore into a new cluster, and keep clients away from it");
         return;
     }
     fill->records_end = fill->sender->records_end;

@@ -99,7 +99,7 @@ class Feeds(unittest.TestCase):
                               ["grüß", "1"])
         self.assertEqual(self.listed()["resolved"], second[-1]["resolved"])
         self.assertIn(self.prefix, self.command("list"))
-        self.command("drop", self.name, "--yes")
+        self.command("drop", self.name, "--yes", "--forget")
         again = parsed(self.once("-", "--after", first[-1]["resolved"]))
         self.assertEqual(self.consume(again), self.consume(second))
 
@@ -160,7 +160,10 @@ class Feeds(unittest.TestCase):
         self.assertIn("--yes", self.command("drop", self.name, code=1))
         self.command("drop", self.name, "--yes")
         self.expect_end(feed, 1, "was dropped")
-        self.assertIn("no such feed", self.command("drop", self.name, "--yes", code=1))
+        self.assertIn(f"feed drop {self.name} --forget", self.once("-", code=1))
+        self.assertEqual(self.listed()["state"], "dropped")
+        self.command("drop", self.name, "--yes", "--forget")
+        self.assertIn("no such feed", self.command("drop", self.name, code=1))
 
     def test_a_volume_that_is_not_mounted_gets_no_changes(self):
         self.once(self.path)

@@ -44,6 +44,7 @@ def crash():
 
 class Holds(unittest.TestCase):
     def test_1_a_backup_keeps_history_across_a_crash_until_its_hold_is_dropped(self):
+        put("first")
         code, _, err = run(["backup", "run", "--to", c.path("backup"), "--keep-history",
                             "--placement", c.placement_address, "--certs-dir", c.certs("keeper")])
         self.assertEqual(code, 0, err)
@@ -73,6 +74,16 @@ class Holds(unittest.TestCase):
         every = list(range(1, ops.RESTORE_CANCEL + 1))
         for user, wanted in ("tenant", []), ("monitor", [ops.LIST]), ("keeper", every[:ops.BACKUP]):
             self.assertEqual([op for op in every if allowed(user, op)], wanted, user)
+
+    def test_2_a_denied_command_exits_with_5_and_claims_no_rows(self):
+        restore = ["restore", "--from", c.path("backup")]
+        for words in (["backup", "run", "--to", c.path("denied")],
+                      ["feed", "run", "denied", "--to", "-", "--once"],
+                      restore, [*restore, "--prefix", "key", "--overwrite"]):
+            code, _, err = run([*words, "--placement", c.placement_address,
+                                "--certs-dir", c.certs("monitor")])
+            self.assertEqual(code, 5, err)
+            self.assertNotIn("imported", err)
 
     def test_3_a_restore_keeps_clients_out_across_a_crash(self):
         wait_until("it has begun", lambda: control(c, ops.RESTORE_BEGIN))

@@ -16,6 +16,7 @@ RESERVE = ["--add", "a/sum +5", "--insert", "z/first 5", "--request-id", "before
 INSERT = ["--insert", "a/new 1", "--request-id", "inserted"]
 REFUSED = ["--add", "a/sum -1 min 0", "--request-id", "refused"]
 LOST = ["--add", "a/sum +7", "--request-id", "after"]
+AUDIT = ["run", "audit", "--to", "-", "--once"]
 
 
 def client(servers, *arguments):
@@ -26,6 +27,10 @@ def write(servers, *options):
     code, out, err = client(servers, "write", "--json", *options)
     assert code == 0, out + err
     return int(json.loads(out)["version"])
+
+
+def feed(servers, *arguments):
+    return run(["feed", *arguments, "--placement", servers.placement_address])
 
 
 class Restore(unittest.TestCase):
@@ -44,6 +49,7 @@ class Restore(unittest.TestCase):
             assert client(c, "write", *REFUSED)[0] == 1
             cls.inserted = write(c, *INSERT)
             assert cls.backup.agent(c, "--keep-history").launch().wait() == 0
+            assert feed(c, *AUDIT)[0] == 0
             write(c, "--delete", "k/00007")
             cls.moment = write(c, *RESERVE)
             cls.rows = stored_rows(c)
@@ -87,6 +93,24 @@ class Restore(unittest.TestCase):
             self.refused(c, "finished already", "--at", self.moment)
             self.refused(c, "not empty")
             c.admin("check")
+            self.assertIn("feed drop audit --forget", feed(c, *AUDIT)[2])
+            self.assertEqual(feed(c, "drop", "audit", "--forget", "--yes")[0], 0)
+            self.assertEqual(feed(c, *AUDIT)[0], 0)
+
+    def test_a_long_chain_is_merged_in_a_temporary_file(self):
+        backup, temp = Backup(str(self.directory / "chain")), self.directory / "temp"
+        with cluster.Cluster(nodes=1, ranges=1) as c:
+            for i in range(67):  # a restore reads 64 increments at a time
+                write(c, "--put", f"k/{i} v", "--add", "sum +1", "--delete", f"k/{i // 3 - 1}")
+                self.assertEqual(backup.agent(c, "--keep-history").launch().wait(), 0)
+            rows = stored_rows(c)
+        with cluster.Cluster(nodes=1, ranges=1) as c:
+            with self.assertRaisesRegex(AssertionError, "choose another --temp-dir"):
+                backup.restore(c, "--temp-dir", temp)
+            temp.mkdir()
+            backup.restore(c, "--temp-dir", temp)
+            self.assertEqual(stored_rows(c), rows)
+            self.assertEqual(list(temp.iterdir()), [])
 
     def test_a_prefix_goes_into_a_live_cluster_with_new_versions(self):
         with cluster.Cluster(nodes=1, ranges=2, split_keys="old/01500") as c:

@@ -34,6 +34,8 @@ class Slips(unittest.TestCase):
     def test_an_unset_shell_variable_does_not_choose_the_default(self):
         self.assertIn("--into is empty", self.restore("--into", "", "--overwrite", code=2))
         self.assertIn("--at is empty", self.restore("--at=", "--overwrite", code=2))
+        self.assertIn("--prefix is empty",
+                      self.command("restore", "--from", "plain", "--prefix", "", code=2))
         self.assertIn("--key-file is empty",
                       self.command("backup", "run", "--to", "open", "--key-file", "", code=2))
         self.assertIn("--after is empty", self.command("feed", "run", "late", "--once", "--to", "-",
@@ -76,6 +78,10 @@ class Slips(unittest.TestCase):
             key.write_bytes(text)
             self.assertIn("save it as UTF-8", self.command(*words, code=2))
 
+    def test_a_small_backup_has_a_size(self):
+        for words in ("run", "--to"), ("list", "--from"):
+            self.assertRegex(self.command("backup", *words, "small"), r" [1-9][\d.]* (Ki)?B")
+
     def test_a_backup_names_its_hold(self):
         hold = json.loads(self.command("backup", "list", "--from", "plain", "--json"))["hold"]
         self.assertIn(hold, [each["name"] for each in self.c.admin("holds", "list")["holds"]])
@@ -86,6 +92,9 @@ class Slips(unittest.TestCase):
         self.assertIn("feed drop second",
                       self.command("feed", "run", "second", "--once", "--to", "taken", code=1))
         self.command("feed", "drop", "second", "--yes")
+        status = self.command("admin", "status")
+        self.assertIn("feed/first", status)
+        self.assertNotIn("feed/second", status)
 
 
 if __name__ == "__main__":

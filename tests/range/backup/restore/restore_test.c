@@ -241,7 +241,7 @@ Test(backup_restore, a_row_that_was_not_imported_keeps_the_cluster_closed) {
     mvcc_put(batch, SLICE_LITERAL("zz"), 1, SLICE_EMPTY);
     cr_assert_eq(storage_write(solo.engine, batch, STORAGE_SYNCED), STATUS_OK);
     storage_batch_free(batch);
-    expect_end(STATUS_MISMATCH, "differ");
+    expect_end(STATUS_MISMATCH, "another run will not help: restore into a new cluster");
     cr_assert(site.facts.restoring);
 }
 
