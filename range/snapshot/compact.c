@@ -10,7 +10,8 @@
  * never catch up where writing goes on. RANGE_LOG_SNAPSHOT_* bound it.
  *
  * Entries in a shared log are cut sooner, down to the last one that all followers have: keeping
- * them would take a row for each (storage/shared_log.h). */
+ * them would take a row for each (storage/shared_log.h). So are large entries, of which a tail
+ * would be as large as the range. */
 #include "range/snapshot/internal.h"
 
 #include "base/assert.h"
@@ -18,6 +19,8 @@
 #include "range/metrics.h"
 #include "storage/engine_impl.h"
 #include "storage/shared_log.h"
+
+#define LARGE_ENTRY_BYTES (64u << 10) /* on average */
 
 static uint64_t compact_step(const struct range_replica *replica) {
     const struct range_store_config *config = &replica->worker->store->config;
@@ -83,10 +86,15 @@ static bool has_advanced(const struct range_replica *replica) {
            state->last_commit_ts > replica->applied.last_commit_ts;
 }
 
+static bool is_pressed(const struct range_replica *replica, uint64_t held) {
+    return held > 1 && (replica->log_bytes / held >= LARGE_ENTRY_BYTES ||
+                        shared_log_wants_cut(&replica->host.log));
+}
+
 void range_compact(struct range_replica *replica, struct storage_batch *batch) {
     struct range_apply_state *state = &replica->apply.state;
     uint64_t held = state->applied.index - state->truncated.index;
-    bool pressed = held > 1 && shared_log_wants_cut(&replica->host.log);
+    bool pressed = is_pressed(replica, held);
     if (!pressed && held < compact_step(replica) + range_compact_tail(replica)) return;
     if (!has_advanced(replica)) return;
     if (replica->life == RANGE_INSTALLING)
