@@ -76,6 +76,18 @@ Test(range_import, an_entry_with_keys_of_another_range_is_void) {
     cr_assert_not(is_stored("x"));
 }
 
+Test(range_import, large_entries_do_not_stay_in_the_log) {
+    static const uint8_t value[256U << 10];
+    start();
+    for (unsigned key = 0; key < 8; key++) {
+        struct range_export_row row = put(solo_key('h', key));
+        row.value = slice_make(value, sizeof(value));
+        SOLO_EXPECT(solo_ask(import_of(row, false)), RANGE_REPLY_OK);
+    }
+    const struct range_apply_state *state = &solo_replica(SOLO_MIDDLE)->applied;
+    cr_assert_leq(state->applied.index - state->truncated.index, 2);
+}
+
 /* The router cuts an import at the end of a range, and both parts must be sound. */
 Test(range_import, can_be_cut_at_any_key) {
     struct prng prng;
