@@ -13,7 +13,6 @@ void route_search(struct router *router, struct route *route, uint64_t not_node)
     if (route->searching) return;
     route->searching = true;
     list_push_back(&router->searching, &route->in_searching);
-    route->rounds = 0;
     route->preferred_node = 0;
     /* The one that was believed to lead is asked last; without such, the search goes on where the
      * last one ended. */

@@ -8,6 +8,8 @@
 static void hear_leader(const struct router_part *part) {
     struct route *route = router_part_last_route(part);
     if (!route || router_part_bypasses_leader(part)) return;
+    /* Only now: under short deadlines no single search lasts until placement is asked. */
+    route->rounds = 0;
     if (route->searching || route->leader_node == 0) {
         route_found(part->call->router, route, part->node_id);
     } else if (route->leader_node == part->node_id) {
