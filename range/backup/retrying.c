@@ -70,14 +70,20 @@ static bool may_pass(enum status status) {
 
 static struct backup_object_result compare(const struct call *call,
                                            const struct backup_object_result *found) {
-    if (found->status != STATUS_OK && found->status != STATUS_NOT_FOUND) return *found;
-    if (found->status == STATUS_OK && slice_equal(found->bytes, call->bytes))
+    if (found->status != STATUS_OK) return *found;
+    if (slice_equal(found->bytes, call->bytes))
         return (struct backup_object_result){.status = STATUS_OK};
     return (struct backup_object_result){.status = STATUS_EXISTS, .error = "it already exists"};
 }
 
 static void on_result(void *ctx, const struct backup_object_result *result) {
+    static const struct backup_object_result pruned = {
+        .status = STATUS_BUSY, .error = "an object was removed while it was being stored"};
     struct call *call = ctx;
+    if (call->verb == COMPARE && result->status == STATUS_NOT_FOUND) {
+        call->verb = PUT;
+        result = &pruned;
+    }
     if (may_pass(result->status) && call->paused_us < call->owner->patience_us) {
         memory_free(call->error);
         call->error = memory_copy_text(result->error);

@@ -95,6 +95,10 @@ static void placement_answered(void *ctx, const struct control_reply *reply) {
         restore->retry_us = state->now_us + state->config.retry_us;
         if (reply->status != STATUS_BUSY || state->now_us > restore->step_us + QUIET_RETRIES_US)
             buf_assign(&restore->why, reply->text);
+    } else if (restore->step == CLOSE && restore->resumes && reply->status == STATUS_EXISTS) {
+        /* The last request of the killed run came late. FINISH refuses any other cause. */
+        restore->call = CALL_SUCCEEDED;
+        state->report.finished_before = true;
     } else {
         if (restore->step == CLOSE) state->report.begun = restore->resumes;
         backup_restoring_fail_with(state, reply->status, reply->text);
@@ -238,6 +242,7 @@ static enum step step_look(struct backup_restore *restore) {
 static enum step step_close(struct backup_restore *restore) {
     restore->state.report.begun = true;
     if (!ask_placement(restore, CONTROL_RESTORE_BEGIN)) return CLOSE;
+    if (restore->state.report.finished_before) return FINISH;
     restore->state.begun_ts = restore->facts.now_ts;
     return restore->resumes ? SPLIT : LOOK_AGAIN;
 }
