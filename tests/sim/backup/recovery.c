@@ -145,7 +145,8 @@ static void restore(struct recovery *recovery) {
 
 static bool is_at_rest(struct sim *sim) {
     return sim->errands == 0 && sim_operator_tidied(sim) && sim_rules_unlocked(sim) &&
-           sim_rules_none_frozen(sim) && sim_rules_converged(sim);
+           sim_rules_none_frozen(sim) && sim_rules_converged(sim) &&
+           sim_rules_removed_are_gone(sim);
 }
 
 static void judge_content(struct survey *survey) {
