@@ -85,10 +85,10 @@ Test(sim, restores_some_requests_and_loses_others) {
     cr_assert_eq(run(seed, "backup").trace_hash, result.trace_hash);
 }
 
-/* A killed run's last request comes late; the leader has moved, and the router's deadlines are
- * short; a fenced agent's piece is pruned between two attempts to store it. */
+/* A killed run's last request comes late, twice; the leader has moved, and the router's deadlines
+ * are short; a fenced agent's piece is pruned between two attempts to store it. */
 Test(sim, backs_up_and_restores_in_rare_orders_of_events) {
-    static const uint64_t seeds[] = {100121, 100325, 100797};
+    static const uint64_t seeds[] = {100121, 200709, 100325, 100797};
     for (size_t i = 0; i < sizeof(seeds) / sizeof(seeds[0]); i++)
         cr_assert_eq(run_for(seeds[i], "backup", 6000000).life.restores, 1);
 }

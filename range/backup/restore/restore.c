@@ -20,6 +20,7 @@
 
 /* Closing and opening wait for a heartbeat of each node, which is no trouble. */
 #define QUIET_RETRIES_US 15000000U
+#define RECHECK_US 1000000U
 
 enum step {
     OPEN,
@@ -51,6 +52,7 @@ struct backup_restore {
 
     struct control_facts facts; /* of placement's last answer */
     bool resumes;
+    uint64_t recheck_us; /* of those facts; UINT64_MAX: the question is under way */
     struct router_export *look;
     struct backup_layers layers;
     struct backup_sender sender;
@@ -287,6 +289,32 @@ static enum step step_write(struct backup_restore *restore) {
     return backup_prefix_poll(restore->prefix) ? OVER : WRITE;
 }
 
+/* ---- a cluster that opens meanwhile ---- */
+
+static bool is_importing(const struct backup_restore *restore) {
+    return restore->step == FILL || restore->step == SEAL;
+}
+
+static void recheck_answered(void *ctx, const struct control_reply *reply) {
+    struct backup_restore *restore = ctx;
+    restore->recheck_us = restore->state.now_us + RECHECK_US;
+    if (reply->status != STATUS_OK || reply->facts.restoring || !is_importing(restore)) return;
+    restore->state.report.finished_before = true;
+    restore->step = FINISH;
+    restore->call = CALL_NONE;
+}
+
+/* Another run, or a killed one's late request, may open the cluster. The nodes then refuse imports
+ * just as they do before they have heard of the restore, so only placement can tell. */
+static void recheck_in_trouble(struct backup_restore *restore) {
+    const struct backup_restoring *state = &restore->state;
+    if (!is_importing(restore) || !state->report.trouble || state->now_us < restore->recheck_us)
+        return;
+    restore->recheck_us = UINT64_MAX;
+    const struct control_request request = {.op = CONTROL_FACTS};
+    state->config.control->call(state->config.control, &request, recheck_answered, restore);
+}
+
 /* ---- the owner's side ---- */
 
 static enum step (*const steps[OVER])(struct backup_restore *) = {
@@ -311,6 +339,7 @@ uint64_t backup_restore_tick(struct backup_restore *restore, uint64_t now_us) {
         if (next == OVER) state->report.over = true;
     }
     backup_sender_tick(&restore->sender);
+    recheck_in_trouble(restore);
     return state->report.over ? UINT64_MAX : state->due_us;
 }
 
