@@ -5,7 +5,7 @@
 
 /* The pause of a watch that exports, after it has caught up with a busy range. Larger answers cost
  * the range less, but the effects ring must remember what happens meanwhile. */
-#define EXPORT_PAUSE_US 20000U
+#define EXPORT_PAUSE_US 100000U
 
 static void set_position(struct watch_piece *piece, const struct range_watch_position *position) {
     buf_assign(&piece->key, position->key);

@@ -123,7 +123,7 @@ Test(router_export, a_follower_keeps_its_place_within_a_key_and_pauses_when_it_h
     REPLY(sent, OK, .kind = RANGE_WATCH, .watch = &answer);
     cr_assert_eq(bytes, rows_of("ab").len);
     NOTHING_SENT();
-    wire_pass(50 * MS);
+    wire_pass(100 * MS);
     router_watch_turn(watch, wire.now_us);
     wire_step();
     cr_assert_eq(TAKE(1)->request.watch->position.after, 9);
