@@ -11,8 +11,8 @@
 
 /* In a process of its own, because simulated processes that end by a failed disk leave their memory
  * behind. */
-static struct sim_result run_for(uint64_t seed, const char *scenario, uint64_t hurt_us) {
-    struct sim_options options = {.seed = seed, .scenario = scenario, .hurt_us = hurt_us};
+static struct sim_result run(uint64_t seed, const char *scenario) {
+    struct sim_options options = {.seed = seed, .scenario = scenario, .hurt_us = 4000000};
     struct sim_result result = {0};
     int ends[2];
     log_set_level(LOG_NONE);
@@ -30,10 +30,6 @@ static struct sim_result run_for(uint64_t seed, const char *scenario, uint64_t h
     (void)close(ends[0]);
     (void)close(ends[1]);
     return result;
-}
-
-static struct sim_result run(uint64_t seed, const char *scenario) {
-    return run_for(seed, scenario, 4000000);
 }
 
 /* A failure that does not come back cannot be understood: one seed is one run, to the byte. */
@@ -83,14 +79,6 @@ Test(sim, restores_some_requests_and_loses_others) {
     cr_assert(result.life.requests_kept > 0 && result.life.requests_redone > 0);
     cr_assert_gt(result.life.plans_checked, 0);
     cr_assert_eq(run(seed, "backup").trace_hash, result.trace_hash);
-}
-
-/* A killed run's last request comes late, twice; the leader has moved, and the router's deadlines
- * are short; a fenced agent's piece is pruned between two attempts to store it. */
-Test(sim, backs_up_and_restores_in_rare_orders_of_events) {
-    static const uint64_t seeds[] = {100121, 200709, 100325, 100797};
-    for (size_t i = 0; i < sizeof(seeds) / sizeof(seeds[0]); i++)
-        cr_assert_eq(run_for(seeds[i], "backup", 6000000).life.restores, 1);
 }
 
 Test(sim, forms_groups) {

@@ -216,3 +216,19 @@ Test(backup_chain, verify_is_not_misled_by_a_prune_beside_it) {
         cr_assert_eq(wait_for(&pruning), STATUS_OK);
     }
 }
+
+static void on_stored(void *ctx, const struct backup_object_result *result) {
+    on_answer(ctx, result->status, "");
+}
+
+Test(backup_chain, a_piece_that_is_pruned_between_two_attempts_is_stored_again) {
+    const struct slice bytes = SLICE_LITERAL("rows");
+    struct answer stored = {0};
+    memory_objects_set(store, "piece/a", bytes); /* by an attempt whose answer was lost */
+    config.objects->put(config.objects, "piece/a", bytes, on_stored, &stored);
+    while (store->calls_made < 2)
+        cr_assert(turn());
+    memory_objects_erase(store, "piece/a");
+    cr_assert_eq(wait_for(&stored), STATUS_OK);
+    cr_assert_not_null(memory_objects_find(store, "piece/a"));
+}

@@ -234,6 +234,28 @@ Test(backup_restore, resumes_its_own_moment_though_the_backup_has_grown) {
     expect_state_at(2);
 }
 
+static void expect_end_once_opened(void) {
+    site.facts.restoring = false;
+    range_store_set_restore_phase(solo.store, 2);
+    expect_end(STATUS_OK, "");
+    cr_assert(site.report.finished_before);
+}
+
+Test(backup_restore, ends_if_another_run_opens_the_cluster_during_its_imports) {
+    back_up_letters();
+    run_until_some_are_checked();
+    expect_end_once_opened();
+}
+
+Test(backup_restore, ends_if_another_run_opens_the_cluster_while_it_plans) {
+    back_up_letters();
+    run_until_some_are_checked();
+    site_begin();
+    while (!site.report.begun)
+        cr_assert(site_turn());
+    expect_end_once_opened();
+}
+
 Test(backup_restore, a_row_that_was_not_imported_keeps_the_cluster_closed) {
     back_up_letters();
     run_until_some_are_checked();

@@ -64,7 +64,9 @@ static void cancel(struct backup_control *self, void *ctx) {
 
 static void answer_control(void) {
     enum control_op op = asked.request.op;
-    if (op != CONTROL_FACTS) {
+    bool finished = op == CONTROL_RESTORE_BEGIN && !site.facts.restoring &&
+                    site.facts.restore_id == asked.request.restore_id;
+    if (op != CONTROL_FACTS && !finished) {
         site.facts.restoring = op == CONTROL_RESTORE_BEGIN;
         site.facts.restore_id = op == CONTROL_RESTORE_CANCEL ? 0 : asked.request.restore_id;
         range_store_set_restore_phase(solo.store, site.facts.restoring ? 1 : 2);
@@ -72,7 +74,8 @@ static void answer_control(void) {
     site.facts.now_ts = solo.next_ts++;
     control_done_fn *done = asked.done;
     asked.done = NULL;
-    done(asked.ctx, &(struct control_reply){.facts = site.facts});
+    done(asked.ctx, &(struct control_reply){.status = finished ? STATUS_EXISTS : STATUS_OK,
+                                            .facts = site.facts});
 }
 
 /* ---- the restore ---- */

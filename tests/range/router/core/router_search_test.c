@@ -67,6 +67,18 @@ Test(router_search, placement_is_asked_at_once_where_a_new_node_is) {
     cr_assert_eq(wire.lack.kind, ROUTER_LACKS_CHANGES);
 }
 
+Test(router_search, calls_with_short_deadlines_together_get_placement_asked) {
+    for (uint64_t node = 1; node <= 3; node++)
+        wire.send_status[node] = STATUS_UNAVAILABLE;
+    wire.timeout_us = 100 * MS;
+    for (int call = 0; call < 10; call++) {
+        wire_get("a");
+        for (int ms = 0; ms < 150; ms++)
+            wire_pass(MS);
+    }
+    cr_assert_gt(wire.refreshes, 0);
+}
+
 Test(router_search, a_hint_is_followed_once) {
     REPLY(begin_search(), NOT_LEADER, .leader_node = 4);
     REPLY(TAKE(4), NOT_LEADER);
