@@ -20,7 +20,7 @@ HEADROOM_BYTES = 24 << 20  # free above the reserve at the start
 # A follower that lags takes its backlog in a burst, before it looks at its disk again. Half of the
 # reserve must hold that burst and a compaction, which 12 MB do not.
 FOLLOWER_DISK_BYTES = 384 << 20
-VALUE = b"x" * 300000
+VALUE = os.urandom(300000)  # the engine compresses its tables
 SMALL_BUFFERS = ["--write-buffer-bytes", 1 << 20]
 
 
@@ -81,7 +81,7 @@ class FullDisk(unittest.TestCase):
         for i in range(400):
             if not node.running():
                 break
-            tries(lambda i=i: self.put(b"full/%d" % i, b"x" * 1000000))
+            tries(lambda i=i: self.put(b"full/%d" % i, os.urandom(1000000)))
         self.assertFalse(node.running(), "400 MB do not fit on 96 MB")
         node.wait()
         self.assertIn("space", node.log().strip().splitlines()[-1])
