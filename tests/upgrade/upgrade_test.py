@@ -483,7 +483,8 @@ def backups(options):
 
 
 SCENARIOS = {"rolling": lambda options: Rolling(options).run(),
-             "contended": lambda options: Contended(options).run(), "cold": cold, "backups": backups}
+             "contended": lambda options: Contended(options).run(), "cold": cold,
+             "backups": backups}
 
 
 def main():
