@@ -399,6 +399,8 @@ void raft_ready(struct raft *raft, struct raft_ready *ret_ready);
 void raft_append_done(struct raft *raft, const struct raft_append *append);
 /* Applied up to index; payload_bytes is what the entries held (apply_bytes_max accounting). */
 void raft_apply_done(struct raft *raft, uint64_t index, size_t payload_bytes);
+/* Replaces raft_config.cache_bytes_max, from the next entry that is stored or applied. */
+void raft_set_cache_bytes_max(struct raft *raft, size_t bytes);
 /* Entries that were not at hand (raft_storage) may be so now: the next ready work asks again. */
 void raft_ask_again(struct raft *raft);
 

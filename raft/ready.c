@@ -286,6 +286,10 @@ void raft_apply_done(struct raft *raft, uint64_t index, size_t payload_bytes) {
     retire_apply_works(raft, index);
 }
 
+void raft_set_cache_bytes_max(struct raft *raft, size_t bytes) {
+    raft->log.cache_bytes_max = bytes;
+}
+
 void raft_ask_again(struct raft *raft) {
     raft_core_log_applied_to(&raft->log, raft->log.applied, 0); /* ends a pause */
     if (raft->role == RAFT_LEADER && !raft_quiet(raft)) raft->appends_wanted = true;

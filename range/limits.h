@@ -115,6 +115,8 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
  */
 #define RANGE_CACHE_BYTES_MAX (256u << 10)
 #define RANGE_CACHE_APPLIED_BYTES_MAX 256u
+/* A restore fills one range at a time, with entries that are too large for the bound above. */
+#define RANGE_CACHE_RESTORING_BYTES_MAX (12u << 20)
 
 /* ---- reads ---- */
 #define RANGE_READ_ROUNDS_MAX 8u /* ReadIndex contexts of one range under way */

@@ -77,6 +77,7 @@ range_sources = files(
   'read/watch_events.c',
   'read/watch_index.c',
   'import/import.c',
+  'import/rows.c',
   'repair/maintenance.c',
   'repair/raise_epoch.c',
   'repair/unsafe_recovery.c',

@@ -137,7 +137,8 @@ enum status storage_ingest_new(struct storage_engine *engine,
 enum status storage_ingest_add(struct storage_ingest *ingest, enum storage_family family,
                                struct slice key, struct slice value) MUST_CHECK;
 /* After the last addition: what was added will take the place of all that is in `spans`. Every
- * added key must lie in one. Takes as long as it takes to write the additions to the disk. */
+ * added key must lie in one. Without spans nothing is cleared, and the additions join what is
+ * there. Takes as long as it takes to write the additions to the disk. */
 enum status storage_ingest_prepare(struct storage_ingest *ingest, const struct storage_span *spans,
                                    size_t span_count) MUST_CHECK;
 /* Clears the spans, installs what was added, writes `batch` (left as it was); durable on return.

@@ -8,6 +8,7 @@
 
 #include "base/numbers.h"
 #include "range/gc/gc.h"
+#include "range/import/internal.h"
 #include "range/import_message.h"
 #include "range/read/read.h"
 #include "range/requests/requests.h"
@@ -70,31 +71,8 @@ bool range_import_alone(struct slice body) {
     return true;
 }
 
-static void put_rows(struct storage_batch *batch, struct slice rows) {
-    struct decoder in = decoder_make(rows);
-    struct range_export_row row;
-    struct buf key = {0}, value = {0};
-    while (range_export_row_decode(&in, &row)) {
-        buf_clear(&key);
-        if (row.kind == RANGE_EXPORT_RECORD) {
-            encode_u8(&key, MVCC_META_USER_KEYED);
-            mvcc_encode_key(&key, row.key);
-            buf_append(&key, row.id);
-            storage_batch_put(batch, STORAGE_META, slice_from_buf(&key), row.value);
-            continue;
-        }
-        mvcc_encode_version_key(&key, row.key, row.ts);
-        buf_clear(&value);
-        encode_u8(&value, row.kind);
-        buf_append(&value, row.value);
-        storage_batch_put(batch, STORAGE_DATA, slice_from_buf(&key), slice_from_buf(&value));
-    }
-    buf_done(&key);
-    buf_done(&value);
-}
-
 static void take(struct range_replica *replica, const struct range_import *import) {
-    put_rows(replica->worker->apply.batch, import->rows);
+    range_import_store_rows(replica, import->rows);
     replica->apply.state.last_commit_ts =
         max_u64(replica->apply.state.last_commit_ts, import->newest_ts);
     txn_apply_forget(replica->worker->apply.txn);

@@ -272,7 +272,8 @@ struct range_replica *range_size_tick(struct range_worker *worker) {
     if (sizes->job.busy) return NULL;
     struct range_replica *measured = sizes->survey ? end_if_over(sizes) : NULL;
     bool pressed = !list_empty(&sizes->urgent);
-    bool rested = worker->now_us >= sizes->rested_us;
+    /* A restore has made its splits, and leaves no garbage. */
+    bool rested = worker->now_us >= sizes->rested_us && !range_store_restoring(worker->store);
     if (!sizes->survey && pressed)
         begin(worker, &sizes->urgent);
     else if (!sizes->survey && rested && !list_empty(&sizes->leisurely))

@@ -40,6 +40,9 @@ static void release(const struct range_work *work) {
 static void take_work(struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
     struct raft_ready ready;
+    raft_set_cache_bytes_max(replica->raft, range_store_restoring(worker->store)
+                                                ? RANGE_CACHE_RESTORING_BYTES_MAX
+                                                : RANGE_CACHE_BYTES_MAX);
     raft_ready(replica->raft, &ready);
     send_messages(replica, ready.messages, ready.message_count);
     for (uint32_t i = 0; i < ready.read_state_count; i++)

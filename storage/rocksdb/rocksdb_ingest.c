@@ -70,6 +70,10 @@
 /* Holds the properties, the meta-index and the footer of a table: about 1 KiB. */
 #define TAIL_BYTES 8192
 
+/* A restore adds table after table. If one of at least a piece does not shrink by an eighth, so
+ * many of the next are not compressed: the attempt is a fifth of a node's work. */
+#define PLAIN_TABLES 7
+
 struct storage_rocksdb_ingest {
     struct storage_ingest base;
     struct storage_rocksdb *engine;
@@ -80,6 +84,7 @@ struct storage_rocksdb_ingest {
     uint64_t unsynced;  /* of them: since the staged file was last synced */
     uint8_t families;   /* prepared: those that have a file */
     uint64_t worked_us; /* for its preparation */
+    bool plain;         /* its table of data is not compressed */
     bool kept;          /* a mark may refer to the files: they must not be removed */
 };
 
@@ -153,6 +158,8 @@ enum status storage_rocksdb_ingest_new(struct storage_engine *base,
     ingest->engine = engine;
     ingest->id = atomic_fetch_add(&engine->next_ingest_id, 1);
     ingest->env_options = rocksdb_envoptions_create();
+    ingest->plain = atomic_load(&engine->plain_tables_left) > 0 &&
+                    atomic_fetch_sub(&engine->plain_tables_left, 1) > 0;
     *ret_ingest = &ingest->base;
     return STATUS_OK;
 }
@@ -162,7 +169,9 @@ static enum status writer_for(struct storage_rocksdb_ingest *ingest, enum storag
     rocksdb_sstfilewriter_t **writer = &ingest->writers[family];
     if (!*writer) {
         *writer = rocksdb_sstfilewriter_create(ingest->env_options,
-                                               ingest->engine->family_options[family]);
+                                               ingest->plain && family == STORAGE_DATA
+                                                   ? ingest->engine->plain_data_options
+                                                   : ingest->engine->family_options[family]);
         struct buf path = {0};
         char *error = NULL;
         rocksdb_sstfilewriter_open(*writer, file_path(&path, ingest->engine, ingest->id, family),
@@ -310,6 +319,14 @@ static enum status finish_files(struct storage_rocksdb_ingest *ingest) {
     return status;
 }
 
+static void judge_compression(const struct storage_rocksdb_ingest *ingest) {
+    if (ingest->plain || !ingest->writers[STORAGE_DATA] || ingest->bytes < PIECE_BYTES) return;
+    uint64_t file_bytes = 0;
+    rocksdb_sstfilewriter_file_size(ingest->writers[STORAGE_DATA], &file_bytes);
+    if (file_bytes > ingest->bytes / 8 * 7)
+        atomic_store(&ingest->engine->plain_tables_left, PLAIN_TABLES);
+}
+
 enum status storage_rocksdb_ingest_prepare(struct storage_ingest *base,
                                            const struct storage_span *spans, size_t span_count) {
     struct storage_rocksdb_ingest *ingest = CONTAINER_OF(base, struct storage_rocksdb_ingest, base);
@@ -320,6 +337,7 @@ enum status storage_rocksdb_ingest_prepare(struct storage_ingest *base,
     if (status == STATUS_OK) status = finish_files(ingest);
     if (status != STATUS_OK)
         return storage_rocksdb_stop_writes(ingest->engine, status, "a bulk installation failed");
+    if (span_count == 0) judge_compression(ingest);
     ingest->worked_us = clock_monotonic_us(clock_system()) - began_us;
     return STATUS_OK;
 }

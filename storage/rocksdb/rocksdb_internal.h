@@ -127,6 +127,8 @@ struct storage_rocksdb {
 
     _Atomic uint64_t next_ingest_id;
     _Atomic uint32_t open_ingests;
+    _Atomic int32_t plain_tables_left;     /* that are staged without an attempt to compress them */
+    rocksdb_options_t *plain_data_options; /* for those */
     struct storage_rocksdb_ingest_hook ingest_hook; /* unset in production */
 };
 

@@ -162,6 +162,9 @@ static void make_families(struct storage_rocksdb *engine, uint64_t buffer_bytes)
         engine->family_options[family] = options;
     }
 
+    engine->plain_data_options = rocksdb_options_create_copy(data);
+    rocksdb_options_set_compression(engine->plain_data_options, rocksdb_no_compression);
+
     storage_rocksdb_forget_configure(engine, STORAGE_DATA);
     storage_rocksdb_forget_configure(engine, STORAGE_META);
 
@@ -224,6 +227,7 @@ void storage_rocksdb_free_options(struct storage_rocksdb *engine) {
     rocksdb_writeoptions_destroy(engine->buffered);
     for (unsigned family = 0; family < STORAGE_ROCKSDB_FAMILY_COUNT; family++)
         rocksdb_options_destroy(engine->family_options[family]);
+    rocksdb_options_destroy(engine->plain_data_options);
     rocksdb_options_destroy(engine->options);
     rocksdb_cache_destroy(engine->block_cache);
 }

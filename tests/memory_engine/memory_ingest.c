@@ -54,7 +54,7 @@ static void check_added_in_spans(const struct memory_batch *added, const struct 
 enum status memory_ingest_prepare(struct storage_ingest *base, const struct storage_span *spans,
                                   size_t span_count) {
     struct memory_ingest *ingest = CONTAINER_OF(base, struct memory_ingest, base);
-    check_added_in_spans(ingest->added, spans, span_count);
+    if (span_count > 0) check_added_in_spans(ingest->added, spans, span_count);
     for (size_t i = 0; i < span_count; i++)
         memory_batch_delete_range(&ingest->cleared->base, spans[i].family, spans[i].begin,
                                   spans[i].end);

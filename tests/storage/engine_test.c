@@ -255,6 +255,21 @@ ENGINE_TEST(ingest_replaces_its_spans_only) {
     cr_assert_str_eq(get(harness, NULL, STORAGE_DATA, "c"), "later");
 }
 
+ENGINE_TEST(ingest_without_spans_joins_what_is_there) {
+    put(harness, STORAGE_DATA, "b", "old");
+    put(harness, STORAGE_DATA, "c", "between");
+    struct storage_ingest *ingest = NULL;
+    cr_assert_eq(storage_ingest_new(harness->engine, &ingest), STATUS_OK);
+    cr_assert_eq(storage_ingest_add(ingest, STORAGE_DATA, TEXT("b"), TEXT("new")), STATUS_OK);
+    cr_assert_eq(storage_ingest_add(ingest, STORAGE_DATA, TEXT("d"), TEXT("new")), STATUS_OK);
+    cr_assert_eq(storage_ingest_commit(ingest, NULL, 0, harness->batch), STATUS_OK);
+    storage_ingest_free(ingest);
+    for (int round = 0; round < 2; round++) {
+        cr_assert_str_eq(dump(harness, NULL, STORAGE_DATA, "", "", false), "b=new c=between d=new");
+        harness_reopen(harness);
+    }
+}
+
 /* The last range has no end; and a second snapshot may come over the first. */
 ENGINE_TEST(ingest_replaces_an_open_span_again_and_again) {
     put(harness, STORAGE_DATA, "a", "neighbour");

@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "range/router/export.h"
 
-#define IMPORTS_MAX 8U
+#define IMPORTS_MAX 4U
 #define SPANS_MAX 4U
 
 struct span {

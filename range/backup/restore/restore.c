@@ -350,7 +350,7 @@ struct backup_restore_report backup_restore_report(const struct backup_restore *
 static struct backup_restore_config with_defaults(struct backup_restore_config config) {
     if (!config.split_bytes) config.split_bytes = 48U << 20;
     if (!config.check_bytes) config.check_bytes = 8U << 20;
-    if (!config.batch_bytes) config.batch_bytes = 256U << 10;
+    if (!config.batch_bytes) config.batch_bytes = config.prefix.len ? 256U << 10 : 2816U << 10;
     if (!config.fan_in) config.fan_in = 64;
     if (!config.retry_us) config.retry_us = 50000;
     if (config.into.len == 0) config.into = config.prefix;

@@ -38,7 +38,7 @@ struct backup_restore_config {
     /* 0 for the defaults. */
     uint64_t split_bytes; /* of rows in a new range: 48 MiB */
     uint32_t check_bytes; /* of rows under one hash: 8 MiB */
-    uint32_t batch_bytes; /* of rows in a request: 256 KiB */
+    uint32_t batch_bytes; /* of rows in a request: 2.75 MiB, for a prefix 256 KiB */
     uint32_t fan_in;      /* increments that are read at once, at least 2: 64 */
     uint32_t retry_us;    /* the pause after a failure: 50 ms */
 };
