@@ -63,9 +63,13 @@ bool range_descriptor_equal(const struct range_descriptor *a, const struct range
 /* Keys that belong together: what a key has up to its second '/', that one included; a key with
  * fewer of them belongs to nobody. Ranges are not cut within a group of their own accord, since a
  * write has to find all its keys in one range: issuer/MUNI-77/exposure and
- * issuer/MUNI-77/reservation/R-1 stay neighbours. Borrows from the key. */
+ * issuer/MUNI-77/reservation/R-1 stay neighbours. A key that begins with a slash is a path, such as
+ * all those of Kubernetes, and has no group. The reserved keys are one group. Borrows from the key.
+ */
 struct slice range_key_group(struct slice key);
-/* 0: the key has too few slashes, and is a group of its own. */
+/* What the heat map shows of a key, a path too: nothing behind its second '/'. */
+struct slice range_key_label(struct slice key);
+/* 0: the key is a group of its own. */
 size_t range_key_group_len(struct slice key);
 
 void range_descriptor_encode(struct buf *out, const struct range_descriptor *descriptor);

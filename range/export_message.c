@@ -1,6 +1,7 @@
 #include "range/export_message.h"
 
 #include "base/assert.h"
+#include "storage/row_meta.h"
 
 #define NEWEST_ONLY 1U
 #define RECORDS 2U
@@ -9,6 +10,17 @@ int range_export_row_compare(const struct range_export_row *a, const struct rang
     int order = slice_compare(a->key, b->key);
     if (order == 0) order = slice_compare(a->id, b->id);
     return order != 0 ? order : (a->ts < b->ts) - (a->ts > b->ts);
+}
+
+bool range_export_row_user_value(const struct range_export_row *row, struct slice *ret_value) {
+    struct decoder in = decoder_make(row->value);
+    if (row->kind == RANGE_EXPORT_TRACKED)
+        (void)mvcc_meta_decode(&in); /* it is skipped */
+    else if (row->kind != RANGE_EXPORT_PUT)
+        return false;
+    if (in.failed) return false;
+    *ret_value = decode_fixed(&in, decoder_left(&in));
+    return true;
 }
 
 void range_export_row_encode(struct buf *out, const struct range_export_row *row) {

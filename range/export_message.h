@@ -17,6 +17,7 @@
 #define RANGE_EXPORT_RECORD 0U
 #define RANGE_EXPORT_PUT 1U
 #define RANGE_EXPORT_DELETION 2U
+#define RANGE_EXPORT_TRACKED 4U /* its `value` begins with the meta (storage/row_meta.h) */
 
 /* A version of a key, or a request record that lies with the key. It is stored as
  *   version, in `data`:  enc(key) ‖ ~ts        →  kind ‖ value
@@ -39,6 +40,9 @@ static inline bool range_export_row_same_slot(const struct range_export_row *a,
                                               const struct range_export_row *b) {
     return slice_equal(a->key, b->key) && slice_equal(a->id, b->id);
 }
+
+/* What a reader sees of a put, plain or tracked. False: it is neither, or it is damaged. */
+bool range_export_row_user_value(const struct range_export_row *row, struct slice *ret_value);
 
 void range_export_row_encode(struct buf *out, const struct range_export_row *row);
 /* The row borrows from the input. False: the input has ended, or it is damaged and `failed`. */

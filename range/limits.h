@@ -252,12 +252,13 @@ _Static_assert(RANGE_PENDING_BYTES_MAX + RANGE_LOCK_WAIT_BYTES_MAX + TXN_COMMAND
                "what the range admits, its log takes: the queue is the bound that answers BUSY");
 _Static_assert(TXN_COMMAND_BYTES_MAX + (1u << 20) <= RANGE_FRAME_BYTES_MAX,
                "the largest command travels in one frame, as a request and as a log entry");
-_Static_assert(RANGE_REPLY_BYTES_MAX + TXN_VALUE_BYTES_MAX + RANGE_FRAME_FLUSH_BYTES <=
+_Static_assert(RANGE_REPLY_BYTES_MAX + TXN_TRACKED_VALUE_BYTES_MAX + RANGE_FRAME_FLUSH_BYTES <=
                    RANGE_FRAME_BYTES_MAX,
                "a frame that is not yet flushed has room for the largest reply");
 _Static_assert(RANGE_REPLY_BYTES_MAX + TXN_VALUE_BYTES_MAX <= (4u << 20),
                "whatever a page ends with, a client with gRPC's own limit takes it");
-_Static_assert(RANGE_SNAPSHOT_CHUNK_BYTES + 2u * TXN_VALUE_BYTES_MAX <= RANGE_FRAME_BYTES_MAX,
+_Static_assert(RANGE_SNAPSHOT_CHUNK_BYTES + 2u * TXN_TRACKED_VALUE_BYTES_MAX <=
+                   RANGE_FRAME_BYTES_MAX,
                "a chunk may pass its size by one record");
 _Static_assert(RANGE_APPEND_BYTES_MAX + TXN_COMMAND_BYTES_MAX + RANGE_FRAME_FLUSH_BYTES <=
                    RANGE_FRAME_BYTES_MAX,

@@ -1,6 +1,7 @@
 #include "range/permissions.h"
 
 #include "base/log.h"
+#include "txn/reserved.h"
 #include "txn/status_probe.h"
 
 bool range_permits_key(struct range_permission_check *check, enum access_permission permission,
@@ -52,6 +53,10 @@ static bool permits_op(struct range_permission_check *check, const struct txn_op
            (blind || range_permits_key(check, ACCESS_READ, op->key));
 }
 
+static bool is_exempt(const struct txn_command *command, struct slice key) {
+    return command->reserved && txn_key_is_reserved(key);
+}
+
 bool range_permits_command(struct range_permission_check *check,
                            const struct txn_command *command) {
     /* Even a command that changes no key fills the log, may lock, and leaves a request record. */
@@ -60,9 +65,12 @@ bool range_permits_command(struct range_permission_check *check,
     /* A user who has lost a permission can still learn what became of an earlier write. */
     if (command->request_id.len > 0 && txn_is_status_probe(command)) return true;
     for (uint32_t i = 0; i < command->op_count; i++)
-        if (!permits_op(check, &command->ops[i])) return false;
+        if (!is_exempt(command, command->ops[i].key) && !permits_op(check, &command->ops[i]))
+            return false;
     for (uint32_t i = 0; i < command->guard_count; i++)
-        if (!permits_guard(check, &command->guards[i], command->request_id)) return false;
+        if (!is_exempt(command, command->guards[i].key) &&
+            !permits_guard(check, &command->guards[i], command->request_id))
+            return false;
     return true;
 }
 

@@ -49,6 +49,10 @@
  *   LOCKED, DENIED        likewise
  *   others                nothing
  *
+ * Options: bit 0 with_meta, bit 1 count_only, bit 2 reserved. A reply to GET or SCAN repeats the
+ * first two behind its kind, which then has bit 6. With the first, each version above 0 is followed
+ * by the row's meta (storage/row_meta.h). With the second, count varint comes before row_count.
+ *
  * The length before a call is a fixed u32, because it is filled in after the call was written in
  * place. */
 #include "range/request.h"
@@ -58,6 +62,10 @@
 
 #define LENGTH_BYTES 4u
 #define KIND_HAS_USER 0x80u
+#define KIND_HAS_OPTIONS 0x40u
+#define OPTION_META 1u
+#define OPTION_COUNT_ONLY 2u
+#define OPTION_RESERVED 4u
 #define SCAN_REVERSE 1u
 #define SCAN_KEYS_ONLY 2u
 #define MODE_MAX_AGE 0x80u
@@ -131,15 +139,36 @@ static void encode_watch(struct buf *frame, const struct range_watch_question *w
     if (watch->exports) encode_bytes(frame, watch->position.within);
 }
 
-void range_request_encode(struct buf *frame, const struct range_request *request) {
-    size_t length_at = call_begin(frame);
+static uint8_t options_allowed(unsigned kind) {
+    if (kind == RANGE_SCAN) return OPTION_META | OPTION_COUNT_ONLY | OPTION_RESERVED;
+    if (kind == RANGE_GET || kind == RANGE_WATCH) return OPTION_META | OPTION_RESERVED;
+    return kind >= RANGE_GET && kind <= RANGE_IMPORT ? OPTION_RESERVED : 0;
+}
+
+static uint8_t options_of(const struct range_request *request) {
+    bool with_meta = request->kind == RANGE_WATCH ? request->watch->with_meta : request->with_meta;
+    uint8_t options = (with_meta ? OPTION_META : 0) |
+                      (request->count_only ? OPTION_COUNT_ONLY : 0) |
+                      (request->reserved ? OPTION_RESERVED : 0);
+    return options ? options & options_allowed(request->kind) : 0;
+}
+
+static void encode_head(struct buf *frame, const struct range_request *request) {
+    uint8_t options = options_of(request);
     encode_varint(frame, request->call_id);
-    encode_u8(frame, (uint8_t)(request->kind | (request->user.len > 0 ? KIND_HAS_USER : 0)));
+    encode_u8(frame, (uint8_t)(request->kind | (request->user.len > 0 ? KIND_HAS_USER : 0) |
+                               (options ? KIND_HAS_OPTIONS : 0)));
     encode_varint(frame, request->range_id);
     encode_varint(frame, request->epoch.conf_version);
     encode_varint(frame, request->epoch.span_version);
     encode_varint(frame, request->timeout_us);
     if (request->user.len > 0) encode_bytes(frame, request->user);
+    if (options) encode_u8(frame, options);
+}
+
+void range_request_encode(struct buf *frame, const struct range_request *request) {
+    size_t length_at = call_begin(frame);
+    encode_head(frame, request);
     switch (request->kind) {
     case RANGE_GET:
         ASSERT_CMP(request->key_count, <=, RANGE_GET_KEYS_MAX);
@@ -201,13 +230,20 @@ static void encode_descriptor(struct buf *frame, const struct range_descriptor *
 
 static void encode_rows(struct buf *frame, const struct range_reply *reply) {
     bool scan = reply->kind == RANGE_SCAN;
+    if (reply->with_meta || reply->count_only) {
+        frame->data[frame->len - 1] |= KIND_HAS_OPTIONS;
+        encode_u8(frame, (reply->with_meta ? OPTION_META : 0) |
+                             (reply->count_only ? OPTION_COUNT_ONLY : 0));
+    }
     if (scan) encode_u8(frame, reply->more ? REPLY_MORE : 0);
     if (scan && reply->more) encode_bytes(frame, reply->resume);
+    if (reply->count_only) encode_varint(frame, reply->count);
     encode_varint(frame, reply->row_count);
     for (uint32_t i = 0; i < reply->row_count; i++) {
         const struct range_row *row = &reply->rows[i];
         if (scan) encode_bytes(frame, row->key);
         encode_varint(frame, row->version);
+        if (reply->with_meta && row->version > 0) mvcc_meta_encode(frame, &row->meta);
         if (scan || row->version > 0) encode_bytes(frame, row->value);
     }
     if (reply->dated) encode_varint(frame, reply->as_of);
@@ -432,6 +468,7 @@ static void decode_watch(struct decoder *in, struct arena *arena, struct range_r
     uint8_t flags = decode_u8(in);
     if (flags > WATCH_EXPORTS) in->failed = true;
     watch->previous_values = flags & WATCH_PREVIOUS_VALUES;
+    watch->with_meta = request->with_meta;
     watch->exports = flags & WATCH_EXPORTS;
     decode_position(in, watch->exports, &watch->position);
     request->watch = watch;
@@ -442,6 +479,22 @@ static struct slice decode_user(struct decoder *in) {
     struct slice user = decode_bytes(in);
     if (user.len == 0 || user.len > ACCESS_NAME_BYTES_MAX) in->failed = true;
     return user;
+}
+
+static uint8_t decode_options(struct decoder *in, uint8_t allowed) {
+    uint8_t options = decode_u8(in);
+    if (options == 0 || (options & ~allowed)) in->failed = true;
+    return options;
+}
+
+static void decode_request_options(struct decoder *in, struct range_request *request) {
+    request->kind &= ~KIND_HAS_OPTIONS;
+    uint8_t allowed = options_allowed(request->kind);
+    if (allowed == 0) return; /* an unknown kind */
+    uint8_t options = decode_options(in, allowed);
+    request->with_meta = options & OPTION_META;
+    request->count_only = options & OPTION_COUNT_ONLY;
+    request->reserved = options & OPTION_RESERVED;
 }
 
 enum status range_request_decode(struct slice call, struct arena *arena,
@@ -455,6 +508,7 @@ enum status range_request_decode(struct slice call, struct arena *arena,
     request->epoch.span_version = decode_varint(&in);
     request->timeout_us = decode_varint(&in);
     if (kind & KIND_HAS_USER) request->user = decode_user(&in);
+    if (kind & KIND_HAS_OPTIONS) decode_request_options(&in, request);
     if (in.failed) return STATUS_CORRUPTION;
     switch (request->kind) {
     case RANGE_GET:
@@ -507,6 +561,7 @@ static void decode_rows(struct decoder *in, struct arena *arena, struct range_re
         if (reply->more) reply->resume = decode_bytes(in);
         if (reply->more && reply->resume.len == 0) in->failed = true; /* everything ends there */
     }
+    if (reply->count_only) reply->count = decode_varint(in);
     uint32_t max = scan ? RANGE_SCAN_ROWS_MAX : RANGE_GET_KEYS_MAX;
     if (!decode_count(in, max, &reply->row_count)) return;
     if (reply->row_count > 0)
@@ -516,6 +571,7 @@ static void decode_rows(struct decoder *in, struct arena *arena, struct range_re
         *row = (struct range_row){0};
         if (scan) row->key = decode_bytes(in);
         row->version = decode_varint(in);
+        if (reply->with_meta && row->version > 0) row->meta = mvcc_meta_decode(in);
         if (scan || row->version > 0) row->value = decode_bytes(in);
     }
     reply->dated = !in->failed && decoder_left(in) > 0;
@@ -571,9 +627,19 @@ static void decode_watch_reply(struct decoder *in, struct arena *arena, struct r
     reply->watch = watch;
 }
 
+static void decode_reply_options(struct decoder *in, struct range_reply *reply) {
+    reply->kind &= ~KIND_HAS_OPTIONS;
+    bool has_rows = reply->kind == RANGE_GET || reply->kind == RANGE_SCAN;
+    uint8_t options =
+        decode_options(in, has_rows ? options_allowed(reply->kind) & ~OPTION_RESERVED : 0);
+    reply->with_meta = options & OPTION_META;
+    reply->count_only = options & OPTION_COUNT_ONLY;
+}
+
 static enum status decode_result(struct decoder *in, struct arena *arena,
                                  struct range_descriptor *storage, struct range_reply *reply) {
     reply->kind = (enum range_request_kind)decode_u8(in);
+    if (reply->kind & KIND_HAS_OPTIONS) decode_reply_options(in, reply);
     switch (reply->kind) {
     case RANGE_GET:
     case RANGE_SCAN:

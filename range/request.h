@@ -4,10 +4,10 @@
  *   frame    version u8 ‖ (length u32 little-endian ‖ call)*
  *   request  call_id varint ‖ kind u8 ‖ range id varint ‖ epoch: conf_version varint, span_version
  *            varint ‖ timeout_us varint ‖ user (varint length, bytes), only with bit 7 of kind ‖
- *            body
+ *            options u8, only with bit 6 of kind ‖ body
  *   reply    call_id varint ‖ code u8 ‖ body
  *
- * A node that knows no users refuses a request with one, as of an unknown kind.
+ * A node that knows no users or no options refuses a request with them, as of an unknown kind.
  * Bodies are laid out in request.c. Decoded slices borrow from the frame. */
 #ifndef FLOTILLA_RANGE_REQUEST_H
 #define FLOTILLA_RANGE_REQUEST_H
@@ -94,6 +94,10 @@ struct range_request {
     struct slice start, end; /* SCAN, WATCH, EXPORT, IMPORT; empty end: to the range's end */
     bool reverse;
     bool keys_only;
+    /* Since cluster version 5: */
+    bool with_meta;      /* GET, SCAN: rows have `meta` */
+    bool count_only;     /* SCAN: the reply has `count` in place of rows */
+    bool reserved;       /* it may touch reserved keys */
     uint32_t row_limit;  /* SCAN; 0 or above RANGE_SCAN_ROWS_MAX: that maximum */
     uint32_t byte_limit; /* SCAN, of rows; 0 or above RANGE_REPLY_BYTES_MAX: that maximum */
     union {
@@ -154,7 +158,8 @@ struct range_replicas {
 struct range_row {
     struct slice key; /* SCAN; in GET the asked key's position is the row's position */
     struct slice value;
-    uint64_t version; /* commit timestamp; 0: absent (GET) */
+    uint64_t version;      /* commit timestamp; 0: absent (GET) */
+    struct mvcc_meta meta; /* if it was asked for; zeros: absent */
 };
 
 struct range_reply {
@@ -184,14 +189,16 @@ struct range_reply {
     };
     uint32_t row_count; /* GET: one per key, see RANGE_REPLY_BYTES_MAX; SCAN */
     struct range_row *rows;
-    bool more;      /* SCAN: a limit ended it, and there may be more, from `resume` on */
-    bool dated;     /* GET, SCAN: it was asked for as a stale read or at a timestamp */
+    bool more; /* SCAN: a limit ended it, and there may be more, from `resume` on */
+    bool with_meta, count_only; /* GET, SCAN: as it was asked */
+    bool dated;                 /* GET, SCAN: it was asked for as a stale read or at a timestamp */
     uint64_t as_of; /* dated: every write of the range up to this commit timestamp is shown, and
                        none above it; 0: the range had no write yet */
     struct txn_outcome outcome; /* WRITE */
     /* DESCRIBE: of a leader that may have been followed by another meanwhile. What is done about it
      * names the descriptor's epoch, and is refused if that is not the present one. */
     uint64_t term, commit_index;
+    uint64_t count; /* SCAN, count_only: of the keys up to `resume` */
     uint32_t progress_count;
     struct range_replica_progress *progress;
 };

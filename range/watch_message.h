@@ -6,13 +6,15 @@
  *
  *   position  after varint ‖ until varint ‖ key ‖ key_after varint, the last two only when until >
  * 0 event     key ‖ version varint ‖ flags u8 (bit 0 deleted) ‖ value, unless deleted ‖
- *             previous_version varint ‖ previous_value
+ *             previous_version varint ‖ previous_value ‖ meta, with bit 1 of the flags ‖
+ *             previous_meta, with bit 2
  *   (keys and values: varint length, bytes) */
 #ifndef FLOTILLA_RANGE_WATCH_MESSAGE_H
 #define FLOTILLA_RANGE_WATCH_MESSAGE_H
 
 #include "base/codec.h"
 #include "base/containers/arena.h"
+#include "storage/row_meta.h"
 
 #define RANGE_EVENTS_MAX 10000u /* in one answer */
 /* As `after`: from here on. The range answers at once where that is. */
@@ -39,11 +41,14 @@ struct range_event {
     /* Of the version before; 0: the key had none, or a deletion that is forgotten by now. */
     uint64_t previous_version;
     struct slice previous_value; /* where it was asked for, and was not a deletion */
+    /* If they were asked for. Zeros: a deletion; before it, the key was absent. */
+    struct mvcc_meta meta, previous_meta;
 };
 
 struct range_watch_question {
     struct range_watch_position position;
     bool previous_values; /* events have them, too */
+    bool with_meta;       /* likewise; cluster version 5 */
     bool exports;         /* it asks for rows in place of events; cluster version 5 */
 };
 

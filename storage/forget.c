@@ -123,10 +123,18 @@ static bool drops_version(struct storage_forget_judge *judge, struct slice key,
     return commit_ts < judge->point.requests || !mvcc_row_has_note(value);
 }
 
+uint64_t storage_short_records_end(uint64_t attempts) {
+    uint64_t life_ts = STORAGE_SHORT_LIFE_MS << MVCC_TS_COUNTER_BITS;
+    return attempts > life_ts ? attempts - life_ts : 0;
+}
+
 static bool drops_record(struct storage_forget_judge *judge, struct slice key, struct slice value) {
     struct mvcc_record record;
     if (!mvcc_expiring_record(key, value, &record)) return false;
     find_point(judge, record.encoded_key);
+    if (!record.is_mark && value.data[0] == STORAGE_RECORD_SHORT_LIVED &&
+        record.commit_ts < storage_short_records_end(judge->point.attempts))
+        return true;
     if (!record.is_mark) return record.commit_ts < judge->point.requests;
     return record.commit_ts < judge->point.marks || record.date_ts < judge->point.attempts;
 }

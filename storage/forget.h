@@ -52,4 +52,11 @@ void storage_forget_judge_done(struct storage_forget_judge *judge);
 bool storage_forget_judge_drops(struct storage_forget_judge *judge, struct slice key,
                                 struct slice value);
 
+/* The format version of a short-lived request record. It also ends once the bound for attempts has
+ * passed it by ten minutes, the longest deadline. */
+#define STORAGE_RECORD_SHORT_LIVED 3U
+#define STORAGE_SHORT_LIFE_MS UINT64_C(600000)
+/* Such records from before this timestamp bind nobody. */
+uint64_t storage_short_records_end(uint64_t attempts);
+
 #endif

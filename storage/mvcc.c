@@ -5,8 +5,9 @@
 #include "base/memory.h"
 #include "storage/limits.h"
 
-/* A put with a note, in its row; readers see an MVCC_PUT. */
+/* Puts with a note or with `meta`, in their rows; readers see an MVCC_PUT. */
 #define NOTED_PUT 3u
+#define TRACKED_PUT 4u
 
 /* enc: an escaped zero and the terminator, and the terminator's successor, which nothing encodes
  * to. */
@@ -170,6 +171,15 @@ void mvcc_put_noted(struct storage_batch *batch, struct slice user_key, uint64_t
     buf_done(&head);
 }
 
+void mvcc_put_tracked(struct storage_batch *batch, struct slice user_key, uint64_t commit_ts,
+                      const struct mvcc_meta *meta, struct slice value) {
+    struct buf head = {0};
+    encode_u8(&head, TRACKED_PUT);
+    mvcc_meta_encode(&head, meta);
+    put_row(batch, user_key, commit_ts, slice_from_buf(&head), SLICE_EMPTY, value);
+    buf_done(&head);
+}
+
 void mvcc_delete(struct storage_batch *batch, struct slice user_key, uint64_t commit_ts) {
     struct version_key key;
     version_key_init(&key, user_key, commit_ts);
@@ -184,18 +194,19 @@ static enum status decode_row(struct slice record, struct mvcc_version *version,
     struct decoder in = decoder_make(record);
     uint8_t kind = decode_u8(&in);
     struct slice note = kind == NOTED_PUT ? decode_bytes(&in) : SLICE_EMPTY;
+    version->meta = kind == TRACKED_PUT ? mvcc_meta_decode(&in) : (struct mvcc_meta){0};
     if (in.failed) return STATUS_CORRUPTION;
     version->value = slice_make(in.at, (size_t)(in.end - in.at));
-    version->kind = kind == NOTED_PUT ? MVCC_PUT : (enum mvcc_kind)kind;
+    version->kind = kind == NOTED_PUT || kind == TRACKED_PUT ? MVCC_PUT : (enum mvcc_kind)kind;
     *ret_note = note;
     if (version->kind == MVCC_DELETE)
         return version->value.len == 0 ? STATUS_OK : STATUS_CORRUPTION;
     return version->kind == MVCC_PUT ? STATUS_OK : STATUS_CORRUPTION;
 }
 
-static enum status decode_record(struct slice record, struct mvcc_version *version) {
+static enum status decode_record(struct slice row, struct mvcc_version *version) {
     struct slice note;
-    return decode_row(record, version, &note);
+    return decode_row(row, version, &note);
 }
 
 uint64_t mvcc_version_of(struct slice version_key) {
@@ -500,7 +511,7 @@ enum status mvcc_each_newest(const struct mvcc_reader *reader, struct slice star
 
 /* A row callback with what it needs to be called. */
 struct row_sink {
-    mvcc_row_fn *row;
+    mvcc_newest_fn *row;
     void *ctx;
     struct buf user_key; /* scratch */
     struct mvcc_pace *pace;
@@ -519,7 +530,8 @@ static bool emit(struct walk *walk, struct row_sink *sink, uint64_t commit_ts,
     if (walk->status != STATUS_OK) return false;
     if (version.kind == MVCC_DELETE) return true;
     if (!walk_decode_key(walk, &sink->user_key)) return false;
-    return sink->row(sink->ctx, slice_from_buf(&sink->user_key), commit_ts, version.value);
+    version.commit_ts = commit_ts;
+    return sink->row(sink->ctx, slice_from_buf(&sink->user_key), &version);
 }
 
 /* The walk stands on the newest version of the key that it remembers. */
@@ -592,9 +604,9 @@ static void scan_backward(struct walk *walk, uint64_t read_ts, struct row_sink *
     buf_done(&record);
 }
 
-enum status mvcc_scan(const struct mvcc_reader *reader, struct slice start, struct slice end,
-                      uint64_t read_ts, bool reverse, mvcc_row_fn *row, void *ctx,
-                      struct mvcc_pace *pace) {
+enum status mvcc_scan_versions(const struct mvcc_reader *reader, struct slice start,
+                               struct slice end, uint64_t read_ts, bool reverse,
+                               mvcc_newest_fn *row, void *ctx, struct mvcc_pace *pace) {
     struct walk walk;
     struct row_sink sink = {.row = row, .ctx = ctx, .pace = pace};
     if (pace) buf_clear(&pace->resume);
@@ -610,6 +622,23 @@ enum status mvcc_scan(const struct mvcc_reader *reader, struct slice start, stru
     walk_done(&walk);
     buf_done(&sink.user_key);
     return status;
+}
+
+struct value_sink {
+    mvcc_row_fn *row;
+    void *ctx;
+};
+
+static bool emit_value(void *ctx, struct slice user_key, const struct mvcc_version *version) {
+    const struct value_sink *sink = ctx;
+    return sink->row(sink->ctx, user_key, version->commit_ts, version->value);
+}
+
+enum status mvcc_scan(const struct mvcc_reader *reader, struct slice start, struct slice end,
+                      uint64_t read_ts, bool reverse, mvcc_row_fn *row, void *ctx,
+                      struct mvcc_pace *pace) {
+    struct value_sink sink = {row, ctx};
+    return mvcc_scan_versions(reader, start, end, read_ts, reverse, emit_value, &sink, pace);
 }
 
 /* ---- history ---- */

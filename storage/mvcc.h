@@ -4,6 +4,7 @@
  *                                                           or  2                           delete
  *                                                           or  3 ‖ length of the note (varint) ‖
  *                                                               note ‖ value        put with a note
+ *                                                           or  4 ‖ row_meta.h ‖ value  tracked put
  *   lock:  enc(user key) ‖ which lock                         →  lock record (txn/)
  *   meta:  0x01 ‖ enc(user key) ‖ tag ‖ request id             →  request record (txn/)
  *          0x00 ‖ ...                                          →  node-local records (range/)
@@ -22,6 +23,7 @@
 
 #include "base/containers/arena.h"
 #include "storage/engine.h"
+#include "storage/row_meta.h"
 
 /* A timestamp of the oracle: milliseconds << 18 | counter. 0 is before everything. */
 #define MVCC_TS_MAX UINT64_MAX
@@ -61,6 +63,8 @@ void mvcc_put(struct storage_batch *batch, struct slice user_key, uint64_t commi
               struct slice value);
 void mvcc_put_noted(struct storage_batch *batch, struct slice user_key, uint64_t commit_ts,
                     struct slice note, struct slice value);
+void mvcc_put_tracked(struct storage_batch *batch, struct slice user_key, uint64_t commit_ts,
+                      const struct mvcc_meta *meta, struct slice value);
 void mvcc_delete(struct storage_batch *batch, struct slice user_key, uint64_t commit_ts);
 
 /* Of raw rows, for who rewrites tables (forget.h): the commit timestamp in a data key; whether a
@@ -88,7 +92,8 @@ uint64_t mvcc_transaction_date(const uint8_t id[MVCC_TRANSACTION_ID_BYTES]);
 struct mvcc_version {
     uint64_t commit_ts;
     enum mvcc_kind kind;
-    struct slice value; /* borrowed as the function says */
+    struct slice value;    /* borrowed as the function says */
+    struct mvcc_meta meta; /* as it is stored */
 };
 
 struct mvcc_reader {
@@ -154,6 +159,10 @@ typedef bool mvcc_row_fn(void *ctx, struct slice user_key, uint64_t commit_ts, s
 enum status mvcc_scan(const struct mvcc_reader *reader, struct slice start, struct slice end,
                       uint64_t read_ts, bool reverse, mvcc_row_fn *row, void *ctx,
                       struct mvcc_pace *pace) MUST_CHECK;
+/* The same, for a caller that needs `meta` too. */
+enum status mvcc_scan_versions(const struct mvcc_reader *reader, struct slice start,
+                               struct slice end, uint64_t read_ts, bool reverse,
+                               mvcc_newest_fn *row, void *ctx, struct mvcc_pace *pace) MUST_CHECK;
 
 /* One version, and what the key had before: commit_ts 0 if nothing, or a deletion that is
  * forgotten. Valid during the callback. */

@@ -7,7 +7,7 @@ cd "${1:-$(dirname "$0")/..}"
 
 folders="base raft storage txn range placement rpc clients bench cmd"
 # Libraries inside of a folder, with dependencies of their own.
-inner_folders="raft/host placement/plan range/backup rpc/backup"
+inner_folders="raft/host placement/plan range/backup range/leases range/etcd rpc/backup"
 
 # What each folder may include besides itself.
 allowed_for() {
@@ -20,10 +20,10 @@ allowed_for() {
     placement/plan) echo base ;;
     placement) echo placement/plan raft raft/host txn storage base ;;
     range) echo raft raft/host txn storage base ;;
-    rpc) echo range placement placement/plan raft raft/host txn storage base ;;
-    range/backup) echo range txn storage base ;;
+    rpc) echo range range/etcd range/leases placement placement/plan raft raft/host txn storage base ;;
+    range/backup | range/leases | range/etcd) echo range txn storage base ;;
     rpc/backup) echo rpc range/backup "$(allowed_for rpc)" ;;
-    clients) echo rpc range placement txn base ;;
+    clients) echo rpc range range/leases placement txn base ;;
     bench | cmd | tests) echo "$folders $inner_folders" ;;
     esac
 }
@@ -58,7 +58,7 @@ RULES
 }
 
 # Deterministic state machines are handed time, threads, disk and network; they fetch none of it.
-pure_folders="raft raft/host txn placement/plan range/backup"
+pure_folders="raft raft/host txn placement/plan range/backup range/leases range/etcd"
 impure_headers='^(pthread|threads|time|unistd|fcntl|poll|signal|sys/.*|netinet/.*|arpa/.*)(\.h)?$|^base/(containers/mailbox|mutex)\.h$'
 
 libraries=$(library_rules)
@@ -109,8 +109,9 @@ check_range() { # file included
     [[ $2 =~ ^range/([a-z_]+)/(.*)$ && $1 != tests/* ]] || return 0
     local theirs=${BASH_REMATCH[1]} header=${BASH_REMATCH[2]} own=""
     [[ ! $1 =~ ^range/([a-z_]+)/ ]] || own=${BASH_REMATCH[1]}
-    [[ $theirs != backup ]] || return 0 # a library of its own, which check_own covers
-    if [[ $own == "$theirs" || ($theirs == router && ($1 != range/* || $own == backup)) ]]; then
+    ! contains "$inner_folders" "range/$theirs" || return 0 # check_own covers these libraries
+    [[ $theirs != router ]] || ! contains "$inner_folders" "range/$own" || return 0
+    if [[ $own == "$theirs" || ($theirs == router && $1 != range/*) ]]; then
         return 0
     elif ! is_below "$theirs" "$own" "$range_order"; then
         complain "$1" "\"$2\" is not below it (range_order in tests/layering.sh)"

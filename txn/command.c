@@ -2,7 +2,8 @@
  * fingerprints.
  *
  *   offset  bytes     field
- *   0       1         format version (1 to 4); bit 7: `marks_plain`
+ *   0       1         format version (1 to 4); bit 7: `marks_plain`, 6: `short_lived`,
+ *                     5: `reserved`
  *   1       8         commit_ts, little-endian; 0 until the leader stamps it
  *   9       varint+n  request id: length, bytes; length 0: not idempotent
  *           varint    guard count
@@ -14,9 +15,11 @@
  *     EQUALS           value (varint length, bytes)
  *     VERSION, ANCHOR  version varint
  *     UNCHANGED        end (varint length, bytes; empty: just the key) ‖ version varint
+ *     COMPARE          target u8 ‖ relation u8 ‖ value (varint length, bytes) or number (zigzag)
  *
  *   operation  kind u8 ‖ key (varint length, bytes) ‖ by kind:
  *     PUT, INSERT      value (varint length, bytes)
+ *     tracked PUT      lease zigzag ‖ value. Its kind is 6
  *     DELETE           nothing
  *     ADD              delta, minimum, maximum: zigzag varints. With `escrow` its kind is 5
  *
@@ -56,16 +59,22 @@
 #include "txn/command.h"
 
 #include "base/assert.h"
+#include "txn/compare.h"
 #include "txn/group/group.h"
+#include "txn/reserved.h"
 
 #define COMMAND_FORMAT_UNBOUNDED 1u
 #define COMMAND_FORMAT_VERSION 2u
 #define COMMAND_FORMAT_PART 3u
 #define COMMAND_FORMAT_BUDGETED 4u
 #define FLAG_MARKS_PLAIN 0x80u
+#define FLAG_SHORT_LIVED 0x40u
+#define FLAG_RESERVED 0x20u
+#define FLAGS (FLAG_MARKS_PLAIN | FLAG_SHORT_LIVED | FLAG_RESERVED)
 #define PHASE_FLAG_GROUP 0x80u
 #define PHASE_FLAG_EARLY 0x40u
 #define OP_ADD_ESCROW 5u
+#define OP_PUT_TRACKED 6u
 #define COMMIT_TS_OFFSET 1u
 #define CONTENT_OFFSET 9u
 /* kind and key length: no guard or operation is shorter. */
@@ -89,14 +98,29 @@ static void encode_guard(struct buf *out, const struct txn_guard *guard) {
         encode_bytes(out, guard->end);
         encode_varint(out, guard->version);
         break;
+    case TXN_GUARD_COMPARE:
+        encode_u8(out, guard->target);
+        encode_u8(out, guard->relation);
+        if (guard->target == TXN_COMPARE_VALUE)
+            encode_bytes(out, guard->value);
+        else
+            encode_zigzag(out, guard->number);
+        break;
     }
 }
 
+static uint8_t encoded_kind(const struct txn_op *op) {
+    if (op->kind == TXN_OP_PUT && op->tracked) return OP_PUT_TRACKED;
+    return (uint8_t)(op->kind == TXN_OP_ADD && op->escrow ? OP_ADD_ESCROW : op->kind);
+}
+
 static void encode_op(struct buf *out, const struct txn_op *op) {
-    encode_u8(out, (uint8_t)(op->kind == TXN_OP_ADD && op->escrow ? OP_ADD_ESCROW : op->kind));
+    encode_u8(out, encoded_kind(op));
     encode_bytes(out, op->key);
     switch (op->kind) {
     case TXN_OP_PUT:
+        if (op->tracked) encode_zigzag(out, op->lease);
+        __attribute__((fallthrough));
     case TXN_OP_INSERT:
         encode_bytes(out, op->value);
         break;
@@ -171,7 +195,9 @@ static uint8_t format_of(const struct txn_command *command) {
 }
 
 void txn_command_encode(struct buf *out, const struct txn_command *command) {
-    encode_u8(out, format_of(command) | (command->marks_plain ? FLAG_MARKS_PLAIN : 0));
+    encode_u8(out, format_of(command) | (command->marks_plain ? FLAG_MARKS_PLAIN : 0) |
+                       (command->short_lived ? FLAG_SHORT_LIVED : 0) |
+                       (command->reserved ? FLAG_RESERVED : 0));
     encode_u64(out, command->commit_ts);
     if (command->part) encode_part(out, command->part);
     encode_bytes(out, command->request_id);
@@ -181,6 +207,16 @@ void txn_command_encode(struct buf *out, const struct txn_command *command) {
         encode_guard(out, &command->guards[i]);
     for (uint32_t i = 0; i < command->op_count; i++)
         encode_op(out, &command->ops[i]);
+}
+
+static void decode_compare(struct decoder *in, struct txn_guard *guard) {
+    guard->target = decode_u8(in);
+    guard->relation = decode_u8(in);
+    if (guard->target == TXN_COMPARE_VALUE)
+        guard->value = decode_bytes(in);
+    else
+        guard->number = decode_zigzag(in);
+    if (!txn_compare_is_known(guard)) in->failed = true;
 }
 
 static void decode_guard(struct decoder *in, struct txn_guard *guard) {
@@ -197,6 +233,9 @@ static void decode_guard(struct decoder *in, struct txn_guard *guard) {
     case TXN_GUARD_VERSION:
         guard->version = decode_varint(in);
         return;
+    case TXN_GUARD_COMPARE:
+        decode_compare(in, guard);
+        return;
     case TXN_GUARD_UNCHANGED:
         guard->end = decode_bytes(in);
         guard->version = decode_varint(in);
@@ -209,6 +248,11 @@ static void decode_op(struct decoder *in, struct txn_op *op) {
     *op = (struct txn_op){.kind = (enum txn_op_kind)decode_u8(in)};
     op->key = decode_bytes(in);
     switch ((unsigned)op->kind) {
+    case OP_PUT_TRACKED:
+        op->kind = TXN_OP_PUT;
+        op->tracked = true;
+        op->lease = decode_zigzag(in);
+        __attribute__((fallthrough));
     case TXN_OP_PUT:
     case TXN_OP_INSERT:
         op->value = decode_bytes(in);
@@ -288,7 +332,7 @@ static void decode_heartbeats(struct decoder *in, struct txn_part *part) {
     if (count == 0 || count >= TXN_HEARTBEATS_MAX) in->failed = true;
     for (uint64_t i = 0; i < count && !in->failed; i++) {
         size_t len = decode_bytes(&list).len;
-        in->failed = len <= sizeof(part->id) || len > sizeof(part->id) + TXN_KEY_BYTES_MAX;
+        in->failed = len <= sizeof(part->id) || len > sizeof(part->id) + TXN_RESERVED_KEY_BYTES_MAX;
     }
     if (!decoder_finished(&list)) in->failed = true;
 }
@@ -358,7 +402,7 @@ static bool may_be_early(const struct txn_part *part) {
 }
 
 static uint8_t version_in(uint8_t first_byte) {
-    return first_byte & (uint8_t)~FLAG_MARKS_PLAIN;
+    return first_byte & (uint8_t)~FLAGS;
 }
 
 /* All but the guards and operations. In place: every command passes here several times. `part` is
@@ -371,7 +415,9 @@ decode_head(struct decoder *in, struct txn_command *command, struct txn_part *pa
         return STATUS_UNSUPPORTED;
     *command = (struct txn_command){.commit_ts = decode_u64(in),
                                     .unbounded = version == COMMAND_FORMAT_UNBOUNDED,
-                                    .marks_plain = first & FLAG_MARKS_PLAIN};
+                                    .marks_plain = first & FLAG_MARKS_PLAIN,
+                                    .reserved = first & FLAG_RESERVED,
+                                    .short_lived = first & FLAG_SHORT_LIVED};
     if (__builtin_expect(version >= COMMAND_FORMAT_PART, false)) {
         decode_part(in, part);
         if (part->early && !may_be_early(part)) in->failed = true;
@@ -432,18 +478,19 @@ enum status txn_command_decode(struct slice bytes, struct arena *arena,
 void txn_command_stamp(uint8_t *encoded, size_t len, uint64_t commit_ts) {
     ASSERT_CMP(len, >, CONTENT_OFFSET);
     ASSERT_CMP(version_in(encoded[0]), <=, COMMAND_FORMAT_BUDGETED);
-    if (version_in(encoded[0]) < COMMAND_FORMAT_VERSION) encoded[0] = COMMAND_FORMAT_VERSION;
+    if (version_in(encoded[0]) < COMMAND_FORMAT_VERSION)
+        encoded[0] = COMMAND_FORMAT_VERSION | (encoded[0] & FLAGS);
     for (unsigned i = 0; i < 8; i++)
         encoded[COMMIT_TS_OFFSET + i] = (uint8_t)(commit_ts >> (8 * i));
 }
 
 void txn_command_set_budgeted(uint8_t *encoded) {
     if (version_in(encoded[0]) == COMMAND_FORMAT_PART)
-        encoded[0] = COMMAND_FORMAT_BUDGETED | (encoded[0] & FLAG_MARKS_PLAIN);
+        encoded[0] = COMMAND_FORMAT_BUDGETED | (encoded[0] & FLAGS);
 }
 
 void txn_command_set_marks_plain(uint8_t *encoded, bool marks_plain) {
-    encoded[0] = version_in(encoded[0]) | (marks_plain ? FLAG_MARKS_PLAIN : 0);
+    encoded[0] = (encoded[0] & (uint8_t)~FLAG_MARKS_PLAIN) | (marks_plain ? FLAG_MARKS_PLAIN : 0);
 }
 
 uint64_t txn_command_commit_ts(struct slice encoded) {
@@ -511,6 +558,14 @@ bool txn_command_inserts(const struct txn_command *command) {
 bool txn_command_has_escrow(const struct txn_command *command) {
     for (uint32_t i = 0; i < command->op_count; i++)
         if (command->ops[i].escrow) return true;
+    return false;
+}
+
+bool txn_command_uses_meta(const struct txn_command *command) {
+    for (uint32_t i = 0; i < command->guard_count; i++)
+        if (command->guards[i].kind == TXN_GUARD_COMPARE) return true;
+    for (uint32_t i = 0; i < command->op_count; i++)
+        if (command->ops[i].tracked) return true;
     return false;
 }
 

@@ -25,14 +25,31 @@ enum txn_guard_kind {
     /* Always holds. As the first guard it makes `key` the anchor, and the command one attempt of
      * its request (attempt.h); `version` is the attempt's snapshot. */
     TXN_GUARD_ANCHOR,
+    /* The key's `target` stands in `relation` to `value` or `number`. An absent key has zeros, and
+     * fails every comparison of values. Its refusal has a commit_ts. Since cluster version 5. */
+    TXN_GUARD_COMPARE,
 };
+
+enum txn_compare_target {
+    TXN_COMPARE_VALUE = 1, /* byte by byte */
+    TXN_COMPARE_COUNT,     /* these three: struct mvcc_meta */
+    TXN_COMPARE_CREATE,
+    TXN_COMPARE_LEASE,
+    TXN_COMPARE_MOD, /* the present value's commit_ts */
+};
+
+enum txn_relation { TXN_EQUAL = 1, TXN_NOT_EQUAL, TXN_LESS, TXN_GREATER };
 
 struct txn_guard {
     enum txn_guard_kind kind;
+    uint8_t target, relation; /* COMPARE: enum txn_compare_target, enum txn_relation */
     struct slice key;
     struct slice end;   /* UNCHANGED: exclusive; empty: just `key` */
-    struct slice value; /* EQUALS */
-    uint64_t version;   /* VERSION, UNCHANGED, ANCHOR: a commit timestamp */
+    struct slice value; /* EQUALS; COMPARE of the value */
+    union {
+        uint64_t version; /* VERSION, UNCHANGED, ANCHOR: a commit timestamp */
+        int64_t number;   /* any other COMPARE: a count, a commit timestamp or a lease */
+    };
 };
 
 enum txn_op_kind {
@@ -45,9 +62,15 @@ enum txn_op_kind {
 struct txn_op {
     enum txn_op_kind kind;
     bool escrow; /* ADD: it has no result, and so may share its key with others that have none */
+    /* PUT: it looks at the version before the command, and writes a row that has its create
+     * timestamp, its count plus one, and `lease` (storage/row_meta.h). Since cluster version 5. */
+    bool tracked;
     struct slice key;
-    struct slice value;       /* PUT, INSERT */
-    int64_t delta;            /* ADD */
+    struct slice value; /* PUT, INSERT */
+    union {
+        int64_t delta; /* ADD */
+        int64_t lease; /* a tracked PUT; 0: none */
+    };
     int64_t minimum, maximum; /* ADD, inclusive; INT64_MIN and INT64_MAX: no bound */
 };
 
@@ -122,6 +145,9 @@ struct txn_command {
     /* Set by the leader from cluster version 5 on. Its record says if it is no attempt's
      * (attempt.h), and a part of a transaction leaves fewer rows (participant/transaction.h). */
     bool marks_plain;
+    /* Since cluster version 5. The fingerprint covers neither. */
+    bool reserved;    /* it may name reserved keys */
+    bool short_lived; /* its request record is kept for minutes only */
     uint32_t guard_count, op_count;
     struct txn_guard *guards;    /* in the arena when decoded; slices borrow from the input */
     struct txn_op *ops;          /* at least one, unless guards alone are asked for */
@@ -153,9 +179,11 @@ struct txn_outcome {
     enum txn_result result;
     bool replayed;      /* answered from the request record: an earlier attempt had decided */
     bool other_attempt; /* replayed, and index and numbers may be of another command (attempt.h) */
-    uint64_t commit_ts; /* DONE: version of everything written */
-    uint32_t index;     /* which guard or operation refused */
-    int64_t number;     /* BOUND: present value */
+    /* DONE: version of everything written. Refused by a COMPARE guard: a read at this timestamp
+     * shows what the guard saw. */
+    uint64_t commit_ts;
+    uint32_t index;        /* which guard or operation refused */
+    int64_t number;        /* BOUND: present value */
     uint32_t number_count; /* DONE: results of the adds but escrows, in order */
     int64_t *numbers;
     struct slice detail; /* of LOCKED, and of answers to CHECK and RELEASE (transaction.h) */
@@ -203,6 +231,12 @@ bool txn_command_within(const struct txn_command *command, struct slice start, s
 struct slice txn_command_anchor(const struct txn_command *command);
 bool txn_command_inserts(const struct txn_command *command); /* so its anchor is a key it inserts */
 bool txn_command_has_escrow(const struct txn_command *command);
+/* It has a tracked put or a COMPARE guard. */
+bool txn_command_uses_meta(const struct txn_command *command);
+
+static inline bool txn_op_is_blind_put(const struct txn_op *op) {
+    return op->kind == TXN_OP_PUT && !op->tracked;
+}
 
 /* Writes that do so to one key conflict. Escrows share theirs, and a key is inserted once. */
 static inline bool txn_op_overwrites(const struct txn_op *op) {

@@ -4,6 +4,8 @@
 #include "txn/command.h"
 
 #include "base/log.h"
+#include "txn/compare.h"
+#include "txn/reserved.h"
 
 /* How a part is called in an error: "operation 3 (key "a/b")". Kept short for keys that are
  * themselves too long. */
@@ -11,6 +13,7 @@ struct part {
     const char *what;
     uint32_t index;
     struct slice key;
+    bool reserved; /* of its command */
 };
 
 static void name_part(struct buf *error, const struct part *part) {
@@ -24,7 +27,7 @@ static enum status check_key(const struct part *part, const char *which, struct 
                    part->index, which, TXN_KEY_BYTES_MAX);
         return STATUS_INVALID;
     }
-    if (key.len > TXN_KEY_BYTES_MAX) {
+    if (!txn_key_fits(key, part->reserved)) {
         name_part(error, part);
         buf_printf(error, "the %s has %zu bytes; the limit is %u", which, key.len,
                    TXN_KEY_BYTES_MAX);
@@ -33,15 +36,18 @@ static enum status check_key(const struct part *part, const char *which, struct 
     return STATUS_OK;
 }
 
-static enum status check_value(const struct part *part, struct slice value, struct buf *error) {
-    if (value.len <= TXN_VALUE_BYTES_MAX) return STATUS_OK;
+static enum status check_value(const struct part *part, struct slice value, bool tracked,
+                               struct buf *error) {
+    unsigned limit = tracked ? TXN_TRACKED_VALUE_BYTES_MAX : TXN_VALUE_BYTES_MAX;
+    if (value.len <= limit) return STATUS_OK;
     name_part(error, part);
-    buf_printf(error, "the value has %zu bytes; the limit is %u", value.len, TXN_VALUE_BYTES_MAX);
+    buf_printf(error, "the value has %zu bytes; the limit is %u", value.len, limit);
     return STATUS_TOO_LARGE;
 }
 
-static enum status check_guard(const struct txn_guard *guard, uint32_t index, struct buf *error) {
-    struct part part = {.what = "guard", .index = index, .key = guard->key};
+static enum status check_guard(const struct txn_guard *guard, uint32_t index, bool reserved,
+                               struct buf *error) {
+    struct part part = {.what = "guard", .index = index, .key = guard->key, .reserved = reserved};
     enum status status = check_key(&part, "key", guard->key, error);
     if (status != STATUS_OK) return status;
     switch (guard->kind) {
@@ -55,7 +61,13 @@ static enum status check_guard(const struct txn_guard *guard, uint32_t index, st
         buf_printf(error, "only the first guard may name the anchor");
         return STATUS_INVALID;
     case TXN_GUARD_EQUALS:
-        return check_value(&part, guard->value, error);
+        return check_value(&part, guard->value, false, error);
+    case TXN_GUARD_COMPARE:
+        if (txn_compare_is_known(guard) && guard->end.len == 0)
+            return check_value(&part, guard->value, true, error);
+        name_part(error, &part);
+        buf_printf(error, "a comparison needs one key, a target and a relation");
+        return STATUS_INVALID;
     case TXN_GUARD_UNCHANGED:
         if (guard->end.len == 0) return STATUS_OK;
         if (slice_compare(guard->key, guard->end) < 0)
@@ -70,14 +82,20 @@ static enum status check_guard(const struct txn_guard *guard, uint32_t index, st
     return STATUS_INVALID;
 }
 
-static enum status check_op(const struct txn_op *op, uint32_t index, struct buf *error) {
-    struct part part = {.what = "operation", .index = index, .key = op->key};
+static enum status check_op(const struct txn_op *op, uint32_t index, bool reserved,
+                            struct buf *error) {
+    struct part part = {.what = "operation", .index = index, .key = op->key, .reserved = reserved};
     enum status status = check_key(&part, "key", op->key, error);
     if (status != STATUS_OK) return status;
+    if (op->tracked && op->kind != TXN_OP_PUT) {
+        name_part(error, &part);
+        buf_printf(error, "only a put can have a lease or be tracked");
+        return STATUS_INVALID;
+    }
     switch (op->kind) {
     case TXN_OP_PUT:
     case TXN_OP_INSERT:
-        return check_value(&part, op->value, error);
+        return check_value(&part, op->value, op->tracked, error);
     case TXN_OP_DELETE:
         return STATUS_OK;
     case TXN_OP_ADD:
@@ -162,6 +180,9 @@ uint64_t txn_command_encoded_bytes(const struct txn_command *command) {
         bytes += 1 + bytes_bytes(guard->key);
         if (guard->kind == TXN_GUARD_EQUALS) bytes += bytes_bytes(guard->value);
         if (guard->kind == TXN_GUARD_UNCHANGED) bytes += bytes_bytes(guard->end);
+        if (guard->kind == TXN_GUARD_COMPARE)
+            bytes += 2 + (guard->target == TXN_COMPARE_VALUE ? bytes_bytes(guard->value)
+                                                             : zigzag_bytes(guard->number));
         if (guard->kind == TXN_GUARD_UNCHANGED || guard->kind == TXN_GUARD_VERSION ||
             guard->kind == TXN_GUARD_ANCHOR)
             bytes += varint_bytes(guard->version);
@@ -170,6 +191,7 @@ uint64_t txn_command_encoded_bytes(const struct txn_command *command) {
         const struct txn_op *op = &command->ops[i];
         bytes += 1 + bytes_bytes(op->key);
         if (op->kind == TXN_OP_PUT || op->kind == TXN_OP_INSERT) bytes += bytes_bytes(op->value);
+        if (op->tracked) bytes += zigzag_bytes(op->lease);
         if (op->kind == TXN_OP_ADD)
             bytes +=
                 zigzag_bytes(op->delta) + zigzag_bytes(op->minimum) + zigzag_bytes(op->maximum);
@@ -177,10 +199,11 @@ uint64_t txn_command_encoded_bytes(const struct txn_command *command) {
     return bytes;
 }
 
+/* Whoever meets a lock may end its transaction, also one that has reserved keys. */
 static enum status check_part(const struct txn_command *command, struct buf *error) {
     const struct txn_part *part = command->part;
-    if (part->anchor.len > TXN_KEY_BYTES_MAX || part->key.len > TXN_KEY_BYTES_MAX ||
-        part->from.len > TXN_BOUND_BYTES_MAX) {
+    if (!txn_key_fits(part->anchor, true) || !txn_key_fits(part->key, true) ||
+        !txn_bound_fits(part->from, true)) {
         buf_printf(error, "a transaction's part names a key of more than %u bytes",
                    TXN_KEY_BYTES_MAX);
         return STATUS_TOO_LARGE;
@@ -192,9 +215,9 @@ enum status txn_command_check(const struct txn_command *command, struct buf *err
     enum status status = check_counts(command, error);
     if (status == STATUS_OK && command->part) status = check_part(command, error);
     for (uint32_t i = 0; status == STATUS_OK && i < command->guard_count; i++)
-        status = check_guard(&command->guards[i], i, error);
+        status = check_guard(&command->guards[i], i, command->reserved, error);
     for (uint32_t i = 0; status == STATUS_OK && i < command->op_count; i++)
-        status = check_op(&command->ops[i], i, error);
+        status = check_op(&command->ops[i], i, command->reserved, error);
     if (status != STATUS_OK) return status;
     uint64_t bytes = txn_command_encoded_bytes(command);
     if (bytes > TXN_COMMAND_BYTES_MAX) {

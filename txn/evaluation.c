@@ -1,7 +1,9 @@
 #include "txn/evaluation.h"
 
 #include "base/assert.h"
+#include "storage/forget.h"
 #include "txn/attempt.h"
+#include "txn/compare.h"
 #include "txn/intervals/interval.h"
 #include "txn/locks/escrow.h"
 #include "txn/status_probe.h"
@@ -113,6 +115,10 @@ static enum status guard_holds(struct txn_evaluation *eval, uint32_t index, bool
     case TXN_GUARD_VERSION:
         *ret_holds = (exists ? key->newest.commit_ts : 0) == guard->version;
         return STATUS_OK;
+    case TXN_GUARD_COMPARE:
+        *ret_holds = txn_compare_holds(guard, exists ? &key->newest : NULL);
+        if (!*ret_holds) eval->outcome->commit_ts = eval->command->commit_ts;
+        return STATUS_OK;
     case TXN_GUARD_UNCHANGED:
         if (key->newest.commit_ts == 0 && guard->version < eval->span->safe_point)
             refuse(eval, TXN_REFUSED_TOO_OLD, index);
@@ -184,7 +190,7 @@ static enum status evaluate_op(struct txn_evaluation *eval, uint32_t index) {
     const struct txn_op *op = &eval->command->ops[index];
     struct txn_overlay *overlay = &eval->apply->overlay;
     struct txn_overlay_key *key = txn_overlay_key(overlay, op->key);
-    if (op->kind == TXN_OP_PUT) {
+    if (txn_op_is_blind_put(op)) {
         txn_overlay_stage(overlay, key, MVCC_PUT, op->value);
         return STATUS_OK;
     }
@@ -193,7 +199,8 @@ static enum status evaluate_op(struct txn_evaluation *eval, uint32_t index) {
     struct slice present;
     switch (op->kind) {
     case TXN_OP_PUT:
-        break; /* handled above */
+        txn_overlay_stage_tracked(overlay, key, op->value, op->lease);
+        return STATUS_OK;
     case TXN_OP_DELETE:
         txn_overlay_stage(overlay, key, MVCC_DELETE, SLICE_EMPTY);
         return STATUS_OK;
@@ -254,6 +261,9 @@ static enum status take_live(const struct txn_evaluation *eval, struct slice byt
     if (status == STATUS_OK)
         *ret_live = ret_record->commit_ts >=
                     txn_expiry_after(eval->span->expiry, eval->command->commit_ts).requests;
+    if (status == STATUS_OK && ret_record->short_lived &&
+        ret_record->commit_ts < storage_short_records_end(eval->span->expiry.attempts))
+        *ret_live = false;
     return status;
 }
 
@@ -325,6 +335,7 @@ void txn_evaluation_remember(struct txn_evaluation *eval, bool plain) {
     struct txn_apply *apply = eval->apply;
     struct txn_request_record record = txn_evaluation_record(eval);
     record.plain = plain;
+    record.short_lived = plain && eval->command->short_lived;
     if (txn_command_is_attempt(eval->command)) txn_attempt_mark(&record);
     buf_clear(&apply->record_value);
     txn_request_record_encode(&apply->record_value, &record);

@@ -6,6 +6,8 @@
 /* A bound of an interval may be the smallest key behind the longest one. */
 #define TXN_BOUND_BYTES_MAX (TXN_KEY_BYTES_MAX + 1u)
 #define TXN_VALUE_BYTES_MAX (1024u * 1024u)
+/* Of a tracked put and a COMPARE guard: what etcd takes. */
+#define TXN_TRACKED_VALUE_BYTES_MAX (1536u * 1024u)
 #define TXN_REQUEST_ID_BYTES_MAX 64u
 #define TXN_COMMAND_PARTS_MAX 10000u                            /* guards plus operations */
 #define TXN_ATTEMPT_PARTS_MAX (2u * TXN_COMMAND_PARTS_MAX + 1u) /* txn_command_parts_max */
@@ -46,7 +48,7 @@
  * request ids is very short. Only leaders look at it, when they propose an expiry. */
 #define TXN_ATTEMPT_LIFE_MS 60000u
 
-_Static_assert(TXN_COMMAND_PARTS_MAX + TXN_VALUE_BYTES_MAX / TXN_STEP_BYTES <=
+_Static_assert(TXN_COMMAND_PARTS_MAX + TXN_TRACKED_VALUE_BYTES_MAX / TXN_STEP_BYTES <=
                    TXN_COMMAND_STEPS_MAX,
                "as many guards and operations as there may be leave room for the largest value");
 

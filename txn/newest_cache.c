@@ -34,7 +34,7 @@ bool txn_cache_get(const struct txn_cache *cache, uint64_t hash, struct slice us
 
 static bool fits(struct slice user_key, const struct mvcc_version *version) {
     return version->kind == MVCC_PUT && version->value.len <= TXN_CACHE_VALUE_BYTES_MAX &&
-           user_key.len <= TXN_CACHE_KEY_BYTES_MAX;
+           user_key.len <= TXN_CACHE_KEY_BYTES_MAX && !mvcc_meta_is_set(&version->meta);
 }
 
 void txn_cache_update(struct txn_cache *cache, uint64_t hash, struct slice user_key,

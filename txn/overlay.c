@@ -83,6 +83,7 @@ enum status txn_overlay_load(struct txn_overlay *overlay, struct txn_overlay_key
     }
     key->replaces = version.kind == MVCC_PUT;
     set_newest(overlay, key, version.commit_ts, version.kind, version.value);
+    key->newest.meta = version.meta;
     return STATUS_OK;
 }
 
@@ -98,6 +99,7 @@ void txn_overlay_stage(struct txn_overlay *overlay, struct txn_overlay_key *key,
     key->staged_kind = kind;
     key->staged_value = value;
     key->staged_note = SLICE_EMPTY;
+    key->staged_meta = (struct mvcc_meta){0};
     if (key->staged) return;
     key->staged = true;
     key->next_staged = NULL;
@@ -105,8 +107,19 @@ void txn_overlay_stage(struct txn_overlay *overlay, struct txn_overlay_key *key,
     overlay->staged_last_link = &key->next_staged;
 }
 
+void txn_overlay_stage_tracked(struct txn_overlay *overlay, struct txn_overlay_key *key,
+                               struct slice value, int64_t lease) {
+    ASSERT(key->known);
+    txn_overlay_stage(overlay, key, MVCC_PUT, value);
+    if (key->newest.kind == MVCC_PUT)
+        key->staged_meta = mvcc_meta_resolve(key->newest.meta, key->newest.commit_ts);
+    key->staged_meta.count++;
+    key->staged_meta.lease = lease;
+}
+
 bool txn_overlay_is_birth(const struct txn_overlay_key *key) {
-    return key->staged && key->staged_kind == MVCC_PUT && key->known && key->newest.commit_ts == 0;
+    return key->staged && key->staged_kind == MVCC_PUT && key->known &&
+           key->newest.commit_ts == 0 && !mvcc_meta_is_set(&key->staged_meta);
 }
 
 void txn_overlay_stage_note(struct txn_overlay_key *key, struct slice note) {
@@ -128,6 +141,8 @@ static void commit_key(struct txn_overlay *overlay, struct txn_overlay_key *key,
     if (key->staged_kind == MVCC_PUT) {
         if (key->staged_note.len > 0)
             mvcc_put_noted(batch, key->node.key, commit_ts, key->staged_note, key->staged_value);
+        else if (mvcc_meta_is_set(&key->staged_meta))
+            mvcc_put_tracked(batch, key->node.key, commit_ts, &key->staged_meta, key->staged_value);
         else
             mvcc_put(batch, key->node.key, commit_ts, key->staged_value);
     } else if (key->known && key->newest.kind == MVCC_DELETE) {
@@ -137,6 +152,7 @@ static void commit_key(struct txn_overlay *overlay, struct txn_overlay_key *key,
         overlay->deletions++;
     }
     set_newest(overlay, key, commit_ts, key->staged_kind, key->staged_value);
+    key->newest.meta = key->staged_meta;
     if (overlay->dead.count > 0) txn_dead_spans_written(&overlay->dead, key->node.key);
     if (overlay->observer)
         overlay->observer->wrote(overlay->observer_ctx, key->node.key, commit_ts);

@@ -30,6 +30,7 @@ struct txn_overlay_key {
     enum mvcc_kind staged_kind;
     struct slice staged_value;                      /* the command's, or staged_text */
     struct slice staged_note;                       /* empty: none */
+    struct mvcc_meta staged_meta;                   /* zeros: a plain row */
     uint8_t staged_text[TXN_NUMBER_TEXT_BYTES_MAX]; /* a sum */
     uint8_t small_value[TXN_NUMBER_TEXT_BYTES_MAX]; /* newest.value, when it fits */
     uint32_t group_at; /* its place among the keys of the last group that named it */
@@ -87,8 +88,11 @@ bool txn_overlay_value(const struct txn_overlay_key *key, struct slice *ret_valu
 /* The value is borrowed until commit or drop. */
 void txn_overlay_stage(struct txn_overlay *overlay, struct txn_overlay_key *key,
                        enum mvcc_kind kind, struct slice value);
+/* A tracked put. The key must be known. */
+void txn_overlay_stage_tracked(struct txn_overlay *overlay, struct txn_overlay_key *key,
+                               struct slice value, int64_t lease);
 /* Whether the staged write of the key would be the first version that it ever had; the note goes
- * into that version's row (storage/mvcc.h). */
+ * into that version's row (storage/mvcc.h). False for a tracked row, which has no room for one. */
 bool txn_overlay_is_birth(const struct txn_overlay_key *key);
 void txn_overlay_stage_note(struct txn_overlay_key *key, struct slice note);
 void txn_overlay_stage_number(struct txn_overlay *overlay, struct txn_overlay_key *key,

@@ -1,5 +1,6 @@
 #include "txn/request_record.h"
 
+#include "storage/forget.h"
 #include "storage/mvcc.h"
 
 #define RECORD_FORMAT_VERSION 1u
@@ -15,7 +16,8 @@ void txn_request_record_key(struct buf *out, const struct txn_command *command) 
 }
 
 void txn_request_record_encode(struct buf *out, const struct txn_request_record *record) {
-    encode_u8(out, record->plain ? RECORD_FORMAT_PLAIN : RECORD_FORMAT_VERSION);
+    uint8_t if_plain = record->short_lived ? STORAGE_RECORD_SHORT_LIVED : RECORD_FORMAT_PLAIN;
+    encode_u8(out, record->plain ? if_plain : RECORD_FORMAT_VERSION);
     encode_u64(out, record->commit_ts);
     encode_u64(out, record->fingerprint);
     txn_outcome_encode(out, &record->outcome);
@@ -56,11 +58,12 @@ enum status txn_request_record_decode(struct slice bytes, struct arena *arena,
     struct decoder in = decoder_make(bytes);
     uint8_t version = decode_u8(&in);
     if (in.failed) return STATUS_CORRUPTION;
-    if (version != RECORD_FORMAT_VERSION && version != RECORD_FORMAT_PLAIN)
+    if (version < RECORD_FORMAT_VERSION || version > STORAGE_RECORD_SHORT_LIVED)
         return STATUS_UNSUPPORTED;
     struct txn_request_record record = {.commit_ts = decode_u64(&in),
                                         .fingerprint = decode_u64(&in)};
-    record.plain = version == RECORD_FORMAT_PLAIN;
+    record.plain = version >= RECORD_FORMAT_PLAIN;
+    record.short_lived = version == STORAGE_RECORD_SHORT_LIVED;
     enum status status = txn_outcome_decode(&in, arena, &record.outcome);
     if (status != STATUS_OK) return status;
     if (!decoder_finished(&in)) return STATUS_CORRUPTION;

@@ -12,7 +12,7 @@
  *
  *   key    0x01 ‖ enc(anchor user key) ‖ 'i' of an inserting command, 'r' of others ‖ request id
  *   value  offset  bytes   field
- *          0       1       format version: 1, or 2 when it is `plain`
+ *          0       1       format version: 1; 2 when it is `plain`; 3: also `short_lived`
  *          1       8       commit_ts of the command that was evaluated, little-endian
  *          9       8       fingerprint of the command, little-endian
  *          17      ...     outcome (layout in outcome.c), `replayed` false
@@ -27,7 +27,8 @@
 struct txn_request_record {
     uint64_t commit_ts;
     uint64_t fingerprint;
-    bool plain; /* it is known to be of a write that is no attempt (attempt.h) */
+    bool plain;       /* it is known to be of a write that is no attempt (attempt.h) */
+    bool short_lived; /* only if plain. It ends early (storage/forget.h), and no backup has it */
     struct txn_outcome outcome;
 };
 

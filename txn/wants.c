@@ -60,7 +60,7 @@ static bool want_interval(const struct txn_wants *wants, const struct txn_guard 
 /* As txn_evaluation_stage. Most commands are one put, which reads nothing. */
 static void want_keys(const struct txn_wants *wants) {
     const struct txn_command *command = wants->eval->command;
-    if (command->guard_count == 0 && command->op_count == 1 && command->ops[0].kind == TXN_OP_PUT)
+    if (command->guard_count == 0 && command->op_count == 1 && txn_op_is_blind_put(command->ops))
         return;
     const struct txn_span *span = wants->eval->span;
     if (!txn_command_within(command, span->start, span->end)) return;
@@ -72,7 +72,7 @@ static void want_keys(const struct txn_wants *wants) {
     }
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct txn_op *op = &command->ops[i];
-        if (op->kind != TXN_OP_PUT && !want(wants, TXN_WANT_NEWEST, op->key)) return;
+        if (!txn_op_is_blind_put(op) && !want(wants, TXN_WANT_NEWEST, op->key)) return;
     }
 }
 

@@ -10,6 +10,15 @@ static uint64_t first_at(const struct placement_timestamps *timestamps, uint64_t
     return now > timestamps->next ? now : timestamps->next;
 }
 
+/* Skips to the next millisecond if this one has no room for them. */
+static uint64_t with_room(uint64_t first, uint64_t count) {
+    const uint64_t ms = UINT64_C(1) << PLACEMENT_TIMESTAMP_COUNTER_BITS;
+    uint64_t counter = first % ms;
+    if (count > PLACEMENT_TIMESTAMPS_PER_MS || counter + count <= PLACEMENT_TIMESTAMPS_PER_MS)
+        return first;
+    return first - counter + ms;
+}
+
 void placement_timestamps_begin(struct placement_timestamps *timestamps, uint64_t bound) {
     timestamps->next = bound ? bound : 1; /* 0 means "before everything" (storage/mvcc.h) */
     timestamps->bound = bound;
@@ -18,7 +27,7 @@ void placement_timestamps_begin(struct placement_timestamps *timestamps, uint64_
 
 bool placement_timestamps_take(struct placement_timestamps *timestamps, uint64_t wall_ms,
                                uint32_t count, uint64_t *ret_first) {
-    uint64_t first = first_at(timestamps, wall_ms);
+    uint64_t first = with_room(first_at(timestamps, wall_ms), count);
     if (first > timestamps->bound || timestamps->bound - first < count) return false;
     timestamps->next = first + count;
     *ret_first = first;

@@ -18,6 +18,9 @@
 #include <stdint.h>
 
 #define PLACEMENT_TIMESTAMP_COUNTER_BITS 18u
+/* The counter stays below this, so that each timestamp is one of etcd's revisions. Only a larger
+ * request, which a node before cluster version 5 may make, runs past it. */
+#define PLACEMENT_TIMESTAMPS_PER_MS 4096U
 /* A wall clock beyond (the year 3084) is broken: time stands still there, order goes on. */
 #define PLACEMENT_WALL_MS_MAX (UINT64_C(1) << 45)
 

@@ -13,6 +13,7 @@
 #include "range/requests/requests.h"
 #include "range/size/size.h"
 #include "storage/view.h"
+#include "txn/reserved.h"
 
 enum status range_safe_point_propose(struct range_replica *replica,
                                      const struct range_safe_point *change,
@@ -36,8 +37,8 @@ static enum status decode(struct slice body, struct range_safe_point *ret_change
     struct range_safe_point change = {.safe_point = decode_u64(&in), .swept = decode_u64(&in)};
     change.first = decode_bytes(&in);
     change.last = decode_bytes(&in);
-    bool sound = decoder_finished(&in) && change.first.len <= TXN_KEY_BYTES_MAX &&
-                 change.last.len <= TXN_KEY_BYTES_MAX &&
+    bool sound = decoder_finished(&in) && txn_key_fits(change.first, true) &&
+                 txn_key_fits(change.last, true) &&
                  (change.first.len == 0) == (change.last.len == 0) &&
                  slice_compare(change.first, change.last) <= 0;
     if (!sound) return STATUS_CORRUPTION;

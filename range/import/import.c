@@ -28,11 +28,12 @@ static bool is_readable(struct slice rows) {
     struct arena arena = {0};
     struct range_export_row row;
     struct txn_request_record record;
+    struct slice value;
     bool readable = true;
     while (readable && range_export_row_decode(&in, &row))
         readable = row.kind == RANGE_EXPORT_RECORD
                        ? txn_request_record_decode(row.value, &arena, &record) == STATUS_OK
-                       : row.kind == MVCC_PUT;
+                       : range_export_row_user_value(&row, &value);
     arena_done(&arena);
     return readable;
 }

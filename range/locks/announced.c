@@ -45,6 +45,7 @@ static const struct range_row *read_lock(const struct range_replica *replica, st
     if (puts ? !fetch_value(replica, lock) : lock->kind != TXN_LOCK_DELETE) return NULL;
     struct range_row *row = arena_alloc(&replica->worker->arena, sizeof(*row));
     *row = (struct range_row){.version = puts ? commit_ts : 0, .value = lock->value};
+    if (puts) row->meta = mvcc_meta_resolve(lock->meta, commit_ts);
     return row;
 }
 

@@ -67,6 +67,7 @@ bool range_export_page_wants_record(struct range_export_page *page,
     arena_reset(&page->scratch);
     enum status status = txn_request_record_decode(record->value, &page->scratch, &decoded);
     if (!range_export_page_check(page, status)) return false;
+    if (decoded.short_lived) return false; /* its sender never retries in a restored cluster */
     record->ts = txn_request_record_effective_ts(&decoded);
     return decoded.commit_ts >= page->records_end && record->ts > page->question.after &&
            record->ts <= page->question.until && range_export_row_compare(record, &page->from) >= 0;

@@ -169,7 +169,7 @@ bool range_rows_scan(struct range_replica *replica, struct range_client *client,
 
 struct range_watch_task {
     struct slice start, end;
-    bool previous_values;
+    bool previous_values, with_meta;
     struct range_watch_position at; /* behind which it is told */
     uint64_t until;                 /* and up to which commit timestamp */
     uint64_t safe_point;

@@ -29,6 +29,7 @@
 #include "range/requests/requests.h"
 #include "range/stats/stats.h"
 #include "storage/mvcc.h"
+#include "txn/reserved.h"
 
 /* ---- serving ---- */
 
@@ -54,6 +55,8 @@ static struct range_reply reply_to(const struct range_replica *replica,
     return (struct range_reply){.call_id = request->call_id,
                                 .code = RANGE_REPLY_OK,
                                 .kind = request->kind,
+                                .count_only = request->count_only,
+                                .with_meta = request->with_meta,
                                 .dated = request->read_mode >= RANGE_READ_STALE,
                                 .as_of = as_of(replica, request)};
 }
@@ -91,13 +94,14 @@ static void serve_get(struct range_replica *replica, struct range_client *client
     if (count > 0) count_answer(replica);
 }
 
-/* The part of [start, end) that lies in the range; false when there is none. */
-static bool clamp_span(const struct range_descriptor *descriptor, struct slice *start,
-                       struct slice *end) {
+/* The part of [start, end) that lies in the range and may be seen; false when there is none. */
+static bool clamp_span(const struct range_descriptor *descriptor, bool reserved,
+                       struct slice *start, struct slice *end) {
     struct slice first = slice_from_buf(&descriptor->start);
     struct slice last = slice_from_buf(&descriptor->end);
     if (slice_compare(*start, first) < 0) *start = first;
     if (end->len == 0 || (last.len > 0 && slice_compare(last, *end) < 0)) *end = last;
+    if (!reserved) *end = txn_users_end(*end);
     return end->len == 0 || slice_compare(*start, *end) < 0;
 }
 
@@ -143,7 +147,7 @@ static bool meets_lock(const struct range_replica *replica, const struct range_r
     if (!has_locks(replica, request)) return false;
     if (request->kind == RANGE_SCAN) {
         struct slice start = request->start, end = request->end;
-        return clamp_span(&replica->descriptor, &start, &end) &&
+        return clamp_span(&replica->descriptor, request->reserved, &start, &end) &&
                clip_at_lock(replica, request, &start, &end, ret_lock) &&
                slice_compare(start, end) >= 0 && (end.len > 0 || !request->reverse);
     }
@@ -180,14 +184,16 @@ static void serve_scan(struct range_replica *replica, struct range_client *clien
         .is_snapshot = request->read_mode == RANGE_READ_AT,
     };
     struct txn_lock lock;
-    count_read(replica, scan.start);
-    if (clamp_span(&replica->descriptor, &scan.start, &scan.end)) {
+    /* A node's look for leases is no load, and must not show as a hot key. */
+    bool counts = !request->reserved || request->read_mode != RANGE_READ_STALE;
+    if (counts) count_read(replica, scan.start);
+    if (clamp_span(&replica->descriptor, request->reserved, &scan.start, &scan.end)) {
         scan.clipped = clip_at_lock(replica, request, &scan.start, &scan.end, &lock);
         if (!range_rows_scan(replica, client, &reply, &scan)) return;
     } else {
         range_client_reply(replica->worker, client, &reply);
     }
-    count_answer(replica);
+    if (counts) count_answer(replica);
 }
 
 /* What it would see may be gone, here or on the replica that is asked next. */
@@ -315,7 +321,7 @@ bool range_read_try_stale(struct range_replica *replica, struct range_client *cl
     struct txn_lock lock;
     if (!may_serve_at_once(replica) || meets_lock(replica, request, &lock)) return false;
     serve(replica, client, request);
-    metric_add(&metric_range_reads_stale_total, 1);
+    metric_add(&metric_range_reads_stale_total, !request->reserved);
     return true;
 }
 

@@ -35,7 +35,6 @@ void range_read_enqueue_stale(struct range_pending *pending) {
     struct range_replica *replica = pending->replica;
     pending->index = 0; /* whatever is applied */
     list_push_back(&replica->reads->indexed, &pending->link);
-    metric_add(&metric_range_reads_stale_total, 1);
     range_read_follow(replica);
 }
 

@@ -22,7 +22,9 @@ static enum status get_row(const struct mvcc_reader *reader, struct slice key, u
     enum status status = mvcc_get(reader, key, at, value, &version);
     *ret_row = (struct range_row){0};
     if (status == STATUS_OK && version.kind == MVCC_PUT)
-        *ret_row = (struct range_row){.version = version.commit_ts, .value = version.value};
+        *ret_row = (struct range_row){.version = version.commit_ts,
+                                      .value = version.value,
+                                      .meta = mvcc_meta_resolve(version.meta, version.commit_ts)};
     return status == STATUS_NOT_FOUND ? STATUS_OK : status;
 }
 
@@ -57,21 +59,27 @@ static void grow_page(struct page *page) {
     reply->rows = rows;
 }
 
-static bool add_row(void *ctx, struct slice key, uint64_t commit_ts, struct slice value) {
+static bool add_row(void *ctx, struct slice key, const struct mvcc_version *version) {
     struct page *page = ctx;
     const struct range_scan *scan = page->scan;
     struct range_reply *reply = page->reply;
+    if (reply->count_only) {
+        reply->count++;
+        return true;
+    }
     uint32_t count = reply->row_count;
-    if (scan->keys_only) value = SLICE_EMPTY;
+    struct slice value = scan->keys_only ? SLICE_EMPTY : version->value;
     size_t bytes = RANGE_ROW_BYTES + key.len + value.len;
     if (count == scan->row_limit || (count > 0 && page->bytes + bytes > scan->byte_limit)) {
         reply->resume = scan->reverse ? reply->rows[count - 1].key : arena_copy(page->arena, key);
         return false;
     }
     if (count == page->cap) grow_page(page);
-    reply->rows[reply->row_count++] = (struct range_row){.key = arena_copy(page->arena, key),
-                                                         .value = arena_copy(page->arena, value),
-                                                         .version = commit_ts};
+    reply->rows[reply->row_count++] =
+        (struct range_row){.key = arena_copy(page->arena, key),
+                           .value = arena_copy(page->arena, value),
+                           .version = version->commit_ts,
+                           .meta = mvcc_meta_resolve(version->meta, version->commit_ts)};
     page->bytes += bytes;
     return true;
 }
@@ -82,8 +90,8 @@ static enum status scan_page(const struct mvcc_reader *reader, const struct rang
                              struct range_reply *reply, uint64_t *ret_steps) {
     struct page page = {.scan = scan, .arena = arena, .reply = reply};
     struct mvcc_pace pace = {.steps_left = scan->steps_max, .run = run};
-    enum status status =
-        mvcc_scan(reader, scan->start, scan->end, scan->at, scan->reverse, add_row, &page, &pace);
+    enum status status = mvcc_scan_versions(reader, scan->start, scan->end, scan->at, scan->reverse,
+                                            add_row, &page, &pace);
     if (pace.resume.len > 0) reply->resume = arena_copy(arena, slice_from_buf(&pace.resume));
     if (reply->resume.len == 0 && scan->clipped)
         reply->resume = scan->reverse ? scan->start : scan->end;
@@ -161,8 +169,10 @@ static struct wanted_key want_key(struct arena *arena, const struct range_get *g
                                   uint32_t index) {
     const struct range_row *row = row_from_lock(get, index);
     if (!row) return (struct wanted_key){.key = arena_copy(arena, get->keys[index])};
-    return (struct wanted_key){
-        .is_read = true, .row = {.version = row->version, .value = arena_copy(arena, row->value)}};
+    return (struct wanted_key){.is_read = true,
+                               .row = {.version = row->version,
+                                       .value = arena_copy(arena, row->value),
+                                       .meta = row->meta}};
 }
 
 /* Returns how many of the keys it will read. */
@@ -285,7 +295,7 @@ bool range_rows_scan(struct range_replica *replica, struct range_client *client,
     struct mvcc_reader reader = {.engine = worker->store->cached};
     struct range_reply filled = *reply;
     struct range_scan scan = skip_deleted(worker, *asked);
-    if (range_scan_ahead_serve(replica, client, reply, &scan)) return true;
+    if (!reply->count_only && range_scan_ahead_serve(replica, client, reply, &scan)) return true;
     struct mvcc_dead_run run = txn_dead_run_for(min_u64(scan.at, replica->applied.last_commit_ts));
     uint64_t steps;
     enum status status = scan_page(&reader, &scan, &run, &worker->arena, &filled, &steps);

@@ -23,6 +23,7 @@
 #include "base/numbers.h"
 #include "range/locks/locks.h"
 #include "range/requests/requests.h"
+#include "txn/reserved.h"
 
 /* Effects of its own keys that one look sorts; more of them are cheaper to scan for. */
 #define EFFECTS_MAX 16384u
@@ -83,6 +84,7 @@ static void tell(struct look *look, uint64_t until, const struct range_effect *e
     struct range_watch_task task = {.start = look->request.start,
                                     .end = look->request.end,
                                     .previous_values = look->request.watch->previous_values,
+                                    .with_meta = look->request.watch->with_meta,
                                     .at = look->at,
                                     .until = until,
                                     .safe_point = look->replica->range_state.safe_point,
@@ -117,12 +119,15 @@ static bool look_in_order(struct look *look) {
     return true;
 }
 
-/* In the worker's arena. */
+/* In the worker's arena, and without the keys that it may not see. */
 static struct range_request request_of(const struct range_pending *pending) {
     struct range_request request;
     enum status status =
         range_request_decode(pending->bytes, &pending->replica->worker->arena, &request);
     ASSERT(status == STATUS_OK); /* it was decoded when it was admitted */
+    if (request.reserved || request.watch->exports) return request;
+    request.end = txn_users_end(request.end);
+    if (txn_key_is_reserved(request.start)) request.start = request.end;
     return request;
 }
 

@@ -25,7 +25,13 @@ struct telling {
     uint64_t steps;
 };
 
-/* False: the answer has no room for it. */
+static struct mvcc_meta meta_of(const struct mvcc_version *version) {
+    if (version->kind != MVCC_PUT) return (struct mvcc_meta){0};
+    return mvcc_meta_resolve(version->meta, version->commit_ts);
+}
+
+/* False: the answer has no room for it. The first event always fits, although two values of the
+ * greatest size pass the limit. */
 static bool add_event(void *ctx, const struct mvcc_change *change) {
     struct telling *telling = ctx;
     struct range_watch_answer *answer = &telling->answer;
@@ -35,9 +41,13 @@ static bool add_event(void *ctx, const struct mvcc_change *change) {
                                 .value = change->version.value,
                                 .previous_version = change->before.commit_ts};
     if (telling->task.previous_values) event.previous_value = change->before.value;
+    if (telling->task.with_meta) {
+        event.meta = meta_of(&change->version);
+        event.previous_meta = meta_of(&change->before);
+    }
     size_t bytes = range_event_bytes(&event);
     if (answer->event_count == telling->events_max ||
-        telling->bytes + bytes > RANGE_REPLY_BYTES_MAX)
+        (answer->event_count > 0 && telling->bytes + bytes > RANGE_REPLY_BYTES_MAX))
         return false;
     if (answer->event_count == telling->cap) {
         telling->cap = telling->cap ? telling->cap * 2 : 16;

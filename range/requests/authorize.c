@@ -14,6 +14,7 @@
 #include "base/mutex.h"
 #include "range/metrics.h"
 #include "range/permissions.h"
+#include "txn/reserved.h"
 
 void range_authorizer_init(struct range_authorizer *authorizer) {
     ASSERT(pthread_mutex_init(&authorizer->lock, NULL) == 0);
@@ -50,6 +51,7 @@ static bool permits_direct(struct range_permission_check *check,
                            const struct range_request *request) {
     if (permits_everywhere(check, ACCESS_ADMIN)) return true;
     if (request->kind == RANGE_WRITE || request->kind == RANGE_WATCH) return false;
+    if (request->reserved) return false;
     if (request->kind == RANGE_GET && request->claim) return false;
     return permits_everywhere(check, ACCESS_MONITOR);
 }
@@ -85,6 +87,17 @@ static bool permits_export(struct range_permission_check *check,
            (!direct || permits_direct(check, request));
 }
 
+/* The router answers for what it does with reserved keys. */
+static bool permits_get(struct range_permission_check *check, const struct range_request *request) {
+    if (!request->reserved)
+        return range_permits_get(check, request->keys, request->key_count, request->claim);
+    for (uint32_t i = 0; i < request->key_count; i++)
+        if (!txn_key_is_reserved(request->keys[i]) &&
+            !range_permits_get(check, &request->keys[i], 1, request->claim))
+            return false;
+    return true;
+}
+
 static bool permits(struct range_permission_check *check, struct range_worker *worker,
                     const struct range_request *request, bool direct) {
     if (exports(request)) return permits_export(check, request, direct);
@@ -93,9 +106,10 @@ static bool permits(struct range_permission_check *check, struct range_worker *w
         request->kind == RANGE_SCAN || request->kind == RANGE_WATCH || request->kind == RANGE_CLOSE;
     if (direct && reads && permits_everywhere(check, ACCESS_BACKUP)) return true;
     if (direct && !permits_direct(check, request)) return false;
+    if (reads && request->reserved && txn_key_is_reserved(request->start)) return true;
     switch (request->kind) {
     case RANGE_GET:
-        return range_permits_get(check, request->keys, request->key_count, request->claim);
+        return permits_get(check, request);
     case RANGE_SCAN: /* `admin range split` finds the range of a key by one without values */
         return range_permits_scan(check, request->start, request->end) ||
                (direct && request->keys_only &&

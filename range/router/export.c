@@ -4,7 +4,7 @@
 
 #include "range/router/core/core.h"
 #include "range/router/entry.h"
-#include "range/router/watch.h"
+#include "txn/reserved.h"
 
 /* A page that a slow disk delays must not be given up for ever, so each timeout in a row doubles
  * the next deadline, this often at most. */
@@ -29,7 +29,11 @@ struct router_export {
 static const char *problem_of(const struct router_export_config *config) {
     if (config->until == 0 || config->until == RANGE_AT_NOW || config->after > config->until)
         return "an export must end at a timestamp, and not before it begins";
-    return router_interval_problem(&(struct router_interval){config->start, config->end});
+    if (!txn_bound_fits(config->start, true) || !txn_bound_fits(config->end, true))
+        return "a bound of an interval may have at most 4097 bytes";
+    if (config->end.len > 0 && slice_compare(config->start, config->end) >= 0)
+        return "an interval's end must come after its start";
+    return NULL;
 }
 
 struct router_export *router_export_new(struct router *router,

@@ -110,7 +110,8 @@ _Static_assert(ROUTER_WATCH_IDLE_US_MAX < ROUTER_WATCH_WAIT_US_MAX,
 
 _Static_assert(ROUTER_FRAME_BYTES + TXN_COMMAND_BYTES_MAX + (1u << 20) <= (16u << 20),
                "the largest command still fits behind a frame that has not left");
-_Static_assert(RANGE_ROW_BYTES + TXN_KEY_BYTES_MAX + TXN_VALUE_BYTES_MAX <= ROUTER_REPLY_BYTES_MAX,
+_Static_assert(RANGE_ROW_BYTES + TXN_KEY_BYTES_MAX + TXN_TRACKED_VALUE_BYTES_MAX <=
+                   ROUTER_REPLY_BYTES_MAX,
                "one row always fits");
 
 /* How long a step of clean-up waits for a request to travel with, and how long none that removes

@@ -104,7 +104,11 @@ struct router_request {
     const struct range_claim *claim;
     struct slice start, end; /* SCAN, WATCH, over any ranges, in order; empty end: no end */
     bool reverse, keys_only;
-    uint32_t row_limit, byte_limit;    /* SCAN; 0: the most there may be (range/request.h) */
+    /* Since cluster version 5: */
+    bool with_meta;                 /* GET, SCAN: rows have `meta` */
+    bool count_only;                /* SCAN: the reply has `count` in place of rows */
+    bool reserved;                  /* it may touch reserved keys; a WRITE says so in its command */
+    uint32_t row_limit, byte_limit; /* SCAN; 0: the most there may be (range/request.h) */
     const struct txn_command *command; /* WRITE */
     enum txn_priority priority;        /* WRITE over several ranges */
     /* WRITE; not 0: the claim of this age and the command's request id holds the keys that it
@@ -138,6 +142,7 @@ struct router_reply {
      * would not fit into ROUTER_REPLY_BYTES_MAX. SCAN: in key order. */
     uint32_t row_count;
     const struct range_row *rows;
+    uint64_t count; /* SCAN, count_only: of the keys up to `resume` */
     bool more; /* SCAN: a limit or the deadline ended it, perhaps before any row; go on at `resume`
                 */
     /* READ_AT: the timestamp of the cut. Stale reads: every write of the ranges read up to this

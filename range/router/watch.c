@@ -62,6 +62,14 @@ void router_watch_set_user(struct router_watch *watch, struct slice user) {
     watch->user = user;
 }
 
+void router_watch_set_with_meta(struct router_watch *watch) {
+    watch->with_meta = true;
+}
+
+void router_watch_set_reserved(struct router_watch *watch) {
+    watch->reserved = true;
+}
+
 void router_watch_set_ordered(struct router_watch *watch, size_t backlog_bytes_max) {
     ASSERT(watch->events->committed && !watch->events->exported);
     watch->ordered = true;

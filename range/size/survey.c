@@ -9,6 +9,7 @@
 #include "base/numbers.h"
 #include "storage/forget.h"
 #include "storage/mvcc.h"
+#include "txn/reserved.h"
 
 #define BORDERS_MAX 128u
 #define WORK_PER_ROW 64u /* what a row costs beside its bytes */
@@ -77,7 +78,8 @@ static enum status pass_row(struct range_survey *survey, struct borders *borders
     enum status status = mvcc_decode_key(&place, &survey->key);
     if (status != STATUS_OK) return status;
     struct slice unit = slice_from_buf(&survey->key);
-    bool is_group = borders->of_groups && range_key_group_len(unit) > 0;
+    bool never_cut = slice_has_prefix(unit, txn_reserved_prefix());
+    bool is_group = (borders->of_groups || never_cut) && range_key_group_len(unit) > 0;
     if (is_group) unit = range_key_group(unit);
     if (waits) {
         if (borders->count == BORDERS_MAX) thin_out(borders, survey->bytes);

@@ -25,7 +25,8 @@ static const char *objection(const struct range_replica *replica,
     uint64_t split_bytes = replica->worker->store->config.split_bytes;
     if (measure->unreadable) return "its leader cannot read it";
     if (measure->between_keys.smaller_bytes <= split_bytes / PART_DIVISOR)
-        return "nearly all of it is the versions and request records of one key";
+        return "nearly all of it is the versions and request records of one key, or the rows of "
+               "leases";
     if (range_store_version(replica->worker->store) < RANGE_VERSION_FINALIZED)
         return "a group of keys is cut only after `flotilla admin upgrade finalize`";
     return NULL;

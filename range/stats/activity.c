@@ -48,7 +48,7 @@ void range_activity_sample(struct range_worker_activity *activity, enum range_op
             memory_realloc(sampler->samples, sampler->cap * sizeof(sampler->samples[0]));
     }
     sampler->samples[sampler->count++] =
-        (struct range_sample){sampler->draw, key_count_make(range_key_group(key), 1)};
+        (struct range_sample){sampler->draw, key_count_make(range_key_label(key), 1)};
     while (sampler->count == RANGE_SAMPLES_MAX) /* no two draws are the same */
         halve(sampler);
     mutex_unlock(&activity->lock);

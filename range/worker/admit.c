@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "range/import/import.h"
 #include "range/metrics.h"
+#include "txn/reserved.h"
 
 /* One call on its way through the checks. */
 struct admission {
@@ -194,6 +195,17 @@ static bool check_part(const struct admission *call, const struct txn_part *part
     return false;
 }
 
+/* Older replicas could not decode such a command. */
+static bool check_new_formats(const struct admission *call, const struct txn_command *command) {
+    if (range_store_version(call->worker->store) >= RANGE_VERSION_FINALIZED) return true;
+    if (!command->reserved && !command->short_lived && !txn_command_uses_meta(command)) return true;
+    range_refuse_text(
+        call->worker, call->client, call->request.call_id, RANGE_REPLY_UNAVAILABLE,
+        SLICE_LITERAL("leases and the etcd API need cluster version 5; upgrade all nodes "
+                      "and finalize the upgrade, or wait until placement is heard"));
+    return false;
+}
+
 /* From this cluster version on, all replicas can decode it. */
 static uint32_t version_needed(const struct txn_command *command) {
     if (txn_command_is_attempt(command)) return RANGE_VERSION_MAINTENANCE;
@@ -227,6 +239,7 @@ static void admit_write(struct admission *call) {
                           "upgrade the others, or wait until placement is heard"));
         return;
     }
+    if (!check_new_formats(call, &command)) return;
     if (command.part && !check_part(call, command.part)) return;
     if (!check_command(call, &command) || !check_room(call, bytes.len) || !check_time(call)) return;
     if (!range_lock_room_check(call->worker, call->client, call->request.call_id, &command)) return;
@@ -255,7 +268,7 @@ static void admit_write(struct admission *call) {
 }
 
 static bool check_key(const struct admission *call, struct slice key, struct buf *text) {
-    if (key.len == 0 || key.len > TXN_KEY_BYTES_MAX) {
+    if (key.len == 0 || !txn_key_fits(key, call->request.reserved)) {
         buf_printf(text, "a key is %zu bytes; it must be 1 to %u", key.len, TXN_KEY_BYTES_MAX);
         return false;
     }
@@ -274,7 +287,8 @@ static bool check_read(const struct admission *call) {
         good = request->key_count > 0;
         for (uint32_t i = 0; good && i < request->key_count; i++)
             good = check_key(call, request->keys[i], &text);
-    } else if (request->start.len > TXN_BOUND_BYTES_MAX || request->end.len > TXN_BOUND_BYTES_MAX) {
+    } else if (!txn_bound_fits(request->start, request->reserved) ||
+               !txn_bound_fits(request->end, request->reserved)) {
         buf_printf(&text, "a bound of the scan is longer than %u bytes", TXN_BOUND_BYTES_MAX);
         good = false;
     }
@@ -316,7 +330,9 @@ static void admit_stale_read(struct admission *call) {
     call->request.max_age_ms = 0; /* that is settled */
     if (!check_span(call) || !check_read(call)) return;
     if (range_read_try_stale(call->replica, call->client, &call->request)) return;
-    if (check_room(call, 0)) range_read_enqueue_stale(make_pending_read(call));
+    if (!check_room(call, 0)) return;
+    metric_add(&metric_range_reads_stale_total, !call->request.reserved);
+    range_read_enqueue_stale(make_pending_read(call));
 }
 
 /* A snapshot needs no leader where its timestamp is applied. */

@@ -51,7 +51,6 @@ test_sources = files(
   'replica/life_test.c',
   'replica/removal_test.c',
   'replica/restart_rules_test.c',
-  'requests/authorize_test.c',
   'requests/gather_test.c',
   'requests/overload_test.c',
   'requests/proposal_test.c',
@@ -83,7 +82,6 @@ test_sources = files(
   'router/interactive/interactive_rules_test.c',
   'router/interactive/router_interactive_test.c',
   'size/size_test.c',
-  'size/survey_test.c',
   'snapshot/install_test.c',
   'snapshot/receive_rules_test.c',
   'snapshot/send_rules_test.c',
@@ -109,9 +107,14 @@ if not threads_only
   test('range_export', executable('test_range_export', 'read/export_test.c',
     'router/router_export_test.c', 'harness/solo.c', 'harness/router_wire.c',
     dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 300)
+  test('range_reserved', executable('test_range_reserved', 'read/reserved_test.c',
+    'requests/authorize_test.c', 'size/survey_test.c', 'harness/solo.c', 'harness/router_wire.c',
+    dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 300)
   test('range_restoring', executable('test_range_restoring', 'gc/restoring_test.c', 'harness/solo.c',
     dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 300)
   subdir('backup')
+  subdir('tracked')
+  subdir('leases')
 endif
 
 # The tests that start threads: all that the thread sanitizer runs of this folder.

@@ -42,7 +42,7 @@ static const char *const every_scenario[] = {
     "mixed",        "calm",      "network",    "machines",    "disks",    "leases",    "snapshots",
     "placement",    "oracle",    "elections",  "handovers",   "clocks",   "overdrawn", "members",
     "nights",       "backlogs",  "detours",    "splits",      "merges",   "retention", "life",
-    "transactions", "workloads", "contention", "crashpoints", "commands", "backup"};
+    "transactions", "workloads", "contention", "crashpoints", "commands", "backup",    "etcd"};
 
 struct arguments {
     uint64_t seeds, from, minutes, seconds, jobs;

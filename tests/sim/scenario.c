@@ -160,6 +160,10 @@ static const struct scenario scenarios[] = {
      .what = "backups and a feed under any fault; then a restore, and every request once more",
      .faults = EVERYTHING,
      .programs = SIM_PROGRAMS_BACKUP},
+    {.name = "etcd",
+     .what = "etcd's watches, leases and holds; ranges split, merge, move, forget; any fault",
+     .faults = EVERYTHING,
+     .programs = SIM_PROGRAMS_ETCD},
     {"oracle", "trouble at placement and with its clocks",
      BIT(PLACEMENT) | BIT(MOVE) | BIT(CLOCK) | BIT(PAUSE) | BIT(KILL) | BIT(SYNC_FAILURE) |
          BIT(DISK_FULL) | BIT(READ_ERROR),
@@ -406,6 +410,15 @@ static void choose_backup(struct sim *sim) {
     if (sim_chance(sim, 700)) config->effects_bytes = 1000u << prng_below(&sim->prng, 8);
 }
 
+static void choose_etcd(struct sim *sim) {
+    struct sim_config *config = &sim->config;
+    sim->night_ms = UINT64_C(3) * 365 * 24 * 3600000; /* revisions begin in 2026 */
+    config->finalized_us = 0;
+    config->command_steps_max = 0;
+    config->split_pause_us *= 2;
+    if (sim_chance(sim, 700)) config->effects_bytes = 1000u << prng_below(&sim->prng, 8);
+}
+
 void sim_config_make(struct sim *sim) {
     const struct scenario *scenario = find(sim->options.scenario);
     struct sim_config *config = &sim->config;
@@ -462,6 +475,7 @@ void sim_config_make(struct sim *sim) {
     if (scenario->programs) choose_programs(sim);
     if (!speed) choose_expiry(sim);
     if (scenario->programs == SIM_PROGRAMS_BACKUP) choose_backup(sim);
+    if (scenario->programs == SIM_PROGRAMS_ETCD) choose_etcd(sim);
     if (scenario->plans) choose_fates(sim);
     if (scenario->commands) choose_commands(sim);
     if (!scenario->members) return;

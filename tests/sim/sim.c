@@ -18,6 +18,7 @@
 #include "tests/sim/backup/backup.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/clients/transactions.h"
+#include "tests/sim/etcd/etcd.h"
 #include "tests/sim/trace.h"
 #include "tests/sim/world.h"
 
@@ -395,6 +396,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
     *ret_result = (struct sim_result){0};
     if (sim->config.programs == SIM_PROGRAMS_BACKUP)
         ret_result->operations = sim_backup_run(sim);
+    else if (sim->config.programs == SIM_PROGRAMS_ETCD)
+        ret_result->operations = sim_etcd_run(sim);
     else
         run_phases(sim, ret_result);
     ret_result->trace_hash = sim->trace_hash;

@@ -357,6 +357,7 @@ enum sim_programs_kind {
     SIM_PROGRAMS_WORKLOADS,
     SIM_PROGRAMS_CRASH_POINTS,
     SIM_PROGRAMS_BACKUP, /* their keys only, for the clients of backup/ */
+    SIM_PROGRAMS_ETCD,   /* likewise, of etcd/ */
 };
 
 struct sim_config {

@@ -71,7 +71,7 @@ Test(txn_command, refuses_bytes_that_are_not_a_command) {
     cr_assert_eq(txn_command_decode(slice_from_buf(&encoded), &arena, &decoded), STATUS_CORRUPTION);
     encoded.len--;
     for (unsigned byte = 0; byte < 256; byte++) {
-        unsigned version = byte & 0x7f;
+        unsigned version = byte & 0x1f;
         encoded.data[0] = (uint8_t)byte;
         bool known = version == 1 || version == 2;
         cr_assert_eq(txn_command_decode(slice_from_buf(&encoded), &arena, &decoded),
@@ -80,7 +80,7 @@ Test(txn_command, refuses_bytes_that_are_not_a_command) {
                          ? STATUS_CORRUPTION /* a part of a transaction */
                          : STATUS_UNSUPPORTED);
         cr_assert(!known || decoded.unbounded == (version == 1));
-        cr_assert(!known || decoded.marks_plain == (byte != version));
+        cr_assert(!known || decoded.marks_plain == (byte >= 0x80));
     }
     buf_done(&encoded);
     arena_done(&arena);

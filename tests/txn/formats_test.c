@@ -293,7 +293,7 @@ Test(txn_formats, damaged_records_are_refused) {
     expect_whole_only(read_record);
     bytes.data[17] = TXN_ALIVE + 1;
     cr_assert_eq(read_record(slice_from_buf(&bytes)), STATUS_CORRUPTION);
-    bytes.data[0] = 3;
+    bytes.data[0] = 4;
     cr_assert_eq(read_record(slice_from_buf(&bytes)), STATUS_UNSUPPORTED);
     buf_clear(&bytes);
     txn_prewritten_encode(&bytes, &(struct txn_command){.part = &part}, &outcome);

@@ -65,6 +65,8 @@ static bool model_guard(const struct model *model, const struct txn_guard *guard
         return !key->exists;
     case TXN_GUARD_EQUALS:
         return key->exists && slice_equal(text(key->value), guard->value);
+    case TXN_GUARD_COMPARE:
+        break; /* range/tracked/ has its model */
     case TXN_GUARD_ANCHOR:
         return true;
     case TXN_GUARD_VERSION:

@@ -119,6 +119,7 @@ enum status txn_lock_read_value(struct txn_apply *apply, struct txn_lock *lock) 
     if (status == STATUS_OK) status = txn_lock_decode_row(row, &stored);
     if (status != STATUS_OK) return status;
     lock->value = stored.value;
+    lock->meta = stored.meta;
     apply->round_steps += row.len / TXN_STEP_BYTES;
     return STATUS_OK;
 }

@@ -10,8 +10,10 @@ static enum status take_value(struct txn_part_row *row, struct arena *arena,
     const struct txn_lock_row *packed = txn_part_row_lock(row, slice_from_buf(&key));
     buf_done(&key);
     enum status status = packed ? txn_lock_decode_row(packed->value, &stored) : STATUS_NOT_FOUND;
-    if (status == STATUS_OK) lock->value = arena_copy(arena, stored.value);
-    return status;
+    if (status != STATUS_OK) return status;
+    lock->value = arena_copy(arena, stored.value);
+    lock->meta = stored.meta;
+    return STATUS_OK;
 }
 
 enum status txn_lock_fetch_value(struct storage_engine *engine, struct arena *arena,

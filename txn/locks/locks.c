@@ -15,6 +15,7 @@
 
 #define ROW_FORMAT_VERSION 2u
 #define ROW_FORMAT_GROUP 4u
+#define ROW_FORMAT_TRACKED 5u
 
 /* Each category of kinds has an index by key, so that a search never passes locks that do not
  * matter to it. */
@@ -546,8 +547,14 @@ void txn_lock_encode_row_key(struct buf *out, const struct txn_lock *lock) {
     encode_u8(out, (uint8_t)lock->kind);
 }
 
+static uint8_t row_format_of(const struct txn_lock *lock) {
+    if (lock->members.len > 0) return ROW_FORMAT_GROUP;
+    return mvcc_meta_is_set(&lock->meta) ? ROW_FORMAT_TRACKED : ROW_FORMAT_VERSION;
+}
+
 void txn_lock_encode_row(struct buf *out, const struct txn_lock *lock) {
-    encode_u8(out, lock->members.len > 0 ? ROW_FORMAT_GROUP : ROW_FORMAT_VERSION);
+    uint8_t version = row_format_of(lock);
+    encode_u8(out, version);
     encode_u8(out, (uint8_t)lock->kind);
     encode_u64(out, lock->ts);
     encode_u64(out, lock->locked_ts);
@@ -560,6 +567,7 @@ void txn_lock_encode_row(struct buf *out, const struct txn_lock *lock) {
         encode_bytes(out, lock->members);
         encode_zigzag(out, lock->down);
     }
+    if (version == ROW_FORMAT_TRACKED) mvcc_meta_encode(out, &lock->meta);
     if (lock->kind == TXN_LOCK_PUT) buf_append(out, lock->value);
     if (lock->kind == TXN_LOCK_INTERVAL) buf_append(out, lock->end);
     if (lock->kind < TXN_LOCK_ESCROW) return;
@@ -572,7 +580,9 @@ enum status txn_lock_decode_row(struct slice row, struct txn_lock *ret_lock) {
     struct decoder in = decoder_make(row);
     uint8_t version = decode_u8(&in);
     if (in.failed) return STATUS_CORRUPTION;
-    if (version != ROW_FORMAT_VERSION && version != ROW_FORMAT_GROUP) return STATUS_UNSUPPORTED;
+    if (version != ROW_FORMAT_VERSION && version != ROW_FORMAT_GROUP &&
+        version != ROW_FORMAT_TRACKED)
+        return STATUS_UNSUPPORTED;
     struct txn_lock lock = {.kind = (enum txn_lock_kind)decode_u8(&in)};
     lock.ts = decode_u64(&in);
     lock.locked_ts = decode_u64(&in);
@@ -585,6 +595,10 @@ enum status txn_lock_decode_row(struct slice row, struct txn_lock *ret_lock) {
         lock.members = decode_bytes(&in);
         lock.down = decode_zigzag(&in);
         if (!txn_member_writes_are_sound(&lock)) return STATUS_CORRUPTION;
+    }
+    if (version == ROW_FORMAT_TRACKED) {
+        if (lock.kind != TXN_LOCK_PUT) return STATUS_CORRUPTION;
+        lock.meta = mvcc_meta_decode(&in);
     }
     if (lock.kind == TXN_LOCK_PUT) lock.value = decode_fixed(&in, decoder_left(&in));
     if (lock.kind == TXN_LOCK_INTERVAL) lock.end = decode_fixed(&in, decoder_left(&in));

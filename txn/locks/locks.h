@@ -17,6 +17,8 @@
  * A lock of a group has version 4, and before what its kind has: members (bytes) ‖ down (zigzag).
  * The table has its members too, values included.
  *
+ * The lock of a tracked put has version 5, and its `meta` before the value.
+ *
  * The locks of a key are in the order of `ts`: who asks hears of the lowest that matters.
  *
  * A search or a change takes time in the logarithm of the number of locks (lock_index.h). The table
@@ -27,6 +29,7 @@
 #define FLOTILLA_TXN_LOCKS_H
 
 #include "storage/engine.h"
+#include "storage/row_meta.h"
 #include "txn/command.h"
 
 enum txn_lock_kind {
@@ -56,6 +59,7 @@ struct txn_lock {
      * struct txn_adds in the three fields above. Its ADDED commits member i at `ts` + i. */
     struct slice members;
     int64_t down;
+    struct mvcc_meta meta; /* of a tracked PUT, in the row alone */
 };
 
 struct txn_locks;

@@ -14,6 +14,7 @@ static enum status write_version(struct txn_evaluation *eval, struct txn_lock *l
     enum status status = puts ? txn_lock_read_value(apply, lock) : txn_overlay_load(overlay, key);
     if (status != STATUS_OK) return status;
     txn_overlay_stage(overlay, key, puts ? MVCC_PUT : MVCC_DELETE, lock->value);
+    key->staged_meta = lock->meta;
     if (eval->noted_ts > 0 && slice_equal(lock->key, eval->command->part->anchor))
         txn_evaluation_stage_record(eval);
     txn_overlay_commit(overlay, apply->batch, commit_ts);

@@ -1,6 +1,7 @@
 #include "range/backup/restore/prefix.h"
 
 #include "base/memory.h"
+#include "txn/reserved.h"
 
 /* Small, because the cluster has other clients. */
 #define WRITES_MAX 2U
@@ -52,7 +53,8 @@ static void rehearse(struct backup_prefix *prefix, const struct range_export_row
                               "a key would have %zu bytes, and the limit is %u; choose a shorter "
                               "prefix for --into",
                               row->key.len, TXN_KEY_BYTES_MAX);
-    if (row->kind != RANGE_EXPORT_PUT)
+    struct slice value;
+    if (!range_export_row_user_value(row, &value))
         backup_restoring_fail(prefix->state, STATUS_UNSUPPORTED,
                               "the prefix has rows that this release cannot write; use the release "
                               "that made the backup");
@@ -99,7 +101,7 @@ bool backup_prefix_poll(struct backup_prefix *prefix) {
             end_pass(prefix);
         else if (read != BACKUP_READ_ROW)
             return false;
-        else if (row.kind != RANGE_EXPORT_RECORD)
+        else if (row.kind != RANGE_EXPORT_RECORD && !txn_key_is_reserved(row.key))
             take_row(prefix, row);
     }
     return !prefix->merge && prefix->sender->count == 0;

@@ -1,5 +1,6 @@
 #include "range/backup/restore/sender.h"
 
+#include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "range/import_message.h"
@@ -116,6 +117,21 @@ static void answered(void *ctx, const struct router_reply *reply) {
 
 /* ---- attempts ---- */
 
+/* A tracked row may be too large for a plain put or an insert. It loses its lease, which may have
+ * ended, and which does not know the new key. */
+static void add_ops(struct txn_command *command, const struct range_export_row *row,
+                    bool overwrites) {
+    struct txn_op op = {.kind = overwrites ? TXN_OP_PUT : TXN_OP_INSERT, .key = row->key};
+    if (row->kind == RANGE_EXPORT_TRACKED) {
+        if (!overwrites) command->ops[command->op_count++] = op; /* refuses a key that exists */
+        op.kind = TXN_OP_PUT;
+        op.tracked = true;
+    }
+    bool readable = range_export_row_user_value(row, &op.value);
+    ASSERT(readable); /* prefix.c has rehearsed it */
+    command->ops[command->op_count++] = op;
+}
+
 /* The request id keeps a late attempt from undoing what a client has written since. */
 static void submit_write(struct call *call) {
     const struct backup_restoring *state = call->sender->state;
@@ -124,11 +140,8 @@ static void submit_write(struct call *call) {
     struct decoder rows = decoder_make(slice_from_buf(&call->bytes));
     struct range_export_row row;
     for (size_t cap = 0; range_export_row_decode(&rows, &row);) {
-        MEMORY_RESERVE(command.ops, cap, command.op_count + 1);
-        command.ops[command.op_count++] =
-            (struct txn_op){.kind = state->config.overwrites ? TXN_OP_PUT : TXN_OP_INSERT,
-                            .key = row.key,
-                            .value = row.value};
+        MEMORY_RESERVE(command.ops, cap, command.op_count + 2);
+        add_ops(&command, &row, state->config.overwrites);
     }
     const struct router_request request = {.op = ROUTER_WRITE, .command = &command};
     router_submit(state->config.router, &request, state->now_us, answered, call);

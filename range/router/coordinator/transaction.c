@@ -167,6 +167,8 @@ static void ask_to_finish(struct router_transaction *transaction, bool early) {
                               .early = early};
     struct txn_command command = {.request_id = transaction->request_id};
     const struct txn_command *anchored = &transaction->participants->command;
+    command.reserved = anchored->reserved;
+    command.short_lived = anchored->short_lived;
     if (txn_command_is_attempt(anchored)) { /* its conflict is not for good */
         command.guards = anchored->guards;
         command.guard_count = 1;

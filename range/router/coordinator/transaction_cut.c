@@ -52,7 +52,9 @@ static void fill_participants(const struct cut *cut) {
             if (cut->participant_of[at] == i) at < guards ? guard_count++ : op_count++;
         transaction->participants[i] = (struct participant){
             .transaction = transaction,
-            .command = {.guards = ARENA_NEW_ARRAY(arena, struct txn_guard, guard_count + 1),
+            .command = {.reserved = whole->reserved,
+                        .short_lived = whole->short_lived,
+                        .guards = ARENA_NEW_ARRAY(arena, struct txn_guard, guard_count + 1),
                         .ops = ARENA_NEW_ARRAY(arena, struct txn_op, op_count + 1)},
             .guard_of = ARENA_NEW_ARRAY(arena, uint32_t, guard_count + 1),
             .op_of = ARENA_NEW_ARRAY(arena, uint32_t, op_count + 1)};

@@ -30,6 +30,7 @@ static void fill_scan(const struct router_part *part, struct range_request *requ
     request->end = call->piece_end;
     request->reverse = call->reverse;
     request->keys_only = call->keys_only;
+    request->count_only = call->count_only;
     request->row_limit = call->row_limit - call->row_count;
     request->byte_limit = page_bytes(part);
 }
@@ -64,12 +65,14 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
     struct range_request request = {.call_id = part->attempt.id,
                                     .kind = router_request_kind(call->op),
                                     .user = call->user,
+                                    .reserved = call->reserved,
                                     .range_id = route->descriptor.range_id,
                                     .epoch = route->descriptor.epoch,
                                     .timeout_us = node_timeout_us(call),
                                     .read_mode = call->read_mode,
                                     .follower = part->at_follower,
                                     .at = call->at,
+                                    .with_meta = call->with_meta,
                                     .max_age_ms = call->max_age_ms,
                                     .command = call->command,
                                     .to_node = call->to_node,

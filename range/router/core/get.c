@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "range/router/core/operations.h"
+#include "txn/reserved.h"
 
 static int compare_keys(const void *a, const void *b, void *keys_ctx) {
     const struct slice *keys = keys_ctx;
@@ -29,7 +30,7 @@ static bool check_keys(struct router_call *call, const struct router_request *re
         struct slice key = request->keys[i];
         if (key.len == 0) {
             buf_printf(&error, "key %u is empty; keys have 1 to %u bytes", i, TXN_KEY_BYTES_MAX);
-        } else if (key.len > TXN_KEY_BYTES_MAX) {
+        } else if (!txn_key_fits(key, request->reserved)) {
             buf_printf(&error, "key %u (%s) has %zu bytes; the limit is %u", i, log_bytes(key),
                        key.len, TXN_KEY_BYTES_MAX);
         } else if (i > 0 && acquires(request->claim) &&
@@ -59,6 +60,7 @@ bool router_get_begin(struct router_call *call, const struct router_request *req
     call->per_range = request->per_range || request->follower;
     call->follower = request->follower && !request->claim;
     call->at = request->at;
+    call->with_meta = request->with_meta;
     call->max_age_ms = request->max_age_ms;
     if (request->claim) keep_claim(call, request->claim);
     call->key_count = call->wanted = count;
@@ -172,7 +174,7 @@ static void want_fewer(struct router_call *call) {
     bool all_answered = true;
     uint32_t wanted = count_fitting(call, &all_answered);
     if (!all_answered && wanted > call->wanted / 2) wanted = call->wanted / 2;
-    ASSERT_CMP(wanted, >, 0); /* the first row fits, and of two rows both do */
+    ASSERT_CMP(wanted, >, 0); /* the first row fits */
     call->wanted = wanted;
     call->answered = 0;
     call->row_bytes = 0;

@@ -11,10 +11,12 @@
 #include "base/log.h"
 #include "base/numbers.h"
 #include "range/router/core/operations.h"
+#include "txn/reserved.h"
 
 static bool check_bounds(struct router_call *call, const struct router_request *request) {
     struct buf error = {0};
-    if (request->start.len > TXN_BOUND_BYTES_MAX || request->end.len > TXN_BOUND_BYTES_MAX) {
+    if (!txn_bound_fits(request->start, request->reserved) ||
+        !txn_bound_fits(request->end, request->reserved)) {
         buf_printf(&error, "a bound of the scan has %zu bytes; the limit is %u",
                    request->start.len > request->end.len ? request->start.len : request->end.len,
                    TXN_BOUND_BYTES_MAX);
@@ -39,6 +41,9 @@ bool router_scan_begin(struct router_call *call, const struct router_request *re
     call->end = arena_copy(&call->arena, request->end);
     call->reverse = request->reverse;
     call->keys_only = request->keys_only;
+    call->count_only = request->count_only;
+    call->count = 0;
+    call->with_meta = request->with_meta;
     call->row_limit = limit_or_max(request->row_limit, RANGE_SCAN_ROWS_MAX);
     call->byte_limit = limit_or_max(request->byte_limit, RANGE_REPLY_BYTES_MAX);
     /* Not only when a second page shows: to read the first twice may outlast every deadline. */
@@ -68,6 +73,7 @@ static bool resume_is_sound(const struct router_call *call, const struct range_r
 
 /* Rows of possible keys, inside the piece, in order, and no more than asked for. */
 static bool rows_are_sound(const struct router_call *call, const struct range_reply *reply) {
+    if (reply->count_only != call->count_only) return false;
     if (reply->row_count > call->row_limit - call->row_count) return false;
     if (reply->more && !resume_is_sound(call, reply)) return false;
     for (uint32_t i = 0; i < reply->row_count; i++) {
@@ -110,7 +116,8 @@ static void keep_rows(struct router_call *call, const struct range_reply *reply)
         call->rows[call->row_count++] =
             (struct range_row){.key = arena_copy(&call->arena, row->key),
                                .value = arena_copy(&call->arena, row->value),
-                               .version = row->version};
+                               .version = row->version,
+                               .meta = row->meta};
     }
 }
 
@@ -126,6 +133,7 @@ static void answer(struct router_call *call, const struct range_row *rows, uint3
     struct router_reply done = {.code = ROUTER_OK,
                                 .row_count = row_count,
                                 .rows = rows,
+                                .count = call->count,
                                 .more = more,
                                 .as_of = call->as_of};
     if (more) done.resume = call->reverse ? call->end : call->start;
@@ -148,6 +156,7 @@ enum status router_scan_reply(struct router_part *part, const struct range_reply
         return STATUS_OK;
     }
     call->row_bytes += bytes;
+    call->count += reply->count;
     bool full = call->row_count + reply->row_count >= call->row_limit ||
                 call->row_bytes >= call->byte_limit || (reply->more && reply->row_count > 0);
     bool remains = advance(call, reply);

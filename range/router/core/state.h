@@ -218,6 +218,10 @@ struct router_call {
     struct slice piece_start, piece_end; /* as last sent */
     bool advanced;                       /* a part of [start, end) is done with */
     bool reverse, keys_only;
+    bool reserved; /* also of GET and WATCH */
+    bool count_only;
+    uint64_t count; /* count_only: so far */
+    bool with_meta; /* GET, too */
     uint32_t row_limit, byte_limit;
     /* ---- WRITE; SPLIT: the key ---- */
     struct slice command, anchor;

@@ -49,6 +49,7 @@ void router_watch_fill(const struct router_call *call, struct range_request *req
     struct range_watch_question *watch = arena_alloc(&call->router->scratch, sizeof(*watch));
     watch->position = router_position_within(&call->watch->position, call->start, call->piece_end);
     watch->previous_values = call->watch->previous_values;
+    watch->with_meta = call->watch->with_meta;
     watch->exports = call->watch->exports;
     request->watch = watch;
 }

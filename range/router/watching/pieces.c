@@ -292,6 +292,7 @@ static void answered(void *ctx, const struct router_reply *reply) {
 
 static void submit(struct watch_piece *piece, struct router_request *request) {
     request->user = piece->watch->user;
+    request->reserved = piece->watch->reserved;
     request->start = slice_from_buf(&piece->start);
     piece->question =
         router_call_start(piece->watch->router, request, CALL_CLIENT, 0, answered, piece);
@@ -330,6 +331,7 @@ static void ask(struct watch_piece *piece) {
     cut_by_cache(piece);
     struct range_watch_question question = {.position = piece->position,
                                             .previous_values = watch->previous_values,
+                                            .with_meta = watch->with_meta,
                                             .exports = watch->events->exported != NULL};
     uint64_t deadline_us = router->now_us + piece->wait_us + ROUTER_WATCH_MARGIN_US;
     submit(piece, &(struct router_request){.op = ROUTER_WATCH,

@@ -43,7 +43,8 @@ struct router_watch {
     struct router *router;
     uint32_t piece_count;
     struct list_node pieces;
-    bool previous_values;
+    bool previous_values, with_meta;
+    bool reserved;
     struct slice user;
     const struct router_watch_events *events;
     void *ctx;

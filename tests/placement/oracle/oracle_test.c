@@ -72,7 +72,10 @@ Test(placement_oracle, waiting_requests_are_bounded_and_served_in_order) {
     for (uint32_t i = 0; i < PLACEMENT_TIMESTAMP_QUEUE_MAX; i++) {
         cr_assert(results[i].answered);
         cr_assert_eq(results[i].status, STATUS_OK);
-        if (i) cr_assert_eq(results[i].first, results[i - 1].first + 3);
+        if (i == 0) continue;
+        uint64_t next = results[i - 1].first + 3;
+        if (next % (1 << 18) + 3 > 4096) next = ((next >> 18) + 1) << 18;
+        cr_assert_eq(results[i].first, next);
     }
 }
 

@@ -60,6 +60,7 @@ Test(placement_timestamps, only_grow_whatever_the_wall_clock_does) {
             cr_assert_gt(first, last);
             last = first + count - 1;
             cr_assert_lt(last, timestamps.bound);
+            cr_assert_lt(last % MS(1), PLACEMENT_TIMESTAMPS_PER_MS);
             continue;
         }
         uint64_t bound = placement_timestamps_wanted(&timestamps, wall_ms, count);

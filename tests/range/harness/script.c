@@ -331,7 +331,8 @@ void script_lock(const struct range_replica *leader, const char *key) {
 
 void script_lock_interval(const struct range_replica *leader, const char *start, const char *end) {
     struct txn_part part = prewrite_at(start);
-    struct txn_guard guard = {TXN_GUARD_UNCHANGED, part.key, slice_from_text(end), .version = 5};
+    struct txn_guard guard = {
+        .kind = TXN_GUARD_UNCHANGED, .key = part.key, .end = slice_from_text(end), .version = 5};
     const struct range_reply *reply = script_write(
         leader, (struct txn_command){.guard_count = 1, .guards = &guard, .part = &part});
     ASSERT(reply->code == RANGE_REPLY_OK && reply->outcome.result == TXN_DONE);

@@ -2,6 +2,7 @@
 #include "base/access/access_change.h"
 #include "range/locks/internal.h"
 #include "tests/range/harness/solo.h"
+#include "txn/reserved.h"
 #include "txn/status_probe.h"
 
 #define S(text) slice_from_text(text)
@@ -238,4 +239,26 @@ Test(range_authorize, without_a_policy_only_root_is_served) {
     range_store_set_policy(solo.store, NULL);
     SOLO_EXPECT(as("ada", get("a")), RANGE_REPLY_UNAVAILABLE);
     SOLO_EXPECT(as("root", get("a")), RANGE_REPLY_OK);
+}
+
+Test(range_authorize, reserved_keys_need_no_grant_but_those_beside_them_do) {
+    struct slice keys[] = {txn_reserved_key(&solo.arena, S("lease")), S("q")};
+    struct txn_op ops[] = {{.kind = TXN_OP_PUT, .key = keys[0]},
+                           {.kind = TXN_OP_PUT, .key = keys[1]}};
+    struct range_request read = get("q"), scan = solo_scan("q", "");
+    read.reserved = scan.reserved = true;
+    read.keys = keys;
+    PERMITTED(read);
+    read.key_count = 2;
+    DENIED(read);
+    DENIED(scan);
+    scan.start = keys[0];
+    PERMITTED(scan);
+    PERMITTED(solo_command((struct txn_command){.reserved = true, .op_count = 1, .ops = ops}));
+    DENIED(solo_command((struct txn_command){.reserved = true, .op_count = 2, .ops = ops}));
+    grant("", ACCESS_READ | ACCESS_MONITOR);
+    solo.session.user = S("ada"); /* no router stands in between */
+    PERMITTED(get("q"));
+    DENIED(read);
+    DENIED(scan);
 }

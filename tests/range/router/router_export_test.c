@@ -3,6 +3,7 @@
 
 #include "range/router/watch.h"
 #include "tests/range/harness/router_wire.h"
+#include "txn/reserved.h"
 
 static struct router_export *export;
 static struct router_export_result result;
@@ -71,6 +72,15 @@ Test(router_export, outlasts_its_deadlines_and_says_why_it_waits) {
         wire_pass(60000 * MS);
     }
     cr_assert_gt(result.why.len, 0);
+}
+
+Test(router_export, resumes_at_a_reserved_key) {
+    struct slice key = txn_reserved_key(&wire.arena, S("lease"));
+    router_export_free(export);
+    export =
+        router_export_new(wire.router, &(struct router_export_config){.start = key, .until = 50});
+    cr_assert_eq(poll_export(), ROUTER_EXPORT_WAITING);
+    cr_assert(slice_equal(TAKE(1)->request.start, key));
 }
 
 Test(router_export, fails_for_good_when_history_is_gone) {

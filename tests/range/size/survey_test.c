@@ -6,7 +6,7 @@
 #include "range/size/internal.h"
 #include "storage/mvcc.h"
 #include "tests/memory_engine/memory_engine.h"
-#include "txn/limits.h"
+#include "txn/reserved.h"
 
 struct rows {
     struct storage_engine *engine;
@@ -283,4 +283,23 @@ Test(range_survey, a_failed_read_is_not_taken_for_a_range_that_cannot_be_cut) {
 
 Test(range_survey, corruption_is_not_taken_for_a_range_that_cannot_be_cut) {
     search_with_fault(STATUS_CORRUPTION);
+}
+
+Test(range_survey, paths_have_no_group) {
+    struct rows rows = begin();
+    put(&rows, "/registry/pods/a", 100);
+    put(&rows, "/registry/pods/b", 100);
+    cr_assert_str_eq(point(&rows), "/registry/pods/b");
+    cr_assert_eq(range_key_label(SLICE_LITERAL("/session/token")).len, strlen("/session/"));
+}
+
+Test(range_survey, the_reserved_keys_are_cut_off_but_never_apart) {
+    struct rows rows = begin();
+    struct arena arena = {0};
+    put(&rows, "a", 100);
+    for (uint8_t name = 1; name < 50; name++)
+        mvcc_put(rows.batch, txn_reserved_key(&arena, slice_make(&name, 1)), 1, SLICE_EMPTY);
+    arena_done(&arena);
+    cr_assert(slice_equal(slice_from_text(point(&rows)), txn_reserved_prefix()));
+    cr_assert(slice_equal(slice_from_buf(&measure.between_keys.key), txn_reserved_prefix()));
 }

@@ -36,6 +36,7 @@ static void guard_register(struct sim *sim, struct operation *operation) {
             (struct register_state){true, known->present ? known->number : op->argument};
         break;
     case TXN_GUARD_VERSION:
+    case TXN_GUARD_COMPARE:
     case TXN_GUARD_ANCHOR:
     case TXN_GUARD_UNCHANGED:
         op->guard = REGISTER_IF_STATE;

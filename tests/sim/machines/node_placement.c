@@ -1,5 +1,6 @@
 /* What a node asks of placement, as rpc/'s placement client does: it registers at each start,
  * sends heartbeats and does what their answers say, and asks for timestamps until it has them. */
+#include "placement/oracle/timestamps.h"
 #include <stdio.h>
 
 #include "tests/sim/world.h"
@@ -99,7 +100,7 @@ static void request_timestamps(void *ctx, uint32_t worker, uint32_t count) {
     struct sim_asks *asks = &node->asks[worker];
     ASSERT_CMP(asks->count, <, RANGE_ORACLE_ASKS_MAX); /* range/store.h */
     struct sim_ask *ask = &asks->items[asks->count++];
-    ask->count = count < PLACEMENT_TIMESTAMPS_MAX ? count : PLACEMENT_TIMESTAMPS_MAX;
+    ask->count = count < PLACEMENT_TIMESTAMPS_PER_MS ? count : PLACEMENT_TIMESTAMPS_PER_MS;
     send_ask(node, worker, ask);
 }
 

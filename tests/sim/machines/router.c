@@ -1,6 +1,7 @@
 /* A router's process: the router library of production, its streams to nodes, and its questions to
  * placement. Clients (clients.c) live in the same process. */
 #include "tests/sim/world.h"
+#include "txn/reserved.h"
 
 #define MAP_TIMEOUT_US 300000u
 
@@ -35,10 +36,13 @@ static void map_timed_out(struct sim *sim, struct sim_timer *timer) {
 
 static void refresh(void *ctx, const struct router_lack *lack) {
     struct sim_router *router = ctx;
-    ASSERT_CMP(lack->key.len, <=, sizeof(router->lacks_key));
-    if (lack->key.len > 0) memcpy(router->lacks_key, lack->key.data, lack->key.len);
+    /* No simulated range begins between a reserved key and its first bytes. */
+    struct slice key = lack->key;
+    if (txn_key_is_reserved(key)) key.len = sizeof(router->lacks_key);
+    ASSERT_CMP(key.len, <=, sizeof(router->lacks_key));
+    if (key.len > 0) memcpy(router->lacks_key, key.data, key.len);
     router->lack = *lack;
-    router->lack.key = slice_make(router->lacks_key, lack->key.len);
+    router->lack.key = slice_make(router->lacks_key, key.len);
     if (router->map_asked) router->member = sim_next_member(router->host.sim, router->member);
     router->map_asked = true;
     ask_for_map(router);

@@ -126,8 +126,10 @@ bool site_turn(void) {
     if (map_is_wanted) send_map();
     if (asked.done) answer_control();
     router_tick(site.config.router, solo.now_us);
-    backup_restore_tick(restore, solo.now_us);
-    site.report = backup_restore_report(restore);
+    if (restore) {
+        backup_restore_tick(restore, solo.now_us);
+        site.report = backup_restore_report(restore);
+    }
     router_flush(site.config.router, solo.now_us);
     return !site.report.over;
 }

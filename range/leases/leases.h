@@ -1,0 +1,105 @@
+/* Leases, and holds that lapse (docs/internals/leases.md). Each call is a chain of requests to a
+ * router, on its thread. It needs no timer, and router_free ends it. Since cluster version 5. */
+#ifndef FLOTILLA_RANGE_LEASES_LEASES_H
+#define FLOTILLA_RANGE_LEASES_LEASES_H
+
+#include "range/router/router.h"
+
+#define LEASE_TTL_MS_MIN 1000U
+#define LEASE_TTL_MS_MAX UINT64_C(9000000000000)
+#define LEASE_LIST_MAX 100000U /* leases, holds or keys in one reply */
+#define LEASE_LIST_BYTES_MAX (3U << 20)
+#define LEASE_HOLD_ADDS_MAX 100U
+
+/* Copied by each call. */
+struct lease_env {
+    struct router *router;
+    void *ctx;
+    uint64_t (*now_us)(void *ctx); /* the router's clock */
+    uint64_t (*random)(void *ctx); /* for ids: no two processes may draw the same sequence */
+};
+
+enum lease_op {
+    LEASE_GRANT,        /* ttl_ms; id, or 0 for a random positive one */
+    LEASE_KEEP_ALIVE,   /* id */
+    LEASE_REVOKE,       /* id; its keys are deleted before the reply */
+    LEASE_TIME_TO_LIVE, /* id, with_keys */
+    LEASE_LIST,         /* those behind `id`, in unsigned order */
+    LEASE_WRITE,        /* id, command: the key of each put is attached to the lease */
+    /* ttl_ms, command; id, or 0 for one derived from the command's request id, or a random one.
+     * Each add of the command is undone when the hold lapses; its other operations stay. */
+    LEASE_HOLD_RESERVE,
+    LEASE_HOLD_CONFIRM, /* id; `command`, if any, is part of the same transaction */
+    LEASE_HOLD_RELEASE, /* id: gives back now. Also tries a refused give-back again. */
+    LEASE_HOLD_LIST,    /* like LEASE_LIST */
+};
+
+static inline bool lease_op_takes_command(enum lease_op op) {
+    return op == LEASE_WRITE || op == LEASE_HOLD_RESERVE || op == LEASE_HOLD_CONFIRM;
+}
+
+/* Copied by lease_submit. */
+struct lease_request {
+    enum lease_op op;
+    /* As in router_request. Only the user who made a lease or a hold may renew it, end it or see
+     * its keys, unless `user` is empty or `admin` is set. A lease made by no user is everybody's.
+     */
+    struct slice user;
+    bool admin;
+    uint64_t deadline_us; /* 0: in 5 s */
+    int64_t id;
+    uint64_t ttl_ms;
+    bool with_keys;
+    /* With a request id, a repeated RESERVE or CONFIRM gets the first answer. That of a CONFIRM may
+     * consist of the request id alone. */
+    const struct txn_command *command;
+};
+
+enum lease_result {
+    LEASE_DONE,
+    LEASE_NOT_FOUND, /* it has ended, or never was */
+    LEASE_EXISTS,    /* GRANT, RESERVE: the id is taken */
+    LEASE_REFUSED,   /* RESERVE, CONFIRM: the command was refused; RELEASE: the give-back was */
+};
+
+struct lease_info {
+    int64_t id;
+    uint64_t ttl_ms, left_ms;
+    uint64_t renewed_ts;     /* in a list */
+    enum txn_result refusal; /* of a hold: why its give-back was refused; TXN_DONE: it was not */
+    uint32_t add_count;      /* HOLD_LIST: the give-back */
+    const struct txn_op *adds;
+};
+
+/* Valid during the callback. */
+struct lease_reply {
+    enum router_code code;
+    struct slice text;        /* any but OK */
+    enum lease_result result; /* OK */
+    uint64_t ts;              /* OK: when the reply was true; of a hold's write, only if DONE */
+    struct lease_info lease;  /* the id always; the times after GRANT, KEEP_ALIVE, TIME_TO_LIVE */
+    uint32_t count;           /* of `keys` or `list` */
+    const struct slice *keys;
+    const struct lease_info *list;
+    bool more;                         /* a limit has cut `keys` or `list` */
+    const struct txn_outcome *outcome; /* of a hold's write, if DONE or REFUSED */
+};
+typedef void lease_done_fn(void *ctx, const struct lease_reply *reply);
+
+/* The callback comes exactly once, possibly before this returns. The owner flushes the router. */
+void lease_submit(const struct lease_env *env, const struct lease_request *request,
+                  lease_done_fn *done, void *ctx);
+
+/* Attaches the key of each tracked put to its lease, by guards and operations behind the command's
+ * own, in new arrays in `arena`. If one of those guards refuses, a lease was not found. Such a
+ * command becomes `reserved`, so check the user's keys first (txn_command_check). */
+void lease_attach(struct txn_command *command, struct arena *arena);
+/* The two halves of LEASE_WRITE, for a caller that submits the command itself. The first fails
+ * with a sentence in `error`. `own_guard_count` is that of the command before it. */
+bool lease_write_prepare(struct txn_command *command, int64_t id, struct arena *arena,
+                         struct buf *error);
+struct lease_reply lease_write_reply(const struct router_reply *written, uint32_t own_guard_count);
+/* A reserved key that is present exactly while keys can be attached to the lease. */
+struct slice lease_key(struct arena *arena, int64_t id);
+
+#endif

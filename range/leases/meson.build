@@ -1,0 +1,14 @@
+leases_sources = files(
+  'attachments.c',
+  'call.c',
+  'holds.c',
+  'leases.c',
+  'list.c',
+  'reaper.c',
+  'rows.c',
+  'write.c',
+)
+
+range_leases_lib = static_library('range_leases', leases_sources,
+  implicit_include_directories: false, include_directories: root_inc, dependencies: range_dep)
+range_leases_dep = declare_dependency(link_with: range_leases_lib, dependencies: range_dep)

@@ -1,0 +1,3 @@
+test('range_leases', executable('test_range_leases', 'holds_test.c', 'leases_test.c', 'rig.c',
+  dependencies: [criterion_dep, range_cluster_dep, range_leases_dep, single_threaded_dep]),
+  timeout: 300)

@@ -1,0 +1,129 @@
+#include "tests/sim/etcd/etcd.h"
+
+#include "base/numbers.h"
+#include "range/leases/reaper.h"
+#include "tests/sim/etcd/follower.h"
+#include "tests/sim/etcd/tenant.h"
+#include "tests/sim/rules/rules.h"
+
+#define TENANTS 3U
+
+/* What lives in one router's process. Simulated nodes have no routers, so their reapers do. */
+struct gateway {
+    struct sim_guest guest;
+    struct run *run;
+    struct sim_router *router;
+    struct follower *follower;
+    struct lease_reaper *reapers[SIM_NODES_MAX];
+    uint64_t reap_us;
+};
+
+struct run {
+    struct ledger ledger;
+    struct gateway gateways[SIM_ROUTERS];
+    struct tenant *tenants[TENANTS];
+    uint64_t last_ts; /* no write is newer */
+};
+
+static struct run *run_of(const struct sim *sim) {
+    return CONTAINER_OF(sim->routers[0].guest, struct gateway, guest)->run;
+}
+
+static void turn_reapers(struct gateway *gateway, uint64_t host_us) {
+    const struct sim *sim = gateway->router->host.sim;
+    const struct lease_env env = tenant_env(gateway->router);
+    gateway->reap_us = host_us + SIM_SECOND_US;
+    for (uint32_t i = gateway->router->host.number - 1; i < sim->config.nodes; i += SIM_ROUTERS) {
+        struct lease_reaper **reaper = &gateway->reapers[i];
+        if (!sim->nodes[i].store) {
+            lease_reaper_free(*reaper);
+            *reaper = NULL;
+            continue;
+        }
+        if (!*reaper) *reaper = lease_reaper_new(&env);
+        gateway->reap_us =
+            min_u64(gateway->reap_us, lease_reaper_turn(*reaper, sim->nodes[i].store));
+    }
+}
+
+static uint64_t turn(struct sim_guest *guest, uint64_t host_us) {
+    struct gateway *gateway = CONTAINER_OF(guest, struct gateway, guest);
+    if (host_us >= gateway->reap_us) turn_reapers(gateway, host_us);
+    return min_u64(gateway->reap_us, follower_turn(gateway->follower, host_us));
+}
+
+static void stop(struct sim_guest *guest) {
+    struct gateway *gateway = CONTAINER_OF(guest, struct gateway, guest);
+    follower_stop(gateway->follower);
+    gateway->reap_us = 0;
+    for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
+        lease_reaper_free(gateway->reapers[i]);
+        gateway->reapers[i] = NULL;
+    }
+}
+
+static void hurt(struct sim *sim, struct run *run) {
+    sim_run_until(sim, sim_rules_led, "ranges get leaders");
+    for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
+        run->gateways[i] = (struct gateway){.guest = {turn, stop},
+                                            .run = run,
+                                            .router = &sim->routers[i],
+                                            .follower = follower_new(&sim->routers[i])};
+        sim->routers[i].guest = &run->gateways[i].guest;
+    }
+    sim_nemesis_start(sim);
+    sim_operator_start(sim);
+    sim_splitter_start(sim);
+    sim_orphans_start(sim);
+    ledger_start(&run->ledger, sim);
+    for (uint32_t i = 0; i < TENANTS; i++)
+        run->tenants[i] = tenant_new(sim, i);
+    sim_run_us(sim, sim->options.hurt_us);
+}
+
+static bool all_are_decided(struct sim *sim) {
+    return ledger_is_idle(&run_of(sim)->ledger);
+}
+
+static bool all_have_heard(struct sim *sim) {
+    const struct run *run = run_of(sim);
+    for (uint32_t i = 0; i < SIM_ROUTERS; i++)
+        if (!follower_has_passed(run->gateways[i].follower, run->last_ts)) return false;
+    return true;
+}
+
+static bool all_have_ended(struct sim *sim) {
+    for (uint32_t i = 0; i < TENANTS; i++)
+        if (!tenant_is_done(run_of(sim)->tenants[i])) return false;
+    return true;
+}
+
+static void heal(struct sim *sim, struct run *run) {
+    ledger_stop(&run->ledger);
+    sim_nemesis_heal(sim, 0);
+    sim_run_until(sim, all_are_decided, "with everybody healthy every request comes to an end");
+    run->last_ts = sim->rules->last_timestamp;
+    sim_run_until(sim, all_have_heard, "requested etcd progress comes");
+    sim_run_until(sim, all_have_ended, "leases and holds end");
+}
+
+uint64_t sim_etcd_run(struct sim *sim) {
+    struct run *run = MEMORY_NEW(struct run);
+    struct model model;
+    hurt(sim, run);
+    heal(sim, run);
+    model_init(&model, &run->ledger, "reads and results hold at the commit");
+    for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
+        if (sim->routers[i].host.up) sim_host_stop(&sim->routers[i].host, SIM_END_KILL);
+        sim->routers[i].guest = NULL;
+        sim->life.watched += follower_judge(run->gateways[i].follower, &model);
+        follower_free(run->gateways[i].follower);
+    }
+    for (uint32_t i = 0; i < TENANTS; i++)
+        tenant_free(run->tenants[i]);
+    uint64_t requests = run->ledger.count;
+    model_done(&model);
+    ledger_done(&run->ledger);
+    memory_free(run);
+    return requests;
+}

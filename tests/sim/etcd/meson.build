@@ -1,0 +1,1 @@
+sim_etcd_sources = files('etcd.c', 'follower.c', 'tenant.c')

@@ -1,0 +1,53 @@
+/* Reserved keys hold the cluster's own rows, such as leases. Since cluster version 5.
+ *
+ *   key   4,096 bytes 0xff ‖ name
+ *   name  kind u8 (a letter) ‖ whatever its owner chooses
+ *
+ * They are longer than any user's key, and sort behind all of those. Only a request that says
+ * `reserved` reads or writes them, and the nodes check no user's permission on them: whoever sets
+ * that flag must have checked that the keys and bounds which came from a user are not reserved.
+ * Without the flag, scans and watches end at txn_reserved_start(). Exports include them.
+ *
+ * No range begins at a reserved key, because released routers refuse so long a bound. The last
+ * range therefore holds them all. */
+#ifndef FLOTILLA_TXN_RESERVED_H
+#define FLOTILLA_TXN_RESERVED_H
+
+#include "base/codec.h"
+#include "base/containers/arena.h"
+#include "txn/limits.h"
+
+#define TXN_RESERVED_PREFIX_BYTES TXN_KEY_BYTES_MAX
+#define TXN_RESERVED_NAME_BYTES_MAX (TXN_KEY_BYTES_MAX + 64U) /* it may hold a user's key */
+#define TXN_RESERVED_KEY_BYTES_MAX (TXN_RESERVED_PREFIX_BYTES + TXN_RESERVED_NAME_BYTES_MAX)
+
+/* Both are static. */
+struct slice txn_reserved_prefix(void);
+struct slice txn_reserved_start(void); /* the least key behind all keys of users */
+
+static inline bool txn_key_is_reserved(struct slice key) {
+    return key.len > TXN_RESERVED_PREFIX_BYTES &&
+           memcmp(key.data, txn_reserved_prefix().data, TXN_RESERVED_PREFIX_BYTES) == 0;
+}
+
+/* Whether a request, which says `reserved` or not, may name so long a key or bound. */
+static inline bool txn_key_fits(struct slice key, bool reserved) {
+    return key.len <= TXN_KEY_BYTES_MAX ||
+           (reserved && key.len <= TXN_RESERVED_KEY_BYTES_MAX && txn_key_is_reserved(key));
+}
+
+static inline bool txn_bound_fits(struct slice bound, bool reserved) {
+    return bound.len <= TXN_BOUND_BYTES_MAX ||
+           txn_key_fits(slice_make(bound.data, bound.len - 1), reserved);
+}
+
+/* Where an interval that ends at `end` (empty: nowhere) ends for a user. */
+static inline struct slice txn_users_end(struct slice end) {
+    return end.len == 0 || txn_key_is_reserved(end) ? txn_reserved_start() : end;
+}
+
+struct slice txn_reserved_key(struct arena *arena, struct slice name);
+/* Of a reserved key, from which it borrows. */
+struct slice txn_reserved_name(struct slice key);
+
+#endif
