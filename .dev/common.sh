@@ -8,18 +8,22 @@ packages_build="gcc g++ dpkg-dev patch libc6-dev meson ninja-build pkg-config li
     libcjson-dev libedit-dev libargon2-dev libssl-dev openssl libmicrohttpd-dev libgnutls28-dev
     libzstd-dev libcurl4-openssl-dev libexpat1-dev librdkafka-dev"
 packages_test="git clang lld libclang-rt-14-dev llvm-14 valgrind python3 python3-grpcio python3-protobuf
-    protobuf-compiler-grpc iproute2 spin zsh fish mandoc man-db chromium chromium-driver kcat curl"
+    protobuf-compiler-grpc iproute2 spin zsh fish mandoc man-db chromium chromium-driver kcat curl
+    etcd-client"
 packages_model="spin gcc libc6-dev python3"
 packages_libraries="cmake liblz4-dev libprotobuf-dev libprotoc-dev"
 packages_compare="etcd-server etcd-client gnuplot-nox python3"
 packages_postgresql="postgresql-15"
+packages_etcd_python="python3-etcd3 python3-etcd3gw"
+packages_etcd_go="golang-go golang-etcd-server-dev"
+packages_patroni="$packages_postgresql patroni python3-etcd python3-psycopg2"
 packages_scale="gnuplot-nox python3"
 packages_placement="iproute2 python3"
 packages_split="python3 python3-grpcio python3-protobuf protobuf-compiler-grpc"
 packages_slow="strace python3"
 packages_package="build-essential debhelper fakeroot git lintian"
 packages_package_test="debootstrap iproute2 systemd-container"
-packages_lint_new="git clang-tidy shellcheck python3-flake8 python3-mypy"
+packages_lint_new="git clang-tidy shellcheck python3-flake8 python3-mypy eslint"
 packages_lint="$packages_lint_new clang lld clang-format cppcheck binutils systemd"
 
 # ---- talking -----------------------------------------------------------------------------------
@@ -131,6 +135,10 @@ want_from_conda_forge() { # directory in the cache, program, packages...
         [[ -z ${CI:-} ]] || die "$why"
     fi
     say "The tests that need $2 will be skipped: $why"
+}
+
+want_kubernetes() {
+    want_from_conda_forge kubernetes kube-apiserver kubernetes-server=1.34.3
 }
 
 # ---- building ----------------------------------------------------------------------------------

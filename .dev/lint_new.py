@@ -20,6 +20,8 @@ FLAKE8 = ["/usr/bin/python3", "-m", "flake8", "--max-line-length=100"]
 MYPY = ["/usr/bin/python3", "-m", "mypy", "--strict", "--allow-untyped-calls",
         "--follow-imports=silent", "--ignore-missing-imports", "--cache-dir=build/mypy"]
 SHELLCHECK = ["shellcheck", "-x", "--format=gcc"]
+# The path lets a Node that is not Debian's find Debian's modules.
+ESLINT = ["env", "NODE_PATH=/usr/share/nodejs", "eslint", "--format=unix"]
 
 
 def git_names(root: pathlib.Path, *arguments: str) -> list[str]:
@@ -75,11 +77,14 @@ def main() -> int:
     files: dict[str, list[str]] = {}
     for name in new_files(ROOT, RELEASE):
         files.setdefault(language_of(ROOT / name), []).append(name)
-    for suffix in {".js", ".mjs", ".ts"} & files.keys():
-        sys.exit(f"lint: {files[suffix][0]} has no linter; add eslint and tsc to {__file__}")
+    scripts = [name for suffix in (".js", ".mjs", ".ts") for name in files.get(suffix, [])]
+    for name in scripts:
+        if not is_test(name):
+            sys.exit(f"lint: {name} has no type checker; add tsc to {__file__}")
     commands = tidy_commands(pathlib.Path(sys.argv[1]).resolve(), files.get(".c", []),
                              files.get(".h", []))
     commands += [[*SHELLCHECK, name] for name in files.get(".sh", [])]
+    commands += [[*ESLINT, name] for name in scripts]
     commands += [[*FLAKE8, name] for name in files.get(".py", [])]
     commands += [[*MYPY, name] for name in files.get(".py", []) if not is_test(name)]
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:

@@ -93,7 +93,8 @@ static const struct command command_help = {
 static const struct command *const top_parts[] = {
     &command_dev_cluster, &command_demo,        &command_get,     &command_put,
     &command_delete,      &command_delete_span, &command_scan,    &command_watch,
-    &command_write,       &command_txn,         &command_export,  &command_import,
+    &command_write,       &command_txn,         &command_lease,   &command_hold,
+    &command_lock,        &command_elect,       &command_export,  &command_import,
     &command_shell,       &command_placement,   &command_node,    &command_router,
     &command_admin,       &command_backup,      &command_restore, &command_feed,
     &command_top,         &command_cert,        &command_bench,   &command_completion,

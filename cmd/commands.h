@@ -54,6 +54,9 @@ extern const struct command command_txn, command_cert, command_top;
 extern const struct command command_completion, command_manual, command_shell, command_export,
     command_import;
 
+/* cmd/leases/ */
+extern const struct command command_lease, command_hold, command_lock, command_elect;
+
 /* cmd/backup/ */
 extern const struct command command_backup, command_backup_run, command_restore, command_feed;
 

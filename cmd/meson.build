@@ -60,6 +60,7 @@ cmd_sources = files(
   'kv/export.c',
   'kv/get.c',
   'kv/import.c',
+  'kv/import_etcd.c',
   'kv/kv.c',
   'kv/put.c',
   'kv/scan.c',
@@ -68,6 +69,14 @@ cmd_sources = files(
   'kv/watch.c',
   'kv/write.c',
   'kv/write_parts.c',
+  'leases/ask.c',
+  'leases/elect.c',
+  'leases/hold.c',
+  'leases/holder.c',
+  'leases/lease.c',
+  'leases/lock.c',
+  'leases/print.c',
+  'leases/subcommand.c',
   'local/child.c',
   'local/cluster_root.c',
   'local/demo.c',
@@ -128,7 +137,7 @@ foreach name, library : {'ROCKSDB': rocksdb_dep, 'GRPC': grpc_core_dep}
     library.get_variable('flotilla_build', default_value: 'of the system'))
 endforeach
 cmd_deps = [base_dep, storage_dep, storage_rocksdb_dep, range_dep, placement_dep, rpc_dep, http_dep, bench_dep, library_dep]
-cmd_deps += rpc_backup_dep
+cmd_deps += [rpc_backup_dep, rpc_gateway_dep, etcd_json_dep]
 cmd_deps += dependency('libedit').partial_dependency(link_args: true, links: true)
 cmd_lib = static_library('cmd', cmd_sources,
   implicit_include_directories: false,

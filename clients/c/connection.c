@@ -106,6 +106,7 @@ static enum status open_with(struct flotilla *db, const struct flotilla_config *
     enum status status = secure(db, config, error);
     if (status == STATUS_OK) status = library_client_new(db->loop, &db->route, error, &db->client);
     if (status != STATUS_OK) return status;
+    db->leases = (struct library_lease_caller){db->client, db->loop, db->route.addresses};
     db->renewer = library_renewer_new(&db->route, rpc_loop_tls(db->loop));
     return db->route.own_router ? await_map(db, error) : STATUS_OK;
 }
@@ -134,6 +135,7 @@ struct flotilla *flotilla_open(const char *addresses) {
 void flotilla_close(struct flotilla *db) {
     if (!db) return;
     library_renewer_free(db->renewer);
+    library_lease_caller_done(&db->leases);
     library_client_free(db->client);
     struct rpc_login *login = db->loop ? rpc_loop_login(db->loop) : NULL;
     rpc_loop_free(db->loop);

@@ -124,6 +124,7 @@ enum flotilla_refusal {
     FLOTILLA_REFUSAL_BOUND,
     FLOTILLA_REFUSAL_REQUEST_ID_REUSED, /* for something else */
     FLOTILLA_REFUSAL_OTHER,             /* see the text */
+    FLOTILLA_REFUSAL_ENDED,             /* the lease or the hold has ended, or never existed */
 };
 
 /* More about the last call that returned a code. It is valid until the next such call, and may be
@@ -242,6 +243,44 @@ void flotilla_command_add(struct flotilla_command *command, struct flotilla_byte
 /* The same without a sum in the report, so that writes over several ranges may share the key. */
 void flotilla_command_add_escrow(struct flotilla_command *command, struct flotilla_bytes key,
                                  int64_t delta, const struct flotilla_bounds *bounds);
+
+/* ---- leases, holds and locks (docs/leases.md). A `timeout_ms` of 0 is 10 s. ----
+ * To settle a write of this section that was UNKNOWN, repeat the call with its request id. */
+
+/* The lease ends once `ttl_ms`, at least 1,000, pass without a renewal, and never sooner. */
+enum flotilla_code flotilla_lease_grant(struct flotilla *db, uint64_t ttl_ms, uint32_t timeout_ms,
+                                        int64_t *ret_lease);
+/* Renews it once. After OK it lasts for its time to live from when this call began. */
+enum flotilla_code flotilla_lease_keep_alive(struct flotilla *db, int64_t lease,
+                                             uint32_t timeout_ms);
+/* After OK, and after the refusal ENDED, the lease's keys are deleted. */
+enum flotilla_code flotilla_lease_revoke(struct flotilla *db, int64_t lease, uint32_t timeout_ms);
+enum flotilla_code flotilla_lease_time_to_live(struct flotilla *db, int64_t lease,
+                                               uint32_t timeout_ms, uint64_t *ret_left_ms);
+/* As flotilla_write, without inserts. The key of each put is deleted when the lease ends. */
+enum flotilla_code flotilla_write_with_lease(struct flotilla *db, int64_t lease,
+                                             const struct flotilla_command *command,
+                                             const struct flotilla_write_options *options);
+
+/* As flotilla_write. Unless the hold is confirmed within `ttl_ms`, the command's adds are undone,
+ * once. Its other operations stay. A repetition returns the same hold, even if that has ended. */
+enum flotilla_code flotilla_hold_reserve(struct flotilla *db, uint64_t ttl_ms,
+                                         const struct flotilla_command *command,
+                                         const struct flotilla_write_options *options,
+                                         int64_t *ret_hold);
+/* Keeps the adds for good, atomically with `command`, which may be NULL. */
+enum flotilla_code flotilla_hold_confirm(struct flotilla *db, int64_t hold,
+                                         const struct flotilla_command *command,
+                                         const struct flotilla_write_options *options);
+/* Undoes the adds now. If one of them is refused the hold stays, and this can be called again. */
+enum flotilla_code flotilla_hold_release(struct flotilla *db, int64_t hold, uint32_t timeout_ms);
+
+/* Waits until the key is absent, and puts it under the lease, which it renews meanwhile. The
+ * report's version is the fencing token: guard the holder's writes by flotilla_command_if_version
+ * on the key. Keep the lease alive to hold the lock, and revoke it to unlock, also after UNKNOWN.
+ * The refusal GUARD: another holder still had the lock after `wait_ms`. */
+enum flotilla_code flotilla_lock(struct flotilla *db, int64_t lease, struct flotilla_bytes key,
+                                 struct flotilla_bytes value, uint32_t wait_ms);
 
 /* ---- watches ---- */
 

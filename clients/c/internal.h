@@ -5,6 +5,7 @@
 #include "base/prng.h"
 #include "clients/c/client.h"
 #include "clients/c/flotilla.h"
+#include "clients/c/lease_caller.h"
 #include "range/router/watch.h"
 
 /* A report is made in the arena that the former one does not use: a call's arguments may lie there.
@@ -22,6 +23,7 @@ struct flotilla {
     struct rpc_loop *loop;
     struct library_client *client;
     struct library_renewer *renewer;
+    struct library_lease_caller leases;
     struct library_reports reports;
     struct prng prng;
 };
@@ -62,6 +64,11 @@ struct flotilla_bytes library_copy_terminated(struct arena *arena, struct slice 
 /* ---- read.c ---- */
 /* Hands the rows of a page to a program. False: it wants no more. */
 bool library_deliver_rows(const struct router_reply *page, flotilla_row_fn *each, void *ctx);
+
+/* ---- write.c ---- */
+bool library_check_command(struct flotilla *db, const struct txn_command *command); /* or reports */
+enum flotilla_code library_report_write(struct flotilla *db, const struct txn_command *command,
+                                        const struct router_reply *reply);
 
 /* ---- command.c ---- */
 /* Borrows from the command, until that changes. */

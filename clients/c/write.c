@@ -39,19 +39,29 @@ static void report_numbers(struct flotilla *db, const int64_t *numbers, size_t c
     db->reports.last.number_count = count;
 }
 
+/* A hold is confirmed or released without a command of the program's. */
+static struct slice anchor_of(const struct txn_command *command) {
+    return command->guard_count + command->op_count > 0 ? txn_command_anchor(command) : SLICE_EMPTY;
+}
+
 static void on_written(void *ctx, const struct router_reply *reply) {
     const struct write *write = ctx;
     const struct router_txn_view view = {.outcome = outcome_of(write, reply),
                                          .request_id = write->command.request_id,
-                                         .anchor = txn_command_anchor(&write->command)};
+                                         .anchor = anchor_of(&write->command)};
     if (library_report(write->db, &view) == FLOTILLA_OK)
         report_numbers(write->db, reply->outcome->numbers, reply->outcome->number_count);
     else if (view.outcome.refusal == TXN_REFUSED_BOUND)
         report_numbers(write->db, &reply->outcome->number, 1);
 }
 
-/* False: it is reported. */
-static bool check_command(struct flotilla *db, const struct txn_command *command) {
+enum flotilla_code library_report_write(struct flotilla *db, const struct txn_command *command,
+                                        const struct router_reply *reply) {
+    on_written(&(struct write){db, *command}, reply);
+    return db->reports.code;
+}
+
+bool library_check_command(struct flotilla *db, const struct txn_command *command) {
     struct buf problem = {0};
     enum status status = txn_command_check(command, &problem);
     enum flotilla_code code = status == STATUS_TOO_LARGE ? FLOTILLA_TOO_LARGE : FLOTILLA_INVALID;
@@ -76,7 +86,7 @@ static enum flotilla_code decide(struct flotilla *db, struct txn_command command
                                            .timeout_us = library_timeout_us(own.timeout_ms),
                                            .done = on_written,
                                            .ctx = &write};
-    if (check_command(db, &command)) library_write(db->client, &attempts);
+    if (library_check_command(db, &command)) library_write(db->client, &attempts);
     return db->reports.code;
 }
 

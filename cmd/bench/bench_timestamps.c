@@ -12,8 +12,6 @@ struct timestamps_options {
 
 #define FIELD(name) offsetof(struct timestamps_options, name)
 
-/* A millisecond has 2^18 timestamps. Who takes more moves the cluster's time forward for good, and
- * request records expire early. With this batch a round trip would have to be below 4 µs. */
 #define BATCH_MAX 1024u
 
 static const struct config_option option_list[] = {

@@ -120,7 +120,9 @@ void help_print_overview(FILE *out, const struct command *root) {
     print_wrapped(
         out, "`flotilla help COMMAND` shows a command's options, or the commands of a group (...).",
         0);
-    fputs("To get started:\n" HELP_FIRST_STEPS, out);
+    fputs("To get started: flotilla dev-cluster &\n"
+          "  flotilla put greeting hello && flotilla get greeting\n",
+          out);
     print_wrapped(out, "Exit codes: " HELP_EXIT_CODES, 0);
 }
 

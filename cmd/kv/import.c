@@ -17,7 +17,7 @@
 #include "clients/c/retry.h"
 #include "cmd/cli/terminal.h"
 #include "cmd/commands.h"
-#include "cmd/kv/kv.h"
+#include "cmd/kv/import_etcd.h"
 #include "cmd/rows/export_check.h"
 
 /* A batch is full with either. Others' writes to the range wait while one is applied. */
@@ -36,6 +36,7 @@ struct import_options {
     uint64_t from_line;
     char *format, *delimiter, *key_column, *value_column;
     bool header;
+    struct import_etcd_options etcd;
 };
 
 static const struct config_option import_option_table[] = {
@@ -51,6 +52,7 @@ static const struct config_option import_option_table[] = {
      "CSV: name of the column with the values; if empty, value or value_hex"},
     {"header", CONFIG_BOOL, offsetof(struct import_options, header), "true", "", 0, 0,
      "CSV: the first line is a header; with --no-header it is a row of key and value"},
+    IMPORT_ETCD_OPTIONS(struct import_options),
     KV_REQUEST_ID(struct import_options),
     KV_CONNECTION(struct import_options),
 };
@@ -69,6 +71,7 @@ static const struct config_table import_table = {
                 "  flotilla import limits.csv --key-column Account --value-column Limit\n"
                 "  zcat issuers.jsonl.gz | flotilla import\n"
                 "  flotilla import all.jsonl --from-line 52001\n"
+                "  flotilla import --from-etcd 127.0.0.1:2379 --placement 127.0.0.1:7001\n"
                 "  echo '{\"key\":\"greeting\",\"value\":\"hello\"}' | flotilla import\n",
     TABLE_OPTIONS(import_option_table),
     .operands = "[FILE]",
@@ -293,8 +296,16 @@ static int open_file(const char *path) {
     return fd;
 }
 
+static int run_from_etcd(struct kv_session *session, const struct import_options *options) {
+    if (options->kv.operands.count == 0 && options->from_line == 1 && !options->kv.request_id[0])
+        return import_etcd(session, &options->etcd);
+    common_complain_text("import", "--from-etcd takes no FILE, --from-line or --request-id");
+    return CMD_USAGE;
+}
+
 static int run_import(struct kv_session *session, void *target) {
     const struct import_options *options = target;
+    if (options->etcd.endpoint[0]) return run_from_etcd(session, options);
     const char *path = options->kv.operands.count > 0 ? options->kv.operands.items[0].text : "-";
     const char *given_id = options->kv.request_id;
     if (strlen(given_id) > IMPORT_ID_BYTES_MAX) {
@@ -333,7 +344,7 @@ static int cmd_import(const struct command_args *args) {
 
 const struct command command_import = {
     .name = "import",
-    .help = "load keys from an export, JSON lines or CSV",
+    .help = "load keys from an export, JSON lines, CSV or etcd",
     .run = cmd_import,
     .table = &import_table,
 };

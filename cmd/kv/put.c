@@ -1,15 +1,20 @@
 /* `flotilla put`: sets the value of one key. */
 #include "cmd/commands.h"
 #include "cmd/kv/kv.h"
+#include "cmd/leases/ask.h"
 
 struct put_options {
     struct kv_options kv;
-    char *value_file;
+    char *value_file, *ttl, *lease;
 };
 
 static const struct config_option put_option_table[] = {
     {"value-file", CONFIG_PATH, offsetof(struct put_options, value_file), "", "", 0, 0,
      "read the value from this file instead of VALUE"},
+    {"ttl", CONFIG_DURATION, offsetof(struct put_options, ttl), "", "", 0, 0,
+     "delete the key after this long (30s, 10m)"},
+    {"lease", CONFIG_TEXT, offsetof(struct put_options, lease), "", "", 0, 0,
+     "delete the key when the lease with this id ends"},
     KV_REQUEST_ID(struct put_options),
     KV_OPTIONS(struct put_options),
 };
@@ -57,7 +62,9 @@ static int run(struct kv_session *session, void *target) {
         struct txn_op op = {
             .kind = TXN_OP_PUT, .key = slice_from_buf(&key), .value = slice_from_buf(&value)};
         struct txn_command command = {.op_count = 1, .ops = &op};
-        exit_code = kv_write(session, &command);
+        exit_code = options->ttl[0] || options->lease[0]
+                        ? lease_put(session, &command, options->ttl, options->lease)
+                        : kv_write(session, &command);
     }
     buf_done(&key);
     buf_done(&value);

@@ -230,6 +230,8 @@ static enum status start_router(struct demo_cluster *cluster, struct buf *error)
     snprintf(cluster->router.name, sizeof(cluster->router.name), "router");
     texts_make(&texts, cluster, &cluster->router, "router", cluster->router_port);
     const char *arguments[] = {"router",
+                               "--etcd-listen",
+                               cluster->etcd_listen ? cluster->etcd_listen : "",
                                text_of(&texts.http),
                                text_of(&texts.security),
                                "--listen",
@@ -279,6 +281,7 @@ enum status demo_cluster_start(struct demo_cluster *cluster,
     (void)unsetenv("FLOTILLA_CONFIG"); /* cannot fail for a good name */
     (void)unsetenv("FLOTILLA_CERTS_DIR");
     *cluster = (struct demo_cluster){.root = config->root,
+                                     .etcd_listen = config->etcd_listen,
                                      .node_count = config->nodes,
                                      .split_bytes = config->split_bytes,
                                      .secure = config->secure,

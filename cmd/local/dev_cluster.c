@@ -26,7 +26,7 @@
 struct dev_options {
     struct common_options common;
     uint64_t nodes, port, memory_bytes;
-    char *data_dir, *ready_file;
+    char *data_dir, *ready_file, *etcd_listen;
     bool keep, secure;
 };
 
@@ -39,6 +39,8 @@ static const struct config_option dev_option_table[] = {
     OPTION("port", CONFIG_U64, port, "7000", "", 1024, 65000,
            "port of the router; placement uses PORT + 1 and the nodes PORT + 101 upwards; each "
            "serves HTTP on its own port + 50"),
+    OPTION("etcd-listen", CONFIG_LISTEN, etcd_listen, "", "", 0, 0,
+           "address at which the router serves etcd's v3 API; if empty, it does not"),
     OPTION("data-dir", CONFIG_PATH, data_dir, "", "", 0, 0,
            "directory for data and logs: new, empty, or from an earlier dev-cluster, which "
            "resumes; a temporary one if not given"),
@@ -123,6 +125,7 @@ static enum status start(struct dev_cluster *dev) {
     const struct demo_cluster_config config = {.root = cluster_root_path(&dev->root),
                                                .nodes = (uint32_t)dev->options.nodes,
                                                .split_keys = "",
+                                               .etcd_listen = dev->options.etcd_listen,
                                                .memory_bytes = dev->options.memory_bytes,
                                                .secure = dev->options.secure,
                                                .port = (uint16_t)dev->options.port};

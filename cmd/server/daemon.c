@@ -15,6 +15,8 @@
 #include "base/telemetry/trace_file.h"
 #include "cmd/server/startup.h"
 #include "cmd/signals.h"
+#include "rpc/etcd_json/server.h"
+#include "rpc/gateway/gateway.h"
 #include "rpc/grpc/resolver.h"
 #include "rpc/http/metrics.h"
 #include "rpc/metrics.h"
@@ -166,6 +168,65 @@ static enum status serve_http(struct daemon *daemon, struct buf *error) {
     return status;
 }
 
+static enum status check_etcd(const struct daemon *daemon, struct buf *error) {
+    const struct security_options *security = &daemon->common->security;
+    const char *listen = daemon->options->etcd_listen;
+    bool anywhere = security->insecure && security->insecure_listen_anywhere;
+    if (!listen || !listen[0] || !security_accepts_plaintext() || anywhere ||
+        rpc_all_loopback(listen))
+        return STATUS_OK;
+    buf_printf(error,
+               "plaintext at --etcd-listen %s lets the whole network read and write all keys; use "
+               "TLS alone (--certs-dir), or give both --insecure and --insecure-listen-anywhere",
+               listen);
+    return STATUS_INVALID;
+}
+
+static enum status check_etcd_json(const struct daemon *daemon, struct buf *error) {
+    const struct security_options *security = &daemon->common->security;
+    const char *listen = daemon->options->etcd_http_listen;
+    bool anywhere = security->insecure && security->insecure_listen_anywhere;
+    if (!listen || !listen[0]) return STATUS_OK;
+    const char *grpc_port = strrchr(daemon->options->etcd_listen, ':');
+    if (!grpc_port || strcmp(grpc_port, ":0") == 0)
+        buf_printf(error, "--etcd-http-listen needs --etcd-listen with a fixed port");
+    else if (!security_accepts_plaintext())
+        buf_printf(error, "--etcd-http-listen has no TLS; leave it out, and use etcd's gRPC API");
+    else if (!anywhere && !rpc_all_loopback(listen))
+        buf_printf(error,
+                   "--etcd-http-listen %s lets the whole network read and write all keys; use a "
+                   "loopback address, or give both --insecure and --insecure-listen-anywhere",
+                   listen);
+    else
+        return STATUS_OK;
+    return STATUS_INVALID;
+}
+
+static enum status serve_etcd_json(struct daemon *daemon, struct buf *error) {
+    const char *listen = daemon->options->etcd_http_listen;
+    if (!listen[0]) return STATUS_OK;
+    enum status status =
+        etcd_json_server_new(listen, daemon->options->etcd_listen, error, &daemon->etcd_json);
+    if (status != STATUS_OK) buf_printf(error, " (--etcd-http-listen)");
+    return status;
+}
+
+/* The port opens only when the router can be asked, so that clients go elsewhere until then. */
+static enum status serve_etcd(struct daemon *daemon, struct buf *error) {
+    const struct gateway_config config = {.listen = daemon->options->etcd_listen,
+                                          .advertise = daemon->options->etcd_advertise,
+                                          .loop = daemon->loop,
+                                          .native = daemon->server,
+                                          .router = daemon->router,
+                                          .logins = daemon->logins};
+    if (!config.listen || !config.listen[0]) return STATUS_OK;
+    ASSERT(!daemon->gateway);
+    daemon->gateway = gateway_new(&config);
+    enum status status = gateway_start(daemon->gateway, error);
+    if (status != STATUS_OK) buf_printf(error, " (--etcd-listen)");
+    return status == STATUS_OK ? serve_etcd_json(daemon, error) : status;
+}
+
 /* The protocol of sd_notify(3). The variable may be inherited from a service that has ended, so a
  * failure stops nothing. */
 static void notify_systemd(struct slice state) {
@@ -184,9 +245,11 @@ static void notify_systemd(struct slice state) {
 
 enum status daemon_ready(struct daemon *daemon, const char *fields, struct buf *error) {
     const char *file = daemon->options->ready_file, *address = (const char *)daemon->address.data;
+    enum status status = serve_etcd(daemon, error);
+    if (status != STATUS_OK) return status;
     daemon->state = DAEMON_SERVING;
     log_info("ready", "%s%saddress=%s", fields, fields[0] ? " " : "", address);
-    enum status status = file[0] ? common_write_file(file, address, error) : STATUS_OK;
+    status = file[0] ? common_write_file(file, address, error) : STATUS_OK;
     if (status == STATUS_OK) notify_systemd(SLICE_LITERAL("READY=1"));
     return status;
 }
@@ -211,8 +274,16 @@ static void drained(void *ctx) {
     (daemon->role->leave ? daemon->role->leave : daemon_stop)(daemon);
 }
 
-void daemon_drain(void *ctx) {
+static void drain_native(void *ctx) {
     rpc_server_drain(((struct daemon *)ctx)->server, RPC_SERVER_DRAIN_US, drained, ctx);
+}
+
+void daemon_drain(void *ctx) {
+    struct daemon *daemon = ctx;
+    if (daemon->gateway)
+        gateway_drain(daemon->gateway, drain_native, daemon);
+    else
+        drain_native(daemon);
 }
 
 static void signal_caught(void *ctx, uint32_t number) {
@@ -241,6 +312,8 @@ static enum status open_all(struct daemon *daemon, struct buf *error) {
         status = export_traces(daemon->options, role->trace_service, error);
     if (!status && role->errand) status = role->errand(daemon, error);
     if (!status) status = security_apply_server(&daemon->common->security, role->principal, error);
+    if (!status) status = check_etcd(daemon, error);
+    if (!status) status = check_etcd_json(daemon, error);
     if (!status) status = role->open_directory(daemon, error);
     if (status) return status;
     log_budget(&daemon->budget);
@@ -263,10 +336,13 @@ static void close_all(struct daemon *daemon) {
     if (daemon->role->end) daemon->role->end(daemon);
     signals_free(daemon->signals);
     http_server_free(daemon->http);
+    etcd_json_server_free(daemon->etcd_json);
+    gateway_close(daemon->gateway);
     daemon->role->close(daemon);
     /* This ends the calls, and runs turns of the loop in which the role's services still work. */
     rpc_server_free(daemon->server);
     daemon->role->release(daemon);
+    gateway_free(daemon->gateway);
     rpc_health_free(daemon->health);
     rpc_reflection_free(daemon->reflection);
     if (daemon->loop) rpc_loop_free(daemon->loop);

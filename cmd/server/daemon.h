@@ -22,6 +22,7 @@
 struct daemon_options {
     char *listen, *ready_file; /* each server has entries of its own for these two */
     char *http_listen;
+    char *etcd_listen, *etcd_advertise, *etcd_http_listen; /* NULL without DAEMON_ETCD_OPTIONS */
     char *audit_log;
     bool audit_keys;
     uint64_t audit_file_bytes, audit_files_kept;
@@ -61,6 +62,16 @@ struct daemon_options {
                       4096, UINT64_C(1) << 40,                                                     \
                       "size at which the trace file is rotated; three older files are kept")
 
+/* And for a server with a router. */
+#define DAEMON_ETCD_OPTIONS(type)                                                                  \
+    DAEMON_OPTION(type, "etcd-listen", CONFIG_LISTEN, etcd_listen, "", "", 0, 0,                   \
+                  "address for clients of etcd's v3 API; if empty, that API is not served"),       \
+        DAEMON_OPTION(type, "etcd-http-listen", CONFIG_LISTEN, etcd_http_listen, "", "", 0, 0,     \
+                      "address for etcd's JSON API, in plaintext; needs --etcd-listen"),           \
+        DAEMON_OPTION(type, "etcd-advertise", CONFIG_ADDRESSES, etcd_advertise, "", "", 0, 0,      \
+                      "addresses of all etcd gateways, comma-separated, for clients that ask for " \
+                      "the member list; if empty, the bound address")
+
 /* And for a server that divides a budget. */
 #define DAEMON_MEMORY_OPTION(type)                                                                \
     DAEMON_OPTION(type, "memory", CONFIG_U64, memory_bytes, CONFIG_AUTO, "bytes",                 \
@@ -98,6 +109,10 @@ struct daemon {
     struct rpc_reflection *reflection;
     struct http_server *http;
     struct http_monitoring monitoring;
+    struct router *router; /* for the gateway, as is `logins`; both are set by `open` */
+    struct login_service *logins;
+    struct gateway *gateway;            /* with --etcd-listen, from daemon_ready on */
+    struct etcd_json_server *etcd_json; /* likewise, with --etcd-http-listen */
 };
 
 /* A step fails with a sentence. SHUTDOWN is no failure: the process ends with exit code 0. */
@@ -144,7 +159,8 @@ enum status daemon_admit(struct daemon *daemon, const char *placement,
                          struct buf *error, enum security_past *ret_past) MUST_CHECK;
 /* Binds --listen, and sets `address` and `http`. */
 enum status daemon_listen(struct daemon *daemon, struct buf *error) MUST_CHECK;
-/* Logs `ready` with `fields` before the address, writes the ready file, and tells systemd. */
+/* Binds --etcd-listen.
+ * Logs `ready` with `fields` before the address, writes the ready file, and tells systemd. */
 enum status daemon_ready(struct daemon *daemon, const char *fields, struct buf *error) MUST_CHECK;
 
 /* These take the daemon as `ctx`, so that they can be callbacks. */

@@ -25,6 +25,7 @@
 #include "cmd/server/startup.h"
 #include "cmd/signals.h"
 #include "range/drain.h"
+#include "range/leases/reaper.h"
 #include "range/limits.h"
 #include "range/metrics.h"
 #include "range/router/interactive/interactive.h"
@@ -150,6 +151,7 @@ static const struct config_option node_option_table[] = {
              "refuse writes and hand over leaderships below this much free disk space, capped at a "
              "quarter of the disk; 0: never"),
     DAEMON_OPTIONS(struct node_options),
+    DAEMON_ETCD_OPTIONS(struct node_options),
     DAEMON_TRACE_OPTIONS(struct node_options),
     SECURITY_SERVER_OPTIONS(struct node_options),
     COMMON_OPTIONS(struct node_options),
@@ -339,7 +341,8 @@ static void tell_ready(struct node_process *process) {
                    process->identity.cluster_id); /* it fits */
     rpc_health_set(process->daemon.health, "", true);
     if (daemon_ready(&process->daemon, fields, &error) != STATUS_OK) {
-        log_error("ready_file", "error=\"%.*s\"", (int)error.len, (const char *)error.data);
+        log_error(process->daemon.state == DAEMON_SERVING ? "ready_file" : "etcd_not_served",
+                  "error=\"%.*s\"", (int)error.len, (const char *)error.data);
         daemon_fail(&process->daemon);
     }
     buf_done(&error);
@@ -515,6 +518,8 @@ static enum status open_node(void *ctx, struct buf *error) {
                                  process->options.placement, error, &process->policy);
     if (status == STATUS_OK) status = daemon_listen(&process->daemon, error);
     if (status != STATUS_OK) return status;
+    process->daemon.router = router_runtime_router(process->router);
+    process->daemon.logins = policy_feed_logins(process->policy);
     roster_file_start(&process->roster, process->options.data_dir, process->placement,
                       process->policy);
     client_loops_recall(&process->loops, slice_from_buf(&process->roster.line));
@@ -596,6 +601,7 @@ static enum status prepare(void *ctx, struct buf *error) {
     range_metrics_register();
     range_families_register();
     router_metrics_register();
+    lease_metrics_register();
     name_in_log(process);
     choose_budget(process);
     enum status status = check_options(&process->options, error);

@@ -50,6 +50,7 @@ static const struct config_option router_option_table[] = {
                "as busy"),
     DAEMON_MEMORY_OPTION(struct router_options),
     DAEMON_OPTIONS(struct router_options),
+    DAEMON_ETCD_OPTIONS(struct router_options),
     DAEMON_TRACE_OPTIONS(struct router_options),
     SECURITY_SERVER_OPTIONS(struct router_options),
     COMMON_OPTIONS(struct router_options),
@@ -136,6 +137,8 @@ static enum status open_router(void *ctx, struct buf *error) {
                                  error, &process->policy);
     if (status == STATUS_OK && options->state_dir[0]) status = keep_members(process, error);
     if (status != STATUS_OK) return status;
+    process->daemon.router = router_runtime_router(process->runtime);
+    process->daemon.logins = policy_feed_logins(process->policy);
     process->service = kv_service_new(process->daemon.loop, process->daemon.server,
                                       router_runtime_router(process->runtime));
     const struct client_loops_first first = {

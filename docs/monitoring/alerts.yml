@@ -122,6 +122,13 @@ groups:
           summary: "{{ $labels.job }}: one write in 100 takes over {{ $value | humanizeDuration }}."
           description: "`flotilla bench stages` says where the time goes."
 
+      - alert: FlotillaGiveBackRefused
+        expr: max by (job) (flotilla_lease_refused_holds) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: {{ $value }} holds could not give their amounts back."
+          description: "List the holds, repair their keys, and release them."
+
       - alert: FlotillaCertificateExpiresSoon
         expr: (flotilla_rpc_tls_certificate_expiry_seconds != 0) - time() < 14 * 86400
         labels: {severity: warning}

@@ -1,6 +1,8 @@
 rpc_backup_sources = files(
   'blocking.c',
   'control.c',
+  'etcd/answers.c',
+  'etcd/source.c',
   'library.c',
   'settings.c',
   'sink/kafka.c',

@@ -30,6 +30,7 @@ struct rpc_stream {
     bool is_server;
     struct rpc_stream_options options;  /* constant; bounds filled in */
     struct rpc_handshake handshake;     /* what the peer said; loop thread, constant once open */
+    bool needs_leader;                  /* likewise */
     struct rpc_credentials credentials; /* what it has proved; likewise */
     const char *path;                   /* server: the method's */
     enum rpc_role role;                 /* likewise */

@@ -64,6 +64,13 @@ enum router_code kv_access_check_watch(const struct kv_caller *caller,
     return ROUTER_OK;
 }
 
+enum router_code kv_access_check_write(const struct kv_caller *caller,
+                                       const struct txn_command *command, struct buf *error) {
+    struct range_permission_check check = check_of(caller);
+    if (caller->user.len == 0 || range_permits_command(&check, command)) return ROUTER_OK;
+    return deny(caller, &check, error);
+}
+
 /* ---- requests ---- */
 
 static void refuse(const struct kv_caller *caller, const struct range_permission_check *check,

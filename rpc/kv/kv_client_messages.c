@@ -22,6 +22,8 @@ static Flotilla__V1__Guard *write_guard(struct arena *arena, const struct txn_gu
         guard->condition_case = FLOTILLA__V1__GUARD__CONDITION_VERSION;
         guard->version = from->version;
         break;
+    case TXN_GUARD_COMPARE:
+        break; /* This API lacks it. The server refuses a guard without a condition. */
     case TXN_GUARD_ANCHOR:
         guard->condition_case = FLOTILLA__V1__GUARD__CONDITION_ANCHOR;
         guard->anchor = from->version;

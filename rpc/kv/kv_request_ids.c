@@ -26,6 +26,12 @@ static struct slice scope_id(struct slice user, struct slice id,
     return slice_make(storage, prefix_len + ID_HASH_BYTES);
 }
 
+struct slice kv_request_ids_scope(const struct kv_caller *caller, struct slice id,
+                                  struct arena *arena) {
+    if (caller->user.len == 0) return id;
+    return scope_id(caller->user, id, arena_alloc(arena, TXN_REQUEST_ID_BYTES_MAX));
+}
+
 static void submit(const struct kv_backend *backend, const struct router_request *request,
                    router_done_fn *done, void *ctx) {
     router_submit(backend->router, request, rpc_loop_now_us(backend->loop), done, ctx);
@@ -153,6 +159,7 @@ struct plaintext_lookup {
 /* An invalid command is left to the router, which says what is wrong. */
 static bool may_repeat_plaintext(const struct kv_backend *backend,
                                  const struct txn_command *command) {
+    if (command->short_lived) return false; /* this process has made its id */
     if (!rpc_tls_accepts_plaintext(rpc_loop_tls(backend->loop))) return false;
     struct buf error = {0};
     bool may = command->request_id.len > 0 && txn_command_check(command, &error) == STATUS_OK;

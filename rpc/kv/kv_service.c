@@ -61,6 +61,7 @@ struct kv_service {
     struct rpc_method pipe_method, span_method;
     struct watch_service *watches;
     struct txn_service *transactions;
+    struct lease_service *leases;
     struct list_node pipes;
     struct list_node dirty;
     struct pending *spare;
@@ -358,6 +359,7 @@ struct kv_service *kv_service_new(struct rpc_loop *loop, struct rpc_server *serv
                                                .unary = on_delete_span};
     rpc_server_add(server, &service->span_method, 1, service);
     service->transactions = txn_service_new(loop, server, router);
+    service->leases = lease_service_new(&service->backend, &service->ready);
     service->watches = watch_service_new(loop, server, router);
     rpc_loop_add_hook(loop, &service->hook);
     return service;
@@ -384,6 +386,7 @@ void kv_service_free(struct kv_service *service) {
     ASSERT(list_empty(&service->pipes));       /* and the server before it */
     rpc_loop_remove_hook(service->backend.loop, &service->hook);
     txn_service_free(service->transactions);
+    lease_service_free(service->leases);
     watch_service_free(service->watches);
     while (service->spare) {
         struct pending *pending = service->spare;

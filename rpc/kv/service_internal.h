@@ -41,6 +41,9 @@ struct kv_caller {
  * kv_access_submit instead. The caller is borrowed until this returns. */
 void kv_request_ids_submit(const struct kv_caller *caller, const struct router_request *request,
                            router_done_fn *done, void *ctx);
+/* The id in the caller's namespace. */
+struct slice kv_request_ids_scope(const struct kv_caller *caller, struct slice id,
+                                  struct arena *arena);
 
 /* kv_access.c: access control of flotilla.v1.KeyValue. Every read and write of a client reaches the
  * router through kv_access_submit, which checks it, and names the user for the node's check.
@@ -65,6 +68,13 @@ struct router_port kv_access_port(struct kv_caller *caller);
 enum router_code kv_access_check_watch(const struct kv_caller *caller,
                                        const struct router_interval *intervals, uint32_t count,
                                        struct buf *error);
+enum router_code kv_access_check_write(const struct kv_caller *caller,
+                                       const struct txn_command *command, struct buf *error);
+
+/* lease_service.c: the methods for leases and holds. It borrows both arguments, and is freed after
+ * the server. Threads: the loop thread. */
+struct lease_service *lease_service_new(const struct kv_backend *backend, const bool *ready);
+void lease_service_free(struct lease_service *service);
 
 /* span_service.c: answers a call of KeyValue.DeleteSpan, now or later. Threads: the loop thread. */
 void kv_delete_span(const struct kv_backend *backend, struct rpc_call *call, struct slice bytes);

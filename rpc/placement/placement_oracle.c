@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mutex.h"
+#include "placement/oracle/timestamps.h"
 #include "rpc/placement/placement_client_internal.h"
 
 /* A member that keeps an ask for so long may be frozen: by then the others have elected. Seen at
@@ -59,7 +60,8 @@ static void request_timestamps(void *ctx, uint32_t worker, uint32_t count) {
     ASSERT_CMP(count, >, 0);
     mutex_lock(&oracle->mutex);
     /* The store asks again for what did not fit. */
-    add_ask(oracle, worker, count < PLACEMENT_TIMESTAMPS_MAX ? count : PLACEMENT_TIMESTAMPS_MAX);
+    add_ask(oracle, worker,
+            count < PLACEMENT_TIMESTAMPS_PER_MS ? count : PLACEMENT_TIMESTAMPS_PER_MS);
     mutex_unlock(&oracle->mutex);
 }
 

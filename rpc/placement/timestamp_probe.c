@@ -1,6 +1,9 @@
 #include "rpc/placement/timestamp_probe.h"
 
+#include <unistd.h>
+
 #include "base/clock.h"
+#include "placement/oracle/timestamps.h"
 #include "rpc/placement/placement_client_internal.h"
 
 #define PATIENCE_US 10000000u /* beyond the duration */
@@ -45,6 +48,13 @@ static bool take_grant(struct run *run, struct slice bytes) {
     return true;
 }
 
+/* It takes half of each millisecond's timestamps at most. More than all of them would move the
+ * cluster's time ahead, and request records would expire early. Nothing else runs on this loop. */
+static void keep_pace(const struct rpc_timestamp_probe *probe) {
+    uint64_t due_us = probe->timestamps * 1000 / (PLACEMENT_TIMESTAMPS_PER_MS / 2);
+    if (due_us > probe->elapsed_us + 1000) (void)usleep(1000); /* the next grant checks again */
+}
+
 static void on_grant(void *ctx, struct rpc_stream *stream, struct slice bytes) {
     struct run *run = ctx;
     struct rpc_timestamp_probe *probe = run->probe;
@@ -61,7 +71,9 @@ static void on_grant(void *ctx, struct rpc_stream *stream, struct slice bytes) {
     }
     probe->elapsed_us = now_us - run->began_us;
     run->ended = probe->elapsed_us >= probe->duration_us;
-    if (!run->ended) ask(run, stream);
+    if (run->ended) return;
+    keep_pace(probe);
+    ask(run, stream);
 }
 
 static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {

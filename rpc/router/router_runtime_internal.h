@@ -5,6 +5,7 @@
 
 #include <pthread.h>
 
+#include "base/prng.h"
 #include "range/orphans.h"
 #include "rpc/router/router_runtime.h"
 
@@ -30,6 +31,9 @@ struct router_runtime {
     struct range_store *store;
     struct range_orphan_sweep sweep;
     struct rpc_timer sweep_timer;
+    struct lease_reaper *reaper;
+    struct rpc_timer reaper_timer;
+    struct prng reaper_prng;
     struct router_record_gc *record_gc;
     pthread_t record_reader;
     bool reads_records; /* that thread has record_gc, until it is joined */

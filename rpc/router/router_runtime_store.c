@@ -1,6 +1,7 @@
 /* A node's own router: it asks the store directly, and ends what dead routers have left there. */
 #include "base/assert.h"
 #include "base/telemetry/process.h"
+#include "range/leases/reaper.h"
 #include "range/router/record_gc.h"
 #include "rpc/router/node_client.h"
 #include "rpc/router/router_runtime_internal.h"
@@ -39,6 +40,27 @@ static void sweep_orphans(struct rpc_timer *timer) {
     rpc_timer_start(runtime->loop, timer, now_us + RANGE_ORPHAN_SWEEP_US);
 }
 
+static uint64_t reaper_now_us(void *ctx) {
+    return rpc_loop_now_us(((struct router_runtime *)ctx)->loop);
+}
+
+static uint64_t reaper_random(void *ctx) {
+    return prng_next(&((struct router_runtime *)ctx)->reaper_prng);
+}
+
+static void turn_reaper(struct rpc_timer *timer) {
+    struct router_runtime *runtime = CONTAINER_OF(timer, struct router_runtime, reaper_timer);
+    rpc_timer_start(runtime->loop, timer, lease_reaper_turn(runtime->reaper, runtime->store));
+}
+
+static void start_reaper(struct router_runtime *runtime) {
+    const struct lease_env env = {runtime->router, runtime, reaper_now_us, reaper_random};
+    prng_init(&runtime->reaper_prng, prng_seed_from_system());
+    runtime->reaper = lease_reaper_new(&env);
+    runtime->reaper_timer.fire = turn_reaper;
+    turn_reaper(&runtime->reaper_timer);
+}
+
 void router_runtime_use_store(struct router_runtime *runtime, uint64_t node_id,
                               struct range_store *store) {
     rpc_node_client_set_store(runtime->nodes, node_id, store);
@@ -53,11 +75,15 @@ void router_runtime_set_store(struct router_runtime *runtime, uint64_t node_id,
     runtime->record_gc = router_record_gc_new(runtime->router, engine, TXN_REQUEST_WINDOW_MS);
     runtime->sweep_timer.fire = sweep_orphans;
     sweep_orphans(&runtime->sweep_timer);
+    start_reaper(runtime);
 }
 
 void router_runtime_unset_store(struct router_runtime *runtime) {
     if (!runtime) return;
     rpc_timer_stop(runtime->loop, &runtime->sweep_timer);
+    rpc_timer_stop(runtime->loop, &runtime->reaper_timer);
+    lease_reaper_free(runtime->reaper);
+    runtime->reaper = NULL;
     if (runtime->reads_records) ASSERT(pthread_join(runtime->record_reader, NULL) == 0);
     runtime->reads_records = false;
     rpc_node_client_unset_store(runtime->nodes);

@@ -127,6 +127,10 @@ struct placement_client *policy_feed_client(struct policy_feed *feed) {
     return feed->placement;
 }
 
+struct login_service *policy_feed_logins(struct policy_feed *feed) {
+    return feed ? feed->logins : NULL;
+}
+
 void policy_feed_free(struct policy_feed *feed) {
     if (!feed) return;
     rpc_timer_stop(feed->loop, &feed->timer);

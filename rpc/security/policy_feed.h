@@ -17,6 +17,7 @@ enum status policy_feed_new(struct rpc_loop *loop, struct rpc_server *server, co
                             struct buf *error, struct policy_feed **ret_feed) MUST_CHECK;
 /* The feed's own client of placement, borrowed. */
 struct placement_client *policy_feed_client(struct policy_feed *feed);
+struct login_service *policy_feed_logins(struct policy_feed *feed); /* borrowed; NULL of NULL */
 /* Immediately before rpc_server_free: the loop must not run between the two. NULL is fine. */
 void policy_feed_free(struct policy_feed *feed);
 

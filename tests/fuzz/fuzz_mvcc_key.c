@@ -30,6 +30,17 @@ static void scan_as_record(struct slice input, enum storage_family family) {
     storage_close(engine);
 }
 
+static void read_as_row_meta(struct slice input) {
+    struct decoder in = decoder_make(input);
+    struct mvcc_meta meta = mvcc_meta_decode(&in);
+    if (in.failed) return;
+    struct buf encoded = {0};
+    mvcc_meta_encode(&encoded, &meta);
+    ASSERT(slice_equal(slice_from_buf(&encoded),
+                       slice_make(input.data, input.len - decoder_left(&in))));
+    buf_done(&encoded);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
@@ -53,5 +64,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     buf_done(&decoded);
     scan_as_record(input, STORAGE_META);
     scan_as_record(input, STORAGE_LOCK);
+    read_as_row_meta(input);
     return 0;
 }

@@ -52,6 +52,10 @@ test('rpc_failover', executable('test_rpc_failover', ['harness/certified.c', 'ha
                                 dependencies: [criterion_dep, library_dep]), kwargs: realtime)
 # The HTTP server and its handlers.
 test('rpc_http', executable('test_rpc_http', 'http/http_test.c', dependencies: [criterion_dep, http_dep]), kwargs: realtime)
+# etcd's messages as JSON.
+test('rpc_etcd_json', executable('test_rpc_etcd_json', 'etcd_json/codec_test.c', etcd_generated[1],
+                                 include_directories: rpc_proto_inc, implicit_include_directories: false,
+                                 dependencies: [criterion_dep, etcd_json_dep]), kwargs: realtime)
 # A method compiles with a role, and in no way without one.
 foreach row, good : {'RPC_METHOD("/a/b", RPC_ROLE_NODE)': true, 'RPC_METHOD("/a/b")': false,
                      '.path_by_rpc_method = "/a/b"': false}

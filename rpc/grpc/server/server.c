@@ -39,13 +39,13 @@ static void set_quota(grpc_arg *args, size_t *count, grpc_resource_quota *quota)
 /* Why each: SO_REUSEPORT would let a second server take the same port without an error; pings keep
  * silent connections honest both ways and must not be punished; tracing for channelz costs and
  * nobody reads it. */
-static grpc_server *new_core(const struct rpc_tls *tls, const struct client_share *share) {
-    struct client_share_view clients = client_share_view(share);
+static grpc_server *new_core(const struct rpc_tls *tls, const struct rpc_server_config *config) {
+    struct client_share_view clients = client_share_view(config->share);
     grpc_arg args[SERVER_ARGS_MAX];
     size_t count = 0;
     rpc_args_add_int(args, &count, GRPC_ARG_ALLOW_REUSEPORT, 0);
     rpc_args_add_int(args, &count, GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, (int)RPC_MESSAGE_BYTES_MAX);
-    rpc_args_add_int(args, &count, GRPC_ARG_MAX_SEND_MESSAGE_LENGTH, (int)RPC_MESSAGE_BYTES_MAX);
+    rpc_args_add_int(args, &count, GRPC_ARG_MAX_SEND_MESSAGE_LENGTH, (int)config->answer_bytes_max);
     rpc_args_add_int(args, &count, GRPC_ARG_MAX_CONCURRENT_STREAMS,
                      (int)(clients.places + RPC_SERVER_CALLS_PER_CONNECTION));
     rpc_args_add_int(args, &count, GRPC_ARG_KEEPALIVE_TIME_MS, RPC_KEEPALIVE_TIME_MS);
@@ -110,9 +110,9 @@ struct rpc_server *rpc_server_new(struct rpc_loop *loop, const struct rpc_server
     static const struct client_share_config fallback = {.bytes = RPC_SERVER_CLIENT_BYTES_DEFAULT,
                                                         .user_percent = 100};
     struct rpc_server_config filled = *config;
+    if (!filled.answer_bytes_max) filled.answer_bytes_max = RPC_MESSAGE_BYTES_MAX;
     filled.share = config->share ? client_share_ref(config->share) : client_share_new(&fallback);
-    struct rpc_server *server =
-        new_on_core(loop, &filled, new_core(rpc_loop_tls(loop), filled.share));
+    struct rpc_server *server = new_on_core(loop, &filled, new_core(rpc_loop_tls(loop), &filled));
     client_share_unref(filled.share);
     return server;
 }

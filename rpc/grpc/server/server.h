@@ -44,6 +44,13 @@ static inline const char *rpc_method_path(const struct rpc_method *method) {
 }
 #pragma GCC poison path_by_rpc_method
 
+/* How the clients of another product's API show a token, and expect to be refused. */
+struct rpc_dialect {
+    const char *token_key; /* metadata, besides `authorization`; neither needs "Bearer" */
+    /* For a call that is not admitted, after the audit. Returns the code, and may change `text`. */
+    enum rpc_code (*reword)(enum rpc_code code, bool has_token, bool anonymous, struct buf *text);
+};
+
 struct rpc_server_config {
     const char *listen;           /* "127.0.0.1:7001", "[::1]:7001"; port 0: any free one */
     struct rpc_identity identity; /* rpc_server_set_identity can set it later */
@@ -53,6 +60,8 @@ struct rpc_server_config {
     /* What clients' calls and streams are charged to; the server takes a reference. NULL: a share
      * of its own, of RPC_SERVER_CLIENT_BYTES_DEFAULT. */
     struct client_share *share;
+    uint32_t answer_bytes_max;         /* of a unary call; 0: RPC_MESSAGE_BYTES_MAX */
+    const struct rpc_dialect *dialect; /* static; NULL: Flotilla's own */
 };
 
 struct rpc_server *rpc_server_new(struct rpc_loop *loop, const struct rpc_server_config *config);
@@ -101,6 +110,8 @@ void rpc_server_each_service(const struct rpc_server *server,
 /* Takes a reference of its own. Calls and streams whose role it no longer allows end within
  * RPC_REAUTHORIZE_INTERVAL_US. */
 void rpc_server_set_policy(struct rpc_server *server, struct access_policy *policy);
+/* Another server of the same loop gets this policy, and each later one. NULL: no longer. */
+void rpc_server_lend_policy(struct rpc_server *server, struct rpc_server *borrower);
 /* Borrowed until the next rpc_server_set_policy. NULL: none is known yet. */
 struct access_policy *rpc_server_policy(const struct rpc_server *server);
 

@@ -26,6 +26,12 @@ void rpc_server_set_policy(struct rpc_server *server, struct access_policy *poli
     server->authorizer.policy = access_policy_ref(policy);
     access_policy_unref(before);
     rpc_server_each_branch(server, follow_policy, NULL);
+    if (server->policy_borrower) rpc_server_set_policy(server->policy_borrower, policy);
+}
+
+void rpc_server_lend_policy(struct rpc_server *server, struct rpc_server *borrower) {
+    server->policy_borrower = borrower;
+    if (borrower) rpc_server_set_policy(borrower, rpc_server_policy(server));
 }
 
 struct access_policy *rpc_server_policy(const struct rpc_server *server) {
@@ -39,15 +45,32 @@ void rpc_server_set_token_verifier(struct rpc_server *server,
 
 /* ---- at arrival ---- */
 
+static enum rpc_code verify_token(const struct rpc_server *server, struct rpc_accept *accept,
+                                  struct slice value, struct buf *error) {
+    struct buf header = {0};
+    accept->has_token = true;
+    if (server->config.dialect && value.len > 0 && !memchr(value.data, ' ', value.len)) {
+        buf_append(&header, SLICE_LITERAL("Bearer "));
+        buf_append(&header, value);
+        value = slice_from_buf(&header);
+    }
+    enum rpc_code code =
+        rpc_verify_token(&server->authorizer, value, error, &accept->credentials.token);
+    buf_done(&header);
+    return code;
+}
+
 static enum rpc_code read_token(const struct rpc_server *server, struct rpc_accept *accept,
                                 struct buf *error) {
     /* Who logs in again may still send the token that has ended. */
     if (rpc_server_method_of(accept)->role == RPC_ROLE_ANYONE) return RPC_OK;
     for (size_t i = 0; i < accept->metadata.count; i++) {
         const grpc_metadata *item = &accept->metadata.metadata[i];
-        if (slice_equal(rpc_slice_view(&item->key), SLICE_LITERAL("authorization")))
-            return rpc_verify_token(&server->authorizer, rpc_slice_view(&item->value), error,
-                                    &accept->credentials.token);
+        const struct rpc_dialect *dialect = server->config.dialect;
+        struct slice key = rpc_slice_view(&item->key);
+        if (slice_equal(key, SLICE_LITERAL("authorization")) ||
+            (dialect && slice_equal(key, slice_from_text(dialect->token_key))))
+            return verify_token(server, accept, rpc_slice_view(&item->value), error);
     }
     return RPC_OK;
 }
@@ -66,6 +89,7 @@ static enum rpc_code check_caller(struct rpc_server *server, struct rpc_accept *
     struct rpc_credentials *credentials = &accept->credentials;
     struct rpc_tls_session *session = rpc_tls_session_of(server->loop, accept->call);
     *credentials = (struct rpc_credentials){0};
+    accept->has_token = false;
     if (!session && rpc_tls_accepts_plaintext(rpc_loop_tls(server->loop))) {
         credentials->certificate.principal.kind = PRINCIPAL_INSECURE;
         return RPC_OK;
@@ -139,6 +163,9 @@ static bool conclude(struct rpc_server *server, struct rpc_accept *accept, enum 
         rpc_audit(&server->authorizer, accept->call, &accept->credentials,
                   rpc_method_path(rpc_server_method_of(accept)),
                   &(struct audit_event){.kind = AUDIT_REFUSAL, .detail = slice_from_buf(error)});
+    if (code != RPC_OK && server->config.dialect)
+        code = server->config.dialect->reword(code, accept->has_token,
+                                              rpc_server_is_anonymous(accept), error);
     if (code != RPC_OK) rpc_server_refuse(server, accept, code, slice_from_buf(error));
     buf_done(error);
     return code == RPC_OK;

@@ -181,10 +181,10 @@ static void answer(struct rpc_call *call, grpc_byte_buffer *response, enum rpc_c
 
 void rpc_call_reply_slice(struct rpc_call *call, grpc_slice response) {
     size_t len = GRPC_SLICE_LENGTH(response);
-    if (len > RPC_MESSAGE_BYTES_MAX) {
+    if (call->server && len > call->server->config.answer_bytes_max) {
         rpc_call_fail(call, RPC_RESOURCE_EXHAUSTED,
                       "the answer has %zu bytes; at most %u are allowed: ask for less at once", len,
-                      RPC_MESSAGE_BYTES_MAX);
+                      call->server->config.answer_bytes_max);
     } else {
         answer(call, grpc_raw_byte_buffer_create(&response, 1), RPC_OK, "");
     }

@@ -47,6 +47,7 @@ struct rpc_accept {
     grpc_metadata_array metadata;
     grpc_byte_buffer *payload;          /* unary: the request; NULL when the client sent none */
     grpc_call_details details;          /* catch-all only */
+    bool has_token;                     /* valid or not */
     struct rpc_credentials credentials; /* from rpc_server_admit on */
     struct rpc_handshake handshake;     /* likewise */
 };
@@ -95,6 +96,7 @@ struct rpc_server {
     bool overdrawn; /* at the last sweep: RPC_OVERDRAFT_FACTOR */
     /* ---- server_admission.c ---- */
     struct rpc_authorizer authorizer;
+    struct rpc_server *policy_borrower; /* or NULL */
     struct rpc_timer sweep_timer;
     struct rpc_unauthenticated *unauthenticated; /* the first's; NULL: plaintext is accepted */
     struct list_node anonymous;                  /* such calls, while their request is awaited */

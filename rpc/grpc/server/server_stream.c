@@ -2,9 +2,21 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/resources/reached.h"
+#include "rpc/grpc/server/needs_leader.h"
 #include "rpc/grpc/server/server_internal.h"
 #include "rpc/metrics.h"
 #include "rpc/security/tls/tls.h"
+
+static bool asks_for_leader(const grpc_metadata_array *metadata) {
+    for (size_t i = 0; i < metadata->count; i++)
+        if (slice_equal(rpc_slice_view(&metadata->metadata[i].key), SLICE_LITERAL("hasleader")))
+            return slice_equal(rpc_slice_view(&metadata->metadata[i].value), SLICE_LITERAL("true"));
+    return false;
+}
+
+bool rpc_stream_needs_leader(const struct rpc_stream *stream) {
+    return stream->needs_leader;
+}
 
 /* ---- a status as the only answer ---- */
 
@@ -96,6 +108,7 @@ void rpc_server_take_stream(struct rpc_server *server, struct rpc_accept *accept
     stream->account = account;
     if (account) stream->peer = grpc_call_get_peer(stream->call);
     stream->handshake = accept->handshake;
+    stream->needs_leader = asks_for_leader(&accept->metadata);
     stream->credentials = accept->credentials;
     stream->path = rpc_method_path(method);
     stream->role = method->role;

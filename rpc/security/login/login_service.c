@@ -34,6 +34,12 @@ struct login_tokens {
 
 /* ---- answers ---- */
 
+static void answer_wrong(struct rpc_call *call) {
+    rpc_call_fail(call, RPC_UNAUTHENTICATED, LOGIN_WRONG);
+}
+
+static const struct login_answers own_answers = {.accept = rpc_call_reply, .wrong = answer_wrong};
+
 static void audit(const struct login_attempt *attempt, enum rpc_code code) {
     struct buf detail = {0};
     bool checked = code == RPC_OK || code == RPC_UNAUTHENTICATED;
@@ -57,29 +63,32 @@ static void attempt_free(struct login_attempt *attempt) {
 void login_accept(struct login_attempt *attempt, struct slice response) {
     login_throttle_refund(&attempt->service->throttle, attempt->address);
     audit(attempt, RPC_OK);
-    rpc_call_reply(attempt->call, response);
+    attempt->answers->accept(attempt->call, response);
     attempt_free(attempt);
 }
 
 void login_refuse(struct login_attempt *attempt, enum rpc_code code) {
     const char *text = "placement cannot check the password now; try again";
-    if (code == RPC_UNAUTHENTICATED) text = LOGIN_WRONG;
     if (code == RPC_RESOURCE_EXHAUSTED) text = "too many logins; try again in a second";
     /* It was no guess: an outage must not be told as too many logins. */
     if (code == RPC_UNAVAILABLE)
         login_throttle_refund(&attempt->service->throttle, attempt->address);
     audit(attempt, code);
-    rpc_call_fail(attempt->call, code, "%s", text);
+    if (code == RPC_UNAUTHENTICATED)
+        attempt->answers->wrong(attempt->call);
+    else
+        rpc_call_fail(attempt->call, code, "%s", text);
     attempt_free(attempt);
 }
 
 /* ---- requests ---- */
 
 /* Wipes the request's password. */
-static void begin(struct login_service *service, struct rpc_call *call, const char *user,
+static void begin(struct login_service *service, struct rpc_call *call,
+                  const struct login_answers *answers, const char *user,
                   ProtobufCBinaryData password, const char *address) {
     struct login_attempt *attempt = MEMORY_NEW(struct login_attempt);
-    *attempt = (struct login_attempt){.service = service, .call = call};
+    *attempt = (struct login_attempt){.answers = answers, .service = service, .call = call};
     /* What is no name stays empty: no user has that, and nothing odd reaches the audit log. */
     if (access_name_valid(slice_from_text(user))) memcpy(attempt->user, user, strlen(user));
     (void)snprintf(attempt->address, sizeof(attempt->address), "%s", address); /* may be cut */
@@ -97,22 +106,30 @@ static void begin(struct login_service *service, struct rpc_call *call, const ch
     if (password.len) explicit_bzero(password.data, password.len);
 }
 
+void login_service_begin(struct login_service *service, struct rpc_call *call,
+                         const struct login_answers *answers, const char *user, uint8_t *password,
+                         size_t password_len) {
+    struct buf address = {0};
+    rpc_call_address(call, &address);
+    begin(service, call, answers, user, (ProtobufCBinaryData){password_len, password},
+          buf_text(&address));
+    buf_done(&address);
+}
+
 static void serve_login(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct login_service *service = ctx;
     const Flotilla__V1__LoginRequest *request =
         rpc_call_unpack(call, &service->arena, &flotilla__v1__login_request__descriptor, bytes);
-    struct buf address = {0};
-    if (!request) return;
-    rpc_call_address(call, &address);
-    begin(ctx, call, request->user, request->password, buf_text(&address));
-    buf_done(&address);
+    if (request)
+        login_service_begin(service, call, &own_answers, request->user, request->password.data,
+                            request->password.len);
 }
 
 static void serve_forwarded(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct login_service *service = ctx;
     const Flotilla__V1__ForwardLoginRequest *request = rpc_call_unpack(
         call, &service->arena, &flotilla__v1__forward_login_request__descriptor, bytes);
-    if (request) begin(ctx, call, request->user, request->password, request->address);
+    if (request) begin(ctx, call, &own_answers, request->user, request->password, request->address);
 }
 
 /* ---- tokens ---- */

@@ -20,7 +20,14 @@
 struct login_service;
 struct login_tokens;
 
+/* How another API answers its logins. Each consumes the call. */
+struct login_answers {
+    void (*accept)(struct rpc_call *call, struct slice response); /* a packed LoginResponse */
+    void (*wrong)(struct rpc_call *call);
+};
+
 struct login_attempt {
+    const struct login_answers *answers;
     struct login_service *service;
     struct rpc_call *call;
     char user[ACCESS_NAME_BYTES_MAX + 1];
@@ -36,6 +43,10 @@ struct login_service *login_service_new(struct rpc_loop *loop, struct rpc_server
                                         login_check_fn *check, void *ctx);
 /* At placement: it also serves the logins that routers and nodes forward. */
 void login_service_serve_forwarded(struct login_service *service);
+/* A login that came by another API, on the same loop. Wipes the password. `answers` is static. */
+void login_service_begin(struct login_service *service, struct rpc_call *call,
+                         const struct login_answers *answers, const char *user, uint8_t *password,
+                         size_t password_len);
 /* When every attempt has ended, and immediately before rpc_server_free. */
 void login_service_free(struct login_service *service);
 

@@ -3,5 +3,6 @@ test('library_symbols', find_program('symbols.py'), args: [flotilla_so, flotilla
 
 # It needs a cluster: tests/cluster/clients/library_test.py runs it.
 if criterion_dep.found()
-  executable('calls', 'calls.c', dependencies: [criterion_dep, flotilla_dep, threads_dep])
+  executable('calls', 'calls.c', 'leases.c',
+    dependencies: [criterion_dep, flotilla_dep, threads_dep])
 endif

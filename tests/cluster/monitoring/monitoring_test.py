@@ -143,6 +143,11 @@ class Incidents(unittest.TestCase):
             self.provoked.add(f"Flotilla{alert}")
             expect_firing(self.before, later, [f"Flotilla{alert}"], "Flotilla(Backup|Feed|History).*")
 
+    def test_1_a_give_back_is_refused(self):
+        later = {series: 1 if "lease_refused_holds" in series else now for series, now in self.before.items()}
+        self.provoked.add("FlotillaGiveBackRefused")
+        expect_firing(self.before, later, ["FlotillaGiveBackRefused"], "FlotillaGiveBack.*")
+
     def test_1_placement_stalls_a_write(self):
         def arrivals():
             return sum(sample(c.router, f"flotilla_rpc_server_{kind}_total") for kind in ("calls", "streams"))

@@ -1,0 +1,173 @@
+#include "clients/c/lease_caller.h"
+
+#include "base/numbers.h"
+#include "base/prng.h"
+#include "rpc/grpc/client.h"
+
+#define LOOK_US 20000U /* for an interruption */
+#define RETRY_PAUSE_US 50000U
+
+struct attempt {
+    struct library_lease_caller *caller;
+    bool ended;
+    enum router_code code;
+};
+
+static bool is_interrupted(const struct library_lease_caller *caller,
+                           const struct library_lease_call *call) {
+    return !call->despite_interruption && library_client_interrupted(caller->client);
+}
+
+/* ---- at a router ---- */
+
+static enum router_code code_of(enum rpc_code code) {
+    if (code == RPC_OK) return ROUTER_OK;
+    if (code == RPC_INVALID_ARGUMENT || code == RPC_UNIMPLEMENTED) return ROUTER_INVALID;
+    if (code == RPC_PERMISSION_DENIED || code == RPC_UNAUTHENTICATED) return ROUTER_DENIED;
+    return ROUTER_UNAVAILABLE;
+}
+
+static void on_answer(void *ctx, const struct rpc_status *status, struct slice bytes) {
+    struct attempt *attempt = ctx;
+    struct library_lease_caller *caller = attempt->caller;
+    attempt->ended = true;
+    attempt->code = code_of(status->code);
+    buf_assign(&caller->text, status->text);
+    if (status->code == RPC_UNIMPLEMENTED)
+        buf_printf(&caller->text, "; upgrade the cluster to use leases");
+    if (status->code != RPC_OK) return;
+    caller->answer = kv_lease_unpack(&caller->arena, bytes, &caller->text);
+    if (!caller->answer) attempt->code = ROUTER_UNAVAILABLE;
+}
+
+static uint32_t router_count(const struct library_lease_caller *caller) {
+    uint32_t count = 1;
+    for (const char *at = caller->addresses; *at; at++)
+        count += *at == ',';
+    return count;
+}
+
+static void connect_in_turn(struct library_lease_caller *caller) {
+    const char *at = caller->addresses;
+    for (uint32_t skip = caller->turn % router_count(caller); skip > 0; skip--)
+        at += strcspn(at, ",") + 1;
+    caller->connection = rpc_client_new(
+        caller->loop, arena_copy_text(&caller->arena, slice_make(at, strcspn(at, ","))));
+    rpc_client_expect(caller->connection, "a router or a node");
+}
+
+/* Ends a call that is under way. */
+static void disconnect(struct library_lease_caller *caller) {
+    if (caller->connection) rpc_client_free(caller->connection);
+    caller->connection = NULL;
+    caller->turn++;
+}
+
+static void try_router(struct attempt *attempt, const struct library_lease_call *call,
+                       uint64_t timeout_us) {
+    struct library_lease_caller *caller = attempt->caller;
+    const struct rpc_call_options options = {.timeout_us = timeout_us};
+    if (!caller->connection) connect_in_turn(caller);
+    rpc_client_call(caller->connection, kv_lease_method(call->request.op),
+                    kv_lease_pack(&caller->arena, &call->request), &options, on_answer, attempt);
+    while (!attempt->ended && !is_interrupted(caller, call))
+        (void)rpc_loop_run_until(caller->loop, &attempt->ended, LOOK_US); /* `ended` tells */
+    if (!attempt->ended || attempt->code == ROUTER_UNAVAILABLE) disconnect(caller);
+}
+
+/* ---- with a router of its own, which only flotilla.h has; it asks for no lists ---- */
+
+static uint64_t now_us(void *client) {
+    return library_client_now_us(client);
+}
+
+static uint64_t draw(void *client) {
+    return prng_seed_from_system();
+}
+
+static void keep_outcome(struct kv_lease_answer *answer, const struct txn_outcome *outcome,
+                         struct arena *arena) {
+    struct txn_outcome *kept = ARENA_NEW_ARRAY(arena, struct txn_outcome, 1);
+    *kept = *outcome;
+    kept->detail = SLICE_EMPTY;
+    kept->numbers = ARENA_NEW_ARRAY(arena, int64_t, outcome->number_count);
+    for (uint32_t i = 0; i < outcome->number_count; i++)
+        kept->numbers[i] = outcome->numbers[i];
+    answer->outcome = kept;
+    answer->refusal = txn_result_text(outcome->result);
+}
+
+static void on_reply(void *ctx, const struct lease_reply *reply) {
+    struct attempt *attempt = ctx;
+    struct library_lease_caller *caller = attempt->caller;
+    bool is_final =
+        reply->code == ROUTER_OK || reply->code == ROUTER_INVALID || reply->code == ROUTER_DENIED;
+    attempt->ended = true;
+    attempt->code = is_final ? reply->code : ROUTER_UNAVAILABLE;
+    if (reply->code != ROUTER_OK) {
+        buf_assign(&caller->text, reply->text);
+        return;
+    }
+    struct kv_lease_answer *answer = ARENA_NEW_ARRAY(&caller->arena, struct kv_lease_answer, 1);
+    *answer = (struct kv_lease_answer){
+        .result = reply->result,
+        .lease = {reply->lease.id, reply->lease.ttl_ms, reply->lease.left_ms, ""}};
+    if (reply->outcome) keep_outcome(answer, reply->outcome, &caller->arena);
+    caller->answer = answer;
+}
+
+static void try_itself(struct attempt *attempt, struct lease_request request, uint64_t timeout_us) {
+    struct library_client *client = attempt->caller->client;
+    struct library_route *route = library_client_route(client);
+    const struct lease_env env = {library_route_router(route), client, now_us, draw};
+    request.deadline_us = now_us(client) + timeout_us;
+    lease_submit(&env, &request, on_reply, attempt);
+    (void)library_route_drain(route); /* it sends the request */
+    library_client_await(client, &attempt->ended);
+    library_client_drain(client);
+}
+
+/* ---- the call ---- */
+
+static enum router_code try_once(struct library_lease_caller *caller,
+                                 const struct library_lease_call *call, uint64_t timeout_us) {
+    struct attempt attempt = {.caller = caller};
+    struct library_route *route = library_client_route(caller->client);
+    arena_reset(&caller->arena);
+    if (route && library_route_router(route))
+        try_itself(&attempt, call->request, timeout_us);
+    else
+        try_router(&attempt, call, timeout_us);
+    return attempt.code;
+}
+
+/* A lease that was granted in vain just expires, and a renewal harms nobody. */
+static bool changes(enum lease_op op) {
+    return op == LEASE_REVOKE || op == LEASE_HOLD_RELEASE || lease_op_takes_command(op);
+}
+
+enum router_code library_lease_call(struct library_lease_caller *caller,
+                                    const struct library_lease_call *call) {
+    const bool never = false;
+    uint64_t left_us = call->timeout_us;
+    uint64_t deadline_us = now_us(caller->client) + left_us;
+    uint64_t share_us = left_us / router_count(caller) + 1; /* a silent router must not take all */
+    caller->in_doubt = false;
+    buf_assign(&caller->text, SLICE_LITERAL("interrupted"));
+    while (!is_interrupted(caller, call)) {
+        enum router_code code = try_once(caller, call, min_u64(share_us, left_us));
+        if (code != ROUTER_UNAVAILABLE) return code;
+        caller->in_doubt = changes(call->request.op);
+        (void)rpc_loop_run_until(caller->loop, &never, RETRY_PAUSE_US); /* the time passes */
+        uint64_t at_us = now_us(caller->client);
+        if (at_us + RETRY_PAUSE_US >= deadline_us) break;
+        left_us = deadline_us - at_us;
+    }
+    return ROUTER_UNAVAILABLE;
+}
+
+void library_lease_caller_done(struct library_lease_caller *caller) {
+    disconnect(caller);
+    buf_done(&caller->text);
+    arena_done(&caller->arena);
+}

@@ -1,0 +1,37 @@
+/* Calls on leases and holds that are seen through: each is repeated, at the routers in turn, until
+ * it is answered. The functions of flotilla.h and the commands of cmd/leases/ are both made of it.
+ *
+ * Threads: the client's. */
+#ifndef FLOTILLA_CLIENTS_C_LEASE_CALLER_H
+#define FLOTILLA_CLIENTS_C_LEASE_CALLER_H
+
+#include "clients/c/client.h"
+#include "rpc/kv/lease_client.h"
+
+struct library_lease_caller {
+    /* ---- set by the owner, and borrowed ---- */
+    struct library_client *client;
+    struct rpc_loop *loop;
+    const char *addresses; /* of routers; unused if the client has its own */
+    /* ---- of the last call, until the next ---- */
+    const struct kv_lease_answer *answer; /* if it was OK */
+    struct buf text;                      /* if not: why */
+    bool in_doubt;                        /* an attempt without an answer may have been done */
+    /* ---- its own ---- */
+    struct arena arena;
+    struct rpc_client *connection;
+    uint32_t turn; /* which router that leads to */
+};
+
+struct library_lease_call {
+    struct lease_request request; /* a command must have a request id */
+    uint64_t timeout_us;          /* of all attempts */
+    bool despite_interruption;    /* a clean-up at a router */
+};
+
+/* OK, INVALID, DENIED or UNAVAILABLE. */
+enum router_code library_lease_call(struct library_lease_caller *caller,
+                                    const struct library_lease_call *call);
+void library_lease_caller_done(struct library_lease_caller *caller); /* before the loop is freed */
+
+#endif

@@ -1,0 +1,181 @@
+/* Leases, holds and locks. */
+#include "base/numbers.h"
+#include "clients/c/internal.h"
+#include "clients/c/retry.h"
+
+static enum flotilla_code report_ended(struct flotilla *db, enum lease_op op) {
+    library_report_text(db, FLOTILLA_REFUSED,
+                        op >= LEASE_HOLD_RESERVE
+                            ? SLICE_LITERAL("the hold has ended, or never existed")
+                            : SLICE_LITERAL("the lease has ended, or never existed"));
+    db->reports.last.refusal = FLOTILLA_REFUSAL_ENDED;
+    return FLOTILLA_REFUSED;
+}
+
+static enum flotilla_code report(struct flotilla *db, const struct lease_request *request,
+                                 enum router_code code) {
+    const struct library_lease_caller *caller = &db->leases;
+    const struct txn_command none = {0};
+    if (code != ROUTER_OK)
+        return library_report_text(db, caller->in_doubt ? FLOTILLA_UNKNOWN : library_code(code),
+                                   slice_from_buf(&caller->text));
+    const struct kv_lease_answer *answer = caller->answer;
+    if (answer->outcome) {
+        const struct txn_command *command = request->command ? request->command : &none;
+        return library_report_write(db, command,
+                                    &(struct router_reply){.outcome = answer->outcome});
+    }
+    if (answer->result == LEASE_DONE) return library_report_text(db, FLOTILLA_OK, SLICE_EMPTY);
+    if (answer->result == LEASE_NOT_FOUND) return report_ended(db, request->op);
+    library_report_text(db, FLOTILLA_REFUSED,
+                        SLICE_LITERAL("another hold has this request id; choose a new one"));
+    db->reports.last.refusal = FLOTILLA_REFUSAL_REQUEST_ID_REUSED;
+    return FLOTILLA_REFUSED;
+}
+
+static enum flotilla_code ask(struct flotilla *db, struct lease_request request,
+                              uint32_t timeout_ms) {
+    const struct library_lease_call call = {request, library_timeout_us(timeout_ms)};
+    return report(db, &request, library_lease_call(&db->leases, &call));
+}
+
+static enum flotilla_code ask_to_write(struct flotilla *db, struct lease_request request,
+                                       struct txn_command command,
+                                       const struct flotilla_write_options *options) {
+    struct flotilla_write_options own = {0};
+    const char *problem = library_copy_sized(&own, sizeof(own), options);
+    if (!problem && own.priority != FLOTILLA_PRIORITY_NORMAL)
+        problem = "a write with a lease or a hold takes no priority";
+    if (problem) return library_report_invalid(db, problem);
+    const struct library_request_id fresh = library_request_id_new();
+    command.request_id =
+        own.request_id.len > 0 ? library_slice(own.request_id) : slice_from_text(fresh.text);
+    request.command = &command;
+    if (command.guard_count + command.op_count > 0 && !library_check_command(db, &command))
+        return db->reports.code;
+    enum flotilla_code code = ask(db, request, own.timeout_ms);
+    db->reports.last.request_id =
+        library_copy_terminated(library_report_arena(db), command.request_id);
+    db->reports.last.anchor = flotilla_text(""); /* only a repetition settles it */
+    return code;
+}
+
+/* ---- leases ---- */
+
+enum flotilla_code flotilla_lease_grant(struct flotilla *db, uint64_t ttl_ms, uint32_t timeout_ms,
+                                        int64_t *ret_lease) {
+    enum flotilla_code code =
+        ask(db, (struct lease_request){.op = LEASE_GRANT, .ttl_ms = ttl_ms}, timeout_ms);
+    if (code == FLOTILLA_OK) *ret_lease = db->leases.answer->lease.id;
+    return code;
+}
+
+enum flotilla_code flotilla_lease_keep_alive(struct flotilla *db, int64_t lease,
+                                             uint32_t timeout_ms) {
+    return ask(db, (struct lease_request){.op = LEASE_KEEP_ALIVE, .id = lease}, timeout_ms);
+}
+
+enum flotilla_code flotilla_lease_revoke(struct flotilla *db, int64_t lease, uint32_t timeout_ms) {
+    return ask(db, (struct lease_request){.op = LEASE_REVOKE, .id = lease}, timeout_ms);
+}
+
+enum flotilla_code flotilla_lease_time_to_live(struct flotilla *db, int64_t lease,
+                                               uint32_t timeout_ms, uint64_t *ret_left_ms) {
+    enum flotilla_code code =
+        ask(db, (struct lease_request){.op = LEASE_TIME_TO_LIVE, .id = lease}, timeout_ms);
+    if (code == FLOTILLA_OK) *ret_left_ms = db->leases.answer->lease.left_ms;
+    return code;
+}
+
+enum flotilla_code flotilla_write_with_lease(struct flotilla *db, int64_t lease,
+                                             const struct flotilla_command *command,
+                                             const struct flotilla_write_options *options) {
+    return ask_to_write(db, (struct lease_request){.op = LEASE_WRITE, .id = lease},
+                        library_command_view(command), options);
+}
+
+/* ---- holds ---- */
+
+enum flotilla_code flotilla_hold_reserve(struct flotilla *db, uint64_t ttl_ms,
+                                         const struct flotilla_command *command,
+                                         const struct flotilla_write_options *options,
+                                         int64_t *ret_hold) {
+    enum flotilla_code code =
+        ask_to_write(db, (struct lease_request){.op = LEASE_HOLD_RESERVE, .ttl_ms = ttl_ms},
+                     library_command_view(command), options);
+    if (code == FLOTILLA_OK) *ret_hold = db->leases.answer->lease.id;
+    return code;
+}
+
+enum flotilla_code flotilla_hold_confirm(struct flotilla *db, int64_t hold,
+                                         const struct flotilla_command *command,
+                                         const struct flotilla_write_options *options) {
+    return ask_to_write(db, (struct lease_request){.op = LEASE_HOLD_CONFIRM, .id = hold},
+                        command ? library_command_view(command) : (struct txn_command){0}, options);
+}
+
+enum flotilla_code flotilla_hold_release(struct flotilla *db, int64_t hold, uint32_t timeout_ms) {
+    enum flotilla_code code =
+        ask(db, (struct lease_request){.op = LEASE_HOLD_RELEASE, .id = hold}, timeout_ms);
+    if (db->reports.last.refusal != FLOTILLA_REFUSAL_ENDED || !db->leases.in_doubt) return code;
+    return library_report_text(db, FLOTILLA_UNKNOWN,
+                               SLICE_LITERAL("the hold has ended, perhaps by this call"));
+}
+
+/* ---- locks ---- */
+
+static bool stop_at_deletion(void *ctx, const struct flotilla_event *event) {
+    return !event->deleted;
+}
+
+/* OK: the key is absent, or it is time to look again. */
+static enum flotilla_code await_release(struct flotilla *db, struct flotilla_bytes key,
+                                        uint32_t wait_ms) {
+    const struct flotilla_read_options now = {.size = sizeof(now), .at = FLOTILLA_AT_NOW};
+    struct flotilla_row row;
+    enum flotilla_code code = flotilla_get(db, key, &now, &row);
+    if (code != FLOTILLA_OK || !row.found) return code;
+    struct buf end = buf_from_slice(library_slice(key));
+    buf_append_byte(&end, 0);
+    const struct flotilla_interval interval = {key, library_bytes(slice_from_buf(&end))};
+    const struct flotilla_watch_options options = {
+        .size = sizeof(options), .timeout_ms = wait_ms, .after = db->reports.last.version};
+    code = flotilla_watch(db, &interval, &options, stop_at_deletion, NULL);
+    buf_done(&end);
+    return code == FLOTILLA_DEADLINE || code == FLOTILLA_COMPACTED ? FLOTILLA_OK : code;
+}
+
+static enum flotilla_code try_lock(struct flotilla *db, struct txn_op put, int64_t lease) {
+    struct txn_guard absent = {.kind = TXN_GUARD_ABSENT, .key = put.key};
+    const struct txn_command command = {
+        .guard_count = 1, .guards = &absent, .op_count = 1, .ops = &put};
+    return ask_to_write(db, (struct lease_request){.op = LEASE_WRITE, .id = lease}, command, NULL);
+}
+
+static enum flotilla_code lock(struct flotilla *db, struct txn_op put, int64_t lease,
+                               uint64_t until_us) {
+    for (;;) {
+        enum flotilla_code code = flotilla_lease_keep_alive(db, lease, 0);
+        if (code != FLOTILLA_OK) return code;
+        uint64_t renew_ms = min_u64(db->leases.answer->lease.ttl_ms / 3, UINT32_MAX);
+        code = try_lock(db, put, lease);
+        uint64_t now_us = library_client_now_us(db->client);
+        if (db->reports.last.refusal != FLOTILLA_REFUSAL_GUARD || now_us >= until_us) return code;
+        code = await_release(db, library_bytes(put.key),
+                             (uint32_t)min_u64(renew_ms, (until_us - now_us) / 1000 + 1));
+        if (code != FLOTILLA_OK) return code;
+    }
+}
+
+enum flotilla_code flotilla_lock(struct flotilla *db, int64_t lease, struct flotilla_bytes key,
+                                 struct flotilla_bytes value, uint32_t wait_ms) {
+    /* The arguments may lie in a report, and the calls below replace that. */
+    struct arena arena = {0};
+    const struct txn_op put = {.kind = TXN_OP_PUT,
+                               .key = arena_copy(&arena, library_slice(key)),
+                               .value = arena_copy(&arena, library_slice(value))};
+    enum flotilla_code code =
+        lock(db, put, lease, library_client_now_us(db->client) + wait_ms * UINT64_C(1000));
+    arena_done(&arena);
+    return code;
+}

@@ -1,0 +1,99 @@
+#include "cmd/leases/ask.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "base/config/quantity.h"
+
+struct lease_asker lease_asker_make(struct kv_session *session, const char *name) {
+    return (struct lease_asker){
+        .session = session,
+        .name = name,
+        .fresh_id = library_request_id_new(),
+        .caller = {kv_library(session), kv_loop(session), kv_session_options(session)->router}};
+}
+
+void lease_asker_done(struct lease_asker *asker) {
+    library_lease_caller_done(&asker->caller);
+}
+
+const char *lease_request_id(const struct lease_asker *asker) {
+    const char *given = kv_session_options(asker->session)->request_id;
+    return given && given[0] ? given : asker->fresh_id.text;
+}
+
+uint64_t lease_now_us(void) {
+    return clock_monotonic_us(clock_system());
+}
+
+void lease_pause(struct lease_asker *asker, uint64_t us) {
+    const bool never = false;
+    (void)rpc_loop_run_until(kv_loop(asker->session), &never, us); /* the time passes */
+}
+
+bool lease_parse_id(const struct lease_asker *asker, const char *text, int64_t *ret_id) {
+    size_t len = strlen(text);
+    bool sound = len <= 16 && strspn(text, "0123456789abcdefABCDEF") == len;
+    *ret_id = sound ? (int64_t)strtoull(text, NULL, 16) : 0;
+    if (*ret_id == 0)
+        common_complain_text(asker->name, "'%s' is not an id: 1 to 16 hexadecimal digits, not 0",
+                             text);
+    return *ret_id != 0;
+}
+
+bool lease_parse_ttl(const struct lease_asker *asker, const char *text, uint64_t *ret_ms) {
+    if (!quantity_parse_ms(slice_from_text(text), ret_ms) && *ret_ms >= LEASE_TTL_MS_MIN)
+        return true;
+    common_complain_text(asker->name, "give a time to live of at least 1s, such as 30s or 10m");
+    return false;
+}
+
+static int say_failure(struct lease_asker *asker, const struct lease_question *question,
+                       enum router_code code) {
+    struct buf *text = &asker->caller.text;
+    bool in_doubt = asker->caller.in_doubt || (question->changes && code == ROUTER_UNAVAILABLE);
+    if (in_doubt && question->command && kv_session_options(asker->session)->request_id)
+        buf_printf(text, ". Run the same command again with --request-id %s to find out",
+                   lease_request_id(asker));
+    common_complain_text(asker->name, "%s%s", in_doubt ? "unknown whether it was done: " : "",
+                         buf_text(text));
+    return in_doubt ? CMD_UNKNOWN : kv_exit_code(code);
+}
+
+int lease_ask(struct lease_asker *asker, struct lease_question question) {
+    struct library_lease_call call = {.request = {.op = question.op,
+                                                  .id = question.id,
+                                                  .ttl_ms = question.ttl_ms,
+                                                  .with_keys = question.with_keys},
+                                      .timeout_us = question.timeout_us,
+                                      .despite_interruption = question.despite_signal};
+    if (call.timeout_us == 0)
+        call.timeout_us = kv_session_options(asker->session)->timeout_ms * 1000;
+    struct txn_command command;
+    if (question.command) {
+        command = *question.command;
+        if (command.request_id.len == 0)
+            command.request_id = slice_from_text(lease_request_id(asker));
+        call.request.command = &command;
+    }
+    enum router_code code = library_lease_call(&asker->caller, &call);
+    asker->answer = asker->caller.answer;
+    return code == ROUTER_OK ? CMD_OK : say_failure(asker, &question, code);
+}
+
+int lease_demand(struct lease_asker *asker, const char *noun, struct lease_question question) {
+    int exit_code = lease_ask(asker, question);
+    if (exit_code != CMD_OK || asker->answer->result == LEASE_DONE) return exit_code;
+    const struct kv_lease_answer *answer = asker->answer;
+    if (answer->outcome) {
+        common_complain_text(asker->name, "refused: %s", answer->refusal);
+        return CMD_FAILED;
+    }
+    bool unknown = asker->caller.in_doubt && !question.command;
+    common_complain_text(
+        asker->name, "%s %016" PRIx64 " %s%s", noun, (uint64_t)answer->lease.id,
+        answer->result == LEASE_EXISTS ? "exists already" : "has ended, or never existed",
+        unknown ? "; an attempt of this command that got no answer may have ended it" : "");
+    return unknown ? CMD_UNKNOWN : CMD_FAILED;
+}

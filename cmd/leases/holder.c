@@ -1,0 +1,139 @@
+#include "cmd/leases/holder.h"
+
+#include "rpc/kv/watch_client.h"
+
+#define WATCH_REFUSED_PAUSE_US 500000U
+
+/* ---- looking at the key ---- */
+
+static void on_read(void *ctx, const struct router_reply *reply) {
+    struct holder_sighting *sighting = ctx;
+    sighting->token = reply->rows[0].version;
+    sighting->as_of = reply->as_of;
+    buf_assign(&sighting->value, reply->rows[0].value);
+}
+
+int holder_look(struct lease_asker *asker, struct slice key, struct holder_sighting *sighting) {
+    struct router_request get = {.op = ROUTER_GET,
+                                 .read_mode = RANGE_READ_AT,
+                                 .at = RANGE_AT_NOW,
+                                 .key_count = 1,
+                                 .keys = &key};
+    return kv_read(asker->session, &get, on_read, sighting);
+}
+
+struct waiting {
+    bool over, refused;
+};
+
+static void on_changed(void *ctx, const struct range_event *event) {
+    ((struct waiting *)ctx)->over = true;
+}
+
+static void on_progress(void *ctx, uint64_t version) {
+    /* The next look has a timestamp of its own. */
+}
+
+/* The next look meets the same refusal, if it lasts, and reports it. */
+static void on_denied(void *ctx, struct slice why) {
+    *(struct waiting *)ctx = (struct waiting){.over = true, .refused = true};
+}
+
+static void on_over(void *ctx, uint64_t compacted, struct slice why) {
+    on_denied(ctx, why);
+}
+
+void holder_await_change(struct lease_asker *asker, struct slice key,
+                         const struct holder_sighting *sighting, uint64_t timeout_us) {
+    static const struct watch_client_events events = {
+        .changed = on_changed, .progress = on_progress, .over = on_over, .denied = on_denied};
+    struct waiting waiting = {0};
+    struct buf end = buf_from_slice(key);
+    buf_append_byte(&end, 0);
+    const struct router_interval interval = {key, slice_from_buf(&end)};
+    struct watch_client *watch =
+        watch_client_new(kv_loop(asker->session), kv_session_options(asker->session)->router,
+                         &interval, 1, sighting->as_of, false, &events, &waiting);
+    (void)library_client_wait(kv_library(asker->session), &waiting.over, timeout_us); /* or not */
+    watch_client_free(watch);
+    buf_done(&end);
+    if (waiting.refused) lease_pause(asker, WATCH_REFUSED_PAUSE_US);
+}
+
+/* ---- holding it ---- */
+
+int holder_renew_if_due(struct holder *holder) {
+    uint64_t now_us = lease_now_us();
+    uint64_t last_us = holder->renewed_us + holder->ttl_us / 4 * 3;
+    if (now_us < holder->renewed_us + holder->ttl_us / 4) return CMD_OK;
+    if (holder->acts && now_us >= last_us) return CMD_UNAVAILABLE;
+    const struct lease_question question = {.op = LEASE_KEEP_ALIVE,
+                                            .id = holder->lease,
+                                            .despite_signal = holder->acts,
+                                            .timeout_us = holder->acts ? last_us - now_us : 0};
+    int exit_code = lease_demand(&holder->asker, "lease", question);
+    if (exit_code == CMD_OK) holder->renewed_us = now_us;
+    return exit_code;
+}
+
+/* Sets the token, unless another holder was faster. */
+static int try_to_take(struct holder *holder) {
+    const struct library_request_id id = library_request_id_new();
+    struct txn_guard guard = {.kind = TXN_GUARD_ABSENT, .key = holder->key};
+    struct txn_op put = {.kind = TXN_OP_PUT, .key = holder->key, .value = holder->value};
+    const struct txn_command command = {.request_id = slice_from_text(id.text),
+                                        .guard_count = 1,
+                                        .guards = &guard,
+                                        .op_count = 1,
+                                        .ops = &put};
+    const struct lease_question question = {
+        .op = LEASE_WRITE, .id = holder->lease, .command = &command};
+    int exit_code = lease_ask(&holder->asker, question);
+    if (exit_code != CMD_OK) return exit_code;
+    const struct kv_lease_answer *answer = holder->asker.answer;
+    if (answer->result == LEASE_DONE && answer->outcome) holder->token = answer->outcome->commit_ts;
+    if (answer->result == LEASE_NOT_FOUND) holder->renewed_us = 0; /* the renewal says so */
+    return CMD_OK;
+}
+
+/* It reads first, so that waiting writes nothing but renewals. */
+static int contend(struct holder *holder, bool waits) {
+    struct holder_sighting sighting = {0};
+    int exit_code = holder_look(&holder->asker, holder->key, &sighting);
+    if (exit_code == CMD_OK && sighting.token == 0) {
+        exit_code = try_to_take(holder);
+    } else if (exit_code == CMD_OK && waits) {
+        holder_await_change(&holder->asker, holder->key, &sighting, holder->ttl_us / 4);
+    } else if (exit_code == CMD_OK) {
+        common_complain_text(holder->asker.name, "the lock is held");
+        exit_code = CMD_FAILED;
+    }
+    buf_done(&sighting.value);
+    return exit_code;
+}
+
+int holder_acquire(struct holder *holder, const char *ttl, bool waits) {
+    struct lease_question grant = {.op = LEASE_GRANT};
+    if (!lease_parse_ttl(&holder->asker, ttl, &grant.ttl_ms)) return CMD_USAGE;
+    holder->renewed_us = lease_now_us();
+    holder->ttl_us = grant.ttl_ms * 1000;
+    int exit_code = lease_demand(&holder->asker, "lease", grant);
+    if (exit_code == CMD_OK) holder->lease = holder->asker.answer->lease.id;
+    while (exit_code == CMD_OK && !holder->acts) {
+        if (holder->token == 0) exit_code = contend(holder, waits);
+        if (exit_code == CMD_OK && kv_signalled(holder->asker.session)) return CMD_UNAVAILABLE;
+        if (exit_code == CMD_OK) exit_code = holder_renew_if_due(holder);
+        /* A slow renewal may be out of date when it is answered. */
+        holder->acts =
+            holder->token != 0 && lease_now_us() < holder->renewed_us + holder->ttl_us / 2;
+    }
+    return exit_code;
+}
+
+void holder_end(struct holder *holder) {
+    const struct lease_question revoke = {
+        .op = LEASE_REVOKE, .id = holder->lease, .despite_signal = true};
+    if (holder->lease != 0 && lease_ask(&holder->asker, revoke) != CMD_OK && holder->token != 0)
+        common_complain_text(holder->asker.name, "the key is released when its lease expires");
+    lease_asker_done(&holder->asker);
+}

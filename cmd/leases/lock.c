@@ -1,0 +1,145 @@
+/* `flotilla lock`: runs a command while it holds a key under a lease. If a renewal fails, the
+ * command gets SIGTERM, and SIGKILL after 7/8 of the time to live. */
+#include <inttypes.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cmd/leases/holder.h"
+#include "cmd/signals.h"
+
+#define EXIT_NOT_RUN 127
+
+struct lock_options {
+    struct kv_options kv;
+    char *ttl, *value;
+    bool wait;
+};
+
+struct lock {
+    const struct lock_options *options;
+    struct holder holder;
+    pid_t child;
+    bool own_group; /* not at a terminal, which only the foreground group may read */
+};
+
+/* Through env(1), which sets the variable, searches PATH and explains a failure. A child of a
+ * threaded process could do none of that safely. */
+static bool start_child(struct lock *lock) {
+    const struct config_list *operands = &lock->options->kv.operands;
+    struct arena arena = {0};
+    struct buf token = {0};
+    buf_printf(&token, "LOCK_TOKEN=%" PRIu64, lock->holder.token);
+    char **words = ARENA_NEW_ARRAY(&arena, char *, operands->count + 2);
+    words[0] = arena_copy_text(&arena, SLICE_LITERAL("/usr/bin/env"));
+    words[1] = arena_copy_text(&arena, slice_from_buf(&token));
+    for (size_t i = 1; i < operands->count; i++)
+        words[i + 1] = arena_copy_text(&arena, slice_from_text(operands->items[i].text));
+    words[operands->count + 1] = NULL;
+    lock->own_group = !isatty(STDIN_FILENO);
+    pid_t parent = getpid();
+    lock->child = fork();
+    if (lock->child == 0) {
+        signals_restore_in_child();
+        if ((!lock->own_group || setpgid(0, 0) == 0) && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 &&
+            getppid() == parent)
+            execv(words[0], words);
+        _exit(EXIT_NOT_RUN);
+    }
+    if (lock->child < 0)
+        common_complain_text("lock", "cannot start the command: %m");
+    else if (lock->own_group)
+        (void)setpgid(lock->child, lock->child); /* fails if the child was first */
+    buf_done(&token);
+    arena_done(&arena);
+    return lock->child > 0;
+}
+
+static void signal_child(const struct lock *lock, int number) {
+    (void)kill(lock->own_group ? -lock->child : lock->child, number); /* it may have ended */
+}
+
+/* Leaves it unreaped, so that its id stays ours. */
+static bool child_runs(const struct lock *lock) {
+    siginfo_t info = {0};
+    return waitid(P_PID, (id_t)lock->child, &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&
+           info.si_pid == 0;
+}
+
+static void stop_child(struct lock *lock) {
+    signal_child(lock, SIGTERM);
+    while (child_runs(lock) &&
+           lease_now_us() < lock->holder.renewed_us + lock->holder.ttl_us / 8 * 7)
+        lease_pause(&lock->holder.asker, HOLDER_LOOK_US);
+    signal_child(lock, SIGKILL);
+    common_complain_text("lock", "the lock could not be renewed, so the command was stopped");
+}
+
+static int supervise(struct lock *lock) {
+    bool lost = false, passed_on = false;
+    while (!lost && child_runs(lock)) {
+        if (!passed_on && kv_signalled(lock->holder.asker.session)) {
+            signal_child(lock, SIGTERM);
+            passed_on = true;
+        }
+        lease_pause(&lock->holder.asker, HOLDER_LOOK_US);
+        lost = holder_renew_if_due(&lock->holder) != CMD_OK;
+    }
+    if (lost) stop_child(lock);
+    int status = 0;
+    if (waitpid(lock->child, &status, 0) < 0) {
+        common_complain_text("lock", "cannot learn how the command ended: %m");
+        return CMD_UNKNOWN;
+    }
+    if (lost) return HOLDER_EXIT_LOST;
+    return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+static int run(struct kv_session *session, void *target) {
+    const struct lock_options *options = target;
+    struct lock lock = {.options = options,
+                        .holder = {.asker = lease_asker_make(session, "lock"),
+                                   .key = slice_from_text(options->kv.operands.items[0].text),
+                                   .value = slice_from_text(options->value)}};
+    int exit_code = holder_acquire(&lock.holder, options->ttl, options->wait);
+    if (exit_code == CMD_OK) exit_code = start_child(&lock) ? supervise(&lock) : EXIT_NOT_RUN;
+    holder_end(&lock.holder);
+    return exit_code;
+}
+
+#define OPTION(...) OPTION_OF(struct lock_options, __VA_ARGS__)
+
+static const struct config_option lock_option_table[] = {
+    OPTION("ttl", CONFIG_DURATION, ttl, "10s", "", 0, 0,
+           "how long the lock outlives a holder that has died"),
+    OPTION("value", CONFIG_TEXT, value, "", "", 0, 0, "the key's value, such as the holder's name"),
+    OPTION("wait", CONFIG_BOOL, wait, "true", "", 0, 0,
+           "wait while the lock is held; otherwise exit with 1"),
+    KV_CONNECTION(struct lock_options),
+};
+
+static const struct config_table lock_table = {
+    .command = "lock",
+    .synopsis = "Waits until KEY is absent, creates it under a lease, runs COMMAND and deletes "
+                "KEY. COMMAND finds a fencing token in LOCK_TOKEN: a write with the guard 'version "
+                "KEY TOKEN' succeeds only while the lock is held. Exits with COMMAND's exit code, "
+                "or with 75 if the lock was lost and COMMAND was stopped.",
+    .examples = "  flotilla lock locks/report -- make report\n"
+                "  flotilla lock leader --value host-a -- ./scheduler\n",
+    TABLE_OPTIONS(lock_option_table),
+    .operands = "KEY -- COMMAND...",
+    .operands_offset = offsetof(struct lock_options, kv.operands),
+    .operands_min = 2,
+    .operands_max = 10000,
+};
+
+static int cmd_lock(const struct command_args *args) {
+    struct lock_options options = {0};
+    return kv_main(args, &options, &options.kv, run);
+}
+
+const struct command command_lock = {.name = "lock",
+                                     .help = "run a command while holding a lock",
+                                     .run = cmd_lock,
+                                     .table = &lock_table};

@@ -1,0 +1,32 @@
+/* A client's side of LeaseRequest and LeaseResponse (kv.proto), as plain structs in an arena. */
+#ifndef FLOTILLA_RPC_KV_LEASE_CLIENT_H
+#define FLOTILLA_RPC_KV_LEASE_CLIENT_H
+
+#include "range/leases/leases.h"
+
+struct kv_lease {
+    int64_t id;
+    uint64_t ttl_ms, left_ms;
+    const char *refusal;
+    size_t give_back_count;
+    struct txn_op *give_back;
+};
+
+struct kv_lease_answer {
+    enum lease_result result;
+    struct kv_lease lease;
+    const struct txn_outcome *outcome; /* of its write; NULL: none */
+    const char *refusal;               /* the same in words */
+    size_t key_count, list_count;
+    struct slice *keys;
+    struct kv_lease *list;
+    bool more;
+};
+
+const char *kv_lease_method(enum lease_op op); /* static */
+struct slice kv_lease_pack(struct arena *arena, const struct lease_request *request);
+/* NULL: `error` says why. */
+const struct kv_lease_answer *kv_lease_unpack(struct arena *arena, struct slice bytes,
+                                              struct buf *error);
+
+#endif

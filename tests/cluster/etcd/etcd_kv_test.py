@@ -1,0 +1,220 @@
+#!/usr/bin/python3
+"""etcd's KV service: the same answers as etcd gives, no lost update, and permissions."""
+
+import concurrent.futures
+import os
+import random
+import unittest
+
+import grpc
+
+import cluster
+import etcd_stores
+import gateway_test
+from gateway_test import call, free_address, refusal
+
+KEYS = [b"a", b"b", b"c", b"d", b"e", b"f"]
+VALUES = [b"", b"x", b"y"]
+ENDS = [b"", b"", b"\0", b"c", b"e", b"g"]
+REQUESTS = int(os.environ.get("ETCD_TEST_REQUESTS", 600))
+setUpModule = gateway_test.setUpModule
+
+
+class Player:
+    """Sends seeded requests. A revision is known by its rank among those that keys have had."""
+
+    def __init__(self, channel):
+        self.channel = channel
+        self.random = random.Random(1)
+        self.revisions = [0]
+        call(channel, "Lease/LeaseGrant", ID=1, TTL=3600)
+
+    def sometimes(self, **choices):
+        return {name: self.random.choice(values) for name, values in choices.items()
+                if self.random.random() < 0.2}
+
+    def span(self):
+        return {"key": self.random.choice(KEYS), "range_end": self.random.choice(ENDS)}
+
+    def range(self):
+        recent = self.revisions[-6:]
+        # etcd leaves the order of ties open, so only keys are sorted here.
+        return self.span() | self.sometimes(
+            limit=[1, 2], revision=recent, sort_order=[1, 2], keys_only=[True], count_only=[True],
+            min_mod_revision=recent, max_create_revision=recent)
+
+    def put(self, key):
+        return {"key": key, "prev_kv": True} | self.random.choice(
+            [{"value": value, "lease": lease} for value in VALUES for lease in (0, 1)]
+            + [{"ignore_value": True}, {"ignore_lease": True}])
+
+    def compare(self):
+        recent = [0] + self.revisions[-4:]
+        target, (name, values) = self.random.choice(list(enumerate([
+            ("version", [0, 1, 2]), ("create_revision", recent), ("mod_revision", recent),
+            ("value", VALUES), ("lease", [0, 1])])))
+        keys = self.random.choice([self.span(), {"key": self.random.choice(KEYS)}])
+        return keys | {"target": target, "result": self.random.randrange(4),
+                              name: self.random.choice(values)}
+
+    def operation(self, unwritten, nests):
+        kind = self.random.randrange(6) if unwritten else 5
+        if kind < 2:
+            return {"request_put": self.put(unwritten.pop())}
+        if kind == 2:
+            return {"request_delete_range": {"key": unwritten.pop(), "prev_kv": True}}
+        if kind == 3 and nests:
+            return {"request_txn": self.txn(unwritten, False)}
+        return {"request_range": self.range()}
+
+    def txn(self, unwritten, nests):
+        return {"compare": [self.compare() for _ in range(self.random.randrange(3))]} | {
+            branch: [self.operation(unwritten, nests and i == 0)
+                     for i in range(self.random.randrange(4))]
+            for branch in ("success", "failure")}
+
+    def ranked(self, message):
+        plain = {}
+        for field, value in message.ListFields():
+            if field.name.endswith("_revision"):
+                plain[field.name] = self.revisions.index(value)
+            elif field.label == field.LABEL_REPEATED:
+                plain[field.name] = [self.ranked(one) for one in value]
+            elif field.name != "header":
+                plain[field.name] = self.ranked(value) if field.message_type else value
+        return plain
+
+    def play(self):
+        """Returns a request, and its answer with all keys after it."""
+        method, fields = self.random.choices([
+            ("Range", self.range()),
+            ("Put", self.put(self.random.choice(KEYS))),
+            ("Put", {"key": self.random.choice(KEYS), "lease": 2}),
+            ("DeleteRange", self.span() | self.sometimes(prev_kv=[True])),
+            ("Txn", self.txn(self.random.sample(KEYS, len(KEYS)), True))], [6, 5, 1, 2, 12])[0]
+        try:
+            answer = call(self.channel, "KV/" + method, **fields)
+        except grpc.RpcError as error:
+            return fields, (error.code(), error.details())
+        state = call(self.channel, "KV/Range", key=b"a", range_end=b"g")
+        if any(kv.mod_revision > self.revisions[-1] for kv in state.kvs):
+            self.revisions.append(answer.header.revision)
+        return fields, (self.ranked(answer), self.ranked(state))
+
+
+class EtcdKv(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.address = free_address()
+        cls.cluster = cls.enterClassContext(cluster.Cluster(
+            nodes=1, split_keys="c,e", secure=True, node_options=["--etcd-listen", cls.address]))
+        cls.channel = cls.enterClassContext(cluster.grpc_channel(cls.address))
+
+    def call(self, method, **fields):
+        return call(self.channel, "KV/" + method, **fields)
+
+    def setUp(self):
+        self.call("DeleteRange", key=b"\0", range_end=b"\0")
+
+    def test_random_requests_get_the_answers_of_etcd(self):
+        address, peer = free_address(), f"http://{free_address()}"
+        self.enterContext(etcd_stores.running(cluster.Process("etcd", self.cluster.directory, [
+            "--data-dir", self.cluster.path("etcd-data"), "--initial-cluster", f"default={peer}",
+            "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+            "--listen-client-urls", f"http://{address}",
+            "--advertise-client-urls", f"http://{address}"], program="etcd")))
+        etcd = self.enterContext(grpc.insecure_channel(address, [("grpc.enable_http_proxy", 0)]))
+        cluster.wait_until("etcd serves", lambda: not refusal(call, etcd, "KV/Range", key=b"a"))
+        ours, theirs = Player(self.channel), Player(etcd)
+        self.maxDiff = None
+        for _ in range(REQUESTS):
+            request, expected = theirs.play()
+            self.assertEqual(ours.play()[1], expected, request)
+
+    def test_contenders_lose_no_update(self):
+        def increment(_):
+            while True:
+                kv = self.call("Range", key=b"a").kvs[0]
+                put = {"key": b"a", "value": b"%d" % (int(kv.value) + 1)}
+                compare = {"key": b"a", "target": "MOD", "mod_revision": kv.mod_revision}
+                if self.call("Txn", compare=[compare], success=[
+                        {"request_put": put}, {"request_put": {"key": b"f"}}]).succeeded:
+                    return
+        self.call("Put", key=b"a", value=b"0")
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            list(pool.map(increment, range(40)))
+        self.assertEqual(self.call("Range", key=b"a").kvs[0].value, b"40")
+        self.assertEqual(self.call("Range", key=b"f").kvs[0].version, 40)
+
+    def test_rows_are_sorted_before_they_are_limited(self):
+        for key, value in zip("edaadd", "210011"):
+            self.call("Put", key=key.encode(), value=value.encode())
+        for target, keys in dict(VERSION=b"da", CREATE=b"ad", MOD=b"da", VALUE=b"ed").items():
+            answer = self.call("Range", key=b"a", range_end=b"g", limit=2, keys_only=True,
+                               sort_order="DESCEND", sort_target=target)
+            self.assertEqual(b"".join(kv.key + kv.value for kv in answer.kvs), keys)
+
+    def test_each_page_counts_the_rest_of_its_revision(self):
+        for key in KEYS:
+            revision = self.call("Put", key=key).header.revision
+        page = self.call("Range", key=b"a", range_end=b"g", limit=2, revision=revision)
+        self.call("DeleteRange", key=b"f")
+        for count in 4, 2:
+            start = page.kvs[-1].key + b"\0"
+            page = self.call("Range", key=start, range_end=b"g", limit=2, revision=revision)
+            self.assertEqual((page.count, page.more), (count, count > 2))
+            self.assertEqual(self.call("Range", key=start, range_end=b"g", limit=1).count, count - 1)
+
+    def test_a_key_is_written_twice_in_no_branch(self):
+        put = {"request_put": {"key": b"a"}}
+        either = {"request_txn": {"success": [put], "failure": [put]}}
+        self.assertTrue(self.call("Txn", success=[either], failure=[put]).succeeded)
+        for branch in [put, either], [{"request_delete_range": {"key": b"a"}}, put]:
+            self.assertIn("duplicate key", refusal(self.call, "Txn", failure=branch))
+
+    def test_bad_requests_change_nothing(self):
+        revision = self.call("Put", key=b"b").header.revision
+        self.channel.unary_unary("/etcdserverpb.KV/Compact")(
+            gateway_test.pb.CompactionRequest(revision=revision).SerializeToString(), timeout=30)
+        put = {"request_put": {"key": b"a"}}
+        for text, more in {
+                "has been compacted": [{"request_range": {"key": b"a", "revision": revision - 1}}],
+                "future revision": [{"request_range": {"key": b"a", "revision": 2**63 - 1}}],
+                "duplicate key": [put],
+                "too many operations": [put] * 128,
+                "key is not provided": [{"request_put": {}}],
+                "at most 4096 bytes": [{"request_put": {"key": b"\xff" * 4096 + b"C"}}]}.items():
+            self.assertIn(text, refusal(self.call, "Txn", success=[put, *more]))
+        self.assertEqual(self.call("Range", key=b"\0", range_end=b"\0").count, 1)
+
+    def test_a_user_reaches_only_permitted_keys(self):
+        self.cluster.admin("role", "add", "app")
+        self.cluster.admin("role", "grant", "app", "read,write", "a")
+        self.cluster.admin("user", "add", "ada")
+        self.cluster.admin("user", "grant", "ada", "app")
+        ada = self.enterContext(cluster.grpc_channel(
+            self.address, certs=self.cluster.issue("ada", "user:ada")))
+        cluster.wait_until("ada may write", lambda: not refusal(call, ada, "KV/Put", key=b"a"))
+        call(ada, "KV/Put", key=b"a", lease=call(ada, "Lease/LeaseGrant", TTL=3600).ID)
+        for kind in ("request_range", "request_put", "request_delete_range"):
+            self.assertEqual(refusal(call, ada, "KV/Txn", success=[
+                {"request_put": {"key": b"a"}}, {kind: {"key": b"b"}}]),
+                "PERMISSION_DENIED etcdserver: permission denied")
+        self.assertEqual(call(ada, "KV/Range", key=b"a").kvs[0].version, 2)
+        self.assertIn("DENIED", refusal(ada.unary_unary("/etcdserverpb.KV/Compact"), b""))
+        pb = gateway_test.pb
+        responses = ada.stream_stream(
+            "/etcdserverpb.Watch/Watch", pb.WatchRequest.SerializeToString,
+            pb.WatchResponse.FromString)(
+                (pb.WatchRequest(create_request={"key": key}) for key in (b"b", b"a")), timeout=60)
+        self.addCleanup(responses.cancel)
+        self.assertIn("permission denied", next(responses).cancel_reason)
+        self.assertFalse(next(responses).canceled)
+        self.call("Put", key=b"a")
+        self.assertEqual(next(responses).events[0].kv.version, 3)
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    etcd_stores.need_program("etcd", "etcd-server")
+    unittest.main()
