@@ -86,6 +86,11 @@ full backup and a restore of 2 GiB beside pg_dump and pg_restore; and their time
 those of 200 MiB. Needs about 25 GB of disk, and ends with one line of JSON. Exit code 1 when a
 target is missed.
 
+./dev bench etcd-size [--mib 10240] [--nodes 1] [--memory-mib 1024]
+
+Puts 10 GiB through the etcd gateway while a watch follows, then lists all of it in pages. Needs
+about 20 GB of disk for each node. Exit code 1 when a node passes its memory budget.
+
 ./dev bench stalled-clients [--watchers N] [--scans N] [--memory-mib N] [--router] [--tls]
 
 Measures a server's resident memory while thousands of watchers have stopped reading and hundreds of
@@ -182,6 +187,7 @@ run_experiment() { # the name of one in bench/experiments/, options...
     [[ $1 != slow-follower ]] || packages=$packages_slow
     [[ $1 != split && $1 != merge && $1 != grow && $1 != queue ]] || packages=$packages_split
     [[ $1 != backup ]] || packages="python3 $packages_postgresql"
+    [[ $1 != etcd-size ]] || packages=$packages_split
     [[ $1 != watch ]] || packages="$packages_split etcd-server"
     [[ $1 != soak ]] || program=bench/soak/soak.py packages="$packages_split gnuplot-nox"
     [[ $1 != placement ]] || packages=$packages_placement
@@ -207,6 +213,10 @@ run_comparison() { # options...
     local release scan=()
     need "$packages_compare"
     [[ $* == *--systems* && $* != *postgresql* ]] || need "$packages_postgresql"
+    if [[ $* == *gateway* ]]; then
+        need "$packages_etcd_go"
+        want_kubernetes
+    fi
     if compares_with_release "$@"; then
         need "$packages_build git lld"
         release=$(last_released_binary) || exit 1

@@ -8,6 +8,7 @@ command_help() {
 ./dev demo --workload bank|counterparties [the same options]
 ./dev demo --story [--nodes 5] [--rate 300]
 ./dev demo --disaster [--seconds 25] [--nodes 3] [--rate 500] [--interval-s 10] [--secure]
+./dev demo --kubernetes [--kills 3]
 
 Builds Flotilla and starts a whole cluster on this machine, as separate processes with data on
 disk: placement, nodes, router. Loads it with reservations against issuers, of which one is hot,
@@ -18,8 +19,9 @@ nothing was lost, doubled or overbooked.
     ./dev demo --seconds 20 --ranges 1 --grow     one range becomes many, under load
     ./dev demo --nodes 5 --story                  nodes come, go, fail and restart, with commentary
     ./dev demo --disaster                         all disks are lost; restore, and retry every write
+    ./dev demo --kubernetes                       Kubernetes runs on it while nodes are killed
 TEXT
-    [[ " $* " != *" --disaster "* ]] || return 0
+    [[ " $* " != *" --disaster "* && " $* " != *" --kubernetes "* ]] || return 0
     help_of_program "$flotilla" demo "$@"
 }
 
@@ -32,6 +34,12 @@ command_run() {
     if [[ " $* " == *" --disaster "* ]]; then
         need "$packages_split"
         FLOTILLA_BIN=$root/$flotilla exec bench/disaster/disaster.py "$@"
+    fi
+    if [[ " $* " == *" --kubernetes "* ]]; then
+        need python3
+        want_kubernetes
+        FLOTILLA_BIN=$root/$flotilla PYTHONPATH=$root/bench/harness \
+            exec bench/kubernetes/kubernetes_demo.py "$@"
     fi
     exec "$flotilla" demo "$@"
 }

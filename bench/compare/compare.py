@@ -22,6 +22,7 @@ sys.path[:0] = [os.path.join(ROOT, "bench", "harness"), os.path.join(ROOT, "benc
 import background  # noqa: E402
 import charts  # noqa: E402
 import cluster  # noqa: E402
+import etcd_api  # noqa: E402
 import measure  # noqa: E402
 import postgresql  # noqa: E402
 import report  # noqa: E402
@@ -40,7 +41,7 @@ def parse_arguments(words=None):
                         help="one round, two seconds per measurement, and less data")
     parser.add_argument("--rounds", type=int, help="default 5")
     parser.add_argument("--seconds", type=int, help="of each measurement, after the warm-up; default 5")
-    parser.add_argument("--rows", help="comma-separated tables or rows; default all. " + "; ".join(
+    parser.add_argument("--rows", help="comma-separated tables or rows; default all but gateway. " + "; ".join(
         f"{name}: {', '.join(row.name for row in table)}" for name, table in rows.TABLES.items()))
     parser.add_argument("--systems", help="comma-separated, of flotilla, postgresql and etcd; default all "
                         "(PostgreSQL if it is installed)")
@@ -101,7 +102,7 @@ def chosen_loads(arguments, groups):
                   for system in load.systems}
     if arguments.rows or not arguments.workloads:
         known = rows.TABLES | {name: [row] for name, row in rows.ROWS.items()}
-        chosen |= {(system, name) for row in pick("row", arguments.rows or ",".join(rows.TABLES), known)
+        chosen |= {(system, name) for row in pick("row", arguments.rows or rows.DEFAULT_TABLES, known)
                    for system, names in row.loads.items() for name in names}
     return chosen
 
@@ -323,7 +324,8 @@ def main():
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     arguments = parse_arguments()
     settings = settings_of(arguments)
-    groups = workloads.groups(settings, arguments.release, arguments.like_release).values()
+    groups = [*workloads.groups(settings, arguments.release, arguments.like_release).values(),
+              *etcd_api.groups(settings)]
     chosen = chosen_systems(arguments), chosen_loads(arguments, groups)
     cluster.need_binary()
     out = arguments.out or (os.path.join(arguments.work, "quick") if arguments.quick

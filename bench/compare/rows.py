@@ -89,5 +89,19 @@ TABLES = {
         Row("restart", "Restart after `SIGKILL` of all servers, {restart_entries:,} puts, s",
             same("restart", "etcd"), goal=0.2, what="ready_s"),
     ],
+    "gateway": [
+        Row(name, f"etcd's API: {text}", same(name, "etcd"), floor, goal, what)
+        for name, text, floor, goal, what in (
+            ("gateway-update", "compare and put, 256 clients, per s", 1.5, 3, "per_s"),
+            ("gateway-get", "linearizable gets, 256 clients, per s", 1.5, 3, "per_s"),
+            ("gateway-event-1", "put to event over one range, median ms", 1.5, 1, "p50_ms"),
+            ("gateway-event-16", "put to event over 16 ranges, median ms", 1.5, 1, "p50_ms"),
+            ("gateway-kubernetes", "ConfigMaps created by kube-apiserver, per s", 1, None, "per_s"),
+            ("gateway-failover", "longest pause after the leader is killed, ms", 0.25, None,
+             "gap_ms"),
+            ("gateway-memory", "memory of the leader with {memory_keys:,} keys, MiB", 0.5, None,
+             "leader_mib"))
+    ],
 }
+DEFAULT_TABLES = "main,ycsb,own,etcd"  # the table gateway needs Go and Kubernetes
 ROWS = {row.name: row for table in TABLES.values() for row in table}

@@ -18,6 +18,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "bench" / "harness"))
 
 import cluster  # noqa: E402
+import gateway  # noqa: E402
 import trend  # noqa: E402
 from agents import ContinuousBackup, Feed  # noqa: E402
 from client import Client, say  # noqa: E402
@@ -175,9 +176,9 @@ class Soak:
             self.sample()
         self.over.set()
 
-    def run(self) -> None:
+    def run(self, etcd: gateway.Gateway) -> None:
         client, start = self.client, self.start
-        loads = [make(client) for make in LOADS]
+        loads = [make(client) for make in LOADS] + [gateway.Updates(etcd), gateway.Leases(etcd)]
         watchers = [Watcher(client, b"account/", start, ordered=True),
                     Watcher(client, b"issuer/MUNI-77/exposure", start, ordered=False), self.feed]
         stalled = StalledWatcher(client, b"log/")
@@ -191,9 +192,9 @@ class Soak:
         stalled.stop()
         # A task that has failed leaves its ledger undecided.
         if not self.failures:
-            end = client.must_write(client.kv.Operation(key=b"soak", put=b"ended"))
             for load in loads:
                 load.verify()
+            end = client.must_write(client.kv.Operation(key=b"soak", put=b"ended"))
             for watcher in watchers:
                 watcher.verify(end)
         for watcher in watchers:
@@ -225,15 +226,17 @@ class Soak:
 def main() -> int:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     arguments = parse_arguments()
-    with cluster.Cluster(nodes=3, split_keys=SPLIT_KEYS, schedulers=True,
-                         node_options=NODE_OPTIONS) as servers:
+    etcd_grpc, etcd_json = (f"127.0.0.1:{cluster.free_port()}" for _ in range(2))
+    router_options = ["--etcd-listen", etcd_grpc, "--etcd-http-listen", etcd_json]
+    with cluster.Cluster(nodes=3, split_keys=f"{gateway.SPLIT_KEYS},{SPLIT_KEYS}", schedulers=True,
+                         node_options=NODE_OPTIONS, router_options=router_options) as servers:
         for name, value in SETTINGS.items():
             servers.admin("settings", "set", name, value)
         kv, services = cluster.generated_client(servers.directory)
         with cluster.grpc_channel(servers.router_address) as channel:
             client = Client(kv, services.KeyValueStub(channel), REQUEST_WINDOW_S / 2)
             soak = Soak(servers, client, arguments)
-            soak.run()
+            soak.run(gateway.Gateway(client, etcd_json))
         if soak.failures:
             servers.print_tails()
         return 0 if soak.report() else 1
