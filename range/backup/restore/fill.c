@@ -1,9 +1,11 @@
 #include "range/backup/restore/fill.h"
 
 #include "base/memory.h"
+#include "range/import_message.h"
 #include "range/router/export.h"
 
 #define IMPORTS_MAX 4U
+#define IMPORT_SLACK_BYTES 64U /* the headers of an import and of one row */
 #define SPANS_MAX 4U
 
 struct span {
@@ -110,11 +112,13 @@ static void take_row(struct backup_fill *fill, const struct range_export_row *ro
     if (span->bytes >= config->check_bytes && row->key.len <= TXN_KEY_BYTES_MAX &&
         !slice_equal(row->key, slice_from_buf(&fill->last_key)))
         complete_span(fill, row->key);
+    size_t bytes = row->key.len + row->id.len + row->value.len;
+    if (fill->batch.len + bytes + IMPORT_SLACK_BYTES > RANGE_IMPORT_BYTES_MAX) send_batch(fill);
     buf_assign(&fill->last_key, row->key);
     span->merged_hash += hash_of(fill, row);
     span->records += row->kind == RANGE_EXPORT_RECORD;
     span->keys += row->kind != RANGE_EXPORT_RECORD;
-    span->bytes += row->key.len + row->id.len + row->value.len;
+    span->bytes += bytes;
     if (!fill->imports) return;
     if (fill->batch.len == 0) buf_assign(&fill->batch_start, row->key);
     range_export_row_encode(&fill->batch, row);
