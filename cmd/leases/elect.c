@@ -39,8 +39,10 @@ static int lead(struct holder *holder) {
     if (!print_leader(session, holder->token, holder->value)) return CMD_FAILED;
     while (!kv_signalled(session)) {
         lease_pause(&holder->asker, HOLDER_LOOK_US);
-        if (holder_renew_if_due(holder) == CMD_OK) continue;
-        common_complain_text("elect", "the lease could not be renewed; stop acting as the leader");
+        if (holder_keep(holder) == CMD_OK) continue;
+        common_complain_text("elect", "%s; stop acting as the leader",
+                             holder->gone ? "the key was deleted or replaced"
+                                          : "the lease could not be renewed");
         return HOLDER_EXIT_LOST;
     }
     return CMD_OK;

@@ -43,26 +43,54 @@ static void on_over(void *ctx, uint64_t compacted, struct slice why) {
     on_denied(ctx, why);
 }
 
-void holder_await_change(struct lease_asker *asker, struct slice key,
-                         const struct holder_sighting *sighting, uint64_t timeout_us) {
-    static const struct watch_client_events events = {
-        .changed = on_changed, .progress = on_progress, .over = on_over, .denied = on_denied};
-    struct waiting waiting = {0};
+static struct watch_client *watch_key(struct lease_asker *asker, struct slice key, uint64_t after,
+                                      const struct watch_client_events *events, void *ctx) {
     struct buf end = buf_from_slice(key);
     buf_append_byte(&end, 0);
     const struct router_interval interval = {key, slice_from_buf(&end)};
     struct watch_client *watch =
         watch_client_new(kv_loop(asker->session), kv_session_options(asker->session)->router,
-                         &interval, 1, sighting->as_of, false, &events, &waiting);
+                         &interval, 1, after, false, events, ctx);
+    buf_done(&end);
+    return watch;
+}
+
+void holder_await_change(struct lease_asker *asker, struct slice key,
+                         const struct holder_sighting *sighting, uint64_t timeout_us) {
+    static const struct watch_client_events events = {
+        .changed = on_changed, .progress = on_progress, .over = on_over, .denied = on_denied};
+    struct waiting waiting = {0};
+    struct watch_client *watch = watch_key(asker, key, sighting->as_of, &events, &waiting);
     (void)library_client_wait(kv_library(asker->session), &waiting.over, timeout_us); /* or not */
     watch_client_free(watch);
-    buf_done(&end);
     if (waiting.refused) lease_pause(asker, WATCH_REFUSED_PAUSE_US);
 }
 
 /* ---- holding it ---- */
 
-int holder_renew_if_due(struct holder *holder) {
+static void on_taken_away(void *ctx, const struct range_event *event) {
+    ((struct holder *)ctx)->gone = true;
+}
+
+/* Without its watch, a holder could not tell whether it still has the key. */
+static void on_blinded(void *ctx, struct slice why) {
+    ((struct holder *)ctx)->gone = true;
+}
+
+static void on_watch_over(void *ctx, uint64_t compacted, struct slice why) {
+    on_blinded(ctx, why);
+}
+
+static void watch_own_key(struct holder *holder) {
+    static const struct watch_client_events events = {.changed = on_taken_away,
+                                                      .progress = on_progress,
+                                                      .over = on_watch_over,
+                                                      .denied = on_blinded};
+    holder->watch = watch_key(&holder->asker, holder->key, holder->token, &events, holder);
+}
+
+int holder_keep(struct holder *holder) {
+    if (holder->gone) return CMD_FAILED;
     uint64_t now_us = lease_now_us();
     uint64_t last_us = holder->renewed_us + holder->ttl_us / 4 * 3;
     if (now_us < holder->renewed_us + holder->ttl_us / 4) return CMD_OK;
@@ -73,6 +101,7 @@ int holder_renew_if_due(struct holder *holder) {
                                             .timeout_us = holder->acts ? last_us - now_us : 0};
     int exit_code = lease_demand(&holder->asker, "lease", question);
     if (exit_code == CMD_OK) holder->renewed_us = now_us;
+    if (exit_code == CMD_FAILED) holder->gone = true;
     return exit_code;
 }
 
@@ -122,17 +151,19 @@ int holder_acquire(struct holder *holder, const char *ttl, bool waits) {
     while (exit_code == CMD_OK && !holder->acts) {
         if (holder->token == 0) exit_code = contend(holder, waits);
         if (exit_code == CMD_OK && kv_signalled(holder->asker.session)) return CMD_UNAVAILABLE;
-        if (exit_code == CMD_OK) exit_code = holder_renew_if_due(holder);
+        if (exit_code == CMD_OK) exit_code = holder_keep(holder);
         /* A slow renewal may be out of date when it is answered. */
         holder->acts =
             holder->token != 0 && lease_now_us() < holder->renewed_us + holder->ttl_us / 2;
     }
+    if (exit_code == CMD_OK) watch_own_key(holder);
     return exit_code;
 }
 
 void holder_end(struct holder *holder) {
     const struct lease_question revoke = {
         .op = LEASE_REVOKE, .id = holder->lease, .despite_signal = true};
+    if (holder->watch) watch_client_free(holder->watch);
     if (holder->lease != 0 && lease_ask(&holder->asker, revoke) != CMD_OK && holder->token != 0)
         common_complain_text(holder->asker.name, "the key is released when its lease expires");
     lease_asker_done(&holder->asker);

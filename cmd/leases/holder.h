@@ -1,7 +1,8 @@
 /* A key that one process holds under a lease: the lock of `lock`, and the office of `elect`.
  *
  * The lease lasts for at least its time to live from when the last successful renewal was sent. Of
- * that time, the next renewal begins after 1/4, and may take until 3/4 once the key is held.
+ * that time, the next renewal begins after 1/4, and may take until 3/4 once the key is held. A
+ * watch tells at once when the key is deleted or replaced.
  * Functions that return an exit code have said why, unless it is CMD_OK. */
 #ifndef FLOTILLA_CMD_LEASES_HOLDER_H
 #define FLOTILLA_CMD_LEASES_HOLDER_H
@@ -18,6 +19,8 @@ struct holder {
     uint64_t ttl_us, renewed_us;
     uint64_t token; /* the key's version; 0: not held yet */
     bool acts;      /* somebody relies on the key being held */
+    bool gone;      /* the key is known to be lost, so another may hold it already */
+    struct watch_client *watch;
 };
 
 /* Who has a key. */
@@ -29,7 +32,8 @@ struct holder_sighting {
 
 /* `ttl` as the user has typed it. holder_end follows in any case. */
 int holder_acquire(struct holder *holder, const char *ttl, bool waits);
-int holder_renew_if_due(struct holder *holder);
+/* Renews the lease if that is due. Any failure means that the key must count as lost. */
+int holder_keep(struct holder *holder);
 void holder_end(struct holder *holder);
 
 int holder_look(struct lease_asker *asker, struct slice key, struct holder_sighting *sighting);

@@ -1,15 +1,20 @@
 /* `flotilla lock`: runs a command while it holds a key under a lease. If a renewal fails, the
- * command gets SIGTERM, and SIGKILL after 7/8 of the time to live. */
+ * command gets SIGTERM, and SIGKILL after 7/8 of the time to live. If the key is gone, SIGKILL
+ * follows within GRACE_US. */
+#include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/numbers.h"
 #include "cmd/leases/holder.h"
 #include "cmd/signals.h"
 
 #define EXIT_NOT_RUN 127
+#define GRACE_US 1000000U
+#define TOKEN_VARIABLE "LOCK_TOKEN="
 
 struct lock_options {
     struct kv_options kv;
@@ -24,19 +29,37 @@ struct lock {
     bool own_group; /* not at a terminal, which only the foreground group may read */
 };
 
-/* Through env(1), which sets the variable, searches PATH and explains a failure. A child of a
- * threaded process could do none of that safely. */
+static char **environment_with_token(struct arena *arena, uint64_t token) {
+    size_t count = 0;
+    while (environ[count])
+        count++;
+    char **variables = ARENA_NEW_ARRAY(arena, char *, count + 2), **next = variables;
+    for (size_t i = 0; i < count; i++)
+        if (strncmp(environ[i], TOKEN_VARIABLE, strlen(TOKEN_VARIABLE)) != 0) *next++ = environ[i];
+    struct buf text = {0};
+    buf_printf(&text, TOKEN_VARIABLE "%" PRIu64, token);
+    *next++ = arena_copy_text(arena, slice_from_buf(&text));
+    *next = NULL;
+    buf_done(&text);
+    return variables;
+}
+
+/* The child of a threaded process may neither allocate nor lock, so it only writes. */
+static void say_not_run(const char *program) {
+    const char *why = errno == ENOENT ? ": no such command\n" : ": cannot be run\n";
+    const char *const parts[] = {"flotilla lock: ", program, why};
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
+        if (write(STDERR_FILENO, parts[i], strlen(parts[i])) < 0) return;
+}
+
 static bool start_child(struct lock *lock) {
     const struct config_list *operands = &lock->options->kv.operands;
     struct arena arena = {0};
-    struct buf token = {0};
-    buf_printf(&token, "LOCK_TOKEN=%" PRIu64, lock->holder.token);
-    char **words = ARENA_NEW_ARRAY(&arena, char *, operands->count + 2);
-    words[0] = arena_copy_text(&arena, SLICE_LITERAL("/usr/bin/env"));
-    words[1] = arena_copy_text(&arena, slice_from_buf(&token));
+    char **variables = environment_with_token(&arena, lock->holder.token);
+    char **words = ARENA_NEW_ARRAY(&arena, char *, operands->count);
     for (size_t i = 1; i < operands->count; i++)
-        words[i + 1] = arena_copy_text(&arena, slice_from_text(operands->items[i].text));
-    words[operands->count + 1] = NULL;
+        words[i - 1] = arena_copy_text(&arena, slice_from_text(operands->items[i].text));
+    words[operands->count - 1] = NULL;
     lock->own_group = !isatty(STDIN_FILENO);
     pid_t parent = getpid();
     lock->child = fork();
@@ -44,14 +67,14 @@ static bool start_child(struct lock *lock) {
         signals_restore_in_child();
         if ((!lock->own_group || setpgid(0, 0) == 0) && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 &&
             getppid() == parent)
-            execv(words[0], words);
+            execvpe(words[0], words, variables);
+        say_not_run(words[0]);
         _exit(EXIT_NOT_RUN);
     }
     if (lock->child < 0)
         common_complain_text("lock", "cannot start the command: %m");
     else if (lock->own_group)
         (void)setpgid(lock->child, lock->child); /* fails if the child was first */
-    buf_done(&token);
     arena_done(&arena);
     return lock->child > 0;
 }
@@ -68,12 +91,22 @@ static bool child_runs(const struct lock *lock) {
 }
 
 static void stop_child(struct lock *lock) {
+    struct holder *holder = &lock->holder;
+    uint64_t kill_us = holder->renewed_us + holder->ttl_us / 8 * 7;
     signal_child(lock, SIGTERM);
-    while (child_runs(lock) &&
-           lease_now_us() < lock->holder.renewed_us + lock->holder.ttl_us / 8 * 7)
-        lease_pause(&lock->holder.asker, HOLDER_LOOK_US);
+    while (child_runs(lock) && lease_now_us() < kill_us) {
+        if (holder->gone) kill_us = min_u64(kill_us, lease_now_us() + GRACE_US);
+        lease_pause(&holder->asker, HOLDER_LOOK_US);
+    }
     signal_child(lock, SIGKILL);
-    common_complain_text("lock", "the lock could not be renewed, so the command was stopped");
+    common_complain_text("lock", "the lock %s, so the command was stopped",
+                         holder->gone ? "was deleted or replaced" : "could not be renewed");
+}
+
+/* While a renewal waited in vain, but before the lease could expire. */
+static bool ended_in_time(const struct lock *lock) {
+    return !lock->holder.gone && !child_runs(lock) &&
+           lease_now_us() < lock->holder.renewed_us + lock->holder.ttl_us;
 }
 
 static int supervise(struct lock *lock) {
@@ -84,7 +117,7 @@ static int supervise(struct lock *lock) {
             passed_on = true;
         }
         lease_pause(&lock->holder.asker, HOLDER_LOOK_US);
-        lost = holder_renew_if_due(&lock->holder) != CMD_OK;
+        lost = holder_keep(&lock->holder) != CMD_OK && !ended_in_time(lock);
     }
     if (lost) stop_child(lock);
     int status = 0;

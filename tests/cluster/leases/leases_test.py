@@ -92,6 +92,7 @@ class Leases(unittest.TestCase):
         self.shell("hold", "release", roots, user="ada", code=5)
         self.assertEqual(self.shell("get", "ada/n"), "2")
         self.shell(*reserve, "other +1", user="ada", code=5)
+        self.shell("lease", "revoke", self.shell("lease", "grant", "10m"), user="ada", code=5)
         self.shell("put", "ada/k", "v", "--ttl", "10m", user="ada")
         self.shell("put", "other", "v", "--ttl", "10m", user="ada", code=5)
 
@@ -116,6 +117,24 @@ class Leases(unittest.TestCase):
         leases = map(json.loads, self.shell("lease", "list", "--json").splitlines())
         self.shell("lease", "revoke", *[row["id"] for row in leases if int(row["ttl_ms"]) == 6000])
         self.assertEqual((holder.wait(60), holder.stdout.read()), (75, ""))
+
+    def test_a_holder_whose_key_is_deleted_stops_even_a_stubborn_command(self):
+        holder = self.background(cluster.BIN, "lock", "taken", "--ttl", "10m", *self.where(), "--",
+                                 "sh", "-c", "trap '' TERM; echo held; exec cat")
+        leader = self.background(cluster.BIN, "elect", "deposed", "a", "--ttl", "10m",
+                                 *self.where())
+        for process, key in (holder, "taken"), (leader, "deposed"):
+            self.assertNotEqual(process.stdout.readline(), "")
+            self.shell("delete", key)
+            self.assertEqual(process.wait(60), 75)
+
+    def test_a_command_is_run_whatever_its_name(self):
+        script = pathlib.Path(self.c.directory) / "date=2026.sh"
+        script.write_text("#!/bin/sh\nexit 9\n")
+        script.chmod(0o755)
+        self.shell("lock", "named", command=["--", str(script)], code=9)
+        self.assertIn("no such command",
+                      self.shell("lock", "named", command=["--", "no-such-thing"], code=127))
 
     def background(self, *words, **variables):
         process = self.enterContext(subprocess.Popen(
