@@ -262,8 +262,9 @@ enum flotilla_code flotilla_write_with_lease(struct flotilla *db, int64_t lease,
                                              const struct flotilla_command *command,
                                              const struct flotilla_write_options *options);
 
-/* As flotilla_write. Unless the hold is confirmed within `ttl_ms`, the command's adds are undone,
- * once. Its other operations stay. A repetition returns the same hold, even if that has ended. */
+/* As flotilla_write. After `ttl_ms` the command's adds are undone, once, unless a confirmation
+ * commits before that give-back does. Its other operations stay. A repetition returns the same
+ * hold, even if that has ended. */
 enum flotilla_code flotilla_hold_reserve(struct flotilla *db, uint64_t ttl_ms,
                                          const struct flotilla_command *command,
                                          const struct flotilla_write_options *options,

@@ -1,6 +1,7 @@
 #include "range/leases/call.h"
 
 #include "base/memory.h"
+#include "base/resources/account.h"
 
 #define ARENA_BLOCK_BYTES 16384U
 
@@ -22,6 +23,8 @@ struct lease_call *lease_call_new(const struct lease_env *env, const struct leas
     arena_init(&call->arena, ARENA_BLOCK_BYTES);
     arena_init(&call->scratch, ARENA_BLOCK_BYTES);
     call->request.user = arena_copy(&call->arena, request->user);
+    /* A renewal is small, and refusing it for want of memory would end the lease. */
+    call->request.account = request->op == LEASE_KEEP_ALIVE ? NULL : account_ref(request->account);
     if (request->deadline_us == 0)
         call->request.deadline_us = env->now_us(env->ctx) + LEASE_TIMEOUT_US;
     call->name.kind = request->op >= LEASE_HOLD_RESERVE ? LEASE_KIND_HOLD : LEASE_KIND_LEASE;
@@ -34,6 +37,7 @@ struct lease_call *lease_call_new(const struct lease_env *env, const struct leas
 void lease_call_answer(struct lease_call *call, enum lease_result result) {
     call->reply.result = result;
     call->done(call->ctx, &call->reply);
+    account_unref(call->request.account);
     arena_done(&call->arena);
     arena_done(&call->scratch);
     buf_done(&call->value);
@@ -68,6 +72,7 @@ static void replied(void *ctx, const struct router_reply *reply) {
 void lease_call_send(struct lease_call *call, struct router_request request, lease_reply_fn *then) {
     call->on_reply = then;
     request.deadline_us = call->request.deadline_us;
+    request.account = call->request.account;
     if (request.op != ROUTER_WRITE) {
         request.reserved = true;
         request.read_mode = RANGE_READ_AT;
@@ -113,8 +118,6 @@ void lease_call_read(struct lease_call *call) {
 
 bool lease_call_owns(const struct lease_call *call, const struct lease_timer *timer) {
     if (call->request.admin || call->request.user.len == 0) return true;
-    /* Sessions survive when authentication is turned on. */
-    if (call->name.kind == LEASE_KIND_LEASE && timer->owner.len == 0) return true;
     return slice_equal(call->request.user, timer->owner);
 }
 

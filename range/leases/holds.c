@@ -89,18 +89,27 @@ static void store_refusal(struct lease_call *call, const struct txn_outcome *out
     lease_call_write(call, command, SLICE_EMPTY, refusal_stored);
 }
 
+/* The guards are those of give_back. */
 static void given_back(struct lease_call *call, const struct router_reply *reply) {
-    if (reply->outcome->result == TXN_DONE)
+    struct txn_outcome outcome = *reply->outcome;
+    if (outcome.result == TXN_REFUSED_GUARD && outcome.index < call->timer.add_count)
+        outcome.result = TXN_REFUSED_NOT_A_NUMBER;
+    if (outcome.result == TXN_DONE)
         answer_outcome(call, reply->outcome);
-    else if (reply->outcome->result == TXN_REFUSED_GUARD)
+    else if (outcome.result == TXN_REFUSED_GUARD)
         lease_call_read(call);
     else
-        store_refusal(call, reply->outcome);
+        store_refusal(call, &outcome);
 }
 
-/* In the router's name: permissions were checked with the reservation. */
+/* In the router's name: permissions were checked with the reservation. An add alone would count a
+ * deleted key as 0, and so bring back seats of a show that is cancelled. */
 static void give_back(struct lease_call *call) {
     struct txn_command command = {.op_count = call->timer.add_count, .ops = call->timer.adds};
+    lease_command_grow(&command, &call->scratch, command.op_count);
+    for (uint32_t i = 0; i < command.op_count; i++)
+        command.guards[command.guard_count++] =
+            (struct txn_guard){.kind = TXN_GUARD_EXISTS, .key = command.ops[i].key};
     add_removal(call, &command, lease_guard_version(call->timer_key, call->version));
     lease_call_write(call, command, SLICE_EMPTY, given_back);
 }

@@ -42,11 +42,11 @@ static inline bool lease_op_takes_command(enum lease_op op) {
 struct lease_request {
     enum lease_op op;
     /* As in router_request. Only the user who made a lease or a hold may renew it, end it or see
-     * its keys, unless `user` is empty or `admin` is set. A lease made by no user is everybody's.
-     */
+     * its keys, unless `user` is empty or `admin` is set. */
     struct slice user;
     bool admin;
-    uint64_t deadline_us; /* 0: in 5 s */
+    struct account *account; /* as in router_request */
+    uint64_t deadline_us;    /* 0: in 5 s */
     int64_t id;
     uint64_t ttl_ms;
     bool with_keys;

@@ -23,8 +23,11 @@
 #define OUTAGE_US UINT64_C(2000000)  /* a pulse may take so long, and counts for so long */
 #define FINISH_US UINT64_C(1000000)  /* left to the call that has closed a lease */
 #define LINGER_US UINT64_C(60000000) /* of the watch, behind the last timer */
-#define TIDY_TTLS 10U    /* after so many, a renewed lease sheds the attachments of lost keys */
-#define EXPIRIES_MAX 16U /* under way */
+#define TIDY_TTLS 10U /* after so many, a renewed lease sheds the attachments of lost keys */
+/* So many expiries are kept under way. Those that wait for an unavailable range must not hold up
+ * the others, so each turn begins as many more, up to the maximum. */
+#define EXPIRIES 16U
+#define EXPIRIES_MAX 512U
 
 METRICS_DEFINE(lease, LEASE_METRICS)
 
@@ -62,16 +65,16 @@ struct lease_reaper {
     uint64_t pulse_us;          /* when the last pulse was sent */
     uint64_t served_until_us;   /* it may reap until then */
     uint64_t outage_us;         /* when the last outage was seen to end; 0: there was none */
-    bool in_outage;
-    uint32_t expiries; /* under way */
-    int64_t untidy_id; /* of the next lease to be tidied; 0: none */
-    bool tidying;      /* one is */
-    bool reading;      /* a look, a page or a pulse is under way */
-    bool reaping;      /* reap is on the stack */
+    uint64_t failing_us;        /* when the first of the pulses that failed was sent; 0: none did */
+    uint32_t expiries;          /* under way */
+    int64_t untidy_id;          /* of the next lease to be tidied; 0: none */
+    bool tidying;               /* one is */
+    bool reading;               /* a look, a page or a pulse is under way */
+    bool reaping;               /* reap is on the stack */
     bool freed;
 };
 
-static void reap(struct lease_reaper *reaper);
+static void reap(struct lease_reaper *reaper, uint32_t room);
 static void load(struct lease_reaper *reaper, struct slice start);
 
 static uint64_t now_us(const struct lease_reaper *reaper) {
@@ -280,14 +283,14 @@ static void expired(void *ctx, const struct lease_reply *reply) {
     if (reply->result == LEASE_REFUSED)
         log_warn("give_back_refused", "hold=%" PRId64 " reason=\"%s\"", reply->lease.id,
                  txn_result_text(reply->lease.refusal));
-    reap(reaper);
+    if (reaper->expiries < EXPIRIES) reap(reaper, EXPIRIES - reaper->expiries);
 }
 
-static void reap(struct lease_reaper *reaper) {
+static void reap(struct lease_reaper *reaper, uint32_t room) {
     uint64_t now = now_us(reaper);
     if (reaper->reaping || reaper->phase != FOLLOWING || now >= reaper->served_until_us) return;
     reaper->reaping = true;
-    for (uint32_t room = EXPIRIES_MAX - reaper->expiries; room > 0;) {
+    while (room > 0 && reaper->expiries < EXPIRIES_MAX) {
         const struct heap_node *first = heap_min(&reaper->due);
         if (!first || first->key > now) break;
         struct entry *entry = CONTAINER_OF(heap_pop(&reaper->due), struct entry, by_time);
@@ -306,16 +309,20 @@ static void reap(struct lease_reaper *reaper) {
 static void pulsed(void *ctx, const struct router_reply *reply) {
     struct lease_reaper *reaper = ctx;
     if (!end_read(reaper)) return;
-    if (reaper->in_outage) reaper->outage_us = now_us(reaper);
-    reaper->in_outage = reply->code != ROUTER_OK;
-    reaper->served_until_us = reaper->in_outage ? 0 : reaper->pulse_us + OUTAGE_US;
+    uint64_t now = now_us(reaper);
+    if (reaper->failing_us > 0 && now >= reaper->failing_us + OUTAGE_US) reaper->outage_us = now;
+    if (reply->code == ROUTER_OK)
+        reaper->failing_us = 0;
+    else if (reaper->failing_us == 0)
+        reaper->failing_us = reaper->pulse_us;
+    reaper->served_until_us = reply->code == ROUTER_OK ? reaper->pulse_us + OUTAGE_US : 0;
 }
 
 /* Reads a key that nobody locks, at a new timestamp. Like a renewal, that needs the oracle and the
  * range's leader. An outage only matters to timers that are due within the grace. */
 static void pulse(struct lease_reaper *reaper, uint64_t now) {
     const struct heap_node *first = heap_min(&reaper->due);
-    bool matters = reaper->in_outage || (first && first->key <= now + LEASE_GRACE_MS * 1000);
+    bool matters = reaper->failing_us > 0 || (first && first->key <= now + LEASE_GRACE_MS * 1000);
     if (!matters || reaper->reading || now < reaper->pulse_us + PULSE_US) return;
     reaper->pulse_us = now;
     const struct router_request request = {.op = ROUTER_GET,
@@ -339,7 +346,7 @@ static void follow(struct lease_reaper *reaper, uint64_t now) {
         reaper->watch_us = UINT64_MAX;
         router_watch_turn(reaper->watch, now);
     }
-    reap(reaper);
+    reap(reaper, EXPIRIES);
     pulse(reaper, now);
     if (reaper->untidy_id != 0 && !reaper->tidying) {
         reaper->tidying = true;

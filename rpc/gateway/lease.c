@@ -42,6 +42,7 @@ static Etcdserverpb__ResponseHeader header_of(const struct gateway *gateway,
 
 static void submit(struct gateway_call *call, struct lease_request request, lease_done_fn *done) {
     request.deadline_us = call->deadline_us;
+    request.account = rpc_call_account(call->caller.call);
     submit_as(call->gateway, call->caller.user, request, done, call);
 }
 

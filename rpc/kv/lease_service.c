@@ -165,6 +165,7 @@ static enum router_code begin(const struct method *method, struct rpc_call *call
         .admin =
             caller.user.len > 0 && caller.policy &&
             access_allows_span(caller.policy, caller.user, ACCESS_ADMIN, SLICE_EMPTY, SLICE_EMPTY),
+        .account = rpc_call_account(call),
         .deadline_us = timeout_us ? rpc_loop_now_us(backend->loop) + timeout_us : 0,
         .id = message->id,
         .ttl_ms = message->ttl_ms,

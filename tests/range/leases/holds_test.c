@@ -75,6 +75,14 @@ Test(holds, a_refused_give_back_stays_until_it_is_tried_again) {
     cr_assert_eq(rig_rows(), 1);
 }
 
+Test(holds, a_give_back_does_not_bring_a_deleted_key_back) {
+    EXPECT(DONE, HOLD_RESERVE, .id = 7, .ttl_ms = 1000, .command = add("free", -3, ""));
+    cr_assert_eq(rig_write(&(struct txn_op){.kind = TXN_OP_DELETE, .key = S("free")}, 1), TXN_DONE);
+    rig_run_ms(2500);
+    cr_assert_str_eq(rig_get("free"), "");
+    cr_assert_eq(ASK(HOLD_LIST)->first.refusal, TXN_REFUSED_NOT_A_NUMBER);
+}
+
 Test(holds, belong_to_their_user) {
     EXPECT(DONE, HOLD_RESERVE, .id = 7, .ttl_ms = 9000, .user = S("ann"),
            .command = add("free", -3, ""));

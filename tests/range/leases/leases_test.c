@@ -140,6 +140,17 @@ Test(leases, many_keys_and_large_values_go_in_portions) {
     cr_assert_eq(rig_rows(), 0);
 }
 
+Test(leases, expiries_that_hang_do_not_hold_up_the_others) {
+    for (int64_t id = 1; id <= 100; id++)
+        EXPECT(DONE, GRANT, .id = id, .ttl_ms = 3000);
+    delay_next_write(&rig.reaping);
+    rig_run_ms(1000);
+    cr_assert_geq(rig.reaping.writes, 100);
+    rig.reaping.delays_writes = false;
+    rig_run_ms(3000);
+    cr_assert_eq(rig_rows(), 0);
+}
+
 Test(leases, only_the_owner_renews_and_revokes) {
     EXPECT(DONE, GRANT, .id = 7, .ttl_ms = 60000, .user = S("ann"));
     cr_assert_eq(ASK(KEEP_ALIVE, .id = 7, .user = S("bob"))->reply.code, ROUTER_DENIED);
@@ -148,6 +159,8 @@ Test(leases, only_the_owner_renews_and_revokes) {
                  ROUTER_DENIED);
     EXPECT(DONE, KEEP_ALIVE, .id = 7, .user = S("ann"));
     EXPECT(DONE, REVOKE, .id = 7, .user = S("bob"), .admin = true);
+    EXPECT(DONE, GRANT, .id = 8, .ttl_ms = 60000);
+    cr_assert_eq(ASK(REVOKE, .id = 8, .user = S("bob"))->reply.code, ROUTER_DENIED);
 }
 
 Test(leases, a_new_leader_adds_the_grace_but_does_not_begin_anew) {
