@@ -92,7 +92,7 @@ static bool refuse_nothing_to_move(const struct prospect *prospect) {
     if (is_learner(prospect->from)) {
         settle(prospect, RANGE_STEP_REFUSED,
                "node %" PRIu64 " has only a learner, left by a move that did not finish; remove "
-                               "it, and add a replica to node %" PRIu64,
+               "it, and add a replica to node %" PRIu64,
                goal->from, goal->to);
         return true;
     }
@@ -111,7 +111,7 @@ static bool refuse_lost_copy(const struct prospect *prospect) {
     if (voters <= 2) return false;
     settle(prospect, RANGE_STEP_REFUSED,
            "node %" PRIu64 " already has a voter: a move there would leave the range with one "
-                           "voter fewer; if that is intended: flotilla admin range remove-replica",
+           "voter fewer; if that is intended: flotilla admin range remove-replica",
            prospect->goal->to);
     return true;
 }

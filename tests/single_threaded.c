@@ -7,11 +7,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-int __wrap_pthread_create(pthread_t *thread, const pthread_attr_t *attributes,
-                          void *(*run)(void *), void *argument);
+int __wrap_pthread_create(pthread_t *thread, const pthread_attr_t *attributes, void *(*run)(void *),
+                          void *argument);
 
-int __wrap_pthread_create(pthread_t *thread, const pthread_attr_t *attributes,
-                          void *(*run)(void *), void *argument) {
+int __wrap_pthread_create(pthread_t *thread, const pthread_attr_t *attributes, void *(*run)(void *),
+                          void *argument) {
     (void)fputs("This program may start no thread: the thread sanitizer does not run it. Move the "
                 "test to one without single_threaded_dep, such as test_range_threads.\n",
                 stderr);

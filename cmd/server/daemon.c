@@ -182,6 +182,18 @@ static enum status check_etcd(const struct daemon *daemon, struct buf *error) {
     return STATUS_INVALID;
 }
 
+static enum status check_etcd_members(const struct daemon *daemon, struct buf *error) {
+    const char *listen = daemon->options->etcd_listen;
+    if (!listen || !listen[0] || !advertise_is_wildcard(listen) ||
+        daemon->options->etcd_advertise[0])
+        return STATUS_OK;
+    buf_printf(error,
+               "clients cannot connect to --etcd-listen %s, which the member list would name; "
+               "give the gateways' addresses with --etcd-advertise",
+               listen);
+    return STATUS_INVALID;
+}
+
 static enum status check_etcd_json(const struct daemon *daemon, struct buf *error) {
     const struct security_options *security = &daemon->common->security;
     const char *listen = daemon->options->etcd_http_listen;
@@ -313,6 +325,7 @@ static enum status open_all(struct daemon *daemon, struct buf *error) {
     if (!status && role->errand) status = role->errand(daemon, error);
     if (!status) status = security_apply_server(&daemon->common->security, role->principal, error);
     if (!status) status = check_etcd(daemon, error);
+    if (!status) status = check_etcd_members(daemon, error);
     if (!status) status = check_etcd_json(daemon, error);
     if (!status) status = role->open_directory(daemon, error);
     if (status) return status;

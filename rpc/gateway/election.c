@@ -145,17 +145,18 @@ static void observe(struct queue_call *call) {
     queue_find_head(call, rpc_slice_from_bytes(request->name), observed);
 }
 
-/* path, first step, request */
-#define METHODS(X)                                           \
-    X("/v3lockpb.Lock/Lock", lock, lock)                     \
-    X("/v3lockpb.Lock/Unlock", unlock, unlock)               \
-    X("/v3electionpb.Election/Campaign", campaign, campaign) \
-    X("/v3electionpb.Election/Proclaim", proclaim, proclaim) \
-    X("/v3electionpb.Election/Resign", resign, resign)       \
-    X("/v3electionpb.Election/Leader", leader, leader)       \
-    X("/v3electionpb.Election/Observe", observe, leader)
+/* path, first step, request, place. Calls that wait must not take the places of those that would
+ * end their wait. */
+#define METHODS(X)                                                   \
+    X("/v3lockpb.Lock/Lock", lock, lock, WATCH)                      \
+    X("/v3lockpb.Lock/Unlock", unlock, unlock, STREAM)               \
+    X("/v3electionpb.Election/Campaign", campaign, campaign, WATCH)  \
+    X("/v3electionpb.Election/Proclaim", proclaim, proclaim, STREAM) \
+    X("/v3electionpb.Election/Resign", resign, resign, STREAM)       \
+    X("/v3electionpb.Election/Leader", leader, leader, STREAM)       \
+    X("/v3electionpb.Election/Observe", observe, leader, WATCH)
 
-#define OPEN(path, step, type)                                                                  \
+#define OPEN(path, step, type, kind)                                                            \
     static void open_##step(void *ctx, struct rpc_stream *stream) {                             \
         static const struct queue_method method = {&etcdserverpb__##type##_request__descriptor, \
                                                    step};                                       \
@@ -164,9 +165,9 @@ static void observe(struct queue_call *call) {
 METHODS(OPEN)
 
 /* A request is small, since it is kept for as long as its call waits. */
-#define ROW(path, step, type)                              \
+#define ROW(path, step, type, kind)                        \
     {RPC_METHOD(path, RPC_ROLE_USER), .open = open_##step, \
-     .stream = {.message_bytes_max = RPC_SMALL_REQUEST_BYTES_MAX}},
+     .stream = {.message_bytes_max = RPC_SMALL_REQUEST_BYTES_MAX, .place = ACCOUNT_##kind}},
 
 void gateway_serve_election(struct gateway *gateway) {
     static const struct rpc_method methods[] = {METHODS(ROW)};

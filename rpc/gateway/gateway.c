@@ -39,11 +39,24 @@ struct gateway *gateway_new(const struct gateway_config *config) {
     return gateway;
 }
 
+/* Status names this gateway as the leader, and clients look for that in the member list. One that
+ * listens on a wildcard address cannot tell which member it is, and speaks as the first. */
+static struct slice listed_address(const struct gateway *gateway) {
+    const char *list = gateway->config.advertise;
+    struct slice own = slice_from_buf(&gateway->address);
+    for (const char *at = list; *at; at += strspn(at, ", ")) {
+        size_t len = strcspn(at, ", ");
+        if (slice_equal(own, slice_make(at, len))) return own;
+        at += len;
+    }
+    return list[0] ? slice_make(list, strcspn(list, ", ")) : own;
+}
+
 enum status gateway_start(struct gateway *gateway, struct buf *error) {
     enum status status = rpc_server_start(gateway->backend.server, error);
     if (status != STATUS_OK) return status;
     rpc_server_address(gateway->backend.server, &gateway->address);
-    gateway->member_id = gateway_member_id(slice_from_buf(&gateway->address));
+    gateway->member_id = gateway_member_id(listed_address(gateway));
     log_info("etcd_listening", "address=%s", buf_text(&gateway->address));
     return STATUS_OK;
 }

@@ -23,8 +23,9 @@ static void withdrawn(void *ctx, const struct router_reply *reply) {
     /* Nobody is left to hear of a failure. The key then ends with its lease. */
 }
 
-/* Only a key that no other call has put is deleted. Another call with the same lease, such as the
- * client's retry at another gateway, may have been told that it holds the lock. */
+/* Another call with the same lease, such as the client's retry at another gateway, may have been
+ * told that it holds the lock. So the key is deleted only while the entry before it stands, or if
+ * no other call has put it. */
 static void withdraw(struct queue_call *call) {
     struct slice key = slice_from_buf(&call->own.key);
     struct txn_guard guards[] = {
@@ -34,6 +35,12 @@ static void withdraw(struct queue_call *call) {
          .target = TXN_COMPARE_COUNT,
          .relation = TXN_EQUAL,
          .number = 1}};
+    if (call->found.version && call->own.meta.count > 1)
+        guards[1] = (struct txn_guard){.kind = TXN_GUARD_COMPARE,
+                                       .key = slice_from_buf(&call->found.key),
+                                       .target = TXN_COMPARE_CREATE,
+                                       .relation = TXN_EQUAL,
+                                       .number = (int64_t)call->found.meta.create_ts};
     struct txn_op op = {.kind = TXN_OP_DELETE, .key = key};
     const struct txn_command command = {
         .guard_count = 2, .guards = guards, .op_count = 1, .ops = &op};
@@ -175,7 +182,8 @@ static void look(struct queue_call *call) {
                                        .keys = &key,
                                        .with_meta = true};
     call->found.version = 0;
-    call->ts = RANGE_AT_NOW;
+    /* An observer steps from change to change, so that it misses no proclamation. */
+    call->ts = key.len == 0 && call->changed_ts ? call->changed_ts : RANGE_AT_NOW;
     if (key.len > 0)
         submit(call, get, own_read);
     else
@@ -233,11 +241,11 @@ void queue_contend(struct queue_call *call, struct slice name, int64_t lease, st
 static void wake_at(void *ctx, uint64_t at_us) {
     struct queue_call *call = ctx;
     rpc_timer_start(call->gateway->backend.loop, &call->timer,
-                    call->changed ? now_us(call) : at_us);
+                    call->changed_ts ? now_us(call) : at_us);
 }
 
-static void end_wait(struct queue_call *call) {
-    call->changed = true;
+static void end_wait(struct queue_call *call, uint64_t ts) {
+    if (!call->changed_ts || ts < call->changed_ts) call->changed_ts = ts;
     wake_at(call, 0);
 }
 
@@ -246,7 +254,7 @@ static bool on_changed(void *ctx, const struct range_event *events, uint32_t cou
     for (uint32_t i = 0; i < count; i++)
         if (!call->found.version || slice_equal(events[i].key, slice_from_buf(&call->found.key)) ||
             slice_equal(events[i].key, slice_from_buf(&call->own.key)))
-            end_wait(call);
+            end_wait(call, events[i].version);
     return true;
 }
 
@@ -256,7 +264,7 @@ static void on_progress(void *ctx, uint64_t version) {
 
 static void on_over(void *ctx, uint64_t compacted, struct slice why) {
     if (compacted)
-        end_wait(ctx);
+        end_wait(ctx, RANGE_AT_NOW);
     else
         fail(ctx, ROUTER_UNAVAILABLE, why);
 }
@@ -269,7 +277,7 @@ static void stop_watching(struct queue_call *call) {
 
 static void turn(struct rpc_timer *timer) {
     struct queue_call *call = CONTAINER_OF(timer, struct queue_call, timer);
-    if (call->changed) {
+    if (call->changed_ts) {
         stop_watching(call);
         look(call);
     } else {
@@ -285,7 +293,7 @@ void queue_wait(struct queue_call *call) {
         fail(call, ROUTER_INVALID, slice_from_text(problem));
         return;
     }
-    call->changed = false;
+    call->changed_ts = 0;
     call->watch = router_watch_new(call->gateway->backend.router, &call->span, 1, call->ts, false,
                                    &events, call);
     wake_at(call, now_us(call));

@@ -42,7 +42,7 @@ struct queue_call {
     uint64_t entered_ts; /* not 0: the own key is to be withdrawn when the call ends */
     struct router_watch *watch;
     struct rpc_timer timer;
-    bool changed; /* the watch has ended the wait */
+    uint64_t changed_ts; /* of the first change that ends the wait; 0: none has come */
 };
 
 void queue_open(struct gateway *gateway, struct rpc_stream *stream,

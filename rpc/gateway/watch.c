@@ -10,6 +10,7 @@
 
 /* The client's account stops it long before, but all fragments of a revision are queued at once. */
 #define QUEUE_BYTES_MAX (128U << 20)
+#define RESPONSE_BYTES_MAX (64U << 20) /* of a revision that may not be cut into fragments */
 #define REQUEST_BYTES_MAX (64U << 10)
 /* One watcher of a few ranges is part of what any stream costs. */
 #define FREE_STATE_BYTES 8192U
@@ -97,9 +98,8 @@ static void on_ended(void *ctx, enum etcd_watch_end end, struct slice why) {
     if (end == ETCD_WATCH_NO_LEADER)
         rpc_stream_close(client->stream, RPC_UNAVAILABLE, "etcdserver: no leader");
     else
-        rpc_stream_close(client->stream,
-                         end == ETCD_WATCH_NO_ROOM ? RPC_RESOURCE_EXHAUSTED
-                                                   : RPC_FAILED_PRECONDITION,
+        rpc_stream_close(client->stream, /* clients resume after UNAVAILABLE alone */
+                         end == ETCD_WATCH_NO_ROOM ? RPC_UNAVAILABLE : RPC_FAILED_PRECONDITION,
                          "%.*s", (int)why.len, (const char *)why.data);
 }
 
@@ -256,6 +256,7 @@ static void on_open(void *ctx, struct rpc_stream *stream) {
 struct gateway_watches *gateway_watches_new(struct gateway *gateway) {
     static const struct rpc_method method = {GATEWAY_METHOD("Watch/Watch"), .open = on_open,
                                              .stream = {.message_bytes_max = REQUEST_BYTES_MAX,
+                                                        .send_bytes_max = RESPONSE_BYTES_MAX,
                                                         .place = ACCOUNT_WATCH,
                                                         .queue_bytes_max = QUEUE_BYTES_MAX}};
     struct gateway_watches *service = MEMORY_NEW(struct gateway_watches);

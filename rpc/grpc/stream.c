@@ -194,7 +194,8 @@ enum status rpc_stream_send_slice(struct rpc_stream *stream, grpc_slice message)
     size_t len = GRPC_SLICE_LENGTH(message);
     size_t cost = len + RPC_STREAM_MESSAGE_OVERHEAD_BYTES;
     enum status status = STATUS_OK;
-    if (len > RPC_MESSAGE_BYTES_MAX) {
+    uint32_t bytes_max = stream->options.send_bytes_max;
+    if (len > (bytes_max ? bytes_max : RPC_MESSAGE_BYTES_MAX)) {
         grpc_slice_unref(message);
         return STATUS_TOO_LARGE;
     }

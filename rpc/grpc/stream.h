@@ -46,6 +46,7 @@ struct rpc_stream_events {
 
 struct rpc_stream_options {
     uint32_t message_bytes_max; /* of one that comes in; 0: RPC_MESSAGE_BYTES_MAX */
+    uint32_t send_bytes_max;    /* of one that goes out; likewise */
     bool merge;                 /* see above */
     /* Stop receiving while more than half of queue_bytes_max waits to be sent, or the stream's
      * account is behind, so that a peer that does not read its answers cannot ask for more. Only
@@ -59,7 +60,7 @@ struct rpc_stream_options {
 };
 
 /* Sends the parts, joined, as one message; copies them. Any thread.
- * BUSY: the queue is full, nothing was taken. TOO_LARGE: over RPC_MESSAGE_BYTES_MAX. UNAVAILABLE:
+ * BUSY: the queue is full, nothing was taken. TOO_LARGE: over send_bytes_max. UNAVAILABLE:
  * the stream is closed or closing. OK means queued: it may still be lost with the connection. */
 enum status rpc_stream_send_parts(struct rpc_stream *stream, const struct slice *parts,
                                   size_t part_count) MUST_CHECK;

@@ -14,7 +14,7 @@ struct etcd_watcher {
     struct list_node link;            /* stream->creating or ->running */
     struct list_node in_held, in_due; /* stream->held, and the list of a turn */
     struct list_node in_hub;
-    struct idmap_node by_id; /* unless it is refused */
+    struct idmap_node by_id; /* unless it is refused, or its client has canceled it */
     struct heap_node timer;
     struct etcd_watch_create request; /* without its keys, and with its final id */
     struct buf start, end;

@@ -57,7 +57,7 @@ static void assign_id(struct etcd_watch_stream *stream, struct etcd_watcher *wat
 
 void etcd_watch_create(struct etcd_watch_stream *stream, const struct etcd_watch_create *request) {
     if (stream->watcher_count >= ETCD_WATCHERS_MAX)
-        end(stream, ETCD_WATCH_NO_ROOM,
+        end(stream, ETCD_WATCH_UNSUPPORTED,
             SLICE_LITERAL("a stream may have at most 10000 watchers; open another one"));
     if (stream->ended) return;
     struct etcd_watcher *watcher = etcd_watcher_new(stream, request);
@@ -73,7 +73,8 @@ void etcd_watch_cancel(struct etcd_watch_stream *stream, int64_t watch_id) {
     if (!node) return;
     struct etcd_watcher *watcher = CONTAINER_OF(node, struct etcd_watcher, by_id);
     etcd_watcher_cancel(watcher, SLICE_EMPTY);
-    if (watcher->watch) etcd_watcher_turn(watcher, 0); /* the next request may reuse the id */
+    idmap_remove(&stream->by_id, (uint64_t)watch_id); /* the next request may reuse the id */
+    if (watcher->watch) etcd_watcher_turn(watcher, 0);
 }
 
 void etcd_watch_request_progress(struct etcd_watch_stream *stream) {
@@ -188,6 +189,7 @@ static void answer_creation(struct etcd_watch_stream *stream,
         watcher->compact_revision = probe->compacted;
         etcd_watcher_cancel(watcher, SLICE_EMPTY);
     }
+    if (watcher->canceled) etcd_watcher_turn(watcher, 0); /* before its id is created again */
 }
 
 static void finish_probe(struct etcd_watch_stream *stream, uint64_t now_us) {

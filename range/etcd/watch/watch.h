@@ -44,8 +44,8 @@ struct etcd_watch_response {
 
 enum etcd_watch_end {
     ETCD_WATCH_NO_LEADER,
-    ETCD_WATCH_NO_ROOM,     /* for more watchers, or for their ranges */
-    ETCD_WATCH_UNSUPPORTED, /* the cluster refuses, and `why` says why */
+    ETCD_WATCH_NO_ROOM,     /* for now: for more watchers, or for their ranges */
+    ETCD_WATCH_UNSUPPORTED, /* refused for good, and `why` says why */
 };
 
 struct etcd_watch_io {

@@ -295,7 +295,8 @@ void etcd_watcher_free(struct etcd_watcher *watcher) {
     set_held(stream, &watcher->backlog_bytes, 0);
     stream->state_bytes -= watcher->state_bytes;
     stream->watcher_count--;
-    if (!watcher->refusal) idmap_remove(&stream->by_id, (uint64_t)watcher->request.watch_id);
+    uint64_t id = (uint64_t)watcher->request.watch_id;
+    if (idmap_get(&stream->by_id, id) == &watcher->by_id) idmap_remove(&stream->by_id, id);
     heap_remove(&stream->timers, &watcher->timer);
     list_remove(&watcher->link);
     list_remove(&watcher->in_held);

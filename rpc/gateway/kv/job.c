@@ -25,7 +25,8 @@ void etcd_job_reset(struct etcd_job *job) {
 static bool charge(struct etcd_job *job, size_t bytes) {
     struct account *account = rpc_call_account(job->call->caller.call);
     if (bytes <= ACCOUNT_SMALL_BYTES) bytes = 0;
-    if (bytes > job->charged_bytes &&
+    bool may_refuse = job->attempt.commit_ts == 0; /* a write that is done must be answered */
+    if (may_refuse && bytes > job->charged_bytes &&
         !account_admits(account, ACCOUNT_STATE, bytes - job->charged_bytes))
         return false;
     account_recharge(account, ACCOUNT_STATE, &job->charged_bytes, bytes);
@@ -189,7 +190,8 @@ static void on_written(void *ctx, const struct router_reply *reply) {
     else if (result == TXN_DONE || result == TXN_REFUSED_GUARD || result == TXN_REFUSED_TOO_OLD)
         job->then(job);
     else if (result == TXN_REFUSED_WORK)
-        etcd_job_fail(job, RPC_INVALID_ARGUMENT, "too much work for one write; name fewer keys");
+        etcd_job_fail(job, RPC_INVALID_ARGUMENT,
+                      "one write may not touch so many keys or such large values; name fewer keys");
     else
         etcd_job_fail(job, RPC_INTERNAL, txn_result_text(result));
 }

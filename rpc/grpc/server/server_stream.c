@@ -202,6 +202,8 @@ void rpc_server_reauthorize_streams(struct rpc_server *server) {
         stream->unauthorized = true;
         rpc_stream_audit(
             stream, &(struct audit_event){.kind = AUDIT_REFUSAL, .detail = slice_from_buf(&why)});
+        /* Only this code makes another product's client open the stream again, and so log in. */
+        if (server->config.dialect && code == RPC_UNAUTHENTICATED) code = RPC_UNAVAILABLE;
         rpc_stream_close(stream, code, "%.*s", (int)why.len, (const char *)why.data);
         buf_done(&why);
     }

@@ -68,7 +68,7 @@ class EtcdWatch(unittest.TestCase):
         cls.pb = importlib.import_module("kv_pb2")
         cls.grpc = importlib.import_module("grpc")
         cls.channel = cls.enterClassContext(cls.grpc.insecure_channel(
-            address, [("grpc.enable_http_proxy", 0)]))
+            address, [("grpc.enable_http_proxy", 0), ("grpc.max_receive_message_length", -1)]))
 
     def call(self, method, message=None, **fields):
         """Returns the revision of the answer."""
@@ -116,6 +116,24 @@ class EtcdWatch(unittest.TestCase):
         self.assertEqual((response.watch_id, response.canceled), (5, True))
         self.put(b"c")
         self.assertEqual(stream.until_progress(), [])
+
+    def test_an_id_is_free_again_as_soon_as_it_is_canceled(self):
+        stream = Stream(self)
+        create = self.pb.WatchRequest(create_request={"key": b"g", "watch_id": 5})
+        for request in create, self.pb.WatchRequest(cancel_request={"watch_id": 5}), create:
+            stream.requests.put(request)
+        self.assertEqual([(r.watch_id, r.created, r.canceled) for r in
+                          (stream.read() for _ in range(3))],
+                         [(5, True, False), (5, False, True), (5, True, False)])
+
+    def test_a_revision_may_exceed_a_native_message(self):
+        keys = [b"%s%d" % (prefix, i) for prefix in (b"0", b"aa", b"cc", b"h") for i in range(5)]
+        for key in keys:
+            self.put(key, bytes(MIB))
+        stream = Stream(self)
+        stream.create(b"0", b"i", prev_kv=True)
+        self.call("Txn", success=[{"request_delete_range": {"key": key}} for key in keys])
+        self.assertEqual(len(stream.read().events), len(keys))
 
     def test_the_compacted_revision_is_the_oldest_start(self):
         self.put(b"d")

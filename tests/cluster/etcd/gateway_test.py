@@ -34,11 +34,11 @@ def call(channel, method, token=None, **fields):
     return getattr(pb, name + "Response").FromString(answer)
 
 
-def keep_alive(channel, ids):
+def keep_alive(channel, ids, metadata=()):
     return channel.stream_stream(
         "/etcdserverpb.Lease/LeaseKeepAlive", pb.LeaseKeepAliveRequest.SerializeToString,
         pb.LeaseKeepAliveResponse.FromString)(
-            (pb.LeaseKeepAliveRequest(ID=one) for one in ids), timeout=60)
+            (pb.LeaseKeepAliveRequest(ID=one) for one in ids), timeout=60, metadata=metadata)
 
 
 def begin(channel, method, **fields):
@@ -135,6 +135,16 @@ class Plaintext(unittest.TestCase):
                                   (b"\xff" * 4096, leases[0], "INVALID_ARGUMENT")):
             self.assertIn(text, refusal(begin(self.channel, "Lock", name=name, lease=lease).result))
 
+    def test_a_contender_that_has_called_twice_can_give_up(self):
+        self.enter("Lock", self.grant(), name=b"twice").result()
+        lease = self.grant()
+        key = b"twice/%x" % lease
+        self.call("KV/Put", key=key, lease=lease)  # as a gateway that has died left it
+        waiter = begin(self.channel, "Lock", name=b"twice", lease=lease)
+        self.assertRaises(grpc.FutureTimeoutError, waiter.result, 2)
+        self.assertTrue(waiter.cancel())
+        cluster.wait_until("the key is withdrawn", lambda: not self.keys_of(lease), 10)
+
     def test_an_election_is_observed_and_fences_the_former_leader(self):
         def ask(method, **fields):
             return begin(self.channel, method, **fields).result()
@@ -148,6 +158,10 @@ class Plaintext(unittest.TestCase):
         self.assertEqual(next(seen).kv.value, b"a")
         ask("Proclaim", leader=first, value=b"again")
         self.assertEqual(next(seen).kv.value, b"again")
+        values = [b"%d" % number for number in range(20)]
+        for proclaimed in [begin(self.channel, "Proclaim", leader=first, value=v) for v in values]:
+            proclaimed.result()
+        self.assertCountEqual([next(seen).kv.value for _ in values], values)
         ask("Resign", leader=first)
         self.assertEqual(next(seen).kv.value, b"b")
         self.assertEqual(ask("Leader", name=b"vote").kv.create_revision, second.result().leader.rev)
@@ -225,13 +239,20 @@ class Users(unittest.TestCase):
             env={"PATH": os.environ["PATH"]}, stdout=subprocess.PIPE, check=True)
         self.assertEqual(json.loads(listed.stdout)["granted-ttl"], 600)
 
+        ids = queue.Queue()
+        self.addCleanup(ids.put, None)
+        ids.put(2)
+        renewals = keep_alive(guest, iter(ids.get, None), [("token", token)])
+        self.assertEqual(next(renewals).TTL, 600)
         c.admin("user", "remove", "ada")
+        self.assertIn("UNAVAILABLE", refusal(next, renewals))  # so clientv3 would log in again
         self.assertEqual(cluster.wait_until("the token is void", lambda: refusal(
             call, guest, "Maintenance/Status", token)),
             "UNAUTHENTICATED etcdserver: invalid auth token")
         bob = self.enterContext(cluster.grpc_channel(address, certs=c.issue("bob", "user:bob")))
-        self.assertEqual(refusal(call, bob, "Lease/LeaseRevoke", ID=2),
-                         "PERMISSION_DENIED etcdserver: permission denied")
+        for foreign in 1, 2:
+            self.assertEqual(refusal(call, bob, "Lease/LeaseRevoke", ID=foreign),
+                             "PERMISSION_DENIED etcdserver: permission denied")
         own, other = (call(bob, "Lease/LeaseGrant", TTL=600).ID for _ in range(2))
         self.assertIn("denied", refusal(begin(bob, "Lock", name=b"foreign", lease=own).result))
         begin(bob, "Lock", name=b"app/lock", lease=own).result()
