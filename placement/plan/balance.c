@@ -80,6 +80,7 @@ static bool is_uneven(const struct plan_round *round, enum plan_measure measure)
     struct plan_unrest *unrest = &round->planner->unrest[measure];
     double now = unevenness(round, measure);
     if (round->planner->ended_total != unrest->accepted_ended ||
+        round->held_count < unrest->accepted_held ||
         round->view->now_ms >= unrest->accepted_ms + AGAIN_MS)
         unrest->accepted = 0;
     if (now < unrest->accepted) unrest->accepted = now;
@@ -487,5 +488,6 @@ void plan_level(struct plan_round *round, enum plan_scheduler scheduler,
         round->planner->unrest[measure] =
             (struct plan_unrest){.accepted = unevenness(round, measure),
                                  .accepted_ended = round->planner->ended_total,
+                                 .accepted_held = round->held_count,
                                  .accepted_ms = round->view->now_ms};
 }

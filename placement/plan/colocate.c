@@ -110,6 +110,7 @@ static void hold(struct plan_round *round, const struct plan_set *set) {
         }
         round->held[range] = true;
     }
+    round->held_count += set->count;
 }
 
 /* The host that needs the fewest transfers, unless another has clearly less to do. */

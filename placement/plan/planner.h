@@ -20,6 +20,7 @@ struct plan_unrest {
     bool on;
     double accepted;         /* an unevenness that nothing helped against: it has to grow, or … */
     uint64_t accepted_ended; /* … some operator to end after this one, or … */
+    uint32_t accepted_held;  /* … fewer ranges to be held by colocation, or … */
     uint64_t accepted_ms;    /* … some time to pass after this, until it is tried again */
 };
 

@@ -39,6 +39,7 @@ struct plan_round {
     struct plan_tally *tallies;    /* of view->nodes */
     bool *busy;                /* ranges that have an operator, or are merged into a neighbour */
     bool *held;                /* ranges whose leaders colocate.c places, and balancing does not */
+    uint32_t held_count;
     uint32_t moves, transfers; /* under way in the cluster */
     bool throttled;            /* some node is */
     uint32_t searches;         /* for a node that failed: each costs time, so they are limited */
