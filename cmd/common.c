@@ -293,3 +293,14 @@ enum status common_make_data_directory(const char *path, struct buf *error) {
     if (status == STATUS_OK) status = make_engine_private(path, error);
     return status;
 }
+
+bool common_is_given_empty(const struct command_args *args, const char *flag) {
+    const size_t len = strlen(flag);
+    for (size_t i = 0; i < args->count; i++) {
+        if (strncmp(args->words[i], flag, len) != 0) continue;
+        const char *rest = args->words[i] + len;
+        if (strcmp(rest, "=") == 0) return true;
+        if (!rest[0] && i + 1 < args->count && !args->words[i + 1][0]) return true;
+    }
+    return false;
+}

@@ -78,6 +78,8 @@ enum status common_make_directory_of(const char *path, struct buf *error) MUST_C
  * with a sentence that names both; also when every user may write to it. Closes engine/ to other
  * users. */
 enum status common_make_data_directory(const char *path, struct buf *error) MUST_CHECK;
+/* As an unset shell variable leaves it: --flag "" or --flag=. */
+bool common_is_given_empty(const struct command_args *args, const char *flag);
 bool common_is_data_directory(const char *path); /* a process of ours keeps its engine there */
 
 /* One line on standard output; frees the object. */

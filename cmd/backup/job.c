@@ -182,24 +182,13 @@ void job_close(struct job *job) {
     job->objects = NULL;
 }
 
-static bool is_given_empty(const struct command_args *args, const char *flag) {
-    const size_t len = strlen(flag);
-    for (size_t i = 0; i < args->count; i++) {
-        if (strncmp(args->words[i], flag, len) != 0) continue;
-        const char *rest = args->words[i] + len;
-        if (strcmp(rest, "=") == 0) return true;
-        if (!rest[0] && i + 1 < args->count && !args->words[i + 1][0]) return true;
-    }
-    return false;
-}
-
 /* An unset shell variable must not select another moment, overwrite the live keys, turn
  * encryption off, or restore a whole cluster. A feed's empty prefix is just the shortest one. */
 static bool check_empty_flags(const struct command_args *args, struct buf *error) {
     static const char *const flags[] = {"--at", "--after", "--into", "--key-file", "--prefix"};
     const bool restores = strcmp(args->table->command, "restore") == 0;
     for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++) {
-        if (!is_given_empty(args, flags[i])) continue;
+        if (!common_is_given_empty(args, flags[i])) continue;
         if (!restores && strcmp(flags[i], "--prefix") == 0) continue;
         buf_printf(error, "%s is empty; give it a value, or leave it out", flags[i]);
         return false;

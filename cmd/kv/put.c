@@ -73,6 +73,11 @@ static int run(struct kv_session *session, void *target) {
 
 static int cmd_put(const struct command_args *args) {
     struct put_options options = {0};
+    if (common_is_given_empty(args, "--ttl") || common_is_given_empty(args, "--lease")) {
+        common_complain_text("put", "--ttl or --lease is empty, so the key would never expire; "
+                                    "give it a value, or leave it out");
+        return CMD_USAGE;
+    }
     return kv_main(args, &options, &options.kv, run);
 }
 

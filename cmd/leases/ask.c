@@ -45,7 +45,8 @@ bool lease_parse_id(const struct lease_asker *asker, const char *text, int64_t *
 bool lease_parse_ttl(const struct lease_asker *asker, const char *text, uint64_t *ret_ms) {
     if (!quantity_parse_ms(slice_from_text(text), ret_ms) && *ret_ms >= LEASE_TTL_MS_MIN)
         return true;
-    common_complain_text(asker->name, "give a time to live of at least 1s, such as 30s or 10m");
+    common_complain_text(asker->name,
+                         "a time to live needs a unit and is at least 1s, such as 30s or 10m");
     return false;
 }
 
@@ -91,9 +92,13 @@ int lease_demand(struct lease_asker *asker, const char *noun, struct lease_quest
         return CMD_FAILED;
     }
     bool unknown = asker->caller.in_doubt && !question.command;
+    const char *gone = question.op != LEASE_HOLD_CONFIRM
+                           ? "has ended, or never existed"
+                           : "has ended, or never existed. If an earlier confirmation may have "
+                             "ended it, repeat that with its --request-id to find out";
     common_complain_text(
         asker->name, "%s %016" PRIx64 " %s%s", noun, (uint64_t)answer->lease.id,
-        answer->result == LEASE_EXISTS ? "exists already" : "has ended, or never existed",
+        answer->result == LEASE_EXISTS ? "exists already" : gone,
         unknown ? "; an attempt of this command that got no answer may have ended it" : "");
     return unknown ? CMD_UNKNOWN : CMD_FAILED;
 }

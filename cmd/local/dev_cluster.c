@@ -172,6 +172,7 @@ static void print_welcome(const struct dev_cluster *dev) {
     }
     printf("ready: %" PRIu64 " node%s, router at %s, placement at %s\n", options->nodes,
            options->nodes > 1 ? "s" : "", router, placement);
+    if (options->etcd_listen[0]) printf("etcd gateway: %s\n", options->etcd_listen);
     printf("console: %s://127.0.0.1:%u/%s\n", options->secure ? "https" : "http",
            dev->cluster.placement_port + DEMO_HTTP_PORT_OFFSET,
            options->secure ? " (needs a client certificate: docs/security.md)" : "");

@@ -15,7 +15,11 @@ static enum rpc_code reword(enum rpc_code code, bool has_token, bool anonymous, 
 }
 
 struct gateway *gateway_new(const struct gateway_config *config) {
-    static const struct rpc_dialect dialect = {.token_key = "token", .reword = reword};
+    static const struct rpc_dialect dialect = {
+        .token_key = "token",
+        .no_method = "this is Flotilla's port for etcd's clients, which lacks it; manage users and "
+                     "members with `flotilla admin`, at the servers' own ports",
+        .reword = reword};
     const struct rpc_server_config server_config = {.listen = config->listen,
                                                     .share =
                                                         rpc_server_client_share(config->native),

@@ -207,8 +207,10 @@ static void post_all(struct rpc_server_method *entry, uint32_t count) {
 static void take_unknown(struct rpc_server *server, struct rpc_accept *accept) {
     struct buf text = {0};
     struct slice path = rpc_slice_view(&accept->details.method);
-    buf_printf(&text, "no method %.*s here: this is another kind of server, or an older one",
-               (int)(path.len > 200 ? 200 : path.len), (const char *)path.data);
+    buf_printf(&text, "no method %.*s here: %s", (int)(path.len > 200 ? 200 : path.len),
+               (const char *)path.data,
+               server->config.dialect ? server->config.dialect->no_method
+                                      : "this is another kind of server, or an older one");
     rpc_server_refuse(server, accept, RPC_UNIMPLEMENTED, slice_from_buf(&text));
     buf_done(&text);
 }

@@ -47,6 +47,7 @@ static inline const char *rpc_method_path(const struct rpc_method *method) {
 /* How the clients of another product's API show a token, and expect to be refused. */
 struct rpc_dialect {
     const char *token_key; /* metadata, besides `authorization`; neither needs "Bearer" */
+    const char *no_method; /* why a method is missing, and the way out */
     /* For a call that is not admitted, after the audit. Returns the code, and may change `text`. */
     enum rpc_code (*reword)(enum rpc_code code, bool has_token, bool anonymous, struct buf *text);
 };

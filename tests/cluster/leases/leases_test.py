@@ -173,6 +173,7 @@ class Leases(unittest.TestCase):
 
     def test_bad_input_is_explained(self):
         for words, text in ((["lease", "grant", "30"], "such as 30s"),
+                            (["put", "k", "v", "--lease", ""], "never expire"),
                             (["lease", "show", "xyz"], "not an id"),
                             (["put", "k", "v", "--ttl", "5s", "--lease", "1"], "either"),
                             (["put", "--hex", "ff" * 4100, "00", "--lease", "1"], "4096"),
