@@ -25,7 +25,7 @@
 #define BATCH_BYTES (1024u * 1024u)
 #define ROW_OVERHEAD_BYTES 64u
 _Static_assert(BATCH_ROWS <= TXN_COMMAND_PARTS_MAX, "a batch is one write");
-_Static_assert(BATCH_BYTES + TXN_KEY_BYTES_MAX + TXN_TRACKED_VALUE_BYTES_MAX +
+_Static_assert(BATCH_BYTES + TXN_KEY_BYTES_MAX + TXN_VALUE_BYTES_MAX +
                        BATCH_ROWS * ROW_OVERHEAD_BYTES <=
                    TXN_COMMAND_BYTES_MAX,
                "the largest row fits into a batch that is almost full");
@@ -115,7 +115,6 @@ static void batch_add(struct import *import) {
     if (batch->count == 0) batch->first_line = import->reader.first_line;
     batch->ops[batch->count++] =
         (struct txn_op){.kind = TXN_OP_PUT,
-                        .tracked = row->value.len > TXN_VALUE_BYTES_MAX, /* as the gateway had it */
                         .key = arena_copy(&batch->arena, slice_from_buf(&row->key)),
                         .value = arena_copy(&batch->arena, slice_from_buf(&row->value))};
     batch->bytes += row->key.len + row->value.len;

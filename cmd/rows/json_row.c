@@ -150,7 +150,10 @@ static enum status check_size(const char *name, size_t len, size_t bytes_min, si
 enum status json_row_check(const struct json_row *row, struct buf *error) {
     enum status status = check_size("key", row->key.len, 1, TXN_KEY_BYTES_MAX, error);
     if (status != STATUS_OK) return status;
-    return check_size("value", row->value.len, 0, TXN_TRACKED_VALUE_BYTES_MAX, error);
+    status = check_size("value", row->value.len, 0, TXN_VALUE_BYTES_MAX, error);
+    if (status != STATUS_OK && row->value.len <= TXN_TRACKED_VALUE_BYTES_MAX)
+        buf_printf(error, " (if the etcd gateway stored it, move it with `flotilla backup`)");
+    return status;
 }
 
 enum status json_row_parse(struct slice line, struct json_row *row, struct buf *error) {

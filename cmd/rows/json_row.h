@@ -13,7 +13,7 @@
 #include "txn/limits.h"
 
 /* A byte takes up to six characters: \u0001. */
-#define JSON_ROW_LINE_BYTES_MAX (6u * (TXN_KEY_BYTES_MAX + TXN_TRACKED_VALUE_BYTES_MAX) + 1024u)
+#define JSON_ROW_LINE_BYTES_MAX (6u * (TXN_KEY_BYTES_MAX + TXN_VALUE_BYTES_MAX) + 1024u)
 
 struct json_row {
     struct buf key, value;

@@ -19,7 +19,8 @@ static bool decode_base64(const cJSON *item, struct arena *arena, struct slice *
     const char *text = item ? cJSON_GetStringValue(item) : "";
     if (!text) return false;
     size_t len = strlen(text), padding = len - strcspn(text, "=");
-    if (len % 4 != 0 || len > INT_MAX || padding > 2 || (padding > 0 && text[len - 1] != '='))
+    if (len % 4 != 0 || len > INT_MAX || padding > 2 ||
+        strspn(text + strcspn(text, "="), "=") != padding)
         return false;
     uint8_t *bytes = arena_alloc(arena, len / 4 * 3 + 1);
     if (EVP_DecodeBlock(bytes, (const uint8_t *)text, (int)len) != (int)(len / 4 * 3)) return false;

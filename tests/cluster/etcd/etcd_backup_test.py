@@ -40,11 +40,6 @@ class EtcdBackup(unittest.TestCase):
             self.assertTrue(self.ctl("get", "--prefix", "l")["kvs"] == rows)
             self.ctl("lease", "revoke", lease)
             self.assertNotIn("kvs", self.ctl("get", "leased"))
-            export = servers.path("rows.jsonl")
-            self.flotilla(servers, "export", "--prefix", "large/", "--to", export)
-            self.ctl("del", "large/0")
-            self.flotilla(servers, "import", export)
-            self.assertTrue(self.ctl("get", "large/0")["kvs"][0]["value"] == rows[0]["value"])
 
 
 if __name__ == "__main__":

@@ -55,7 +55,7 @@ class Player:
             ("value", VALUES), ("lease", [0, 1])])))
         keys = self.random.choice([self.span(), {"key": self.random.choice(KEYS)}])
         return keys | {"target": target, "result": self.random.randrange(4),
-                              name: self.random.choice(values)}
+                       name: self.random.choice(values)}
 
     def operation(self, unwritten, nests):
         kind = self.random.randrange(6) if unwritten else 5
@@ -163,7 +163,8 @@ class EtcdKv(unittest.TestCase):
             start = page.kvs[-1].key + b"\0"
             page = self.call("Range", key=start, range_end=b"g", limit=2, revision=revision)
             self.assertEqual((page.count, page.more), (count, count > 2))
-            self.assertEqual(self.call("Range", key=start, range_end=b"g", limit=1).count, count - 1)
+            self.assertEqual(self.call("Range", key=start, range_end=b"g", limit=1).count,
+                             count - 1)
 
     def test_a_key_is_written_twice_in_no_branch(self):
         put = {"request_put": {"key": b"a"}}

@@ -95,7 +95,8 @@ class EtcdWatch(unittest.TestCase):
         self.assertEqual(
             [(e.type, row(e.kv), e.HasField("prev_kv") and row(e.prev_kv)) for e in events],
             [(PUT, three, (b"a/3", b"old", before, before, 1)), (PUT, one, False),
-             (DELETE, (b"a/1", b"", 0, third, 0), one), (DELETE, (b"a/3", b"", 0, third, 0), three)])
+             (DELETE, (b"a/1", b"", 0, third, 0), one),
+             (DELETE, (b"a/3", b"", 0, third, 0), three)])
         self.assertEqual([(e.kv, e.HasField("prev_kv")) for e in events_of(responses, 1)],
                          [(e.kv, False) for e in events[2:]])
         self.assertEqual([row(e.kv) for e in events_of(responses, 9)], [three])
