@@ -225,7 +225,7 @@ static struct txn_guard random_guard(struct prng *prng) {
                               .key = slice_make(&letters[prng_below(prng, KEYS)], 1)};
     guard.target = (uint8_t)prng_between(prng, TXN_COMPARE_VALUE, TXN_COMPARE_MOD);
     guard.relation = (uint8_t)prng_between(prng, TXN_EQUAL, TXN_GREATER);
-    guard.number = model_number(&guard) + (int64_t)prng_below(prng, 3) - 1;
+    guard.number = model_number(&guard) + ((int64_t)prng_below(prng, 3) - 1);
     guard.value = slice_from_text(values[prng_below(prng, SOLO_COUNT(values))]);
     return guard;
 }
