@@ -41,6 +41,9 @@
  * (.tail), and RocksDB is given a second name of the file (.copy): the content is written once.
  * Only a redo makes a real copy, and puts the saved end over it.
  *
+ * A lone table, without spans and without a batch, has nothing to be tied to. It needs no mark, no
+ * tail and no copy: RocksDB takes the staged file itself.
+ *
  * What others feel of it. RocksDB stops all writes while it installs a file. It would also copy the
  * file and write out a memtable that has rows of the span in that time, or make everybody's syncs
  * wait behind one for all of the file: so it takes a link, memtables with many rows are written
@@ -85,6 +88,7 @@ struct storage_rocksdb_ingest {
     uint8_t families;   /* prepared: those that have a file */
     uint64_t worked_us; /* for its preparation */
     bool plain;         /* its table of data is not compressed */
+    bool lone;          /* prepared: one file and no spans, so a redo is not provided for yet */
     bool kept;          /* a mark may refer to the files: they must not be removed */
 };
 
@@ -304,11 +308,21 @@ static enum status finish_files(struct storage_rocksdb_ingest *ingest) {
         char *error = NULL;
         rocksdb_sstfilewriter_finish(ingest->writers[family], &error);
         enum status status = storage_rocksdb_take_error(engine, error);
-        if (status == STATUS_OK) status = link_file(engine, ingest->id, family);
         if (status == STATUS_OK)
             status = storage_rocksdb_spans_flush(engine, (enum storage_family)family);
         if (status != STATUS_OK) return status;
         ingest->families |= (uint8_t)(1u << family);
+    }
+    return STATUS_OK;
+}
+
+/* The rest of step 1. */
+static enum status provide_for_redo(const struct storage_rocksdb_ingest *ingest) {
+    struct storage_rocksdb *engine = ingest->engine;
+    for (unsigned family = 0; family < STORAGE_FAMILY_COUNT; family++) {
+        if (!ingest->writers[family]) continue;
+        enum status status = link_file(engine, ingest->id, family);
+        if (status != STATUS_OK) return status;
     }
     struct buf path = {0};
     const char *staging = staging_path(&path, engine);
@@ -335,6 +349,8 @@ enum status storage_rocksdb_ingest_prepare(struct storage_ingest *base,
     for (size_t i = 0; i < span_count && status == STATUS_OK; i++)
         status = add_span(ingest, &spans[i]);
     if (status == STATUS_OK) status = finish_files(ingest);
+    ingest->lone = span_count == 0 && __builtin_popcount(ingest->families) == 1;
+    if (status == STATUS_OK && !ingest->lone) status = provide_for_redo(ingest);
     if (status != STATUS_OK)
         return storage_rocksdb_stop_writes(ingest->engine, status, "a bulk installation failed");
     if (span_count == 0) judge_compression(ingest);
@@ -366,29 +382,33 @@ static enum status write_mark(struct storage_rocksdb *engine, uint64_t id, uint8
 /* RocksDB gives the file a sequence number that no record in the log has: without a note, the log
  * would look as if a part of it were missing (rocksdb_wal.c). A failure after the first one leaves
  * it open, and writes stop. */
-static enum status note_in_log(struct storage_rocksdb *engine, const char *note) {
+static enum status note_in_log(struct storage_rocksdb *engine, const char *note,
+                               enum storage_durability durability) {
     rocksdb_writebatch_t *native = rocksdb_writebatch_create();
     rocksdb_writebatch_put_log_data(native, note, strlen(note));
-    enum status status = storage_rocksdb_write_native(engine, native, STORAGE_BUFFERED);
+    enum status status = storage_rocksdb_write_native(engine, native, durability);
     rocksdb_writebatch_destroy(native);
     return status;
 }
 
-/* Step 3 for one family. */
-static enum status install_file(struct storage_rocksdb *engine, uint64_t id, unsigned family) {
-    enum status status = note_in_log(engine, STORAGE_ROCKSDB_NOTE_INSTALLING);
+/* Step 3 for one family. Without a mark, the notes take the place of the synced steps 2 and 4. */
+static enum status install_file(struct storage_rocksdb *engine, uint64_t id, unsigned family,
+                                bool marked) {
+    enum storage_durability durability = marked ? STORAGE_BUFFERED : STORAGE_SYNCED;
+    enum status status = note_in_log(engine, STORAGE_ROCKSDB_NOTE_INSTALLING, durability);
     if (status != STATUS_OK) return status;
     struct buf path = {0};
-    const char *copy = copy_path(&path, engine, id, family);
+    const char *table = (marked ? copy_path : file_path)(&path, engine, id, family);
     rocksdb_ingestexternalfileoptions_t *options = rocksdb_ingestexternalfileoptions_create();
     rocksdb_ingestexternalfileoptions_set_move_files(options, 1);
     char *error = NULL;
-    rocksdb_ingest_external_file_cf(engine->db, engine->families[family], &copy, 1, options,
+    rocksdb_ingest_external_file_cf(engine->db, engine->families[family], &table, 1, options,
                                     &error);
     status = storage_rocksdb_take_write_error(engine, error);
     rocksdb_ingestexternalfileoptions_destroy(options);
     buf_done(&path);
-    if (status == STATUS_OK) status = note_in_log(engine, STORAGE_ROCKSDB_NOTE_INSTALLED);
+    if (status == STATUS_OK)
+        status = note_in_log(engine, STORAGE_ROCKSDB_NOTE_INSTALLED, durability);
     if (status == STATUS_OK) reached(engine, STORAGE_ROCKSDB_INGEST_FAMILY);
     return status;
 }
@@ -413,7 +433,7 @@ static enum status install(struct storage_rocksdb *engine, uint64_t id, uint8_t 
                            struct slice batch) {
     for (unsigned family = 0; family < STORAGE_FAMILY_COUNT; family++) {
         if (!(families & 1u << family)) continue;
-        enum status status = install_file(engine, id, family);
+        enum status status = install_file(engine, id, family, true);
         if (status != STATUS_OK) return status;
     }
     return apply_batch(engine, id, batch);
@@ -437,11 +457,17 @@ enum status storage_rocksdb_ingest_install(struct storage_ingest *base,
     struct storage_rocksdb *engine = ingest->engine;
     uint64_t began_us = clock_monotonic_us(clock_system());
     struct slice batch_data = storage_rocksdb_batch_data(batch);
+    bool marked = !ingest->lone || storage_rocksdb_batch_count(batch) > 0;
+    enum status status = marked && ingest->lone ? provide_for_redo(ingest) : STATUS_OK;
     /* From here on the mark may be on the disk, even if writing it is reported as failed. */
-    ingest->kept = true;
-    enum status status = write_mark(engine, ingest->id, ingest->families, batch_data);
+    ingest->kept = marked;
+    if (status == STATUS_OK && marked)
+        status = write_mark(engine, ingest->id, ingest->families, batch_data);
     uint64_t generation = storage_key_filter_begin_write(engine->absent.filter, NULL);
-    if (status == STATUS_OK) status = install(engine, ingest->id, ingest->families, batch_data);
+    if (status == STATUS_OK)
+        status = marked ? install(engine, ingest->id, ingest->families, batch_data)
+                        : install_file(engine, ingest->id,
+                                       (unsigned)__builtin_ctz(ingest->families), false);
     storage_key_filter_end_write(engine->absent.filter, generation);
     if (status != STATUS_OK)
         return storage_rocksdb_stop_writes(engine, status, "a bulk installation failed");

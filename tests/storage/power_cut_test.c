@@ -118,7 +118,7 @@ Test(rocksdb_power_cut, keeps_what_was_acknowledged, .timeout = 120) {
 
 /* Chance rarely meets these instants. */
 Test(rocksdb_power_cut, installation_is_whole_or_absent_at_each_step, .timeout = 120) {
-    for (char steps[] = "1"; steps[0] <= '5'; steps[0]++) {
+    for (char steps[] = "1"; steps[0] <= '7'; steps[0]++) {
         struct power_cut cut = {.number = "0", .acknowledged_fd = open("/dev/null", O_WRONLY)};
         make_directories(&cut);
         cr_assert_eq(setenv("POWERCUT_STEPS", steps, 1), 0);

@@ -76,6 +76,18 @@ static void install(struct storage_engine *engine, uint64_t number) {
     storage_batch_free(batch);
 }
 
+/* A table without spans and without a batch, which the engine installs without a mark. */
+static void install_lone(struct storage_engine *engine, uint64_t number) {
+    struct storage_batch *nothing = storage_batch_new(engine);
+    struct storage_ingest *ingest = NULL;
+    struct slice value = slice_make(&number, sizeof(number));
+    NEED(storage_ingest_new(engine, &ingest) == STATUS_OK);
+    NEED(storage_ingest_add(ingest, STORAGE_LOCK, SLICE_LITERAL("m"), value) == STATUS_OK);
+    NEED(storage_ingest_commit(ingest, NULL, 0, nothing) == STATUS_OK);
+    storage_ingest_free(ingest);
+    storage_batch_free(nothing);
+}
+
 static uint64_t installed(struct storage_engine *engine, enum storage_family family) {
     struct buf value = {0};
     uint64_t number = 0;
@@ -95,11 +107,12 @@ static void write_for_ever(struct storage_engine *engine) {
     if (installed(engine, STORAGE_META) < last / INSTALL_EVERY * INSTALL_EVERY)
         install(engine, last / INSTALL_EVERY * INSTALL_EVERY);
     for (uint64_t number = last + 1;; number++) {
+        if (number % INSTALL_EVERY == 0) install_lone(engine, number - 1);
         storage_batch_clear(batch);
         for (unsigned row = 0; row < ROWS_PER_BATCH; row++)
             storage_batch_put(batch, STORAGE_DATA, row_key(number, row),
                               slice_make(padding, sizeof(padding)));
-        bool synced = number % 3 == 0;
+        bool synced = number % 3 == 2;
         NEED(storage_write(engine, batch, synced ? STORAGE_SYNCED : STORAGE_BUFFERED) == STATUS_OK);
         if (number % INSTALL_EVERY == 0) install(engine, number);
         if (synced || number % INSTALL_EVERY == 0)
@@ -114,6 +127,8 @@ int main(int argument_count, char **arguments) {
     uint64_t acknowledged = strtoull(arguments[2], NULL, 10);
     uint64_t number = installed(engine, STORAGE_META);
     NEED(count_batches(engine) >= acknowledged);
+    NEED(count_batches(engine) >= installed(engine, STORAGE_LOCK));
+    NEED(installed(engine, STORAGE_LOCK) + 1 >= number);
     NEED(number == installed(engine, STORAGE_RAFT));
     NEED(number >= acknowledged / INSTALL_EVERY * INSTALL_EVERY);
     storage_close(engine);
