@@ -73,7 +73,7 @@ bool range_import_alone(struct slice body) {
 }
 
 static void take(struct range_replica *replica, const struct range_import *import) {
-    range_import_store_rows(replica, import->rows);
+    if (import->rows.len > 0) range_import_store_rows(replica, import->rows);
     replica->apply.state.last_commit_ts =
         max_u64(replica->apply.state.last_commit_ts, import->newest_ts);
     txn_apply_forget(replica->worker->apply.txn);

@@ -9,7 +9,7 @@
  *  E3  The history that it needs lies at or above the safe point. Each page checks that anew.
  *
  * The worker only looks for the interval in its effects. The disk pool reads the rows, from a
- * snapshot of the turn that has checked these rules. */
+ * snapshot of the turn that has checked these rules, or during a restore from the latest state. */
 #include "range/read/export_page.h"
 
 #include "base/memory.h"
@@ -32,6 +32,7 @@ struct export_read {
     struct range_export_page page;
     struct range_effect *effects; /* none: it scans */
     uint32_t effect_count;
+    uint64_t replica_id;
 };
 
 /* ---- admission ---- */
@@ -139,8 +140,21 @@ struct plan {
     bool known; /* the search has found all effects */
 };
 
+/* Without a snapshot, the scan has missed the rows of a replica that was removed meanwhile. */
+static void reply_if_sound(struct range_disk_read *base, struct range_replica *none) {
+    struct export_read *export = CONTAINER_OF(base, struct export_read, read.base);
+    const struct range_replica *replica = range_worker_find_any(base->job.worker, base->range_id);
+    bool kept = replica && replica->life == RANGE_ACTIVE &&
+                replica->replica_id == export->replica_id &&
+                range_descriptor_covers(&replica->descriptor, export->page.start, export->page.end);
+    if (export->read.unpinned && !kept)
+        export->read.reply =
+            (struct range_reply){.call_id = export->read.reply.call_id, .code = RANGE_REPLY_BUSY};
+    range_slow_read_reply(base, none);
+}
+
 static void submit(const struct range_pending *pending, const struct plan *plan) {
-    static const struct range_disk_read_type type = {run, range_slow_read_reply, free_read};
+    static const struct range_disk_read_type type = {run, reply_if_sound, free_read};
     struct range_replica *replica = pending->replica;
     const struct range_state *state = &replica->range_state;
     if (!range_slow_read_admit(replica->worker, pending->client, pending->call_id)) return;
@@ -151,7 +165,11 @@ static void submit(const struct range_pending *pending, const struct plan *plan)
     export->read.base.type = &type;
     export->read.base.parts = 1;
     export->read.reply = plan->reply;
+    export->replica_id = replica->replica_id;
     export->read.uncached = !plan->known;
+    /* A restore reads back what is complete. RocksDB would write each table a second time that is
+     * imported while a snapshot is open. */
+    export->read.unpinned = !plan->known && range_store_restoring(replica->worker->store);
     *page = plan->page;
     page->start = arena_copy(arena, page->start);
     page->end = arena_copy(arena, page->end);

@@ -53,8 +53,11 @@ static void open_cursor(struct scan *scan, struct cursor *cursor, enum storage_f
     const struct range_export_page *page = scan->page;
     struct buf begin = {0}, end = {0};
     mvcc_span_bounds(family, page->start, page->end, &begin, &end);
-    cursor->iterator = storage_iterator_new(page->reader.engine, page->reader.snapshot, family,
-                                            slice_from_buf(&begin), slice_from_buf(&end));
+    const struct storage_span span = {family, slice_from_buf(&begin), slice_from_buf(&end)};
+    const struct mvcc_reader *reader = &page->reader;
+    cursor->iterator = reader->snapshot ? storage_iterator_new(reader->engine, reader->snapshot,
+                                                               family, span.begin, span.end)
+                                        : storage_iterator_new_uncached(reader->engine, &span);
     cursor->head_bytes = family == STORAGE_META ? 1 : 0;
     if (family == STORAGE_META && page->start.len > 0 && page->from.id.len > 0) {
         buf_append(&begin, page->from.id);

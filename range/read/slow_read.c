@@ -19,8 +19,9 @@ void range_slow_read_submit(struct range_slow_read *read, struct range_replica *
     struct storage_engine *engine = replica->worker->store->engine;
     read->session = client->session;
     read->session->retain(read->session);
-    read->snapshot =
-        read->uncached ? storage_snapshot_new_uncached(engine) : storage_snapshot_new(engine);
+    if (!read->unpinned)
+        read->snapshot =
+            read->uncached ? storage_snapshot_new_uncached(engine) : storage_snapshot_new(engine);
     read->reader = (struct mvcc_reader){.engine = engine, .snapshot = read->snapshot};
     atomic_store(&read->base.bytes, read->arena.used_bytes);
     range_disk_submit_for_client(replica->worker, range_replica_id(replica), &read->base);

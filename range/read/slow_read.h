@@ -9,12 +9,13 @@
 /* Of its arena. Thousands may wait, and most have one short key. */
 #define RANGE_SLOW_READ_BLOCK_BYTES 1008U
 
-/* The owner sets `base`, `reply`, `arena` and `uncached`. */
+/* The owner sets `base`, `reply`, `arena`, `uncached` and `unpinned`. */
 struct range_slow_read {
     struct range_disk_read base;
     struct range_reply reply;
     struct arena arena; /* of the question, and of the reply */
     bool uncached;      /* it reads much, once, and must not displace what is cached */
+    bool unpinned;      /* it takes no snapshot, because the rows that it shows cannot change */
     struct range_session *session;
     struct storage_snapshot *snapshot;
     struct mvcc_reader reader; /* of the snapshot */

@@ -11,7 +11,11 @@
  *
  * Entries in a shared log are cut sooner, down to the last one that all followers have: keeping
  * them would take a row for each (storage/shared_log.h). So are large entries, of which a tail
- * would be as large as the range. */
+ * would be as large as the range.
+ *
+ * During a restore there is no tail, and a follower keeps nothing that it has applied. An import
+ * that outlives its memtable is written once more, and then by every compaction of the logs. The
+ * price is a snapshot for a replica that is behind when the leader changes. */
 #include "range/snapshot/internal.h"
 
 #include "base/assert.h"
@@ -51,12 +55,16 @@ static uint64_t index_above(const struct range_replica *replica, uint64_t kept) 
     return applied > kept ? applied - kept : 0;
 }
 
+static bool is_restoring(const struct range_replica *replica) {
+    return range_store_restoring(replica->worker->store);
+}
+
 /* A follower keeps what its leader keeps; the limits are the leader's business, but for the last.
  */
 static uint64_t target_of_follower(const struct range_replica *replica, uint64_t held) {
     uint64_t applied = replica->apply.state.applied.index;
     uint64_t dropped = raft_leader_truncated(replica->raft);
-    if (dropped > applied) dropped = applied;
+    if (dropped > applied || is_restoring(replica)) dropped = applied;
     return max_u64(dropped, index_above(replica, entries_within_limits(replica, held, true)));
 }
 
@@ -66,7 +74,8 @@ static uint64_t compaction_target(struct range_replica *replica, uint64_t held, 
     if (!replica->leads) return target_of_follower(replica, held);
     uint64_t free = raft_min_match(replica->raft);
     uint64_t snapshot_index = range_snapshot_lowest_index(replica);
-    uint64_t tail = index_above(replica, pressed ? 1 : range_compact_tail(replica));
+    uint64_t shortest_tail = is_restoring(replica) ? 0 : 1;
+    uint64_t tail = index_above(replica, pressed ? shortest_tail : range_compact_tail(replica));
     if (snapshot_index < free) free = snapshot_index;
     if (tail < free) free = tail;
     uint64_t forced = index_above(replica, entries_within_limits(replica, held, false));
@@ -87,6 +96,7 @@ static bool has_advanced(const struct range_replica *replica) {
 }
 
 static bool is_pressed(const struct range_replica *replica, uint64_t held) {
+    if (is_restoring(replica)) return held > 0;
     return held > 1 && (replica->log_bytes / held >= LARGE_ENTRY_BYTES ||
                         shared_log_wants_cut(&replica->host.log));
 }

@@ -4,7 +4,7 @@
 #include "range/import_message.h"
 #include "range/router/export.h"
 
-#define IMPORTS_MAX 4U
+#define IMPORTS_MAX 3U
 #define IMPORT_SLACK_BYTES 64U /* the headers of an import and of one row */
 #define SPANS_MAX 4U
 
@@ -106,10 +106,16 @@ static void complete_span(struct backup_fill *fill, struct slice end) {
     fill->open = (struct span){.start = buf_from_slice(end)};
 }
 
+/* A span ends with a batch where it can, since a few rows more would be a table of their own. */
+static bool is_full(const struct backup_fill *fill) {
+    uint64_t check_bytes = fill->state->config.check_bytes;
+    return fill->open.bytes >= (fill->batch.len == 0 ? check_bytes : 2 * check_bytes);
+}
+
 static void take_row(struct backup_fill *fill, const struct range_export_row *row) {
     const struct backup_restore_config *config = &fill->state->config;
     struct span *span = &fill->open;
-    if (span->bytes >= config->check_bytes && row->key.len <= TXN_KEY_BYTES_MAX &&
+    if (is_full(fill) && row->key.len <= TXN_KEY_BYTES_MAX &&
         !slice_equal(row->key, slice_from_buf(&fill->last_key)))
         complete_span(fill, row->key);
     size_t bytes = row->key.len + row->id.len + row->value.len;
@@ -161,6 +167,14 @@ static bool read_back(struct backup_fill *fill, struct span *span) {
     return progress == ROUTER_EXPORT_DONE;
 }
 
+/* A leader cuts its log only when it applies an entry, so a full range gets one without rows. */
+static void let_logs_go(struct backup_fill *fill, const struct span *span) {
+    const struct backup_send nothing = {.op = ROUTER_IMPORT,
+                                        .start = slice_from_buf(&span->start),
+                                        .end = slice_from_buf(&span->end)};
+    backup_sender_add(fill->sender, &nothing);
+}
+
 static void judge_first(struct backup_fill *fill) {
     struct backup_restore_report *report = &fill->state->report;
     struct span *span = &fill->spans[0];
@@ -173,7 +187,10 @@ static void judge_first(struct backup_fill *fill) {
     report->keys += span->keys;
     report->records += span->records;
     report->row_bytes += span->bytes;
-    if (!fill->imports) report->kept_bytes += span->bytes;
+    if (fill->imports)
+        let_logs_go(fill, span);
+    else
+        report->kept_bytes += span->bytes;
     span_done(span);
     memmove(span, span + 1, --fill->span_count * sizeof *span);
     fill->state->due_us = fill->state->now_us; /* there is room for another span */

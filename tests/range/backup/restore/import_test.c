@@ -65,24 +65,37 @@ Test(range_import, refuses_what_the_range_could_not_read_or_does_not_hold) {
         SOLO_EXPECT(solo_ask(import_of(rows[i], false)), RANGE_REPLY_INVALID);
 }
 
-Test(range_import, an_entry_with_keys_of_another_range_is_void) {
-    start();
+static void apply_unchecked(struct range_export_row row) {
     struct buf entry = {0};
     encode_u8(&entry, RANGE_ENTRY_VERSION);
     encode_u8(&entry, RANGE_ENTRY_IMPORT);
-    buf_append(&entry, import_of(put("x"), false).import);
+    buf_append(&entry, import_of(row, false).import);
     solo_propose(SOLO_MIDDLE, solo_keep(&entry));
     solo_settle();
+}
+
+Test(range_import, an_entry_with_keys_of_another_range_is_void) {
+    start();
+    apply_unchecked(put("x"));
     cr_assert_not(is_stored("x"));
+}
+
+Test(range_import, a_restore_leaves_no_rows_in_the_log) {
+    start();
+    const struct range_apply_state *state = &solo_replica(SOLO_MIDDLE)->applied;
+    SOLO_EXPECT(solo_ask(import_of(put("h"), false)), RANGE_REPLY_OK);
+    uint64_t first_import = state->applied.index;
+    SOLO_EXPECT(solo_ask(import_of(put("i"), false)), RANGE_REPLY_OK);
+    cr_assert_geq(state->truncated.index, first_import);
 }
 
 Test(range_import, large_entries_do_not_stay_in_the_log) {
     static const uint8_t value[256U << 10];
-    start();
+    solo_start();
     for (unsigned key = 0; key < 8; key++) {
         struct range_export_row row = put(solo_key('h', key));
         row.value = slice_make(value, sizeof(value));
-        SOLO_EXPECT(solo_ask(import_of(row, false)), RANGE_REPLY_OK);
+        apply_unchecked(row);
     }
     const struct range_apply_state *state = &solo_replica(SOLO_MIDDLE)->applied;
     cr_assert_leq(state->applied.index - state->truncated.index, 2);
