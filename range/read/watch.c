@@ -334,7 +334,8 @@ void range_watch_closed(struct range_pending *pending) {
         else if (!refuse_locked(&look))
             answer_seen(&look, pending->at);
     }
-    worker->reads->steps += 1 + look.steps;
+    /* Like any read, it may pass its steps by the last row, and is charged for no more. */
+    worker->reads->steps += min_u64(1 + look.steps, range_read_steps_max(worker));
 }
 
 void range_watch_refuse_all(struct range_replica *replica, enum range_reply_code code) {
