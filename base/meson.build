@@ -10,6 +10,7 @@ base_sources = files(
   'memory.c',
   'pace.c',
   'payload.c',
+  'printable.c',
   'prng.c',
   'slice.c',
   'status.c',
