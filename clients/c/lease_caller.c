@@ -4,12 +4,15 @@
 #include "base/prng.h"
 #include "rpc/grpc/client.h"
 
+#include "rpc/security/login/login.h"
+
 #define LOOK_US 20000U /* for an interruption */
 #define RETRY_PAUSE_US 50000U
 
 struct attempt {
     struct library_lease_caller *caller;
     bool ended;
+    uint64_t login; /* the generation of its token */
     enum router_code code;
 };
 
@@ -20,7 +23,14 @@ static bool is_interrupted(const struct library_lease_caller *caller,
 
 /* ---- at a router ---- */
 
-static enum router_code code_of(enum rpc_code code) {
+static bool gets_new_token(const struct attempt *attempt) {
+    struct rpc_login *login = rpc_loop_login(attempt->caller->loop);
+    rpc_login_rejected(login, attempt->login);
+    return rpc_login_overdue(login) || rpc_login_generation(login) != attempt->login;
+}
+
+static enum router_code code_of(const struct attempt *attempt, enum rpc_code code) {
+    if (code == RPC_UNAUTHENTICATED && gets_new_token(attempt)) return ROUTER_UNAVAILABLE;
     if (code == RPC_OK) return ROUTER_OK;
     if (code == RPC_INVALID_ARGUMENT || code == RPC_UNIMPLEMENTED) return ROUTER_INVALID;
     if (code == RPC_PERMISSION_DENIED || code == RPC_UNAUTHENTICATED) return ROUTER_DENIED;
@@ -31,7 +41,7 @@ static void on_answer(void *ctx, const struct rpc_status *status, struct slice b
     struct attempt *attempt = ctx;
     struct library_lease_caller *caller = attempt->caller;
     attempt->ended = true;
-    attempt->code = code_of(status->code);
+    attempt->code = code_of(attempt, status->code);
     buf_assign(&caller->text, status->text);
     if (status->code == RPC_UNIMPLEMENTED)
         buf_printf(&caller->text, "; upgrade the cluster to use leases");
@@ -68,6 +78,7 @@ static void try_router(struct attempt *attempt, const struct library_lease_call 
     struct library_lease_caller *caller = attempt->caller;
     const struct rpc_call_options options = {.timeout_us = timeout_us};
     if (!caller->connection) connect_in_turn(caller);
+    attempt->login = rpc_login_generation(rpc_loop_login(caller->loop));
     rpc_client_call(caller->connection, kv_lease_method(call->request.op),
                     kv_lease_pack(&caller->arena, &call->request), &options, on_answer, attempt);
     while (!attempt->ended && !is_interrupted(caller, call))

@@ -226,6 +226,8 @@ enum rpc_failover_verdict rpc_failover_end(struct rpc_failover *failover,
     }
     take_pulse(failover);
     if (failover->stalled) return excuse(failover);
+    if (status->code == RPC_UNAUTHENTICATED)
+        rpc_login_rejected(rpc_loop_login(failover->loop), failover->login);
     const struct rpc_status overdue = {RPC_UNAVAILABLE, SLICE_LITERAL(TOKEN_OVERDUE)};
     if (status->code == RPC_UNAUTHENTICATED && rpc_login_overdue(rpc_loop_login(failover->loop)))
         status = &overdue;

@@ -74,6 +74,7 @@ static uint64_t hear_response(struct rpc_login *login, struct slice bytes) {
 
 static void answered(void *ctx, const struct rpc_status *status, struct slice bytes) {
     struct rpc_login *login = ctx;
+    login->asking = false;
     if (login->closing) return;
     uint64_t pause_us =
         status->code == RPC_OK ? hear_response(login, bytes) : hear_failure(login, status);
@@ -86,8 +87,15 @@ static void attempt(struct rpc_timer *timer) {
     Flotilla__V1__LoginRequest request = FLOTILLA__V1__LOGIN_REQUEST__INIT;
     request.user = (char *)login->user.data;
     request.password = rpc_bytes_from_slice(slice_from_secret(&login->password));
+    login->asking = true;
     rpc_client_call_message(rpc_failover_begin(login->servers), LOGIN_METHOD, &request.base,
                             &options, answered, login);
+}
+
+static void hasten(struct rpc_task *task) {
+    struct rpc_login *login = CONTAINER_OF(task, struct rpc_login, hasten);
+    if (!login->closing && !login->asking)
+        rpc_timer_start(login->loop, &login->timer, rpc_loop_now_us(login->loop));
 }
 
 static void *run(void *loop) {
@@ -122,6 +130,7 @@ enum status rpc_login_new(const struct rpc_login_config *config, struct buf *err
     login->user = buf_from_slice(slice_make(config->user, strlen(config->user) + 1));
     login->password = secret_from_slice(config->password);
     login->timer.fire = attempt;
+    login->hasten.run = hasten;
     ASSERT(pthread_mutex_init(&login->mutex, NULL) == 0);
     login->loop = rpc_loop_new();
     rpc_loop_take_tls(login->loop, rpc_tls_copy(config->tls));

@@ -31,6 +31,10 @@ uint64_t rpc_login_generation(const struct rpc_login *login);
  * of the token is not final. Ask this before the generation. False for NULL. */
 bool rpc_login_overdue(const struct rpc_login *login);
 
+/* A server has refused the token of this generation. It may be revoked while the password holds, so
+ * it becomes overdue, unless that was tried in the last seconds. Nothing for NULL. */
+void rpc_login_rejected(struct rpc_login *login, uint64_t generation);
+
 /* Inside rpc/: adds the header `authorization`. Nothing for NULL. */
 struct rpc_handshake_metadata;
 void rpc_login_write(struct rpc_login *login, struct rpc_handshake_metadata *metadata);

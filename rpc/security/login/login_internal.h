@@ -16,7 +16,10 @@ struct rpc_login {
     struct rpc_timer timer;
     struct rpc_failover *servers;
     bool decided; /* a server has checked the password */
+    bool asking;  /* a login is under way */
     bool closing;
+    struct rpc_task hasten;          /* logs in at once */
+    _Atomic uint64_t hasten_from_us; /* an earlier rejection is final */
 
     pthread_mutex_t mutex; /* of the token */
     struct secret token;

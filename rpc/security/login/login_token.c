@@ -4,12 +4,26 @@
 #include "rpc/grpc/core.h"
 #include "rpc/security/login/login_internal.h"
 
+#define HASTEN_PAUSE_US 5000000U
+
 uint64_t rpc_login_generation(const struct rpc_login *login) {
     return login ? atomic_load(&login->generation) : 0;
 }
 
 bool rpc_login_overdue(const struct rpc_login *login) {
     return login && rpc_loop_now_us(login->loop) >= atomic_load(&login->renewal_us);
+}
+
+void rpc_login_rejected(struct rpc_login *login, uint64_t generation) {
+    if (!login) return;
+    uint64_t now_us = rpc_loop_now_us(login->loop);
+    uint64_t renewal_us = atomic_load(&login->renewal_us);
+    if (renewal_us == UINT64_MAX || renewal_us <= now_us ||
+        generation != rpc_login_generation(login) || now_us < atomic_load(&login->hasten_from_us) ||
+        !atomic_compare_exchange_strong(&login->renewal_us, &renewal_us, now_us))
+        return;
+    atomic_store(&login->hasten_from_us, now_us + HASTEN_PAUSE_US);
+    rpc_loop_post(login->loop, &login->hasten);
 }
 
 void rpc_login_write(struct rpc_login *login, struct rpc_handshake_metadata *metadata) {

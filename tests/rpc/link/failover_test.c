@@ -548,6 +548,8 @@ Test(rpc_failover, a_server_may_take_longer_than_a_turn_to_answer_a_login) {
 static enum rpc_failover_verdict deny_token(bool meanwhile) {
     const char *address = serve((struct script){"router:", .brief_tokens = meanwhile});
     struct rpc_login *login = logged_in_at(address);
+    rpc_login_rejected(login, 1); /* the first rejection only brings a new token */
+    ECHO_WAIT(loop, rpc_login_generation(login) > 1 && !rpc_login_overdue(login));
     struct rpc_failover *failover = rpc_failover_new(loop, address, "a router");
     rpc_channel_unref(rpc_client_channel(rpc_failover_begin(failover), KV_PIPE)); /* as a call */
     uint64_t shown = rpc_login_generation(login);
