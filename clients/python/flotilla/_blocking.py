@@ -1,0 +1,206 @@
+"""The blocking form. Each class hands its calls to its twin for asyncio, in the background."""
+
+import functools
+import inspect
+import os
+from collections.abc import Callable, Coroutine, Iterable
+from typing import Any, Concatenate, ParamSpec, TypeVar
+
+from ._background import background, run
+from ._client import AsyncClient
+from ._leases import AsyncLease, AsyncLock
+from ._reads import AsyncScan
+from ._runs import Runs
+from ._transaction import AsyncTransaction, Attempt, BufferedWrites
+from ._values import Committed, Data, Event, Row, T
+from ._watch import AsyncWatch
+from ._writes import Step
+
+P = ParamSpec("P")
+U = TypeVar("U")
+
+
+def blocking(method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]
+             ) -> Callable[Concatenate[Any, P], T]:
+    @functools.wraps(method)
+    def call(self: Any, /, *arguments: P.args, **options: P.kwargs) -> T:
+        return run(method(self._twin, *arguments, **options))
+    return call
+
+
+def wrapping(method: Callable[Concatenate[Any, P], T],
+             wrap: Callable[[T], U]) -> Callable[Concatenate[Any, P], U]:
+    @functools.wraps(method)
+    def call(self: Any, /, *arguments: P.args, **options: P.kwargs) -> U:
+        return wrap(method(self._twin, *arguments, **options))
+    return call
+
+
+class Scan:
+    """The rows of a scan, in order. After an error, iterating again goes on where it stopped."""
+
+    def __init__(self, twin: AsyncScan) -> None:
+        self._twin = twin
+
+    @property
+    def version(self) -> int:
+        """Of the snapshot, from the first row or the end on. Watch `after` it."""
+        return self._twin.version
+
+    def __iter__(self) -> "Scan":
+        return self
+
+    def __next__(self) -> Row:
+        if not self._twin._rows and not run(self._twin._fill()):
+            raise StopIteration
+        return self._twin._rows.popleft()
+
+
+class Watch:
+    """Each change of each key, once and in order. It reconnects for as long as it takes. Use it in
+    `with`, or `close` it, which any thread may do."""
+
+    def __init__(self, twin: AsyncWatch) -> None:
+        self._twin = run(twin.__aenter__())
+
+    @property
+    def progress(self) -> int:
+        """Every event up to this version was delivered, so a later watch can go on `after` it."""
+        return self._twin.progress
+
+    close = blocking(AsyncWatch.close)
+
+    def __enter__(self) -> "Watch":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def __iter__(self) -> "Watch":
+        return self
+
+    def __next__(self) -> Event:
+        if self._twin._closed or (not self._twin._events and not run(self._twin._fill())):
+            raise StopIteration
+        return self._twin._events.popleft()
+
+
+class Lease:
+    """Keys that are written with `lease=lease.id` are deleted when it ends. As a context manager,
+    it is revoked at the end of the block."""
+
+    def __init__(self, twin: AsyncLease) -> None:
+        self._twin, self.id, self.ttl = twin, twin.id, twin.ttl
+
+    @property
+    def alive(self) -> bool:
+        """False once it has ended, or while its renewal is overdue."""
+        return self._twin.alive
+
+    renew = blocking(AsyncLease.renew)
+    time_to_live = blocking(AsyncLease.time_to_live)
+    revoke = blocking(AsyncLease.revoke)
+
+    def __enter__(self) -> "Lease":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        run(self._twin.__aexit__())
+
+
+class Lock:
+    """It is held inside `with`. A holder that pauses can lose it unawares, so use `guard`."""
+
+    def __init__(self, twin: AsyncLock) -> None:
+        self._twin = twin
+
+    @property
+    def token(self) -> int:
+        """For fencing in other systems: each holder has a greater one."""
+        return self._twin.token
+
+    @property
+    def held(self) -> bool:
+        """Whether its lease is alive."""
+        return self._twin.held
+
+    @property
+    def guard(self) -> Step:
+        """Refuses a write once the lock is lost."""
+        return self._twin.guard
+
+    def __enter__(self) -> "Lock":
+        run(self._twin.__aenter__())
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        run(self._twin.__aexit__())
+
+
+class Transaction(BufferedWrites):
+    """Reads see one snapshot, and the transaction's own writes. Writes wait for the commit."""
+
+    def __init__(self, attempt: Attempt) -> None:
+        super().__init__(attempt)
+        self._twin = AsyncTransaction(attempt)
+
+    get = blocking(AsyncTransaction.get)
+    get_many = blocking(AsyncTransaction.get_many)
+    scan = wrapping(AsyncTransaction.scan, Scan)
+
+
+class Client:
+    """A blocking client, which all threads can share. It connects when needed.
+
+    `addresses` of routers or nodes are tried in turn; the default is $FLOTILLA_ROUTER, or else
+    127.0.0.1:7000. `certs_dir` or $FLOTILLA_CERTS_DIR turns on TLS, and `user` logs in by password.
+    `insecure` allows plaintext beyond loopback. A call retries for `timeout` seconds."""
+
+    def __init__(self, addresses: str | Iterable[str] | None = None, *,
+                 certs_dir: str | os.PathLike[str] | None = None, user: str | None = None,
+                 password: Data | None = None, insecure: bool = False, timeout: float = 15) -> None:
+        self._twin = AsyncClient(addresses, certs_dir=certs_dir, user=user, password=password,
+                                 insecure=insecure, timeout=timeout)
+
+    def __enter__(self) -> "Client":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    close = blocking(AsyncClient.close)
+    get = blocking(AsyncClient.get)
+    get_many = blocking(AsyncClient.get_many)
+    scan = wrapping(AsyncClient.scan, Scan)
+    watch = wrapping(AsyncClient.watch, Watch)
+    write = blocking(AsyncClient.write)
+    put = blocking(AsyncClient.put)
+    delete = blocking(AsyncClient.delete)
+    lock = wrapping(AsyncClient.lock, Lock)
+    hold = blocking(AsyncClient.hold)
+    confirm = blocking(AsyncClient.confirm)
+    release = blocking(AsyncClient.release)
+
+    def lease(self, ttl: float, *, keep_alive: bool = True) -> Lease:
+        """Grants a lease that ends `ttl` seconds after its last renewal; at least 1."""
+        return Lease(run(self._twin.lease(ttl, keep_alive=keep_alive)))
+
+    def transact(self, function: Callable[[Transaction], T], *, request_id: Data | None = None,
+                 read_only: bool = False, timeout: float | None = None) -> Committed[T]:
+        """As AsyncClient.transact. The function runs on the calling thread."""
+        runs = Runs[T](self._twin._session, request_id, timeout, read_only)
+        while True:
+            attempt = runs.begin()
+            try:
+                value = function(Transaction(attempt))
+                if inspect.isawaitable(value) or inspect.isgenerator(value):
+                    raise TypeError("the function must do its work before it returns; use "
+                                    "AsyncClient for a coroutine, and list() for a generator")
+            except Exception as error:
+                committed = run(runs.raised(attempt, error))
+            else:
+                committed = run(runs.returned(attempt, value))
+            finally:
+                background().loop.call_soon_threadsafe(attempt.close)
+            if committed:
+                return committed

@@ -1,0 +1,175 @@
+"""The calls of a client."""
+
+import os
+import pathlib
+from collections.abc import Awaitable, Callable, Iterable
+
+from . import _leases as leases
+from . import _writes as writes
+from ._errors import Invalid, Refused, Unknown
+from ._reads import AsyncScan, Mode, get_all, row_of, to_mode
+from ._runs import Runs
+from ._server import Identity, Server
+from ._session import Session
+from ._transaction import AsyncTransaction
+from ._values import Committed, Data, Hold, Row, T, Written, to_bytes, to_int64, to_span
+from ._watch import AsyncWatch
+from .v1 import kv_pb2 as kv
+
+
+class AsyncClient:
+    """A client for asyncio, which all tasks of one event loop can share. It connects when needed.
+
+    `addresses` of routers or nodes are tried in turn; the default is $FLOTILLA_ROUTER, or else
+    127.0.0.1:7000. `certs_dir` or $FLOTILLA_CERTS_DIR turns on TLS, and `user` logs in by password.
+    `insecure` allows plaintext beyond loopback. A call retries for `timeout` seconds."""
+
+    def __init__(self, addresses: str | Iterable[str] | None = None, *,
+                 certs_dir: str | os.PathLike[str] | None = None, user: str | None = None,
+                 password: Data | None = None, insecure: bool = False, timeout: float = 15) -> None:
+        if addresses is None:
+            addresses = os.environ.get("FLOTILLA_ROUTER") or "127.0.0.1:7000"
+        if certs_dir is None:
+            certs_dir = os.environ.get("FLOTILLA_CERTS_DIR")
+        if (user is not None or password is not None) and not (user and password and certs_dir):
+            raise Invalid("a login needs user, password, and certs_dir with ca.crt")
+        directory = pathlib.Path(certs_dir).expanduser().absolute() if certs_dir else None
+        identity = Identity(directory, user, to_bytes(password or b""))
+        identity.read_tls()
+        listed = addresses if isinstance(addresses, str) else ",".join(addresses)
+        self._session = Session([Server(address.strip(), identity, insecure)
+                                 for address in listed.split(",")], timeout)
+
+    async def close(self) -> None:
+        """Ends all calls and renewals. Leases are left to expire."""
+        await self._session.close()
+
+    async def __aenter__(self) -> "AsyncClient":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    # ---- reads ----
+
+    def _read(self, call: kv.PipeCall, timeout: float | None) -> Awaitable[kv.PipeReply]:
+        return self._session.piped(call, self._session.reading(timeout))
+
+    async def get(self, key: Data, *, at: int = 0, mode: Mode = "linearizable",
+                  timeout: float | None = None) -> Row | None:
+        """The key's row, or None: now, or as of the version `at`."""
+        request = kv.GetRequest(key=to_bytes(key), at=to_int64(at), mode=to_mode(mode))
+        return row_of(request.key, (await self._read(kv.PipeCall(get=request), timeout)).get)
+
+    async def get_many(self, keys: Iterable[Data], *, at: int = 0,
+                       timeout: float | None = None) -> list[Row | None]:
+        """The row or None for each of up to 10,000 keys, all as of one moment."""
+        return await get_all(keys, lambda rest, as_of: self._read(kv.PipeCall(
+            batch_get=kv.BatchGetRequest(keys=rest, at=as_of or to_int64(at))), timeout))
+
+    def scan(self, prefix: Data | None = None, *, start: Data | None = None,
+             end: Data | None = None, limit: int | None = None, reverse: bool = False,
+             keys_only: bool = False, at: int = 0, mode: Mode = "snapshot",
+             timeout: float | None = None) -> AsyncScan:
+        """The rows with a prefix, or from `start` up to but not including `end`, as of one moment.
+        `timeout` applies to each page."""
+        first, last = to_span(prefix, start, end)
+        request = kv.ScanRequest(start=first, end=last, reverse=reverse, keys_only=keys_only,
+                                 at=to_int64(at), mode=to_mode(mode))
+        return AsyncScan(request, limit, lambda page: self._read(kv.PipeCall(scan=page), timeout))
+
+    def watch(self, prefix: Data | None = None, *, start: Data | None = None,
+              end: Data | None = None, after: int = 0, ordered: bool = False,
+              previous_values: bool = False) -> AsyncWatch:
+        """The changes from now on, or `after` a version. `ordered` sorts all keys by version."""
+        first, last = to_span(prefix, start, end)
+        return AsyncWatch(self._session, kv.WatchRequest(
+            intervals=[kv.Interval(start=first, end=last)], after=to_int64(after), ordered=ordered,
+            previous_values=previous_values))
+
+    # ---- writes ----
+
+    async def write(self, *steps: writes.Step, request_id: Data | None = None,
+                    lease: int | None = None, timeout: float | None = None) -> Written:
+        """Checks all guards and applies all operations in order, atomically and once.
+
+        Give a `request_id`, such as an order number, if you may repeat the call yourself. The keys
+        of its puts end with `lease`. Raises Refused, NotDone or Unknown."""
+        request = writes.write_request(steps, request_id)
+        if lease is not None:
+            leased = kv.LeaseRequest(id=to_int64(lease), write=request)
+            return (await leases.write(self._session, "WriteWithLease", leased, timeout))[0]
+        reply = await self._session.piped(kv.PipeCall(write=request),
+                                          self._session.writing(timeout, request.request_id))
+        return writes.written(request, reply.write)
+
+    async def put(self, key: Data, value: Data, *, request_id: Data | None = None,
+                  lease: int | None = None, timeout: float | None = None) -> Written:
+        """A write that sets one key."""
+        return await self.write(writes.put(key, value), request_id=request_id, lease=lease,
+                                timeout=timeout)
+
+    async def delete(self, key: Data, *, request_id: Data | None = None,
+                     timeout: float | None = None) -> Written:
+        """A write that removes one key."""
+        return await self.write(writes.delete(key), request_id=request_id, timeout=timeout)
+
+    async def transact(self, function: Callable[[AsyncTransaction], Awaitable[T]], *,
+                       request_id: Data | None = None, read_only: bool = False,
+                       timeout: float | None = None) -> Committed[T]:
+        """Runs the function in a strictly serializable transaction, and commits once.
+
+        It runs again after a conflict or a failure, so it should have no other effects. Its
+        exception rolls back and is passed on, unless an earlier call with `request_id` has
+        committed. Settling a lost commit can take another `timeout`."""
+        runs = Runs[T](self._session, request_id, timeout, read_only)
+        while True:
+            attempt = runs.begin()
+            try:
+                value = await function(AsyncTransaction(attempt))
+            except Exception as error:
+                committed = await runs.raised(attempt, error)
+            else:
+                committed = await runs.returned(attempt, value)
+            finally:
+                attempt.close()
+            if committed:
+                return committed
+
+    # ---- leases, locks and holds ----
+
+    async def lease(self, ttl: float, *, keep_alive: bool = True) -> leases.AsyncLease:
+        """Grants a lease that ends `ttl` seconds after its last renewal; at least 1."""
+        return await leases.AsyncLease(self._session, ttl)._grant(keep_alive)
+
+    def lock(self, key: Data, value: Data = b"", *, ttl: float = 10,
+             wait: float | None = None) -> leases.AsyncLock:
+        """A context manager that holds the key under a lease. It raises Conflict if another client
+        still has the key after `wait` seconds."""
+        return leases.AsyncLock(self._session, to_bytes(key), to_bytes(value), ttl, wait)
+
+    async def hold(self, *steps: writes.Step, ttl: float, request_id: Data | None = None,
+                   timeout: float | None = None) -> Hold:
+        """A write whose adds are undone after `ttl` seconds, unless it is confirmed first."""
+        request = kv.LeaseRequest(ttl_ms=leases.to_ttl_ms(ttl),
+                                  write=writes.write_request(steps, request_id))
+        done, hold = await leases.write(self._session, "ReserveHold", request, timeout)
+        return Hold(done.version, done.numbers, done.replayed, hold)
+
+    async def confirm(self, hold: int, *steps: writes.Step, request_id: Data | None = None,
+                      timeout: float | None = None) -> Written:
+        """Keeps the adds of the hold with this id, atomically with the steps. Raises Refused if it
+        has lapsed, or was released, or was confirmed under another request id."""
+        request = kv.LeaseRequest(id=to_int64(hold), write=writes.write_request(steps, request_id))
+        return (await leases.write(self._session, "ConfirmHold", request, timeout))[0]
+
+    async def release(self, hold: int, *, timeout: float | None = None) -> None:
+        """Undoes the adds of the hold with this id now. Raises Refused if it has ended."""
+        request, attempts = kv.LeaseRequest(id=to_int64(hold)), self._session.writing(timeout)
+        try:
+            answer = await leases.ask(self._session, "ReleaseHold", request, attempts)
+        except Refused:
+            if attempts.in_doubt:
+                raise Unknown("the hold has ended, perhaps by this call") from None
+            raise
+        writes.written(request.write, answer.write)

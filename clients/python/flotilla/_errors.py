@@ -1,0 +1,55 @@
+"""The three ways in which a call can fail: Refused, NotDone and Unknown."""
+
+
+class Error(Exception):
+    """Any failure. It includes Unknown, so it does not mean that nothing was written."""
+
+
+class Refused(Error):
+    """The write was not applied, and never will be under its request id.
+
+    `reason` is "guard", "exists", "bound", "not_a_number", "overflow", "request_id_reused", "work",
+    "too_old", or "ended" for a lease or a hold. After "bound", `number` is what the key of a write
+    holds."""
+
+    def __init__(self, text: str, reason: str = "", key: bytes | None = None,
+                 number: int | None = None) -> None:
+        super().__init__(text)
+        self.reason, self.key, self.number = reason, key, number
+
+
+class Unknown(Error):
+    """The write may have been applied, or may still be. Repeat the call with `request_id`."""
+
+    def __init__(self, text: str, request_id: bytes | None = None) -> None:
+        super().__init__(text)
+        self.request_id = request_id
+
+
+class NotDone(Error):
+    """This call changed nothing. An earlier call with the same request id may have."""
+
+
+class Unavailable(NotDone):
+    """The cluster did not serve the call in time."""
+
+
+class Conflict(NotDone):
+    """Other clients kept changing what a transaction read, or kept a lock, until time ran out."""
+
+
+class Denied(NotDone):
+    """The login has failed, or a permission is missing."""
+
+
+class Invalid(NotDone, ValueError):
+    """The call is malformed or exceeds a limit."""
+
+
+class Compacted(NotDone):
+    """The history that a watch needs is gone. Scan the keys, and watch after the scan's version."""
+
+
+def unknown(why: object, request_id: bytes | None) -> Unknown:
+    how = f" with request_id={request_id!r}" if request_id else ""
+    return Unknown(f"the outcome is unknown; repeat the call{how}: {why}", request_id)

@@ -1,0 +1,184 @@
+"""Leases that renew themselves, and locks on top of them."""
+
+import asyncio
+import contextlib
+import logging
+import math
+import time
+
+from ._errors import Compacted, Conflict, Error, Refused, Unavailable
+from ._session import Attempts, Session
+from ._values import Written, to_seconds
+from ._watch import AsyncWatch
+from ._writes import if_absent, if_version, put, write_request, written
+from .v1 import kv_pb2 as kv
+
+log = logging.getLogger("flotilla")
+
+
+def to_ttl_ms(ttl: float) -> int:
+    return math.ceil(to_seconds(ttl) * 1000)
+
+
+async def ask(session: Session, method: str, request: kv.LeaseRequest,
+              attempts: Attempts) -> kv.LeaseResponse:
+    answer: kv.LeaseResponse = kv.LeaseResponse.FromString(
+        await session.unary(method, request.SerializeToString(), attempts))
+    if answer.result == kv.LeaseResponse.NOT_FOUND:
+        what = "hold" if method.endswith("Hold") else "lease"
+        raise Refused(f"the {what} has ended, or never existed", "ended")
+    if answer.result == kv.LeaseResponse.EXISTS:
+        raise Refused("another hold has this request id; choose a new one", "request_id_reused")
+    return answer
+
+
+async def write(session: Session, method: str, request: kv.LeaseRequest,
+                timeout: float | None) -> tuple[Written, int]:
+    """Also returns the id of the lease or the hold."""
+    answer = await ask(session, method, request, session.writing(timeout, request.write.request_id))
+    return written(request.write, answer.write), answer.lease.id
+
+
+class AsyncLease:
+    """Keys that are written with `lease=lease.id` are deleted when it ends. As a context manager,
+    it is revoked at the end of the block."""
+
+    def __init__(self, session: Session, ttl: float) -> None:
+        self.id, self.ttl = 0, ttl
+        self._session = session
+        self._until = 0.0
+        self._ended = False
+        self._renewer: asyncio.Task[None] | None = None
+
+    @property
+    def alive(self) -> bool:
+        """False once it has ended, or while its renewal is overdue."""
+        return not self._ended and time.monotonic() < self._until
+
+    async def renew(self, *, timeout: float | None = None) -> None:
+        """Restarts its time to live. Raises Refused if it has ended."""
+        until = time.monotonic() + self.ttl
+        await self._ask("RenewLease", self._session.reading(timeout))
+        self._until = max(self._until, until)
+
+    async def time_to_live(self, *, timeout: float | None = None) -> float:
+        """The seconds that are left. Raises Refused if it has ended."""
+        return (await self._ask("GetLease", self._session.reading(timeout))).lease.left_ms / 1000
+
+    async def revoke(self, *, timeout: float | None = None) -> None:
+        """Ends it and deletes its keys, unless that has already happened."""
+        self._ended = True
+        if self._renewer:
+            self._renewer.cancel()
+        with contextlib.suppress(Refused):
+            await self._ask("RevokeLease", self._session.writing(timeout))
+
+    async def __aenter__(self) -> "AsyncLease":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        # An error from here would pass for the outcome of the block's last write.
+        try:
+            await self.revoke(timeout=min(self.ttl, self._session.timeout_s(None)))
+        except Error as error:
+            log.warning("lease %d is left to expire: %s", self.id, error)
+
+    async def _grant(self, keep_alive: bool) -> "AsyncLease":
+        """One that is granted twice does no harm: the other expires."""
+        request = kv.LeaseRequest(ttl_ms=to_ttl_ms(self.ttl))
+        self._until = time.monotonic() + self.ttl
+        answer = await ask(self._session, "GrantLease", request, self._session.reading(None))
+        self.id = answer.lease.id
+        if self._until - time.monotonic() < self.ttl / 2:  # the grant had to fail over
+            await self.renew()
+        if keep_alive:
+            self._renewer = self._session.spawn(self._keep_alive())
+        return self
+
+    async def _ask(self, method: str, attempts: Attempts) -> kv.LeaseResponse:
+        try:
+            return await ask(self._session, method, kv.LeaseRequest(id=self.id), attempts)
+        except Refused:
+            self._ended = True
+            raise
+
+    async def _keep_alive(self) -> None:
+        while True:
+            await asyncio.sleep(max(0, self._until - time.monotonic() - self.ttl * 2 / 3))
+            try:
+                await self.renew(timeout=self.ttl * 2 / 3)
+            except Unavailable as error:
+                log.warning("lease %d is overdue: %s", self.id, error)
+                await asyncio.sleep(0.1)
+            except Error as error:
+                log.warning("lease %d is lost: %s", self.id, error)
+                return
+
+
+class AsyncLock:
+    """It is held inside `async with`. A holder that pauses can lose it unawares, so add `guard` to
+    its writes, or give `token` to another system: each holder has a greater one."""
+
+    def __init__(self, session: Session, key: bytes, value: bytes, ttl: float,
+                 wait: float | None) -> None:
+        self.token = 0
+        self._session, self._key, self._value = session, key, value
+        self._ttl, self._wait = ttl, math.inf if wait is None else wait
+        self._lease: AsyncLease | None = None
+
+    @property
+    def held(self) -> bool:
+        """Whether its lease is alive."""
+        return self._lease is not None and self._lease.alive
+
+    @property
+    def guard(self) -> kv.Guard:
+        """Refuses a write once the lock is lost."""
+        if not self.token:
+            raise RuntimeError("the lock was never taken; use it in a `with` statement")
+        return if_version(self._key, self.token)
+
+    async def __aenter__(self) -> "AsyncLock":
+        deadline = time.monotonic() + self._wait
+        lease = await AsyncLease(self._session, self._ttl)._grant(keep_alive=True)
+        try:
+            while not (token := await self._try(lease)):
+                if time.monotonic() >= deadline:
+                    raise Conflict(f"{self._key!r} is still locked after {self._wait} s")
+                with contextlib.suppress(TimeoutError, Compacted):
+                    async with asyncio.timeout(min(deadline - time.monotonic(), self._ttl)):
+                        await self._await_release()
+        except BaseException:
+            await lease.__aexit__()
+            raise
+        self.token, self._lease = token, lease
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        if self._lease:
+            await self._lease.__aexit__()
+
+    async def _try(self, lease: AsyncLease) -> int:
+        steps = if_absent(self._key), put(self._key, self._value)
+        request = kv.LeaseRequest(id=lease.id, write=write_request(steps, None))
+        try:
+            # A put that stays in doubt ends with the lease, so it counts as not done.
+            answer = await ask(self._session, "WriteWithLease", request,
+                               self._session.reading(None))
+            return written(request.write, answer.write).version
+        except Refused as refused:
+            if refused.reason != "guard":
+                raise
+            return 0
+
+    async def _await_release(self) -> None:
+        call = kv.PipeCall(get=kv.GetRequest(key=self._key, mode=kv.READ_MODE_SNAPSHOT))
+        holder = (await self._session.piped(call, self._session.reading(None))).get
+        if not holder.found:
+            return
+        request = kv.WatchRequest(intervals=[kv.Interval(start=self._key, end=self._key + b"\0")],
+                                  after=holder.as_of)
+        async with AsyncWatch(self._session, request) as events:
+            async for event in events:
+                if event.deleted:
+                    return

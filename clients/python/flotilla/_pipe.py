@@ -1,0 +1,99 @@
+"""Concurrent calls share one stream, and those that wait together share a message."""
+
+import asyncio
+import itertools
+
+from ._link import CODES, Code, Failure, Link, Stream, check_size
+from .v1 import kv_pb2 as kv
+
+BATCH_BYTES = 1 << 20
+GRACE_S = 0.5  # for the server's own answer at the deadline, which says more than silence
+CHANGED_NOTHING = (Code.RESOURCE_EXHAUSTED, Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED)
+
+
+def check_reply(reply: kv.PipeReply) -> kv.PipeReply:
+    if reply.code == 0:
+        return reply
+    code = CODES.get(reply.code, Code.UNKNOWN)
+    raise Failure(code, reply.text, code not in CHANGED_NOTHING, reply.retry_after_us / 1e6)
+
+
+class Pipe:
+    """It holds a call only while its caller waits, so the callers bound its queue."""
+
+    def __init__(self, link: Link) -> None:
+        self.link = link
+        self.broken = False
+        self._loop = asyncio.get_running_loop()
+        self._stream = Stream(link, "Pipe")
+        self._ids = itertools.count(1)
+        self._waiting: dict[int, asyncio.Future[kv.PipeReply]] = {}
+        self._unsent: dict[int, bytes] = {}
+        self._has_unsent = asyncio.Event()
+        self._tasks = [asyncio.create_task(self._send()), asyncio.create_task(self._receive())]
+
+    async def call(self, call: kv.PipeCall, timeout_s: float) -> kv.PipeReply:
+        call.id = number = next(self._ids)
+        call.timeout_us = int(timeout_s * 1e6) + 1
+        self._unsent[number] = check_size(kv.PipeRequest(calls=(call,)).SerializeToString())
+        self._waiting[number] = reply = self._loop.create_future()
+        self._has_unsent.set()
+        timer = self._loop.call_later(timeout_s + GRACE_S, self._time_out, number)
+        try:
+            return check_reply(await reply)
+        finally:
+            timer.cancel()
+            del self._waiting[number]
+            self._unsent.pop(number, None)
+
+    def _time_out(self, number: int) -> None:
+        self._fail(number, self.link.failure(Code.DEADLINE_EXCEEDED, "no answer came in time"))
+
+    def _fail(self, number: int, cause: Failure) -> None:
+        failure = Failure(cause.code, str(cause))
+        # A server without this method has read no call. Any other end says nothing about them.
+        was_sent = self._unsent.pop(number, None) is None
+        failure.in_doubt = was_sent and cause.code is not Code.UNIMPLEMENTED
+        if not self._waiting[number].done():
+            self._waiting[number].set_exception(failure)
+
+    def _break(self, cause: Failure) -> None:
+        self.broken = True
+        for number in self._waiting:
+            self._fail(number, cause)
+        self._stream.close()
+        self._has_unsent.set()
+
+    def _take_batch(self) -> bytes:
+        batch = bytearray()
+        for number in list(self._unsent):
+            batch += self._unsent.pop(number)
+            if len(batch) >= BATCH_BYTES:
+                break
+        return bytes(batch)
+
+    async def _send(self) -> None:
+        try:
+            while not self.broken:
+                await self._has_unsent.wait()
+                self._has_unsent.clear()
+                while self._unsent:
+                    await self._stream.send(self._take_batch())
+        except Failure as failure:
+            self._break(failure)
+
+    async def _receive(self) -> None:
+        try:
+            while True:
+                for reply in kv.PipeResponse.FromString(await self._stream.receive()).replies:
+                    waiter = self._waiting.get(reply.id)
+                    if waiter and not waiter.done():
+                        waiter.set_result(reply)
+        except Failure as failure:
+            self._break(failure)
+
+    async def close(self) -> None:
+        self._break(Failure(Code.UNAVAILABLE, f"{self.link.address}: the connection was closed"))
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.wait(self._tasks)

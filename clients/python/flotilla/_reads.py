@@ -1,0 +1,74 @@
+"""Reads that may take several requests, for clients and transactions alike."""
+
+import collections
+from collections.abc import Awaitable, Callable, Iterable
+from typing import Literal
+
+from ._errors import Invalid
+from ._values import Data, Row, to_bytes
+from .v1 import kv_pb2 as kv
+
+Mode = Literal["linearizable", "follower", "read_index", "snapshot", "stale"]
+MODES = {"linearizable": kv.READ_MODE_LINEARIZABLE, "follower": kv.READ_MODE_FOLLOWER,
+         "read_index": kv.READ_MODE_READ_INDEX, "snapshot": kv.READ_MODE_SNAPSHOT,
+         "stale": kv.READ_MODE_STALE}
+PAGE_ROWS = 1000
+
+
+def to_mode(mode: Mode) -> "kv.ReadMode":
+    if mode not in MODES:
+        raise Invalid(f"the mode {mode!r} is not one of {', '.join(MODES)}")
+    return MODES[mode]
+
+
+def row_of(key: bytes, answer: kv.GetResponse) -> Row | None:
+    return Row(key, answer.value, answer.version) if answer.found else None
+
+
+async def get_all(keys: Iterable[Data],
+                  ask: Callable[[list[bytes], int], Awaitable[kv.PipeReply]]) -> list[Row | None]:
+    """`ask` takes the remaining keys, and the version at which the first ones were read."""
+    if isinstance(keys, (str, bytes)):
+        raise TypeError("expected a list of keys; use get() for one key")
+    wanted, as_of = [to_bytes(key) for key in keys], 0
+    rows: list[Row | None] = []
+    while rest := wanted[len(rows):]:
+        answer = (await ask(rest, as_of)).batch_get
+        rows += map(row_of, rest, answer.results)
+        as_of = answer.as_of
+    return rows
+
+
+class AsyncScan:
+    """The rows of a scan, in order. After an error, iterating again goes on where it stopped.
+
+    From the first row or the end on, `version` names the snapshot: watch `after` it."""
+
+    def __init__(self, request: kv.ScanRequest, limit: int | None,
+                 ask: Callable[[kv.ScanRequest], Awaitable[kv.PipeReply]]) -> None:
+        if limit is not None and limit < 0:
+            raise Invalid(f"a limit cannot be {limit}; leave it out to get all rows")
+        self.version = 0
+        self._request, self._left, self._ask = request, limit, ask
+        self._rows: collections.deque[Row] = collections.deque()
+
+    def __aiter__(self) -> "AsyncScan":
+        return self
+
+    async def __anext__(self) -> Row:
+        if not await self._fill():
+            raise StopAsyncIteration
+        return self._rows.popleft()
+
+    async def _fill(self) -> bool:
+        while not self._rows and self._left != 0:
+            self._request.row_limit = min(self._left or PAGE_ROWS, PAGE_ROWS)
+            page = (await self._ask(self._request)).scan
+            self._rows += (Row(row.key, row.value, row.version) for row in page.rows)
+            self._request.page_token = page.next_page_token
+            self.version = min(self.version or page.as_of, page.as_of)
+            if not page.more:
+                self._left = 0
+            elif self._left:
+                self._left -= len(page.rows)
+        return bool(self._rows)

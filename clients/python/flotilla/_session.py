@@ -1,0 +1,116 @@
+"""Retries and fail-over. All calls go to one server until it fails them, and then to the next."""
+
+import asyncio
+import random
+import time
+from collections.abc import Awaitable, Callable, Coroutine
+
+from ._errors import Error, unknown
+from ._link import KEY_VALUE, Code, Failure, Link
+from ._server import Server
+from ._values import T, to_seconds
+from .v1 import kv_pb2 as kv
+
+ATTEMPT_S = 4.0  # it doubles whenever an attempt runs out of time
+ATTEMPT_S_MAX = 600.0
+ATTEMPT_S_MIN = 0.05  # a shorter retry would only replace the real error with a time-out
+
+
+class Attempts:
+    """The time of one call, and whether one of its attempts may have written."""
+
+    def __init__(self, timeout_s: float, writes: bool = False,
+                 request_id: bytes | None = None) -> None:
+        self.deadline = time.monotonic() + timeout_s
+        self.writes, self.request_id = writes, request_id
+        self.in_doubt = False
+        self._share_s = min(ATTEMPT_S, timeout_s / 2)  # a silent server must not take all of it
+        self._failures = 0
+
+    def left_s(self) -> float:
+        return max(self.deadline - time.monotonic(), 0.001)
+
+    def share_s(self) -> float:
+        return min(self._share_s, self.left_s())
+
+    def note(self, failure: Failure) -> None:
+        self.in_doubt |= failure.in_doubt and self.writes
+        if failure.code in (Code.DEADLINE_EXCEEDED, Code.UNKNOWN):
+            self._share_s = min(2 * self._share_s, ATTEMPT_S_MAX)
+
+    async def pause(self, at_least_s: float = 0) -> bool:
+        """False: no time is left for another attempt."""
+        self._failures += 1
+        pause_s = at_least_s + random.uniform(0, 0.002 * 2 ** min(self._failures, 8))
+        if pause_s + ATTEMPT_S_MIN > self.left_s():
+            return False
+        await asyncio.sleep(pause_s)
+        return True
+
+    def error(self, last: Failure) -> Error:
+        return unknown(last, self.request_id) if self.in_doubt else last.not_done()
+
+
+class Session:
+    def __init__(self, servers: list[Server], timeout_s: float) -> None:
+        self._servers, self._timeout_s = servers, to_seconds(timeout_s)
+        self._tasks: set[asyncio.Task[None]] = set()
+        self.closed = False
+
+    def timeout_s(self, given: float | None) -> float:
+        return self._timeout_s if given is None else to_seconds(given)
+
+    def reading(self, timeout: float | None) -> Attempts:
+        return Attempts(self.timeout_s(timeout))
+
+    def writing(self, timeout: float | None, request_id: bytes | None = None) -> Attempts:
+        return Attempts(self.timeout_s(timeout), True, request_id)
+
+    def address(self) -> str:
+        return self._servers[0].address
+
+    def link(self, attempts: Attempts) -> Awaitable[Link]:
+        if self.closed:
+            raise Failure(Code.INVALID_ARGUMENT, "the client is closed")
+        return self._servers[0].link(attempts.share_s())
+
+    def pass_over(self, address: str) -> None:
+        if self.address() == address:
+            self._servers.append(self._servers.pop(0))
+
+    async def retry(self, attempts: Attempts,
+                    attempt: Callable[[Server, Link], Awaitable[T]]) -> T:
+        while True:
+            server = self._servers[0]
+            try:
+                return await attempt(server, await self.link(attempts))
+            except Failure as failure:
+                attempts.note(failure)
+                if not failure.is_final and not failure.pause_s:
+                    self.pass_over(server.address)
+                if failure.is_final or not await attempts.pause(failure.pause_s):
+                    raise attempts.error(failure) from None
+
+    def piped(self, call: kv.PipeCall, attempts: Attempts) -> Awaitable[kv.PipeReply]:
+        return self.retry(attempts,
+                          lambda server, link: server.pipe(link).call(call, attempts.share_s()))
+
+    def unary(self, method: str, request: bytes, attempts: Attempts) -> Awaitable[bytes]:
+        return self.retry(
+            attempts, lambda _, link: link.call(KEY_VALUE + method, request, attempts.share_s()))
+
+    def spawn(self, work: Coroutine[None, None, None]) -> asyncio.Task[None]:
+        """The task ends with the session at the latest."""
+        task = asyncio.create_task(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task
+
+    async def close(self) -> None:
+        self.closed = True
+        for task in self._tasks:
+            task.cancel()
+        if self._tasks:
+            await asyncio.wait(self._tasks)
+        for server in list(self._servers):
+            await server.close()

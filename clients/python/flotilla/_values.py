@@ -1,0 +1,113 @@
+"""What calls take and return."""
+
+import dataclasses
+import math
+import os
+from typing import Generic, TypeVar
+
+from ._errors import Invalid
+
+T = TypeVar("T")
+Data = str | bytes
+"""A key, a value or a request id. Text is stored as UTF-8."""
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Row:
+    """A key, its value, and the version of the write that set it."""
+
+    key: bytes
+    value: bytes
+    version: int
+
+    @property
+    def text(self) -> str:
+        return self.value.decode()
+
+    @property
+    def number(self) -> int:
+        """The value as `add` stores it. Raises ValueError for anything else."""
+        number = int(self.value)
+        if b"%d" % number != self.value:
+            raise ValueError(f"the value of {self.key!r} is not a number in plain decimal digits")
+        return number
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Event(Row):
+    """A change of a key. `previous_version` is 0 if there was none."""
+
+    deleted: bool
+    previous_version: int
+    previous_value: bytes
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Written:
+    """A write that is done. `numbers` has the sum of each add without escrow. With `replayed`, an
+    earlier attempt had done it, in this call or in another with the same request id."""
+
+    version: int
+    numbers: tuple[int, ...]
+    replayed: bool
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Hold(Written):
+    """A write whose adds are undone unless `id` is confirmed in time."""
+
+    id: int
+
+
+@dataclasses.dataclass(frozen=True)
+class Committed(Generic[T]):
+    """A transaction that is done. `value` is what the committed run of the function returned.
+
+    With a request id of your own, that run may belong to another call. Then `replayed` is set, and
+    `value` is None."""
+
+    value: T | None
+    version: int
+    replayed: bool
+
+
+def to_bytes(data: Data) -> bytes:
+    if isinstance(data, str):
+        return data.encode()
+    if isinstance(data, (bytes, bytearray, memoryview)):
+        return bytes(data)
+    raise TypeError(f"expected str or bytes, not {type(data).__name__}; convert it with str()")
+
+
+def to_int64(number: int) -> int:
+    if isinstance(number, bool) or not isinstance(number, int):
+        raise TypeError(f"expected a whole number as an int, not {number!r}")
+    if not -2**63 <= number < 2**63:
+        raise Invalid(f"{number} does not fit into 64 bits")
+    return number
+
+
+def to_seconds(seconds: float) -> float:
+    if not 0 < seconds < math.inf:
+        raise Invalid(f"a time must be a finite number of seconds above 0, not {seconds}")
+    return seconds
+
+
+def to_request_id(given: Data | None) -> bytes:
+    if given is None:
+        return os.urandom(16).hex().encode()
+    request_id = to_bytes(given)
+    if not 1 <= len(request_id) <= 64:
+        raise Invalid(f"a request id has 1 to 64 bytes, not {len(request_id)}")
+    return request_id
+
+
+def to_span(prefix: Data | None, start: Data | None, end: Data | None) -> tuple[bytes, bytes]:
+    """An empty end lies behind the last key."""
+    if prefix is None:
+        return b"" if start is None else to_bytes(start), b"" if end is None else to_bytes(end)
+    if start is not None or end is not None:
+        raise Invalid("give either a prefix, or a start and an end")
+    first = to_bytes(prefix)
+    stem = first.rstrip(b"\xff")
+    return first, stem and stem[:-1] + bytes([stem[-1] + 1])

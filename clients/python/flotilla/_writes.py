@@ -1,0 +1,91 @@
+"""The guards and operations of a write, and its outcome."""
+
+from collections.abc import Iterable
+
+from ._errors import Refused
+from ._values import Data, Written, to_bytes, to_int64, to_request_id
+from .v1 import kv_pb2 as kv
+
+Step = kv.Guard | kv.Operation
+
+
+def put(key: Data, value: Data) -> kv.Operation:
+    """Sets the key."""
+    return kv.Operation(key=to_bytes(key), put=to_bytes(value))
+
+
+def insert(key: Data, value: Data) -> kv.Operation:
+    """Sets the key, and refuses the write if it already has a value."""
+    return kv.Operation(key=to_bytes(key), insert=to_bytes(value))
+
+
+def delete(key: Data) -> kv.Operation:
+    """Removes the key, if it exists."""
+    return kv.Operation(key=to_bytes(key), remove=kv.Remove())
+
+
+def add(key: Data, delta: int, *, minimum: int | None = None, maximum: int | None = None,
+        escrow: bool = False) -> kv.Operation:
+    """Adds to a number, and refuses the write if the sum is out of bounds. A missing key counts as
+    0. With `escrow` it returns no sum, and writes over several ranges can share the key."""
+    low, high = (None if bound is None else kv.Bound(value=to_int64(bound))
+                 for bound in (minimum, maximum))
+    return kv.Operation(key=to_bytes(key),
+                        add=kv.Add(delta=to_int64(delta), minimum=low, maximum=high, escrow=escrow))
+
+
+def if_exists(key: Data) -> kv.Guard:
+    """Requires that the key has a value."""
+    return kv.Guard(key=to_bytes(key), exists=True)
+
+
+def if_absent(key: Data) -> kv.Guard:
+    """Requires that the key has no value."""
+    return kv.Guard(key=to_bytes(key), exists=False)
+
+
+def if_equals(key: Data, value: Data) -> kv.Guard:
+    """Requires that the key has this value."""
+    return kv.Guard(key=to_bytes(key), equals=to_bytes(value))
+
+
+def if_version(key: Data, version: int) -> kv.Guard:
+    """Requires that the key's value has this version, or with 0 that there is none."""
+    return kv.Guard(key=to_bytes(key), version=to_int64(version))
+
+
+def if_unchanged(key: Data, since: int, *, end: Data = b"") -> kv.Guard:
+    """Requires that nothing was written after a version: to the key, or from it up to `end`."""
+    return kv.Guard(key=to_bytes(key),
+                    unchanged=kv.Unchanged(version=to_int64(since), end=to_bytes(end)))
+
+
+def write_request(steps: Iterable[Step], request_id: Data | None) -> kv.WriteRequest:
+    request = kv.WriteRequest(request_id=to_request_id(request_id))
+    for step in steps:
+        if isinstance(step, kv.Operation):
+            request.operations.append(step)
+        elif isinstance(step, kv.Guard):
+            request.guards.append(step)
+        else:
+            raise TypeError(f"expected steps such as flotilla.put(), not {type(step).__name__}")
+    return request
+
+
+def refused(refusal: int, text: str, key: bytes | None, number: int | None = None) -> Refused:
+    known = kv.DESCRIPTOR.enum_types_by_name["Refusal"].values_by_number.get(refusal)
+    reason = known.name.removeprefix("REFUSAL_").lower() if known else "other"
+    return Refused(f"{key!r}: {text}" if key else text, reason, key or None, number)
+
+
+def written(request: kv.WriteRequest, answer: kv.WriteResponse) -> Written:
+    if answer.refusal == kv.REFUSAL_NONE:
+        return Written(answer.version, tuple(answer.numbers), answer.replayed)
+    keys = []
+    if answer.refusal in (kv.REFUSAL_GUARD, kv.REFUSAL_TOO_OLD, kv.REFUSAL_WORK):
+        keys += [guard.key for guard in request.guards]
+    if answer.refusal != kv.REFUSAL_REQUEST_ID_REUSED:
+        keys += [operation.key for operation in request.operations]
+    key = keys[answer.index] if answer.index < len(keys) else None
+    raise refused(answer.refusal, answer.text, key,
+                  answer.number if answer.refusal == kv.REFUSAL_BOUND else None)

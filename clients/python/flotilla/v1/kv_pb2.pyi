@@ -1,0 +1,564 @@
+from google.protobuf.internal import containers as _containers
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+PRIORITY_HIGH: Priority
+PRIORITY_LOW: Priority
+PRIORITY_NORMAL: Priority
+READ_MODE_FOLLOWER: ReadMode
+READ_MODE_LINEARIZABLE: ReadMode
+READ_MODE_READ_INDEX: ReadMode
+READ_MODE_SNAPSHOT: ReadMode
+READ_MODE_STALE: ReadMode
+REFUSAL_BOUND: Refusal
+REFUSAL_EXISTS: Refusal
+REFUSAL_GUARD: Refusal
+REFUSAL_NONE: Refusal
+REFUSAL_NOT_A_NUMBER: Refusal
+REFUSAL_OVERFLOW: Refusal
+REFUSAL_REQUEST_ID_REUSED: Refusal
+REFUSAL_TOO_OLD: Refusal
+REFUSAL_WORK: Refusal
+
+class Add(_message.Message):
+    __slots__ = ["delta", "escrow", "maximum", "minimum"]
+    DELTA_FIELD_NUMBER: _ClassVar[int]
+    ESCROW_FIELD_NUMBER: _ClassVar[int]
+    MAXIMUM_FIELD_NUMBER: _ClassVar[int]
+    MINIMUM_FIELD_NUMBER: _ClassVar[int]
+    delta: int
+    escrow: bool
+    maximum: Bound
+    minimum: Bound
+    def __init__(self, delta: _Optional[int] = ..., minimum: _Optional[_Union[Bound, _Mapping]] = ..., maximum: _Optional[_Union[Bound, _Mapping]] = ..., escrow: bool = ...) -> None: ...
+
+class BatchGetRequest(_message.Message):
+    __slots__ = ["at", "claim", "keys", "max_age_ms", "mode", "per_range"]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    CLAIM_FIELD_NUMBER: _ClassVar[int]
+    KEYS_FIELD_NUMBER: _ClassVar[int]
+    MAX_AGE_MS_FIELD_NUMBER: _ClassVar[int]
+    MODE_FIELD_NUMBER: _ClassVar[int]
+    PER_RANGE_FIELD_NUMBER: _ClassVar[int]
+    at: int
+    claim: Claim
+    keys: _containers.RepeatedScalarFieldContainer[bytes]
+    max_age_ms: int
+    mode: ReadMode
+    per_range: bool
+    def __init__(self, keys: _Optional[_Iterable[bytes]] = ..., mode: _Optional[_Union[ReadMode, str]] = ..., at: _Optional[int] = ..., max_age_ms: _Optional[int] = ..., per_range: bool = ..., claim: _Optional[_Union[Claim, _Mapping]] = ...) -> None: ...
+
+class BatchGetResponse(_message.Message):
+    __slots__ = ["as_of", "results"]
+    AS_OF_FIELD_NUMBER: _ClassVar[int]
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    as_of: int
+    results: _containers.RepeatedCompositeFieldContainer[GetResponse]
+    def __init__(self, results: _Optional[_Iterable[_Union[GetResponse, _Mapping]]] = ..., as_of: _Optional[int] = ...) -> None: ...
+
+class Begin(_message.Message):
+    __slots__ = ["at", "priority", "read_only", "request_id", "snapshot_isolation", "step_timeout_us", "timeout_us"]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    PRIORITY_FIELD_NUMBER: _ClassVar[int]
+    READ_ONLY_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_ISOLATION_FIELD_NUMBER: _ClassVar[int]
+    STEP_TIMEOUT_US_FIELD_NUMBER: _ClassVar[int]
+    TIMEOUT_US_FIELD_NUMBER: _ClassVar[int]
+    at: int
+    priority: Priority
+    read_only: bool
+    request_id: bytes
+    snapshot_isolation: bool
+    step_timeout_us: int
+    timeout_us: int
+    def __init__(self, request_id: _Optional[bytes] = ..., timeout_us: _Optional[int] = ..., step_timeout_us: _Optional[int] = ..., snapshot_isolation: bool = ..., read_only: bool = ..., at: _Optional[int] = ..., priority: _Optional[_Union[Priority, str]] = ...) -> None: ...
+
+class Bound(_message.Message):
+    __slots__ = ["value"]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    value: int
+    def __init__(self, value: _Optional[int] = ...) -> None: ...
+
+class Claim(_message.Message):
+    __slots__ = ["action", "age", "holds_others", "priority", "request_id"]
+    class Action(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = []
+    ACQUIRE: Claim.Action
+    ACTION_FIELD_NUMBER: _ClassVar[int]
+    AGE_FIELD_NUMBER: _ClassVar[int]
+    BLOCKED: Claim.Action
+    HOLDS_OTHERS_FIELD_NUMBER: _ClassVar[int]
+    NONE: Claim.Action
+    PRIORITY_FIELD_NUMBER: _ClassVar[int]
+    RELEASE: Claim.Action
+    RENEW: Claim.Action
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    UNBLOCKED: Claim.Action
+    action: Claim.Action
+    age: int
+    holds_others: bool
+    priority: int
+    request_id: bytes
+    def __init__(self, action: _Optional[_Union[Claim.Action, str]] = ..., request_id: _Optional[bytes] = ..., age: _Optional[int] = ..., priority: _Optional[int] = ..., holds_others: bool = ...) -> None: ...
+
+class Commit(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class DeleteRequest(_message.Message):
+    __slots__ = ["key", "request_id"]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    key: bytes
+    request_id: bytes
+    def __init__(self, key: _Optional[bytes] = ..., request_id: _Optional[bytes] = ...) -> None: ...
+
+class DeleteResponse(_message.Message):
+    __slots__ = ["replayed", "version"]
+    REPLAYED_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    replayed: bool
+    version: int
+    def __init__(self, version: _Optional[int] = ..., replayed: bool = ...) -> None: ...
+
+class DeleteSpanRequest(_message.Message):
+    __slots__ = ["as_of", "end", "start", "to_last_key"]
+    AS_OF_FIELD_NUMBER: _ClassVar[int]
+    END_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    TO_LAST_KEY_FIELD_NUMBER: _ClassVar[int]
+    as_of: int
+    end: bytes
+    start: bytes
+    to_last_key: bool
+    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., to_last_key: bool = ..., as_of: _Optional[int] = ...) -> None: ...
+
+class DeleteSpanResponse(_message.Message):
+    __slots__ = ["as_of", "deleted", "more", "portions", "resume"]
+    AS_OF_FIELD_NUMBER: _ClassVar[int]
+    DELETED_FIELD_NUMBER: _ClassVar[int]
+    MORE_FIELD_NUMBER: _ClassVar[int]
+    PORTIONS_FIELD_NUMBER: _ClassVar[int]
+    RESUME_FIELD_NUMBER: _ClassVar[int]
+    as_of: int
+    deleted: int
+    more: bool
+    portions: int
+    resume: bytes
+    def __init__(self, deleted: _Optional[int] = ..., portions: _Optional[int] = ..., more: bool = ..., resume: _Optional[bytes] = ..., as_of: _Optional[int] = ...) -> None: ...
+
+class Event(_message.Message):
+    __slots__ = ["deleted", "key", "previous_value", "previous_version", "value", "version"]
+    DELETED_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    PREVIOUS_VALUE_FIELD_NUMBER: _ClassVar[int]
+    PREVIOUS_VERSION_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    deleted: bool
+    key: bytes
+    previous_value: bytes
+    previous_version: int
+    value: bytes
+    version: int
+    def __init__(self, key: _Optional[bytes] = ..., version: _Optional[int] = ..., deleted: bool = ..., value: _Optional[bytes] = ..., previous_version: _Optional[int] = ..., previous_value: _Optional[bytes] = ...) -> None: ...
+
+class GetRequest(_message.Message):
+    __slots__ = ["at", "key", "max_age_ms", "mode"]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    MAX_AGE_MS_FIELD_NUMBER: _ClassVar[int]
+    MODE_FIELD_NUMBER: _ClassVar[int]
+    at: int
+    key: bytes
+    max_age_ms: int
+    mode: ReadMode
+    def __init__(self, key: _Optional[bytes] = ..., mode: _Optional[_Union[ReadMode, str]] = ..., at: _Optional[int] = ..., max_age_ms: _Optional[int] = ...) -> None: ...
+
+class GetResponse(_message.Message):
+    __slots__ = ["as_of", "found", "value", "version"]
+    AS_OF_FIELD_NUMBER: _ClassVar[int]
+    FOUND_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    as_of: int
+    found: bool
+    value: bytes
+    version: int
+    def __init__(self, found: bool = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., as_of: _Optional[int] = ...) -> None: ...
+
+class GiveBack(_message.Message):
+    __slots__ = ["delta", "key"]
+    DELTA_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    delta: int
+    key: bytes
+    def __init__(self, key: _Optional[bytes] = ..., delta: _Optional[int] = ...) -> None: ...
+
+class Guard(_message.Message):
+    __slots__ = ["anchor", "equals", "exists", "key", "unchanged", "version"]
+    ANCHOR_FIELD_NUMBER: _ClassVar[int]
+    EQUALS_FIELD_NUMBER: _ClassVar[int]
+    EXISTS_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    UNCHANGED_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    anchor: int
+    equals: bytes
+    exists: bool
+    key: bytes
+    unchanged: Unchanged
+    version: int
+    def __init__(self, key: _Optional[bytes] = ..., exists: bool = ..., equals: _Optional[bytes] = ..., version: _Optional[int] = ..., unchanged: _Optional[_Union[Unchanged, _Mapping]] = ..., anchor: _Optional[int] = ...) -> None: ...
+
+class Interval(_message.Message):
+    __slots__ = ["end", "start"]
+    END_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    end: bytes
+    start: bytes
+    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ...) -> None: ...
+
+class Lease(_message.Message):
+    __slots__ = ["give_back", "id", "left_ms", "refusal", "ttl_ms"]
+    GIVE_BACK_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    LEFT_MS_FIELD_NUMBER: _ClassVar[int]
+    REFUSAL_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    give_back: _containers.RepeatedCompositeFieldContainer[GiveBack]
+    id: int
+    left_ms: int
+    refusal: str
+    ttl_ms: int
+    def __init__(self, id: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., left_ms: _Optional[int] = ..., give_back: _Optional[_Iterable[_Union[GiveBack, _Mapping]]] = ..., refusal: _Optional[str] = ...) -> None: ...
+
+class LeaseRequest(_message.Message):
+    __slots__ = ["id", "ttl_ms", "with_keys", "write"]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    WITH_KEYS_FIELD_NUMBER: _ClassVar[int]
+    WRITE_FIELD_NUMBER: _ClassVar[int]
+    id: int
+    ttl_ms: int
+    with_keys: bool
+    write: WriteRequest
+    def __init__(self, id: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., with_keys: bool = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ...) -> None: ...
+
+class LeaseResponse(_message.Message):
+    __slots__ = ["keys", "lease", "list", "more", "result", "write"]
+    class Result(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = []
+    DONE: LeaseResponse.Result
+    EXISTS: LeaseResponse.Result
+    KEYS_FIELD_NUMBER: _ClassVar[int]
+    LEASE_FIELD_NUMBER: _ClassVar[int]
+    LIST_FIELD_NUMBER: _ClassVar[int]
+    MORE_FIELD_NUMBER: _ClassVar[int]
+    NOT_FOUND: LeaseResponse.Result
+    REFUSED: LeaseResponse.Result
+    RESULT_FIELD_NUMBER: _ClassVar[int]
+    WRITE_FIELD_NUMBER: _ClassVar[int]
+    keys: _containers.RepeatedScalarFieldContainer[bytes]
+    lease: Lease
+    list: _containers.RepeatedCompositeFieldContainer[Lease]
+    more: bool
+    result: LeaseResponse.Result
+    write: WriteResponse
+    def __init__(self, result: _Optional[_Union[LeaseResponse.Result, str]] = ..., lease: _Optional[_Union[Lease, _Mapping]] = ..., write: _Optional[_Union[WriteResponse, _Mapping]] = ..., keys: _Optional[_Iterable[bytes]] = ..., list: _Optional[_Iterable[_Union[Lease, _Mapping]]] = ..., more: bool = ...) -> None: ...
+
+class Operation(_message.Message):
+    __slots__ = ["add", "insert", "key", "put", "remove"]
+    ADD_FIELD_NUMBER: _ClassVar[int]
+    INSERT_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    PUT_FIELD_NUMBER: _ClassVar[int]
+    REMOVE_FIELD_NUMBER: _ClassVar[int]
+    add: Add
+    insert: bytes
+    key: bytes
+    put: bytes
+    remove: Remove
+    def __init__(self, key: _Optional[bytes] = ..., put: _Optional[bytes] = ..., insert: _Optional[bytes] = ..., remove: _Optional[_Union[Remove, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ...) -> None: ...
+
+class Outcome(_message.Message):
+    __slots__ = ["key", "refusal", "replayed", "state", "text", "version"]
+    class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = []
+    ABORTED: Outcome.State
+    COMMITTED: Outcome.State
+    CONFLICT: Outcome.State
+    DEADLINE: Outcome.State
+    DENIED: Outcome.State
+    INVALID: Outcome.State
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    OPEN: Outcome.State
+    REFUSAL_FIELD_NUMBER: _ClassVar[int]
+    REFUSED: Outcome.State
+    REPLAYED_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    TOO_LARGE: Outcome.State
+    UNAVAILABLE: Outcome.State
+    UNKNOWN: Outcome.State
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    key: bytes
+    refusal: Refusal
+    replayed: bool
+    state: Outcome.State
+    text: str
+    version: int
+    def __init__(self, state: _Optional[_Union[Outcome.State, str]] = ..., version: _Optional[int] = ..., refusal: _Optional[_Union[Refusal, str]] = ..., key: _Optional[bytes] = ..., text: _Optional[str] = ..., replayed: bool = ...) -> None: ...
+
+class OutcomeRequest(_message.Message):
+    __slots__ = ["anchor", "request_id"]
+    ANCHOR_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    anchor: bytes
+    request_id: bytes
+    def __init__(self, request_id: _Optional[bytes] = ..., anchor: _Optional[bytes] = ...) -> None: ...
+
+class PipeCall(_message.Message):
+    __slots__ = ["batch_get", "delete", "get", "id", "put", "scan", "timeout_us", "write"]
+    BATCH_GET_FIELD_NUMBER: _ClassVar[int]
+    DELETE_FIELD_NUMBER: _ClassVar[int]
+    GET_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    PUT_FIELD_NUMBER: _ClassVar[int]
+    SCAN_FIELD_NUMBER: _ClassVar[int]
+    TIMEOUT_US_FIELD_NUMBER: _ClassVar[int]
+    WRITE_FIELD_NUMBER: _ClassVar[int]
+    batch_get: BatchGetRequest
+    delete: DeleteRequest
+    get: GetRequest
+    id: int
+    put: PutRequest
+    scan: ScanRequest
+    timeout_us: int
+    write: WriteRequest
+    def __init__(self, id: _Optional[int] = ..., timeout_us: _Optional[int] = ..., get: _Optional[_Union[GetRequest, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetRequest, _Mapping]] = ..., scan: _Optional[_Union[ScanRequest, _Mapping]] = ..., put: _Optional[_Union[PutRequest, _Mapping]] = ..., delete: _Optional[_Union[DeleteRequest, _Mapping]] = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ...) -> None: ...
+
+class PipeReply(_message.Message):
+    __slots__ = ["anchor", "batch_get", "code", "delete", "get", "id", "put", "retry_after_us", "scan", "text", "write"]
+    ANCHOR_FIELD_NUMBER: _ClassVar[int]
+    BATCH_GET_FIELD_NUMBER: _ClassVar[int]
+    CODE_FIELD_NUMBER: _ClassVar[int]
+    DELETE_FIELD_NUMBER: _ClassVar[int]
+    GET_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    PUT_FIELD_NUMBER: _ClassVar[int]
+    RETRY_AFTER_US_FIELD_NUMBER: _ClassVar[int]
+    SCAN_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    WRITE_FIELD_NUMBER: _ClassVar[int]
+    anchor: bytes
+    batch_get: BatchGetResponse
+    code: int
+    delete: DeleteResponse
+    get: GetResponse
+    id: int
+    put: PutResponse
+    retry_after_us: int
+    scan: ScanResponse
+    text: str
+    write: WriteResponse
+    def __init__(self, id: _Optional[int] = ..., code: _Optional[int] = ..., text: _Optional[str] = ..., retry_after_us: _Optional[int] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetResponse, _Mapping]] = ..., scan: _Optional[_Union[ScanResponse, _Mapping]] = ..., put: _Optional[_Union[PutResponse, _Mapping]] = ..., delete: _Optional[_Union[DeleteResponse, _Mapping]] = ..., write: _Optional[_Union[WriteResponse, _Mapping]] = ..., anchor: _Optional[bytes] = ...) -> None: ...
+
+class PipeRequest(_message.Message):
+    __slots__ = ["calls"]
+    CALLS_FIELD_NUMBER: _ClassVar[int]
+    calls: _containers.RepeatedCompositeFieldContainer[PipeCall]
+    def __init__(self, calls: _Optional[_Iterable[_Union[PipeCall, _Mapping]]] = ...) -> None: ...
+
+class PipeResponse(_message.Message):
+    __slots__ = ["replies"]
+    REPLIES_FIELD_NUMBER: _ClassVar[int]
+    replies: _containers.RepeatedCompositeFieldContainer[PipeReply]
+    def __init__(self, replies: _Optional[_Iterable[_Union[PipeReply, _Mapping]]] = ...) -> None: ...
+
+class PutRequest(_message.Message):
+    __slots__ = ["key", "request_id", "value"]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    key: bytes
+    request_id: bytes
+    value: bytes
+    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., request_id: _Optional[bytes] = ...) -> None: ...
+
+class PutResponse(_message.Message):
+    __slots__ = ["replayed", "version"]
+    REPLAYED_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    replayed: bool
+    version: int
+    def __init__(self, version: _Optional[int] = ..., replayed: bool = ...) -> None: ...
+
+class Remove(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class Row(_message.Message):
+    __slots__ = ["key", "value", "version"]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    key: bytes
+    value: bytes
+    version: int
+    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ...) -> None: ...
+
+class ScanRequest(_message.Message):
+    __slots__ = ["at", "byte_limit", "end", "keys_only", "max_age_ms", "mode", "page_token", "per_range", "reverse", "row_limit", "start"]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    BYTE_LIMIT_FIELD_NUMBER: _ClassVar[int]
+    END_FIELD_NUMBER: _ClassVar[int]
+    KEYS_ONLY_FIELD_NUMBER: _ClassVar[int]
+    MAX_AGE_MS_FIELD_NUMBER: _ClassVar[int]
+    MODE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    PER_RANGE_FIELD_NUMBER: _ClassVar[int]
+    REVERSE_FIELD_NUMBER: _ClassVar[int]
+    ROW_LIMIT_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    at: int
+    byte_limit: int
+    end: bytes
+    keys_only: bool
+    max_age_ms: int
+    mode: ReadMode
+    page_token: bytes
+    per_range: bool
+    reverse: bool
+    row_limit: int
+    start: bytes
+    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., reverse: bool = ..., keys_only: bool = ..., row_limit: _Optional[int] = ..., byte_limit: _Optional[int] = ..., mode: _Optional[_Union[ReadMode, str]] = ..., at: _Optional[int] = ..., max_age_ms: _Optional[int] = ..., per_range: bool = ..., page_token: _Optional[bytes] = ...) -> None: ...
+
+class ScanResponse(_message.Message):
+    __slots__ = ["as_of", "more", "next_page_token", "resume", "rows"]
+    AS_OF_FIELD_NUMBER: _ClassVar[int]
+    MORE_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    RESUME_FIELD_NUMBER: _ClassVar[int]
+    ROWS_FIELD_NUMBER: _ClassVar[int]
+    as_of: int
+    more: bool
+    next_page_token: bytes
+    resume: bytes
+    rows: _containers.RepeatedCompositeFieldContainer[Row]
+    def __init__(self, rows: _Optional[_Iterable[_Union[Row, _Mapping]]] = ..., more: bool = ..., as_of: _Optional[int] = ..., resume: _Optional[bytes] = ..., next_page_token: _Optional[bytes] = ...) -> None: ...
+
+class TransactRequest(_message.Message):
+    __slots__ = ["batch_get", "begin", "commit", "for_update", "get", "roll_back_to", "scan", "write"]
+    BATCH_GET_FIELD_NUMBER: _ClassVar[int]
+    BEGIN_FIELD_NUMBER: _ClassVar[int]
+    COMMIT_FIELD_NUMBER: _ClassVar[int]
+    FOR_UPDATE_FIELD_NUMBER: _ClassVar[int]
+    GET_FIELD_NUMBER: _ClassVar[int]
+    ROLL_BACK_TO_FIELD_NUMBER: _ClassVar[int]
+    SCAN_FIELD_NUMBER: _ClassVar[int]
+    WRITE_FIELD_NUMBER: _ClassVar[int]
+    batch_get: BatchGetRequest
+    begin: Begin
+    commit: Commit
+    for_update: bool
+    get: GetRequest
+    roll_back_to: int
+    scan: ScanRequest
+    write: WriteRequest
+    def __init__(self, begin: _Optional[_Union[Begin, _Mapping]] = ..., get: _Optional[_Union[GetRequest, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetRequest, _Mapping]] = ..., scan: _Optional[_Union[ScanRequest, _Mapping]] = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ..., roll_back_to: _Optional[int] = ..., commit: _Optional[_Union[Commit, _Mapping]] = ..., for_update: bool = ...) -> None: ...
+
+class TransactResponse(_message.Message):
+    __slots__ = ["anchor", "outcome", "read", "request_id", "savepoint"]
+    ANCHOR_FIELD_NUMBER: _ClassVar[int]
+    OUTCOME_FIELD_NUMBER: _ClassVar[int]
+    READ_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    SAVEPOINT_FIELD_NUMBER: _ClassVar[int]
+    anchor: bytes
+    outcome: Outcome
+    read: PipeReply
+    request_id: bytes
+    savepoint: int
+    def __init__(self, outcome: _Optional[_Union[Outcome, _Mapping]] = ..., request_id: _Optional[bytes] = ..., anchor: _Optional[bytes] = ..., savepoint: _Optional[int] = ..., read: _Optional[_Union[PipeReply, _Mapping]] = ...) -> None: ...
+
+class Unchanged(_message.Message):
+    __slots__ = ["end", "version"]
+    END_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    end: bytes
+    version: int
+    def __init__(self, end: _Optional[bytes] = ..., version: _Optional[int] = ...) -> None: ...
+
+class WatchRequest(_message.Message):
+    __slots__ = ["after", "intervals", "ordered", "previous_values"]
+    AFTER_FIELD_NUMBER: _ClassVar[int]
+    INTERVALS_FIELD_NUMBER: _ClassVar[int]
+    ORDERED_FIELD_NUMBER: _ClassVar[int]
+    PREVIOUS_VALUES_FIELD_NUMBER: _ClassVar[int]
+    after: int
+    intervals: _containers.RepeatedCompositeFieldContainer[Interval]
+    ordered: bool
+    previous_values: bool
+    def __init__(self, intervals: _Optional[_Iterable[_Union[Interval, _Mapping]]] = ..., after: _Optional[int] = ..., previous_values: bool = ..., ordered: bool = ...) -> None: ...
+
+class WatchResponse(_message.Message):
+    __slots__ = ["compacted", "events", "progress"]
+    COMPACTED_FIELD_NUMBER: _ClassVar[int]
+    EVENTS_FIELD_NUMBER: _ClassVar[int]
+    PROGRESS_FIELD_NUMBER: _ClassVar[int]
+    compacted: int
+    events: _containers.RepeatedCompositeFieldContainer[Event]
+    progress: int
+    def __init__(self, events: _Optional[_Iterable[_Union[Event, _Mapping]]] = ..., progress: _Optional[int] = ..., compacted: _Optional[int] = ...) -> None: ...
+
+class WriteRequest(_message.Message):
+    __slots__ = ["claim_age", "guards", "operations", "priority", "request_id"]
+    CLAIM_AGE_FIELD_NUMBER: _ClassVar[int]
+    GUARDS_FIELD_NUMBER: _ClassVar[int]
+    OPERATIONS_FIELD_NUMBER: _ClassVar[int]
+    PRIORITY_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    claim_age: int
+    guards: _containers.RepeatedCompositeFieldContainer[Guard]
+    operations: _containers.RepeatedCompositeFieldContainer[Operation]
+    priority: Priority
+    request_id: bytes
+    def __init__(self, request_id: _Optional[bytes] = ..., guards: _Optional[_Iterable[_Union[Guard, _Mapping]]] = ..., operations: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., priority: _Optional[_Union[Priority, str]] = ..., claim_age: _Optional[int] = ...) -> None: ...
+
+class WriteResponse(_message.Message):
+    __slots__ = ["anchor", "index", "number", "numbers", "other_attempt", "refusal", "released", "replayed", "text", "version"]
+    ANCHOR_FIELD_NUMBER: _ClassVar[int]
+    INDEX_FIELD_NUMBER: _ClassVar[int]
+    NUMBERS_FIELD_NUMBER: _ClassVar[int]
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    OTHER_ATTEMPT_FIELD_NUMBER: _ClassVar[int]
+    REFUSAL_FIELD_NUMBER: _ClassVar[int]
+    RELEASED_FIELD_NUMBER: _ClassVar[int]
+    REPLAYED_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    anchor: bytes
+    index: int
+    number: int
+    numbers: _containers.RepeatedScalarFieldContainer[int]
+    other_attempt: bool
+    refusal: Refusal
+    released: bool
+    replayed: bool
+    text: str
+    version: int
+    def __init__(self, refusal: _Optional[_Union[Refusal, str]] = ..., text: _Optional[str] = ..., replayed: bool = ..., version: _Optional[int] = ..., index: _Optional[int] = ..., number: _Optional[int] = ..., numbers: _Optional[_Iterable[int]] = ..., other_attempt: bool = ..., anchor: _Optional[bytes] = ..., released: bool = ...) -> None: ...
+
+class ReadMode(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class Priority(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class Refusal(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
