@@ -90,7 +90,8 @@ def is_checked(file: pathlib.Path) -> bool:
 
 
 def all_files() -> list[pathlib.Path]:
-    below = (file for name in FOLDERS for file in (ROOT / name).rglob("*"))
+    below = (file for name in FOLDERS for file in (ROOT / name).rglob("*")
+             if not {"node_modules", "dist"} & set(file.relative_to(ROOT).parts))
     return sorted(filter(is_checked, (*ROOT.iterdir(), *below)))
 
 

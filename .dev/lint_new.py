@@ -3,8 +3,9 @@
 
     lint_new.py BUILD     BUILD is an up-to-date build directory, for clang-tidy
 
-A file of that release is left alone, also when it has moved. Python outside of the tests must pass
-the type checker too. Prints the findings, and ends with exit code 1 if there is one."""
+A file of that release is left alone, also when it has moved. Python, TypeScript and JavaScript
+outside of the tests must pass a type checker too, for which clients/node must be built. Prints the
+findings, and ends with exit code 1 if there is one."""
 
 import concurrent.futures
 import json
@@ -20,8 +21,10 @@ FLAKE8 = ["/usr/bin/python3", "-m", "flake8", "--max-line-length=100"]
 MYPY = ["/usr/bin/python3", "-m", "mypy", "--strict", "--allow-untyped-calls",
         "--follow-imports=silent", "--ignore-missing-imports", "--cache-dir=build/mypy"]
 SHELLCHECK = ["shellcheck", "-x", "--format=gcc"]
-# The path lets a Node that is not Debian's find Debian's modules.
-ESLINT = ["env", "NODE_PATH=/usr/share/nodejs", "eslint", "--format=unix"]
+ESLINT = ["clients/node/node_modules/.bin/eslint", "--config=clients/node/eslint.config.mjs"]
+TSC = ["clients/node/node_modules/.bin/tsc", "--noEmit"]
+PYTHON_CLIENT = "clients/python/"
+GENERATED = PYTHON_CLIENT + "flotilla/v1/"
 
 
 def git_names(root: pathlib.Path, *arguments: str) -> list[str]:
@@ -63,6 +66,23 @@ def tidy_commands(build: pathlib.Path, sources: list[str], headers: list[str]) -
             for name in sources]
 
 
+def python_commands(names: list[str]) -> list[list[str]]:
+    """The client is a package, and is checked as one."""
+    scripts = [name for name in names if not is_test(name) and not name.startswith(PYTHON_CLIENT)]
+    return [[*FLAKE8, *(name for name in names if not name.startswith(GENERATED))],
+            [*MYPY, f"--config-file={PYTHON_CLIENT}pyproject.toml", f"{PYTHON_CLIENT}flotilla"],
+            *([*MYPY, name] for name in scripts)]
+
+
+def pages_have_sound_types(names: list[str]) -> bool:
+    """Of the console. tsc also judges the older files that these import, which does not count."""
+    command = [*TSC, "--allowJs", "--checkJs", "--strict", "--target", "es2022", *names]
+    done = subprocess.run(command, cwd=ROOT, text=True, stdout=subprocess.PIPE, check=False)
+    findings = [line for line in done.stdout.splitlines() if line.startswith(("error", *names))]
+    print("".join(f"lint: {line}\n" for line in findings), end="")
+    return not findings and (done.returncode == 0 or bool(done.stdout))
+
+
 def is_clean(command: list[str]) -> bool:
     done = subprocess.run(command, cwd=ROOT, text=True, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, check=False)
@@ -77,18 +97,16 @@ def main() -> int:
     files: dict[str, list[str]] = {}
     for name in new_files(ROOT, RELEASE):
         files.setdefault(language_of(ROOT / name), []).append(name)
-    scripts = [name for suffix in (".js", ".mjs", ".ts") for name in files.get(suffix, [])]
-    for name in scripts:
-        if not is_test(name):
-            sys.exit(f"lint: {name} has no type checker; add tsc to {__file__}")
+    scripts = [name for suffix in (".js", ".mjs", ".ts", ".mts") for name in files.get(suffix, [])]
     commands = tidy_commands(pathlib.Path(sys.argv[1]).resolve(), files.get(".c", []),
                              files.get(".h", []))
     commands += [[*SHELLCHECK, name] for name in files.get(".sh", [])]
-    commands += [[*ESLINT, name] for name in scripts]
-    commands += [[*FLAKE8, name] for name in files.get(".py", [])]
-    commands += [[*MYPY, name] for name in files.get(".py", []) if not is_test(name)]
+    commands += [[*ESLINT, *scripts], [*TSC, "--project", "clients/node/tsconfig.scripts.json"]]
+    commands += python_commands(files.get(".py", []))
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         verdicts = list(pool.map(is_clean, commands))
+    if pages := [name for name in files.get(".js", []) if not is_test(name)]:
+        verdicts.append(pages_have_sound_types(pages))
     print(f"{verdicts.count(True)} of {len(verdicts)} checks of new files are clean")
     return 0 if all(verdicts) else 1
 

@@ -60,7 +60,8 @@ def wrap(lines):
 
 def markdown_files():
     folders = [path for path in ROOT.iterdir() if path.name not in ("build", ".git")]
-    return sorted([*ROOT.glob("*.md"), *(file for path in folders for file in path.rglob("*.md"))])
+    files = [*ROOT.glob("*.md"), *(file for path in folders for file in path.rglob("*.md"))]
+    return sorted(file for file in files if "node_modules" not in file.parts)
 
 
 def main():

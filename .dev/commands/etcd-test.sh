@@ -28,12 +28,7 @@ install_for_etcd_test() { # name
     clientv3) need "$packages_etcd_go" ;;
     patroni) need "$packages_patroni" ;;
     kubernetes) want_kubernetes ;;
-    node)
-        command -v npm >/dev/null || need npm
-        [[ -d build/etcd-test/node/node_modules/etcd3 ]] ||
-            npm install --prefix build/etcd-test/node --ignore-scripts --no-audit etcd3@1.1.2 >&2 ||
-            die "npm could not install etcd3; see above"
-        ;;
+    node) need_node_etcd3 ;;
     esac
 }
 

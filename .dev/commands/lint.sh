@@ -54,6 +54,7 @@ hardening_all() (
 run_lint() {
     if [[ $* == --new ]]; then
         { configure_debug && ninja -C build/debug; } >&2 || die "the build failed; see above"
+        build_node_client
         tests/layering.sh && .dev/lint_new.py build/debug
         return
     fi
@@ -93,7 +94,7 @@ command_help() {
 ./dev lint [--new]
 
 With --new it does what continuous integration does: it checks the layering of all files, and runs
-clang-tidy, flake8, shellcheck and mypy on the files that are newer than release 747247ff.
+clang-tidy, flake8, eslint, shellcheck, mypy and tsc on the files newer than release 747247ff.
 
 Without --new it runs clang-tidy, cppcheck and shellcheck, checks the folders' layering, and checks
 that every patch of tests/mutations still applies. Markdown must keep to 100 columns. Its links, and

@@ -1,0 +1,217 @@
+// The calls of a client.
+import { Invalid, Refused, Unknown } from "./errors";
+import { ask, askToWrite, Lease, withLock, type Lock } from "./leases";
+import { getAll, rowOf, Scan, type ScanOptions } from "./reads";
+import { Runs, type Committed, type TransactOptions } from "./runs";
+import { readTls, Server, type Identity } from "./server";
+import { Session } from "./session";
+import type { Transaction } from "./transaction";
+import {
+  checkOptions, toBytes, toInt64, toMs, toSpan, toVersion, type Data, type Hold, type Row,
+  type Span, type Written,
+} from "./values";
+import { Watch, type WatchOptions } from "./watch";
+import { promised, type PipeCall, type PipeReply } from "./wire";
+import { put, remove, writeRequest, written, type Step } from "./writes";
+
+const MODES = {
+  linearizable: "READ_MODE_LINEARIZABLE", follower: "READ_MODE_FOLLOWER",
+  read_index: "READ_MODE_READ_INDEX", snapshot: "READ_MODE_SNAPSHOT", stale: "READ_MODE_STALE",
+} as const;
+
+export type ReadMode = keyof typeof MODES;
+
+export interface CallOptions {
+  /** How long a call retries; by default the client's, which is 15,000. */
+  timeoutMs?: number;
+}
+
+export interface ClientOptions extends CallOptions {
+  /** Turns on TLS; by default $FLOTILLA_CERTS_DIR. */
+  certsDir?: string;
+  /** Logs in by password, instead of a certificate. */
+  user?: string;
+  password?: Data;
+  /** Allows plaintext beyond loopback. */
+  insecure?: boolean;
+}
+
+export interface ReadOptions extends CallOptions {
+  /** Reads as of this version. */
+  at?: bigint;
+  mode?: ReadMode;
+}
+
+export interface WriteOptions extends CallOptions {
+  /** Such as an order number, if you may repeat the call yourself. */
+  requestId?: Data;
+}
+
+export interface LockOptions {
+  /** What the key holds meanwhile. */
+  value?: Data;
+  /** How long the lock outlives a holder that has died; by default 10,000. */
+  ttlMs?: number;
+  /** After this time it throws Conflict; by default it waits for ever. */
+  waitMs?: number;
+}
+
+function toMode(mode: ReadMode): (typeof MODES)[ReadMode] {
+  if (Object.hasOwn(MODES, mode)) return MODES[mode];
+  throw new Invalid(`the mode ${mode} is not one of ${Object.keys(MODES).join(", ")}`);
+}
+
+function identityOf(options: ClientOptions): Identity {
+  const { user, password, certsDir = process.env.FLOTILLA_CERTS_DIR } = options;
+  if (user === undefined && password === undefined) return { certsDir, token: "" };
+  if (!user || !password || !certsDir) {
+    throw new Invalid("a login needs user, password, and certsDir with ca.crt");
+  }
+  return { certsDir, login: { user, password: toBytes(password) }, token: "" };
+}
+
+/** One client serves a whole program. It connects when needed; close it to let Node exit. */
+export class Client {
+  private readonly session: Session;
+
+  /** Routers or nodes are tried in turn. The default is $FLOTILLA_ROUTER, or 127.0.0.1:7000. */
+  constructor(addresses?: string | readonly string[], options: ClientOptions = {}) {
+    checkOptions(options, "certsDir", "user", "password", "insecure", "timeoutMs");
+    const identity = identityOf(options);
+    readTls(identity);
+    const servers = String(addresses ?? (process.env.FLOTILLA_ROUTER || "127.0.0.1:7000"))
+      .split(",").map((address) => new Server(address.trim(), identity, options.insecure === true));
+    this.session = new Session(servers, toMs(options.timeoutMs ?? 15_000));
+  }
+
+  /** Ends all calls and renewals. Leases are left to expire. */
+  close(): void {
+    this.session.close();
+  }
+
+  // ---- reads ----
+
+  /** The key's row, or undefined. */
+  async get(key: Data, options: ReadOptions = {}): Promise<Row | undefined> {
+    checkOptions(options, "at", "mode", "timeoutMs");
+    const { at = 0n, mode = "linearizable" } = options;
+    const get = { key: toBytes(key), at: toVersion(at), mode: toMode(mode) };
+    return rowOf(get.key, promised((await this.read({ get }, options)).get));
+  }
+
+  /** The row or undefined for each of up to 10,000 keys, all as of one moment. */
+  async getMany(
+    keys: readonly Data[], options: Omit<ReadOptions, "mode"> = {},
+  ): Promise<(Row | undefined)[]> {
+    checkOptions(options, "at", "timeoutMs");
+    return getAll(keys, (rest, at = toVersion(options.at ?? 0n)) =>
+      this.read({ batchGet: { keys: rest, at } }, options));
+  }
+
+  /** The rows of a prefix or an interval, as of one moment. `timeoutMs` applies to each page. */
+  scan(span: Span, options: ScanOptions & ReadOptions & { keysOnly?: boolean } = {}): Scan {
+    checkOptions(options, "limit", "reverse", "keysOnly", "at", "mode", "timeoutMs");
+    const { reverse, keysOnly, at = 0n, mode = "snapshot" } = options;
+    const request = { ...toSpan(span), reverse, keysOnly, at: toVersion(at), mode: toMode(mode) };
+    return new Scan(request, (scan) => this.read({ scan }, options), options.limit);
+  }
+
+  /** The changes of a prefix or an interval. It has begun when the promise is fulfilled. */
+  watch(span: Span, options: WatchOptions = {}): Promise<Watch> {
+    return Watch.begin(this.session, span, options);
+  }
+
+  private read(call: PipeCall, { timeoutMs }: CallOptions): Promise<PipeReply> {
+    return this.session.piped(call, this.session.reading(timeoutMs));
+  }
+
+  // ---- writes ----
+
+  /**
+   * Checks all guards and applies all operations in order, atomically and once. The keys of its
+   * puts end with `lease`. Throws Refused, NotDone or Unknown.
+   */
+  async write(
+    steps: readonly Step[], options: WriteOptions & { lease?: bigint } = {},
+  ): Promise<Written> {
+    checkOptions(options, "requestId", "lease", "timeoutMs");
+    const { lease, timeoutMs } = options;
+    const write = writeRequest(steps, options.requestId);
+    if (lease !== undefined) {
+      return askToWrite(this.session, "WriteWithLease", { id: toInt64(lease), write }, timeoutMs);
+    }
+    const attempts = this.session.writing(timeoutMs, write.requestId);
+    return written(write, promised((await this.session.piped({ write }, attempts)).write));
+  }
+
+  /** A write that sets one key. */
+  async put(key: Data, value: Data, options?: WriteOptions & { lease?: bigint }): Promise<Written> {
+    return this.write([put(key, value)], options);
+  }
+
+  /** A write that deletes one key. */
+  async delete(key: Data, options?: WriteOptions): Promise<Written> {
+    return this.write([remove(key)], options);
+  }
+
+  /**
+   * Runs the function in a strictly serializable transaction, and commits once.
+   *
+   * It runs again after a conflict or a failure, so it should have no other effects. Its error
+   * rolls back and is passed on, unless an earlier call with `requestId` has committed.
+   */
+  async transact<T>(
+    body: (txn: Transaction) => T | Promise<T>, options: TransactOptions = {},
+  ): Promise<Committed<T>> {
+    if (typeof body !== "function") throw new TypeError("the first argument must be a function");
+    return new Runs<T>(this.session, options).run(body);
+  }
+
+  // ---- leases, locks and holds ----
+
+  /** Grants a lease that ends `ttlMs` after its last renewal; at least 1,000. */
+  async lease(ttlMs: number, options: { keepAlive?: boolean } = {}): Promise<Lease> {
+    checkOptions(options, "keepAlive");
+    return Lease.grant(this.session, ttlMs, options.keepAlive ?? true);
+  }
+
+  /** Waits until the key is absent, and holds it under a lease while the function runs. */
+  async lock<T>(
+    key: Data, body: (lock: Lock) => T | Promise<T>, options: LockOptions = {},
+  ): Promise<T> {
+    checkOptions(options, "value", "ttlMs", "waitMs");
+    const { value = "", ttlMs = 10_000, waitMs = Infinity } = options;
+    return withLock(this.session, toBytes(key), body, { value, ttlMs, waitMs });
+  }
+
+  /** A write whose adds are undone after `ttlMs`, unless it is confirmed first. */
+  async hold(steps: readonly Step[], options: WriteOptions & { ttlMs: number }): Promise<Hold> {
+    checkOptions(options, "ttlMs", "requestId", "timeoutMs");
+    const request = { ttlMs: toMs(options.ttlMs), write: writeRequest(steps, options.requestId) };
+    return askToWrite(this.session, "ReserveHold", request, options.timeoutMs);
+  }
+
+  /**
+   * Keeps the adds of the hold with this id, atomically with the steps. Throws Refused if it has
+   * lapsed, or was released, or was confirmed under another request id.
+   */
+  async confirm(
+    hold: bigint, steps: readonly Step[] = [], options: WriteOptions = {},
+  ): Promise<Written> {
+    checkOptions(options, "requestId", "timeoutMs");
+    const request = { id: toInt64(hold), write: writeRequest(steps, options.requestId) };
+    return askToWrite(this.session, "ConfirmHold", request, options.timeoutMs);
+  }
+
+  /** Undoes the adds of the hold with this id now. Throws Refused if it has ended. */
+  async release(hold: bigint, options: CallOptions = {}): Promise<void> {
+    checkOptions(options, "timeoutMs");
+    const attempts = this.session.writing(options.timeoutMs);
+    const answer = await ask(this.session, "ReleaseHold", { id: toInt64(hold) }, attempts)
+      .catch((error: unknown) => {
+        if (!(error instanceof Refused && attempts.inDoubt)) throw error;
+        throw new Unknown("the hold has ended, perhaps by this call");
+      });
+    written(writeRequest([]), promised(answer.write));
+  }
+}

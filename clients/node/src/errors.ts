@@ -1,0 +1,74 @@
+// The three ways in which a call can fail: Refused, NotDone and Unknown.
+
+/** Any failure. It includes Unknown, so it does not mean that nothing was written. */
+export class FlotillaError extends Error {
+  override get name(): string {
+    return this.constructor.name;
+  }
+}
+
+/** "ended" is about a lease or a hold. */
+export type Reason =
+  | "guard" | "exists" | "bound" | "not_a_number" | "overflow" | "request_id_reused" | "work"
+  | "too_old" | "ended" | "other";
+
+/** The write was not applied, and never will be under its request id. */
+export class Refused extends FlotillaError {
+  constructor(
+    text: string,
+    readonly reason: Reason,
+    readonly key?: Buffer,
+    /** After "bound": what the key of a write holds. */
+    readonly number?: bigint,
+  ) {
+    super(text);
+  }
+}
+
+/** The write may have been applied, or may still be. Repeat the call with `requestId`. */
+export class Unknown extends FlotillaError {
+  constructor(text: string, readonly requestId?: Buffer) {
+    super(text);
+  }
+}
+
+/** This call changed nothing. An earlier call with the same request id may have. */
+export class NotDone extends FlotillaError {
+  declare private readonly notDone: never; // or TypeScript would take every error for one of these
+}
+
+/** The cluster did not serve the call in time. */
+export class Unavailable extends NotDone {
+  declare private readonly unavailable: never;
+}
+
+/** Other clients kept changing what a transaction read, or kept a lock, until time ran out. */
+export class Conflict extends NotDone {
+  declare private readonly conflict: never;
+}
+
+/** The login has failed, or a permission is missing. */
+export class Denied extends NotDone {
+  declare private readonly denied: never;
+}
+
+/** The call is malformed or exceeds a limit. */
+export class Invalid extends NotDone {
+  declare private readonly invalid: never;
+}
+
+/** The history that a watch needs is gone. Scan the keys, and watch after the scan's version. */
+export class Compacted extends NotDone {
+  declare private readonly compacted: never;
+}
+
+/** Without control characters, since messages end up on terminals. */
+export function quoted(bytes: Buffer): string {
+  return JSON.stringify(bytes.toString())
+    .replace(/[\p{Cc}\p{Cf}]/gu, (control) => `\\u{${control.codePointAt(0)?.toString(16)}}`);
+}
+
+export function unknown(why: string, requestId?: Buffer): Unknown {
+  const how = requestId ? ` with requestId ${quoted(requestId)}` : "";
+  return new Unknown(`the outcome is unknown; repeat the call${how}: ${why}`, requestId);
+}

@@ -1,0 +1,168 @@
+// Leases that renew themselves, and locks on top of them.
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { Compacted, Conflict, quoted, Refused, Unavailable } from "./errors";
+import type { Attempts, Session } from "./session";
+import { timerMs, toInt64, toMs, type Data, type Hold } from "./values";
+import { Watch } from "./watch";
+import { KEY_VALUE, promised, type LeaseRequest, type LeaseResponse } from "./wire";
+import {
+  ifAbsent, ifVersion, put, writeRequest, written, type Step, type WriteRequest,
+} from "./writes";
+
+const RENEW_PAUSE_MS = 100;
+
+type LeaseMethod =
+  | `${"Grant" | "Renew" | "Revoke" | "Get" | "WriteWith"}Lease`
+  | `${"Reserve" | "Confirm" | "Release"}Hold`;
+
+export async function ask(
+  session: Session, method: LeaseMethod, request: LeaseRequest, attempts: Attempts,
+): Promise<LeaseResponse> {
+  const answer = await session.retry(
+    attempts, (link) => link.call(KEY_VALUE[method], request, attempts.shareMs()));
+  if (answer.result === "NOT_FOUND") {
+    const what = method.endsWith("Hold") ? "hold" : "lease";
+    throw new Refused(`the ${what} has ended, or never existed`, "ended");
+  }
+  if (answer.result === "EXISTS") {
+    throw new Refused("another hold has this request id; choose a new one", "request_id_reused");
+  }
+  return answer;
+}
+
+/** Also returns the id of the lease or the hold. */
+export async function askToWrite(
+  session: Session, method: LeaseMethod, request: LeaseRequest & { write: WriteRequest },
+  timeoutMs?: number,
+): Promise<Hold> {
+  const attempts = session.writing(timeoutMs, request.write.requestId);
+  const { write, lease } = await ask(session, method, request, attempts);
+  return { ...written(request.write, promised(write)), id: BigInt(promised(lease).id) };
+}
+
+/** Keys that are written with `{ lease: lease.id }` are deleted when it ends. */
+export class Lease {
+  private ended = false;
+
+  private constructor(
+    private readonly session: Session, readonly id: bigint, readonly ttlMs: number,
+    private until: number,
+  ) {}
+
+  /** @internal One that is granted twice does no harm: the other expires. */
+  static async grant(session: Session, ttlMs: number, keepAlive: boolean): Promise<Lease> {
+    const until = performance.now() + ttlMs;
+    const answer = await ask(session, "GrantLease", { ttlMs: toMs(ttlMs) }, session.reading());
+    const lease = new Lease(session, BigInt(promised(answer.lease).id), ttlMs, until);
+    if (until - performance.now() < ttlMs / 2) await lease.renew(); // the grant had to fail over
+    if (keepAlive) void lease.keepAlive();
+    return lease;
+  }
+
+  /** False once it has ended, or while its renewal is overdue. */
+  get alive(): boolean {
+    return !this.ended && performance.now() < this.until;
+  }
+
+  /** Restarts its time to live. Throws Refused if it has ended. */
+  async renew(timeoutMs?: number): Promise<void> {
+    const until = performance.now() + this.ttlMs;
+    await this.ask("RenewLease", this.session.reading(timeoutMs));
+    this.until = Math.max(this.until, until);
+  }
+
+  /** The milliseconds that are left. Throws Refused if it has ended. */
+  async timeToLive(timeoutMs?: number): Promise<number> {
+    const answer = await this.ask("GetLease", this.session.reading(timeoutMs));
+    return Number(promised(answer.lease).leftMs);
+  }
+
+  /** Ends it and deletes its keys, unless that has already happened. */
+  async revoke(timeoutMs?: number): Promise<void> {
+    this.ended = true;
+    try {
+      await this.ask("RevokeLease", this.session.writing(timeoutMs));
+    } catch (error) {
+      if (!(error instanceof Refused)) throw error;
+    }
+  }
+
+  private async ask(method: LeaseMethod, attempts: Attempts): Promise<LeaseResponse> {
+    try {
+      return await ask(this.session, method, { id: toInt64(this.id) }, attempts);
+    } catch (error) {
+      this.ended ||= error instanceof Refused;
+      throw error;
+    }
+  }
+
+  private async keepAlive(): Promise<void> {
+    const aheadMs = this.ttlMs * 2 / 3;
+    for (;;) {
+      const pauseMs = Math.max(this.until - performance.now() - aheadMs, RENEW_PAUSE_MS);
+      await sleep(timerMs(pauseMs), undefined, { ref: false });
+      if (this.ended) return;
+      try {
+        await this.renew(aheadMs);
+      } catch (error) {
+        if (!(error instanceof Unavailable)) return; // `alive` tells the owner
+      }
+    }
+  }
+}
+
+/** A holder that pauses can lose its lock unawares, so add `guard` to its writes. */
+export interface Lock {
+  /** For fencing in other systems: each holder has a greater one. */
+  readonly token: bigint;
+  /** Refuses a write once the lock is lost. */
+  readonly guard: Step;
+  /** Whether its lease is alive. */
+  readonly held: boolean;
+}
+
+async function tryLock(session: Session, lease: Lease, key: Buffer, value: Data): Promise<bigint> {
+  const request = { id: toInt64(lease.id), write: writeRequest([ifAbsent(key), put(key, value)]) };
+  // A put that stays in doubt ends with the lease, so it counts as not done.
+  const answer = promised((await ask(session, "WriteWithLease", request, session.reading())).write);
+  return answer.refusal === "REFUSAL_GUARD" ? 0n : written(request.write, answer).version;
+}
+
+async function awaitRelease(session: Session, key: Buffer, waitMs: number): Promise<void> {
+  const get = { key, mode: "READ_MODE_SNAPSHOT" } as const;
+  const holder = promised((await session.piped({ get }, session.reading())).get);
+  if (!holder.found) return;
+  const span = { start: key, end: Buffer.concat([key, Buffer.of(0)]) };
+  const events = await Watch.begin(session, span, { after: BigInt(holder.asOf) });
+  const timer = setTimeout(() => events.close(), timerMs(waitMs));
+  try {
+    for await (const event of events) if (event.deleted) return;
+  } catch (error) {
+    if (!(error instanceof Compacted)) throw error;
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+export async function withLock<T>(
+  session: Session, key: Buffer, body: (lock: Lock) => T | Promise<T>,
+  { value, ttlMs, waitMs }: { value: Data; ttlMs: number; waitMs: number },
+): Promise<T> {
+  const deadline = performance.now() + waitMs;
+  const lease = await Lease.grant(session, ttlMs, true);
+  try {
+    let token;
+    while ((token = await tryLock(session, lease, key, value)) === 0n) {
+      const leftMs = deadline - performance.now();
+      if (!(leftMs > 0)) throw new Conflict(`${quoted(key)} is still locked after ${waitMs} ms`);
+      await awaitRelease(session, key, Math.min(leftMs, ttlMs));
+    }
+    return await body({ token, guard: ifVersion(key, token), get held() { return lease.alive; } });
+  } finally {
+    // An error from here would pass for the outcome of the body's last write.
+    await lease.revoke(Math.min(ttlMs, session.timeoutMs)).catch((error: Error) => {
+      process.emitWarning(`the lock ${quoted(key)} is left to expire: ${error.message}`);
+    });
+  }
+}

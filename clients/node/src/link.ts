@@ -1,0 +1,179 @@
+// One connection to one server. Whatever goes wrong in gRPC leaves this file as a Failure.
+import { isIP } from "node:net";
+import { checkServerIdentity, type SecureContext } from "node:tls";
+
+import * as grpc from "@grpc/grpc-js";
+
+import { Denied, Invalid, Unavailable, type NotDone } from "./errors";
+import { timerMs } from "./values";
+import { promised, type Method } from "./wire";
+
+export import Code = grpc.status;
+
+const FINAL = new Map<Code, typeof NotDone>([
+  [Code.INVALID_ARGUMENT, Invalid], [Code.UNIMPLEMENTED, Invalid], [Code.PERMISSION_DENIED, Denied],
+]);
+const MESSAGE_BYTES_MAX = 15 << 20; // a larger one would break the stream that other calls share
+const OPTIONS: grpc.ChannelOptions = {
+  "grpc.keepalive_time_ms": 2000,
+  "grpc.keepalive_timeout_ms": 3000,
+  "grpc.use_local_subchannel_pool": 1, // a new link must not inherit an old one's back-off
+  "grpc.enable_retries": 0,
+  "grpc.enable_http_proxy": 0,
+  "grpc.service_config_disable_resolution": 1,
+};
+
+/** One attempt has failed. With `inDoubt`, it may have written all the same. */
+export class Failure extends Error {
+  readonly isFinal: boolean;
+  inDoubt: boolean;
+
+  constructor(readonly code: Code, text: string, inDoubt = false, readonly pauseMs = 0) {
+    super(text);
+    this.isFinal = FINAL.has(code);
+    this.inDoubt = inDoubt && !this.isFinal;
+  }
+
+  notDone(): NotDone {
+    return new (FINAL.get(this.code) ?? Unavailable)(this.message);
+  }
+}
+
+/** For a catch clause: any other error is thrown on. */
+export function asFailure(error: unknown): Failure {
+  if (error instanceof Failure) return error;
+  throw error;
+}
+
+export function encode<Request>(method: Method<Request, unknown>, request: Request): Buffer {
+  const message = method.requestSerialize(request);
+  if (message.length <= MESSAGE_BYTES_MAX) return message;
+  throw new Failure(Code.INVALID_ARGUMENT, "the request has more than 10 MiB; split it");
+}
+
+export async function within<T>(timeoutMs: number, work: Promise<T>, address: string): Promise<T> {
+  let timer: NodeJS.Timeout | undefined;
+  const expiry = new Promise<never>((_, reject) => {
+    timer = setTimeout(() => {
+      reject(new Failure(Code.DEADLINE_EXCEEDED, `${address}: no answer came in time`));
+    }, timerMs(timeoutMs));
+  });
+  try {
+    return await Promise.race([work, expiry]);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+function asIs(message: Buffer): Buffer {
+  return message;
+}
+
+function connect(address: string, tls?: SecureContext): grpc.Client {
+  if (!tls) return new grpc.Client(address, grpc.credentials.createInsecure(), OPTIONS);
+  const host = address.replace(/^\[|\]?:\d+$/g, "");
+  const credentials = grpc.credentials.createFromSecureContext(
+    tls, { checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate) });
+  // Node objects to an IP address as the name in a handshake. The certificate must still have it.
+  const name = isIP(host) ? { "grpc.ssl_target_name_override": "flotilla" } : {};
+  return new grpc.Client(address, credentials, { ...OPTIONS, ...name });
+}
+
+export class Link {
+  rejected = false;
+  private closed = false;
+  private readonly client: grpc.Client;
+  private readonly calls = new Set<grpc.Call>(); // closing the channel would leave them open
+
+  constructor(readonly address: string, tls: SecureContext | undefined, public token: string) {
+    this.client = connect(address, tls);
+  }
+
+  isUsable(): boolean {
+    return !this.rejected
+      && this.client.getChannel().getConnectivityState(false) === grpc.connectivityState.READY;
+  }
+
+  failure(code: Code, text: string): Failure {
+    this.rejected ||= code === Code.UNAUTHENTICATED;
+    const inDoubt = !text.includes("this attempt changed nothing");
+    return new Failure(code, `${this.address}: ${text}`, inDoubt);
+  }
+
+  call<Request, Answer>(
+    method: Method<Request, Answer>, request: Request, timeoutMs: number,
+  ): Promise<Answer> {
+    return new Promise((resolve, reject) => {
+      this.track(this.client.makeUnaryRequest(
+        method.path, asIs, method.responseDeserialize, encode(method, request), this.metadata(),
+        { deadline: Date.now() + timeoutMs },
+        (error, answer) => {
+          if (error) reject(this.failure(error.code, error.details));
+          else resolve(promised(answer));
+        },
+      ));
+    });
+  }
+
+  open<Answer>(method: Method<never, Answer>): Stream<Answer> {
+    const call = this.client.makeBidiStreamRequest(
+      method.path, asIs, method.responseDeserialize, this.metadata());
+    this.track(call);
+    return new Stream(this, call);
+  }
+
+  close(): void {
+    this.closed = true;
+    for (const call of this.calls) call.cancel();
+    this.client.close();
+  }
+
+  private metadata(): grpc.Metadata {
+    if (this.closed) throw new Failure(Code.UNAVAILABLE, `${this.address}: it was disconnected`);
+    const metadata = new grpc.Metadata();
+    if (this.token) metadata.set("authorization", `Bearer ${this.token}`);
+    return metadata;
+  }
+
+  private track(call: grpc.Call): void {
+    this.calls.add(call);
+    call.once("status", () => this.calls.delete(call));
+  }
+}
+
+export class Stream<Answer> {
+  private ended?: Failure;
+  private wake?: () => void;
+
+  constructor(readonly link: Link, private readonly call: grpc.ClientDuplexStream<Buffer, Answer>) {
+    const end = ({ code, details }: grpc.StatusObject): void => {
+      this.ended ??= link.failure(code || Code.UNAVAILABLE, details || "the stream has ended");
+      this.wake?.();
+    };
+    call.on("readable", () => this.wake?.()).on("status", end);
+    call.on("error", (error) => end(error as grpc.ServiceError));
+  }
+
+  /** If the stream has ended, `receive` tells why, and `sent` may never be called. */
+  send(message: Buffer, sent?: () => void): void {
+    this.call.write(message, sent);
+  }
+
+  sendLast(message: Buffer): void {
+    this.call.end(message);
+  }
+
+  /** For one caller at a time. */
+  async receive(): Promise<Answer> {
+    for (;;) {
+      const answer = this.call.read() as Answer | null;
+      if (answer) return answer;
+      if (this.ended) throw this.ended;
+      await new Promise<void>((resolve) => (this.wake = resolve));
+    }
+  }
+
+  close(): void {
+    this.call.cancel();
+  }
+}

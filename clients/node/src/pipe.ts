@@ -1,0 +1,89 @@
+// Concurrent calls share one stream, and those that wait together share a message.
+import { asFailure, Code, encode, Failure, type Link, type Stream } from "./link";
+import { KEY_VALUE, type PipeCall, type PipeReply, type PipeResponse } from "./wire";
+
+const BATCH_BYTES = 1 << 20;
+/** For the server's own answer at the deadline, which says more than silence. */
+export const GRACE_MS = 500;
+const CHANGED_NOTHING = [Code.RESOURCE_EXHAUSTED, Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED];
+
+interface Waiter {
+  resolve: (reply: PipeReply) => void;
+  reject: (failure: Failure) => void;
+  timer: NodeJS.Timeout;
+}
+
+export function failureOf({ code, text, retryAfterUs }: PipeReply): Failure {
+  return new Failure(code, text, !CHANGED_NOTHING.includes(code), Number(retryAfterUs) / 1000);
+}
+
+/** It holds a call only while its caller waits, so the callers bound its queue. */
+export class Pipe {
+  broken = false;
+  private lastId = 0;
+  private sending = false;
+  private readonly stream: Stream<PipeResponse>;
+  private readonly waiting = new Map<number, Waiter>();
+  private readonly unsent = new Map<number, Buffer>();
+
+  constructor(readonly link: Link) {
+    this.stream = link.open(KEY_VALUE.Pipe);
+    void this.receive();
+  }
+
+  call(call: PipeCall, timeoutMs: number): Promise<PipeReply> {
+    const id = call.id = ++this.lastId;
+    call.timeoutUs = timeoutMs * 1000;
+    this.unsent.set(id, encode(KEY_VALUE.Pipe, { calls: [call] }));
+    if (!this.sending) setImmediate(() => this.send());
+    this.sending = true;
+    return new Promise((resolve, reject) => {
+      const timer = setTimeout(() => {
+        this.fail(id, this.link.failure(Code.DEADLINE_EXCEEDED, "no answer came in time"));
+      }, timeoutMs + GRACE_MS);
+      this.waiting.set(id, { resolve, reject, timer });
+    });
+  }
+
+  private take(id: number): Waiter | undefined {
+    const waiter = this.waiting.get(id);
+    this.waiting.delete(id);
+    clearTimeout(waiter?.timer);
+    return waiter;
+  }
+
+  private fail(id: number, cause: Failure): void {
+    const failure = new Failure(cause.code, cause.message);
+    // A server without this method has read no call. Any other end says nothing about them.
+    failure.inDoubt = !this.unsent.delete(id) && cause.code !== Code.UNIMPLEMENTED;
+    this.take(id)?.reject(failure);
+  }
+
+  private send(): void {
+    const batch: Buffer[] = [];
+    let bytes = 0;
+    for (const [id, message] of this.unsent) {
+      this.unsent.delete(id);
+      batch.push(message);
+      bytes += message.length;
+      if (bytes >= BATCH_BYTES) break;
+    }
+    this.sending = bytes > 0;
+    if (this.sending) this.stream.send(Buffer.concat(batch), () => this.send());
+  }
+
+  private async receive(): Promise<void> {
+    try {
+      for (;;) {
+        for (const reply of (await this.stream.receive()).replies) {
+          const waiter = this.take(Number(reply.id));
+          if (reply.code === 0) waiter?.resolve(reply);
+          else waiter?.reject(failureOf(reply));
+        }
+      }
+    } catch (error) {
+      this.broken = true;
+      for (const id of this.waiting.keys()) this.fail(id, asFailure(error));
+    }
+  }
+}

@@ -1,0 +1,75 @@
+// Reads that may take several requests, for clients and transactions alike.
+import { Invalid } from "./errors";
+import { Row, toBytes, type Data } from "./values";
+import { promised, type GetResponse, type PipeReply, type ScanRequest } from "./wire";
+
+const PAGE_ROWS = 1000;
+
+export interface ScanOptions {
+  /** At most so many rows. */
+  limit?: number;
+  /** The last key comes first. */
+  reverse?: boolean;
+}
+
+export function rowOf(key: Buffer, answer: GetResponse): Row | undefined {
+  return answer.found ? new Row(key, answer.value, BigInt(answer.version)) : undefined;
+}
+
+/** `ask` takes the remaining keys, and the version at which the first ones were read. */
+export async function getAll(
+  keys: readonly Data[], ask: (rest: Buffer[], asOf?: string) => Promise<PipeReply>,
+): Promise<(Row | undefined)[]> {
+  const wanted = keys.map(toBytes);
+  const rows: (Row | undefined)[] = [];
+  for (let asOf: string | undefined; rows.length < wanted.length;) {
+    const answer = promised((await ask(wanted.slice(rows.length), asOf)).batchGet);
+    for (const result of answer.results) rows.push(rowOf(wanted[rows.length], result));
+    asOf = answer.asOf;
+  }
+  return rows;
+}
+
+/** The rows of a scan, in order. After an error, iterating again goes on where it stopped. */
+export class Scan implements AsyncIterable<Row> {
+  /** Of the snapshot, from the first row or the end on. Watch `after` it. */
+  version = 0n;
+  private rows: Row[] = []; // the next one is last
+
+  /** @internal */
+  constructor(
+    private readonly request: ScanRequest,
+    private readonly ask: (request: ScanRequest) => Promise<PipeReply>,
+    private left = Infinity,
+  ) {
+    if (left < 0 || Math.floor(left) !== left) {
+      throw new Invalid(`a limit cannot be ${left}; leave it out to get all rows`);
+    }
+  }
+
+  async *[Symbol.asyncIterator](): AsyncIterator<Row> {
+    for (;;) {
+      const row = this.rows.pop();
+      if (row) yield row;
+      else if (this.left > 0) await this.readPage();
+      else return;
+    }
+  }
+
+  /** All remaining rows. */
+  async toArray(): Promise<Row[]> {
+    const rows = [];
+    for await (const row of this) rows.push(row);
+    return rows;
+  }
+
+  private async readPage(): Promise<void> {
+    this.request.rowLimit = Math.min(this.left, PAGE_ROWS);
+    const page = promised((await this.ask(this.request)).scan);
+    this.rows = page.rows.map((row) => new Row(row.key, row.value, BigInt(row.version))).reverse();
+    this.request.pageToken = page.nextPageToken;
+    this.left = page.more ? this.left - page.rows.length : 0;
+    const asOf = BigInt(page.asOf);
+    if (this.version === 0n || asOf < this.version) this.version = asOf;
+  }
+}

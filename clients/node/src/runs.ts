@@ -1,0 +1,133 @@
+// Runs a transaction's function until one run is committed.
+//
+// 1. All runs have one request id, so at most one commits.
+// 2. The function does not run again while a commit is in doubt. It could read what that one wrote.
+// 3. Under the caller's request id, an earlier call may have committed. So an error of the function
+//    is passed on only when the id's record says that none has.
+import { Conflict, Denied, NotDone, Unavailable, Unknown, unknown } from "./errors";
+import type { Session } from "./session";
+import { Attempt, Transaction, type Begin } from "./transaction";
+import { checkOptions, toRequestId, type Data } from "./values";
+import { promised } from "./wire";
+import { ifAbsent, ifExists, writeRequest } from "./writes";
+
+const NEWEST_SNAPSHOT = (2n ** 64n - 1n).toString();
+
+export interface TransactOptions {
+  /** Such as an order number, if you may repeat the call yourself. */
+  requestId?: Data;
+  /** It writes nothing, never conflicts, and may read any amount. */
+  readOnly?: boolean;
+  /** Of all runs. Settling a lost commit can take as long again. */
+  timeoutMs?: number;
+}
+
+/**
+ * A transaction that is done, with what the committed run of the function returned. With a request
+ * id of your own, that run may belong to another call: then `replayed` is set.
+ */
+export type Committed<T> =
+  | { replayed: false; value: T; version: bigint }
+  | { replayed: true; value: undefined; version: bigint };
+
+type Passing = Conflict | Unavailable;
+
+function isPassing(error: unknown): error is Passing {
+  return error instanceof Conflict || error instanceof Unavailable;
+}
+
+export class Runs<T> {
+  private readonly begin: Begin;
+  private readonly mayRepeat: boolean;
+  private readonly timeoutMs?: number;
+
+  constructor(private readonly session: Session, options: TransactOptions) {
+    checkOptions(options, "requestId", "readOnly", "timeoutMs");
+    const { requestId, readOnly = false } = options;
+    this.begin = { requestId: toRequestId(requestId), readOnly };
+    this.mayRepeat = requestId !== undefined && !readOnly;
+    this.timeoutMs = options.timeoutMs;
+  }
+
+  async run(body: (txn: Transaction) => T | Promise<T>): Promise<Committed<T>> {
+    for (const attempts = this.session.reading(this.timeoutMs); ;) {
+      const attempt = new Attempt(this.session, this.begin, attempts);
+      const result = await Promise.resolve(new Transaction(attempt)).then(body).then(
+        (value) => this.returned(attempt, value),
+        (error: unknown) => this.threw(attempt, error),
+      );
+      if (!isPassing(result)) return result;
+      if (!await attempts.pause()) throw result;
+    }
+  }
+
+  private async returned(attempt: Attempt, value: T): Promise<Committed<T> | Passing> {
+    try {
+      return await this.commit(attempt, value);
+    } catch (error) {
+      if (isPassing(error)) return error;
+      if (!(error instanceof Unknown)) throw error;
+    }
+    if (!attempt.readKey) return this.commitAgain(attempt, value);
+    const version = await this.earlierCommit(attempt.readKey);
+    if (version) return this.committed(value, version, true);
+    return new Unavailable("the commit did not arrive in time");
+  }
+
+  private async threw(attempt: Attempt, error: unknown): Promise<Committed<T> | Passing> {
+    const failed = attempt.error;
+    attempt.close();
+    if (isPassing(failed)) return failed;
+    const version = this.mayRepeat && await this.earlierCommit(attempt.readKey);
+    if (version) return { replayed: true, value: undefined, version };
+    throw error;
+  }
+
+  private committed(value: T, version: bigint, replayed: boolean): Committed<T> {
+    if (replayed && this.mayRepeat) return { replayed, value: undefined, version };
+    return { replayed: false, value, version };
+  }
+
+  private async commit(attempt: Attempt, value: T): Promise<Committed<T>> {
+    try {
+      const outcome = await attempt.commit();
+      return this.committed(value, BigInt(outcome.version), outcome.replayed);
+    } finally {
+      attempt.close();
+    }
+  }
+
+  /** An attempt that has read nothing is settled as a write is: by sending it again. */
+  private async commitAgain(lost: Attempt, value: T): Promise<Committed<T>> {
+    for (const attempts = this.session.reading(this.timeoutMs); ;) {
+      const attempt = new Attempt(this.session, this.begin, attempts);
+      attempt.operations = lost.operations;
+      try {
+        return await this.commit(attempt, value);
+      } catch (error) {
+        if ((isPassing(error) || error instanceof Unknown) && await attempts.pause()) continue;
+        throw error instanceof NotDone ? unknown(error.message, this.begin.requestId) : error;
+      }
+    }
+  }
+
+  /**
+   * Its version, or 0. The question is an attempt whose guards contradict each other. Its conflict
+   * keeps out all attempts that have read before it, and leaves the id free.
+   */
+  private async earlierCommit(readKey?: Buffer): Promise<bigint> {
+    const { requestId } = this.begin;
+    const key = readKey ?? requestId;
+    const anchor = { guard: { key: requestId, anchor: NEWEST_SNAPSHOT } };
+    const write = writeRequest([anchor, ifExists(key), ifAbsent(key)], requestId);
+    try {
+      const reply = await this.session.piped({ write }, this.session.reading(this.timeoutMs));
+      const { refusal, version } = promised(reply.write);
+      return refusal === "REFUSAL_NONE" ? BigInt(version) : 0n;
+    } catch (error) {
+      // It cannot ask, and no earlier write can have misled the function.
+      if (error instanceof Denied && !readKey) return 0n;
+      throw unknown((error as Error).message, requestId);
+    }
+  }
+}

@@ -1,0 +1,116 @@
+// Connecting to one address: TLS, the login, and a new link whenever the last one has broken.
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { createSecureContext, type SecureContext } from "node:tls";
+
+import { Invalid } from "./errors";
+import { asFailure, Code, Failure, Link, within } from "./link";
+import { Pipe } from "./pipe";
+import { AUTH, HEALTH } from "./wire";
+
+const CONNECT_MS = 3000;
+const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/;
+
+export interface Identity {
+  certsDir?: string;
+  login?: { user: string; password: Buffer };
+  /** All servers accept it. */
+  token: string;
+}
+
+/** Each connection reads the files again, so it has a renewed certificate. */
+export function readTls({ certsDir, login }: Identity): SecureContext | undefined {
+  if (!certsDir) return undefined;
+  const names = login ? ["ca.crt"] : ["ca.crt", "tls.key", "tls.crt"];
+  try {
+    const [ca, key, cert] = names.map((name) => readFileSync(join(certsDir, name)));
+    return createSecureContext({ ca, key, cert });
+  } catch (error) {
+    throw new Invalid(`certsDir needs ${names.join(", ")}: ${(error as Error).message}`);
+  }
+}
+
+async function greet(link: Link): Promise<void> {
+  try {
+    await link.call(HEALTH, {}, CONNECT_MS);
+  } catch (error) {
+    if (asFailure(error).code !== Code.UNIMPLEMENTED) throw error;
+  }
+}
+
+async function logIn(link: Link, login: NonNullable<Identity["login"]>): Promise<string> {
+  link.token = "";
+  try {
+    return (await link.call(AUTH.Login, login, CONNECT_MS)).token;
+  } catch (error) {
+    const { code, message } = asFailure(error);
+    if (code === Code.UNAUTHENTICATED) throw new Failure(Code.PERMISSION_DENIED, message);
+    throw new Failure(code, message, false, code === Code.RESOURCE_EXHAUSTED ? 1000 : 0);
+  }
+}
+
+async function authenticate(link: Link, identity: Identity): Promise<void> {
+  if (link.token || !identity.login) {
+    try {
+      return await greet(link);
+    } catch (error) {
+      const { code, message } = asFailure(error);
+      if (code !== Code.UNAUTHENTICATED) throw error;
+      if (!identity.login) throw new Failure(Code.PERMISSION_DENIED, message);
+    }
+  }
+  identity.token = link.token = await logIn(link, identity.login);
+  await greet(link); // a rejection passes: the server has yet to hear of a new password
+}
+
+export class Server {
+  private current?: Link;
+  private currentPipe?: Pipe;
+  private connecting?: Promise<Link>;
+
+  constructor(readonly address: string, private readonly identity: Identity, insecure: boolean) {
+    const [, host, port] = /^([^/\s]+):(\d+)$/.exec(address) ?? [];
+    if (!host || Number(port) < 1 || Number(port) > 65535) {
+      throw new Invalid(`${JSON.stringify(address)} is not an address of the form HOST:PORT`);
+    }
+    if (!identity.certsDir && !insecure && !LOOPBACK.test(host)) {
+      throw new Invalid(`${address} is not on loopback: give certsDir, or insecure: true`);
+    }
+  }
+
+  /** A link that has answered. So a write to a server that is down is never in doubt. */
+  link(timeoutMs: number): Link | Promise<Link> {
+    if (!this.connecting && this.current?.isUsable()) return this.current;
+    this.connecting ??= this.connect().finally(() => (this.connecting = undefined));
+    return within(timeoutMs, this.connecting, this.address);
+  }
+
+  pipe(link: Link): Pipe {
+    if (this.currentPipe?.link !== link || this.currentPipe.broken) {
+      this.currentPipe = new Pipe(link);
+    }
+    return this.currentPipe;
+  }
+
+  disconnect(): void {
+    this.current?.close();
+    this.current = this.currentPipe = undefined;
+  }
+
+  private async connect(): Promise<Link> {
+    this.disconnect();
+    try {
+      const link = new Link(this.address, readTls(this.identity), this.identity.token);
+      this.current = link;
+      await authenticate(link, this.identity);
+      link.rejected = false;
+      return link;
+    } catch (error) {
+      this.disconnect();
+      // The certificate's files may be in the middle of a renewal.
+      if (error instanceof Invalid) throw new Failure(Code.UNAVAILABLE, error.message);
+      asFailure(error).inDoubt = false;
+      throw error;
+    }
+  }
+}

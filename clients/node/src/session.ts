@@ -1,0 +1,105 @@
+// Retries and fail-over. All calls go to one server until it fails them, and then to the next.
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { unknown } from "./errors";
+import { asFailure, Code, Failure, type Link } from "./link";
+import type { Server } from "./server";
+import { toMs } from "./values";
+import type { PipeCall, PipeReply } from "./wire";
+
+const ATTEMPT_MS = 4000; // it doubles whenever an attempt runs out of time
+const ATTEMPT_MS_MAX = 600_000;
+const ATTEMPT_MS_MIN = 50; // a shorter retry would only replace the real error with a time-out
+
+/** The time of one call, and whether one of its attempts may have written. */
+export class Attempts {
+  inDoubt = false;
+  private failures = 0;
+  private share: number;
+  private readonly deadline: number;
+
+  constructor(timeoutMs: number, private writes = false, private requestId?: Buffer) {
+    this.deadline = performance.now() + timeoutMs;
+    this.share = Math.min(ATTEMPT_MS, timeoutMs / 2); // a silent server must not take all of it
+  }
+
+  leftMs(): number {
+    return Math.max(Math.ceil(this.deadline - performance.now()), 1);
+  }
+
+  shareMs(): number {
+    return Math.min(Math.ceil(this.share), this.leftMs());
+  }
+
+  note(failure: Failure): void {
+    this.inDoubt ||= failure.inDoubt && this.writes;
+    if (failure.code === Code.DEADLINE_EXCEEDED || failure.code === Code.UNKNOWN) {
+      this.share = Math.min(2 * this.share, ATTEMPT_MS_MAX);
+    }
+  }
+
+  /** False: no time is left for another attempt. */
+  async pause(atLeastMs = 0): Promise<boolean> {
+    const pauseMs = atLeastMs + Math.random() * 2 * 2 ** Math.min(++this.failures, 8);
+    if (pauseMs + ATTEMPT_MS_MIN > this.leftMs()) return false;
+    await sleep(pauseMs);
+    return true;
+  }
+
+  error(last: Failure): Error {
+    return this.inDoubt ? unknown(last.message, this.requestId) : last.notDone();
+  }
+}
+
+export class Session {
+  private closed = false;
+
+  constructor(private readonly servers: Server[], readonly timeoutMs: number) {}
+
+  reading(timeoutMs = this.timeoutMs): Attempts {
+    return new Attempts(toMs(timeoutMs));
+  }
+
+  writing(timeoutMs = this.timeoutMs, requestId?: Buffer): Attempts {
+    return new Attempts(toMs(timeoutMs), true, requestId);
+  }
+
+  address(): string {
+    return this.servers[0].address;
+  }
+
+  link(attempts: Attempts): Link | Promise<Link> {
+    if (this.closed) throw new Failure(Code.INVALID_ARGUMENT, "the client is closed");
+    return this.servers[0].link(attempts.shareMs());
+  }
+
+  passOver(address: string): void {
+    if (this.address() === address) this.servers.push(...this.servers.splice(0, 1));
+  }
+
+  async retry<T>(
+    attempts: Attempts, attempt: (link: Link, server: Server) => Promise<T>,
+  ): Promise<T> {
+    for (;;) {
+      const server = this.servers[0];
+      try {
+        return await attempt(await this.link(attempts), server);
+      } catch (error) {
+        const failure = asFailure(error);
+        attempts.note(failure);
+        if (failure.isFinal) throw attempts.error(failure);
+        if (failure.pauseMs === 0) this.passOver(server.address);
+        if (!await attempts.pause(failure.pauseMs)) throw attempts.error(failure);
+      }
+    }
+  }
+
+  piped(call: PipeCall, attempts: Attempts): Promise<PipeReply> {
+    return this.retry(attempts, (link, server) => server.pipe(link).call(call, attempts.shareMs()));
+  }
+
+  close(): void {
+    this.closed = true;
+    for (const server of this.servers) server.disconnect();
+  }
+}

@@ -1,0 +1,118 @@
+// What calls take and return.
+import { randomUUID } from "node:crypto";
+
+import { Invalid, quoted } from "./errors";
+
+/** A key, a value or a request id. Text is stored as UTF-8. */
+export type Data = string | Uint8Array;
+
+/** A prefix, or the keys from `start` up to but not including `end`. */
+export type Span = Data | { start?: Data; end?: Data };
+
+const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+const TIMER_MS_MAX = 2 ** 30;
+
+/** A key, its value, and the version of the write that set it. */
+export class Row {
+  constructor(readonly key: Buffer, readonly value: Buffer, readonly version: bigint) {}
+
+  /** The value as UTF-8. Throws for anything else. */
+  get text(): string {
+    return UTF8.decode(this.value);
+  }
+
+  /** The value as `add` stores it. Throws for anything else. */
+  get number(): bigint {
+    const digits = this.value.toString("latin1");
+    if (!/^(0|-?[1-9][0-9]*)$/.test(digits)) {
+      throw new TypeError(`the value of ${quoted(this.key)} is not a number in plain digits`);
+    }
+    return BigInt(digits);
+  }
+}
+
+/** A change of a key. `previousVersion` is 0 if there was none. */
+export type Event = Row & { deleted: boolean; previousVersion: bigint; previousValue: Buffer };
+
+/** A write that is done. */
+export interface Written {
+  version: bigint;
+  /** The sum of each add without escrow. */
+  numbers: bigint[];
+  /** An earlier attempt had done it, in this call or in another with the same request id. */
+  replayed: boolean;
+}
+
+/** A write whose adds are undone unless `id` is confirmed in time. */
+export interface Hold extends Written {
+  id: bigint;
+}
+
+/** A copy, so that a retry sends the same. Protobuf's encoder would read a string as base64. */
+export function toBytes(data: Data): Buffer {
+  if (data instanceof Uint8Array) return Buffer.from(data);
+  if (typeof data !== "string") {
+    throw new TypeError(`expected a string or bytes, not ${typeof data}; convert it with String()`);
+  }
+  if (/\p{Surrogate}/u.test(data)) throw new Invalid("the text has half of a surrogate pair");
+  return Buffer.from(data);
+}
+
+/** Protobuf's encoder takes 64 bits without loss only as decimal text. */
+export function toInt64(number: bigint | number): string {
+  if (typeof number !== "bigint" && !Number.isSafeInteger(number)) {
+    throw new TypeError(`expected a bigint or a whole number below 2^53, not the ${typeof number} `
+      + String(number));
+  }
+  const whole = BigInt(number);
+  if (BigInt.asIntN(64, whole) !== whole) throw new Invalid(`${whole} does not fit into 64 bits`);
+  return whole.toString();
+}
+
+export function toVersion(version: bigint): string {
+  if (version < 0n) throw new Invalid(`${version} is not a version`);
+  return toInt64(version);
+}
+
+export function toMs(ms: number): number {
+  if (typeof ms !== "number" || !(ms > 0 && ms < Infinity)) {
+    throw new Invalid(`a time must be a finite number of milliseconds above 0, not ${ms}`);
+  }
+  return Math.ceil(ms);
+}
+
+/** Node fires a timer at once if its time is too long. */
+export function timerMs(ms: number): number {
+  return Math.min(Math.max(ms, 0), TIMER_MS_MAX);
+}
+
+export function toRequestId(given: Data | undefined): Buffer {
+  const id = given === undefined ? Buffer.from(randomUUID()) : toBytes(given);
+  if (id.length < 1 || id.length > 64) {
+    throw new Invalid(`a request id has 1 to 64 bytes, not ${id.length}`);
+  }
+  return id;
+}
+
+/** In JavaScript, a misspelt bound or request id would otherwise be dropped in silence. */
+export function checkOptions<T extends object>(options: T, ...known: (keyof T & string)[]): void {
+  const stray = typeof options === "object"
+    ? Object.keys(options).find((name) => !(known as string[]).includes(name))
+    : String(options);
+  if (stray === undefined) return;
+  throw new TypeError(`${stray} is not an option here; expected { ${known.join(", ")} }`);
+}
+
+/** An empty end lies behind the last key. */
+export function toSpan(span: Span): { start: Buffer; end: Buffer } {
+  if (typeof span === "object" && !(span instanceof Uint8Array)) {
+    checkOptions(span, "start", "end");
+    return { start: toBytes(span.start ?? ""), end: toBytes(span.end ?? "") };
+  }
+  const start = toBytes(span);
+  let length = start.length;
+  while (start[length - 1] === 0xff) length--;
+  const end = Buffer.from(start.subarray(0, length));
+  if (length > 0) end[length - 1]++;
+  return { start, end };
+}

@@ -1,0 +1,111 @@
+// The guards and operations of a write, and its outcome.
+import { quoted, Refused, type Reason } from "./errors";
+import {
+  checkOptions, toBytes, toInt64, toRequestId, toVersion, type Data, type Written,
+} from "./values";
+import type { Guard, Operation, WriteResponse } from "./wire";
+
+interface GuardStep { readonly guard: Guard & { key: Buffer } }
+export interface OperationStep { readonly operation: Operation & { key: Buffer } }
+
+/** A guard or an operation, as the functions below make them. */
+export type Step = GuardStep | OperationStep;
+
+/** Inclusive. */
+export interface Bounds {
+  minimum?: bigint | number;
+  maximum?: bigint | number;
+}
+
+export interface WriteRequest {
+  requestId: Buffer;
+  guards: GuardStep["guard"][];
+  operations: OperationStep["operation"][];
+}
+
+/** Sets the key. */
+export function put(key: Data, value: Data): OperationStep {
+  return { operation: { key: toBytes(key), put: toBytes(value) } };
+}
+
+/** Sets the key, and refuses the write if it already has a value. */
+export function insert(key: Data, value: Data): OperationStep {
+  return { operation: { key: toBytes(key), insert: toBytes(value) } };
+}
+
+/** Deletes the key, if it exists. */
+export function remove(key: Data): OperationStep {
+  return { operation: { key: toBytes(key), remove: {} } };
+}
+
+/**
+ * Adds to a number, and refuses the write if the sum is out of bounds. A missing key counts as 0.
+ * With `escrow` it returns no sum, and writes over several ranges can share the key.
+ */
+export function add(
+  key: Data, delta: bigint | number, options: Bounds & { escrow?: boolean } = {},
+): OperationStep {
+  checkOptions(options, "minimum", "maximum", "escrow");
+  // A bound that is named but undefined, such as a missing limit, must not mean "no limit".
+  const [minimum, maximum] = (["minimum", "maximum"] as const)
+    .map((name) => (name in options ? { value: toInt64(options[name] as bigint) } : null));
+  const action = { delta: toInt64(delta), minimum, maximum, escrow: options.escrow };
+  return { operation: { key: toBytes(key), add: action } };
+}
+
+/** Requires that the key has a value. */
+export function ifExists(key: Data): Step {
+  return { guard: { key: toBytes(key), exists: true } };
+}
+
+/** Requires that the key has no value. */
+export function ifAbsent(key: Data): Step {
+  return { guard: { key: toBytes(key), exists: false } };
+}
+
+/** Requires that the key has this value. */
+export function ifEquals(key: Data, value: Data): Step {
+  return { guard: { key: toBytes(key), equals: toBytes(value) } };
+}
+
+/** Requires that the key's value has this version, or with 0n that there is none. */
+export function ifVersion(key: Data, version: bigint): Step {
+  return { guard: { key: toBytes(key), version: toVersion(version) } };
+}
+
+/** Requires that nothing was written after a version: to the key, or from it up to `end`. */
+export function ifUnchanged(key: Data, since: bigint, end: Data = ""): Step {
+  const unchanged = { version: toVersion(since), end: toBytes(end) };
+  return { guard: { key: toBytes(key), unchanged } };
+}
+
+export function writeRequest(steps: readonly Step[], requestId?: Data): WriteRequest {
+  const request: WriteRequest = { requestId: toRequestId(requestId), guards: [], operations: [] };
+  const mistake = "expected an array of steps, such as [put(key, value)]";
+  if (!(steps instanceof Array)) throw new TypeError(mistake);
+  for (const step of steps) {
+    if ("operation" in step) request.operations.push(step.operation);
+    else if ("guard" in step) request.guards.push(step.guard);
+    else throw new TypeError(mistake);
+  }
+  return request;
+}
+
+export function refused(refusal: string, text: string, key?: Buffer, number?: bigint): Refused {
+  const reason = (/^REFUSAL_(.*)/.exec(refusal)?.[1].toLowerCase() ?? "other") as Reason;
+  if (!key?.length) return new Refused(text, reason, undefined, number);
+  return new Refused(`${quoted(key)}: ${text}`, reason, key, number);
+}
+
+export function written(request: WriteRequest, answer: WriteResponse): Written {
+  const { refusal, replayed } = answer;
+  if (refusal === "REFUSAL_NONE") {
+    return { version: BigInt(answer.version), numbers: answer.numbers.map(BigInt), replayed };
+  }
+  const counted = [
+    ...["REFUSAL_GUARD", "REFUSAL_TOO_OLD", "REFUSAL_WORK"].includes(refusal) ? request.guards : [],
+    ...refusal === "REFUSAL_REQUEST_ID_REUSED" ? [] : request.operations,
+  ];
+  const number = refusal === "REFUSAL_BOUND" ? BigInt(answer.number) : undefined;
+  throw refused(refusal, answer.text, counted.at(answer.index)?.key, number);
+}
