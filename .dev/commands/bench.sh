@@ -91,6 +91,11 @@ target is missed.
 Puts 10 GiB through the etcd gateway while a watch follows, then lists all of it in pages. Needs
 about 20 GB of disk for each node. Exit code 1 when a node passes its memory budget.
 
+./dev bench clients [--rounds N] [--seconds S]
+
+Compares the puts of the Python and TypeScript clients, 256 in flight, with those of each language's
+etcd3 against etcd. Exit code 1 below twice their rate.
+
 ./dev bench stalled-clients [--watchers N] [--scans N] [--memory-mib N] [--router] [--tls]
 
 Measures a server's resident memory while thousands of watchers have stopped reading and hundreds of
@@ -191,9 +196,14 @@ run_experiment() { # the name of one in bench/experiments/, options...
     [[ $1 != watch ]] || packages="$packages_split etcd-server"
     [[ $1 != soak ]] || program=bench/soak/soak.py packages="$packages_split gnuplot-nox"
     [[ $1 != placement ]] || packages=$packages_placement
+    [[ $1 != clients ]] || packages="$packages_split etcd-server python3-etcd3"
     shift
     [[ ${1:-} != --help ]] || exec "$program" --help
     need "$packages"
+    if [[ $program == */clients.py ]]; then
+        build_node_client
+        need_node_etcd3
+    fi
     build_for_comparison
     FLOTILLA_BIN=$root/$flotilla exec "$program" "$@"
 }
