@@ -292,7 +292,7 @@ cluster_jobs=$(($(nproc) < 8 ? 2 * $(nproc) : 16))
 
 clusters_secure=${FLOTILLA_TEST_SECURE:-0}
 # Tests that are not about security, and that --ci runs a second time with TLS.
-also_with_tls=(admin catch_up drain export outage relay transactions watch)
+also_with_tls=(admin bindings catch_up drain export outage relay transactions watch)
 
 cluster_tests() {
     local file
@@ -471,5 +471,6 @@ command_run() {
     need_program_of prometheus promtool
     need_program_of etcd-server etcd
     want_from_conda_forge minio minio minio-server
+    build_node_client
     run_tests "$@"
 }

@@ -6,3 +6,6 @@ if criterion_dep.found()
   executable('calls', 'calls.c', 'leases.c',
     dependencies: [criterion_dep, flotilla_dep, threads_dep])
 endif
+
+# For tests/cluster/clients/scenarios_test.py.
+executable('driver', 'driver.c', dependencies: flotilla_dep)

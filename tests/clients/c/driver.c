@@ -1,0 +1,250 @@
+/* libflotilla as tests/clients/README.md describes a driver. */
+#include <flotilla.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define LINE_BYTES 512
+#define WORDS_MAX 3
+#define LOCK_TTL_MS 10000
+#define GAVE_UP FLOTILLA_COMPACTED /* no transaction ends with this code by itself */
+
+static struct flotilla *db;
+static uint32_t timeout_ms;
+static const char *words[WORDS_MAX]; /* behind the command's name; NULL where there is none */
+static char result[LINE_BYTES];
+
+static struct flotilla_bytes word(int at) {
+    return flotilla_text(words[at]);
+}
+
+static int64_t number(int at) {
+    return strtoll(words[at], NULL, 10);
+}
+
+static struct flotilla_bytes own(const char *id) {
+    return flotilla_text(strcmp(id, "-") == 0 ? "" : id);
+}
+
+static const struct flotilla_write_options *writing(const char *id) {
+    static struct flotilla_write_options options = {.size = sizeof(options)};
+    options.timeout_ms = timeout_ms;
+    options.request_id = own(id);
+    return &options;
+}
+
+static void set_result(int64_t value) {
+    (void)snprintf(result, sizeof(result), "%" PRId64, value); /* it fits */
+}
+
+static bool await_line(void) {
+    char line[LINE_BYTES];
+    return fgets(line, sizeof(line), stdin) != NULL;
+}
+
+static void print_pair(struct flotilla_bytes key, struct flotilla_bytes value) {
+    printf("%.*s %.*s\n", (int)key.len, (const char *)key.data, (int)value.len,
+           (const char *)value.data);
+}
+
+/* ---- reads and writes; each command gets an empty `command` ---- */
+
+static enum flotilla_code put(struct flotilla_command *command) {
+    flotilla_command_put(command, word(0), word(1));
+    enum flotilla_code code = words[2]
+                                  ? flotilla_write_with_lease(db, number(2), command, writing("-"))
+                                  : flotilla_write(db, command, writing("-"));
+    set_result((int64_t)flotilla_last(db)->version);
+    return code;
+}
+
+static enum flotilla_code get(struct flotilla_command *command) {
+    const struct flotilla_read_options options = {sizeof(options), .timeout_ms = timeout_ms};
+    struct flotilla_row row;
+    enum flotilla_code code = flotilla_get(db, word(0), &options, &row);
+    if (code == FLOTILLA_OK && row.found) /* the scenarios' values fit */
+        (void)snprintf(result, sizeof(result), "%s %" PRIu64, (const char *)row.value.data,
+                       row.version);
+    return code;
+}
+
+static enum flotilla_code reserve(struct flotilla_command *command) {
+    flotilla_command_add(command, word(0), 1, &(struct flotilla_bounds){INT64_MIN, number(1)});
+    enum flotilla_code code = flotilla_write(db, command, writing(words[2]));
+    if (code == FLOTILLA_OK) set_result(flotilla_last(db)->numbers[0]);
+    return code;
+}
+
+static bool on_row(void *rows, const struct flotilla_row *row) {
+    print_pair(row->key, row->value);
+    return ++*(int *)rows > 1 || await_line();
+}
+
+static enum flotilla_code scan(struct flotilla_command *command) {
+    const struct flotilla_read_options options = {sizeof(options), .timeout_ms = timeout_ms};
+    const struct flotilla_interval keys = {.start = word(0), .prefix = true};
+    int rows = 0;
+    return flotilla_scan(db, &keys, &options, on_row, &rows);
+}
+
+static bool on_event(void *ctx, const struct flotilla_event *event) {
+    print_pair(event->key, event->value);
+    return event->value.len != 3 || memcmp(event->value.data, "end", 3) != 0;
+}
+
+static enum flotilla_code watch(struct flotilla_command *command) {
+    const struct flotilla_watch_options options = {sizeof(options), .after = (uint64_t)number(1)};
+    const struct flotilla_interval keys = {.start = word(0), .prefix = true};
+    return flotilla_watch(db, &keys, &options, on_event, NULL);
+}
+
+/* ---- transactions ---- */
+
+static enum flotilla_code run(enum flotilla_code (*body)(struct flotilla_txn *, void *),
+                              const char *id) {
+    const struct flotilla_txn_options options = {.size = sizeof(options),
+                                                 .request_id = own(id),
+                                                 .timeout_ms = timeout_ms,
+                                                 .step_timeout_ms = timeout_ms / 4};
+    return flotilla_run(db, &options, body, NULL);
+}
+
+static enum flotilla_code add_one(struct flotilla_txn *txn, void *ctx) {
+    return flotilla_txn_add(txn, word(0), 1, NULL);
+}
+
+static enum flotilla_code take_seat(struct flotilla_txn *txn, void *ctx) {
+    struct flotilla_row seat = {.key = word(1)};
+    enum flotilla_code code = flotilla_txn_get(txn, &seat, 1);
+    if (code != FLOTILLA_OK) return code;
+    if (seat.found) return GAVE_UP;
+    code = flotilla_txn_put(txn, seat.key, flotilla_text("taken"));
+    return code == FLOTILLA_OK ? add_one(txn, ctx) : code;
+}
+
+static enum flotilla_code put_next(struct flotilla_txn *txn, void *ctx) {
+    struct flotilla_row row = {.key = word(0)};
+    char next[24]; /* any number fits */
+    enum flotilla_code code = flotilla_txn_get_for_update(txn, &row, 1);
+    if (code != FLOTILLA_OK) return code;
+    (void)snprintf(next, sizeof(next), "%ld", row.found ? strtol(row.value.data, NULL, 10) + 1 : 1);
+    return flotilla_txn_put(txn, row.key, flotilla_text(next));
+}
+
+static enum flotilla_code count(struct flotilla_command *command) {
+    return run(add_one, words[1]);
+}
+
+static enum flotilla_code book(struct flotilla_command *command) {
+    return run(take_seat, words[2]);
+}
+
+static enum flotilla_code increment(struct flotilla_command *command) {
+    return run(put_next, "-");
+}
+
+/* ---- leases, locks and holds ---- */
+
+static int64_t lock_lease; /* revoked once the lock's outcome is printed */
+
+static enum flotilla_code lease(struct flotilla_command *command) {
+    int64_t id = 0;
+    enum flotilla_code code = flotilla_lease_grant(db, (uint64_t)number(0), timeout_ms, &id);
+    set_result(id);
+    return code;
+}
+
+static enum flotilla_code lock(struct flotilla_command *command) {
+    enum flotilla_code code = flotilla_lease_grant(db, LOCK_TTL_MS, timeout_ms, &lock_lease);
+    if (code == FLOTILLA_OK)
+        code = flotilla_lock(db, lock_lease, word(0), flotilla_text(""), (uint32_t)number(1));
+    if (flotilla_last(db)->refusal == FLOTILLA_REFUSAL_GUARD) return FLOTILLA_CONFLICT;
+    if (code != FLOTILLA_OK) return code;
+    printf("%" PRIu64 "\n", flotilla_last(db)->version);
+    flotilla_command_if_version(command, word(0), flotilla_last(db)->version);
+    flotilla_command_add(command, word(2), 1, NULL);
+    return await_line() ? flotilla_write(db, command, writing("-")) : GAVE_UP;
+}
+
+static enum flotilla_code hold(struct flotilla_command *command) {
+    int64_t id = 0;
+    flotilla_command_add(command, word(0), 1, NULL);
+    enum flotilla_code code =
+        flotilla_hold_reserve(db, (uint64_t)number(1), command, writing("-"), &id);
+    set_result(id);
+    return code;
+}
+
+static enum flotilla_code confirm(struct flotilla_command *command) {
+    return flotilla_hold_confirm(db, number(0), NULL, writing("-"));
+}
+
+static enum flotilla_code release(struct flotilla_command *command) {
+    return flotilla_hold_release(db, number(0), timeout_ms);
+}
+
+/* ---- lines ---- */
+
+static const struct {
+    const char *name;
+    enum flotilla_code (*run)(struct flotilla_command *command);
+} commands[] = {
+    {"put", put},        {"get", get},     {"reserve", reserve}, {"scan", scan},
+    {"watch", watch},    {"count", count}, {"book", book},       {"increment", increment},
+    {"lease", lease},    {"lock", lock},   {"hold", hold},       {"confirm", confirm},
+    {"release", release}};
+
+static void print_outcome(enum flotilla_code code) {
+    static const char *const reasons[] = {
+        "none",  "guard", "exists", "not_a_number", "overflow", "bound", "request_id_reused",
+        "other", "ended"};
+    const struct flotilla_report *report = flotilla_last(db);
+    if (code == FLOTILLA_OK)
+        printf("ok %s\n", result);
+    else if (code == GAVE_UP)
+        printf("gave-up\n");
+    else if (code == FLOTILLA_REFUSED)
+        printf("refused %s\n", reasons[report->refusal]);
+    else if (code == FLOTILLA_UNKNOWN)
+        printf("unknown %s\n", report->text);
+    else
+        printf("%s %s\n", code == FLOTILLA_DENIED ? "denied" : "not-done", report->text);
+}
+
+static bool obey(char *line) {
+    char *rest = NULL;
+    const char *name = strtok_r(line, " \n", &rest);
+    for (size_t i = 0; i < WORDS_MAX; i++)
+        words[i] = strtok_r(NULL, " \n", &rest);
+    result[0] = '\0';
+    lock_lease = 0;
+    for (size_t i = 0; name && i < sizeof(commands) / sizeof(commands[0]); i++) {
+        if (strcmp(name, commands[i].name) != 0) continue;
+        struct flotilla_command *command = flotilla_command_new();
+        print_outcome(commands[i].run(command));
+        flotilla_command_free(command);
+        return lock_lease == 0 || flotilla_lease_revoke(db, lock_lease, timeout_ms) == FLOTILLA_OK;
+    }
+    return false;
+}
+
+int main(int argument_count, char **arguments) {
+    static char line[LINE_BYTES];
+    char error[FLOTILLA_ERROR_BYTES];
+    if (argument_count < 3 || setvbuf(stdout, NULL, _IOLBF, 0) != 0) return 2;
+    struct flotilla_config config = {.size = sizeof(config), .addresses = arguments[1]};
+    if (argument_count == 6) {
+        config.certs_dir = arguments[3];
+        config.user = arguments[4];
+        config.password = arguments[5];
+    }
+    timeout_ms = (uint32_t)strtoul(arguments[2], NULL, 10);
+    db = flotilla_connect(&config, error);
+    if (!db) printf("not-done %s\n", error);
+    bool well = db != NULL;
+    while (well && fgets(line, sizeof(line), stdin))
+        well = obey(line);
+    flotilla_close(db);
+    return well ? 0 : 1;
+}

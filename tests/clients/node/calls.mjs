@@ -1,0 +1,152 @@
+// What is particular to the Node client. bindings_test.py provides the cluster.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import {
+  add, Client, ifAbsent, ifEquals, ifExists, ifUnchanged, ifVersion, insert, Invalid, put, Refused,
+  remove,
+} from "../../../clients/node/dist/index.js";
+
+const range = (count) => [...Array(count).keys()];
+let tests = 0;
+
+function withClient(name, body) {
+  test(name, async () => {
+    const db = new Client();
+    await body(db, `node/${tests++}/`).finally(() => db.close());
+  });
+}
+
+withClient("a refusal names its reason and key", async (db, key) => {
+  const other = put(`${key}other`, "");
+  const { version } = await db.put(key, "7");
+  const refusal = (reason, number) => ({ name: "Refused", reason, key: Buffer.from(key), number });
+  for (const guard of [
+    ifAbsent(key), ifEquals(key, ""), ifVersion(key, 0n), ifUnchanged(key, version - 1n),
+  ]) {
+    await assert.rejects(db.write([other, guard]), refusal("guard"));
+  }
+  await assert.rejects(db.write([other, insert(key, "")]), refusal("exists"));
+  await assert.rejects(
+    db.write([ifExists(key), add(key, -8, { minimum: 0 })]), refusal("bound", 7n));
+  await db.write([ifEquals(key, "7"), ifVersion(key, version), remove(key), other]);
+  assert.deepEqual((await db.scan(key).toArray()).map((row) => row.value), [Buffer.alloc(0)]);
+  assert.equal((await db.get(key, { at: version })).number, 7n);
+});
+
+withClient("numbers keep all 64 bits", async (db, key) => {
+  const least = -(2n ** 63n);
+  const { numbers } = await db.write([add(key, least + 1n), add(key, -1, { minimum: least })]);
+  assert.deepEqual(numbers, [least + 1n, least]);
+});
+
+withClient("bad arguments change nothing", async (db, key) => {
+  for (const call of [
+    () => db.put(key, 5), () => add(key, 2.5), () => add(key, 2 ** 53), () => add(key, "1"),
+    () => add(key, 1, { max: 5 }), () => add(key, 1, { maximum: undefined }),
+    () => db.put(key, "", { request_id: "1" }), () => db.write(put(key, "")),
+    () => db.scan({ prefix: key }),
+  ]) {
+    await assert.rejects(async () => call(), TypeError);
+  }
+  for (const call of [
+    () => db.put(key, "", { requestId: "" }), () => add(key, 2n ** 63n), () => put(key, "\ud800"),
+    () => db.put(key, Buffer.alloc(2 << 20)), () => db.put(key, Buffer.alloc(20 << 20)),
+    () => db.get(key, { mode: "fast" }), () => db.get(key, { timeoutMs: 0 }),
+    () => new Client("http://localhost:1"), () => new Client("db.invalid:7000", { certsDir: "" }),
+  ]) {
+    await assert.rejects(async () => call(), Invalid);
+  }
+  assert.equal(await db.get(key), undefined);
+});
+
+withClient("a prefix may end with the last byte", async (db, key) => {
+  const keys = ["a\xfe", "a\xff", "a\xff\xff", "b"].map((end) => Buffer.from(key + end, "latin1"));
+  await db.write(keys.map((each) => put(each, "")));
+  assert.deepEqual((await db.scan(keys[1]).toArray()).map((row) => row.key), keys.slice(1, 3));
+});
+
+withClient("reads continue over full answers", async (db, key) => {
+  const keys = range(7).map((number) => key + number);
+  await Promise.all(keys.map((each) => db.put(each, Buffer.alloc(1 << 20))));
+  const check = async (reader) => {
+    const both = await Promise.all(
+      [reader.getMany(keys), reader.scan(key, { reverse: true, limit: 5 }).toArray()]);
+    assert.deepEqual(
+      both.map((rows) => rows.map((row) => `${row.key}`)), [keys, keys.slice(2).reverse()]);
+  };
+  await check(db);
+  await db.transact(check, { readOnly: true });
+});
+
+withClient("a watch continues a scan and another watch", async (db, key) => {
+  const scan = db.scan(key);
+  assert.deepEqual(await scan.toArray(), []);
+  await db.write([put(`${key}a`, "1"), put(`${key}b`, "2")]);
+  await db.delete(`${key}a`);
+  const seen = [];
+  const first = await db.watch(key, { after: scan.version, ordered: true });
+  for await (const event of first) if (seen.push(event.text) === 1) break;
+  for await (const event of await db.watch(key, { after: first.progress, ordered: true })) {
+    if (event.deleted) break;
+    seen.push(event.text);
+  }
+  assert.deepEqual(seen, ["1", "1", "2"]);
+});
+
+withClient("concurrent reservations stop at the limit", async (db, key) => {
+  const results = await Promise.allSettled(
+    range(2560).map(() => db.write([add(key, 1, { maximum: 2000 })])));
+  const sums = results.filter(({ reason }) => !(reason instanceof Refused))
+    .map(({ value }) => Number(value.numbers[0]) - 1);
+  assert.deepEqual(sums.sort((a, b) => a - b), range(2000));
+});
+
+withClient("each transaction gets the value of its committed run", async (db, key) => {
+  const step = async (txn) => {
+    const number = (await txn.get(key))?.number ?? 0n;
+    txn.put(key, String(number + 1n));
+    return Number(number);
+  };
+  const done = await Promise.all(range(10).map(() => db.transact(step)));
+  assert.deepEqual(done.map(({ value }) => value).sort(), range(10));
+});
+
+withClient("a swallowed error or a forgotten await commits nothing", async (db, key) => {
+  for (const slip of [
+    (txn) => assert.rejects(txn.get(""), Invalid),
+    (txn) => void assert.rejects(txn.get(key), Invalid),
+  ]) {
+    await assert.rejects(db.transact((txn) => txn.put(key, "half") ?? slip(txn)), Invalid);
+  }
+  assert.equal(await db.get(key), undefined);
+});
+
+withClient("no function hides an earlier commit", async (db, key) => {
+  const book = async (txn) => (await txn.get(key) ? "taken" : txn.put(key, "") ?? "booked");
+  const fail = () => Promise.reject(new RangeError());
+  await assert.rejects(db.transact(fail, { requestId: key }), RangeError);
+  const { value, version } = await db.transact(book, { requestId: key });
+  assert.equal(value, "booked");
+  for (const body of [book, fail]) {
+    assert.deepEqual(
+      await db.transact(body, { requestId: key }), { replayed: true, value: undefined, version });
+  }
+});
+
+withClient("closing ends the calls that wait", async (db, key) => {
+  const waiting = (await db.watch(key))[Symbol.asyncIterator]().next();
+  db.close();
+  await assert.rejects(waiting, /closed/);
+});
+
+withClient("a renewed lease outlives a longer one", async (db, key) => {
+  const [kept, left] = [await db.lease(3000), await db.lease(4000, { keepAlive: false })];
+  const events = await db.watch(key);
+  await db.put(`${key}kept`, "kept", { lease: kept.id });
+  await db.put(`${key}left`, "left", { lease: left.id });
+  for await (const event of events) if (event.deleted) break;
+  assert.deepEqual([kept.alive, left.alive, await kept.timeToLive() > 0], [true, false, true]);
+  await kept.revoke();
+  assert.deepEqual(await db.scan(key).toArray(), []);
+});

@@ -1,0 +1,89 @@
+// The Node client as tests/clients/README.md describes a driver.
+import { createInterface } from "node:readline";
+
+import {
+  add, Client, Denied, NotDone, Refused, Unknown,
+} from "../../../clients/node/dist/index.js";
+
+const [addresses, timeoutMs, certsDir, user, password] = process.argv.slice(2);
+const db = new Client(addresses, { timeoutMs: Number(timeoutMs), certsDir, user, password });
+const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+const own = (id) => ({ requestId: id === "-" ? undefined : id });
+
+class GaveUp extends Error {}
+
+const commands = {
+  async put(key, value, lease) {
+    return (await db.put(key, value, { lease: lease && BigInt(lease) })).version;
+  },
+  async get(key) {
+    const row = await db.get(key);
+    return row && `${row.text} ${row.version}`;
+  },
+  async reserve(counter, limit, id) {
+    return (await db.write([add(counter, 1, { maximum: BigInt(limit) })], own(id))).numbers[0];
+  },
+  async count(counter, id) {
+    await db.transact((txn) => txn.add(counter, 1), own(id));
+  },
+  async book(counter, seat, id) {
+    await db.transact(async (txn) => {
+      if (await txn.get(seat)) throw new GaveUp();
+      txn.put(seat, "taken");
+      txn.add(counter, 1);
+    }, own(id));
+  },
+  async increment(counter) {
+    await db.transact(async (txn) => {
+      const row = await txn.get(counter, { forUpdate: true });
+      txn.put(counter, String((row?.number ?? 0n) + 1n));
+    });
+  },
+  async scan(prefix) {
+    let count = 0;
+    for await (const row of db.scan(prefix)) {
+      console.log(`${row.key} ${row.text}`);
+      if (count++ === 0) await lines.next();
+    }
+  },
+  async watch(prefix, after) {
+    for await (const event of await db.watch(prefix, { after: BigInt(after) })) {
+      console.log(`${event.key} ${event.text}`);
+      if (event.text === "end") break;
+    }
+  },
+  async lease(ttlMs) {
+    return (await db.lease(Number(ttlMs), { keepAlive: false })).id;
+  },
+  async lock(key, waitMs, counter) {
+    await db.lock(key, async (lock) => {
+      console.log(`${lock.token}`);
+      await lines.next();
+      await db.write([lock.guard, add(counter, 1)]);
+    }, { waitMs: Number(waitMs) });
+  },
+  async hold(counter, ttlMs) {
+    return (await db.hold([add(counter, 1)], { ttlMs: Number(ttlMs) })).id;
+  },
+  async confirm(hold) {
+    await db.confirm(BigInt(hold));
+  },
+  async release(hold) {
+    await db.release(BigInt(hold));
+  },
+};
+
+function describe(error) {
+  if (error instanceof GaveUp) return "gave-up";
+  if (error instanceof Refused) return `refused ${error.reason}`;
+  if (error instanceof Denied) return `denied ${error.message}`;
+  if (error instanceof NotDone) return `not-done ${error.message}`;
+  if (error instanceof Unknown) return `unknown ${error.message}`;
+  throw error;
+}
+
+for await (const line of lines) {
+  const [name, ...words] = line.split(" ");
+  console.log(await commands[name](...words).then((result) => `ok ${result ?? ""}`, describe));
+}
+db.close();

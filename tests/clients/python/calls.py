@@ -1,0 +1,158 @@
+"""What is particular to the Python client. bindings_test.py provides the cluster."""
+
+import asyncio
+import concurrent.futures
+import itertools
+import pickle
+import random
+import unittest
+
+import flotilla
+from flotilla import add, if_absent, if_equals, if_exists, if_unchanged, if_version, insert, put
+from flotilla._values import to_span
+
+
+class Blocking(unittest.TestCase):
+    def setUp(self):
+        self.db = self.enterContext(flotilla.Client())
+        self.key = f"python/{self._testMethodName}/"
+
+    def refusal(self, *steps):
+        with self.assertRaises(flotilla.Refused) as caught:
+            self.db.write(*steps)
+        error = pickle.loads(pickle.dumps(caught.exception))
+        return error.reason, error.key.decode(), error.number
+
+    def test_a_refusal_names_its_reason_and_key(self):
+        key, other = self.key, put(self.key + "other", "")
+        version = self.db.put(key, "7").version
+        for guard in (if_absent(key), if_equals(key, ""), if_version(key, 0),
+                      if_unchanged(key, version - 1)):
+            self.assertEqual(self.refusal(other, guard), ("guard", key, None))
+        self.assertEqual(self.refusal(other, insert(key, "")), ("exists", key, None))
+        self.assertEqual(self.refusal(if_exists(key), add(key, -8, minimum=0)), ("bound", key, 7))
+        self.db.write(if_equals(key, "7"), if_version(key, version), flotilla.delete(key), other)
+        self.assertEqual([row.value for row in self.db.scan(key)], [b""])
+        self.assertEqual(self.db.get(key, at=version).number, 7)
+
+    def test_bad_arguments_change_nothing(self):
+        key, db = self.key, self.db
+        for call in (lambda: db.put(key, 5), lambda: add(key, 2.5), lambda: add(key, True),
+                     lambda: db.write([put(key, "")]), lambda: db.get_many(key)):
+            self.assertRaises(TypeError, call)
+        for call in (lambda: db.put(key, "", request_id=""), lambda: add(key, 2**63),
+                     lambda: db.put(key, bytes(2 << 20)), lambda: db.put(key, bytes(20 << 20)),
+                     lambda: db.put(key, "", lease=0), lambda: db.get(key, mode="fast"),
+                     lambda: db.get(key, timeout=0), lambda: flotilla.Client("http://localhost:1"),
+                     lambda: flotilla.Client("db.invalid:7000", certs_dir="")):
+            self.assertRaises(flotilla.Invalid, call)
+        self.assertIsNone(db.get(key))
+
+    def test_a_prefix_spans_exactly_its_keys(self):
+        chance = random.Random(1)
+        for _ in range(5000):
+            prefix, key = (bytes(chance.choices(b"\0\xfe\xff", k=chance.randrange(4)))
+                           for _ in range(2))
+            start, end = to_span(prefix, None, None)
+            self.assertEqual(start <= key and (not end or key < end), key.startswith(prefix))
+
+    def test_reads_continue_over_full_answers(self):
+        keys = [f"{self.key}{number}".encode() for number in range(7)]
+        for key in keys:
+            self.db.put(key, bytes(1 << 20))
+        for reader in (lambda read: read(self.db),
+                       lambda read: self.db.transact(read, read_only=True).value):
+            self.assertEqual(reader(lambda db: [row.key for row in db.get_many(keys)]), keys)
+            self.assertEqual(reader(lambda db: [
+                row.key for row in db.scan(self.key, reverse=True, limit=5)]), keys[:1:-1])
+
+    def test_a_watch_continues_a_scan_and_another_watch(self):
+        scan = self.db.scan(self.key)
+        self.assertEqual(list(scan), [])
+        self.db.write(put(self.key + "a", "1"), put(self.key + "b", "2"))
+        with self.db.watch(self.key, after=scan.version, ordered=True) as events:
+            self.assertEqual(next(events).text, "1")
+        self.db.delete(self.key + "a")
+        with self.db.watch(self.key, after=events.progress, ordered=True) as events:
+            self.assertEqual([(event.text, event.deleted) for event in itertools.islice(events, 3)],
+                             [("1", False), ("2", False), ("", True)])
+
+    def test_threads_get_the_value_of_their_committed_run(self):
+        def step(txn):
+            number = txn.get(self.key).number + 1
+            txn.put(self.key, str(number))
+            return number
+        self.db.put(self.key, "0")
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            values = [done.value for done in pool.map(self.db.transact, [step] * 40)]
+        self.assertEqual(sorted(values), list(range(1, 41)))
+
+    def test_a_function_that_swallows_an_error_commits_nothing(self):
+        def careless(txn):
+            txn.put(self.key, "half")
+            self.assertRaises(flotilla.Invalid, txn.get, "")
+        self.assertRaises(flotilla.Invalid, self.db.transact, careless)
+        self.assertIsNone(self.db.get(self.key))
+
+
+class Asyncio(unittest.IsolatedAsyncioTestCase):
+    async def asyncSetUp(self):
+        asyncio.get_running_loop().set_debug(False)
+        self.db = await self.enterAsyncContext(flotilla.AsyncClient())
+        self.key = f"asyncio/{self._testMethodName[-30:]}"
+
+    async def test_concurrent_reservations_stop_at_the_limit(self):
+        results = await asyncio.gather(*(self.db.write(add(self.key, 1, maximum=2000))
+                                         for _ in range(2560)), return_exceptions=True)
+        sums = [each.numbers[0] for each in results if not isinstance(each, flotilla.Refused)]
+        self.assertEqual(sorted(sums), list(range(1, 2001)))
+
+    async def test_no_function_hides_an_earlier_commit(self):
+        async def book(txn):
+            if [row async for row in txn.scan(self.key)]:
+                return "taken"
+            txn.put(self.key, "")
+            return "booked"
+
+        async def fail(txn):
+            raise KeyError
+
+        with self.assertRaises(KeyError):
+            await self.db.transact(fail, request_id=self.key)
+        first = await self.db.transact(book, request_id=self.key)
+        self.assertEqual((first.value, first.replayed), ("booked", False))
+        for function in book, fail:
+            self.assertEqual(await self.db.transact(function, request_id=self.key),
+                             flotilla.Committed(None, first.version, True))
+
+    async def test_a_watch_survives_a_cancelled_wait(self):
+        async with self.db.watch(self.key) as events:
+            with self.assertRaises(TimeoutError):
+                await asyncio.wait_for(anext(events), 0.05)
+            await self.db.put(self.key, "1")
+            self.assertEqual((await anext(events)).text, "1")
+            waiting = asyncio.ensure_future(anext(events, "closed"))
+            await self.db.get(self.key)
+        self.assertEqual(await waiting, "closed")
+
+    async def test_closing_ends_the_calls_that_wait(self):
+        async with self.db.watch(self.key) as events:
+            waiting = asyncio.ensure_future(anext(events))
+            await self.db.get(self.key)
+            await self.db.close()
+            with self.assertRaisesRegex(flotilla.Invalid, "closed"):
+                await waiting
+
+    async def test_a_renewed_lease_outlives_a_longer_one(self):
+        async with await self.db.lease(3) as kept, self.db.watch(self.key) as events:
+            left = await self.db.lease(4, keep_alive=False)
+            await self.db.put(self.key + "kept", "", lease=kept.id)
+            await self.db.put(self.key + "left", "", lease=left.id)
+            deleted = await anext(event async for event in events if event.deleted)
+            self.assertEqual((deleted.key[-4:], kept.alive, left.alive), (b"left", True, False))
+            self.assertGreater(await kept.time_to_live(), 0)
+        self.assertIsNone(await self.db.get(self.key + "kept"))
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

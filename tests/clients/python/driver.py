@@ -1,0 +1,101 @@
+"""The Python client as tests/clients/README.md describes a driver."""
+
+import sys
+
+import flotilla
+
+
+class GaveUp(Exception):
+    pass
+
+
+def own(request_id):
+    return None if request_id == "-" else request_id
+
+
+class Commands:
+    def __init__(self, addresses, timeout_ms, certs_dir=None, user=None, password=None):
+        self.db = flotilla.Client(addresses, timeout=int(timeout_ms) / 1000, certs_dir=certs_dir,
+                                  user=user, password=password)
+
+    def put(self, key, value, lease=None):
+        return self.db.put(key, value, lease=lease and int(lease)).version
+
+    def get(self, key):
+        row = self.db.get(key)
+        return row and f"{row.text} {row.version}"
+
+    def reserve(self, counter, limit, request_id):
+        return self.db.write(flotilla.add(counter, 1, maximum=int(limit)),
+                             request_id=own(request_id)).numbers[0]
+
+    def count(self, counter, request_id):
+        self.db.transact(lambda txn: txn.add(counter, 1), request_id=own(request_id))
+
+    def book(self, counter, seat, request_id):
+        def take(txn):
+            if txn.get(seat):
+                raise GaveUp
+            txn.put(seat, "taken")
+            txn.add(counter, 1)
+        self.db.transact(take, request_id=own(request_id))
+
+    def increment(self, counter):
+        def step(txn):
+            row = txn.get(counter, for_update=True)
+            txn.put(counter, str(row.number + 1 if row else 1))
+        self.db.transact(step)
+
+    def scan(self, prefix):
+        for number, row in enumerate(self.db.scan(prefix)):
+            print(row.key.decode(), row.text)
+            if number == 0:
+                input()
+
+    def watch(self, prefix, after):
+        with self.db.watch(prefix, after=int(after)) as events:
+            for event in events:
+                print(event.key.decode(), event.text)
+                if event.text == "end":
+                    break
+
+    def lease(self, ttl_ms):
+        return self.db.lease(int(ttl_ms) / 1000, keep_alive=False).id
+
+    def lock(self, key, wait_ms, counter):
+        with self.db.lock(key, wait=int(wait_ms) / 1000) as lock:
+            print(lock.token)
+            input()
+            self.db.write(lock.guard, flotilla.add(counter, 1))
+
+    def hold(self, counter, ttl_ms):
+        return self.db.hold(flotilla.add(counter, 1), ttl=int(ttl_ms) / 1000).id
+
+    def confirm(self, hold):
+        self.db.confirm(int(hold))
+
+    def release(self, hold):
+        self.db.release(int(hold))
+
+
+def main():
+    sys.stdout.reconfigure(line_buffering=True)
+    commands = Commands(*sys.argv[1:])
+    with commands.db:
+        for name, *words in map(str.split, sys.stdin):
+            try:
+                print("ok", getattr(commands, name)(*words) or "")
+            except GaveUp:
+                print("gave-up")
+            except flotilla.Refused as error:
+                print("refused", error.reason)
+            except flotilla.Denied as error:
+                print("denied", error)
+            except flotilla.NotDone as error:
+                print("not-done", error)
+            except flotilla.Unknown as error:
+                print("unknown", error)
+
+
+if __name__ == "__main__":
+    main()

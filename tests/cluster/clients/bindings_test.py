@@ -1,0 +1,80 @@
+#!/usr/bin/python3
+"""The own tests of the Python and Node clients, and the programs that the manual prints."""
+
+# Takes about 40 s.
+
+import pathlib
+import re
+import subprocess
+import sys
+import unittest
+
+import cluster
+
+ROOT = pathlib.Path(cluster.ROOT)
+PYTHON = [sys.executable, "-B"]
+
+
+def blocks(page, language):
+    return re.findall(rf"```{language}\n(.*?)```", (ROOT / page).read_text(), re.DOTALL)
+
+
+class Bindings(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.c = cls.enterClassContext(cluster.Cluster(nodes=1, ranges=1))
+        cls.directory = pathlib.Path(cls.c.directory)
+        (cls.directory / "node_modules").mkdir()
+        (cls.directory / "node_modules/flotilla-client").symlink_to(ROOT / "clients/node")
+
+    def run_quietly(self, *command, quiet=True):
+        path = f"{self.directory}/generated:{ROOT}/clients/python"
+        done = subprocess.run(
+            command, cwd=self.directory, capture_output=True, text=True, timeout=240, check=False,
+            env={**cluster.environment(), "FLOTILLA_ROUTER": self.c.router_address,
+                 "PYTHONPATH": path})
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.assertFalse(quiet and done.stderr, done.stderr)
+        return done.stdout
+
+    def run_typescript(self, text):
+        (self.directory / "program.mts").write_text(text)
+        self.run_quietly(ROOT / "clients/node/node_modules/.bin/tsc", "--strict", "--skipLibCheck",
+                         "--module", "node16", "--target", "es2022", "program.mts")
+        return self.run_quietly("node", "program.mjs")
+
+    def test_python(self):
+        for form in "Blocking", "Asyncio":
+            self.run_quietly(*PYTHON, ROOT / "tests/clients/python/calls.py", form, quiet=False)
+
+    def test_node(self):
+        self.run_quietly("node", ROOT / "tests/clients/node/calls.mjs", quiet=False)
+
+    def test_the_readme_reserves_once_in_ten_lines(self):
+        (python,), (typescript,) = blocks("README.md", "python"), blocks("README.md", "ts")
+        for text, suffix in (python, "py"), (typescript, "mts"):
+            self.assertEqual(text, (ROOT / f"examples/harbor_point.{suffix}").read_text())
+            self.assertLessEqual(text.count("\n"), 10)
+        for output in self.run_quietly(*PYTHON, "-c", python), self.run_typescript(typescript):
+            self.assertEqual(output, "reserved; the exposure became 250000\n")
+
+    def test_the_guides_run(self):
+        *blocking, for_asyncio = blocks("clients/python/README.md", "python")
+        self.assertIn("ada", self.run_quietly(*PYTHON, "-c", "".join(blocking)))
+        self.assertIn("100", self.run_quietly(*PYTHON, "-c", for_asyncio))
+        self.assertIn("ada", self.run_typescript("".join(blocks("clients/node/README.md", "ts"))))
+
+    def test_the_package_has_the_present_protos_and_hides_no_generated_stubs(self):
+        for name in "kv", "auth":
+            messages, _ = cluster.generated_client(self.c.directory, name)
+            packaged = self.run_quietly(*PYTHON, "-c", f"""if True:
+                from flotilla.v1 import {name}_pb2 as messages, {name}_pb2_grpc
+                assert "clients/python" in messages.__file__
+                print(messages.DESCRIPTOR.serialized_pb.hex())""")
+            self.assertTrue(bytes.fromhex(packaged) == messages.DESCRIPTOR.serialized_pb,
+                            "a proto has changed; run ./dev clients --generate")
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    sys.exit(unittest.main(verbosity=2))

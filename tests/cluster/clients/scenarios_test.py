@@ -1,0 +1,299 @@
+#!/usr/bin/python3
+"""One table of scenarios for the C, Python and Node clients; see tests/clients/README.md."""
+
+# Takes about 90 s.
+
+import concurrent.futures
+import contextlib
+import itertools
+import pathlib
+import queue
+import subprocess
+import sys
+import threading
+import unittest
+
+import cluster
+from cluster import Cluster, wait_until
+from dropper import Dropper
+
+ROOT = pathlib.Path(cluster.ROOT)
+DRIVERS = {
+    "c": [pathlib.Path(cluster.BIN).parents[1] / "tests/clients/c/driver"],
+    "python": [sys.executable, "-B", ROOT / "tests/clients/python/driver.py"],
+    "node": ["node", ROOT / "tests/clients/node/driver.mjs"],
+}
+# Each adds 1 to the key, exactly once.
+ADDITIONS = ["reserve {key} 999999 -", "reserve {key} 999999 {fresh}", "count {key} -",
+             "count {key} {fresh}", "book {key} z/{fresh} -", "book {key} z/{fresh} {fresh}",
+             "increment {key}", "hold {key} 600000"]
+numbers = itertools.count()
+
+
+def fresh():
+    return f"k{next(numbers)}."
+
+
+def address(process):
+    return f"127.0.0.1:{process.port}"
+
+
+class Driver:
+    def __init__(self, language, addresses, timeout_ms=30000, login=()):
+        self.language = language
+        self.child = subprocess.Popen(
+            ["setpriv", "--pdeathsig", "KILL", *DRIVERS[language], addresses, str(timeout_ms),
+             *login], stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8",
+            env={**cluster.environment(), "PYTHONPATH": str(ROOT / "clients/python")})
+        self.lines = queue.SimpleQueue()
+        threading.Thread(target=self._listen, daemon=True).start()
+
+    def _listen(self):
+        with self.child.stdout as lines:
+            for line in lines:
+                self.lines.put(line.strip())
+        self.lines.put("the driver has ended")
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.child.stdin.close()
+        try:
+            assert self.child.wait(20) == 0, f"{self.language} ended with {self.child.returncode}"
+        finally:
+            self.child.kill()
+
+    def send(self, line):
+        print(line, file=self.child.stdin, flush=True)
+
+    def read(self):
+        return self.lines.get(timeout=90)
+
+    def ask(self, line):
+        self.send(line)
+        return self.read()
+
+    def expect(self, line, words="ok"):
+        """Returns the rest of the answer."""
+        answer = self.ask(line)
+        assert f"{answer} ".startswith(f"{words} "), f"{self.language}: {line}: {answer}"
+        return answer.removeprefix(words).strip()
+
+
+def each(scenario, *arguments):
+    """Runs it for all languages at once."""
+    with concurrent.futures.ThreadPoolExecutor(len(DRIVERS)) as pool:
+        return list(pool.map(scenario, *arguments))
+
+
+class Scenarios(unittest.TestCase):
+    def drivers(self, addresses, **options):
+        return [self.enterContext(Driver(language, addresses, **options)) for language in DRIVERS]
+
+    def keep_books_through(self, fault, addresses, **options):
+        """All clients add to one key in every way, and watch it, before, during and after."""
+        key, over = fresh(), threading.Event()
+        writers, watchers = (self.drivers(addresses, **options) for _ in range(2))
+        after = writers[0].expect(f"put {key} 0")
+        done = dict.fromkeys(writers, 0)
+        for watcher in watchers:
+            watcher.send(f"watch {key} {after}")
+
+        def add(driver):
+            for addition in itertools.takewhile(lambda _: not over.is_set(),
+                                                itertools.cycle(ADDITIONS)):
+                driver.expect(addition.format(key=key, fresh=fresh()))
+                done[driver] += 1
+
+        def await_a_round():
+            before = dict(done)
+            wait_until("all clients are served", lambda: load.done() or all(
+                done[driver] > before[driver] + len(ADDITIONS) for driver in writers), 60)
+
+        with concurrent.futures.ThreadPoolExecutor(1) as pool, contextlib.ExitStack() as repair:
+            load = pool.submit(each, add, writers)
+            try:
+                await_a_round()
+                fault(repair)
+                await_a_round()
+            finally:
+                over.set()
+                load.result()
+            total = sum(done.values())
+            writers[0].expect(f"get {key}", f"ok {total}")
+            writers[0].expect(f"put {key} end")
+            for watcher in watchers:
+                self.assertEqual(list(iter(watcher.read, "ok")),
+                                 [f"{key} {value}" for value in (*range(1, total + 1), "end")])
+
+
+class Plain(Scenarios):
+    @classmethod
+    def setUpClass(cls):
+        cls.c = cls.enterClassContext(Cluster(split_keys="m", secure=False))
+        cls.router = cls.c.router_address
+
+    def dropper(self):
+        return self.enterContext(contextlib.closing(Dropper(self.c.router.port)))
+
+    def test_text_and_versions_are_the_same_for_all(self):
+        for writer, reader in itertools.permutations(self.drivers(self.router), 2):
+            version = writer.expect("put Zürich/abcd 東京")
+            self.assertGreater(int(version), 2**53)
+            reader.expect("get Zürich/abcd", f"ok 東京 {version}")
+
+    def test_a_request_id_counts_once_whichever_client_repeats_it(self):
+        key, seat, write, booking = fresh(), fresh(), fresh(), fresh()
+        for driver in self.drivers(self.router):
+            driver.expect(f"reserve {key} 1 {write}", "ok 1")
+            driver.expect(f"reserve {key} 1 -", "refused bound")
+            driver.expect(f"reserve {key} 9 {write}", "refused request_id_reused")
+            driver.expect(f"book {key} {seat} {booking}")
+            driver.expect(f"book {key} {seat} {fresh()}", "gave-up")
+            driver.expect(f"get {key}", "ok 2")
+
+    def test_a_message_is_dropped_at_each_step(self):
+        def scenario(language, dropper):
+            with Driver(language, dropper.address) as driver:
+                for addition, kind in itertools.product(ADDITIONS, ("answer", "request")):
+                    for step in itertools.count(1):
+                        key = fresh()
+                        dropper.drop(kind, step)
+                        hold = driver.expect(addition.format(key=key, fresh=fresh()))
+                        if addition.startswith("hold"):
+                            driver.expect(f"confirm {hold}")
+                        dropped = dropper.heal()
+                        driver.expect(f"get {key}", "ok 1")
+                        if not dropped:
+                            break
+                    self.assertGreater(step, 1)
+        each(scenario, DRIVERS, [self.dropper() for _ in DRIVERS])
+
+    def test_a_client_that_stays_cut_off_says_no_more_than_it_knows(self):
+        def scenario(language, dropper):
+            with (Driver(language, dropper.address, 1500) as driver,
+                  Driver(language, self.router) as direct):
+                for addition in (line for line in ADDITIONS if line.endswith(" {fresh}")):
+                    for step in itertools.count(1):
+                        key = fresh()
+                        line = addition.format(key=key, fresh=fresh())
+                        wait_until("it is connected", lambda: driver.ask("get none") == "ok")
+                        dropper.drop("answer", step, for_good=True)
+                        outcome = driver.ask(line).split()[0]
+                        dropper.heal()
+                        self.assertIn(outcome, ("not-done", "unknown"), f"{language}: {line}")
+                        if outcome == "not-done":
+                            self.assertEqual(direct.ask(f"get {key}"), "ok")
+                        direct.expect(line)
+                        direct.expect(f"get {key}", "ok 1")
+                        if outcome == "unknown":
+                            break
+        each(scenario, DRIVERS, [self.dropper() for _ in DRIVERS])
+
+    def test_a_write_to_a_closed_port_is_not_done(self):
+        each(lambda driver: driver.expect("put a 1", "not-done"),
+             self.drivers(f"127.0.0.1:{cluster.free_port()}", timeout_ms=500))
+
+    def test_a_frozen_router(self):
+        def freeze(repair):
+            self.c.router.pause()
+            repair.callback(self.c.router.resume)
+        self.keep_books_through(freeze, f"{self.router},{address(self.c.nodes[0])}")
+
+    def test_a_killed_node(self):
+        leader = self.c.nodes[self.c.leader_of("k")[1]]
+
+        def kill(repair):
+            leader.kill()
+            repair.callback(leader.start)
+        nodes = sorted(self.c.nodes, key=lambda node: node is not leader)
+        self.keep_books_through(kill, ",".join(map(address, nodes)))
+
+    def test_a_split_and_a_fail_over_in_a_scan(self):
+        keys = [f"scan/{number:04}" for number in range(2500)]
+        subprocess.run([cluster.BIN, "import", "--router", self.router], check=True, text=True,
+                       input="".join(f'{{"key":"{key}","value":"old"}}\n' for key in keys),
+                       env=cluster.environment())
+        drivers = self.drivers(f"{self.router},{address(self.c.nodes[0])}")
+        firsts = [driver.ask("scan scan/") for driver in drivers]
+        self.c.admin("range", "split", "--key", keys[1500])
+        self.assertEqual(cluster.run(["put", keys[2000], "new", "--router", self.router])[0], 0)
+        self.c.router.kill()
+        self.addCleanup(self.c.router.start)
+        for driver, first in zip(drivers, firsts):
+            driver.send("go on")
+            self.assertEqual([first, *iter(driver.read, "ok")], [f"{key} old" for key in keys])
+
+    def test_leases_expire_and_holds_lapse(self):
+        def scenario(driver):
+            key, seats = fresh(), fresh()
+            lease = driver.expect("lease 3000")
+            driver.expect(f"put {key} 1 {lease}")
+            kept, released, lapsed = (driver.expect(f"hold {seats} 3000") for _ in range(3))
+            driver.expect(f"confirm {kept}")
+            driver.expect(f"release {released}")
+            wait_until("both have ended", lambda: driver.ask(f"get {key}") == "ok"
+                       and driver.ask(f"get {seats}").startswith("ok 1 "), poll_s=0.2)
+            driver.expect(f"confirm {lapsed}", "refused ended")
+            driver.expect(f"put {key} 1 {lease}", "refused ended")
+        each(scenario, self.drivers(self.router))
+
+    def test_locks_exclude_and_fence_each_other(self):
+        for first, second in itertools.permutations(self.drivers(self.router), 2):
+            lock, key = fresh(), fresh()
+            token = int(first.ask(f"lock {lock} 0 {key}"))
+            second.expect(f"lock {lock} 50 {key}", "not-done")
+            second.send(f"lock {lock} 30000 {key}")
+            first.expect("go on")
+            self.assertGreater(int(second.read()), token)
+            first.expect(f"put {lock} stolen")
+            second.expect("go on", "refused guard")
+            first.expect(f"get {key}", "ok 1")
+
+
+class WithLogin(Scenarios):
+    @classmethod
+    def setUpClass(cls):
+        cls.c = cls.enterClassContext(Cluster(nodes=1, split_keys="m", secure=True))
+        cls.c.admin("role", "add", "clerks")
+        for prefix in "k", "z":
+            cls.c.admin("role", "grant", "clerks", "read,write", prefix)
+        cls.only_ca = pathlib.Path(cls.c.path("only-ca"))
+        cls.only_ca.mkdir(0o700)
+        (cls.only_ca / "ca.crt").write_bytes(pathlib.Path(cls.c.path("ca/ca.crt")).read_bytes())
+
+    def set_password(self, user, password):
+        """It revokes the user's tokens, even if the password stays the same."""
+        file = pathlib.Path(self.c.path("password"))
+        file.touch(0o600)
+        file.write_text(password)
+        self.c.admin("user", "password", user, "--new-password-file", file)
+        wait_until("the router knows the password", lambda: cluster.run(
+            ["put", "k", "1", "--router", self.c.router_address, "--certs-dir", self.only_ca,
+             "--user", user, "--password-file", file])[0] == 0)
+
+    def login_of(self, user):
+        self.c.admin("user", "add", user)
+        self.c.admin("user", "grant", user, "clerks")
+        self.set_password(user, "correct horse")
+        return self.only_ca, user, "correct horse"
+
+    def test_a_revoked_token_is_replaced(self):
+        self.keep_books_through(lambda _: self.set_password("ada", "correct horse"),
+                                self.c.router_address, login=self.login_of("ada"))
+
+    def test_a_user_who_is_locked_out_is_denied(self):
+        drivers = self.drivers(self.c.router_address, login=self.login_of("bob"))
+        for driver in drivers:
+            driver.expect("put k 1")
+            driver.expect("put elsewhere 1", "denied")
+        self.set_password("bob", "another password")
+        each(lambda driver: wait_until(f"{driver.language} is denied", lambda: driver.ask(
+            "get k").startswith("denied ")), drivers)
+        each(lambda driver: driver.expect("put k 2", "denied"), drivers)
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    sys.exit(unittest.main(verbosity=2))
