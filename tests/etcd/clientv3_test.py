@@ -89,6 +89,8 @@ def main():
     left_out = {name for line in lines if not line.startswith("#") for name in line.split()}
     assert left_out <= programs.keys(), f"no such tests: {left_out - programs.keys()}"
     names = sys.argv[1:] or [name for name in programs if name not in left_out]
+    # It counts the events since revision 1, so no other test may have used the store before.
+    names.sort(key=lambda name: name != "TestMutexWaitsOnCurrentHolder")
     with etcd_stores.start(["b", "baz", "foo-3", "foo1", "test"]) as store:
         failed = [name for name in names if not passes(store, programs[name], name)]
         print(f"{len(names) - len(failed)} of {len(names)} passed, of {len(programs)} in all")
