@@ -3,7 +3,7 @@
  * It is STARTING until placement has said who it is, for as long as that takes. It drains by
  * handing its leaders over within --drain-ms, and leaves by telling placement. A refusal by
  * placement, or another process in this node's place, stops it with exit code 1 and the reason on
- * the last log line.
+ * the last log line. A node that is forgotten while it runs was told to go, and exits with 0.
  *
  * Data directory: engine/ (RocksDB, whose LOCK file keeps a second process out), and
  * placement-members (roster_file.h). */
@@ -24,6 +24,7 @@
 #include "cmd/server/roster_file.h"
 #include "cmd/server/startup.h"
 #include "cmd/signals.h"
+#include "placement/forgotten.h"
 #include "range/drain.h"
 #include "range/leases/reaper.h"
 #include "range/limits.h"
@@ -266,6 +267,12 @@ static void end_book(void *ctx) {
 
 static void fenced(void *ctx, struct slice text) {
     struct node_process *process = ctx;
+    if (placement_says_forgotten(text)) {
+        log_info("decommissioned", "node=%" PRIu64 " reason=\"%.*s\"", process->identity.node_id,
+                 (int)text.len, (const char *)text.data);
+        daemon_stop(&process->daemon);
+        return;
+    }
     log_error("fenced", "node=%" PRIu64 " reason=\"%.*s\"", process->identity.node_id,
               (int)text.len, (const char *)text.data);
     daemon_fail(&process->daemon);

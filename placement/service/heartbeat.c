@@ -1,5 +1,6 @@
 #include <inttypes.h>
 
+#include "placement/forgotten.h"
 #include "placement/metrics.h"
 #include "placement/service/service.h"
 
@@ -73,7 +74,7 @@ static enum status check_sender(struct placement_driver *driver,
     }
     if (node->state == PLACEMENT_NODE_GONE) {
         buf_printf(text,
-                   "node %" PRIu64 " was removed from the cluster for good: it must stop, and can "
+                   "node %" PRIu64 " " PLACEMENT_FORGOTTEN_WORDS ": it must stop, and can "
                    "come back only as a new one, with an empty --data-dir",
                    request->node_id);
         return STATUS_MISMATCH;

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "placement/forgotten.h"
 #include "rpc/placement/placement_client_internal.h"
 #include "rpc/security/authenticate.h"
 #include "storage/disk_space.h"
@@ -368,8 +369,9 @@ static void fence(struct placement_client *client, struct slice text) {
     if (heartbeats->fenced) return;
     heartbeats->fenced = true;
     rpc_timer_stop(client->loop, &heartbeats->timer);
-    log_error("placement_fenced", "node=%" PRIu64 " reason=\"%.*s\"", client->identity.node_id,
-              (int)text.len, (const char *)text.data);
+    if (!placement_says_forgotten(text))
+        log_error("placement_fenced", "node=%" PRIu64 " reason=\"%.*s\"", client->identity.node_id,
+                  (int)text.len, (const char *)text.data);
     heartbeats->node.fenced(heartbeats->node.ctx, text);
 }
 
