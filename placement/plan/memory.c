@@ -30,8 +30,9 @@ void plan_memory_done(struct plan_memory *memory) {
     *memory = (struct plan_memory){0};
 }
 
-void plan_memory_failed(struct plan_memory *memory, uint64_t range_id, uint64_t now_ms, bool urgent,
-                        const char *why) {
+void plan_memory_failed(struct plan_memory *memory, const struct plan_operator *failed,
+                        uint64_t now_ms, bool urgent, const char *why) {
+    uint64_t range_id = failed->range_id;
     struct plan_resting *resting = (struct plan_resting *)idmap_get(&memory->resting, range_id);
     if (!resting) {
         if (memory->resting.count >= PLAN_RESTING_MAX) return;
@@ -40,6 +41,7 @@ void plan_memory_failed(struct plan_memory *memory, uint64_t range_id, uint64_t 
     }
     if (urgent && !resting->urgent) resting->rest_ms = 0;
     resting->urgent = urgent;
+    resting->from_node_id = failed->steps[failed->at].from;
     resting->rest_ms = resting->rest_ms ? resting->rest_ms * 2 : PLAN_REST_MS;
     if (resting->rest_ms > PLAN_REST_MS_MAX) resting->rest_ms = PLAN_REST_MS_MAX;
     resting->until_ms = now_ms + resting->rest_ms;

@@ -21,7 +21,8 @@
 struct plan_resting {
     struct idmap_node by_range;
     uint64_t until_ms, rest_ms;
-    bool urgent; /* a repair or a drain has failed; else these two do not wait */
+    uint64_t from_node_id; /* whose replica the failed step was to move; 0: none */
+    bool urgent;           /* a repair or a drain has failed; else these two do not wait */
     char why[PLAN_REASON_BYTES_MAX];
 };
 
@@ -62,8 +63,8 @@ struct plan_memory {
 
 void plan_memory_done(struct plan_memory *memory);
 /* An operator of the range failed: nothing is tried there for a while. */
-void plan_memory_failed(struct plan_memory *memory, uint64_t range_id, uint64_t now_ms, bool urgent,
-                        const char *why);
+void plan_memory_failed(struct plan_memory *memory, const struct plan_operator *failed,
+                        uint64_t now_ms, bool urgent, const char *why);
 void plan_memory_succeeded(struct plan_memory *memory, uint64_t range_id);
 /* NULL: it does not rest. */
 const struct plan_resting *plan_memory_resting(const struct plan_memory *memory, uint64_t range_id,

@@ -75,7 +75,7 @@ static void remember(struct planner *planner, const struct plan_operator *ended,
                      const char *why) {
     bool urgent = ended->scheduler == PLAN_REPAIR || ended->scheduler == PLAN_DRAIN;
     if ((end == PLAN_LATE || end == PLAN_REFUSED) && ended->scheduler != PLAN_BY_HAND)
-        plan_memory_failed(&planner->memory, ended->range_id, planner->now_ms, urgent, why);
+        plan_memory_failed(&planner->memory, ended, planner->now_ms, urgent, why);
     else if (end == PLAN_FINISHED)
         plan_memory_succeeded(&planner->memory, ended->range_id);
     bool upsets =

@@ -42,12 +42,24 @@ bool plan_range_free(const struct plan_round *round, uint32_t range) {
     return !plan_memory_resting(&round->planner->memory, row->range_id, round->view->now_ms);
 }
 
+/* The replica that could not be moved has gone another way. Unsafe recovery drops the very replicas
+ * that repair is replacing, and the leader then refuses a move that has nothing left to move. */
+static bool is_overtaken(const struct plan_view *view, uint32_t range,
+                         const struct plan_resting *resting) {
+    return resting->from_node_id != 0 &&
+           !plan_replica_at(&view->ranges[range], plan_node_index(view, resting->from_node_id));
+}
+
 bool plan_range_free_if_urgent(struct plan_round *round, uint32_t range, uint64_t node_id) {
     uint64_t range_id = round->view->ranges[range].range_id;
     if (!is_idle(round, range)) return false;
     const struct plan_resting *resting =
         plan_memory_resting(&round->planner->memory, range_id, round->view->now_ms);
     if (!resting || !resting->urgent) return true;
+    if (is_overtaken(round->view, range, resting)) {
+        plan_memory_succeeded(&round->planner->memory, range_id);
+        return true;
+    }
     plan_problem(round->planner, node_id, range_id, "will be retried after %" PRIu64 " s: %s",
                  (uint64_t)resting->rest_ms / 1000, resting->why);
     return false;

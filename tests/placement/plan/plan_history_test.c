@@ -81,7 +81,7 @@ Test(plan_history, a_departure_is_remembered_for_an_hour_after_the_last) {
 Test(plan_history, failures_and_ended_operators_are_bounded) {
     uint64_t cursor = 0;
     for (uint64_t id = 0; id <= PLAN_RESTING_MAX; id++)
-        plan_memory_failed(memory, id + 10, 0, false, "");
+        plan_memory_failed(memory, &(struct plan_operator){.range_id = id + 10}, 0, false, "");
     cr_assert_eq(memory->resting.count, PLAN_RESTING_MAX);
     for (uint32_t i = 0; i <= PLAN_ENDED_MAX; i++)
         rest_ms_after(PLAN_HOT, PLAN_FINISHED);
