@@ -28,6 +28,7 @@ cmd_sources = files(
   'admin/confirm.c',
   'admin/maintenance.c',
   'admin/refused.c',
+  'admin/removal.c',
   'bench/bench.c',
   'bench/bench_append.c',
   'bench/bench_hot_issuer.c',

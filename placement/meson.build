@@ -17,6 +17,7 @@ placement_sources = files(
   'report/admin_ranges.c',
   'report/holds.c',
   'report/inspect.c',
+  'report/majority.c',
   'report/status_print.c',
   'report/upgrade.c',
   'service/alarms.c',

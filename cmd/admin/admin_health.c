@@ -1,13 +1,15 @@
 /* The verdict of `flotilla admin status`: what is wrong, where, since when, and what to do.
  *
  * In JSON: healthy, findings: [{node (0: none in particular), what, since_ms_ago, since_at_least
- * (it may have begun earlier, when nobody was looking), advice}]. */
+ * (it may have begun earlier, when nobody was looking), advice}], notes: [{node, what, advice}],
+ * which do not count against health. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/removal.h"
 #include "rpc/link/other_protocol.h"
 
 /* What placement notices so soon after an election may be older than its leader: nodes count as
@@ -59,20 +61,47 @@ static void find(struct verdict *verdict, const cJSON *node, const char *what,
     buf_printf(verdict->lines, "\n  what to do: %s\n", advice);
 }
 
+static bool lacks_majority(const cJSON *status) {
+    return admin_number(status, "ranges_without_majority") > 0;
+}
+
+static bool lacks_nodes(const cJSON *status) {
+    const cJSON *node;
+    uint64_t alive = 0;
+    cJSON_ArrayForEach(node, admin_item(status, "nodes")) {
+        alive += cJSON_IsTrue(admin_item(node, "alive"));
+    }
+    return alive < admin_number(status, "replication_factor");
+}
+
+/* A decommission needs a majority of each range, and a node to move the replicas to. */
+static void find_lost(struct verdict *verdict, const cJSON *node, const char *what,
+                      const cJSON *since_ms_ago, const char *remedy) {
+    struct buf advice = {0};
+    buf_printf(&advice, "%s; if it is gone for good, ", remedy);
+    if (lacks_majority(verdict->status))
+        buf_printf(&advice, "follow the advice on the lost majority");
+    else
+        buf_printf(&advice, "%srun `flotilla admin node decommission %" PRIu64 "`",
+                   lacks_nodes(verdict->status) ? "start a new node with an empty directory, then "
+                                                : "",
+                   admin_number(node, "id"));
+    find(verdict, node, what, since_ms_ago, buf_text(&advice));
+    buf_done(&advice);
+}
+
 static void judge_node(struct verdict *verdict, const cJSON *node) {
     const cJSON *seen = admin_item(node, "seen_ms_ago");
     if (!seen) seen = admin_item(verdict->status, "leader_ms");
     bool alive = cJSON_IsTrue(admin_item(node, "alive"));
     if (cJSON_IsTrue(admin_item(node, "set_back")))
-        find(verdict, node, "has a data directory that was set back in time",
-             admin_item(node, "set_back_ms"),
-             "`flotilla admin node decommission` it, and start it with an empty directory");
+        find_lost(verdict, node, "has a data directory that was set back in time",
+                  admin_item(node, "set_back_ms"), "put its newest directory back");
     else if (!alive && cJSON_IsTrue(admin_item(node, "answers")))
         find(verdict, node, "runs, but placement does not hear it", seen,
              "check its --placement and the network between them");
     else if (!alive)
-        find(verdict, node, "is silent", seen,
-             "start it; if it is gone for good, `flotilla admin node decommission` it");
+        find_lost(verdict, node, "is silent", seen, "start it");
     else if (admin_item(node, "problem"))
         find(verdict, node, "does not serve clients", NULL,
              "read its log; check its --advertise and the network to it");
@@ -88,14 +117,39 @@ static const cJSON *since(const cJSON *status, const char *alarm) {
     return admin_item(admin_item(status, "alarms_ms"), alarm);
 }
 
+/* The majority has been lost at least since the last of the nodes that are down fell silent. */
+static const cJSON *shortest_silence(const cJSON *status) {
+    const cJSON *node, *shortest = NULL;
+    cJSON_ArrayForEach(node, admin_item(status, "nodes")) {
+        const cJSON *seen = admin_item(node, "seen_ms_ago");
+        if (seen && cJSON_IsTrue(admin_item(node, "down")) &&
+            (!shortest || seen->valuedouble < shortest->valuedouble))
+            shortest = seen;
+    }
+    return shortest;
+}
+
+static void judge_majority(struct verdict *verdict, const cJSON *status) {
+    if (!lacks_majority(status)) return;
+    struct buf what = {0}, advice = {0};
+    buf_printf(&what, "%" PRIu64 " ranges have lost their majority and are unavailable",
+               admin_number(status, "ranges_without_majority"));
+    admin_advise_on_majority(status, &advice);
+    find(verdict, NULL, buf_text(&what), shortest_silence(status), buf_text(&advice));
+    buf_done(&what);
+    buf_done(&advice);
+}
+
 static void judge_counts(struct verdict *verdict, const cJSON *status) {
-    static const struct {
+    const struct {
         const char *name, *what, *advice;
     } counts[] = {
         {"ranges_without_leader", "ranges have no known leader",
          "start the nodes of their replicas: `flotilla admin ranges --problems`"},
         {"ranges_under_replicated", "ranges are under-replicated",
-         "start or add nodes, or wait for repair: `flotilla admin ranges --problems`"},
+         lacks_majority(status)
+             ? "repair needs a majority: follow the advice on that first"
+             : "start or add nodes, or wait for repair: `flotilla admin ranges --problems`"},
         {"problems_total", "problems are blocking placement",
          "see the PROBLEM lines of `flotilla admin status`"},
         {"clock_ahead_ms", "ms is how far placement's clock is ahead",
@@ -129,6 +183,28 @@ static void judge_damage(struct verdict *verdict, const cJSON *status) {
     if (unnamed) find(verdict, NULL, what, NULL, "`flotilla admin ranges --problems` lists them");
 }
 
+/* A drain outlasts restarts and is easily forgotten. It is no finding, because a rolling restart
+ * waits for health before it undrains. */
+static void note_drained(const cJSON *node, cJSON *notes, struct buf *lines) {
+    const char *state = admin_text(node, "wanted_state");
+    bool removing = strcmp(state, "removing") == 0;
+    if (!removing && strcmp(state, "draining") != 0) return;
+    const char *what =
+        removing ? "is marked for removal" : "is drained, and gets no leaders or new replicas";
+    uint64_t id = admin_number(node, "id");
+    struct buf advice = {0};
+    buf_printf(&advice, "`flotilla admin node undrain %" PRIu64 "` returns it to service", id);
+    if (removing)
+        buf_printf(&advice, "; `flotilla admin node decommission %" PRIu64 "` retires it", id);
+    cJSON *object = json_add_object(notes, NULL);
+    json_add_u64(object, "node", id);
+    json_add_text(object, "what", what);
+    json_add_text(object, "advice", buf_text(&advice));
+    buf_printf(lines, "NOTE: node %" PRIu64 " (%s) %s\n  %s\n", id, admin_text(node, "name"), what,
+               buf_text(&advice));
+    buf_done(&advice);
+}
+
 void admin_count_silent_members(cJSON *status, const struct placement_member_list *list) {
     uint32_t silent = list && list->serves ? 0 : 1; /* else the leading one is */
     for (uint32_t i = 0; list && list->serves && i < list->count; i++)
@@ -156,6 +232,7 @@ void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *
     } else if (!cJSON_IsTrue(admin_item(status, "born"))) {
         find(&verdict, NULL, "the cluster is not born yet", leader_ms, "start the missing nodes");
     } else {
+        judge_majority(&verdict, status);
         cJSON_ArrayForEach(node, admin_item(status, "nodes")) {
             judge_node(&verdict, node);
         }
@@ -168,7 +245,13 @@ void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *
     if (admin_number(status, "members_silent"))
         find(&verdict, NULL, "a member of placement is silent",
              leaderless_ms ? leaderless_ms : since(status, "members_silent"),
-             "start or replace it: `flotilla admin members list`");
+             leaderless_ms ? "start it; if a majority is gone for good, see \"A placement member "
+                             "is lost\" in docs/troubleshooting.md"
+                           : "start or replace it: `flotilla admin members list`");
+    cJSON *notes = json_add_array(status, "notes");
+    cJSON_ArrayForEach(node, admin_item(status, "nodes")) {
+        note_drained(node, notes, lines);
+    }
     bool healthy = cJSON_GetArraySize(verdict.findings) == 0;
     json_add_bool(status, "healthy", healthy);
     if (healthy) buf_printf(lines, "healthy\n");

@@ -7,13 +7,17 @@
 
 #include "base/config/config_text.h"
 #include "base/config/quantity.h"
+#include "base/numbers.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/removal.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "placement/state/settings.h"
 
 #define LOOK_US 300000u
+/* Placement waits three seconds for silent nodes, and ten more for ranges without a leader. */
+#define REPORTS_S 15u
 
 struct ask_options {
     struct common_options common;
@@ -46,7 +50,7 @@ struct ask_options {
 #define FORCE_CROWDING                                                                            \
     OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,                                        \
            "proceed even if replicas then share a failure domain, as when this is the last node " \
-           "of its zone")
+           "of its zone, or if they must wait for nodes to be started or added")
 
 static const struct config_option plain_options[] = {SHARED};
 static const struct config_option watch_options[] = {ADMIN_WATCH(struct ask_options), SHARED};
@@ -296,18 +300,47 @@ static bool find_nodes(struct session *session, struct placement_admin_request *
     return true;
 }
 
-/* By the answer about the node. A removal that was begun is resumed without a second warning. */
-static bool may_remove(const struct session *session) {
-    const cJSON *json = session->asker.json, *node = admin_first(json, "nodes");
-    uint64_t ranges = admin_number(json, "isolation_needs");
-    if (ranges == 0 || session->options.force || strcmp(admin_text(node, "state"), "removing") == 0)
+/* Renews the answer about the node until a new leader of placement knows where the replicas are.
+ * If that takes too long, what it knows by then must do. False: `asker.text` says why. */
+static bool await_reports(struct session *session) {
+    struct admin_asker *asker = &session->asker;
+    const struct placement_admin_request look = {.what = PLACEMENT_ADMIN_NODES,
+                                                 .node = slice_from_text(session->node_id)};
+    uint64_t deadline_us =
+        rpc_loop_now_us(asker->loop) + min_u64(session->options.timeout_s, REPORTS_S) * 1000000;
+    while (cJSON_IsFalse(admin_item(asker->json, "complete")) &&
+           rpc_loop_now_us(asker->loop) < deadline_us) {
+        rpc_loop_pause(asker->loop, LOOK_US);
+        if (!admin_ask(asker, &look)) return false;
+    }
+    return true;
+}
+
+/* By the answer about the node. */
+static bool find_obstacle(struct session *session, struct buf *why) {
+    const struct ask *asked = session->ask;
+    if (asked->table.options == forget_options)
+        return admin_removal_lacks_majority(session->asker.json, why);
+    if ((asked->goal != FORGOTTEN && asked->goal != HAS_NOTHING) || session->options.force)
+        return false;
+    if (!await_reports(session)) {
+        buf_append(why, slice_from_buf(&session->asker.text));
         return true;
-    common_complain_text(session->asker.command,
-                         "no other node can stand in for node %s (%s): %" PRIu64
-                         " ranges would have replicas that share a failure domain; add a node "
-                         "there first, or give --force",
-                         session->node_id, admin_text(node, "labels"), ranges);
-    return false;
+    }
+    const cJSON *json = session->asker.json;
+    /* To mark a dead node ahead of its successor's start neither stalls nor does harm. */
+    bool only_marks = asked->goal == HAS_NOTHING && !session->options.wait &&
+                      cJSON_IsTrue(admin_item(admin_first(json, "nodes"), "down"));
+    return admin_removal_lacks_majority(json, why) ||
+           (!only_marks && admin_removal_lacks_nodes(json, why)) || admin_removal_crowds(json, why);
+}
+
+static bool refuses_removal(struct session *session) {
+    struct buf why = {0};
+    bool refuses = find_obstacle(session, &why);
+    if (refuses) common_complain(session->asker.command, &why);
+    buf_done(&why);
+    return refuses;
 }
 
 /* Placement stores values as text, which members of every release must be able to read. So the
@@ -338,8 +371,7 @@ static int carry_out(struct session *session) {
     struct placement_admin_request request = request_of(session);
     respell_value(session, &request);
     if (!find_nodes(session, &request)) return CMD_FAILED;
-    if ((asked->goal == FORGOTTEN || asked->goal == HAS_NOTHING) && !may_remove(session))
-        return CMD_FAILED;
+    if (refuses_removal(session)) return CMD_FAILED;
     if (asked->goal == FORGOTTEN || asked->table.options == forget_options) {
         const cJSON *node = admin_first(asker->json, "nodes");
         if (strcmp(admin_text(node, "state"), "forgotten") == 0) return print(session);

@@ -34,13 +34,15 @@ struct status_options {
     struct common_options common;
     char *placement, *node;
     uint64_t timeout_ms;
-    bool json, watch;
+    bool json, watch, check;
 };
 
 #define OPTION(...) OPTION_OF(struct status_options, __VA_ARGS__)
 
 static const struct config_option option_list[] = {
     ADMIN_JSON(struct status_options),
+    OPTION("check", CONFIG_BOOL, check, "false", "", 0, 0,
+           "exit with 1 unless the cluster is healthy; with --node, unless each node serves"),
     OPTION("node", CONFIG_ADDRESSES, node, "", "", 0, 0,
            "ask these nodes directly instead of placement; works while placement is down"),
     OPTION("timeout-ms", CONFIG_U64, timeout_ms, "5000", "ms", 1, 600000,
@@ -55,6 +57,7 @@ static const struct config_table status_table = {
     .synopsis = "Prints the cluster as placement sees it (members, nodes, ranges, leaders, clock), "
                 "and whether each node answers. With --node it prints what single nodes know.",
     .examples = "  flotilla admin status\n"
+                "  flotilla admin status --check\n"
                 "  flotilla admin status --placement 127.0.0.1:7001 --json\n"
                 "  flotilla admin status --node 127.0.0.1:7101,127.0.0.1:7102\n",
     TABLE_OPTIONS(option_list),
@@ -293,6 +296,7 @@ static void print_json(struct status_command *command) {
 
 static void run_cluster(struct status_command *command, struct admin_last_look *last) {
     if (!ask_placement(command)) {
+        if (command->exit_code == CMD_OK) command->exit_code = CMD_FAILED;
         cJSON_Delete(last->findings);
         last->findings = NULL;
         return;
@@ -316,6 +320,8 @@ static void run_cluster(struct status_command *command, struct admin_last_look *
     struct buf verdict = {0};
     admin_security_report(command->loop, ASK_TIMEOUT_US_MAX, command->json, &verdict);
     admin_judge_health(command->json, rpc_loop_now_us(command->loop) / 1000, last, &verdict);
+    if (command->options.check && !cJSON_IsTrue(admin_item(command->json, "healthy")))
+        command->exit_code = CMD_FAILED;
     if (command->options.json) {
         print_json(command);
     } else {
@@ -339,7 +345,8 @@ static void run_nodes(struct status_command *command) {
     ask_nodes(command);
     for (uint32_t i = 0; i < command->count; i++) {
         const struct asked *asked = &command->nodes[i];
-        if (!asked->ok) command->exit_code = CMD_FAILED;
+        if (!asked->ok || (command->options.check && asked->problem.len > 0))
+            command->exit_code = CMD_FAILED;
         if (command->options.json) continue;
         if (asked->ok)
             buf_append(&command->text, slice_from_buf(&asked->text));
@@ -374,6 +381,11 @@ static int run_status(const struct command_args *args) {
     struct admin_last_look last = {0};
     int loaded = common_load(&status_table, args, &command.options, &command.options.common);
     if (loaded != COMMON_GO_ON) return loaded;
+    if (command.options.check && command.options.watch) {
+        common_complain_text(status_table.command, "give --check or --watch, not both");
+        config_free_values(&status_table, &command.options);
+        return CMD_USAGE;
+    }
     command.loop = admin_loop_new();
     do {
         command = (struct status_command){.options = command.options, .loop = command.loop};

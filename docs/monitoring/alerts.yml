@@ -59,7 +59,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }}: placement does not hear node {{ $labels.node }}."
-          description: "Start it. If it is gone for good: `flotilla admin node decommission`."
+          description: "Start it. If it is gone for good, `flotilla admin status` says what to do."
 
       - alert: FlotillaRangesUnderReplicated
         # Placement begins to replace a silent node after ten minutes (--replace-after).

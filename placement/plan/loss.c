@@ -68,6 +68,20 @@ static uint32_t count_mass_loss(const struct plan_round *round, uint32_t present
     return 0;
 }
 
+static bool is_any_majority_lost(const struct plan_round *round) {
+    for (uint32_t i = 0; i < round->view->range_count; i++) {
+        const struct plan_range *row = &round->view->ranges[i];
+        uint32_t voters = 0, live = 0;
+        for (uint32_t j = 0; j < row->replica_count; j++) {
+            if (row->replicas[j].role == PLAN_LEARNER) continue;
+            voters++;
+            live += plan_node_answers(round, row->replicas[j].node);
+        }
+        if (live <= voters / 2) return true;
+    }
+    return false;
+}
+
 void plan_judge_loss(struct plan_round *round) {
     struct planner *planner = round->planner;
     uint32_t present = 0, waiting = 0;
@@ -82,8 +96,12 @@ void plan_judge_loss(struct plan_round *round) {
     else if (!planner->mass_loss)
         planner->mass_loss = count_mass_loss(round, present) > 0;
     if (!planner->mass_loss) return;
+    /* Removing a node moves its replicas, which takes a majority. */
+    const char *otherwise =
+        is_any_majority_lost(round)
+            ? "see `flotilla admin unsafe-recover --help` if they are gone for good"
+            : "remove those that are gone for good; nothing else is repaired until then";
     plan_problem(planner, 0, 0,
-                 "%" PRIu32 " of %" PRIu32 " nodes were lost at once: bring them back, or remove "
-                 "those that are gone for good; nothing else is repaired until then",
-                 waiting, present);
+                 "%" PRIu32 " of %" PRIu32 " nodes were lost at once: bring them back, or %s",
+                 waiting, present, otherwise);
 }

@@ -49,3 +49,37 @@ bool plan_rule_allows(const struct plan_view *view, const struct plan_range *ran
     }
     return plan_is_in(&view->nodes[node], rule->leader_level, rule->leader_place);
 }
+
+static bool answers(const struct plan_node *node) {
+    return node->alive && !node->unfit;
+}
+
+static bool has_voter(const struct plan_range *range, uint32_t node) {
+    const struct plan_replica *replica = plan_replica_at(range, node);
+    return replica && replica->role != PLAN_LEARNER;
+}
+
+static bool could_take(const struct plan_view *view, const struct plan_range *range, uint32_t node,
+                       uint32_t from) {
+    return answers(&view->nodes[node]) && view->nodes[node].state == PLAN_NODE_UP &&
+           plan_rule_allows(view, range, node, from);
+}
+
+/* A live replica moves only while all others answer (drain.c). Dead ones are replaced one by one,
+ * whatever becomes of the other dead ones (repair.c). */
+static bool keeps_voter(const struct plan_node *node, const struct plan_node *leaving) {
+    if (!answers(leaving)) return answers(node) || node->state != PLAN_NODE_REMOVING;
+    return answers(node) && node->state != PLAN_NODE_REMOVING;
+}
+
+uint32_t plan_shortage_without(const struct plan_view *view, const struct plan_range *range,
+                               uint32_t leaving) {
+    if (!has_voter(range, leaving) && !could_take(view, range, leaving, PLAN_NOWHERE)) return 0;
+    uint32_t lacking = view->rules[range->rule].replicas;
+    for (uint32_t node = 0; node < view->node_count && lacking > 0; node++) {
+        if (node == leaving) continue;
+        lacking -= has_voter(range, node) ? keeps_voter(&view->nodes[node], &view->nodes[leaving])
+                                          : could_take(view, range, node, leaving);
+    }
+    return lacking;
+}

@@ -18,4 +18,10 @@ bool plan_is_in(const struct plan_node *node, uint32_t level, uint32_t place);
 bool plan_rule_allows(const struct plan_view *view, const struct plan_range *range, uint32_t node,
                       uint32_t from);
 
+/* How many nodes the range would lack for its rule without `leaving`, an index into the view's
+ * nodes. 0 also if that node neither has nor could take one of its voters. Full and slow disks are
+ * not considered. */
+uint32_t plan_shortage_without(const struct plan_view *view, const struct plan_range *range,
+                               uint32_t leaving);
+
 #endif

@@ -2,7 +2,9 @@
  *
  *   nodes       {nodes: [as in status], complete (the counts are: every node has reported)};
  *               a forgotten one has id, name, state only; of one node also quorum_needs and
- *               isolation_needs (ranges)
+ *               isolation_needs (ranges), the fields of majority.h, and, if too few nodes would
+ *               remain without it, shortage: {range (the worst off), replicas, by_rule, nodes (that
+ *               could hold one), nodes_away (others that are down, drained or being removed)}
  *   operators   {operators: [{id, range, scheduler, reason, step, steps: [{kind, to_node, from_node
  *               (0: none)}], ms, outcome (null: under way), why}], total}
  *   schedulers  {schedulers: [{name, paused}]}
@@ -18,8 +20,10 @@
 #include "base/config/quantity.h"
 #include "base/table.h"
 #include "placement/driver.h"
+#include "placement/plan/view.h"
 #include "placement/report/admin_ranges.h"
 #include "placement/report/inspect.h"
+#include "placement/report/majority.h"
 #include "placement/report/status_print.h"
 
 /* Of those that ended, when all are asked for. */
@@ -65,6 +69,37 @@ static uint32_t count_dependent(const struct plan_view *view, uint64_t node_id) 
     return count;
 }
 
+static uint32_t count_others_away(const struct plan_view *view, uint32_t node) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < view->node_count; i++)
+        count += i != node && (!view->nodes[i].alive || view->nodes[i].state != PLAN_NODE_UP);
+    return count;
+}
+
+/* Not by the planner's last round: a node or a rule that was added a moment ago must count. */
+static void add_shortage(struct placement_driver *driver, uint64_t node_id, cJSON *json) {
+    const struct placement_spans *spans = &driver->view.spans;
+    struct placement_survey survey = placement_ranges_survey(driver);
+    uint32_t node = plan_node_index(&survey.view, node_id), most = 0;
+    struct plan_range worst = {0};
+    for (uint32_t i = 0; node != PLAN_NOWHERE && i < spans->count; i++) {
+        struct plan_range row = placement_range_row(driver, &survey, &spans->pieces[i]->descriptor);
+        uint32_t lacking = plan_shortage_without(&survey.view, &row, node);
+        if (lacking <= most) continue;
+        most = lacking;
+        worst = row;
+    }
+    if (most > 0) {
+        cJSON *object = json_add_object(json, "shortage");
+        json_add_u64(object, "range", worst.range_id);
+        json_add_u64(object, "replicas", survey.rules[worst.rule].replicas);
+        json_add_bool(object, "by_rule", worst.rule != 0);
+        json_add_u64(object, "nodes", survey.rules[worst.rule].replicas - most);
+        json_add_u64(object, "nodes_away", count_others_away(&survey.view, node));
+    }
+    placement_survey_done(&survey);
+}
+
 void placement_answer_nodes(struct placement_driver *driver, struct slice only,
                             struct placement_answer *answer) {
     struct placement_status status;
@@ -81,6 +116,10 @@ void placement_answer_nodes(struct placement_driver *driver, struct slice only,
     uint64_t skipped = placement_state_find_skipped(&driver->state, only);
     if (skipped) answer_skipped(skipped, nodes, answer->lines);
     placement_driver_status(driver, driver->now_us, &status);
+    if (node) {
+        add_shortage(driver, node->node_id, answer->json);
+        placement_majority_add_json(&status, node->node_id, answer->json);
+    }
     if (only.len) {
         while (status.node_count && (!node || status.nodes->node_id != node->node_id)) {
             status.nodes++;

@@ -16,7 +16,7 @@
  *   ranges_oversized (they have twice the size of a range, and are not cut),
  *   ranges_damaged, ranges_never_compared, oldest_comparison_ms_ago (null: there was none),
  *   damaged: [{range, unreadable_node (0: the replicas differ), since_ms_ago}]
- *   restoring, and the fields of holds.h
+ *   restoring, and the fields of holds.h and majority.h
  * Not the ranges: there may be any number of them, and placement tells them in pages.
  * Keys are text in which any byte but printable ASCII, and the backslash, is \xHH. Whole numbers
  * above 2^53, as the timestamps are, are strings (base/json.h). */
@@ -27,6 +27,7 @@
 
 #include "base/table.h"
 #include "placement/placement.h"
+#include "placement/report/majority.h"
 #include "placement/state/cluster_version.h"
 
 /* The version of ranges from which they compare their replicas (range/store.h). */
@@ -337,6 +338,7 @@ void placement_status_print_json(const struct placement_status *status, struct b
     json_add_bool(object, "restoring", status->restoring);
     const struct placement_holds holds = placement_status_holds(status);
     placement_holds_add_json(&holds, object);
+    placement_majority_add_json(status, 0, object);
     add_damage(&status->damage, object);
     add_alarms(status, json_add_object(object, "alarms_ms"));
     add_problems(status, 0, json_add_array(object, "problems"));

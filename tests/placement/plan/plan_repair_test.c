@@ -1,6 +1,7 @@
 /* What is lost is replaced, and nothing else is. */
 #include <criterion/criterion.h>
 
+#include "placement/plan/view.h"
 #include "plan_fixture.h"
 
 static struct cluster cluster;
@@ -225,6 +226,37 @@ Test(plan_repair, ranges_without_majority_are_told) {
             cluster.ranges[i].leader = PLAN_NOWHERE;
     run_for(5);
     cr_assert(cluster_says(&cluster, "1 of 3 voters answer, no majority"));
+}
+
+/* Unsafe recovery drops the replica that repair is replacing, so the leader refuses the move. */
+Test(plan_repair, a_rest_ends_when_the_lost_replica_is_gone) {
+    cluster_end(&cluster);
+    cluster_begin(&cluster, 4, 1, 3);
+    cluster_kill(&cluster, 3);
+    cluster_node(&cluster, 3)->state = PLAN_NODE_REMOVING;
+    cluster_round(&cluster);
+    cr_assert_eq(planner_end(cluster.planner, planner_operator(cluster.planner, 1)->operator_id,
+                             PLAN_REFUSED, SLICE_LITERAL("nothing to move")),
+                 STATUS_OK);
+    run_for(2);
+    cr_assert(cluster_says(&cluster, "will be retried"));
+    cluster_range(&cluster, 1)->replica_count = 2;
+    run_for(1);
+    cr_assert(cluster_has(&cluster, 1, 4));
+}
+
+/* Of five replicas two are dead, and there is one new node: enough for either, but not for more. */
+Test(plan_repair, one_spare_node_stands_in_for_one_dead_node) {
+    cluster_end(&cluster);
+    cluster_begin(&cluster, 6, 1, 5);
+    const struct plan_range *range = cluster_range(&cluster, 1);
+    cr_assert_eq(plan_shortage_without(&cluster.view, range, 0), 0);
+    cluster_kill(&cluster, 4);
+    cluster_kill(&cluster, 5);
+    cr_assert_eq(plan_shortage_without(&cluster.view, range, 0), 2);
+    cr_assert_eq(plan_shortage_without(&cluster.view, range, 3), 0);
+    cluster_node(&cluster, 4)->state = PLAN_NODE_REMOVING;
+    cr_assert_eq(plan_shortage_without(&cluster.view, range, 4), 1);
 }
 
 /* The range that stands still when one more node fails comes first. */

@@ -1,0 +1,91 @@
+#include "placement/report/majority.h"
+
+#include <stdlib.h>
+
+/* A new leader of placement begins with the descriptors of the cluster's birth, which may list
+ * nodes that were retired long ago. Ranges get this long to report newer ones. */
+#define FIRST_REPORT_MS 10000U
+
+struct node_set {
+    uint64_t ids[PLACEMENT_NODES_MAX];
+    uint32_t count;
+};
+
+static void add_once(struct node_set *set, uint64_t node_id) {
+    for (uint32_t i = 0; i < set->count; i++)
+        if (set->ids[i] == node_id) return;
+    if (set->count < PLACEMENT_NODES_MAX) set->ids[set->count++] = node_id;
+}
+
+static int compare_id(const void *id, const void *node) {
+    uint64_t wanted = *(const uint64_t *)id;
+    uint64_t found = ((const struct placement_node_status *)node)->node_id;
+    return (wanted > found) - (wanted < found);
+}
+
+static bool is_missing(const struct placement_status *status, uint64_t node_id) {
+    if (status->node_count == 0) return true;
+    const struct placement_node_status *node =
+        bsearch(&node_id, status->nodes, status->node_count, sizeof(*node), compare_id);
+    return !node || node->down || node->set_back;
+}
+
+/* A joint configuration has an old and a new half. In any other, the two are the same. */
+static bool votes_in(const struct placement_replica *replica, bool new_half) {
+    if (replica->role == PLACEMENT_LEARNER) return false;
+    return replica->role == PLACEMENT_VOTER ||
+           (replica->role == PLACEMENT_VOTER_INCOMING) == new_half;
+}
+
+static bool has_majority(const struct placement_status *status,
+                         const struct placement_descriptor *descriptor, bool new_half) {
+    uint32_t voters = 0;
+    uint32_t live = 0;
+    for (uint32_t i = 0; i < descriptor->replica_count; i++) {
+        if (!votes_in(&descriptor->replicas[i], new_half)) continue;
+        voters++;
+        live += !is_missing(status, descriptor->replicas[i].node_id);
+    }
+    return live > voters / 2;
+}
+
+static bool has_lost_majority(const struct placement_status *status,
+                              const struct placement_range_entry *range) {
+    if (range->leader_term == 0 && status->leader_ms < FIRST_REPORT_MS) return false;
+    return !has_majority(status, range->descriptor, false) ||
+           !has_majority(status, range->descriptor, true);
+}
+
+static bool lists(const struct placement_descriptor *descriptor, uint64_t node_id) {
+    for (uint32_t i = 0; i < descriptor->replica_count; i++)
+        if (descriptor->replicas[i].node_id == node_id) return true;
+    return false;
+}
+
+static uint32_t count_ranges(const struct placement_status *status, uint64_t node_id,
+                             struct node_set *missing) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < status->range_count; i++) {
+        const struct placement_descriptor *descriptor = status->ranges[i].descriptor;
+        if (node_id != 0 && !lists(descriptor, node_id)) continue;
+        if (!has_lost_majority(status, &status->ranges[i])) continue;
+        count++;
+        for (uint32_t j = 0; j < descriptor->replica_count; j++)
+            if (is_missing(status, descriptor->replicas[j].node_id))
+                add_once(missing, descriptor->replicas[j].node_id);
+    }
+    return count;
+}
+
+void placement_majority_add_json(const struct placement_status *status, uint64_t node_id,
+                                 cJSON *object) {
+    struct node_set missing = {0};
+    for (uint32_t i = 0; status->serves && i < status->node_count; i++)
+        if (is_missing(status, status->nodes[i].node_id))
+            add_once(&missing, status->nodes[i].node_id);
+    json_add_u64(object, "ranges_without_majority",
+                 status->serves ? count_ranges(status, node_id, &missing) : 0);
+    cJSON *list = json_add_array(object, "missing_nodes");
+    for (uint32_t i = 0; i < missing.count; i++)
+        json_add_u64(list, NULL, missing.ids[i]);
+}
