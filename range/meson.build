@@ -108,6 +108,7 @@ range_sources = files(
   'router/watch.c',
   'router/claims/lock_set.c',
   'router/claims/shortcuts.c',
+  'router/coordinator/blame.c',
   'router/coordinator/client.c',
   'router/coordinator/coordinator.c',
   'router/coordinator/group.c',

@@ -13,13 +13,13 @@ static void on_end(void *ctx, const struct router_reply *reply) {
     client->done(client->ctx, reply);
 }
 
-static struct coordinator_client *client_of(const struct router_call *call) {
+struct coordinator_client *coordinator_client_of(const struct router_call *call) {
     return call->done == on_end ? call->ctx : NULL;
 }
 
 struct coordinator_client *coordinator_client(struct router_coordinator *coordinator,
                                               struct router_call *call) {
-    if (client_of(call)) return client_of(call);
+    if (coordinator_client_of(call)) return coordinator_client_of(call);
     struct coordinator_client *client = arena_alloc(&call->arena, sizeof(*client));
     *client = (struct coordinator_client){
         .coordinator = coordinator, .call = call, .done = call->done, .ctx = call->ctx};
@@ -31,7 +31,7 @@ struct coordinator_client *coordinator_client(struct router_coordinator *coordin
 /* ---- contended keys ---- */
 
 void router_coordinator_on_attempt(const struct router_call *call) {
-    struct coordinator_client *client = client_of(call);
+    struct coordinator_client *client = coordinator_client_of(call);
     if (client && client->key_wait.claims) router_key_wait_note_attempt(&client->key_wait);
 }
 
@@ -112,6 +112,9 @@ void coordinator_client_give_back(struct router_transaction *transaction) {
     part->uncertain = client->was_uncertain || transaction->commit_ts > 0;
     if (transaction->state == COORDINATOR_AWAITING_RANGE) blame_stalled_range(transaction);
     if (transaction->failed != ROUTER_OK && !part->uncertain) {
+        /* The first prewrite to run out of time may have been one at a healthy range. */
+        if (transaction->failed == ROUTER_TIMEOUT || transaction->failed == ROUTER_UNAVAILABLE)
+            (void)coordinator_blame(client->call, &transaction->why); /* else the text stays */
         client->call->retry_after_us = ROUTER_RETRY_AFTER_US;
         router_call_fail(dismiss(client), transaction->failed, slice_from_buf(&transaction->why));
         return;

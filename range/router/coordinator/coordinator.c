@@ -21,6 +21,7 @@ static uint64_t port_now_us(void *ctx) {
 struct router_coordinator *router_coordinator_new(struct router *router) {
     struct router_coordinator *coordinator = MEMORY_NEW(struct router_coordinator);
     coordinator->router = router;
+    router->blame = coordinator_blame;
     coordinator->key_waits =
         (struct router_key_waits){.port = {coordinator, port_submit, port_now_us},
                                   .prng = &router->prng,
@@ -213,8 +214,9 @@ void router_coordinator_on_locked(struct router_coordinator *coordinator, struct
     } else {
         if (detail.len == 0 && call->op == ROUTER_WRITE)
             coordinator_client_claim_keys(coordinator_client(coordinator, call));
-        if (++part->locks_met >= ROUTER_LOCKS_MET_MAX &&
-            txn_lock_decode(detail, &lock) == STATUS_OK)
+        bool has_holder = txn_lock_decode(detail, &lock) == STATUS_OK;
+        if (has_holder) coordinator_note_holder(call, &lock);
+        if (++part->locks_met >= ROUTER_LOCKS_MET_MAX && has_holder)
             coordinator_recover(coordinator, &lock);
         router_part_pause_for_lock(part);
     }

@@ -50,13 +50,6 @@ void coordinator_end(struct router_transaction *transaction) {
     memory_free(transaction);
 }
 
-struct router_transaction *coordinator_find(const struct router_coordinator *coordinator,
-                                            const struct txn_lock *lock) {
-    struct bytesmap_node *node = bytesmap_get(&coordinator->transactions,
-                                              slice_make(lock->id.bytes, sizeof(lock->id.bytes)));
-    return node ? CONTAINER_OF(node, struct router_transaction, by_id) : NULL;
-}
-
 /* ---- asking ---- */
 
 /* A question may be answered at once. So the round counts as an open question itself, which its
@@ -474,6 +467,7 @@ static void meet_lock(struct participant *participant, struct slice detail) {
     bool lines_up = transaction->client && transaction->state != COORDINATOR_GIVING_UP;
     if (for_update && lines_up) coordinator_client_claim_keys(transaction->client);
     if (txn_lock_decode(detail, &lock) != STATUS_OK || !transaction->client) return;
+    coordinator_note_holder(transaction->client->call, &lock);
     if (lines_up &&
         transaction->guard_count == txn_command_is_attempt(&transaction->participants->command))
         join_queue(participant, lock.key);

@@ -140,6 +140,14 @@ static inline struct route *coordinator_route(const struct participant *particip
                             participant->key);
 }
 
+/* The holder of a lock; NULL: this router has nothing to do with it. */
+static inline struct router_transaction *
+coordinator_find(const struct router_coordinator *coordinator, const struct txn_lock *lock) {
+    struct bytesmap_node *node = bytesmap_get(&coordinator->transactions,
+                                              slice_make(lock->id.bytes, sizeof(lock->id.bytes)));
+    return node ? CONTAINER_OF(node, struct router_transaction, by_id) : NULL;
+}
+
 /* ---- heartbeat.c ---- */
 /* Keeps the transaction's locks alive until it is stopped, which may be done more than once. */
 void coordinator_heartbeat_start(struct router_transaction *transaction);
@@ -156,7 +164,12 @@ const uint32_t *router_intervals_cut(const struct route_cache *cache, struct are
 bool coordinator_cut(struct router_transaction *transaction, struct slice command,
                      struct slice *ret_missing);
 
+/* ---- blame.c ---- */
+void coordinator_note_holder(struct router_call *call, const struct txn_lock *lock);
+bool coordinator_blame(const struct router_call *call, struct buf *text); /* as router.blame */
+
 /* ---- client.c ---- */
+struct coordinator_client *coordinator_client_of(const struct router_call *call); /* or NULL */
 /* Made on first use. */
 struct coordinator_client *coordinator_client(struct router_coordinator *coordinator,
                                               struct router_call *call);
@@ -174,9 +187,6 @@ void coordinator_client_give_back(struct router_transaction *transaction);
 struct router_transaction *coordinator_new(struct router_coordinator *coordinator,
                                            const struct txn_id *id, enum coordinator_role role);
 void coordinator_end(struct router_transaction *transaction); /* frees it; no question is open */
-/* The holder of a lock; NULL: this router has nothing to do with it. */
-struct router_transaction *coordinator_find(const struct router_coordinator *coordinator,
-                                            const struct txn_lock *lock);
 void coordinator_prewrite(struct router_transaction *transaction, enum coordinator_state state);
 void coordinator_give_up(struct router_transaction *transaction); /* withdraws its questions */
 void coordinator_decide(struct router_transaction *transaction);  /* by the answers so far */

@@ -197,6 +197,27 @@ static void describe_no_leader(struct buf *out, const struct router_call *call,
     describe_nodes(out, range);
 }
 
+/* A leader tells a request that waits for a lock sooner than this. */
+static bool has_silent_leader(const struct router *router, const struct route *route) {
+    return route->unheard_us > 0 &&
+           router->now_us >= route->unheard_us + router->config.attempt_timeout_us / 2;
+}
+
+bool route_is_failing(const struct router *router, const struct route *route) {
+    return route->rounds > 0 || route->silent_node != 0 ||
+           router->now_us < route->complaint_until_us || has_silent_leader(router, route);
+}
+
+void route_describe_failure(struct buf *out, const struct router_call *call,
+                            const struct route *route) {
+    if (!has_silent_leader(call->router, route)) {
+        describe_no_leader(out, call, route);
+        return;
+    }
+    describe_route(out, call, route);
+    buf_printf(out, ": node %" PRIu64 " has not answered within the deadline", route->leader_node);
+}
+
 /* What stands in the part's way, and which code that is when nothing was proposed. */
 static enum router_code describe_obstacle(const struct router_part *part, struct buf *out) {
     const struct router_call *call = part->call;
@@ -235,12 +256,30 @@ static enum router_code describe_obstacle(const struct router_part *part, struct
         return ROUTER_UNAVAILABLE;
     }
     describe_route(out, call, route);
-    if (part->state == PART_SENT || part->state == PART_FRAMED) {
+    bool waits_for_lock = part->locks_met > 0 && !route_is_failing(router, route);
+    if ((part->state == PART_SENT || part->state == PART_FRAMED) && !waits_for_lock) {
         buf_printf(out, ": node %" PRIu64 " has not answered within the deadline", part->node_id);
     } else {
         buf_printf(out, ": the deadline passed");
     }
     return ROUTER_TIMEOUT;
+}
+
+/* Replaces the text if the call waits for a failing range other than the part's. */
+static bool blame_other_range(const struct router_part *part, struct buf *text) {
+    const struct router_call *call = part->call;
+    if (call->service != CALL_CLIENT || part->state == PART_UNROUTED) return false;
+    if (call->router->blame(call, text)) return true;
+    LIST_FOR_EACH (link, &call->parts) {
+        const struct router_part *other = CONTAINER_OF(link, struct router_part, in_call);
+        const struct route *route = router_part_last_route(other);
+        if (!route || !route_is_failing(call->router, route)) continue;
+        if (other == part) return false;
+        buf_clear(text);
+        route_describe_failure(text, call, route);
+        return true;
+    }
+    return false;
 }
 
 static const char *uncertain_advice(const struct router_call *call) {
@@ -266,7 +305,8 @@ void router_call_expire(struct router_call *call, const struct router_part *part
     if (call->op == ROUTER_SCAN && router_scan_answer_early(call)) return;
     if (!part) part = router_call_part(call);
     enum router_code code = describe_obstacle(part, &text);
-    if (part->locks_met > 0)
+    bool blamed = code != ROUTER_BUSY && blame_other_range(part, &text);
+    if (!blamed && (part->locks_met > 0 || call->holder.anchor_range_id != 0))
         buf_printf(&text, "; a key was locked (`flotilla admin contention` says by whom)");
     if (is_uncertain(call)) {
         code = ROUTER_UNKNOWN;

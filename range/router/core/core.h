@@ -30,6 +30,12 @@ static inline struct router_part *router_call_part(const struct router_call *cal
     return CONTAINER_OF(call->parts.next, struct router_part, in_call);
 }
 
+/* ---- for the texts of failures ---- */
+/* When the range was last asked, it had no leader, or one that was silent or could not serve. */
+bool route_is_failing(const struct router *router, const struct route *route);
+void route_describe_failure(struct buf *out, const struct router_call *call,
+                            const struct route *route);
+
 /* ---- parts ---- */
 /* Takes a ready part off its list. NULL: it waits for the range map, or is not needed any more. */
 struct route *router_part_route(struct router_part *part);
@@ -63,6 +69,7 @@ bool router_timer_fire_next(struct router *router); /* false: none is due */
 uint64_t router_backoff_us(struct router *router, uint64_t min_us, uint64_t max_us,
                            uint32_t attempts);
 struct route *route_cache_find(const struct route_cache *cache, struct slice key);
+struct route *route_cache_by_id(const struct route_cache *cache, uint64_t range_id);
 /* The position in [start, end) of a larger interval whose position is given. */
 struct range_watch_position router_position_within(const struct range_watch_position *position,
                                                    struct slice start, struct slice end);

@@ -7,7 +7,6 @@
 /* ---- cache.c ---- */
 /* The range that holds the last keys before `end`; empty end: the last range. */
 struct route *route_cache_find_before(const struct route_cache *cache, struct slice end);
-struct route *route_cache_by_id(const struct route_cache *cache, uint64_t range_id);
 /* The place in cache.ordered of the first range that ends after `key`. */
 size_t route_cache_seek(const struct route_cache *cache, struct slice key);
 void route_cache_insert(struct route_cache *cache, struct route *route);

@@ -193,6 +193,11 @@ struct router_call {
     size_t charged_bytes;
     struct router_room room;
     uint32_t retry_after_us; /* last said by a node that was BUSY */
+    /* The transaction whose lock it met last. The coordinator keeps this for `router.blame`. */
+    struct {
+        struct txn_id id;
+        uint64_t anchor_range_id; /* 0: it has met none */
+    } holder;
     /* ---- for stages and traces ---- */
     uint64_t begun_us, first_sent_us, last_sent_us; /* sent: 0 before */
     uint64_t last_node_id, last_range_id, last_attempt_id;
@@ -279,6 +284,9 @@ struct router {
     struct range_descriptor reply_descriptor;
     struct buf encoded; /* scratch for commands */
     bool closing;
+    /* Set by a layer above. If a client's call waits for a failing range that the core cannot see,
+     * this replaces the text and returns true. */
+    bool (*blame)(const struct router_call *call, struct buf *text);
     /* ---- the range map (refresh.c) ---- */
     struct router_timer refresh_timer; /* when it may be asked for again */
     bool refresh_wanted;
