@@ -55,6 +55,7 @@ rpc_sources = files(
   'grpc/stream.c',
   'grpc/unreachable.c',
   'grpc/wire.c',
+  'grpc/wrong_port.c',
   'grpc/server/listen_addresses.c',
   'grpc/server/server.c',
   'grpc/server/server_admission.c',

@@ -3,6 +3,7 @@
 #include "base/numbers.h"
 #include "base/prng.h"
 #include "rpc/grpc/client.h"
+#include "rpc/grpc/wrong_port.h"
 
 #include "rpc/security/login/login.h"
 
@@ -43,7 +44,7 @@ static void on_answer(void *ctx, const struct rpc_status *status, struct slice b
     attempt->ended = true;
     attempt->code = code_of(attempt, status->code);
     buf_assign(&caller->text, status->text);
-    if (status->code == RPC_UNIMPLEMENTED)
+    if (status->code == RPC_UNIMPLEMENTED && !rpc_is_wrong_port(status->text))
         buf_printf(&caller->text, "; upgrade the cluster to use leases");
     if (status->code != RPC_OK) return;
     caller->answer = kv_lease_unpack(&caller->arena, bytes, &caller->text);

@@ -2,6 +2,8 @@
 
 #define CERTS_DIR "--certs-dir (in the C library: certs_dir)"
 #define WANTS_TLS "does it want TLS, and a certificate that it trusts in " CERTS_DIR "?"
+#define HTTP_PORT \
+    "is that an HTTP port (--http-listen, --etcd-http-listen) instead of the --listen address?"
 #define NO_NAME "DNS resolution failed"
 
 static const struct {
@@ -13,6 +15,8 @@ static const struct {
     {"certificate is revoked", "does it need a new one, from `flotilla cert create-node`?"},
     {"another kind of process", "are the addresses of placement, nodes and routers mixed up?"},
     {"wrong version number", "does it run without TLS, so that " CERTS_DIR " must be left out?"},
+    {"http1.x server", HTTP_PORT},
+    {"ALPN", HTTP_PORT},
     /* A server that refuses a handshake just hangs up. */
     {"Socket closed", WANTS_TLS},
     {"reset by peer", WANTS_TLS},

@@ -4,6 +4,7 @@
 #include "base/address.h"
 #include "base/memory.h"
 #include "rpc/grpc/unreachable.h"
+#include "rpc/grpc/wrong_port.h"
 #include "rpc/link/other_protocol.h"
 #include "rpc/placement/placement_client_internal.h"
 #include "rpc/security/tls/tls.h"
@@ -111,7 +112,7 @@ static enum placement_verdict hear(struct placement_call *call, const struct rpc
     enum status outcome = status_of(call->client, status->code);
     if (outcome != STATUS_OK && outcome != STATUS_MISMATCH && last && call->told.len > 0)
         return call->answer(call->ctx, STATUS_OK, SLICE_EMPTY, slice_from_buf(&call->told), true);
-    if (status->code != RPC_UNIMPLEMENTED)
+    if (status->code != RPC_UNIMPLEMENTED || rpc_is_wrong_port(status->text))
         return call->answer(call->ctx, outcome, status->text, response, last);
     struct buf text = buf_from_slice(status->text);
     buf_printf(&text,

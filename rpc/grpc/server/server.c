@@ -17,6 +17,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "rpc/grpc/wrong_port.h"
 #include "rpc/metrics.h"
 #include "rpc/replaced_functions/replaced.h"
 #include "rpc/security/tls/tls_internal.h"
@@ -204,13 +205,20 @@ static void post_all(struct rpc_server_method *entry, uint32_t count) {
     }
 }
 
+static void note_api(void *ctx, struct slice service) {
+    *(unsigned *)ctx |= rpc_api_of_service(service);
+}
+
 static void take_unknown(struct rpc_server *server, struct rpc_accept *accept) {
     struct buf text = {0};
     struct slice path = rpc_slice_view(&accept->details.method);
-    buf_printf(&text, "no method %.*s here: %s", (int)(path.len > 200 ? 200 : path.len),
-               (const char *)path.data,
-               server->config.dialect ? server->config.dialect->no_method
-                                      : "this is another kind of server, or an older one");
+    unsigned served = 0;
+    rpc_server_each_service(server->first, note_api, &served);
+    if (!rpc_explain_wrong_port(&text, served, path))
+        buf_printf(&text, "no method %.*s here: %s", (int)(path.len > 200 ? 200 : path.len),
+                   (const char *)path.data,
+                   server->config.dialect ? server->config.dialect->no_method
+                                          : "this is another kind of server, or an older one");
     rpc_server_refuse(server, accept, RPC_UNIMPLEMENTED, slice_from_buf(&text));
     buf_done(&text);
 }

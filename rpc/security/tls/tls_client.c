@@ -39,6 +39,15 @@ static unsigned kinds_that_serve(const char *method) {
     return KINDS_OF_CLUSTER;
 }
 
+#define ANOTHER_KIND "the server's certificate is that of another kind of process"
+
+static const char *wrong_kind(enum principal_kind kind) {
+    if (kind == PRINCIPAL_PLACEMENT) return ANOTHER_KIND ", so this is placement's port";
+    if (kind == PRINCIPAL_NODE) return ANOTHER_KIND ", so this is a node's port";
+    if (kind == PRINCIPAL_ROUTER) return ANOTHER_KIND ", so this is a router's port";
+    return ANOTHER_KIND;
+}
+
 /* OpenSSL has verified the chain. Returns what else is wrong, or NULL. */
 static const char *check_server(struct tls_client *client, const char *pem, const char *chain) {
     struct certificate server;
@@ -46,8 +55,7 @@ static const char *check_server(struct tls_client *client, const char *pem, cons
     if (!pem || !chain) return "the server presented no certificate";
     const char *wrong = trust_verify(trust, slice_from_text(pem), slice_from_text(chain), &server);
     if (wrong) return wrong;
-    if (!(client->kinds & KIND(server.principal.kind)))
-        return "the server's certificate is that of another kind of process";
+    if (!(client->kinds & KIND(server.principal.kind))) return wrong_kind(server.principal.kind);
     if (revocation_list_has(client->files->revocations, &server))
         return "the server's certificate is revoked";
     atomic_store(&client->server_expiry_s, trust_expiry_s(trust, &server));
