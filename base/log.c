@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/printable.h"
 
 #define LOG_LINE_BYTES_MAX 4096u
 #define KEY_RING_SLOTS 8u
@@ -84,9 +85,10 @@ void log_write(enum log_level level, const char *event, const char *format, ...)
     bool cut = added >= 0 && (size_t)added >= room - len;
     if (added > 0) len = cut ? room - 1 : len + (size_t)added;
     /* One event, one line, whatever a value contains. */
-    for (size_t i = text_start; i < len; i++) {
-        unsigned char byte = (unsigned char)line[i];
-        if (byte < 0x20 || byte == 0x7f) line[i] = '?';
+    for (size_t i = text_start; i < len;) {
+        size_t character_len = printable_character_len(slice_make(line + i, len - i));
+        if (character_len == 0) line[i++] = '?';
+        i += character_len;
     }
     if (cut) {
         memcpy(line + len, cut_mark, sizeof(cut_mark) - 1);
@@ -108,7 +110,7 @@ static bool is_plain(uint8_t byte) {
     return byte > 0x20 && byte < 0x7f && byte != '\\' && byte != '"' && byte != '=';
 }
 
-const char *log_bytes(struct slice bytes) {
+static const char *escape(struct slice bytes, bool keeps_utf8) {
     static const char hex[] = "0123456789abcdef";
     char *text = ring_slot();
     size_t len = 0;
@@ -119,7 +121,12 @@ const char *log_bytes(struct slice bytes) {
             len += 3;
             break;
         }
-        if (is_plain(bytes.data[i])) {
+        size_t character_len = printable_character_len(slice_make(bytes.data + i, bytes.len - i));
+        if (keeps_utf8 && character_len > 1) {
+            memcpy(text + len, bytes.data + i, character_len); /* no longer than an escape */
+            len += character_len;
+            i += character_len - 1;
+        } else if (is_plain(bytes.data[i])) {
             text[len++] = (char)bytes.data[i];
         } else {
             text[len++] = '\\';
@@ -133,8 +140,13 @@ const char *log_bytes(struct slice bytes) {
     return text;
 }
 
+/* Error texts quote keys through this function, so UTF-8 stays readable. */
+const char *log_bytes(struct slice bytes) {
+    return escape(bytes, true);
+}
+
 const char *log_key(struct slice user_key) {
-    if (user_keys_shown) return log_bytes(user_key);
+    if (user_keys_shown) return escape(user_key, false);
     char *text = ring_slot();
     (void)snprintf(text, KEY_TEXT_BYTES_MAX, "redacted:%zuB", user_key.len); /* always fits */
     return text;

@@ -15,6 +15,7 @@ base_sources = files(
   'slice.c',
   'status.c',
   'table.c',
+  'utf8.c',
   'access/access.c',
   'access/access_change.c',
   'access/audit.c',

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/printable.h"
 #include "cmd/cli/cli.h"
 #include "cmd/common.h"
 #include "cmd/signals.h"
@@ -137,7 +138,10 @@ static struct named find_named(const struct command_args *args) {
 static int refuse(const struct named *group) {
     const char *path = (const char *)group->path.data, *word = group->rest.words[0];
     struct buf meant = {0};
-    fprintf(stderr, "%s: there is no command '%s'; ", path, word);
+    struct buf shown = {0};
+    printable_append(&shown, slice_from_text(word));
+    fprintf(stderr, "%s: there is no command '%s'; ", path, buf_text(&shown));
+    buf_done(&shown);
     if (word[0] == '-')
         fprintf(stderr, "options come after the command: %s COMMAND --option VALUE\n", path);
     else if (suggest_command(group->command, word, &meant))

@@ -16,6 +16,7 @@
 #include "base/config/config_names.h"
 #include "base/file_advice.h"
 #include "cmd/cli/cli.h"
+#include "cmd/cli/output.h"
 
 #define NESTING_LOOKED_AT 2u
 
@@ -85,8 +86,7 @@ int common_load(const struct config_table *table, const struct command_args *arg
 }
 
 void common_complain(const char *command, const struct buf *sentence) {
-    fprintf(stderr, "flotilla %s: %.*s\n", command, (int)sentence->len,
-            (const char *)sentence->data);
+    output_message("flotilla %s: %.*s", command, (int)sentence->len, (const char *)sentence->data);
 }
 
 void common_complain_text(const char *command, const char *format, ...) {
@@ -95,7 +95,7 @@ void common_complain_text(const char *command, const char *format, ...) {
     va_start(arguments, format);
     if (vasprintf(&sentence, format, arguments) < 0) sentence = NULL;
     va_end(arguments);
-    fprintf(stderr, "flotilla %s: %s\n", command, sentence ? sentence : format);
+    output_message("flotilla %s: %s", command, sentence ? sentence : format);
     free(sentence);
 }
 
@@ -107,7 +107,8 @@ int common_exit_code(enum status status) {
 void common_print_json_take(cJSON *object) {
     struct buf line = {0};
     json_print_take(&line, object);
-    printf("%.*s\n", (int)line.len, (const char *)line.data);
+    buf_append_byte(&line, '\n');
+    (void)output_data(slice_from_buf(&line), OUTPUT_JSON); /* ferror tells */
     buf_done(&line);
 }
 

@@ -44,6 +44,7 @@ cmd_sources = files(
   'cli/completion.c',
   'cli/help.c',
   'cli/manual.c',
+  'cli/output.c',
   'cli/password.c',
   'cli/progress.c',
   'cli/suggest.c',

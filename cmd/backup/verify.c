@@ -1,6 +1,7 @@
 /* flotilla backup verify */
 #include <stdio.h>
 
+#include "base/printable.h"
 #include "cmd/backup/moment.h"
 #include "cmd/backup/upkeep.h"
 #include "cmd/cli/terminal.h"
@@ -56,7 +57,10 @@ static int verify(struct upkeep *upkeep, struct verify_run *run, bool json) {
     backup_archive_verify(upkeep->archive, &run->found, upkeep_answer, upkeep);
     int exit_code = upkeep_wait(upkeep);
     progress_finish(&run->progress);
-    fputs(buf_text(&run->found.problems), stderr);
+    struct buf problems = {0};
+    printable_append_lines(&problems, slice_from_buf(&run->found.problems));
+    fputs(buf_text(&problems), stderr);
+    buf_done(&problems);
     uint64_t newest_ts = 0;
     if (exit_code == CMD_OK) {
         newest_ts = backup_catalog_newest_moment(backup_archive_catalog(upkeep->archive));

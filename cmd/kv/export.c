@@ -159,7 +159,8 @@ static int export_span(struct export_run *run, uint64_t at) {
 }
 
 static int run_export(struct kv_session *session, void *target) {
-    const struct export_options *options = target;
+    struct export_options *options = target;
+    options->kv.json = true; /* it prints nothing else */
     struct export_run run = {.session = session};
     uint64_t at;
     bool sound =

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "clients/c/retry.h"
+#include "cmd/cli/output.h"
 #include "cmd/commands.h"
 #include "cmd/signals.h"
 
@@ -266,7 +267,8 @@ void kv_append_word(struct buf *out, struct slice bytes, bool hex) {
 }
 
 bool kv_print_take(struct kv_session *session, struct buf *text) {
-    bool written = fwrite(text->data, 1, text->len, stdout) == text->len && fflush(stdout) == 0;
+    enum output_form form = session->options->json ? OUTPUT_JSON : OUTPUT_LINES;
+    bool written = output_data(slice_from_buf(text), form) && fflush(stdout) == 0;
     if (!written && session->output_errno == 0) session->output_errno = errno;
     buf_done(text);
     return written;
@@ -456,8 +458,9 @@ static void print_outcome(const struct write_ctx *write, const struct txn_outcom
     const char *before = outcome->replayed ? " by an earlier attempt" : "";
     if (outcome->result == TXN_DONE) {
         append_numbers(&out, write, outcome);
-        buf_printf(&out, "done%s: version %" PRIu64 ", request id %s\n", before, outcome->commit_ts,
-                   write->request_id);
+        buf_printf(&out, "done%s: version %" PRIu64 ", request id ", before, outcome->commit_ts);
+        output_append_id(&out, write->request_id);
+        buf_append_byte(&out, '\n');
         (void)kv_print_take(write->session, &out); /* kv_main tells */
         return;
     }
@@ -529,7 +532,7 @@ static void write_done(void *ctx, const struct router_reply *reply) {
 
 static void say_asks_again(void *ctx) {
     const struct write_ctx *write = ctx;
-    fprintf(stderr, "no answer yet; asking again with request id %s\n", write->request_id);
+    output_message("no answer yet; asking again with request id %s", write->request_id);
 }
 
 int kv_write(struct kv_session *session, struct txn_command *command) {

@@ -8,6 +8,7 @@
 
 #include "base/config/config_text.h"
 #include "clients/c/flotilla.h"
+#include "cmd/cli/output.h"
 #include "cmd/commands.h"
 #include "cmd/kv/kv.h"
 #include "cmd/kv/write_parts.h"
@@ -109,12 +110,20 @@ static int check(const struct shell *shell, enum flotilla_code code) {
     return code == FLOTILLA_UNAVAILABLE || code == FLOTILLA_DEADLINE ? CMD_UNAVAILABLE : CMD_FAILED;
 }
 
+static void print_line_take(struct buf *line) {
+    buf_append_byte(line, '\n');
+    (void)output_data(slice_from_buf(line), OUTPUT_LINES); /* ferror tells */
+    buf_done(line);
+}
+
 static int say_outcome(const struct shell *shell, enum flotilla_code code) {
     const struct flotilla_report *report = flotilla_last(shell->db);
     if (code != FLOTILLA_OK) return check(shell, code);
-    printf("committed%s: version %" PRIu64 ", request id %s\n",
-           report->replayed ? " by an earlier attempt" : "", report->version,
-           (const char *)report->request_id.data);
+    struct buf line = {0};
+    buf_printf(&line, "committed%s: version %" PRIu64 ", request id ",
+               report->replayed ? " by an earlier attempt" : "", report->version);
+    output_append_id(&line, (const char *)report->request_id.data);
+    print_line_take(&line);
     return CMD_OK;
 }
 
@@ -126,8 +135,7 @@ static bool print_row(void *ctx, const struct flotilla_row *row) {
     kv_append_word(&out, slice_make(row->key.data, row->key.len), shell->options->hex);
     if (row->found) buf_append_byte(&out, '\t');
     kv_append_word(&out, slice_make(row->value.data, row->value.len), shell->options->hex);
-    printf("%.*s\n", (int)out.len, (const char *)out.data);
-    buf_done(&out);
+    print_line_take(&out);
     return true;
 }
 

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/numbers.h"
+#include "base/printable.h"
 #include "cmd/leases/holder.h"
 #include "cmd/signals.h"
 
@@ -61,6 +62,9 @@ static bool start_child(struct lock *lock) {
         words[i - 1] = arena_copy_text(&arena, slice_from_text(operands->items[i].text));
     words[operands->count - 1] = NULL;
     lock->own_group = !isatty(STDIN_FILENO);
+    struct buf shown = {0};
+    printable_append(&shown, slice_from_text(words[0]));
+    const char *program = buf_text(&shown);
     pid_t parent = getpid();
     lock->child = fork();
     if (lock->child == 0) {
@@ -68,13 +72,14 @@ static bool start_child(struct lock *lock) {
         if ((!lock->own_group || setpgid(0, 0) == 0) && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 &&
             getppid() == parent)
             execvpe(words[0], words, variables);
-        say_not_run(words[0]);
+        say_not_run(program);
         _exit(EXIT_NOT_RUN);
     }
     if (lock->child < 0)
         common_complain_text("lock", "cannot start the command: %m");
     else if (lock->own_group)
         (void)setpgid(lock->child, lock->child); /* fails if the child was first */
+    buf_done(&shown);
     arena_done(&arena);
     return lock->child > 0;
 }

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "base/printable.h"
 #include "cmd/shell/shell.h"
 
 /* `rest` follows a backslash. Appends what they mean, and returns how much of `rest` that took. */
@@ -78,10 +79,8 @@ static void append_escaped(struct buf *out, uint8_t byte, char quote) {
 void shell_words_append_typed(struct buf *out, struct slice bytes, char quote) {
     const char *special = quote == '\'' ? "'" : quote == '"' ? "\"\\" : " '\"\\#";
     for (size_t at = 0; at < bytes.len;) {
-        uint32_t code_point = 0;
-        size_t len = slice_decode_utf8(slice_make(bytes.data + at, bytes.len - at), &code_point);
-        bool is_control = code_point < 0x20 || (code_point >= 0x7f && code_point < 0xa0);
-        if (len == 0 || is_control || strchr(special, bytes.data[at])) {
+        size_t len = printable_character_len(slice_make(bytes.data + at, bytes.len - at));
+        if (len == 0 || strchr(special, bytes.data[at])) {
             append_escaped(out, bytes.data[at++], quote);
         } else {
             buf_append(out, slice_make(bytes.data + at, len));

@@ -1,6 +1,7 @@
 #include "rpc/kv/kv_messages.h"
 
 #include "base/assert.h"
+#include "base/printable.h"
 #include "rpc/kv/kv_service.h"
 
 _Static_assert((int)FLOTILLA__V1__REFUSAL__REFUSAL_GUARD == (int)TXN_REFUSED_GUARD &&
@@ -339,10 +340,10 @@ enum status kv_request_from_proto(struct arena *arena, const Flotilla__V1__PipeC
 /* ---- replies, at the server ---- */
 
 char *kv_printable(struct arena *arena, struct slice text) {
-    char *copy = arena_alloc(arena, text.len + 1);
-    for (size_t i = 0; i < text.len; i++)
-        copy[i] = text.data[i] >= 0x20 && text.data[i] < 0x7f ? (char)text.data[i] : '?';
-    copy[text.len] = 0;
+    struct buf shown = {0};
+    printable_append(&shown, text);
+    char *copy = memcpy(arena_alloc(arena, shown.len + 1), buf_text(&shown), shown.len + 1);
+    buf_done(&shown);
     return copy;
 }
 

@@ -10,11 +10,13 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/printable.h"
 
 struct output {
     struct backup_writer writer;
     struct backup_line_style style;
     mode_t type;
+    bool is_terminal;
     bool torn; /* the file ends inside a line, which must not swallow our first one */
 };
 
@@ -57,6 +59,13 @@ static int settle(const struct output *output, const _Atomic bool *cancelled) {
     return S_ISREG(output->type) && fdatasync(STDOUT_FILENO) != 0 ? errno : 0;
 }
 
+static void make_printable(struct buf *lines) {
+    struct buf shown = {0};
+    printable_append_json(&shown, slice_from_buf(lines));
+    buf_done(lines);
+    *lines = shown;
+}
+
 static enum status write_batch(struct backup_writer *self, const struct backup_feed_batch *batch,
                                const _Atomic bool *cancelled, struct buf *error) {
     struct output *output = CONTAINER_OF(self, struct output, writer);
@@ -64,6 +73,7 @@ static enum status write_batch(struct backup_writer *self, const struct backup_f
     if (output->torn) buf_append_byte(&lines, '\n');
     output->torn = false;
     backup_lines_of_batch(&lines, batch, output->style);
+    if (output->is_terminal) make_printable(&lines);
     int failure = write_lines(output, slice_from_buf(&lines), cancelled);
     buf_done(&lines);
     /* Only a mark moves the feed's position. */
@@ -94,6 +104,7 @@ struct backup_writer *backup_output_open(struct backup_line_style style) {
     struct stat file;
     if (fstat(STDOUT_FILENO, &file) != 0) return &output->writer; /* the first write tells why */
     output->type = file.st_mode;
+    output->is_terminal = isatty(STDOUT_FILENO);
     output->torn = S_ISREG(file.st_mode) && file.st_size > 0 && !ends_with_newline(file.st_size);
     return &output->writer;
 }
