@@ -25,7 +25,7 @@ static struct control_reply failure_of(enum status status, struct slice text) {
         text =
             SLICE_LITERAL("the server is no placement, or is too old for backups, restores and "
                           "feeds: upgrade all servers, then run `flotilla admin upgrade finalize`");
-    else if (status != STATUS_NOT_LEADER)
+    if (status != STATUS_UNSUPPORTED && status != STATUS_NOT_LEADER)
         status = placement_ask_elsewhere(status) ? STATUS_UNAVAILABLE : STATUS_INVALID;
     return (struct control_reply){.status = status, .denied = denied, .text = text};
 }

@@ -48,7 +48,7 @@ class WrongPort(unittest.TestCase):
         self.check_each_port()
         self.expect("placement's port", "lease", "list", "--router", self.placement)
         self.expect("a router's port", "top", "--once", "--placement", self.router)
-        self.expect("(--etcd-listen)", "admin", "metrics", "--address", self.etcd)
+        self.expect("a router's port", "feed", "list", "--placement", self.router)
         self.expect("a router's port", "node", "--placement", self.router,
                     "--listen", free_address(), "--data-dir", self.cluster.path("astray"))
         self.assertIn("need the --etcd-listen address",
