@@ -11,10 +11,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/access/file_advice.h"
 #include "base/access/secret.h"
 #include "base/assert.h"
 #include "base/config/config_names.h"
-#include "base/file_advice.h"
 #include "cmd/cli/cli.h"
 #include "cmd/cli/output.h"
 

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/descriptors.h"
+#include "base/resources/descriptors.h"
 #include "cmd/commands.h"
 #include "cmd/security_options.h"
 #include "cmd/signals.h"

@@ -7,8 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/access/file_advice.h"
 #include "base/assert.h"
-#include "base/file_advice.h"
 
 struct secret secret_make(size_t len) {
     size_t cap = len + 1;

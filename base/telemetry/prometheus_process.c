@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "base/descriptors.h"
+#include "base/resources/descriptors.h"
 
 /* Fields of /proc/self/stat. */
 enum {

@@ -5,9 +5,9 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "base/descriptors.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/resources/descriptors.h"
 #include "rpc/http/metrics.h"
 
 static struct http_connection *connection_of(struct list_node *node) {

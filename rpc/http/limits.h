@@ -7,7 +7,8 @@
 
 /* Beyond, a connection ends to make room (connections.h). A browser opens six. */
 #define HTTP_CONNECTIONS_MAX 64u
-/* It takes at most one in so many of the descriptors for connections (base/descriptors.h). */
+/* It takes at most one in so many of the descriptors for connections
+ * (base/resources/descriptors.h). */
 #define HTTP_DESCRIPTORS_DIVISOR 4u
 /* The hosts from which a request was admitted last. */
 #define HTTP_KNOWN_HOSTS_MAX 256u

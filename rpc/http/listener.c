@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "base/descriptors.h"
+#include "base/resources/descriptors.h"
 
 static uint16_t port_of(int fd) {
     struct sockaddr_in6 address = {0}; /* an IPv4 one has its port in the same place */

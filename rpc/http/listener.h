@@ -31,7 +31,7 @@ struct http_arrival {
 };
 
 /* NOT_FOUND: nobody waits any more. BUSY: connections have used up their share of the descriptors
- * (base/descriptors.h), or the system has no room; try again after a pause. */
+ * (base/resources/descriptors.h), or the system has no room; try again after a pause. */
 enum status http_listener_accept(const struct http_listener *listener,
                                  struct http_arrival *ret_arrival) MUST_CHECK;
 

@@ -17,8 +17,8 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/descriptors.h"
 #include "base/log.h"
+#include "base/resources/descriptors.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
 #include "rpc/replaced_functions/pacing.h"

@@ -1,6 +1,6 @@
 /* How RocksDB is set up. Figures behind the choices are in storage/README.md. */
 
-#include "base/descriptors.h"
+#include "base/resources/descriptors.h"
 #include "storage/mvcc.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 

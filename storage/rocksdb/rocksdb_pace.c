@@ -11,9 +11,9 @@
 
 #include "base/assert.h"
 #include "base/clock.h"
-#include "base/descriptors.h"
 #include "base/log.h"
 #include "base/mutex.h"
+#include "base/resources/descriptors.h"
 #include "storage/disk_space.h"
 #include "storage/metrics.h"
 #include "storage/rocksdb/rocksdb_internal.h"

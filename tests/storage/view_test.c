@@ -4,8 +4,8 @@
 #include <sys/resource.h>
 
 #include "base/codec.h"
-#include "base/descriptors.h"
 #include "base/prng.h"
+#include "base/resources/descriptors.h"
 #include "storage/mvcc.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 #include "storage/view.h"

@@ -13,10 +13,10 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/descriptors.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "base/resources/descriptors.h"
 #include "rpc/grpc/wrong_port.h"
 #include "rpc/metrics.h"
 #include "rpc/replaced_functions/replaced.h"

@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/file_advice.h"
+#include "base/access/file_advice.h"
 #include "base/memory.h"
 #include "rpc/security/tls/pem.h"
 

@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/descriptors.h"
+#include "base/resources/descriptors.h"
 #include "rpc/replaced_functions/replaced.h"
 #include "tests/rpc/harness/echo.h"
 

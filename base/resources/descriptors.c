@@ -1,4 +1,4 @@
-#include "base/descriptors.h"
+#include "base/resources/descriptors.h"
 
 #include <sys/resource.h>
 

@@ -1,4 +1,4 @@
-#include "base/file_advice.h"
+#include "base/access/file_advice.h"
 
 #include <errno.h>
 #include <sys/stat.h>
