@@ -6,6 +6,7 @@
 #include "cmd/admin/admin_ask.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "rpc/grpc/wrong_port.h"
 #include "rpc/standard/services.h"
 
 struct admin_options {
@@ -56,7 +57,7 @@ static void metrics_came(void *ctx, const struct rpc_status *status, struct slic
         print_line(text);
         return;
     }
-    bool older = status->code == RPC_UNIMPLEMENTED;
+    bool older = status->code == RPC_UNIMPLEMENTED && !rpc_is_wrong_port(status->text);
     common_complain_text(metrics_table.command, "%.*s%s", (int)status->text.len,
                          (const char *)status->text.data,
                          older ? "; is it a flotilla server of this version?" : "");

@@ -47,6 +47,7 @@ class WrongPort(unittest.TestCase):
         self.start(secure=False)
         self.check_each_port()
         self.expect("placement's port", "lease", "list", "--router", self.placement)
+        self.expect("(--etcd-listen)", "admin", "metrics", "--address", self.etcd)
         self.expect("a router's port", "top", "--once", "--placement", self.router)
         self.expect("a router's port", "feed", "list", "--placement", self.router)
         self.expect("a router's port", "node", "--placement", self.router,
