@@ -37,9 +37,9 @@ class Install(unittest.TestCase):
         self.assertEqual(self.output_of("venv/bin/python", "harbor_point.py"), RESERVED)
         self.output_of("venv/bin/python", "-m", "mypy", "--strict", "harbor_point.py")
 
-    def check_node(self, package, npm=("npm",)):
+    def check_node(self, package, install=("npm", "install", "--no-audit")):
         (self.directory / "package.json").write_text("{}")
-        self.output_of(*npm, "install", "--no-audit", package, "typescript@5")
+        self.output_of(*install, package, "typescript@5")
         self.output_of("npx", "tsc", "--strict", "--module", "nodenext", "harbor_point.mts")
         self.assertEqual(self.output_of("node", "harbor_point.mjs"), RESERVED)
 
@@ -53,7 +53,7 @@ class Install(unittest.TestCase):
         self.check_node(*PACKAGES.glob("*.tgz"))
 
     def test_node_from_git(self):
-        self.check_node(f"{GIT_URL}#path:clients/node")
+        self.check_node(f"{GIT_URL}#path:clients/node", ("npx", "--yes", "pnpm@9", "add"))
 
     def test_go(self):
         (self.directory / "src").mkdir()

@@ -109,10 +109,12 @@ export class Client {
   }
 
   /** The rows of a prefix or an interval, as of one moment. `timeoutMs` applies to each page. */
-  scan(span: Span, options: ScanOptions & ReadOptions & { keysOnly?: boolean } = {}): Scan {
-    checkOptions(options, "limit", "reverse", "keysOnly", "at", "mode", "timeoutMs");
-    const { reverse, keysOnly, at = 0n, mode = "snapshot" } = options;
-    const request = { ...toSpan(span), reverse, keysOnly, at: toVersion(at), mode: toMode(mode) };
+  scan(
+    span: Span, options: ScanOptions & Omit<ReadOptions, "mode"> & { keysOnly?: boolean } = {},
+  ): Scan {
+    checkOptions(options, "limit", "reverse", "keysOnly", "at", "timeoutMs");
+    const { reverse, keysOnly, at = 0n } = options;
+    const request = { ...toSpan(span), reverse, keysOnly, at: toVersion(at), mode: MODES.snapshot };
     return new Scan(request, (scan) => this.read({ scan }, options), options.limit);
   }
 

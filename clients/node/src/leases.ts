@@ -145,24 +145,40 @@ async function awaitRelease(session: Session, key: Buffer, waitMs: number): Prom
   }
 }
 
-export async function withLock<T>(
-  session: Session, key: Buffer, body: (lock: Lock) => T | Promise<T>,
-  { value, ttlMs, waitMs }: { value: Data; ttlMs: number; waitMs: number },
-): Promise<T> {
-  const deadline = performance.now() + waitMs;
-  const lease = await Lease.grant(session, ttlMs, true);
+/** The token, or 0 if an outage has ended the lease. */
+async function acquire(
+  session: Session, lease: Lease, key: Buffer, value: Data, deadline: number,
+): Promise<bigint> {
   try {
     let token;
     while ((token = await tryLock(session, lease, key, value)) === 0n) {
       const leftMs = deadline - performance.now();
-      if (!(leftMs > 0)) throw new Conflict(`${quoted(key)} is still locked after ${waitMs} ms`);
-      await awaitRelease(session, key, Math.min(leftMs, ttlMs));
+      if (!(leftMs > 0)) throw new Conflict(`${quoted(key)} is still locked after waitMs`);
+      await awaitRelease(session, key, Math.min(leftMs, lease.ttlMs));
     }
-    return await body({ token, guard: ifVersion(key, token), get held() { return lease.alive; } });
-  } finally {
-    // An error from here would pass for the outcome of the body's last write.
-    await lease.revoke(Math.min(ttlMs, session.timeoutMs)).catch((error: Error) => {
-      process.emitWarning(`the lock ${quoted(key)} is left to expire: ${error.message}`);
-    });
+    if (!lease.alive) await lease.renew(); // the answer may have been a late replay
+    return token;
+  } catch (error) {
+    if (error instanceof Refused && error.reason === "ended") return 0n;
+    throw error;
+  }
+}
+
+export async function withLock<T>(
+  session: Session, key: Buffer, body: (lock: Lock) => T | Promise<T>,
+  { value, ttlMs, waitMs }: { value: Data; ttlMs: number; waitMs: number },
+): Promise<T> {
+  for (const deadline = performance.now() + waitMs; ;) {
+    const lease = await Lease.grant(session, ttlMs, true);
+    try {
+      const token = await acquire(session, lease, key, value, deadline);
+      const lock = { token, guard: ifVersion(key, token), get held() { return lease.alive; } };
+      if (token > 0n) return await body(lock);
+    } finally {
+      // An error from here would pass for the outcome of the body's last write.
+      await lease.revoke(Math.min(ttlMs, session.timeoutMs)).catch((error: Error) => {
+        process.emitWarning(`the lock ${quoted(key)} is left to expire: ${error.message}`);
+      });
+    }
   }
 }

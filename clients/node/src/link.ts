@@ -82,16 +82,22 @@ function connect(address: string, tls?: SecureContext): grpc.Client {
 export class Link {
   rejected = false;
   private closed = false;
-  private readonly client: grpc.Client;
-  private readonly calls = new Set<grpc.Call>(); // closing the channel would leave them open
+  #token: string; // as all that can hold it, this is hidden from console.log
+  readonly #client: grpc.Client;
+  readonly #calls = new Set<grpc.Call>(); // closing the channel would leave them open
 
-  constructor(readonly address: string, tls: SecureContext | undefined, public token: string) {
-    this.client = connect(address, tls);
+  constructor(readonly address: string, tls: SecureContext | undefined, token: string) {
+    this.#token = token;
+    this.#client = connect(address, tls);
+  }
+
+  set token(token: string) {
+    this.#token = token;
   }
 
   isUsable(): boolean {
     return !this.rejected
-      && this.client.getChannel().getConnectivityState(false) === grpc.connectivityState.READY;
+      && this.#client.getChannel().getConnectivityState(false) === grpc.connectivityState.READY;
   }
 
   failure(code: Code, text: string): Failure {
@@ -104,7 +110,7 @@ export class Link {
     method: Method<Request, Answer>, request: Request, timeoutMs: number,
   ): Promise<Answer> {
     return new Promise((resolve, reject) => {
-      this.track(this.client.makeUnaryRequest(
+      this.track(this.#client.makeUnaryRequest(
         method.path, asIs, method.responseDeserialize, encode(method, request), this.metadata(),
         { deadline: Date.now() + timeoutMs },
         (error, answer) => {
@@ -116,7 +122,7 @@ export class Link {
   }
 
   open<Answer>(method: Method<never, Answer>): Stream<Answer> {
-    const call = this.client.makeBidiStreamRequest(
+    const call = this.#client.makeBidiStreamRequest(
       method.path, asIs, method.responseDeserialize, this.metadata());
     this.track(call);
     return new Stream(this, call);
@@ -124,28 +130,30 @@ export class Link {
 
   close(): void {
     this.closed = true;
-    for (const call of this.calls) call.cancel();
-    this.client.close();
+    for (const call of this.#calls) call.cancel();
+    this.#client.close();
   }
 
   private metadata(): grpc.Metadata {
     if (this.closed) throw new Failure(Code.UNAVAILABLE, `${this.address}: it was disconnected`);
     const metadata = new grpc.Metadata();
-    if (this.token) metadata.set("authorization", `Bearer ${this.token}`);
+    if (this.#token) metadata.set("authorization", `Bearer ${this.#token}`);
     return metadata;
   }
 
   private track(call: grpc.Call): void {
-    this.calls.add(call);
-    call.once("status", () => this.calls.delete(call));
+    this.#calls.add(call);
+    call.once("status", () => this.#calls.delete(call));
   }
 }
 
 export class Stream<Answer> {
   private ended?: Failure;
   private wake?: () => void;
+  readonly #call: grpc.ClientDuplexStream<Buffer, Answer>;
 
-  constructor(readonly link: Link, private readonly call: grpc.ClientDuplexStream<Buffer, Answer>) {
+  constructor(readonly link: Link, call: grpc.ClientDuplexStream<Buffer, Answer>) {
+    this.#call = call;
     const end = ({ code, details }: grpc.StatusObject): void => {
       this.ended ??= link.failure(code || Code.UNAVAILABLE, details || "the stream has ended");
       this.wake?.();
@@ -156,17 +164,17 @@ export class Stream<Answer> {
 
   /** If the stream has ended, `receive` tells why, and `sent` may never be called. */
   send(message: Buffer, sent?: () => void): void {
-    this.call.write(message, sent);
+    this.#call.write(message, sent);
   }
 
   sendLast(message: Buffer): void {
-    this.call.end(message);
+    this.#call.end(message);
   }
 
   /** For one caller at a time. */
   async receive(): Promise<Answer> {
     for (;;) {
-      const answer = this.call.read() as Answer | null;
+      const answer = this.#call.read() as Answer | null;
       if (answer) return answer;
       if (this.ended) throw this.ended;
       await new Promise<void>((resolve) => (this.wake = resolve));
@@ -174,6 +182,6 @@ export class Stream<Answer> {
   }
 
   close(): void {
-    this.call.cancel();
+    this.#call.cancel();
   }
 }

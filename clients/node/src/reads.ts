@@ -32,8 +32,7 @@ export async function getAll(
 
 /** The rows of a scan, in order. After an error, iterating again goes on where it stopped. */
 export class Scan implements AsyncIterable<Row> {
-  /** Of the snapshot, from the first row or the end on. Watch `after` it. */
-  version = 0n;
+  private asOf = 0n;
   private rows: Row[] = []; // the next one is last
 
   /** @internal */
@@ -45,6 +44,12 @@ export class Scan implements AsyncIterable<Row> {
     if (left < 0 || Math.floor(left) !== left) {
       throw new Invalid(`a limit cannot be ${left}; leave it out to get all rows`);
     }
+  }
+
+  /** Of the snapshot, from the first row or the end on. Watch `after` it. */
+  get version(): bigint {
+    if (this.asOf > 0n) return this.asOf;
+    throw new Invalid("the scan has read nothing yet; iterate it before you take its version");
   }
 
   async *[Symbol.asyncIterator](): AsyncIterator<Row> {
@@ -69,7 +74,6 @@ export class Scan implements AsyncIterable<Row> {
     this.rows = page.rows.map((row) => new Row(row.key, row.value, BigInt(row.version))).reverse();
     this.request.pageToken = page.nextPageToken;
     this.left = page.more ? this.left - page.rows.length : 0;
-    const asOf = BigInt(page.asOf);
-    if (this.version === 0n || asOf < this.version) this.version = asOf;
+    this.asOf = BigInt(page.asOf);
   }
 }

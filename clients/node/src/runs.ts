@@ -4,7 +4,7 @@
 // 2. The function does not run again while a commit is in doubt. It could read what that one wrote.
 // 3. Under the caller's request id, an earlier call may have committed. So an error of the function
 //    is passed on only when the id's record says that none has.
-import { Conflict, Denied, NotDone, Unavailable, Unknown, unknown } from "./errors";
+import { Conflict, Denied, Invalid, NotDone, Unavailable, Unknown, unknown } from "./errors";
 import type { Session } from "./session";
 import { Attempt, Transaction, type Begin } from "./transaction";
 import { checkOptions, toRequestId, type Data } from "./values";
@@ -69,7 +69,7 @@ export class Runs<T> {
       if (!(error instanceof Unknown)) throw error;
     }
     if (!attempt.readKey) return this.commitAgain(attempt, value);
-    const version = await this.earlierCommit(attempt.readKey);
+    const version = await this.earlierCommit(attempt);
     if (version) return this.committed(value, version, true);
     return new Unavailable("the commit did not arrive in time");
   }
@@ -78,7 +78,7 @@ export class Runs<T> {
     const failed = attempt.error;
     attempt.close();
     if (isPassing(failed)) return failed;
-    const version = this.mayRepeat && await this.earlierCommit(attempt.readKey);
+    const version = this.mayRepeat && await this.earlierCommit(attempt);
     if (version) return { replayed: true, value: undefined, version };
     throw error;
   }
@@ -115,9 +115,9 @@ export class Runs<T> {
    * Its version, or 0. The question is an attempt whose guards contradict each other. Its conflict
    * keeps out all attempts that have read before it, and leaves the id free.
    */
-  private async earlierCommit(readKey?: Buffer): Promise<bigint> {
+  private async earlierCommit({ readKey, operations }: Attempt): Promise<bigint> {
     const { requestId } = this.begin;
-    const key = readKey ?? requestId;
+    const key = readKey ?? operations.at(0)?.key ?? requestId;
     const anchor = { guard: { key: requestId, anchor: NEWEST_SNAPSHOT } };
     const write = writeRequest([anchor, ifExists(key), ifAbsent(key)], requestId);
     try {
@@ -126,7 +126,7 @@ export class Runs<T> {
       return refusal === "REFUSAL_NONE" ? BigInt(version) : 0n;
     } catch (error) {
       // It cannot ask, and no earlier write can have misled the function.
-      if (error instanceof Denied && !readKey) return 0n;
+      if ((error instanceof Denied || error instanceof Invalid) && !readKey) return 0n;
       throw unknown((error as Error).message, requestId);
     }
   }

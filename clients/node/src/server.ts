@@ -50,7 +50,7 @@ async function logIn(link: Link, login: NonNullable<Identity["login"]>): Promise
 }
 
 async function authenticate(link: Link, identity: Identity): Promise<void> {
-  if (link.token || !identity.login) {
+  if (identity.token || !identity.login) {
     try {
       return await greet(link);
     } catch (error) {
@@ -67,8 +67,10 @@ export class Server {
   private current?: Link;
   private currentPipe?: Pipe;
   private connecting?: Promise<Link>;
+  readonly #identity: Identity; // hidden from console.log
 
-  constructor(readonly address: string, private readonly identity: Identity, insecure: boolean) {
+  constructor(readonly address: string, identity: Identity, insecure: boolean) {
+    this.#identity = identity;
     const [, host, port] = /^([^/\s]+):(\d+)$/.exec(address) ?? [];
     if (!host || Number(port) < 1 || Number(port) > 65535) {
       throw new Invalid(`${JSON.stringify(address)} is not an address of the form HOST:PORT`);
@@ -100,9 +102,9 @@ export class Server {
   private async connect(): Promise<Link> {
     this.disconnect();
     try {
-      const link = new Link(this.address, readTls(this.identity), this.identity.token);
+      const link = new Link(this.address, readTls(this.#identity), this.#identity.token);
       this.current = link;
-      await authenticate(link, this.identity);
+      await authenticate(link, this.#identity);
       link.rejected = false;
       return link;
     } catch (error) {

@@ -33,9 +33,11 @@ export class Attempts {
 
   note(failure: Failure): void {
     this.inDoubt ||= failure.inDoubt && this.writes;
-    if (failure.code === Code.DEADLINE_EXCEEDED || failure.code === Code.UNKNOWN) {
-      this.share = Math.min(2 * this.share, ATTEMPT_MS_MAX);
-    }
+    if (failure.code === Code.DEADLINE_EXCEEDED || failure.code === Code.UNKNOWN) this.lengthen();
+  }
+
+  lengthen(): void {
+    this.share = Math.min(2 * this.share, ATTEMPT_MS_MAX);
   }
 
   /** False: no time is left for another attempt. */

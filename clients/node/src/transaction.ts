@@ -29,7 +29,7 @@ export interface Begin {
  */
 export class Attempt {
   error?: Error;
-  operations: Operation[] = [];
+  operations: OperationStep["operation"][] = [];
   /** One that it has read. */
   readKey?: Buffer;
   private sent = 0; // of the operations
@@ -87,7 +87,8 @@ export class Attempt {
   private async take(step: TransactRequest, operations: Operation[]): Promise<TransactResponse> {
     if (!this.stream) {
       const timeoutUs = Math.min(this.attempts.leftMs(), TIMEOUT_MS_MAX) * 1000;
-      await this.exchange({ begin: { ...this.begin, timeoutUs } });
+      const stepTimeoutUs = this.attempts.shareMs() * 1000;
+      await this.exchange({ begin: { ...this.begin, timeoutUs, stepTimeoutUs } });
     }
     if (operations.length > 0) await this.exchange({ write: { operations } });
     return this.exchange(step);
@@ -108,11 +109,15 @@ export class Attempt {
       if (outcome.state === "OPEN" || outcome.state === "COMMITTED") return answer;
     } catch (error) {
       const failure = asFailure(error);
+      attempts.note(failure);
       if (!failure.isFinal && !this.error) session.passOver(address);
       if (step.commit && !this.begin.readOnly) throw unknown(failure.message, this.begin.requestId);
       throw failure.notDone();
     }
-    if (outcome.state === "UNAVAILABLE" || outcome.state === "UNKNOWN") session.passOver(address);
+    if (outcome.state === "UNAVAILABLE" || outcome.state === "UNKNOWN") {
+      attempts.lengthen();
+      session.passOver(address);
+    }
     throw this.errorOf(outcome);
   }
 

@@ -1,7 +1,6 @@
 """The blocking form. Each class hands its calls to its twin for asyncio, in the background."""
 
 import functools
-import inspect
 import os
 from collections.abc import Callable, Coroutine, Iterable
 from typing import Any, Concatenate, ParamSpec, TypeVar
@@ -10,7 +9,7 @@ from ._background import background, run
 from ._client import AsyncClient
 from ._leases import AsyncLease, AsyncLock
 from ._reads import AsyncScan
-from ._runs import Runs
+from ._runs import Runs, finished
 from ._transaction import AsyncTransaction, Attempt, BufferedWrites
 from ._values import Committed, Data, Event, Row, T
 from ._watch import AsyncWatch
@@ -192,10 +191,7 @@ class Client:
         while True:
             attempt = runs.begin()
             try:
-                value = function(Transaction(attempt))
-                if inspect.isawaitable(value) or inspect.isgenerator(value):
-                    raise TypeError("the function must do its work before it returns; use "
-                                    "AsyncClient for a coroutine, and list() for a generator")
+                value = finished(function(Transaction(attempt)))
             except Exception as error:
                 committed = run(runs.raised(attempt, error))
             else:

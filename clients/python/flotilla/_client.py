@@ -8,7 +8,7 @@ from . import _leases as leases
 from . import _writes as writes
 from ._errors import Invalid, Refused, Unknown
 from ._reads import AsyncScan, Mode, get_all, row_of, to_mode
-from ._runs import Runs
+from ._runs import Runs, finished
 from ._server import Identity, Server
 from ._session import Session
 from ._transaction import AsyncTransaction
@@ -69,13 +69,12 @@ class AsyncClient:
 
     def scan(self, prefix: Data | None = None, *, start: Data | None = None,
              end: Data | None = None, limit: int | None = None, reverse: bool = False,
-             keys_only: bool = False, at: int = 0, mode: Mode = "snapshot",
-             timeout: float | None = None) -> AsyncScan:
+             keys_only: bool = False, at: int = 0, timeout: float | None = None) -> AsyncScan:
         """The rows with a prefix, or from `start` up to but not including `end`, as of one moment.
         `timeout` applies to each page."""
         first, last = to_span(prefix, start, end)
         request = kv.ScanRequest(start=first, end=last, reverse=reverse, keys_only=keys_only,
-                                 at=to_int64(at), mode=to_mode(mode))
+                                 at=to_int64(at), mode=kv.READ_MODE_SNAPSHOT)
         return AsyncScan(request, limit, lambda page: self._read(kv.PipeCall(scan=page), timeout))
 
     def watch(self, prefix: Data | None = None, *, start: Data | None = None,
@@ -126,7 +125,7 @@ class AsyncClient:
         while True:
             attempt = runs.begin()
             try:
-                value = await function(AsyncTransaction(attempt))
+                value = finished(await function(AsyncTransaction(attempt)))
             except Exception as error:
                 committed = await runs.raised(attempt, error)
             else:

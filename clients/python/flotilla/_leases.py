@@ -122,6 +122,7 @@ class AsyncLock:
     def __init__(self, session: Session, key: bytes, value: bytes, ttl: float,
                  wait: float | None) -> None:
         self.token = 0
+        self._entered = False
         self._session, self._key, self._value = session, key, value
         self._ttl, self._wait = ttl, math.inf if wait is None else wait
         self._lease: AsyncLease | None = None
@@ -129,7 +130,7 @@ class AsyncLock:
     @property
     def held(self) -> bool:
         """Whether its lease is alive."""
-        return self._lease is not None and self._lease.alive
+        return self.token > 0 and self._lease is not None and self._lease.alive
 
     @property
     def guard(self) -> kv.Guard:
@@ -139,24 +140,36 @@ class AsyncLock:
         return if_version(self._key, self.token)
 
     async def __aenter__(self) -> "AsyncLock":
+        if self._entered:
+            raise RuntimeError("this object is in use; call lock() for each `with` statement")
+        self._entered = True
         deadline = time.monotonic() + self._wait
-        lease = await AsyncLease(self._session, self._ttl)._grant(keep_alive=True)
         try:
-            while not (token := await self._try(lease)):
-                if time.monotonic() >= deadline:
-                    raise Conflict(f"{self._key!r} is still locked after {self._wait} s")
-                with contextlib.suppress(TimeoutError, Compacted):
-                    async with asyncio.timeout(min(deadline - time.monotonic(), self._ttl)):
-                        await self._await_release()
+            while True:
+                with contextlib.suppress(Refused):  # an outage has ended the lease
+                    lease = await AsyncLease(self._session, self._ttl)._grant(keep_alive=True)
+                    self._lease, self.token = lease, 0
+                    self.token = await self._acquire(lease, deadline)
+                    return self
         except BaseException:
-            await lease.__aexit__()
+            await self.__aexit__()
             raise
-        self.token, self._lease = token, lease
-        return self
 
     async def __aexit__(self, *_: object) -> None:
-        if self._lease:
-            await self._lease.__aexit__()
+        lease, self._lease, self._entered = self._lease, None, False
+        if lease:
+            await lease.__aexit__()
+
+    async def _acquire(self, lease: AsyncLease, deadline: float) -> int:
+        while not (token := await self._try(lease)):
+            if time.monotonic() >= deadline:
+                raise Conflict(f"{self._key!r} is still locked after {self._wait} s")
+            with contextlib.suppress(TimeoutError, Compacted):
+                async with asyncio.timeout(min(deadline - time.monotonic(), self._ttl)):
+                    await self._await_release()
+        if not lease.alive:  # the answer may have been a late replay
+            await lease.renew()
+        return token
 
     async def _try(self, lease: AsyncLease) -> int:
         steps = if_absent(self._key), put(self._key, self._value)

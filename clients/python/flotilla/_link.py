@@ -75,18 +75,19 @@ class Link:
 
     @contextlib.asynccontextmanager
     async def within(self, timeout_s: float | None) -> AsyncIterator[None]:
+        task = asyncio.current_task()
+        assert task
+        cancels = task.cancelling()
         try:
             async with asyncio.timeout(timeout_s):
-                task = asyncio.current_task()
-                assert task
-                cancels = task.cancelling()
                 try:
                     yield
                 except asyncio.CancelledError:
-                    if task.cancelling() > cancels:
-                        raise
-                    # gRPC raises this in a task that nobody cancelled, when its call is closed.
                     raise self.failure(Code.UNAVAILABLE, "the connection was closed") from None
+                finally:
+                    # gRPC raises CancelledError for a closed call, and can swallow a real one.
+                    if task.cancelling() > cancels:
+                        raise asyncio.CancelledError from None
         except TimeoutError:
             raise self.failure(Code.DEADLINE_EXCEEDED, "no answer came in time") from None
         except grpc.aio.AioRpcError as error:

@@ -40,17 +40,22 @@ async def get_all(keys: Iterable[Data],
 
 
 class AsyncScan:
-    """The rows of a scan, in order. After an error, iterating again goes on where it stopped.
-
-    From the first row or the end on, `version` names the snapshot: watch `after` it."""
+    """The rows of a scan, in order. After an error, iterating again goes on where it stopped."""
 
     def __init__(self, request: kv.ScanRequest, limit: int | None,
                  ask: Callable[[kv.ScanRequest], Awaitable[kv.PipeReply]]) -> None:
         if limit is not None and limit < 0:
             raise Invalid(f"a limit cannot be {limit}; leave it out to get all rows")
-        self.version = 0
+        self._version = 0
         self._request, self._left, self._ask = request, limit, ask
         self._rows: collections.deque[Row] = collections.deque()
+
+    @property
+    def version(self) -> int:
+        """Of the snapshot, from the first row or the end on. Watch `after` it."""
+        if not self._version:
+            raise Invalid("the scan has read nothing yet; iterate it before you take its version")
+        return self._version
 
     def __aiter__(self) -> "AsyncScan":
         return self
@@ -66,7 +71,7 @@ class AsyncScan:
             page = (await self._ask(self._request)).scan
             self._rows += (Row(row.key, row.value, row.version) for row in page.rows)
             self._request.page_token = page.next_page_token
-            self.version = min(self.version or page.as_of, page.as_of)
+            self._version = page.as_of
             if not page.more:
                 self._left = 0
             elif self._left:

@@ -5,14 +5,22 @@
 3. Under the caller's request id, an earlier call may have committed. So an error of the function
    is passed on only when the id's record says that none has."""
 
+import inspect
 from typing import Generic
 
-from ._errors import Conflict, Denied, Error, NotDone, Unavailable, Unknown, unknown
+from ._errors import Conflict, Denied, Error, Invalid, NotDone, Unavailable, Unknown, unknown
 from ._session import Session
 from ._transaction import Attempt
 from ._values import Committed, Data, T, to_request_id
 from ._writes import if_absent, if_exists, write_request
 from .v1 import kv_pb2 as kv
+
+
+def finished(value: T) -> T:
+    if inspect.isawaitable(value) or inspect.isgenerator(value):
+        raise TypeError("the function must do its work before it returns: await a coroutine, which "
+                        "needs AsyncClient, and make a list of a generator")
+    return value
 
 
 class Runs(Generic[T]):
@@ -34,7 +42,7 @@ class Runs(Generic[T]):
         except Unknown:
             if not attempt.read_key:
                 return await self._commit_again(attempt, value)
-            if version := await self._earlier_commit(attempt.read_key):
+            if version := await self._earlier_commit(attempt):
                 return self._committed(value, version, replayed=True)
             await self._pause_or_raise(Unavailable("the commit did not arrive in time"))
         except (Conflict, Unavailable) as error:
@@ -47,7 +55,7 @@ class Runs(Generic[T]):
         if isinstance(failed, (Conflict, Unavailable)):
             await self._pause_or_raise(failed)
             return None
-        if self._may_repeat and (version := await self._earlier_commit(attempt.read_key)):
+        if self._may_repeat and (version := await self._earlier_commit(attempt)):
             return Committed(None, version, replayed=True)
         raise error
 
@@ -77,17 +85,17 @@ class Runs(Generic[T]):
                 if not isinstance(error, (Conflict, Unavailable)) or not await attempts.pause():
                     raise unknown(error, self._begin.request_id) from None
 
-    async def _earlier_commit(self, read_key: bytes) -> int:
+    async def _earlier_commit(self, attempt: Attempt) -> int:
         """Its version, or 0. The question is an attempt whose guards contradict each other. Its
         conflict keeps out all attempts that have read before it, and leaves the id free."""
         request_id = self._begin.request_id
-        key = read_key or request_id
+        key = attempt.read_key or (attempt.operations[0].key if attempt.operations else request_id)
         guards = kv.Guard(key=request_id, anchor=2**64 - 1), if_exists(key), if_absent(key)
         try:
             reply = await self._session.piped(kv.PipeCall(write=write_request(guards, request_id)),
                                               self._session.reading(self._timeout))
         except NotDone as error:
-            if isinstance(error, Denied) and not read_key:
+            if isinstance(error, (Denied, Invalid)) and not attempt.read_key:
                 return 0  # it cannot ask, and no earlier write can have misled the function
             raise unknown(error, request_id) from None
         return reply.write.version if reply.write.refusal == kv.REFUSAL_NONE else 0

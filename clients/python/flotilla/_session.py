@@ -36,7 +36,10 @@ class Attempts:
     def note(self, failure: Failure) -> None:
         self.in_doubt |= failure.in_doubt and self.writes
         if failure.code in (Code.DEADLINE_EXCEEDED, Code.UNKNOWN):
-            self._share_s = min(2 * self._share_s, ATTEMPT_S_MAX)
+            self.lengthen()
+
+    def lengthen(self) -> None:
+        self._share_s = min(2 * self._share_s, ATTEMPT_S_MAX)
 
     async def pause(self, at_least_s: float = 0) -> bool:
         """False: no time is left for another attempt."""

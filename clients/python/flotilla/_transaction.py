@@ -30,20 +30,28 @@ class Attempt:
         self.read_key = b""  # one that it has read
         self._session, self._begin, self._attempts = session, begin, attempts
         self._sent = 0  # of the operations
+        self._reads = 0  # that are under way
+        self._committing = False
         self._stream: Stream | None = None
         self._turn = asyncio.Lock()
 
     def write(self, operation: kv.Operation) -> None:
-        if self.error:
-            raise self.error
+        self._check_open()
         self.operations.append(operation)
 
     async def read(self, step: kv.TransactRequest, key: bytes) -> kv.PipeReply:
+        self._check_open()
+        self._reads += 1
         answer = await self._step(step)
+        self._reads -= 1
         self.read_key = key[:KEY_BYTES_MAX] or b"\0"
         return answer.read
 
     async def commit(self) -> kv.Outcome:
+        self._check_open()
+        if self._reads:
+            raise Invalid("the function returned during a read; await every read")
+        self._committing = True
         return (await self._step(kv.TransactRequest(commit=kv.Commit()))).outcome
 
     def close(self) -> None:
@@ -52,13 +60,18 @@ class Attempt:
         if self._stream:
             self._stream.close()
 
+    def _check_open(self) -> None:
+        if self.error:
+            raise self.error
+        if self._committing:
+            raise Invalid("the transaction's function has returned already")
+
     async def _step(self, step: kv.TransactRequest) -> kv.TransactResponse:
         async with self._turn:
-            if self.error:
-                raise self.error
             try:
                 if not self._stream:
                     self._begin.timeout_us = int(min(self._attempts.left_s(), TIMEOUT_S_MAX) * 1e6)
+                    self._begin.step_timeout_us = int(self._attempts.share_s() * 1e6)
                     await self._exchange(kv.TransactRequest(begin=self._begin))
                 if unsent := self.operations[self._sent:]:
                     self._sent += len(unsent)
@@ -71,6 +84,8 @@ class Attempt:
                 raise
 
     async def _exchange(self, step: kv.TransactRequest) -> kv.TransactResponse:
+        if self.error:
+            raise self.error
         address = self._stream.link.address if self._stream else self._session.address()
         timeout_s = self._attempts.left_s() + GRACE_S
         try:
@@ -84,12 +99,14 @@ class Attempt:
                 check_reply(answer.read)
                 return answer
         except Failure as failure:
-            if not failure.is_final:
+            self._attempts.note(failure)
+            if not failure.is_final and not self.error:
                 self._session.pass_over(address)
             if step.HasField("commit") and not self._begin.read_only:
                 raise unknown(failure, self._begin.request_id) from None
             raise failure.not_done() from None
         if answer.outcome.state in (kv.Outcome.UNAVAILABLE, kv.Outcome.UNKNOWN):
+            self._attempts.lengthen()
             self._session.pass_over(address)
         raise self._error_of(answer.outcome)
 

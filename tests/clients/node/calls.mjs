@@ -81,6 +81,7 @@ withClient("reads continue over full answers", async (db, key) => {
 
 withClient("a watch continues a scan and another watch", async (db, key) => {
   const scan = db.scan(key);
+  assert.throws(() => scan.version, Invalid);
   assert.deepEqual(await scan.toArray(), []);
   await db.write([put(`${key}a`, "1"), put(`${key}b`, "2")]);
   await db.delete(`${key}a`);

@@ -68,6 +68,7 @@ class Blocking(unittest.TestCase):
 
     def test_a_watch_continues_a_scan_and_another_watch(self):
         scan = self.db.scan(self.key)
+        self.assertRaises(flotilla.Invalid, lambda: scan.version)
         self.assertEqual(list(scan), [])
         self.db.write(put(self.key + "a", "1"), put(self.key + "b", "2"))
         with self.db.watch(self.key, after=scan.version, ordered=True) as events:
@@ -124,6 +125,35 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
         for function in book, fail:
             self.assertEqual(await self.db.transact(function, request_id=self.key),
                              flotilla.Committed(None, first.version, True))
+
+    async def test_a_forgotten_await_commits_nothing(self):
+        async def leaves_a_read(txn):
+            txn.put(self.key, "half")
+            reads.append(asyncio.create_task(txn.get(self.key)))
+            await asyncio.sleep(0)  # the task begins
+
+        async def returns_a_future(txn):
+            txn.put(self.key, "half")
+            return asyncio.Future()
+
+        reads = []
+        for function, error in (leaves_a_read, flotilla.Invalid), (returns_a_future, TypeError):
+            with self.assertRaises(error):
+                await self.db.transact(function)
+        with self.assertRaises(flotilla.NotDone):
+            await reads[0]
+        self.assertIsNone(await self.db.get(self.key))
+
+    async def test_a_lock_has_one_user_and_a_waiter_outlives_its_lease(self):
+        second = self.db.lock(self.key)
+        async with self.db.lock(self.key) as first:
+            with self.assertRaises(RuntimeError):
+                await first.__aenter__()
+            waiting = asyncio.ensure_future(self.enterAsyncContext(second))
+            while not second._lease:
+                await self.db.get(self.key)
+            await second._lease.revoke()
+        self.assertTrue((await waiting).held)
 
     async def test_a_watch_survives_a_cancelled_wait(self):
         async with self.db.watch(self.key) as events:
