@@ -27,6 +27,7 @@ cmd_sources = files(
   'admin/cert.c',
   'admin/confirm.c',
   'admin/maintenance.c',
+  'admin/print.c',
   'admin/refused.c',
   'admin/removal.c',
   'bench/bench.c',

@@ -4,6 +4,7 @@
 #include "base/prng.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/print.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "rpc/grpc/wrong_port.h"
@@ -45,7 +46,7 @@ struct admin {
 
 static void print_line(struct slice text) {
     bool ended = text.len > 0 && text.data[text.len - 1] == '\n';
-    printf("%.*s%s", (int)text.len, (const char *)text.data, ended ? "" : "\n");
+    admin_printf(stdout, "%.*s%s", (int)text.len, (const char *)text.data, ended ? "" : "\n");
 }
 
 /* ---- metrics ---- */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/table.h"
+#include "cmd/admin/print.h"
 #include "cmd/common.h"
 
 #define WATCH_US 1000000u
@@ -86,7 +87,7 @@ void admin_print_answer(struct admin_asker *asker, bool json) {
         common_print_json_take(asker->json);
         asker->json = NULL;
     } else {
-        printf("%.*s", (int)asker->text.len, (const char *)asker->text.data);
+        admin_write(stdout, slice_from_buf(&asker->text));
     }
 }
 

@@ -14,6 +14,7 @@
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/maintenance.h"
+#include "cmd/admin/print.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 
@@ -249,7 +250,9 @@ static void report(struct check *check) {
             if (answer->state == RANGE_CHECKSUM_UNREADABLE && verdict != DIFFERENT &&
                 most > count / 2)
                 json_add_u64(outvoted, NULL, node_id);
-            if (details) printf("  node %" PRIu64 ": no hash (%s)\n", node_id, why_missing(answer));
+            if (details)
+                admin_printf(stdout, "  node %" PRIu64 ": no hash (%s)\n", node_id,
+                             why_missing(answer));
             continue;
         }
         (void)snprintf(hash, sizeof(hash), "%016" PRIx64, answer->hash);

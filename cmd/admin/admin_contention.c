@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "base/printable.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/commands.h"
@@ -78,10 +79,10 @@ static void add_wait(const struct asked *asked, const struct range_contention *w
     struct id_text waiter = id_text(wait->waiter), holder = id_text(wait->holder);
     const char *kind = wait->reads ? "read" : wait->waiter.len > 0 ? "transaction" : "write";
     buf_printf(out, "node %" PRIu64 ", range %" PRIu64 ", key ", asked->node_id, wait->range_id);
-    json_append_escaped(out, wait->key);
+    printable_append(out, wait->key);
     buf_printf(out, ": %s%s%s has waited %" PRIu64 " ms for transaction %s, anchor ", kind,
                wait->waiter.len > 0 ? " " : "", waiter.text, wait->waited_us / 1000, holder.text);
-    json_append_escaped(out, wait->anchor);
+    printable_append(out, wait->anchor);
     buf_append_byte(out, '\n');
     cJSON *object = json_add_object(asked->command->waits, NULL);
     json_add_u64(object, "node", asked->node_id);

@@ -3,6 +3,7 @@
 
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/print.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "rpc/security/login/join_client.h"
@@ -57,7 +58,7 @@ static int run_join_token(const struct command_args *args) {
     bool made =
         admin_asker_init(&asker, token_table.command, options.placement, options.timeout_ms) &&
         create(&asker, (uint32_t)options.lifetime_s, answer);
-    if (made && !options.json) printf("%s\n", admin_text(answer, "token"));
+    if (made && !options.json) admin_printf(stdout, "%s\n", admin_text(answer, "token"));
     if (made && options.json)
         common_print_json_take(answer);
     else

@@ -9,6 +9,7 @@
 
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/print.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 
@@ -221,7 +222,7 @@ static int print_list(struct members_command *command) {
         common_print_json_take(command->json);
         command->json = NULL;
     } else {
-        printf("%.*s", (int)command->lines.len, (const char *)command->lines.data);
+        admin_write(stdout, slice_from_buf(&command->lines));
     }
     return CMD_OK;
 }
@@ -241,16 +242,17 @@ static int run_add(struct members_command *command) {
     if (read_list(command) != STATUS_OK) return complain(command);
     struct buf told = {0};
     if (!command->caught_up)
-        fprintf(stderr,
-                "waiting for the new member; start it on its machine, with an empty directory:\n"
-                "  flotilla placement --data-dir DIR --listen %s --join %s %s\n",
-                options->member, options->placement,
-                options->common.security.certs_dir[0] ? "--certs-dir CERTS_DIR" : "--insecure");
+        admin_printf(
+            stderr,
+            "waiting for the new member; start it on its machine, with an empty directory:\n"
+            "  flotilla placement --data-dir DIR --listen %s --join %s %s\n",
+            options->member, options->placement,
+            options->common.security.certs_dir[0] ? "--certs-dir CERTS_DIR" : "--insecure");
     while (!command->caught_up && pause_ends_in_time(command)) {
         if (read_list(command) != STATUS_OK) continue; /* the next may be answered */
         struct slice line = slice_from_buf(&command->progress);
         if (line.len == 0 || slice_equal(line, slice_from_buf(&told))) continue;
-        fprintf(stderr, "%.*s", (int)line.len, (const char *)line.data);
+        admin_write(stderr, line);
         buf_assign(&told, line);
     }
     buf_done(&told);

@@ -10,12 +10,15 @@
 #include "base/numbers.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/print.h"
 #include "cmd/admin/removal.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "placement/state/settings.h"
 
 #define LOOK_US 300000u
+/* Continues a line of progress. */
+#define NEXT_LINE "\n            "
 /* Placement waits three seconds for silent nodes, and ten more for ranges without a leader. */
 #define REPORTS_S 15u
 
@@ -165,7 +168,7 @@ static enum progress judge_node(const cJSON *node, enum goal goal, struct buf *o
                admin_number(node, "id"), leaders, replicas);
     cJSON_ArrayForEach(problem, admin_item(node, "problems")) {
         uint64_t range_id = admin_number(problem, "range");
-        buf_printf(out, "\n            ");
+        buf_printf(out, NEXT_LINE);
         if (range_id) buf_printf(out, "range %" PRIu64 " ", range_id);
         buf_printf(out, "%s", admin_text(problem, "text"));
     }
@@ -183,8 +186,8 @@ static enum progress judge_quorum(const cJSON *json, struct buf *out) {
     if (ranges == 0) return REACHED;
     buf_printf(
         out,
-        "\n"
-        "            %" PRIu64
+        NEXT_LINE
+        "%" PRIu64
         " ranges would be unavailable without it: start the nodes that are down, or give --force",
         ranges);
     return UNDER_WAY;
@@ -224,13 +227,24 @@ static enum progress judge(struct session *session) {
     if (!session->options.json &&
         !slice_equal(slice_from_buf(&line), slice_from_buf(&session->told))) {
         uint64_t ms = (rpc_loop_now_us(session->asker.loop) - session->began_us) / 1000;
-        printf("%4" PRIu64 ".%03" PRIu64 " s  %.*s\n", ms / 1000, ms % 1000, (int)line.len,
-               (const char *)line.data);
+        admin_printf(stdout, "%4" PRIu64 ".%03" PRIu64 " s  %.*s\n", ms / 1000, ms % 1000,
+                     (int)line.len, (const char *)line.data);
         (void)fflush(stdout); /* for whoever watches */
     }
     buf_done(&session->told);
     session->told = line;
     return progress;
+}
+
+/* A complaint is one line. */
+static void join_lines(struct buf *text) {
+    struct buf joined = {0};
+    const char *rest = buf_text(text);
+    for (const char *end; (end = strstr(rest, NEXT_LINE)); rest = end + strlen(NEXT_LINE))
+        buf_printf(&joined, "%.*s; ", (int)(end - rest), rest);
+    buf_printf(&joined, "%s", rest);
+    buf_done(text);
+    *text = joined;
 }
 
 static int wait_for_goal(struct session *session) {
@@ -253,6 +267,7 @@ static int wait_for_goal(struct session *session) {
         rpc_loop_pause(asker->loop, LOOK_US);
         answered = admin_ask(asker, goal == FORGOTTEN && empty ? &forget : &look);
     }
+    join_lines(&session->told);
     if (progress == FAILED) common_complain(asker->command, &session->told);
     if (progress == UNDER_WAY)
         common_complain_text(

@@ -10,6 +10,7 @@
 #include "base/table.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/print.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "range/replica_goal.h"
@@ -174,8 +175,8 @@ static void tell(struct session *session, const char *text) {
     if (session->options.json || strcmp(session->told, text) == 0) return;
     (void)snprintf(session->told, sizeof(session->told), "%s", text);
     uint64_t ms = (rpc_loop_now_us(session->asker.loop) - session->began_us) / 1000;
-    printf("%4" PRIu64 ".%03" PRIu64 " s  range %" PRIu64 ": %s\n", ms / 1000, ms % 1000,
-           session->options.range, text);
+    admin_printf(stdout, "%4" PRIu64 ".%03" PRIu64 " s  range %" PRIu64 ": %s\n", ms / 1000,
+                 ms % 1000, session->options.range, text);
     (void)fflush(stdout); /* nobody to tell when stdout is gone */
 }
 
@@ -451,7 +452,7 @@ static int run_list(struct session *session) {
     } else {
         print_range(session, &out);
     }
-    (void)fwrite(out.data, 1, out.len, stdout); /* nobody to tell when stdout is gone */
+    admin_write(stdout, slice_from_buf(&out));
     buf_done(&out);
     return CMD_OK;
 }

@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/access/secret.h"
+#include "cmd/admin/print.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "rpc/security/tls/authority.h"
@@ -86,9 +87,9 @@ static void print_certificate(const struct certificate *certificate, bool revoke
     char name[PRINCIPAL_TEXT_BYTES], from[DATE_BYTES], until[DATE_BYTES];
     principal_format(&certificate->principal, name);
     if (!json) {
-        printf("%s: %s, from %s until %s, serial %s\n", name, state_of(certificate, revoked),
-               format_date(certificate->not_before_s, from),
-               format_date(certificate->not_after_s, until), certificate->serial);
+        admin_printf(stdout, "%s: %s, from %s until %s, serial %s\n", name,
+                     state_of(certificate, revoked), format_date(certificate->not_before_s, from),
+                     format_date(certificate->not_after_s, until), certificate->serial);
         return;
     }
     cJSON *object = json_object();
@@ -125,8 +126,9 @@ static enum status create_ca(const struct cert_options *options, struct buf *err
     enum status status = common_make_directory_of(options->ca_dir, error);
     if (!status) status = authority_create(options->ca_dir, (int64_t)options->lifetime_s, error);
     if (!status)
-        printf("created; keep %s/" AUTHORITY_FILE_KEY " secret: it can issue any identity\n",
-               options->ca_dir);
+        admin_printf(stdout,
+                     "created; keep %s/" AUTHORITY_FILE_KEY " secret: it can issue any identity\n",
+                     options->ca_dir);
     return status;
 }
 
@@ -208,8 +210,10 @@ static enum status revoke_one(const struct cert_options *options, struct buf *er
     bool is_path = strchr(which, '/') || stat(which, &found) == 0;
     status = (is_path ? revoke_path : authority_revoke)(authority, which, error);
     if (!status)
-        printf("revoked; now copy %s/" CERTIFICATE_FILE_CRL " into every certificate directory\n",
-               options->ca_dir);
+        admin_printf(stdout,
+                     "revoked; now copy %s/" CERTIFICATE_FILE_CRL
+                     " into every certificate directory\n",
+                     options->ca_dir);
     authority_free(authority);
     return status;
 }

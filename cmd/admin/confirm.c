@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "cmd/admin/admin.h"
+#include "cmd/admin/print.h"
 #include "cmd/common.h"
 
 bool confirm(const char *command, bool yes, const char *format, ...) {
@@ -18,7 +19,7 @@ bool confirm(const char *command, bool yes, const char *format, ...) {
         common_complain_text(command, "%s; nothing was changed: add --yes to proceed", sentence);
         return false;
     }
-    fprintf(stderr, "%s. Proceed? [y/N] ", sentence);
+    admin_printf(stderr, "%s. Proceed? [y/N] ", sentence);
     if (fgets(answer, sizeof(answer), stdin) &&
         (strcasecmp(answer, "y\n") == 0 || strcasecmp(answer, "yes\n") == 0))
         return true;

@@ -1,5 +1,6 @@
 #include "placement/report/admin_access.h"
 
+#include "base/printable.h"
 #include "placement/driver.h"
 
 static void add_user(const struct access_policy *policy, const struct access_row *user,
@@ -29,7 +30,7 @@ static void add_role(const struct access_policy *policy, const struct access_row
         json_add_escaped(grant, "permissions", slice_from_buf(&permissions));
         buf_printf(lines, "%s %.*s on '", i ? ";" : " ", (int)permissions.len,
                    (const char *)permissions.data);
-        json_append_escaped(lines, grants.items[i].item);
+        printable_append(lines, grants.items[i].item);
         buf_append_byte(lines, '\'');
         buf_done(&permissions);
     }

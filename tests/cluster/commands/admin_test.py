@@ -21,6 +21,19 @@ class Admin(unittest.TestCase):
     def leader(self, range_id):
         return next(r["leader_node"] for r in c.status()["ranges"] if r["id"] == range_id)
 
+    def test_what_is_echoed_cannot_steer_a_terminal(self):
+        word = "Zürich\x1b[2J\x9b\u202e\r"
+        for line in ("node drain @", "unsafe-recover @", "operators show @", "ranges --node @",
+                     "members transfer-leader --member @", "role add echo",
+                     "role grant echo read @", "role remove echo",
+                     "rules set --start @"):
+            with self.subTest(line):
+                text = "".join(admin(*(one.replace("@", word) for one in line.split()))[1:])
+                self.assertNotRegex(text, "[\x1b\x9b\u202e]")
+                if "@" in line:
+                    self.assertIn(r"Zürich\x1b[2J\xc2\x9b\xe2\x80\xae\x0d", text)
+        c.admin("rules", "set", "--start", word, "--replicas", 0)
+
     def test_status_for_people_and_for_programs(self):
         code, out, err = admin("status")
         self.assertEqual(code, 0, err)
