@@ -2,6 +2,8 @@
  *
  * JSON: waits: [{node, range, key, kind (read, write, transaction), waiter (null: no transaction),
  *                holder, anchor, waited_ms}] */
+#include "cmd/admin/admin_contention.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -74,21 +76,31 @@ static struct id_text id_text(struct slice id) {
     return hex;
 }
 
+static const char *kind_of(const struct range_contention *wait) {
+    return wait->reads ? "read" : wait->waiter.len > 0 ? "transaction" : "write";
+}
+
 static void add_wait(const struct asked *asked, const struct range_contention *wait) {
     struct buf *out = &asked->command->text;
     struct id_text waiter = id_text(wait->waiter), holder = id_text(wait->holder);
-    const char *kind = wait->reads ? "read" : wait->waiter.len > 0 ? "transaction" : "write";
+    const char *kind = kind_of(wait);
     buf_printf(out, "node %" PRIu64 ", range %" PRIu64 ", key ", asked->node_id, wait->range_id);
     printable_append(out, wait->key);
     buf_printf(out, ": %s%s%s has waited %" PRIu64 " ms for transaction %s, anchor ", kind,
                wait->waiter.len > 0 ? " " : "", waiter.text, wait->waited_us / 1000, holder.text);
     printable_append(out, wait->anchor);
     buf_append_byte(out, '\n');
-    cJSON *object = json_add_object(asked->command->waits, NULL);
-    json_add_u64(object, "node", asked->node_id);
+    admin_contention_add_json(asked->node_id, wait, asked->command->waits);
+}
+
+void admin_contention_add_json(uint64_t node_id, const struct range_contention *wait,
+                               cJSON *waits) {
+    struct id_text waiter = id_text(wait->waiter), holder = id_text(wait->holder);
+    cJSON *object = json_add_object(waits, NULL);
+    json_add_u64(object, "node", node_id);
     json_add_u64(object, "range", wait->range_id);
     json_add_escaped(object, "key", wait->key);
-    json_add_text(object, "kind", kind);
+    json_add_text(object, "kind", kind_of(wait));
     json_add_text(object, "waiter", wait->waiter.len > 0 ? waiter.text : NULL);
     json_add_text(object, "holder", holder.text);
     json_add_escaped(object, "anchor", wait->anchor);

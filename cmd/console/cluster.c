@@ -144,6 +144,11 @@ void console_status_renew(struct console_status *status, const struct console_co
     status->json = placement_status_json(collector->driver, now_us);
     complete_nodes(collector, now_us, status->json);
     add_members(collector->driver, now_us, status->json);
+    if (leads)
+        placement_inspect_availability(collector->driver,
+                                       json_add_object(status->json, "availability"));
+    else
+        json_add_null(status->json, "availability");
     add_newest_load(&collector->history, now_us, status->json);
     admin_judge_health(status->json, now_us / 1000, &status->last, &lines);
     uint64_t serves_us = SERVES_TIMES * (process_thread_us() - before_us);
@@ -176,6 +181,7 @@ void console_add_overview(const struct console_status *status, cJSON *object) {
                                         "range_count",
                                         "ranges_without_leader",
                                         "ranges_under_replicated",
+                                        "availability",
                                         "data_bytes",
                                         "operators",
                                         "problems",
@@ -187,8 +193,8 @@ void console_add_overview(const struct console_status *status, cJSON *object) {
     refer_to(status->json, names, object);
 }
 
-void console_add_nodes(const struct console_status *status, struct placement_page page,
-                       cJSON *object) {
+void console_add_nodes(const struct console_status *status, uint64_t node_id,
+                       struct placement_page page, cJSON *object) {
     static const char *const names[] = {
         "id",       "name",    "address",        "labels",     "version",    "state",
         "alive",    "down",    "seen_ms_ago",    "answers",    "problem",    "problems",
@@ -198,6 +204,7 @@ void console_add_nodes(const struct console_status *status, struct placement_pag
     const cJSON *node;
     uint64_t count = 0;
     cJSON_ArrayForEach(node, admin_item(status->json, "nodes")) {
+        if (node_id && admin_number(node, "id") != node_id) continue;
         if (placement_page_has(page, count)) refer_to(node, names, json_add_object(list, NULL));
         count++;
     }

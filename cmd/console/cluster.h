@@ -21,8 +21,9 @@ void console_status_renew(struct console_status *status, const struct console_co
                           uint64_t now_us);
 
 void console_add_overview(const struct console_status *status, cJSON *object);
-void console_add_nodes(const struct console_status *status, struct placement_page page,
-                       cJSON *object);
+/* `node_id` 0: all of them. */
+void console_add_nodes(const struct console_status *status, uint64_t node_id,
+                       struct placement_page page, cJSON *object);
 /* writes_per_s, reads_per_s, write_p50_us, write_p99_us, nodes_missing */
 void console_add_load(const struct console_column *column, cJSON *object);
 

@@ -49,6 +49,30 @@ static void add_to_column(struct console_column *column, const struct rpc_node_a
         column->write_latency[i] += activity->write_latency[i];
 }
 
+static void add_sample(struct console_column *column, const struct console_node *node) {
+    const struct console_node_figures *figures = &node->figures;
+    struct console_node_sample sample = {
+        .node_id = node->by_id.id,
+        .memory_bytes = figures->memory_bytes,
+        .write_p99_us = figures->write_p99_us == UINT64_MAX ? 0 : figures->write_p99_us,
+        .told_ms = (float)(column->end_ms - column->begin_ms),
+        .processors = (float)figures->processors,
+    };
+    for (int kind = 0; kind < RANGE_OPERATIONS; kind++)
+        sample.per_s[kind] = (float)figures->per_s[kind];
+    console_node_samples_add(&column->nodes, &sample);
+}
+
+/* `activity` is NULL if the node has not answered. */
+static void renew_waits(struct console_node *node, const struct rpc_node_activity *activity) {
+    rpc_lock_waits_done(&node->waits);
+    node->tells_waits = activity && activity->tells_waits;
+    if (!activity) return;
+    for (uint32_t i = 0; i < activity->waits.count; i++)
+        rpc_lock_waits_add(&node->waits, &activity->waits.items[i].wait);
+    node->waits.total = activity->waits.total;
+}
+
 static void take(struct console_node *node, const struct rpc_node_activity *activity) {
     struct console_collector *collector = node->collector;
     node->hearing = CONSOLE_TOLD;
@@ -57,6 +81,7 @@ static void take(struct console_node *node, const struct rpc_node_activity *acti
         buf_printf(&node->problem, "it is %s",
                    admin_node_state(&(struct rpc_node_status){.state = activity->state}));
     add_to_column(&collector->column, activity);
+    add_sample(&collector->column, node);
     for (uint32_t i = 0; i < activity->store.slow_count; i++)
         collector->slow[collector->slow_count++ % CONSOLE_SLOW_WRITES_MAX] =
             (struct console_slow_write){node->by_id.id, activity->store.slow[i]};
@@ -73,6 +98,7 @@ static void answered(void *ctx, const struct rpc_status *status,
     struct console_collector *collector = node->collector;
     buf_clear(&node->problem);
     node->heard_us = rpc_loop_now_us(collector->loop);
+    renew_waits(node, activity);
     if (activity) {
         take(node, activity);
     } else {
@@ -110,6 +136,7 @@ static void drop_unnamed(struct console_collector *collector) {
         rpc_client_free(node->client);
         idmap_remove(&collector->nodes, at->id);
         buf_done(&node->problem);
+        rpc_lock_waits_done(&node->waits);
         memory_free(node);
     }
 }

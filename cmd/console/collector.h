@@ -37,6 +37,8 @@ struct console_node {
     uint64_t heard_us;                   /* when that became known */
     struct buf problem;                  /* why it does not serve; empty: it does */
     struct console_node_figures figures; /* CONSOLE_TOLD */
+    bool tells_waits;                    /* in the last round; else `waits` is empty */
+    struct rpc_lock_waits waits;
 };
 
 struct console_slow_write {

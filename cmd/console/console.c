@@ -18,6 +18,8 @@ struct console {
     struct console_http http;
     struct console_collector collector;
     struct console_status status;
+    struct rpc_router_listener router_listener;
+    struct console_routers routers;
     struct console_budget budget;
     struct rpc_client *leader; /* NULL: nothing was forwarded yet */
     uint32_t forward_count;    /* under way */
@@ -62,6 +64,7 @@ static void answer(const struct question *question, bool leads, uint64_t now_us)
     struct console_call call = {
         .collector = &console->collector,
         .status = &console->status,
+        .routers = &console->routers,
         .parameters = {.query = &question->query},
         .viewer = {rpc_server_policy(console->server), question->query.user},
         .now_us = now_us,
@@ -191,6 +194,10 @@ static void ask(void *ctx, const struct rpc_console_query *query, rpc_console_an
 
 /* ---- life ---- */
 
+static void hear_router(void *routers, const struct rpc_router_report *report) {
+    console_routers_hear(routers, report, clock_monotonic_us(clock_system()));
+}
+
 struct console *console_new(struct rpc_loop *loop, struct rpc_server *server,
                             struct placement_driver *driver) {
     struct console *console = MEMORY_NEW(struct console);
@@ -199,6 +206,8 @@ struct console *console_new(struct rpc_loop *loop, struct rpc_server *server,
     console->driver = driver;
     console->service = (struct rpc_console_service){.ask = ask, .ctx = console};
     rpc_console_serve(server, &console->service);
+    console->router_listener = (struct rpc_router_listener){hear_router, &console->routers};
+    rpc_router_reports_serve(server, &console->router_listener);
     console_collector_start(&console->collector, loop, driver);
     return console;
 }
@@ -218,6 +227,7 @@ void console_free(struct console *console) {
     if (!console) return;
     console_collector_done(&console->collector);
     console_status_done(&console->status);
+    console_routers_done(&console->routers);
     console_http_done(&console->http);
     memory_free(console);
 }

@@ -8,6 +8,7 @@ static const uint32_t joined_columns[CONSOLE_TIERS - 1] = {10, 6, 12};
 void console_column_done(struct console_column *column) {
     for (int kind = 0; kind < RANGE_OPERATIONS; kind++)
         key_counts_done(&column->keys[kind]);
+    console_node_samples_done(&column->nodes);
     *column = (struct console_column){0};
 }
 
@@ -38,6 +39,8 @@ static void absorb(struct console_column *wide, const struct console_column *col
     }
     for (uint32_t i = 0; i < METRIC_HISTOGRAM_BUCKETS; i++)
         wide->write_latency[i] += column->write_latency[i];
+    for (uint32_t i = 0; i < column->nodes.count; i++)
+        console_node_samples_add(&wide->nodes, &column->nodes.items[i]);
 }
 
 static void push(struct console_history *history, uint32_t level, struct console_column *column);
@@ -56,6 +59,7 @@ static void push(struct console_history *history, uint32_t level, struct console
     struct console_column *slot = &tier->ring[tier->count++ % CONSOLE_TIER_COLUMNS];
     for (int kind = 0; kind < RANGE_OPERATIONS; kind++)
         key_counts_shrink(&column->keys[kind], CONSOLE_COLUMN_KEYS_MAX);
+    console_node_samples_join(&column->nodes);
     console_column_done(slot);
     *slot = *column;
     *column = (struct console_column){0};

@@ -16,6 +16,7 @@
 
 #include "base/json.h"
 #include "base/telemetry/metrics.h"
+#include "cmd/console/node_history.h"
 #include "range/activity.h"
 #include "rpc/security/viewer.h"
 
@@ -32,6 +33,7 @@ struct console_column {
     double operations[RANGE_OPERATIONS];
     struct key_counts keys[RANGE_OPERATIONS]; /* owned; sorted once the column is in a history */
     uint64_t write_latency[METRIC_HISTOGRAM_BUCKETS];
+    struct console_node_samples nodes; /* owned; joined once the column is in a history */
 };
 
 struct console_history {

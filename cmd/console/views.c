@@ -1,5 +1,6 @@
 #include "cmd/console/views.h"
 
+#include "cmd/console/contention.h"
 #include "cmd/console/history.h"
 
 #define PAGE_DEFAULT 100u
@@ -24,6 +25,11 @@ static struct placement_page page_of(struct console_call *call) {
     return page;
 }
 
+/* 0: none is named. */
+static uint64_t node_of(struct console_call *call) {
+    return console_number(&call->parameters, "node", (struct console_bounds){1, UINT64_MAX, 0});
+}
+
 /* ---- the cluster ---- */
 
 static void renew_status(struct console_call *call) {
@@ -40,7 +46,11 @@ static void answer_nodes(struct console_call *call) {
     struct placement_page page = page_of(call);
     if (!is_sound(call)) return;
     renew_status(call);
-    console_add_nodes(call->status, page, call->json);
+    console_add_nodes(call->status, node_of(call), page, call->json);
+}
+
+static void answer_routers(struct console_call *call) {
+    console_add_routers(call->routers, page_of(call), call->now_us, call->json);
 }
 
 static void answer_ranges(struct console_call *call) {
@@ -55,7 +65,7 @@ static void answer_ranges(struct console_call *call) {
     struct buf text = {0};
     console_key(parameters, "search", &text);
     search.text = slice_from_buf(&text);
-    search.node_id = console_number(parameters, "node", (struct console_bounds){1, UINT64_MAX, 0});
+    search.node_id = node_of(call);
     search.order = (enum placement_range_order)console_choice(parameters, "sort", orders);
     search.descending = console_choice(parameters, "order", directions) == 1;
     if (is_sound(call)) placement_inspect_ranges(call->collector->driver, &search, call->json);
@@ -85,16 +95,36 @@ static void select_period(struct console_call *call, struct console_selection *r
     json_add_u64(call->json, "to_ms", (uint64_t)to_ms);
 }
 
+static cJSON *add_column(const struct console_call *call, const struct console_column *column,
+                         cJSON *list) {
+    cJSON *object = json_add_object(list, NULL);
+    json_add_u64(object, "begin_ms", call->wall_offset_ms + column->begin_ms);
+    json_add_u64(object, "end_ms", call->wall_offset_ms + column->end_ms);
+    return object;
+}
+
 static void answer_load(struct console_call *call) {
     struct console_selection selection;
     select_period(call, &selection);
     cJSON *list = json_add_array(call->json, "columns");
     for (uint32_t i = 0; is_sound(call) && i < selection.count; i++) {
         const struct console_column *column = selection.columns[i];
-        cJSON *object = json_add_object(list, NULL);
-        json_add_u64(object, "begin_ms", call->wall_offset_ms + column->begin_ms);
-        json_add_u64(object, "end_ms", call->wall_offset_ms + column->end_ms);
-        console_add_load(column, object);
+        console_add_load(column, add_column(call, column, list));
+    }
+}
+
+static void answer_node_history(struct console_call *call) {
+    struct console_selection selection;
+    uint64_t node_id = node_of(call);
+    if (!node_id && is_sound(call))
+        buf_printf(&call->parameters.error, "node: give the id of a node, as in ?node=1");
+    select_period(call, &selection);
+    cJSON *list = json_add_array(call->json, "columns");
+    for (uint32_t i = 0; is_sound(call) && i < selection.count; i++) {
+        const struct console_column *column = selection.columns[i];
+        const struct console_node_sample *sample =
+            console_node_samples_find(&column->nodes, node_id);
+        if (sample) console_add_node_sample(sample, add_column(call, column, list));
     }
 }
 
@@ -119,6 +149,11 @@ static void answer_heat_map(struct console_call *call) {
 }
 
 /* ---- lists ---- */
+
+static void answer_contention(struct console_call *call) {
+    struct placement_page page = page_of(call);
+    if (is_sound(call)) console_add_contention(call->collector, &call->viewer, page, call->json);
+}
 
 static void answer_operators(struct console_call *call) {
     struct placement_page page = page_of(call);
@@ -166,19 +201,22 @@ static void answer_slow_writes(struct console_call *call) {
 }
 
 static void answer_events(struct console_call *call) {
-    placement_inspect_events(call->collector->driver, page_of(call), call->wall_offset_ms,
-                             call->json);
+    placement_inspect_events(call->collector->driver, node_of(call), page_of(call),
+                             call->wall_offset_ms, call->json);
 }
 
 const struct console_view console_views[] = {
     {CONSOLE_API "overview", answer_overview, {NULL}, .without_leader = true},
-    {CONSOLE_API "nodes", answer_nodes, {PAGED}},
+    {CONSOLE_API "nodes", answer_nodes, {PAGED, "node"}},
+    {CONSOLE_API "node-history", answer_node_history, {TIMED, "node"}},
+    {CONSOLE_API "routers", answer_routers, {PAGED}},
     {CONSOLE_API "ranges", answer_ranges, {PAGED, "search", "node", "sort", "order"}},
     {CONSOLE_API "keyspace", answer_keyspace, {NULL}},
     {CONSOLE_API "load", answer_load, {TIMED}},
     {CONSOLE_API "heat-map", answer_heat_map, {TIMED, "kind", "first", "last", "rows"}},
+    {CONSOLE_API "contention", answer_contention, {PAGED}},
     {CONSOLE_API "operators", answer_operators, {PAGED}},
     {CONSOLE_API "slow-writes", answer_slow_writes, {PAGED}},
-    {CONSOLE_API "events", answer_events, {PAGED}, .without_leader = true},
+    {CONSOLE_API "events", answer_events, {PAGED, "node"}, .without_leader = true},
 };
 const size_t console_view_count = sizeof(console_views) / sizeof(console_views[0]);

@@ -5,6 +5,7 @@
 
 #include "cmd/console/cluster.h"
 #include "cmd/console/parameters.h"
+#include "cmd/console/routers.h"
 #include "rpc/security/viewer.h"
 
 #define CONSOLE_API "/api/v1/"
@@ -13,6 +14,7 @@
 struct console_call {
     struct console_collector *collector;
     struct console_status *status;
+    const struct console_routers *routers;
     struct console_parameters parameters;
     struct rpc_viewer viewer;
     uint64_t now_us, wall_offset_ms; /* the second makes Unix time of the steady clock's */

@@ -7,6 +7,7 @@
 #include "cmd/server/roster_file.h"
 #include "range/router/metrics.h"
 #include "rpc/kv/kv_service.h"
+#include "rpc/placement/router_report.h"
 #include "rpc/router/router_runtime.h"
 #include "rpc/security/policy_feed.h"
 
@@ -75,6 +76,7 @@ struct router_process {
     struct client_loops loops;
     struct policy_feed *policy;
     struct roster_file roster;
+    struct rpc_router_reporter reporter;
 };
 
 static void mapped(void *ctx, bool born) {
@@ -156,12 +158,29 @@ static void explain_unready(void *ctx, struct buf *reason) {
         router_runtime_explain_unmapped(process->runtime, reason);
 }
 
+static bool serves(void *ctx) {
+    const struct router_process *process = ctx;
+    return process->daemon.state == DAEMON_SERVING && router_runtime_mapped(process->runtime);
+}
+
 static enum status begin(void *ctx, struct buf *error) {
+    struct router_process *process = ctx;
+    process->reporter = (struct rpc_router_reporter){
+        .loop = process->daemon.loop,
+        .placement = router_runtime_placement(process->runtime),
+        .address = (const char *)process->daemon.address.data,
+        .version = common_version(),
+        .serves = serves,
+        .ctx = process,
+    };
+    rpc_router_reporter_start(&process->reporter);
     return daemon_ready(ctx, "", error);
 }
 
 static void close_router(void *ctx) {
-    policy_feed_free(((struct router_process *)ctx)->policy);
+    struct router_process *process = ctx;
+    rpc_router_reporter_stop(&process->reporter);
+    policy_feed_free(process->policy);
 }
 
 static void release(void *ctx) {

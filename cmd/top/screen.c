@@ -44,24 +44,13 @@ bool screen_resized(struct screen *screen) {
     return changed;
 }
 
-/* How much of a line fits. It is ASCII, and colours are its only escape sequences. */
-static int fitting_bytes(struct slice line, uint32_t columns) {
-    bool in_escape = false;
-    size_t len = 0;
-    for (; len < line.len; len++) {
-        in_escape = in_escape || line.data[len] == '\033';
-        if (!in_escape && columns-- == 0) break;
-        if (line.data[len] == 'm') in_escape = false;
-    }
-    return (int)len;
-}
-
 void screen_draw(const struct screen *screen, struct slice lines) {
     const char *at = (const char *)lines.data, *end = at + lines.len;
     uint32_t line = 1;
     for (; at < end && line <= screen->size.lines; line++) {
         const char *line_end = memchr(at, '\n', (size_t)(end - at));
-        int len = fitting_bytes(slice_make(at, (size_t)(line_end - at)), screen->size.columns);
+        int len =
+            (int)top_fitting_bytes(slice_make(at, (size_t)(line_end - at)), screen->size.columns);
         printf("\033[%u;1H" CLEAR_LINE "%.*s", line, len, at);
         at = line_end + 1;
     }

@@ -27,6 +27,14 @@ void screen_draw(const struct screen *screen, struct slice lines);
 /* The next key that was typed; 0: none. Does not wait. */
 char screen_key(const struct screen *screen);
 
+/* text.c: the console's texts on a terminal, which is taken to speak UTF-8. */
+
+/* Appends a text in which \xHH stands for a byte. Printable UTF-8 becomes text again. Quotes,
+ * backslashes and all else stay escaped, and a raw control character becomes so. */
+void top_append_text(struct buf *out, const char *escaped);
+/* How much of a line fits, in whole characters. Colours are its only escape sequences. */
+size_t top_fitting_bytes(struct slice line, uint32_t columns);
+
 /* top_frame.c: one frame of `flotilla top`, as lines of text. */
 
 struct top_style {

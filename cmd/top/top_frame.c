@@ -5,6 +5,8 @@
 #include "cmd/top/top.h"
 
 #define KEYS_SHOWN 3
+#define UNAVAILABLE_SHOWN 3
+#define REPLICAS_COLUMNS 9
 
 enum tone { PLAIN, HEADING, GOOD, DOUBTFUL, BAD };
 
@@ -25,8 +27,15 @@ static void set_tone(const struct frame *frame, enum tone tone) {
 
 static void print_in(const struct frame *frame, enum tone tone, const char *text) {
     set_tone(frame, tone);
-    buf_printf(frame->out, "%s", text);
+    top_append_text(frame->out, text);
     set_tone(frame, PLAIN);
+}
+
+/* Every text of the cluster goes through here or through print_in. */
+static void print_field(const struct frame *frame, const cJSON *object, const char *name,
+                        const char *after) {
+    top_append_text(frame->out, admin_text(object, name));
+    buf_printf(frame->out, "%s", after);
 }
 
 static void print_heading(const struct frame *frame, const char *text) {
@@ -80,6 +89,59 @@ static struct cell percent(const cJSON *object, const char *name) {
 
 /* ---- parts ---- */
 
+static void pad(const struct frame *frame, size_t used, size_t columns) {
+    if (used < columns) buf_printf(frame->out, "%*s", (int)(columns - used), "");
+}
+
+/* As 1,2!,3, where the replica on node 2 is dead. Returns the columns that it has used. */
+static size_t print_replicas(const struct frame *frame, const cJSON *range) {
+    const cJSON *node;
+    struct buf text = {0};
+    size_t used = 0;
+    int at = 0;
+    cJSON_ArrayForEach(node, admin_item(range, "nodes")) {
+        bool dead = cJSON_IsFalse(cJSON_GetArrayItem(admin_item(range, "live"), at++));
+        buf_clear(&text);
+        buf_printf(&text, "%.0f%s%s", node->valuedouble, dead ? "!" : "", node->next ? "," : "");
+        used += text.len;
+        print_in(frame, dead ? BAD : PLAIN, buf_text(&text));
+    }
+    buf_done(&text);
+    return used;
+}
+
+/* The keys come last, so that no column depends on their width. An older member tells no state. */
+static void print_state_and_keys(const struct frame *frame, const cJSON *range) {
+    const char *state = admin_text(range, "availability");
+    if (admin_item(range, "availability") && strcmp(state, "available") != 0) {
+        print_in(frame, strcmp(state, "under-replicated") == 0 ? DOUBTFUL : BAD, state);
+        buf_printf(frame->out, " ");
+    }
+    buf_printf(frame->out, "[\"");
+    print_field(frame, range, "start", "\", \"");
+    print_field(frame, range, "end", "\")\n");
+}
+
+static void print_unavailable(const struct frame *frame, const cJSON *availability) {
+    uint64_t total =
+        admin_number(availability, "no_majority") + admin_number(availability, "no_leader");
+    if (total == 0) return;
+    print_in(frame, BAD, "UNAVAILABLE");
+    buf_printf(frame->out, ": %" PRIu64 " range%s (! marks a dead replica)\n", total,
+               total == 1 ? "" : "s");
+    for (int i = 0; i < UNAVAILABLE_SHOWN; i++) {
+        const cJSON *range = cJSON_GetArrayItem(admin_item(availability, "unavailable"), i);
+        if (!range) break;
+        buf_printf(frame->out, "  range %" PRIu64 " on ", admin_number(range, "id"));
+        (void)print_replicas(frame, range); /* nothing is aligned with them */
+        buf_printf(frame->out, ": ");
+        print_state_and_keys(frame, range);
+    }
+    if (total > UNAVAILABLE_SHOWN)
+        buf_printf(frame->out, "  and %" PRIu64 " more: `flotilla admin ranges --problems`\n",
+                   total - UNAVAILABLE_SHOWN);
+}
+
 static void print_findings(const struct frame *frame, const cJSON *overview) {
     const cJSON *finding;
     uint32_t shown = 0;
@@ -88,18 +150,20 @@ static void print_findings(const struct frame *frame, const cJSON *overview) {
         print_in(frame, BAD, "! ");
         if (admin_number(finding, "node"))
             buf_printf(frame->out, "node %" PRIu64 " ", admin_number(finding, "node"));
-        buf_printf(frame->out, "%s: %s\n", admin_text(finding, "what"),
-                   admin_text(finding, "advice"));
+        print_field(frame, finding, "what", ": ");
+        print_field(frame, finding, "advice", "\n");
     }
 }
 
 static void print_overview(const struct frame *frame, const cJSON *overview) {
     const cJSON *load = admin_item(overview, "load");
     bool healthy = cJSON_IsTrue(admin_item(overview, "healthy"));
-    buf_printf(frame->out, "cluster %s: ", admin_text(overview, "cluster_id"));
+    buf_printf(frame->out, "cluster ");
+    print_field(frame, overview, "cluster_id", ": ");
     print_in(frame, healthy ? GOOD : BAD, healthy ? "healthy" : "NOT HEALTHY");
     if (cJSON_IsTrue(admin_item(overview, "insecure"))) print_in(frame, DOUBTFUL, ", INSECURE");
     buf_printf(frame->out, "\n");
+    print_unavailable(frame, admin_item(overview, "availability"));
     print_findings(frame, overview);
     if (!cJSON_IsTrue(admin_item(overview, "member_leads"))) return;
     buf_printf(frame->out, "nodes %s of %s alive   ranges %s   data flushed: %s   operators %s\n",
@@ -122,9 +186,8 @@ static void print_state(const struct frame *frame, const cJSON *node) {
         tone = BAD;
         state = "FAILING";
     }
-    set_tone(frame, tone);
-    buf_printf(frame->out, "%-8s", state);
-    set_tone(frame, PLAIN);
+    print_in(frame, tone, state);
+    pad(frame, strlen(state), 8);
 }
 
 static void print_nodes(const struct frame *frame, const cJSON *answer) {
@@ -137,11 +200,11 @@ static void print_nodes(const struct frame *frame, const cJSON *answer) {
         const cJSON *activity = admin_item(node, "activity");
         buf_printf(frame->out, "%4" PRIu64 " ", admin_number(node, "id"));
         print_state(frame, node);
-        buf_printf(frame->out, "%5s %8s %7s %6s %4s %6s %6s %s\n", count(node, "leaders").text,
+        buf_printf(frame->out, "%5s %8s %7s %6s %4s %6s %6s ", count(node, "leaders").text,
                    count(activity, "writes_per_s").text, count(activity, "reads_per_s").text,
                    time_us(activity, "write_p99_us").text, percent(activity, "processors").text,
-                   bytes(activity, "memory_bytes").text, bytes(node, "disk_free_bytes").text,
-                   admin_text(node, "name"));
+                   bytes(activity, "memory_bytes").text, bytes(node, "disk_free_bytes").text);
+        print_field(frame, node, "name", "\n");
         shown++;
     }
     if (shown < admin_number(answer, "total"))
@@ -161,26 +224,27 @@ static void print_keys(const struct frame *frame, const cJSON *heat_map) {
     buf_done(&heading);
     for (int i = 0; i < KEYS_SHOWN; i++) {
         const cJSON *key = cJSON_GetArrayItem(admin_item(heat_map, "hottest"), i);
-        if (key)
-            buf_printf(frame->out, "%4.0f%% %s\n",
-                       100 * (double)admin_number(key, "operations") / total,
-                       admin_text(key, "key"));
+        if (!key) break;
+        buf_printf(frame->out, "%4.0f%% ", 100 * (double)admin_number(key, "operations") / total);
+        print_field(frame, key, "key", "\n");
     }
 }
 
 static void print_ranges(const struct frame *frame, const cJSON *answer) {
     const cJSON *range;
-    print_heading(frame, " RANGE LEADER WRITES/S READS/S FLUSHED KEYS (HOTTEST OF THE LAST MINUTE "
-                         "FIRST)  ");
+    print_heading(
+        frame, " RANGE LEADER WRITES/S READS/S FLUSHED REPLICAS  KEYS (HOTTEST FIRST)           ");
     cJSON_ArrayForEach(range, admin_item(answer, "ranges")) {
         buf_printf(frame->out, "%6" PRIu64 " ", admin_number(range, "id"));
         if (admin_number(range, "leader_node"))
             buf_printf(frame->out, "%6" PRIu64, admin_number(range, "leader_node"));
         else
             print_in(frame, BAD, "  NONE");
-        buf_printf(frame->out, " %8s %7s %7s [\"%s\", \"%s\")\n", count(range, "writes_per_s").text,
-                   count(range, "reads_per_s").text, flushed(range, "bytes").text,
-                   admin_text(range, "start"), admin_text(range, "end"));
+        buf_printf(frame->out, " %8s %7s %7s ", count(range, "writes_per_s").text,
+                   count(range, "reads_per_s").text, flushed(range, "bytes").text);
+        pad(frame, print_replicas(frame, range), REPLICAS_COLUMNS);
+        buf_printf(frame->out, " ");
+        print_state_and_keys(frame, range);
     }
 }
 

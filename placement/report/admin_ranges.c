@@ -3,7 +3,7 @@
  *   {ranges: [{id, start, end, leader_node (0: unknown), leader_term, conf_version, span_version,
  *              joint, nodes: [id], roles: [name], bytes, log_bytes, writes_per_s, reads_per_s
  *              (null without a leader), hot_key, problem (null: none), severity (0: none),
- *              damaged, oversized, compared_ms_ago (null: never)}],
+ *              damaged, oversized, compared_ms_ago (null: never), availability, live: [bool]}],
  *    next (the start of the next page in hexadecimal; absent on the last)} */
 #include "placement/report/admin_ranges.h"
 
@@ -101,24 +101,42 @@ uint32_t placement_count_isolated_by(const struct placement_driver *driver, uint
     return count;
 }
 
+static bool is_live(const struct plan_view *view, const struct plan_replica *replica) {
+    return replica->node != PLAN_NOWHERE && view->nodes[replica->node].alive &&
+           !view->nodes[replica->node].unfit;
+}
+
+enum placement_availability placement_range_availability(const struct plan_view *view,
+                                                         const struct plan_range *row) {
+    uint32_t voters = 0, live = 0;
+    for (uint32_t i = 0; i < row->replica_count; i++) {
+        if (row->replicas[i].role == PLAN_LEARNER) continue;
+        voters++;
+        live += is_live(view, &row->replicas[i]);
+    }
+    if (2 * live <= voters) return PLACEMENT_NO_MAJORITY;
+    if (row->leader == PLAN_NOWHERE) return PLACEMENT_NO_LEADER;
+    return live < view->rules[row->rule].replicas ? PLACEMENT_UNDER_REPLICATED
+                                                  : PLACEMENT_AVAILABLE;
+}
+
 static enum problem problem_of(const struct plan_view *view, const struct plan_range *range,
                                bool minds_isolation) {
     const struct plan_rule *rule = &view->rules[range->rule];
-    uint32_t voters = 0, live = 0;
+    enum placement_availability availability = placement_range_availability(view, range);
+    uint32_t voters = 0;
     bool misplaced = false, crowded = false;
     for (uint32_t i = 0; i < range->replica_count; i++) {
         const struct plan_replica *replica = &range->replicas[i];
         voters += replica->role != PLAN_LEARNER;
         if (!votes(replica)) continue;
-        const struct plan_node *node = &view->nodes[replica->node];
-        live += node->alive && !node->unfit;
         misplaced = misplaced || !plan_rule_allows(view, range, replica->node, replica->node);
         crowded = crowded || (minds_isolation && has_better_place(view, range, replica));
     }
     if (range->damaged) return PROBLEM_DAMAGED;
-    if (2 * live <= voters) return PROBLEM_NO_QUORUM;
-    if (range->leader == PLAN_NOWHERE) return PROBLEM_NO_LEADER;
-    if (live < rule->replicas) return PROBLEM_UNDER_REPLICATED;
+    if (availability == PLACEMENT_NO_MAJORITY) return PROBLEM_NO_QUORUM;
+    if (availability == PLACEMENT_NO_LEADER) return PROBLEM_NO_LEADER;
+    if (availability == PLACEMENT_UNDER_REPLICATED) return PROBLEM_UNDER_REPLICATED;
     if (crowded) return PROBLEM_NOT_ISOLATED;
     if (misplaced) return PROBLEM_REPLICA_MISPLACED;
     if (voters > rule->replicas) return PROBLEM_OVER_REPLICATED;
@@ -129,7 +147,7 @@ static enum problem problem_of(const struct plan_view *view, const struct plan_r
 
 /* ---- the list ---- */
 
-static void add_descriptor(cJSON *object, const struct placement_descriptor *descriptor) {
+void placement_add_replicas(const struct placement_descriptor *descriptor, cJSON *object) {
     static const char *const names[] = {
         [PLACEMENT_VOTER] = "voter",
         [PLACEMENT_LEARNER] = "learner",
@@ -137,17 +155,35 @@ static void add_descriptor(cJSON *object, const struct placement_descriptor *des
         [PLACEMENT_VOTER_OUTGOING] = "voter-outgoing",
         [PLACEMENT_VOTER_DEMOTING] = "voter-demoting",
     };
+    cJSON *nodes = json_add_array(object, "nodes"), *roles = json_add_array(object, "roles");
+    for (uint32_t i = 0; i < descriptor->replica_count; i++) {
+        json_add_u64(nodes, NULL, descriptor->replicas[i].node_id);
+        json_add_text(roles, NULL, names[descriptor->replicas[i].role]);
+    }
+}
+
+static void add_descriptor(cJSON *object, const struct placement_descriptor *descriptor) {
     json_add_u64(object, "id", descriptor->range_id);
     json_add_escaped(object, "start", slice_from_buf(&descriptor->start));
     json_add_escaped(object, "end", slice_from_buf(&descriptor->end));
     json_add_u64(object, "conf_version", descriptor->epoch.conf_version);
     json_add_u64(object, "span_version", descriptor->epoch.span_version);
     json_add_bool(object, "joint", descriptor->joint);
-    cJSON *nodes = json_add_array(object, "nodes"), *roles = json_add_array(object, "roles");
-    for (uint32_t i = 0; i < descriptor->replica_count; i++) {
-        json_add_u64(nodes, NULL, descriptor->replicas[i].node_id);
-        json_add_text(roles, NULL, names[descriptor->replicas[i].role]);
-    }
+    placement_add_replicas(descriptor, object);
+}
+
+void placement_add_availability(const struct plan_view *view, const struct plan_range *row,
+                                cJSON *object) {
+    static const char *const names[] = {
+        [PLACEMENT_AVAILABLE] = "available",
+        [PLACEMENT_UNDER_REPLICATED] = "under-replicated",
+        [PLACEMENT_NO_LEADER] = "no leader",
+        [PLACEMENT_NO_MAJORITY] = "no majority",
+    };
+    json_add_text(object, "availability", names[placement_range_availability(view, row)]);
+    cJSON *live = json_add_array(object, "live");
+    for (uint32_t i = 0; i < row->replica_count; i++)
+        json_add_bool(live, NULL, is_live(view, &row->replicas[i]));
 }
 
 static void add_figures(cJSON *object, const struct plan_view *view, const struct plan_range *row) {
@@ -161,6 +197,7 @@ static void add_figures(cJSON *object, const struct plan_view *view, const struc
     json_add_bool(object, "hot_key", led && row->hot_key);
     json_add_text(object, "problem", problem == PROBLEM_NONE ? NULL : problem_texts[problem]);
     json_add_u64(object, "severity", problem);
+    placement_add_availability(view, row, object);
 }
 
 struct placement_survey placement_ranges_survey(struct placement_driver *driver) {

@@ -20,6 +20,22 @@ void placement_add_range(const struct placement_driver *driver,
 uint32_t placement_range_severity(const struct plan_view *view, const struct plan_range *row,
                                   uint32_t row_count);
 
+enum placement_availability {
+    PLACEMENT_AVAILABLE,
+    PLACEMENT_UNDER_REPLICATED, /* it still serves */
+    PLACEMENT_NO_LEADER,        /* although a majority is alive */
+    PLACEMENT_NO_MAJORITY,
+    PLACEMENT_AVAILABILITIES,
+};
+
+enum placement_availability placement_range_availability(const struct plan_view *view,
+                                                         const struct plan_range *row);
+/* Adds `nodes` and `roles`. */
+void placement_add_replicas(const struct placement_descriptor *descriptor, cJSON *object);
+/* Adds `availability`, and `live` with a flag for each replica. */
+void placement_add_availability(const struct plan_view *view, const struct plan_range *row,
+                                cJSON *object);
+
 /* One page, from the range that has the key `start` on. */
 void placement_answer_ranges(struct placement_driver *driver, struct slice start,
                              struct placement_answer *answer);

@@ -9,6 +9,7 @@
 
 /* What the map shows of a key, and what a search reads of it: users choose how long keys are. */
 #define KEY_HEAD_BYTES 128u
+#define UNAVAILABLE_NAMED_MAX 8
 
 struct match {
     uint64_t rank; /* the lowest comes first */
@@ -105,6 +106,58 @@ void placement_inspect_ranges(struct placement_driver *driver,
     placement_survey_done(&survey);
 }
 
+/* ---- availability ---- */
+
+static void add_unavailable(const struct placement_survey *survey, const struct plan_range *row,
+                            const struct placement_descriptor *descriptor, cJSON *object) {
+    json_add_u64(object, "id", descriptor->range_id);
+    json_add_escaped(object, "start", shortened(&descriptor->start));
+    json_add_escaped(object, "end", shortened(&descriptor->end));
+    placement_add_replicas(descriptor, object);
+    placement_add_availability(&survey->view, row, object);
+}
+
+/* The ranges in one state. */
+struct tally {
+    uint32_t count, first[UNAVAILABLE_NAMED_MAX]; /* among the pieces */
+};
+
+static void name_unavailable(const struct placement_driver *driver,
+                             const struct placement_survey *survey, const struct tally *tally,
+                             cJSON *list) {
+    for (uint32_t i = 0; i < tally->count && cJSON_GetArraySize(list) < UNAVAILABLE_NAMED_MAX;
+         i++) {
+        const struct placement_descriptor *descriptor = descriptor_at(driver, tally->first[i]);
+        struct plan_range row = placement_range_row(driver, survey, descriptor);
+        add_unavailable(survey, &row, descriptor, json_add_object(list, NULL));
+    }
+}
+
+/* A new leader of placement has heard of no range yet, which does not make them unavailable. */
+static bool is_awaited(const struct placement_driver *driver, uint64_t range_id) {
+    return !driver->planning.survey.settled &&
+           placement_view_range(&driver->view, range_id)->leader_term == 0;
+}
+
+void placement_inspect_availability(struct placement_driver *driver, cJSON *object) {
+    struct placement_survey survey = placement_ranges_survey(driver);
+    struct tally tallies[PLACEMENT_AVAILABILITIES] = {0};
+    for (uint32_t at = 0; at < driver->view.spans.count; at++) {
+        struct plan_range row = placement_range_row(driver, &survey, descriptor_at(driver, at));
+        if (is_awaited(driver, row.range_id)) continue;
+        struct tally *tally = &tallies[placement_range_availability(&survey.view, &row)];
+        if (tally->count < UNAVAILABLE_NAMED_MAX) tally->first[tally->count] = at;
+        tally->count++;
+    }
+    json_add_u64(object, "no_majority", tallies[PLACEMENT_NO_MAJORITY].count);
+    json_add_u64(object, "no_leader", tallies[PLACEMENT_NO_LEADER].count);
+    json_add_u64(object, "under_replicated", tallies[PLACEMENT_UNDER_REPLICATED].count);
+    cJSON *list = json_add_array(object, "unavailable");
+    name_unavailable(driver, &survey, &tallies[PLACEMENT_NO_MAJORITY], list);
+    name_unavailable(driver, &survey, &tallies[PLACEMENT_NO_LEADER], list);
+    placement_survey_done(&survey);
+}
+
 /* ---- the map ---- */
 
 struct segment {
@@ -163,15 +216,17 @@ static void add_text(cJSON *item, const struct buf *text) {
     buf_done(&ended);
 }
 
-void placement_inspect_events(const struct placement_driver *driver, struct placement_page page,
-                              uint64_t wall_offset_ms, cJSON *object) {
+void placement_inspect_events(const struct placement_driver *driver, uint64_t node_id,
+                              struct placement_page page, uint64_t wall_offset_ms, cJSON *object) {
     const struct placement_events *events = &driver->events;
     uint64_t kept = events->count < PLACEMENT_EVENTS_MAX ? events->count : PLACEMENT_EVENTS_MAX;
     cJSON *list = json_add_array(object, "events");
-    json_add_u64(object, "total", kept);
-    for (uint64_t i = page.offset; i < kept && i - page.offset < page.limit; i++) {
+    uint64_t total = 0;
+    for (uint64_t i = 0; i < kept; i++) {
         uint64_t number = events->count - i;
         const struct placement_event *event = &events->ring[(number - 1) % PLACEMENT_EVENTS_MAX];
+        if (node_id && event->node_id != node_id) continue;
+        if (!placement_page_has(page, total++)) continue;
         cJSON *item = json_add_object(list, NULL);
         json_add_u64(item, "number", number);
         json_add_u64(item, "at_ms", wall_offset_ms + event->at_us / 1000);
@@ -181,4 +236,5 @@ void placement_inspect_events(const struct placement_driver *driver, struct plac
         json_add_u64(item, "range", event->range_id);
         add_text(item, &event->text);
     }
+    json_add_u64(object, "total", total);
 }

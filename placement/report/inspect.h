@@ -11,9 +11,10 @@ struct placement_page {
     uint64_t offset, limit; /* items that are passed over; that are told, at most */
 };
 
-/* Any member. The newest first. `wall_offset_ms` makes Unix time of the driver's time. */
-void placement_inspect_events(const struct placement_driver *driver, struct placement_page page,
-                              uint64_t wall_offset_ms, cJSON *object);
+/* Any member. The newest first. `wall_offset_ms` makes Unix time of the driver's time.
+ * `node_id`: only the events of this node; 0: all. */
+void placement_inspect_events(const struct placement_driver *driver, uint64_t node_id,
+                              struct placement_page page, uint64_t wall_offset_ms, cJSON *object);
 
 static inline bool placement_page_has(struct placement_page page, uint64_t position) {
     return position >= page.offset && position - page.offset < page.limit;
@@ -41,9 +42,11 @@ struct placement_range_search {
     struct placement_page page; /* it ends early when its keys are long */
 };
 
-/* These two walk all ranges, and sort them at worst. Only while placement_driver_is_current. */
+/* These three walk all ranges, and sort them at worst. Only while placement_driver_is_current. */
 void placement_inspect_ranges(struct placement_driver *driver,
                               const struct placement_range_search *search, cJSON *object);
+/* Counts each range under its worst state only, and names the first few that serve nobody. */
+void placement_inspect_availability(struct placement_driver *driver, cJSON *object);
 /* The key space in at most `segments_max` runs of neighbouring ranges. */
 void placement_inspect_keyspace(struct placement_driver *driver, uint32_t segments_max,
                                 cJSON *object);

@@ -14,6 +14,7 @@
 #include "range/router/watch.h"
 #include "rpc/grpc/wire.h"
 #include "rpc/limits.h"
+#include "rpc/node/lock_waits.h"
 #include "rpc/placement/console_service.h"
 #include "txn/limits.h"
 
@@ -48,7 +49,7 @@
      PLACEMENT_WANTED_MAX + PLACEMENT_ORDERS_MAX * ORDER_FIELDS + SLACK)
 #define ACTIVITY_ELEMENTS                                                    \
     (RANGE_OPERATIONS * RANGE_ACTIVITY_KEYS_MAX + METRIC_HISTOGRAM_BUCKETS + \
-     RANGE_SLOW_WRITES_MAX * (1 + RANGE_SLOW_STAGES) + SLACK)
+     RANGE_SLOW_WRITES_MAX * (1 + RANGE_SLOW_STAGES) + RPC_LOCK_WAITS_MAX + SLACK)
 /* The map is bounded by its bytes: no range takes less than forty, with three replicas. */
 #define MAP_ELEMENTS (RPC_MESSAGE_BYTES_MAX / 10u)
 #define MAP_FIELDS (RPC_MESSAGE_BYTES_MAX / 2u)
@@ -116,6 +117,8 @@
     X(control_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                           \
     X(console_request, SMALL_BYTES, RPC_CONSOLE_PARAMETERS_MAX, SLACK)                             \
     X(console_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                           \
+    X(report_router_request, SMALL_BYTES, METRIC_HISTOGRAM_BUCKETS,                                \
+      METRIC_HISTOGRAM_BUCKETS + SLACK)                                                            \
     X(take_activity_request, SMALL_BYTES, 0, SLACK)                                                \
     X(take_activity_response, 4 * SMALL_BYTES, ACTIVITY_ELEMENTS, 8 * ACTIVITY_ELEMENTS)           \
     X(maintain_request, SMALL_BYTES, 0, SLACK)                                                     \

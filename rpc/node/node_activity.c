@@ -7,6 +7,7 @@
 #include "rpc/grpc/message.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
+#include "rpc/node/lock_wait_messages.h"
 #include "rpc/node/node_internal.h"
 
 #define METHOD "/flotilla.v1.Node/TakeActivity"
@@ -91,6 +92,7 @@ static void reply(struct rpc_node *node, struct rpc_call *call, struct arena *ar
         slow[i] = slow_to_proto(arena, &activity.slow[i]);
     response.n_slow_writes = activity.slow_count;
     response.slow_writes = slow;
+    response.lock_waits = rpc_lock_waits_to_proto(arena, store);
     rpc_call_reply_message(call, &response.base);
     range_activity_done(&activity);
 }
@@ -176,6 +178,8 @@ static void activity_from_proto(const Flotilla__V1__TakeActivityResponse *from,
     load_from_proto(from->reads, RANGE_READS, &into->store);
     for (size_t i = 0; i < from->n_slow_writes && i < RANGE_SLOW_WRITES_MAX; i++)
         into->store.slow[into->store.slow_count++] = slow_from_proto(from->slow_writes[i]);
+    into->tells_waits = from->lock_waits != NULL;
+    if (from->lock_waits) rpc_lock_waits_from_proto(from->lock_waits, &into->waits);
 }
 
 static void answered(void *ctx, const struct rpc_status *status, struct slice bytes) {
@@ -189,6 +193,7 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice by
     if (response) activity_from_proto(response, &activity);
     question->done(question->ctx, &seen, response ? &activity : NULL);
     range_activity_done(&activity.store);
+    rpc_lock_waits_done(&activity.waits);
     arena_done(&arena);
     memory_free(question);
 }

@@ -7,6 +7,7 @@
 
 #include "base/telemetry/metrics.h"
 #include "range/activity.h"
+#include "rpc/node/lock_waits.h"
 #include "rpc/node/node_service.h"
 
 struct rpc_node_activity {
@@ -18,6 +19,8 @@ struct rpc_node_activity {
     uint64_t
         write_latency[METRIC_HISTOGRAM_BUCKETS]; /* writes by their time at the leader, in us */
     struct range_activity store;                 /* its times are on the asker's clock */
+    bool tells_waits;                            /* an older node does not */
+    struct rpc_lock_waits waits;                 /* at this moment; not redacted */
 };
 
 /* Before the server starts. */

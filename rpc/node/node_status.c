@@ -6,6 +6,7 @@
 #include "flotilla/v1/node.pb-c.h"
 #include "rpc/grpc/message.h"
 #include "rpc/link/other_protocol.h"
+#include "rpc/node/lock_wait_messages.h"
 #include "rpc/node/node_internal.h"
 #include "rpc/security/viewer.h"
 
@@ -48,21 +49,10 @@ static void add_replica(void *ctx, const struct range_status *status) {
 
 static void add_wait(void *ctx, const struct range_contention *from) {
     struct answer *answer = ctx;
-    struct arena *arena = &answer->arena;
-    struct slice key = rpc_viewer_redact(&answer->viewer, from->key);
-    struct slice anchor = rpc_viewer_redact(&answer->viewer, from->anchor);
-    Flotilla__V1__LockWait *wait = arena_alloc(arena, sizeof(*wait));
-    flotilla__v1__lock_wait__init(wait);
-    wait->range_id = from->range_id;
-    wait->waited_us = from->waited_us;
-    wait->reads = from->reads;
-    wait->waiter = rpc_bytes_from_slice(arena_copy(arena, from->waiter));
-    wait->key = rpc_bytes_from_slice(arena_copy(arena, key));
-    wait->holder = rpc_bytes_from_slice(arena_copy(arena, from->holder));
-    wait->anchor = rpc_bytes_from_slice(arena_copy(arena, anchor));
+    const struct range_contention seen = rpc_lock_wait_redact(&answer->viewer, from);
     answer->waits =
         memory_realloc(answer->waits, (answer->wait_count + 1) * sizeof(*answer->waits));
-    answer->waits[answer->wait_count++] = wait;
+    answer->waits[answer->wait_count++] = rpc_lock_wait_to_proto(&answer->arena, &seen);
 }
 
 static Flotilla__V1__Hearing hearing_of(struct range_store *store, uint64_t node_id) {
@@ -236,16 +226,8 @@ static void read_waits(struct arena *arena, const Flotilla__V1__StatusResponse *
                        struct rpc_node_status *node) {
     struct range_contention *waits =
         ARENA_NEW_ARRAY(arena, struct range_contention, response->n_lock_waits);
-    for (size_t i = 0; i < response->n_lock_waits; i++) {
-        const Flotilla__V1__LockWait *from = response->lock_waits[i];
-        waits[i] = (struct range_contention){.range_id = from->range_id,
-                                             .waited_us = from->waited_us,
-                                             .reads = from->reads,
-                                             .waiter = rpc_slice_from_bytes(from->waiter),
-                                             .key = rpc_slice_from_bytes(from->key),
-                                             .holder = rpc_slice_from_bytes(from->holder),
-                                             .anchor = rpc_slice_from_bytes(from->anchor)};
-    }
+    for (size_t i = 0; i < response->n_lock_waits; i++)
+        waits[i] = rpc_lock_wait_from_proto(response->lock_waits[i]);
     node->lock_waits = waits;
     node->lock_wait_count = (uint32_t)response->n_lock_waits;
 }

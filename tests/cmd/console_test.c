@@ -7,6 +7,8 @@
 #include "cmd/console/budget.h"
 #include "cmd/console/cluster.h"
 #include "cmd/console/history.h"
+#include "cmd/console/routers.h"
+#include "cmd/top/top.h"
 
 static struct console_history *history;
 static struct console_selection selection;
@@ -145,4 +147,74 @@ Test(console, who_asks_without_end_gets_a_fifth_of_the_time) {
         worked_us += answer_us;
     }
     cr_assert(worked_us >= 20000000 && worked_us <= 20000000 + CONSOLE_BUDGET_BURST_US + answer_us);
+}
+
+/* Node 2 tells of all ten seconds, and node 1 of the first two only. */
+Test(console, a_wide_column_has_each_nodes_mean_rate_and_highest_memory) {
+    for (uint64_t second = 0; second < 10; second++) {
+        struct console_column column = {.begin_ms = 1000 * second, .end_ms = 1000 * (second + 1)};
+        struct console_node_sample sample = {.node_id = 2,
+                                             .told_ms = 1000,
+                                             .memory_bytes = second % 7,
+                                             .per_s[RANGE_WRITES] = (float)second};
+        console_node_samples_add(&column.nodes, &sample);
+        sample.node_id = 1;
+        if (second < 2) console_node_samples_add(&column.nodes, &sample);
+        console_history_add_take(history, &column);
+    }
+    const struct console_node_samples *wide = &history->tiers[1].ring[0].nodes;
+    cr_assert_eq(wide->cap, 2);
+    cr_assert_float_eq(console_node_samples_find(wide, 1)->per_s[RANGE_WRITES], 0.5F, 0.001F);
+    cr_assert_float_eq(console_node_samples_find(wide, 2)->per_s[RANGE_WRITES], 4.5F, 0.001F);
+    cr_assert_eq(console_node_samples_find(wide, 2)->memory_bytes, 6);
+    cr_assert_null(console_node_samples_find(wide, 3));
+}
+
+/* Routers that come and go under new names, as pods do, must not fill placement's memory. */
+Test(console, routers_are_bounded_and_forgotten) {
+    struct console_routers routers = {0};
+    const uint32_t count = CONSOLE_ROUTERS_MAX + 5;
+    char host[16];
+    const struct rpc_router_report report = {host, "0.0.0.0:7000", "1", .counts.elapsed_us = 1};
+    for (uint32_t i = 0; i < 2 * count; i++) { /* each reports twice */
+        snprintf(host, sizeof(host), "%04u", i / 2);
+        console_routers_hear(&routers, &report, i / 2);
+    }
+    cJSON *now = json_object(), *later = json_object();
+    const struct placement_page page = {.limit = 1};
+    console_add_routers(&routers, page, count, now);
+    cr_assert_eq(admin_number(now, "total"), CONSOLE_ROUTERS_MAX);
+    cr_assert_str_eq(admin_text(admin_first(now, "routers"), "host"), "0005");
+    console_add_routers(&routers, page, CONSOLE_ROUTER_FORGOTTEN_US + count - 2, later);
+    cr_assert_eq(admin_number(later, "total"), 1);
+    cJSON_Delete(now);
+    cJSON_Delete(later);
+    console_routers_done(&routers);
+}
+
+/* An answer beyond the message's limit would make a contended node look silent. */
+Test(console, only_the_longest_waits_are_kept_and_their_keys_are_cut) {
+    static const char key[4096];
+    struct rpc_lock_waits waits = {0};
+    for (uint64_t i = 0; i < 200; i++) {
+        const struct range_contention wait = {.waited_us = i * 7 % 200,
+                                              .key = slice_make(key, sizeof(key)),
+                                              .anchor = SLICE_LITERAL("a")};
+        rpc_lock_waits_add(&waits, &wait);
+    }
+    cr_assert(waits.total == 200 && waits.count == RPC_LOCK_WAITS_MAX);
+    for (uint32_t i = 0; i < waits.count; i++) {
+        cr_assert_geq(waits.items[i].wait.waited_us, 200 - RPC_LOCK_WAITS_MAX);
+        cr_assert_eq(waits.items[i].wait.key.len, RPC_LOCK_WAIT_KEY_BYTES_MAX);
+        cr_assert(slice_equal(waits.items[i].wait.anchor, SLICE_LITERAL("a")));
+    }
+    rpc_lock_waits_done(&waits);
+}
+
+/* Colours and combining marks take no column, and Han takes two. */
+Test(console, top_cuts_a_line_by_columns_and_between_characters) {
+    const struct slice line = SLICE_LITERAL("\033[7müe\u0301東京");
+    const size_t bytes_by_columns[] = {4, 6, 9, 9, 12, 12, 15, 15};
+    for (uint32_t columns = 0; columns < 8; columns++)
+        cr_assert_eq(top_fitting_bytes(line, columns), bytes_by_columns[columns]);
 }

@@ -23,6 +23,7 @@ import urllib.parse
 import cluster
 from cluster import Cluster, run, wait_until
 from http_port import LISTEN, get
+from lock_wait import lock_wait
 
 try:
     import grpc
@@ -181,6 +182,25 @@ class Console(unittest.TestCase):
             self.assertEqual(answer.status, 400)
             self.assertTrue(json.loads(answer.text)["error"].startswith(*wrong))
 
+    def test_3_a_node_has_its_own_history_and_events(self):
+        own = wait_api("node-history", lambda h: any(one["write_p99_us"] for one in h["columns"]), node=1)
+        whole = {one["end_ms"] - one["begin_ms"] for one in api("load")["columns"]}
+        self.assertLessEqual({one["end_ms"] - one["begin_ms"] for one in own["columns"]}, whole)
+        self.assertGreater(max(one["writes_per_s"] for one in own["columns"]), 0)
+        self.assertEqual({event["node"] for event in api("events", node=1)["events"]}, {1})
+        for view, items in ("node-history", "columns"), ("nodes", "nodes"), ("events", "events"):
+            self.assertEqual(api(view, node=2)[items], [])
+        self.assertEqual(ask("node-history").status, 400)
+
+    def test_3_a_router_reports_its_load(self):
+        def has_written(answer):
+            self.assertEqual(run(["put", "k", "v", "--router", c.router_address])[0], 0)
+            return any(one["activity"] and one["activity"]["write_p99_us"] for one in answer["routers"])
+        router, = wait_api("routers", has_written)["routers"]
+        self.assertEqual((router["host"], router["address"]), (socket.gethostname(), c.router_address))
+        self.assertEqual((router["activity"]["serves"], router["activity"]["insecure"]), (True, False))
+        self.assertGreater(router["activity"]["writes_per_s"], 0)
+
     def test_4_slow_writes_have_stages_and_no_keys(self):
         slow_down_writes()
         writes = wait_api("slow-writes", lambda s: any(w["key"] for w in s["slow_writes"]))["slow_writes"]
@@ -214,7 +234,7 @@ class Console(unittest.TestCase):
 
     def test_5_a_monitor_sees_only_keys_that_it_may_read(self):
         for view in DOCUMENTED:
-            api(view, user="monitor")
+            api(view, user="monitor", **({"node": 1} if view == "node-history" else {}))
         own = wait_api("heat-map", keys_in, user="clerk")
         blind = api("heat-map", user="monitor")
         self.assertEqual((blind["restricted"], blind["operations"], keys_in(blind)), (True, 0, set()))
@@ -227,6 +247,23 @@ class Console(unittest.TestCase):
         with cluster.grpc_channel(c.placement_address, certs=c.certs("monitor")) as channel:
             posing = channel.unary_unary("/flotilla.v1.Placement/Console")(b"\x0a\x08heat-map\x1a\x04root", timeout=30)
         self.assertIn(b'"rows":[]', posing)
+
+    def test_5_contention_is_that_of_admin_contention_for_each_viewer(self):
+        def timeless(waits):
+            return [{**wait, "waited_ms": 0} for wait in waits]
+        key = HOT_KEY + "wanted"
+        with lock_wait(c.router_address, key):
+            for user, shown in ("root", key), ("clerk", key), ("monitor", "redacted"):
+                waits = wait_api("contention", lambda answer: answer["waits"], user=user)["waits"]
+                told = wait_until("it is told", lambda: c.admin("contention", "--certs-dir", c.certs(user))["waits"])
+                self.assertEqual([wait["key"] for wait in waits], [shown])
+                self.assertEqual(timeless(waits), timeless(told))
+        wait_api("contention", lambda answer: (answer["waiting"], answer["nodes_missing"]) == (0, 0))
+
+    def test_6_top_shows_utf8_as_text_and_no_control_character(self):
+        c.admin("range", "split", "--key", "Zürich\x1b\x9b\u202e")
+        wait_api("ranges", lambda r: r["ranges"][1]["start"].startswith(r"Z\xc3\xbcrich"))
+        self.assertIn(r'["Zürich\x1b\xc2\x9b\xe2\x80\xae", ', top()[1])
 
     def test_6_logged_keys_of_slow_writes_are_for_those_who_may_read_them(self):
         def slow_keys(user):
@@ -279,14 +316,18 @@ class Console(unittest.TestCase):
         wait_api("load", lambda load: any(column["write_p99_us"] for column in load["columns"]))
         wait_api("overview", lambda o: o["healthy"] and o["load"]["write_p99_us"])
         wait_api("nodes", lambda n: any(node["activity"] and node["activity"]["write_p99_us"] for node in n["nodes"]))
-        c.admin("operators", "add", "split", "--range", api("ranges")["ranges"][0]["id"], "--key", "b")
+        c.admin("operators", "add", "split", "--range", api("ranges")["ranges"][0]["id"], "--key", "B")
         wait_api("operators", lambda o: any(one["outcome"] for one in o["operators"]))
         c.admin("node", "drain", 1, "--no-wait")
         c.admin("rules", "set", "--replicas", 3)
         c.admin("schedulers", "resume", "repair")
         wait_api("nodes", lambda n: n["nodes"][0]["problems"])
         wait_api("overview", lambda o: o["problems"])
+        wait_api("overview", lambda o: o["availability"] == {
+            "no_majority": 0, "no_leader": 0, "under_replicated": o["range_count"], "unavailable": []})
+        self.assertRegex(top()[1], r"(?s)^(?!.*UNAVAILABLE).* 1 +under-replicated \[")
         load.kill()
+        c.router.kill()
         c.nodes[0].kill()
         wait_api("nodes", lambda n: n["nodes"][0]["down"] and n["nodes"][0]["activity"] is None)
         wait_api("overview", lambda o: len(o["findings"]) >= 3 and reasons(o) == reasons(c.status()))
@@ -294,11 +335,19 @@ class Console(unittest.TestCase):
         wait_api("events", lambda e: any(event["kind"] == "node_down" for event in e["events"]))
         self.assertEqual(api("heat-map")["columns"][-1]["nodes_missing"], 1)
 
+    def test_7_unavailable_data_comes_first(self):
+        overview = api("overview")
+        self.assertEqual([overview["availability"][state] for state in ("no_majority", "under_replicated")],
+                         [overview["range_count"], 0])
+        self.assertRegex(top()[1], r'^cluster.*\nUNAVAILABLE: \d ranges.*\n  range \d+ on 1!: no majority \["", ')
+
     def test_7_what_no_node_tells_is_not_zero(self):
         overview = wait_api("overview", lambda o: o["nodes_alive"] == 0 and o["load"]["nodes_missing"])
         for load in overview["load"], api("load")["columns"][-1]:
             self.assertEqual((load["writes_per_s"], load["reads_per_s"]), (None, None))
         self.assertIsNone(overview["data_bytes"])
+        self.assertEqual(api("contention")["nodes_missing"], 1)
+        wait_api("routers", lambda r: r["routers"][0]["activity"] is None)
         self.assertIn("writes/s -   reads/s -", top()[1])
         self.assertEqual({segment["leader_node"] for segment in api("keyspace")["segments"]}, {0})
 

@@ -60,6 +60,7 @@ ALLOWED = {
     "Placement/Heartbeat": NODES,
     "Placement/IssueCertificate": EVERYONE,
     "Placement/RegisterNode": NODES,
+    "Placement/ReportRouter": ROUTERS,
     "Placement/Status": MONITORS,
     "Placement/Timestamps": NODES | ADMINS,
     "ServerReflection": KNOWN,

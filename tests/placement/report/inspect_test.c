@@ -36,7 +36,7 @@ static void expect_listed(cJSON *object, const char *list, const char *field, co
 
 static void expect_newest_events(uint64_t count, const char *field, const char *wanted) {
     cJSON *object = json_object();
-    placement_inspect_events(driver, (struct placement_page){.limit = count}, 0, object);
+    placement_inspect_events(driver, 0, (struct placement_page){.limit = count}, 0, object);
     expect_listed(object, "events", field, wanted);
 }
 
@@ -67,7 +67,7 @@ Test(placement_inspect, the_ring_keeps_the_newest_events) {
     for (uint64_t i = 1; i <= 3 * PLACEMENT_EVENTS_MAX; i++)
         placement_event_leader(driver, i);
     cJSON *object = json_object();
-    placement_inspect_events(driver, (struct placement_page){PLACEMENT_EVENTS_MAX - 1, 5}, 0,
+    placement_inspect_events(driver, 0, (struct placement_page){PLACEMENT_EVENTS_MAX - 1, 5}, 0,
                              object);
     expect_listed(object, "events", "text", "member 2049 leads placement;");
 }

@@ -1,0 +1,62 @@
+#include "cmd/top/top.h"
+
+#include <ctype.h>
+#include <locale.h>
+#include <stdlib.h>
+#include <wchar.h>
+
+#include "base/printable.h"
+
+#define ESCAPE_BYTES 4 /* \xHH */
+#define WIDEST_COLUMNS 2u
+
+static bool is_escape_beyond_ascii(const char *at) {
+    return at[0] == '\\' && at[1] == 'x' && isxdigit((uint8_t)at[2]) && at[2] >= '8' &&
+           isxdigit((uint8_t)at[3]);
+}
+
+void top_append_text(struct buf *out, const char *escaped) {
+    struct buf bytes = {0};
+    for (const char *at = escaped; *at;) {
+        if (is_escape_beyond_ascii(at)) {
+            buf_append_byte(&bytes, (uint8_t)strtoul((char[]){at[2], at[3], 0}, NULL, 16));
+            at += ESCAPE_BYTES;
+        } else {
+            buf_append_byte(&bytes, (uint8_t)*at++);
+        }
+    }
+    printable_append(out, slice_from_buf(&bytes));
+    buf_done(&bytes);
+}
+
+/* A character that the locale does not know counts as wide, so that a line never overflows. */
+static uint32_t columns_of(uint32_t code_point) {
+    int columns = wcwidth((wchar_t)code_point);
+    return columns < 0 ? WIDEST_COLUMNS : (uint32_t)columns;
+}
+
+static size_t fit(struct slice line, uint32_t columns) {
+    bool in_colour = false;
+    size_t at = 0;
+    while (at < line.len) {
+        uint32_t code_point = 0;
+        size_t len = slice_decode_utf8(slice_make(line.data + at, line.len - at), &code_point);
+        in_colour = in_colour || code_point == '\033';
+        uint32_t width = in_colour ? 0 : columns_of(code_point);
+        if (len == 0 || width > columns) break;
+        if (code_point == 'm') in_colour = false;
+        columns -= width;
+        at += len;
+    }
+    return at;
+}
+
+size_t top_fitting_bytes(struct slice line, uint32_t columns) {
+    locale_t utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
+    if (!utf8) return fit(line, columns);
+    locale_t before = uselocale(utf8);
+    size_t len = fit(line, columns);
+    uselocale(before);
+    freelocale(utf8);
+    return len;
+}

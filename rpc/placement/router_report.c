@@ -1,0 +1,127 @@
+#include "rpc/placement/router_report.h"
+
+#include <sys/utsname.h>
+
+#include "base/telemetry/process.h"
+#include "range/router/metrics.h"
+#include "rpc/limits.h"
+#include "rpc/metrics.h"
+#include "rpc/placement/placement_client_internal.h"
+
+#define METHOD PLACEMENT_METHOD("ReportRouter")
+#define PAUSE_US 1000000u
+/* An older member counts each report as a refused call. */
+#define SKIPPED_FOR_OLDER_MEMBER 30u
+
+/* ---- at a router ---- */
+
+static struct rpc_router_counts totals_now(struct process_usage usage) {
+    struct rpc_router_counts totals = {
+        .elapsed_us = clock_monotonic_us(clock_system()),
+        .processor_us = usage.processor_us,
+        .calls = (uint64_t)atomic_load(&metric_rpc_server_calls_total.value)};
+    for (uint32_t i = 0; i < METRIC_HISTOGRAM_BUCKETS; i++)
+        totals.write_latency[i] = atomic_load(&metric_router_stage_total_us.buckets[i]);
+    return totals;
+}
+
+/* The router's own calls report any other trouble with placement. */
+static void answered(void *ctx, const struct rpc_status *status, struct slice response) {
+    struct rpc_router_reporter *reporter = ctx;
+    if (status->code == RPC_UNIMPLEMENTED) reporter->reports_to_skip = SKIPPED_FOR_OLDER_MEMBER;
+}
+
+static void describe(const struct rpc_router_reporter *reporter,
+                     Flotilla__V1__ReportRouterRequest *request) {
+    request->address = (char *)reporter->address; /* only read when packed */
+    request->version = (char *)reporter->version;
+    request->serves = reporter->serves(reporter->ctx);
+    request->insecure = atomic_load(&metric_rpc_insecure.value) != 0;
+    request->streams = (uint64_t)atomic_load(&metric_rpc_server_streams_open.value);
+}
+
+/* Straight to the member that the router has found, so that a report never changes that choice. */
+static void send_report(struct rpc_router_reporter *reporter) {
+    Flotilla__V1__ReportRouterRequest request = FLOTILLA__V1__REPORT_ROUTER_REQUEST__INIT;
+    const struct process_usage usage = process_usage();
+    const struct rpc_router_counts totals = totals_now(usage);
+    uint64_t write_latency[METRIC_HISTOGRAM_BUCKETS];
+    struct utsname machine;
+    describe(reporter, &request);
+    if (uname(&machine) == 0) request.host = machine.nodename;
+    request.uptime_ms = (totals.elapsed_us - reporter->started_us) / 1000;
+    request.memory_bytes = usage.resident_bytes;
+    request.interval_us = totals.elapsed_us - reporter->told.elapsed_us;
+    request.processor_us = totals.processor_us - reporter->told.processor_us;
+    request.calls = totals.calls - reporter->told.calls;
+    for (uint32_t i = 0; i < METRIC_HISTOGRAM_BUCKETS; i++)
+        write_latency[i] = totals.write_latency[i] - reporter->told.write_latency[i];
+    request.n_write_latency = METRIC_HISTOGRAM_BUCKETS;
+    request.write_latency = write_latency;
+    reporter->told = totals;
+    rpc_client_call_message(reporter->placement->members[reporter->placement->cursor.at], METHOD,
+                            &request.base, &(struct rpc_call_options){.timeout_us = PAUSE_US},
+                            answered, reporter);
+}
+
+static void fire(struct rpc_timer *timer) {
+    struct rpc_router_reporter *reporter = CONTAINER_OF(timer, struct rpc_router_reporter, timer);
+    if (reporter->reports_to_skip > 0)
+        reporter->reports_to_skip--;
+    else
+        send_report(reporter);
+    rpc_timer_start(reporter->loop, timer, rpc_loop_now_us(reporter->loop) + PAUSE_US);
+}
+
+void rpc_router_reporter_start(struct rpc_router_reporter *reporter) {
+    reporter->told = totals_now(process_usage());
+    reporter->started_us = reporter->told.elapsed_us;
+    reporter->timer.fire = fire;
+    rpc_timer_start(reporter->loop, &reporter->timer, rpc_loop_now_us(reporter->loop) + PAUSE_US);
+}
+
+void rpc_router_reporter_stop(struct rpc_router_reporter *reporter) {
+    if (reporter->loop) rpc_timer_stop(reporter->loop, &reporter->timer);
+}
+
+/* ---- at placement ---- */
+
+static struct rpc_router_report report_from_proto(const Flotilla__V1__ReportRouterRequest *from) {
+    struct rpc_router_report report = {
+        .host = from->host,
+        .address = from->address,
+        .version = from->version,
+        .serves = from->serves,
+        .insecure = from->insecure,
+        .uptime_ms = from->uptime_ms,
+        .streams = from->streams,
+        .memory_bytes = from->memory_bytes,
+        .counts = {.elapsed_us = from->interval_us ? from->interval_us : 1,
+                   .processor_us = from->processor_us,
+                   .calls = from->calls},
+    };
+    for (size_t i = 0; i < from->n_write_latency && i < METRIC_HISTOGRAM_BUCKETS; i++)
+        report.counts.write_latency[i] = from->write_latency[i];
+    return report;
+}
+
+static void serve(void *ctx, struct rpc_call *call, struct slice bytes) {
+    const struct rpc_router_listener *listener = ctx;
+    struct arena arena;
+    arena_init(&arena, 4096);
+    const Flotilla__V1__ReportRouterRequest *request =
+        rpc_call_unpack(call, &arena, &flotilla__v1__report_router_request__descriptor, bytes);
+    if (request) {
+        Flotilla__V1__ReportRouterResponse response = FLOTILLA__V1__REPORT_ROUTER_RESPONSE__INIT;
+        const struct rpc_router_report report = report_from_proto(request);
+        listener->hear(listener->ctx, &report);
+        rpc_call_reply_message(call, &response.base);
+    }
+    arena_done(&arena);
+}
+
+void rpc_router_reports_serve(struct rpc_server *server, struct rpc_router_listener *listener) {
+    static const struct rpc_method method = {RPC_METHOD(METHOD, RPC_ROLE_ROUTER), .unary = serve,
+                                             .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX};
+    rpc_server_add(server, &method, 1, listener);
+}
