@@ -1,22 +1,28 @@
 // The frame around the views: navigation, asking again and again, and saying when that fails.
 //
 // A view is {path, title, icon, load(parameters), render(data, context)}. `load` asks the API;
-// `render` makes elements of the answer and changes nothing.
+// `render` makes elements of the answer and changes nothing. A view with a `parent` in place of an
+// icon has no entry of its own in the navigation.
 
 import { get } from "./api.js";
+import { unavailableCount } from "./availability.js";
+import contention from "./contention.js";
 import { h, patch } from "./dom.js";
 import events from "./events.js";
 import * as format from "./format.js";
 import heatMap from "./heat_map.js";
+import nodeHistory from "./node_history.js";
 import nodes from "./nodes.js";
 import operators from "./operators.js";
 import overview from "./overview.js";
 import ranges from "./ranges.js";
 import { current, linkTo } from "./route.js";
+import routers from "./routers.js";
 import slowWrites from "./slow_writes.js";
 import { badge, empty, icon, prose } from "./widgets.js";
 
-const VIEWS = [overview, nodes, ranges, heatMap, operators, slowWrites, events];
+const VIEWS = [overview, nodes, nodeHistory, routers, ranges, heatMap, contention, operators,
+  slowWrites, events];
 const REFRESH_MS = 2000;
 const ICONS = {
   pause: "M9 5v14M15 5v14",
@@ -51,14 +57,15 @@ const tool = (path, label, onclick) =>
 
 function healthBadge() {
   if (!cluster) return badge("plain", "Health unknown");
+  if (unavailableCount(cluster.availability) > 0) return badge("bad", "Data unavailable");
   return cluster.healthy ? badge("good", "Healthy") : badge("bad", "Not healthy");
 }
 
 function renderFrame(view) {
   document.title = `${view.title} · Flotilla`;
   patch(element("title"), view.title);
-  patch(element("nav"), VIEWS.map((one) =>
-    h("a", { href: linkTo(one.path), "aria-current": one === view && "page" },
+  patch(element("nav"), VIEWS.filter((one) => !one.parent).map((one) =>
+    h("a", { href: linkTo(one.path), "aria-current": one === (view.parent ?? view) && "page" },
       icon(one.icon), one.title)));
   patch(element("state"),
     h("span.faint.updated",

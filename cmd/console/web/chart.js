@@ -8,6 +8,11 @@ const SPAN_MS_MIN = 30000;
 const ROUND_MS = 3000; // The newest column may be so old although nothing is missing.
 const TICKS = 4;
 
+export const RATES = [
+  { field: "writes_per_s", label: "Writes", colour: "var(--series-1)" },
+  { field: "reads_per_s", label: "Reads", colour: "var(--series-2)" },
+];
+
 // The part of the asked period that is worth drawing. `place` is 0 at its start and 1 at its end.
 export function timeScale({ from_ms: fromMs, to_ms: toMs, columns }) {
   const newest = columns.at(-1)?.end_ms ?? toMs;

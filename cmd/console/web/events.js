@@ -3,6 +3,7 @@
 import { get } from "./api.js";
 import { h } from "./dom.js";
 import * as format from "./format.js";
+import { readable } from "./text.js";
 import { badge, card, empty, moment, nodeLink, PAGE, pager, rangeLink, table } from "./widgets.js";
 
 const TONES = { node_up: "good", alarm_over: "good", split: "info", merge: "info" };
@@ -13,12 +14,14 @@ const kind = (event) => badge(event.warning ? "bad" : TONES[event.kind] ?? "plai
 const columns = (nowMs) => [
   { title: "When", cell: (e) => moment(e.at_ms, nowMs) },
   { title: "Kind", cell: kind },
-  { title: "What", cell: (e) => h("span.story", format.sentence(e.text)) },
+  { title: "What", cell: (e) => h("span.story", format.sentence(readable(e.text))) },
   {
     title: "Concerns",
     cell: (e) => [e.node !== 0 && nodeLink(e.node), e.range !== 0 && rangeLink(e.range)],
   },
 ];
+
+export const eventTable = (events, nowMs) => table("Events", columns(nowMs), events);
 
 export default {
   path: "events",
@@ -27,7 +30,7 @@ export default {
   load: ({ offset }) => get("events", { offset, limit: PAGE }),
   render: ({ events, total, member, now_ms: nowMs }) => [
     card(format.counted(total, "event"), `As member ${member} has seen them`,
-      total > 0 ? table("Events", columns(nowMs), events) : empty("Nothing has happened yet"),
+      total > 0 ? eventTable(events, nowMs) : empty("Nothing has happened yet"),
       pager(events.length, total)),
     h("p.footnote", "A member of placement sees events while it leads, and forgets them when it ",
       "stops."),

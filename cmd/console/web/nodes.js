@@ -4,7 +4,8 @@ import { get } from "./api.js";
 import { h } from "./dom.js";
 import * as format from "./format.js";
 import { linkTo } from "./route.js";
-import { badge, card, empty, meter, nodeColour, PAGE, pager, swatch, table } from "./widgets.js";
+import { readable } from "./text.js";
+import { badge, card, empty, meter, nodeColour, nodeLink, PAGE, pager, table } from "./widgets.js";
 
 const DISK_SHARE_HIGH = 0.85;
 
@@ -22,8 +23,8 @@ function state(node) {
 }
 
 const identity = (node) => [
-  h("strong.node", swatch(nodeColour(node.id)), `node ${node.id}`),
-  h("small", node.name === node.address ? node.address : `${node.name} · ${node.address}`),
+  h("strong", nodeLink(node.id)),
+  h("small", node.name !== node.address && `${readable(node.name)} · `, node.address),
   h("small", [`version ${node.version}`, node.labels].filter(Boolean).join(" · ")),
 ];
 
@@ -31,7 +32,7 @@ function disk({ disk_bytes: total, disk_free_bytes: free }) {
   if (total === null) return format.UNKNOWN;
   const used = 1 - free / total;
   return [meter(used, used > DISK_SHARE_HIGH && "bad"),
-    h("small.whole", `${format.bytes(free)} of ${format.bytes(total)} free`)];
+    h("small", `${format.bytes(free)} of ${format.bytes(total)} free`)];
 }
 
 const figure = (title, cell) => ({ title, cell, numeric: true });
@@ -50,6 +51,8 @@ const COLUMNS = [
   { title: "Disk", cell: disk },
 ];
 
+export const nodeTable = (nodes) => table("Nodes", COLUMNS, nodes);
+
 function comparison(title, nodes, valueOf, show) {
   const most = Math.max(...nodes.map((node) => valueOf(node) ?? 0));
   return card(title, null, h("div.bars", nodes.map((node) =>
@@ -65,8 +68,9 @@ export default {
   render({ nodes, total }) {
     if (total === 0) return empty("No node has registered", "Start one with `flotilla node`.");
     return [
-      card(format.counted(total, "node"), "Rates are of the last second",
-        table("Nodes", COLUMNS, nodes), pager(nodes.length, total)),
+      card(format.counted(total, "node"),
+        "Rates are of the last second. Open a node for its history",
+        nodeTable(nodes), pager(nodes.length, total)),
       h("div.thirds",
         comparison("Leaders", nodes, (n) => n.leaders, format.count),
         comparison("Writes per second", nodes, (n) => n.activity?.writes_per_s, format.rate),

@@ -1,10 +1,12 @@
 // Health with its reasons, the cluster in figures, and its load over time.
 
 import { get } from "./api.js";
-import { legend, lineChart } from "./chart.js";
+import { unavailableData } from "./availability.js";
+import { legend, lineChart, RATES } from "./chart.js";
 import { h } from "./dom.js";
 import * as format from "./format.js";
 import { linkTo } from "./route.js";
+import { readable } from "./text.js";
 import { badge, card, icon, periods, prose, table } from "./widgets.js";
 
 const ICONS = {
@@ -12,10 +14,6 @@ const ICONS = {
   bad: "M12 6v7.5M12 17.5v.5",
   warn: "M6 11h12v9H6zM9 11V7a3 3 0 0 1 5.8-1",
 };
-const RATES = [
-  { field: "writes_per_s", label: "Writes", colour: "var(--series-1)" },
-  { field: "reads_per_s", label: "Reads", colour: "var(--series-2)" },
-];
 const LATENCIES = [
   { field: "write_p99_us", label: "p99", colour: "var(--series-3)" },
   { field: "write_p50_us", label: "p50", colour: "var(--series-4)" },
@@ -50,8 +48,10 @@ const tile = (path, label, value, note, tone) =>
     h("span.note", { class: tone }, note));
 
 function rangesNote({ ranges_without_leader: unled, ranges_under_replicated: under, ...cluster }) {
+  const lost = cluster.availability?.no_majority;
+  if (lost > 0) return [`${format.count(lost)} without a majority`, "bad"];
   if (unled > 0) return [`${format.count(unled)} without a leader`, "bad"];
-  if (under > 0) return [`${format.count(under)} under-replicated`, "bad"];
+  if (under > 0) return [`${format.count(under)} under-replicated`, "warn"];
   return [`replication factor ${cluster.replication_factor}`];
 }
 
@@ -105,7 +105,7 @@ function holds({ holds: all, backup_age_ms: ageMs }) {
   const note = ageMs === null
     ? "No restorable moment" : `Newest restorable moment: ${duration(ageMs)} ago`;
   return card("Backups and feeds", note, table("Backups and feeds", [
-    { title: "Name", cell: (o) => h("code", o.name) },
+    { title: "Name", cell: (o) => h("code", readable(o.name)) },
     { title: "Kind", cell: (o) => KINDS[o.kind] },
     { title: "Behind by", cell: (o) => duration(o.lag_ms) },
     { title: "History hold", cell: (o) => badge(HOLD_TONES[o.state], format.sentence(o.state)) },
@@ -122,6 +122,7 @@ export default {
     return { cluster, load: cluster.member_leads ? await get("load", { seconds }) : null };
   },
   render: ({ cluster, load }) => [
+    unavailableData(cluster.availability),
     h("div.verdicts", health(cluster), cluster.insecure && insecure()),
     load && [tiles(cluster), charts(load)],
     cluster.holds?.length > 0 && holds(cluster),

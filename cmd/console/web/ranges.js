@@ -1,11 +1,15 @@
 // The map of the key space, and the table of ranges. The server searches, sorts and pages.
 
 import { get } from "./api.js";
+import { replicas, shortfall } from "./availability.js";
 import { legend } from "./chart.js";
 import { h } from "./dom.js";
 import * as format from "./format.js";
 import { linkWith } from "./route.js";
-import { badge, card, empty, key, nodeColour, nodeLink, PAGE, pager, table } from "./widgets.js";
+import { readable } from "./text.js";
+import {
+  badge, card, empty, key, nodeColour, nodeLink, PAGE, pager, sorting, table,
+} from "./widgets.js";
 
 const TYPING_MS = 200;
 const LEADERS_NAMED_MAX = 12;
@@ -16,7 +20,8 @@ function describe(segment) {
   const what = segment.ranges === 1 ? `range ${segment.first_range}` : `${segment.ranges} ranges`;
   const led = segment.ranges_without_leader > 0
     ? `${segment.ranges_without_leader} without a leader` : `led by node ${segment.leader_node}`;
-  return `${what} from ${segment.start || "the first key"}: ${format.bytes(segment.bytes)}, ${led}`;
+  const start = readable(segment.start) || "the first key";
+  return `${what} from ${start}: ${format.bytes(segment.bytes)}, ${led}`;
 }
 
 // The table has all that the map has, so the keyboard passes the map by.
@@ -46,15 +51,11 @@ function keyspace({ segments }) {
 
 // ---- the table ----
 
-const replicas = (range) => h("span.replicas", range.nodes.map((id, i) =>
-  h("span", {
-    title: `node ${id}: ${range.roles[i]}`,
-    class: range.roles[i] !== "voter" && "changing",
-    style: { "border-color": nodeColour(id) },
-  }, id)));
-
 function condition(range) {
-  if (range.problem) return h("span.problem", format.sentence(range.problem));
+  const lack = shortfall(range);
+  const problem = range.problem && h("span.problem", format.sentence(range.problem));
+  if (lack) return [lack, range.damaged && problem];
+  if (problem) return problem;
   return range.hot_key ? badge("warn", "One hot key") : badge("good", "OK");
 }
 
@@ -98,8 +99,8 @@ export default {
   path: "ranges",
   title: "Ranges",
   icon: "M3 7h18v10H3zM9 7v10M14 7v10",
-  load: (parameters) =>
-    Promise.all([get("keyspace"), get("ranges", { ...parameters, limit: PAGE })]),
+  load: (parameters) => Promise.all([get("keyspace"),
+    get("ranges", { ...parameters, ...sorting(parameters), limit: PAGE })]),
   render: ([map, { ranges, total }], { parameters }) => [
     keyspace(map),
     card(format.counted(total, "range"), filters(parameters),
@@ -107,6 +108,6 @@ export default {
         : empty("No ranges", "A cluster has none until enough nodes have registered."),
       pager(ranges.length, total)),
     h("p.footnote", "Rates are averages over about a minute. Sizes are estimates, before ",
-      "compression, and include retained versions and request records."),
+      "compression, and include retained versions and request records. ✕ marks a dead replica."),
   ],
 };

@@ -3,6 +3,7 @@
 import { h, percentOf } from "./dom.js";
 import * as format from "./format.js";
 import { current, linkTo, linkWith } from "./route.js";
+import { readable } from "./text.js";
 
 export const PAGE = 50;
 const NODE_COLOURS = 8;
@@ -22,10 +23,11 @@ export const empty = (title, ...advice) =>
 
 // Text in which `this` is code, as the server writes it.
 export const prose = (text) =>
-  [text].flat().join(" ").split("`").map((part, i) => (i % 2 ? h("code", part) : part));
+  readable([text].flat().join(" ")).split("`")
+    .map((part, i) => (i % 2 ? h("code", part) : part));
 
 export const key = (text, otherwise) =>
-  text ? h("code.key", { title: text }, text) : h("span.faint", otherwise);
+  text ? h("code.key", { title: readable(text) }, readable(text)) : h("span.faint", otherwise);
 
 export const nodeColour = (id) =>
   id ? `var(--series-${((Number(id) - 1) % NODE_COLOURS) + 1})` : "var(--bad)";
@@ -33,7 +35,7 @@ export const nodeColour = (id) =>
 export const swatch = (colour) => h("span.swatch", { style: { background: colour } });
 
 export const nodeLink = (id) =>
-  h("a.node", { href: linkTo("nodes") }, swatch(nodeColour(id)), `node ${id}`);
+  h("a.node", { href: linkTo("node", { node: id }) }, swatch(nodeColour(id)), `node ${id}`);
 
 export const rangeLink = (id) =>
   h("a.whole", { href: linkTo("ranges", { search: id }) }, `range ${id}`);
@@ -57,8 +59,12 @@ export function periods() {
     [{ seconds: length, to_ms: null }, label, Number(seconds) === length && !toMs]));
 }
 
+// Unless the reader has chosen an order, the worst comes first.
+export const sorting = ({ sort, order }) =>
+  ({ sort: sort ?? "problem", order: order ?? (sort ? "ascending" : "descending") });
+
 function heading({ title, numeric, sort }) {
-  const { sort: sorted = "key", order = "ascending" } = current().parameters;
+  const { sort: sorted, order } = sorting(current().parameters);
   const attributes = { scope: "col", class: numeric && "number" };
   if (!sort) return h("th", attributes, title);
   const descends = sort === sorted ? order === "ascending" : numeric;

@@ -10,12 +10,15 @@ those of docs/console.md."""
 import argparse
 import json
 import pathlib
+import re
 import sys
 import unittest
+import urllib.parse
 
 from browser import ENTER, ESCAPE, TAB, UP, Browser, need_browser
 from cluster import Cluster, Process, wait_until
 from http_port import LISTEN, get, port_of
+from lock_wait import lock_wait
 
 HOT_KEY = "issuer/MUNI-77/"
 MARKUP = "<img src=x onerror=alert(1)>"
@@ -26,6 +29,9 @@ DESKTOP, PHONE = (1280, 800), (390, 844)
 VIEWS = {
     "overview": (".verdicts", r"(?s)is healthy.*INSECURE"),
     "nodes": ("tbody", r"(?s)(node \d.*Up.* MB.*free.*){3}"),
+    "node": (".halves", r"Operations per second"),
+    "routers": ("tbody", r"(?s)127.0.0.1:\d+.*Up.* MB"),
+    "contention": (".card", r"waiting request"),
     "ranges": ("tbody", r"issuer/\S+\s+node \d"),
     "heat-map": (".heat-keys .hottest", HOT_KEY),
     "operators": ("tbody", r"(?s)Lead on node.*Finished"),
@@ -66,7 +72,7 @@ def click(label):
 
 
 class Console(unittest.TestCase):
-    """In the order of their names: the last two take the cluster apart."""
+    """In the order of their names: the last three take the cluster apart."""
 
     def setUp(self):
         browser.emulate(*DESKTOP, "light")
@@ -78,7 +84,7 @@ class Console(unittest.TestCase):
         for view, (selector, _) in VIEWS.items():
             with self.subTest(view):
                 browser.emulate(*DESKTOP, "light")
-                show(view)
+                show(view, "?node=1" if view == "node" else "")
                 lines = browser.brightness(browser.box(selector))
                 self.assertGreater(max(lines) - min(lines), 10, "nothing is to be seen of it")
                 self.assertNotRegex(browser.texts("body")[0], r"undefined|NaN|null|\[object")
@@ -136,6 +142,20 @@ class Console(unittest.TestCase):
         browser.wait_text("tbody", "onerror")
         self.assertEqual(browser.texts("main img"), [])
 
+    def test_5_utf8_is_text_and_control_characters_are_not(self):
+        shown = r"Zürich/€\x1b\xc2\x9b\xe2\x80\xae"
+        c.admin("range", "split", "--key", "Zürich/€\x1b\x9b\u202e")
+        for view, query in ("events", ""), ("ranges", "?search=" + urllib.parse.quote(shown)):
+            show(view, query)
+            browser.wait_text("tbody", re.escape(shown))
+        browser.wait_text("h2", "1 range")
+        no_text = r"\xff\xc0\xaf\xed\xa0\x80\x5cxc3\xbc\xc3"
+        self.assertEqual(browser.run("return import('./text.js').then((m) => m.readable(arguments[0]))", no_text), no_text)
+        with lock_wait(c.router_address, "office/Zürich"):
+            show("contention")
+            browser.wait_text("tbody", r"(?s)office/Zürich.*Transaction.*node \d")
+            photograph("contention")
+
     def test_6_it_is_dark_when_the_system_or_the_reader_says_so(self):
         def is_dark():
             return max(browser.brightness({"x": DESKTOP[0] - 10, "y": 100, "width": 5, "height": 5})) < 60
@@ -160,10 +180,21 @@ class Console(unittest.TestCase):
         show("overview")
         c.nodes[2].kill()
         browser.wait_text(".verdicts", rf"(?s)not healthy.*Node {c.node_id(2)} is silent.*Start it.*under-replicated")
+        browser.wait_text("#state", "Not healthy")  # once its ranges have new leaders
         photograph("not-healthy")
 
-    def test_8_what_is_stale_says_so(self):
+    def test_7_no_majority_is_told_from_under_replicated_and_comes_first(self):
         show("ranges")
+        browser.wait_text("tbody", r"(?s)^(?!.*No majority).*Under-replicated")
+        self.assertEqual(set(browser.texts(".replicas .dead")), {str(c.node_id(2))})
+        c.nodes[1].kill()
+        browser.wait_text("tbody tr:first-child", "No majority")
+        browser.run("location.hash = '#/overview'")
+        browser.wait_text("main > :first-child", r"(?s)Unavailable data.*Zürich.*No majority")
+        photograph("unavailable")
+
+    def test_8_what_is_stale_says_so(self):
+        show("events")
         c.placement.kill()
         browser.wait_text("#notice", "Stale: this is as of .* does not answer")
         browser.wait_text("#state", "Health unknown")
