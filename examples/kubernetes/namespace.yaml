@@ -1,0 +1,8 @@
+# Not in kustomization.yaml: deleting the namespace deletes the volumes too.
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: flotilla
+  labels:
+    pod-security.kubernetes.io/enforce: restricted
+    pod-security.kubernetes.io/warn: restricted
