@@ -69,7 +69,9 @@ static bool lacks_nodes(const cJSON *status) {
     const cJSON *node;
     uint64_t alive = 0;
     cJSON_ArrayForEach(node, admin_item(status, "nodes")) {
-        alive += cJSON_IsTrue(admin_item(node, "alive"));
+        const char *state = admin_item(node, "wanted_state") ? "wanted_state" : "state";
+        alive +=
+            cJSON_IsTrue(admin_item(node, "alive")) && strcmp(admin_text(node, state), "up") == 0;
     }
     return alive < admin_number(status, "replication_factor");
 }
@@ -129,12 +131,24 @@ static const cJSON *shortest_silence(const cJSON *status) {
     return shortest;
 }
 
+static bool is_any_node_unheard(const cJSON *status) {
+    const cJSON *node;
+    cJSON_ArrayForEach(node, admin_item(status, "nodes")) {
+        if (cJSON_IsTrue(admin_item(node, "down")) && cJSON_IsTrue(admin_item(node, "answers")))
+            return true;
+    }
+    return false;
+}
+
 static void judge_majority(struct verdict *verdict, const cJSON *status) {
     if (!lacks_majority(status)) return;
     struct buf what = {0}, advice = {0};
     buf_printf(&what, "%" PRIu64 " ranges have lost their majority and are unavailable",
                admin_number(status, "ranges_without_majority"));
-    admin_advise_on_majority(status, &advice);
+    if (is_any_node_unheard(status))
+        buf_printf(&advice, "first reconnect placement with the nodes below that still run");
+    else
+        admin_advise_on_majority(status, &advice);
     find(verdict, NULL, buf_text(&what), shortest_silence(status), buf_text(&advice));
     buf_done(&what);
     buf_done(&advice);

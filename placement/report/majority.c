@@ -23,10 +23,15 @@ static int compare_id(const void *id, const void *node) {
     return (wanted > found) - (wanted < found);
 }
 
+/* NULL: it is forgotten. */
+static const struct placement_node_status *find_node(const struct placement_status *status,
+                                                     uint64_t node_id) {
+    if (status->node_count == 0) return NULL;
+    return bsearch(&node_id, status->nodes, status->node_count, sizeof(*status->nodes), compare_id);
+}
+
 static bool is_missing(const struct placement_status *status, uint64_t node_id) {
-    if (status->node_count == 0) return true;
-    const struct placement_node_status *node =
-        bsearch(&node_id, status->nodes, status->node_count, sizeof(*node), compare_id);
+    const struct placement_node_status *node = find_node(status, node_id);
     return !node || node->down || node->set_back;
 }
 
@@ -49,9 +54,20 @@ static bool has_majority(const struct placement_status *status,
     return live > voters / 2;
 }
 
+/* A range that unsafe recovery has given a leader reports its new replicas a moment later. */
+static bool is_recovered(const struct placement_status *status,
+                         const struct placement_range_entry *range) {
+    for (uint32_t i = 0; i < range->descriptor->replica_count; i++) {
+        uint64_t node_id = range->descriptor->replicas[i].node_id;
+        if (is_missing(status, node_id) && find_node(status, node_id)) return false;
+    }
+    return !is_missing(status, range->leader_node);
+}
+
 static bool has_lost_majority(const struct placement_status *status,
                               const struct placement_range_entry *range) {
     if (range->leader_term == 0 && status->leader_ms < FIRST_REPORT_MS) return false;
+    if (is_recovered(status, range)) return false;
     return !has_majority(status, range->descriptor, false) ||
            !has_majority(status, range->descriptor, true);
 }

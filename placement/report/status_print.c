@@ -84,7 +84,7 @@ static void print_notes(const struct placement_status *status, struct buf *out) 
         if (node->set_back)
             buf_printf(out,
                        "node %" PRIu64
-                       " has a data directory that was set back in time: replace it\n",
+                       " has a data directory that was set back in time\n",
                        node->node_id);
         else if (!node->alive && node->seen_ms_ago != UINT64_MAX)
             buf_printf(out, "node %" PRIu64 " was last heard from %.1f s ago\n", node->node_id,
