@@ -139,7 +139,8 @@ def placement_is_restored_from_a_backup(pods):
         pods.start(name)
     pods["placement-0"].run("sh", "-ec", 'echo "$0" | base64 -d >backup', backup)
     pods["placement-0"].run(
-        "sh", "-c", "flotilla placement --restore backup --data-dir restored && mv restored data")
+        "sh", "-c",
+        "flotilla placement --restore backup --data-dir restored && mv -T restored data")
     pods.wait_ready(*MEMBERS, *ZONES)
     wait_healthy(pods)
 
