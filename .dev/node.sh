@@ -16,7 +16,7 @@ build_node_client() {
     # The build copies this file last.
     if [[ ! -f $client/dist/LICENSE ||
         -n $(find $client/src $client/*.json rpc/proto -newer $client/dist/LICENSE) ]]; then
-        npm run --silent --prefix $client prepare >&2 || die "$client does not compile; see above"
+        npm run --silent --prefix $client prepack >&2 || die "$client does not compile; see above"
     fi
 }
 

@@ -7,7 +7,7 @@ import { readTls, Server, type Identity } from "./server";
 import { Session } from "./session";
 import type { Transaction } from "./transaction";
 import {
-  checkOptions, toBytes, toInt64, toMs, toSpan, toVersion, type Data, type Hold, type Row,
+  checkOptions, toBytes, toInt64, toMs, toSpan, toTtlMs, toVersion, type Data, type Hold, type Row,
   type Span, type Written,
 } from "./values";
 import { Watch, type WatchOptions } from "./watch";
@@ -77,6 +77,9 @@ export class Client {
   /** Routers or nodes are tried in turn. The default is $FLOTILLA_ROUTER, or 127.0.0.1:7000. */
   constructor(addresses?: string | readonly string[], options: ClientOptions = {}) {
     checkOptions(options, "certsDir", "user", "password", "insecure", "timeoutMs");
+    if (typeof addresses === "object" && !Array.isArray(addresses)) {
+      throw new TypeError("the addresses come first: new Client(addresses or undefined, options)");
+    }
     const identity = identityOf(options);
     readTls(identity);
     const servers = String(addresses ?? (process.env.FLOTILLA_ROUTER || "127.0.0.1:7000"))
@@ -189,7 +192,8 @@ export class Client {
   /** A write whose adds are undone after `ttlMs`, unless it is confirmed first. */
   async hold(steps: readonly Step[], options: WriteOptions & { ttlMs: number }): Promise<Hold> {
     checkOptions(options, "ttlMs", "requestId", "timeoutMs");
-    const request = { ttlMs: toMs(options.ttlMs), write: writeRequest(steps, options.requestId) };
+    const write = writeRequest(steps, options.requestId);
+    const request = { ttlMs: toTtlMs(options.ttlMs), write };
     return askToWrite(this.session, "ReserveHold", request, options.timeoutMs);
   }
 

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { Compacted, Conflict, quoted, Refused, Unavailable } from "./errors";
 import type { Attempts, Session } from "./session";
-import { timerMs, toInt64, toMs, type Data, type Hold } from "./values";
+import { timerMs, toInt64, toTtlMs, type Data, type Hold } from "./values";
 import { Watch } from "./watch";
 import { KEY_VALUE, promised, type LeaseRequest, type LeaseResponse } from "./wire";
 import {
@@ -53,7 +53,7 @@ export class Lease {
   /** @internal One that is granted twice does no harm: the other expires. */
   static async grant(session: Session, ttlMs: number, keepAlive: boolean): Promise<Lease> {
     const until = performance.now() + ttlMs;
-    const answer = await ask(session, "GrantLease", { ttlMs: toMs(ttlMs) }, session.reading());
+    const answer = await ask(session, "GrantLease", { ttlMs: toTtlMs(ttlMs) }, session.reading());
     const lease = new Lease(session, BigInt(promised(answer.lease).id), ttlMs, until);
     if (until - performance.now() < ttlMs / 2) await lease.renew(); // the grant had to fail over
     if (keepAlive) void lease.keepAlive();

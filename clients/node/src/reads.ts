@@ -20,6 +20,7 @@ export function rowOf(key: Buffer, answer: GetResponse): Row | undefined {
 export async function getAll(
   keys: readonly Data[], ask: (rest: Buffer[], asOf?: string) => Promise<PipeReply>,
 ): Promise<(Row | undefined)[]> {
+  if (!Array.isArray(keys)) throw new TypeError("expected an array of keys; use get() for one key");
   const wanted = keys.map(toBytes);
   const rows: (Row | undefined)[] = [];
   for (let asOf: string | undefined; rows.length < wanted.length;) {

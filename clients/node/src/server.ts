@@ -26,7 +26,8 @@ export function readTls({ certsDir, login }: Identity): SecureContext | undefine
     const [ca, key, cert] = names.map((name) => readFileSync(join(certsDir, name)));
     return createSecureContext({ ca, key, cert });
   } catch (error) {
-    throw new Invalid(`certsDir needs ${names.join(", ")}: ${(error as Error).message}`);
+    throw new Invalid("certsDir needs ca.crt, and without a user and password also tls.key and "
+      + `tls.crt: ${(error as Error).message}`);
   }
 }
 
@@ -111,8 +112,10 @@ export class Server {
       this.disconnect();
       // The certificate's files may be in the middle of a renewal.
       if (error instanceof Invalid) throw new Failure(Code.UNAVAILABLE, error.message);
-      asFailure(error).inDoubt = false;
-      throw error;
+      const { code, message, pauseMs } = asFailure(error);
+      const hungUp = !this.#identity.certsDir && /Failed to connect|ECONNRESET|EPIPE/.test(message);
+      const hint = hungUp ? "; if the server uses TLS, give certsDir" : "";
+      throw new Failure(code, message.replace(/\. Resolution note: $/, "") + hint, false, pauseMs);
     }
   }
 }

@@ -52,7 +52,7 @@ export interface Hold extends Written {
 export function toBytes(data: Data): Buffer {
   if (data instanceof Uint8Array) return Buffer.from(data);
   if (typeof data !== "string") {
-    throw new TypeError(`expected a string or bytes, not ${typeof data}; convert it with String()`);
+    throw new TypeError(`expected a string or bytes, not ${typeof data}; encode it first`);
   }
   if (/\p{Surrogate}/u.test(data)) throw new Invalid("the text has half of a surrogate pair");
   return Buffer.from(data);
@@ -79,6 +79,11 @@ export function toMs(ms: number): number {
     throw new Invalid(`a time must be a finite number of milliseconds above 0, not ${ms}`);
   }
   return Math.ceil(ms);
+}
+
+export function toTtlMs(ms: number): number {
+  if (toMs(ms) < 1000) throw new Invalid(`a time to live is at least 1000 milliseconds, not ${ms}`);
+  return toMs(ms);
 }
 
 /** Node fires a timer at once if its time is too long. */

@@ -36,7 +36,8 @@ class AsyncClient:
         directory = pathlib.Path(certs_dir).expanduser().absolute() if certs_dir else None
         identity = Identity(directory, user, to_bytes(password or b""))
         identity.read_tls()
-        listed = addresses if isinstance(addresses, str) else ",".join(addresses)
+        several = isinstance(addresses, Iterable) and not isinstance(addresses, str)
+        listed = ",".join(map(str, addresses)) if several else str(addresses)
         self._session = Session([Server(address.strip(), identity, insecure)
                                  for address in listed.split(",")], timeout)
 

@@ -4,6 +4,7 @@ import asyncio
 import dataclasses
 import ipaddress
 import pathlib
+import re
 
 import grpc
 
@@ -30,7 +31,8 @@ class Identity:
         try:
             files = [(self.certs_dir / name).read_bytes() for name in names]
         except OSError as error:
-            raise Invalid(f"certs_dir needs {', '.join(names)}: {error}") from None
+            raise Invalid("certs_dir needs ca.crt, and without a user and password also tls.key "
+                          f"and tls.crt: {error}") from None
         return grpc.ssl_channel_credentials(*files)
 
 
@@ -81,6 +83,8 @@ class Server:
             return Failure(Code.UNAVAILABLE, str(error))
         except Failure as failure:
             await self._disconnect()
+            if not self._identity.certs_dir and re.search("Socket closed|reset by", str(failure)):
+                return Failure(failure.code, f"{failure}; if the server uses TLS, give certs_dir")
             return failure
         link.rejected = False
         return link

@@ -76,7 +76,7 @@ def to_bytes(data: Data) -> bytes:
         return data.encode()
     if isinstance(data, (bytes, bytearray, memoryview)):
         return bytes(data)
-    raise TypeError(f"expected str or bytes, not {type(data).__name__}; convert it with str()")
+    raise TypeError(f"expected str or bytes, not {type(data).__name__}; encode it first")
 
 
 def to_int64(number: int) -> int:
