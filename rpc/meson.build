@@ -29,11 +29,13 @@ protobuf_c_dep = dependency('libprotobuf-c', include_type: 'system')
 openssl_dep = dependency('openssl', version: '>=3.0', include_type: 'system')
 # The program replaces four functions that these call (replaced_functions/README.md).
 # gRPC 1.51 has the core 29.
-foreach name, tried : {'gRPC core': [grpc_core_dep, '29.', '1.51'], 'OpenSSL': [openssl_dep, '3.0.', '3.0']}
-  if not tried[0].version().startswith(tried[1]) and not get_option('untried_libraries')
-    error('@0@ @1@ was not tried with the functions that Flotilla replaces; @2@ was. '.format(name,
+foreach name, tried : {'gRPC core': [grpc_core_dep, ['29.0'], '1.51'],
+                       'OpenSSL': [openssl_dep, ['3.0', '3.5'], '3.0 or 3.5']}
+  parts = tried[0].version().split('.')
+  if parts[0] + '.' + parts[1] not in tried[1] and not get_option('untried_libraries')
+    error('@0@ @1@ was not tried with the functions that Flotilla replaces. Use @2@, '.format(name,
         tried[0].version(), tried[2])
-      + 'Use that, or configure with -Duntried_libraries=true and run the tests with TLS.')
+      + 'or configure with -Duntried_libraries=true and run the tests with TLS.')
   endif
 endforeach
 argon2_dep = dependency('libargon2', include_type: 'system')

@@ -3,6 +3,7 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
+#include "base/assert.h"
 #include "rpc/security/tls/certificate.h"
 
 /* Of one handshake: the peer's own, the intermediates and the root. */
@@ -40,9 +41,33 @@ static void watch_message(int sent, int version, int type, const void *bytes, si
         count_certificates(message, version >= TLS1_3_VERSION) > CHAIN_CERTIFICATES_MAX;
 }
 
+#if OPENSSL_VERSION_PREREQ(3, 2)
+
+/* These versions show a connection before it can take a callback, so it inherits the callback from
+ * its context. A compressed chain (RFC 8879) could not be counted. */
+static void watch_context(void *context, void *data, CRYPTO_EX_DATA *all, int idx, long number,
+                          void *ctx) {
+    SSL_CTX_set_msg_callback(context, watch_message);
+    SSL_CTX_set_options(context, SSL_OP_NO_RX_CERTIFICATE_COMPRESSION);
+}
+
+/* A server may make contexts before it listens. This may be the first call of OpenSSL, so it
+ * repeats the option of rpc/security/tls/tls.c. */
+__attribute__((constructor)) static void watch_contexts(void) {
+    ASSERT(OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL));
+    int idx = SSL_CTX_get_ex_new_index(0, NULL, watch_context, NULL, NULL);
+    ASSERT_CMP(idx, >=, 0);
+}
+
+void rpc_d2i_x509_watch(SSL *ssl) {}
+
+#else
+
 void rpc_d2i_x509_watch(SSL *ssl) {
     SSL_set_msg_callback(ssl, watch_message);
 }
+
+#endif
 
 /* OpenSSL decodes the key of each certificate that a peer sends, before it verifies any. A
  * compressed point takes a square root, which lasts 0.3 s modulo a prime of the peer's choice. */

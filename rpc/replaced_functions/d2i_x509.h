@@ -4,7 +4,8 @@
 
 #include <openssl/ssl.h>
 
-/* Also refuses a chain of more than six certificates in the handshake of `ssl`. */
+/* Also refuses a chain of more than six certificates in the handshake of `ssl`. From OpenSSL 3.2
+ * on, that holds for every handshake of the program, without this call. */
 void rpc_d2i_x509_watch(SSL *ssl);
 
 #endif
