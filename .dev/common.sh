@@ -1,13 +1,19 @@
 # What the commands of ./dev share: packages, messages and builds.
 # shellcheck shell=bash disable=SC2034,SC2154 # variables are shared with ./dev and its commands
 
-# ---- what a bare Debian 12 needs -------------------------------------------------------------
+# ---- what a bare Debian 12 or 13 needs -------------------------------------------------------
+
+llvm_version=14 package_promtool=prometheus
+if grep -qsx VERSION_CODENAME=trixie /etc/os-release; then
+    llvm_version=19 package_promtool=promtool
+fi
 
 packages_build="gcc g++ dpkg-dev patch libc6-dev meson ninja-build pkg-config libgrpc-dev librocksdb-dev libprotobuf-c-dev
     protobuf-c-compiler protobuf-compiler libcriterion-dev libjemalloc-dev libyaml-dev libxxhash-dev
     libcjson-dev libedit-dev libargon2-dev libssl-dev openssl libmicrohttpd-dev libgnutls28-dev
     libzstd-dev libcurl4-openssl-dev libexpat1-dev librdkafka-dev"
-packages_test="git clang lld libclang-rt-14-dev llvm-14 valgrind python3 python3-grpcio python3-protobuf
+packages_clang="clang libclang-rt-$llvm_version-dev"
+packages_test="git $packages_clang lld llvm-$llvm_version valgrind python3 python3-grpcio python3-protobuf
     protobuf-compiler-grpc iproute2 spin zsh fish mandoc man-db chromium chromium-driver kcat curl
     etcd-client"
 packages_model="spin gcc libc6-dev python3"

@@ -103,6 +103,6 @@ TEXT
 }
 
 command_run() {
-    need "$packages_build clang libclang-rt-14-dev"
+    need "$packages_build $packages_clang"
     run_fuzz "$@"
 }

@@ -468,7 +468,7 @@ TEXT
 
 command_run() {
     need "$packages_build $packages_test"
-    need_program_of prometheus promtool
+    need_program_of "$package_promtool" promtool
     need_program_of etcd-server etcd
     want_from_conda_forge minio minio minio-server
     build_node_client
