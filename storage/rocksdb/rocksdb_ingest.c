@@ -229,8 +229,10 @@ static enum status add_span(struct storage_rocksdb_ingest *ingest,
         end = slice_from_buf(&behind_all);
     }
     char *error = NULL;
-    rocksdb_sstfilewriter_delete_range(writer, (const char *)span->begin.data, span->begin.len,
-                                       (const char *)end.data, end.len, &error);
+    /* RocksDB 9 asserts that even an empty key has an address. */
+    const char *begin = span->begin.len > 0 ? (const char *)span->begin.data : "";
+    rocksdb_sstfilewriter_delete_range(writer, begin, span->begin.len, (const char *)end.data,
+                                       end.len, &error);
     buf_done(&behind_all);
     return storage_rocksdb_take_error(ingest->engine, error);
 }
