@@ -15,9 +15,9 @@ import cluster
 from cluster import wait_until
 
 
-def blocks(title, page="docs/getting-started.md"):
+def blocks(title):
     """The commands of the section, a list of shell texts."""
-    with open(os.path.join(cluster.ROOT, page), encoding="utf-8") as file:
+    with open(os.path.join(cluster.ROOT, "docs/getting-started.md"), encoding="utf-8") as file:
         section = file.read().split(f"\n## {title}\n")[1].split("\n## ")[0]
     # `export PATH` in the texts would find the release build, which is another binary.
     return re.findall(r"```sh\n(?:export PATH=[^\n]*\n)?(.*?)```", section, re.DOTALL)
@@ -62,10 +62,12 @@ class Tour(unittest.TestCase):
             self.assertIn("hello, root", self.run_block("flotilla get greeting --certs-dir ~/*/certs/root"))
 
     def test_the_reservation_of_the_readme(self):
-        _, reservation = blocks("Try it", "README.md")
+        """bindings_test.py checks that the README prints this program."""
+        reservation = f"PYTHONPATH=clients/python {sys.executable} -B examples/harbor_point.py"
         with self.terminal("dev-cluster", "flotilla dev-cluster"):
-            self.assertIn("exposure\t250000\ndone: ", self.run_block(reservation))
-            self.assertIn("done by an earlier attempt", self.run_block(reservation))
+            for _ in range(2):
+                self.assertEqual("reserved; the exposure became 250000\n", self.run_block(reservation))
+            self.assertIn("250000", self.run_block("flotilla get issuer/MUNI-77/reservation/R-88421"))
 
     def test_writing_and_reading(self):
         texts = blocks("Write and read")
