@@ -9,6 +9,7 @@
 
 #include "base/prng.h"
 #include "placement/plan/view.h"
+#include "placement/report/majority.h"
 #include "placement/report/status_print.h"
 #include "placement/service/service.h"
 #include "placement/view/damage.h"
@@ -106,24 +107,27 @@ static bool is_live(const struct plan_view *view, const struct plan_replica *rep
            !view->nodes[replica->node].unfit;
 }
 
-enum placement_availability placement_range_availability(const struct plan_view *view,
-                                                         const struct plan_range *row) {
-    uint32_t voters = 0, live = 0;
+enum placement_availability
+placement_range_availability(const struct plan_view *view, const struct plan_range *row,
+                             const struct placement_descriptor *descriptor) {
+    bool live[PLACEMENT_REPLICAS_MAX] = {0};
+    uint32_t live_voters = 0;
     for (uint32_t i = 0; i < row->replica_count; i++) {
-        if (row->replicas[i].role == PLAN_LEARNER) continue;
-        voters++;
-        live += is_live(view, &row->replicas[i]);
+        live[i] = is_live(view, &row->replicas[i]);
+        live_voters += live[i] && descriptor->replicas[i].role != PLACEMENT_LEARNER;
     }
-    if (2 * live <= voters) return PLACEMENT_NO_MAJORITY;
+    if (!placement_has_majority(descriptor, live)) return PLACEMENT_NO_MAJORITY;
     if (row->leader == PLAN_NOWHERE) return PLACEMENT_NO_LEADER;
-    return live < view->rules[row->rule].replicas ? PLACEMENT_UNDER_REPLICATED
-                                                  : PLACEMENT_AVAILABLE;
+    return live_voters < view->rules[row->rule].replicas ? PLACEMENT_UNDER_REPLICATED
+                                                         : PLACEMENT_AVAILABLE;
 }
 
 static enum problem problem_of(const struct plan_view *view, const struct plan_range *range,
+                               const struct placement_descriptor *descriptor,
                                bool minds_isolation) {
     const struct plan_rule *rule = &view->rules[range->rule];
-    enum placement_availability availability = placement_range_availability(view, range);
+    enum placement_availability availability =
+        placement_range_availability(view, range, descriptor);
     uint32_t voters = 0;
     bool misplaced = false, crowded = false;
     for (uint32_t i = 0; i < range->replica_count; i++) {
@@ -173,22 +177,24 @@ static void add_descriptor(cJSON *object, const struct placement_descriptor *des
 }
 
 void placement_add_availability(const struct plan_view *view, const struct plan_range *row,
-                                cJSON *object) {
+                                const struct placement_descriptor *descriptor, cJSON *object) {
     static const char *const names[] = {
         [PLACEMENT_AVAILABLE] = "available",
         [PLACEMENT_UNDER_REPLICATED] = "under-replicated",
         [PLACEMENT_NO_LEADER] = "no leader",
         [PLACEMENT_NO_MAJORITY] = "no majority",
     };
-    json_add_text(object, "availability", names[placement_range_availability(view, row)]);
+    json_add_text(object, "availability",
+                  names[placement_range_availability(view, row, descriptor)]);
     cJSON *live = json_add_array(object, "live");
     for (uint32_t i = 0; i < row->replica_count; i++)
         json_add_bool(live, NULL, is_live(view, &row->replicas[i]));
 }
 
-static void add_figures(cJSON *object, const struct plan_view *view, const struct plan_range *row) {
+static void add_figures(cJSON *object, const struct plan_view *view, const struct plan_range *row,
+                        const struct placement_descriptor *descriptor) {
     bool led = row->leader != PLAN_NOWHERE;
-    enum problem problem = problem_of(view, row, true);
+    enum problem problem = problem_of(view, row, descriptor, true);
     json_add_u64(object, "leader_node", led ? view->nodes[row->leader].node_id : 0);
     json_add_known(object, "bytes", led ? row->bytes : UINT64_MAX);
     json_add_known(object, "log_bytes", led ? row->log_bytes : UINT64_MAX);
@@ -197,7 +203,7 @@ static void add_figures(cJSON *object, const struct plan_view *view, const struc
     json_add_bool(object, "hot_key", led && row->hot_key);
     json_add_text(object, "problem", problem == PROBLEM_NONE ? NULL : problem_texts[problem]);
     json_add_u64(object, "severity", problem);
-    placement_add_availability(view, row, object);
+    placement_add_availability(view, row, descriptor, object);
 }
 
 struct placement_survey placement_ranges_survey(struct placement_driver *driver) {
@@ -221,8 +227,10 @@ struct plan_range placement_range_row(const struct placement_driver *driver,
 }
 
 uint32_t placement_range_severity(const struct plan_view *view, const struct plan_range *row,
+                                  const struct placement_descriptor *descriptor,
                                   uint32_t row_count) {
-    return problem_of(view, row, (uint64_t)row_count * view->node_count <= ISOLATION_PAIRS_MAX);
+    return problem_of(view, row, descriptor,
+                      (uint64_t)row_count * view->node_count <= ISOLATION_PAIRS_MAX);
 }
 
 void placement_add_range(const struct placement_driver *driver,
@@ -239,7 +247,7 @@ void placement_add_range(const struct placement_driver *driver,
     json_add_known(
         object, "compared_ms_ago",
         placement_damage_ms_ago(range->compared.at_ms, placement_driver_timestamp_ms(driver)));
-    add_figures(object, &survey->view, &row);
+    add_figures(object, &survey->view, &row, descriptor);
 }
 
 void placement_answer_ranges(struct placement_driver *driver, struct slice start,

@@ -18,6 +18,7 @@ void placement_add_range(const struct placement_driver *driver,
 /* 0: the range has no problem. The worse, the higher. `row_count`: how many the caller judges in
  * one go. With very many on many nodes, replicas that share a place count as no problem. */
 uint32_t placement_range_severity(const struct plan_view *view, const struct plan_range *row,
+                                  const struct placement_descriptor *descriptor,
                                   uint32_t row_count);
 
 enum placement_availability {
@@ -28,13 +29,14 @@ enum placement_availability {
     PLACEMENT_AVAILABILITIES,
 };
 
-enum placement_availability placement_range_availability(const struct plan_view *view,
-                                                         const struct plan_range *row);
+enum placement_availability
+placement_range_availability(const struct plan_view *view, const struct plan_range *row,
+                             const struct placement_descriptor *descriptor);
 /* Adds `nodes` and `roles`. */
 void placement_add_replicas(const struct placement_descriptor *descriptor, cJSON *object);
 /* Adds `availability`, and `live` with a flag for each replica. */
 void placement_add_availability(const struct plan_view *view, const struct plan_range *row,
-                                cJSON *object);
+                                const struct placement_descriptor *descriptor, cJSON *object);
 
 /* One page, from the range that has the key `start` on. */
 void placement_answer_ranges(struct placement_driver *driver, struct slice start,

@@ -57,9 +57,11 @@ static uint64_t rank_of(struct placement_driver *driver, const struct placement_
                         const struct placement_range_search *search, uint32_t at) {
     uint64_t weight = at;
     if (search->order != PLACEMENT_BY_KEY) {
-        struct plan_range row = placement_range_row(driver, survey, descriptor_at(driver, at));
+        const struct placement_descriptor *descriptor = descriptor_at(driver, at);
+        struct plan_range row = placement_range_row(driver, survey, descriptor);
         weight = search->order == PLACEMENT_BY_PROBLEM
-                     ? placement_range_severity(&survey->view, &row, driver->view.spans.count)
+                     ? placement_range_severity(&survey->view, &row, descriptor,
+                                                driver->view.spans.count)
                      : weight_of(&survey->view, &row, search->order);
     }
     return search->descending ? UINT64_MAX - weight : weight;
@@ -114,7 +116,7 @@ static void add_unavailable(const struct placement_survey *survey, const struct 
     json_add_escaped(object, "start", shortened(&descriptor->start));
     json_add_escaped(object, "end", shortened(&descriptor->end));
     placement_add_replicas(descriptor, object);
-    placement_add_availability(&survey->view, row, object);
+    placement_add_availability(&survey->view, row, descriptor, object);
 }
 
 /* The ranges in one state. */
@@ -143,9 +145,11 @@ void placement_inspect_availability(struct placement_driver *driver, cJSON *obje
     struct placement_survey survey = placement_ranges_survey(driver);
     struct tally tallies[PLACEMENT_AVAILABILITIES] = {0};
     for (uint32_t at = 0; at < driver->view.spans.count; at++) {
-        struct plan_range row = placement_range_row(driver, &survey, descriptor_at(driver, at));
+        const struct placement_descriptor *descriptor = descriptor_at(driver, at);
+        struct plan_range row = placement_range_row(driver, &survey, descriptor);
         if (is_awaited(driver, row.range_id)) continue;
-        struct tally *tally = &tallies[placement_range_availability(&survey.view, &row)];
+        struct tally *tally =
+            &tallies[placement_range_availability(&survey.view, &row, descriptor)];
         if (tally->count < UNAVAILABLE_NAMED_MAX) tally->first[tally->count] = at;
         tally->count++;
     }

@@ -42,16 +42,20 @@ static bool votes_in(const struct placement_replica *replica, bool new_half) {
            (replica->role == PLACEMENT_VOTER_INCOMING) == new_half;
 }
 
-static bool has_majority(const struct placement_status *status,
-                         const struct placement_descriptor *descriptor, bool new_half) {
+static bool half_has_majority(const struct placement_descriptor *descriptor, const bool *live,
+                              bool new_half) {
     uint32_t voters = 0;
-    uint32_t live = 0;
+    uint32_t live_voters = 0;
     for (uint32_t i = 0; i < descriptor->replica_count; i++) {
         if (!votes_in(&descriptor->replicas[i], new_half)) continue;
         voters++;
-        live += !is_missing(status, descriptor->replicas[i].node_id);
+        live_voters += live[i];
     }
-    return live > voters / 2;
+    return live_voters > voters / 2;
+}
+
+bool placement_has_majority(const struct placement_descriptor *descriptor, const bool *live) {
+    return half_has_majority(descriptor, live, false) && half_has_majority(descriptor, live, true);
 }
 
 /* A range that unsafe recovery has given a leader reports its new replicas a moment later. */
@@ -68,8 +72,10 @@ static bool has_lost_majority(const struct placement_status *status,
                               const struct placement_range_entry *range) {
     if (range->leader_term == 0 && status->leader_ms < FIRST_REPORT_MS) return false;
     if (is_recovered(status, range)) return false;
-    return !has_majority(status, range->descriptor, false) ||
-           !has_majority(status, range->descriptor, true);
+    bool live[PLACEMENT_REPLICAS_MAX] = {0};
+    for (uint32_t i = 0; i < range->descriptor->replica_count; i++)
+        live[i] = !is_missing(status, range->descriptor->replicas[i].node_id);
+    return !placement_has_majority(range->descriptor, live);
 }
 
 static bool lists(const struct placement_descriptor *descriptor, uint64_t node_id) {

@@ -5,6 +5,9 @@
 #include "base/json.h"
 #include "placement/messages.h"
 
+/* `live` has a flag for each replica. A joint configuration needs a majority of both halves. */
+bool placement_has_majority(const struct placement_descriptor *descriptor, const bool *live);
+
 /* Adds to `object`:
  *
  *   ranges_without_majority   of those with a replica on `node_id`; of all if that is 0

@@ -117,9 +117,32 @@ Test(placement_inspect, sorting_very_many_ranges_does_not_try_every_node_for_eac
     struct placement_survey survey = placement_ranges_survey(driver);
     tell(9, "x", "", 2);
     const struct placement_spans *spans = &driver->view.spans;
-    struct plan_range row =
-        placement_range_row(driver, &survey, &spans->pieces[spans->count - 1]->descriptor);
-    cr_assert_gt(placement_range_severity(&view, &row, 1000), 0);
-    cr_assert_eq(placement_range_severity(&view, &row, 1000000), 0);
+    const struct placement_descriptor *descriptor = &spans->pieces[spans->count - 1]->descriptor;
+    struct plan_range row = placement_range_row(driver, &survey, descriptor);
+    cr_assert_gt(placement_range_severity(&view, &row, descriptor, 1000), 0);
+    cr_assert_eq(placement_range_severity(&view, &row, descriptor, 1000000), 0);
     placement_survey_done(&survey);
+}
+
+/* A replica moves from node 3 to node 4. Two of the four nodes are dead in each case. */
+Test(placement_inspect, a_moving_range_needs_a_majority_of_each_half) {
+    const struct placement_descriptor moving = {
+        .joint = true,
+        .replica_count = 4,
+        .replicas = {{1, 1, PLACEMENT_VOTER},
+                     {2, 2, PLACEMENT_VOTER},
+                     {3, 3, PLACEMENT_VOTER_OUTGOING},
+                     {4, 4, PLACEMENT_VOTER_INCOMING}},
+    };
+    struct plan_range row = {.replica_count = 4};
+    for (uint32_t i = 0; i < 4; i++)
+        row.replicas[i] = (struct plan_replica){i, PLAN_CHANGING};
+    for (uint32_t other = 1; other < 4; other++) {
+        struct plan_node nodes[4] = {{.alive = true}};
+        struct plan_rule rule = {.replicas = 3};
+        const struct plan_view view = {.nodes = nodes, .node_count = 4, .rules = &rule};
+        nodes[other].alive = true;
+        cr_assert_eq(placement_range_availability(&view, &row, &moving),
+                     other == 1 ? PLACEMENT_UNDER_REPLICATED : PLACEMENT_NO_MAJORITY);
+    }
 }
