@@ -65,13 +65,16 @@ static bool lacks_majority(const cJSON *status) {
     return admin_number(status, "ranges_without_majority") > 0;
 }
 
+/* `admin status` has moved placement's `state` aside for the node's own. The console has not. */
+static const char *wanted_state(const cJSON *node) {
+    return admin_text(node, admin_item(node, "wanted_state") ? "wanted_state" : "state");
+}
+
 static bool lacks_nodes(const cJSON *status) {
     const cJSON *node;
     uint64_t alive = 0;
     cJSON_ArrayForEach(node, admin_item(status, "nodes")) {
-        const char *state = admin_item(node, "wanted_state") ? "wanted_state" : "state";
-        alive +=
-            cJSON_IsTrue(admin_item(node, "alive")) && strcmp(admin_text(node, state), "up") == 0;
+        alive += cJSON_IsTrue(admin_item(node, "alive")) && strcmp(wanted_state(node), "up") == 0;
     }
     return alive < admin_number(status, "replication_factor");
 }
@@ -160,7 +163,9 @@ static void judge_counts(struct verdict *verdict, const cJSON *status) {
     } counts[] = {
         {"ranges_without_leader", "ranges have no known leader",
          "start the nodes of their replicas: `flotilla admin ranges --problems`"},
-        {"ranges_under_replicated", "ranges are under-replicated",
+        {"ranges_under_replicated",
+         lacks_majority(status) ? "ranges are under-replicated, counting those without a majority"
+                                : "ranges are under-replicated",
          lacks_majority(status)
              ? "repair needs a majority: follow the advice on that first"
              : "start or add nodes, or wait for repair: `flotilla admin ranges --problems`"},
@@ -200,7 +205,7 @@ static void judge_damage(struct verdict *verdict, const cJSON *status) {
 /* A drain outlasts restarts and is easily forgotten. It is no finding, because a rolling restart
  * waits for health before it undrains. */
 static void note_drained(const cJSON *node, cJSON *notes, struct buf *lines) {
-    const char *state = admin_text(node, "wanted_state");
+    const char *state = wanted_state(node);
     bool removing = strcmp(state, "removing") == 0;
     if (!removing && strcmp(state, "draining") != 0) return;
     const char *what =

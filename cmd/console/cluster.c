@@ -172,6 +172,7 @@ void console_add_overview(const struct console_status *status, cJSON *object) {
     static const char *const names[] = {"cluster_id",
                                         "healthy",
                                         "findings",
+                                        "notes",
                                         "insecure",
                                         "born",
                                         "replication_factor",

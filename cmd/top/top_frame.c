@@ -142,12 +142,13 @@ static void print_unavailable(const struct frame *frame, const cJSON *availabili
                    total - UNAVAILABLE_SHOWN);
 }
 
-static void print_findings(const struct frame *frame, const cJSON *overview) {
+static void print_findings(const struct frame *frame, const cJSON *findings, enum tone tone,
+                           const char *sign) {
     const cJSON *finding;
     uint32_t shown = 0;
-    cJSON_ArrayForEach(finding, admin_item(overview, "findings")) {
+    cJSON_ArrayForEach(finding, findings) {
         if (shown++ == frame->style.nodes_max) break;
-        print_in(frame, BAD, "! ");
+        print_in(frame, tone, sign);
         if (admin_number(finding, "node"))
             buf_printf(frame->out, "node %" PRIu64 " ", admin_number(finding, "node"));
         print_field(frame, finding, "what", ": ");
@@ -164,7 +165,8 @@ static void print_overview(const struct frame *frame, const cJSON *overview) {
     if (cJSON_IsTrue(admin_item(overview, "insecure"))) print_in(frame, DOUBTFUL, ", INSECURE");
     buf_printf(frame->out, "\n");
     print_unavailable(frame, admin_item(overview, "availability"));
-    print_findings(frame, overview);
+    print_findings(frame, admin_item(overview, "findings"), BAD, "! ");
+    print_findings(frame, admin_item(overview, "notes"), DOUBTFUL, "note: ");
     if (!cJSON_IsTrue(admin_item(overview, "member_leads"))) return;
     buf_printf(frame->out, "nodes %s of %s alive   ranges %s   data flushed: %s   operators %s\n",
                count(overview, "nodes_alive").text, count(overview, "node_count").text,

@@ -30,14 +30,16 @@ function finding({ node, what, advice, since_ms_ago: sinceMs, since_at_least: at
     h("p", prose(format.sentence(advice))));
 }
 
-function health({ healthy, findings, problems }) {
+function health({ healthy, findings, problems, notes = [] }) {
   if (healthy) {
     return verdict("good", "The cluster is healthy",
-      h("p", "Every node is heard and serves. Every range has a leader and all its replicas."));
+      h("p", "Every node is heard and serves. Every range has a leader and all its replicas."),
+      notes.length > 0 && h("ul.findings", notes.map(finding)));
   }
   return verdict("bad", "The cluster is not healthy", h("ul.findings", findings.map(finding),
     problems.map(({ range, text }) =>
-      h("li", h("p", range ? `Range ${range}: ` : "", prose(text))))));
+      h("li", h("p", range ? `Range ${range}: ` : "", prose(text)))),
+    notes.map(finding)));
 }
 
 const insecure = () => verdict("warn", "INSECURE: plaintext is accepted",

@@ -175,6 +175,8 @@ class Console(unittest.TestCase):
         show("operators")
         browser.wait_text("[aria-label='Operators in progress']", r"(?s)is being removed.*Move from node \d to 4.*Step 1")
         photograph("operators")
+        show("overview")
+        browser.wait_text(".verdicts", rf"Node {c.node_id(0)} is marked for removal")
 
     def test_7_a_dead_node_is_named_with_the_way_out(self):
         show("overview")
