@@ -29,7 +29,7 @@ packages_split="python3 python3-grpcio python3-protobuf protobuf-compiler-grpc"
 packages_slow="strace python3"
 packages_package="build-essential debhelper fakeroot git lintian"
 packages_package_test="debootstrap iproute2 systemd-container"
-packages_lint_new="git clang-tidy shellcheck python3-flake8 python3-mypy eslint"
+packages_lint_new="git clang-tidy shellcheck python3-flake8 python3-mypy"
 packages_lint="$packages_lint_new clang lld clang-format cppcheck binutils systemd"
 
 # ---- talking -----------------------------------------------------------------------------------
