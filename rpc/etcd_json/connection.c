@@ -8,6 +8,7 @@
 #include "base/numbers.h"
 #include "rpc/etcd_json/call.h"
 #include "rpc/etcd_json/limits.h"
+#include "rpc/http/daemon_flags.h"
 
 enum { CHUNK_BYTES = 64 << 10 };
 
@@ -154,10 +155,10 @@ void etcd_json_serve(const struct http_arrival *arrival, const char *grpc_addres
     const int on = 1;
     struct MHD_Daemon *daemon = NULL;
     if (setsockopt(arrival->fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on)) == 0)
-        daemon = MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET, 0, NULL, NULL,
-                                  request_advanced, &connection, MHD_OPTION_NOTIFY_COMPLETED,
-                                  request_ended, &connection, MHD_OPTION_CONNECTION_TIMEOUT,
-                                  (unsigned)ETCD_JSON_IDLE_S, MHD_OPTION_END);
+        daemon = MHD_start_daemon(HTTP_DAEMON_FLAGS, 0, NULL, NULL, request_advanced, &connection,
+                                  MHD_OPTION_NOTIFY_COMPLETED, request_ended, &connection,
+                                  MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)ETCD_JSON_IDLE_S,
+                                  MHD_OPTION_END);
     if (!daemon) {
         (void)close(arrival->fd); /* Nothing was written to it. */
         return;

@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "base/telemetry/process.h"
 #include "rpc/http/connections.h"
+#include "rpc/http/daemon_flags.h"
 #include "rpc/http/limits.h"
 #include "rpc/http/listener.h"
 #include "rpc/http/message.h"
@@ -217,7 +218,7 @@ static struct MHD_Daemon *start_daemon(struct http_thread *thread) {
         {MHD_OPTION_HTTPS_PRIORITIES, 0, HTTP_TLS_PRIORITIES},
         {MHD_OPTION_END},
     };
-    unsigned flags = MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME;
+    unsigned flags = HTTP_DAEMON_FLAGS | MHD_ALLOW_SUSPEND_RESUME;
     return MHD_start_daemon(flags | (files ? MHD_USE_TLS : 0), 0, NULL, NULL, request_advanced,
                             thread, MHD_OPTION_NOTIFY_CONNECTION, connection_changed, thread,
                             MHD_OPTION_CONNECTION_LIMIT, 2 * HTTP_CONNECTIONS_MAX,

@@ -94,7 +94,8 @@ class Surface(unittest.TestCase):
         self.assertEqual(get(c.router, "/healthz", method="POST").status, 405)
         self.assertIn("/metrics", get(c.router, "/nothing").text)
         for header in (b"Content-Length: 2", b"Transfer-Encoding: chunked"):
-            self.assertIn(b"send no body", send_raw(c.router, b"GET /healthz HTTP/1.1\r\n%s\r\n\r\n" % header))
+            request = b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n%s\r\n\r\n" % header
+            self.assertIn(b"send no body", send_raw(c.router, request))
         self.assertEqual(get(c.router, "/healthz", **{"Content-Length": "0"}).status, 200)
         huge = b"GET /healthz HTTP/1.0\r\nCookie: " + b"x" * 40000 + b"\r\n\r\n"
         self.assertNotIn(b" 200 ", send_raw(c.router, huge))
