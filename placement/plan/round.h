@@ -37,8 +37,8 @@ struct plan_round {
     const struct plan_view *view;
     const struct plan_heat *heats; /* of view->ranges */
     struct plan_tally *tallies;    /* of view->nodes */
-    bool *busy;                /* ranges that have an operator, or are merged into a neighbour */
-    bool *held;                /* ranges whose leaders colocate.c places, and balancing does not */
+    bool *busy; /* ranges that have an operator, or are merged into a neighbour */
+    bool *held; /* ranges whose leaders colocate.c places, and balancing does not */
     uint32_t held_count;
     uint32_t moves, transfers; /* under way in the cluster */
     bool throttled;            /* some node is */

@@ -82,9 +82,7 @@ static void print_notes(const struct placement_status *status, struct buf *out) 
     for (uint32_t i = 0; i < status->node_count; i++) {
         const struct placement_node_status *node = &status->nodes[i];
         if (node->set_back)
-            buf_printf(out,
-                       "node %" PRIu64
-                       " has a data directory that was set back in time\n",
+            buf_printf(out, "node %" PRIu64 " has a data directory that was set back in time\n",
                        node->node_id);
         else if (!node->alive && node->seen_ms_ago != UINT64_MAX)
             buf_printf(out, "node %" PRIu64 " was last heard from %.1f s ago\n", node->node_id,
