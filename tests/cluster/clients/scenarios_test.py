@@ -170,6 +170,24 @@ class Plain(Scenarios):
                     self.assertGreater(step, 1)
         each(scenario, DRIVERS, [self.dropper() for _ in DRIVERS])
 
+    def test_a_watch_that_is_cut_after_each_event_repeats_none(self):
+        """Its second range is idle, so its progress trails the events."""
+        keys = [f"watched/{language}/" for language in DRIVERS]
+        for key in keys:
+            self.c.admin("range", "split", "--key", f"{key}idle")
+
+        def scenario(language, dropper, key):
+            with (Driver(language, dropper.address) as watcher,
+                  Driver(language, self.router) as writer):
+                after = writer.expect(f"put {key} 0")
+                watcher.send(f"watch {key} {after}")
+                for value in (*range(1, 10), "end"):
+                    dropper.drop("answer", 1)
+                    writer.expect(f"put {key} {value}")
+                    self.assertEqual(watcher.read(), f"{key} {value}", language)
+                self.assertEqual(watcher.read(), "ok")
+        each(scenario, DRIVERS, [self.dropper() for _ in DRIVERS], keys)
+
     def test_a_client_that_stays_cut_off_says_no_more_than_it_knows(self):
         def scenario(language, dropper):
             with (Driver(language, dropper.address, 1500) as driver,
