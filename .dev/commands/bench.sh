@@ -177,8 +177,12 @@ and draws rate, p99, processor time, memory, disk and ranges into build/benchmar
 code 1 when data is wrong, or one of those figures drifts by a fifth in the second half. A feed and
 a continuous backup run throughout. The backup is pruned, and at the end restored and compared.
 TEXT
-    [[ ${1:-} != compare ]] || return 0
+    if [[ ${1:-} == compare || ${1:-} == instructions ]] || is_experiment "${1:-}"; then return; fi
     help_of_program "$flotilla" bench "$@"
+}
+
+is_experiment() { # name
+    [[ $1 == soak || -x bench/experiments/${1//-/_}.py ]]
 }
 
 count_instructions() {
@@ -250,7 +254,7 @@ command_run() {
         [[ ${1:-} != --options ]] || exec bench/compare/compare.py --help
         run_comparison "$@"
     fi
-    if [[ ${1:-} == soak || (-n ${1:-} && -x bench/experiments/${1//-/_}.py) ]]; then
+    if is_experiment "${1:-}"; then
         run_experiment "$@"
     fi
     if [[ ${1:-} == instructions ]]; then
