@@ -134,6 +134,7 @@ rpc_sources = files(
   'security/policy_feed.c',
   'security/policy_source.c',
   'security/principal.c',
+  'security/proxy.c',
   'security/viewer.c',
   'security/login/join_client.c',
   'security/login/join_service.c',

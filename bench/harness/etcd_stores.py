@@ -48,8 +48,8 @@ def _addresses() -> list[str]:
 
 
 @contextlib.contextmanager
-def _flotilla(split_keys: list[str]) -> collections.abc.Iterator[Store]:
-    nodes = cluster.Cluster(nodes=SERVERS, split_keys=",".join(sorted(split_keys)), secure=False)
+def _flotilla(split_keys: list[str], secure: bool) -> collections.abc.Iterator[Store]:
+    nodes = cluster.Cluster(nodes=SERVERS, split_keys=",".join(sorted(split_keys)), secure=secure)
     store = Store(pathlib.Path(nodes.directory), nodes.nodes, _addresses(), _addresses(), nodes)
     for node, grpc, json in zip(store.servers, store.endpoints, store.json_endpoints):
         node.arguments += ["--etcd-listen", grpc, "--etcd-http-listen", json]
@@ -90,9 +90,11 @@ def running(process: cluster.Process) -> collections.abc.Iterator[cluster.Proces
             process.kill()
 
 
-def start(split_keys: list[str]) -> contextlib.AbstractContextManager[Store]:
+def start(split_keys: list[str], secure: bool = False) -> contextlib.AbstractContextManager[Store]:
+    """With `secure`, Flotilla's nodes require TLS. etcd's members never do."""
     # The user's settings for these programs must not lead them to a server that is not ours.
     for name in list(os.environ):
         if name.startswith(("ETCDCTL_", "PATRONI_", "PG")) or name.lower().endswith("_proxy"):
             del os.environ[name]
-    return _etcd() if os.environ.get("ETCD_TEST_AGAINST") == "etcd" else _flotilla(split_keys)
+    against_etcd = os.environ.get("ETCD_TEST_AGAINST") == "etcd"
+    return _etcd() if against_etcd else _flotilla(split_keys, secure)

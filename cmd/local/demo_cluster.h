@@ -19,8 +19,8 @@ struct demo_node {
 };
 
 struct demo_cluster {
-    const char *root;        /* borrowed */
-    const char *etcd_listen; /* likewise, or NULL */
+    const char *root;                           /* borrowed */
+    const char *etcd_listen, *etcd_http_listen; /* likewise, or NULL */
     struct child placement, router;
     uint16_t placement_port, router_port;
     uint32_t node_count;
@@ -42,10 +42,10 @@ struct demo_cluster {
 struct demo_cluster_config {
     const char *root; /* an empty directory, or that of an earlier life with as many nodes */
     uint32_t nodes;
-    const char *etcd_listen; /* of the router; NULL or "": none */
-    const char *split_keys;  /* comma-separated; "": one range */
-    uint64_t split_bytes;    /* of the nodes; 0: their default */
-    uint64_t memory_bytes;   /* of nodes and router together; 0: the default of one server */
+    const char *etcd_listen, *etcd_http_listen; /* of the router; NULL or "": none */
+    const char *split_keys;                     /* comma-separated; "": one range */
+    uint64_t split_bytes;                       /* of the nodes; 0: their default */
+    uint64_t memory_bytes; /* of nodes and router together; 0: the default of one server */
     uint16_t port; /* of the router; placement has the next, nodes from + 101 on. 0: free ones */
     bool secure;   /* TLS everywhere (demo_certificates.c); this process becomes the user root */
 };

@@ -26,7 +26,7 @@
 struct dev_options {
     struct common_options common;
     uint64_t nodes, port, memory_bytes;
-    char *data_dir, *ready_file, *etcd_listen;
+    char *data_dir, *ready_file, *etcd_listen, *etcd_http_listen;
     bool keep, secure;
 };
 
@@ -41,6 +41,8 @@ static const struct config_option dev_option_table[] = {
            "serves HTTP on its own port + 50"),
     OPTION("etcd-listen", CONFIG_LISTEN, etcd_listen, "", "", 0, 0,
            "address at which the router serves etcd's v3 API; if empty, it does not"),
+    OPTION("etcd-http-listen", CONFIG_LISTEN, etcd_http_listen, "", "", 0, 0,
+           "address at which it serves etcd's JSON API; needs --etcd-listen"),
     OPTION("data-dir", CONFIG_PATH, data_dir, "", "", 0, 0,
            "directory for data and logs: new, empty, or from an earlier dev-cluster, which "
            "resumes; a temporary one if not given"),
@@ -126,6 +128,7 @@ static enum status start(struct dev_cluster *dev) {
                                                .nodes = (uint32_t)dev->options.nodes,
                                                .split_keys = "",
                                                .etcd_listen = dev->options.etcd_listen,
+                                               .etcd_http_listen = dev->options.etcd_http_listen,
                                                .memory_bytes = dev->options.memory_bytes,
                                                .secure = dev->options.secure,
                                                .port = (uint16_t)dev->options.port};
@@ -173,6 +176,7 @@ static void print_welcome(const struct dev_cluster *dev) {
     printf("ready: %" PRIu64 " node%s, router at %s, placement at %s\n", options->nodes,
            options->nodes > 1 ? "s" : "", router, placement);
     if (options->etcd_listen[0]) printf("etcd gateway: %s\n", options->etcd_listen);
+    if (options->etcd_http_listen[0]) printf("etcd's JSON API: %s\n", options->etcd_http_listen);
     printf("console: %s://127.0.0.1:%u/%s\n", options->secure ? "https" : "http",
            dev->cluster.placement_port + DEMO_HTTP_PORT_OFFSET,
            options->secure ? " (needs a client certificate: docs/security.md)" : "");

@@ -22,6 +22,7 @@
 #include "rpc/metrics.h"
 #include "rpc/replaced_functions/replaced.h"
 #include "rpc/security/tls/loopback.h"
+#include "rpc/security/tls/tls.h"
 #include "rpc/standard/services.h"
 
 static struct trace_file *trace_file;
@@ -199,15 +200,13 @@ static enum status check_etcd_json(const struct daemon *daemon, struct buf *erro
     const char *listen = daemon->options->etcd_http_listen;
     bool anywhere = security->insecure && security->insecure_listen_anywhere;
     if (!listen || !listen[0]) return STATUS_OK;
-    const char *grpc_port = strrchr(daemon->options->etcd_listen, ':');
-    if (!grpc_port || strcmp(grpc_port, ":0") == 0)
-        buf_printf(error, "--etcd-http-listen needs --etcd-listen with a fixed port");
-    else if (!security_accepts_plaintext())
-        buf_printf(error, "--etcd-http-listen has no TLS; leave it out, and use etcd's gRPC API");
-    else if (!anywhere && !rpc_all_loopback(listen))
+    if (!daemon->options->etcd_listen[0])
+        buf_printf(error, "--etcd-http-listen needs --etcd-listen");
+    else if (security_accepts_plaintext() && !anywhere && !rpc_all_loopback(listen))
         buf_printf(error,
-                   "--etcd-http-listen %s lets the whole network read and write all keys; use a "
-                   "loopback address, or give both --insecure and --insecure-listen-anywhere",
+                   "plaintext at --etcd-http-listen %s lets the whole network read and write all "
+                   "keys; use TLS alone (--certs-dir), or give both --insecure and "
+                   "--insecure-listen-anywhere",
                    listen);
     else
         return STATUS_OK;
@@ -215,10 +214,13 @@ static enum status check_etcd_json(const struct daemon *daemon, struct buf *erro
 }
 
 static enum status serve_etcd_json(struct daemon *daemon, struct buf *error) {
-    const char *listen = daemon->options->etcd_http_listen;
-    if (!listen[0]) return STATUS_OK;
-    enum status status =
-        etcd_json_server_new(listen, daemon->options->etcd_listen, error, &daemon->etcd_json);
+    const struct etcd_json_config config = {
+        .listen = daemon->options->etcd_http_listen,
+        .grpc_address = gateway_address(daemon->gateway),
+        .member_id = gateway_own_member_id(daemon->gateway),
+        .tls = security_accepts_plaintext() ? NULL : rpc_loop_tls(daemon->loop)};
+    if (!config.listen[0]) return STATUS_OK;
+    enum status status = etcd_json_server_new(&config, error, &daemon->etcd_json);
     if (status != STATUS_OK) buf_printf(error, " (--etcd-http-listen)");
     return status;
 }

@@ -67,7 +67,7 @@ struct daemon_options {
     DAEMON_OPTION(type, "etcd-listen", CONFIG_LISTEN, etcd_listen, "", "", 0, 0,                   \
                   "address for clients of etcd's v3 API; if empty, that API is not served"),       \
         DAEMON_OPTION(type, "etcd-http-listen", CONFIG_LISTEN, etcd_http_listen, "", "", 0, 0,     \
-                      "address for etcd's JSON API, in plaintext; needs --etcd-listen"),           \
+                      "address for etcd's JSON API, which Patroni uses; needs --etcd-listen"),     \
         DAEMON_OPTION(type, "etcd-advertise", CONFIG_ADDRESSES, etcd_advertise, "", "", 0, 0,      \
                       "addresses of all etcd gateways, comma-separated, for clients that ask for " \
                       "the member list; if empty, the bound address")

@@ -1,12 +1,13 @@
 #include "rpc/etcd_json/call.h"
 
+#include <inttypes.h>
+
 #include "etcd/kv.pb-c.h"
 #include "rpc/etcd_json/codec.h"
+#include "rpc/gateway/gateway.h"
 
 enum shape {
     UNARY,
-    MEMBERS,    /* unary, but it must name this port */
-    VERSION,    /* unary; only the version is passed on */
     ONE_RESULT, /* a stream that answers each request once */
     RESULTS,    /* a stream that goes on */
 };
@@ -24,7 +25,7 @@ struct etcd_json_route {
         &etcdserverpb__##type##_response__descriptor
 
 static const struct etcd_json_route routes[] = {
-    {"/version", METHOD("Maintenance/Status", status), VERSION},
+    {"/v3/auth/authenticate", METHOD("Auth/Authenticate", authenticate), UNARY},
     {"/v3/kv/range", METHOD("KV/Range", range), UNARY},
     {"/v3/kv/put", METHOD("KV/Put", put), UNARY},
     {"/v3/kv/deleterange", METHOD("KV/DeleteRange", delete_range), UNARY},
@@ -39,7 +40,6 @@ static const struct etcd_json_route routes[] = {
     {"/v3/kv/lease/revoke", METHOD("Lease/LeaseRevoke", lease_revoke), UNARY},
     {"/v3/kv/lease/timetolive", METHOD("Lease/LeaseTimeToLive", lease_time_to_live), UNARY},
     {"/v3/kv/lease/leases", METHOD("Lease/LeaseLeases", lease_leases), UNARY},
-    {"/v3/cluster/member/list", METHOD("Cluster/MemberList", member_list), MEMBERS},
     {"/v3/maintenance/status", METHOD("Maintenance/Status", status), UNARY},
 };
 
@@ -70,24 +70,34 @@ void etcd_json_call_fail(struct etcd_json_call *call, enum rpc_code code, struct
     call->answered = true;
 }
 
-/* Clients send their next requests to these URLs, and a gRPC port would not understand them. */
-static void name_this_port(cJSON *answer, const char *host) {
-    struct buf url = {0};
-    buf_printf(&url, "http://%s", host);
-    const cJSON *members = cJSON_GetObjectItem(answer, "members");
-    for (cJSON *member = members ? members->child : NULL; member; member = member->next) {
-        cJSON_DeleteItemFromObject(member, "clientURLs");
-        json_add_escaped(json_add_array(member, "clientURLs"), NULL, slice_from_buf(&url));
-    }
-    buf_done(&url);
+static void answer_take(struct etcd_json_call *call, cJSON *answer) {
+    add_line_take(call, answer);
+    call->answered = true;
 }
 
-static cJSON *version_take(cJSON *status) {
-    const char *version = cJSON_GetStringValue(cJSON_GetObjectItem(status, "version"));
+static cJSON *version(void) {
     cJSON *answer = json_object();
-    json_add_text(answer, "etcdserver", version);
-    json_add_text(answer, "etcdcluster", version);
-    cJSON_Delete(status);
+    json_add_text(answer, "etcdserver", GATEWAY_ETCD_VERSION);
+    json_add_text(answer, "etcdcluster", GATEWAY_ETCD_VERSION);
+    return answer;
+}
+
+/* Clients send their next requests to the members' URLs, and only this port is known to understand
+ * them. Its address tells a stranger nothing new. */
+static cJSON *members(const struct etcd_json_request *request) {
+    const char *host = request->host ? request->host : request->config->listen;
+    struct buf id = {0};
+    struct buf url = {0};
+    buf_printf(&id, "%" PRIu64, request->config->member_id);
+    buf_printf(&url, "%s://%s", request->config->tls ? "https" : "http", host);
+    cJSON *answer = json_object();
+    json_add_text(json_add_object(answer, "header"), "member_id", buf_text(&id));
+    cJSON *member = json_add_object(json_add_array(answer, "members"), NULL);
+    json_add_text(member, "ID", buf_text(&id));
+    json_add_escaped(member, "name", slice_from_text(host));
+    json_add_escaped(json_add_array(member, "clientURLs"), NULL, slice_from_buf(&url));
+    buf_done(&id);
+    buf_done(&url);
     return answer;
 }
 
@@ -103,8 +113,8 @@ static void on_message(void *ctx, struct rpc_stream *stream, struct slice messag
         etcd_json_call_fail(call, RPC_INTERNAL, SLICE_LITERAL("the gateway's answer is malformed"));
         return;
     }
-    if (route->shape == MEMBERS && call->host) name_this_port(line, call->host);
-    add_line_take(call, route->shape == VERSION ? version_take(line) : line);
+    add_line_take(call, line);
+    call->accepted = true;
     call->answered = route->shape != RESULTS;
 }
 
@@ -117,30 +127,34 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
     call->changed = true;
 }
 
-static void send_request(struct etcd_json_call *call, struct rpc_client *client,
+static void send_request(struct etcd_json_call *call, const struct etcd_json_request *request,
                          struct slice wire) {
     static const struct rpc_stream_events events = {.on_message = on_message, .on_close = on_close};
-    const struct rpc_open_options options = {0};
-    call->stream = rpc_client_open(client, call->route->method, &options, &events, call);
+    const struct rpc_open_options options = {.proxy = request->proxy};
+    call->stream = rpc_client_open(request->client, call->route->method, &options, &events, call);
     if (rpc_stream_send(call->stream, wire) != STATUS_OK)
         etcd_json_call_fail(call, RPC_UNAVAILABLE, SLICE_LITERAL("the gateway takes no requests"));
     else if (!is_stream(call->route))
         rpc_stream_half_close(call->stream);
 }
 
-void etcd_json_call_start(struct etcd_json_call *call, struct rpc_client *client, const char *path,
-                          struct slice body) {
+void etcd_json_call_start(struct etcd_json_call *call, const struct etcd_json_request *request) {
+    const char *path = request->path;
     for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++)
         if (strcmp(routes[i].path, path) == 0) call->route = &routes[i];
     struct buf wire = {0};
     struct buf error = {0};
-    if (!call->route)
+    if (strcmp(path, "/version") == 0)
+        answer_take(call, version());
+    else if (strcmp(path, "/v3/cluster/member/list") == 0)
+        answer_take(call, members(request));
+    else if (!call->route)
         etcd_json_call_fail(call, RPC_UNIMPLEMENTED,
                             SLICE_LITERAL("no such path; see /v3/kv/, /v3/lease/ and /v3/watch"));
-    else if (etcd_json_parse(call->route->request, body, &wire, &error) != STATUS_OK)
+    else if (etcd_json_parse(call->route->request, request->body, &wire, &error) != STATUS_OK)
         etcd_json_call_fail(call, RPC_INVALID_ARGUMENT, slice_from_buf(&error));
     else
-        send_request(call, client, slice_from_buf(&wire));
+        send_request(call, request, slice_from_buf(&wire));
     buf_done(&wire);
     buf_done(&error);
 }

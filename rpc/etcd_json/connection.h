@@ -4,10 +4,13 @@
 
 #include <stdatomic.h>
 
+#include "rpc/etcd_json/server.h"
 #include "rpc/http/listener.h"
 
-/* Blocks until the connection ends or `stopping` is set, and closes the socket. */
-void etcd_json_serve(const struct http_arrival *arrival, const char *grpc_address,
-                     const atomic_bool *stopping);
+/* Blocks until the connection ends, which another thread can cause by shutting the socket down. The
+ * socket stays the caller's. Sets `admitted` once the gateway has accepted the client's
+ * credentials. */
+void etcd_json_serve(const struct etcd_json_config *config, const struct http_arrival *arrival,
+                     atomic_bool *admitted);
 
 #endif

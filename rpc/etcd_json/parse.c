@@ -95,11 +95,20 @@ static const ProtobufCEnumValue *parse_enum(const ProtobufCEnumDescriptor *type,
     return protobuf_c_enum_descriptor_get_value_by_name(type, text);
 }
 
-/* Returns NULL, or what the value should have been. Requests have only these four types. */
+/* A password is a string in etcd's messages, although ours declare it as bytes. */
+static bool is_text(const ProtobufCFieldDescriptor *field) {
+    return field->type == PROTOBUF_C_TYPE_STRING || strcmp(field->name, "password") == 0;
+}
+
+/* Returns NULL, or what the value should have been. Requests have only these five types. */
 static const char *append_scalar(const ProtobufCFieldDescriptor *field, const cJSON *value,
                                  struct buf *wire) {
     const char *text = cJSON_GetStringValue(value);
     int64_t number = 0;
+    if (is_text(field)) {
+        if (text) rpc_wire_append_bytes(wire, field->id, slice_from_text(text));
+        return text ? NULL : "a string";
+    }
     if (field->type == PROTOBUF_C_TYPE_BYTES)
         return text && append_base64(field->id, text, wire) ? NULL : "a string in base64";
     if (field->type == PROTOBUF_C_TYPE_BOOL) {

@@ -8,52 +8,78 @@
 #include "base/memory.h"
 #include "rpc/etcd_json/connection.h"
 #include "rpc/etcd_json/limits.h"
+#include "rpc/http/tls.h"
 
 struct slot {
     struct etcd_json_server *server; /* NULL: there is no thread to join */
     struct http_arrival arrival;
+    uint64_t number; /* in order of arrival */
     pthread_t thread;
-    atomic_bool ended; /* set by that thread */
+    atomic_bool admitted, ended; /* set by that thread */
 };
 
 struct etcd_json_server {
+    struct etcd_json_config config;
     struct http_listener listener;
-    char *grpc_address;
     pthread_t acceptor;
     atomic_bool stopping;
-    struct slot slots[ETCD_JSON_CONNECTIONS_MAX]; /* the acceptor's */
+    uint64_t arrivals;                            /* the acceptor's */
+    struct slot slots[ETCD_JSON_CONNECTIONS_MAX]; /* likewise */
 };
+
+static void hang_up(const struct slot *slot) {
+    (void)shutdown(slot->arrival.fd, SHUT_RDWR); /* Or the client has hung up first. */
+}
 
 static void *serve(void *ctx) {
     struct slot *slot = ctx;
-    etcd_json_serve(&slot->arrival, slot->server->grpc_address, &slot->server->stopping);
+    etcd_json_serve(&slot->server->config, &slot->arrival, &slot->admitted);
     slot->ended = true;
+    hang_up(slot);
     return NULL;
 }
 
 static void vacate(struct slot *slot) {
-    if (slot->server) ASSERT(pthread_join(slot->thread, NULL) == 0);
+    if (!slot->server) return;
+    hang_up(slot);
+    ASSERT(pthread_join(slot->thread, NULL) == 0);
+    (void)close(slot->arrival.fd); /* It is shut down, so there is nothing to report. */
     slot->server = NULL;
-    slot->ended = false;
+}
+
+static void vacate_ended(struct etcd_json_server *server) {
+    for (size_t i = 0; i < ETCD_JSON_CONNECTIONS_MAX; i++)
+        if (server->slots[i].ended) vacate(&server->slots[i]);
+}
+
+/* A free slot, or else the oldest stranger's, so that strangers cannot fill the port. */
+static struct slot *make_room(struct etcd_json_server *server) {
+    struct slot *oldest = NULL;
+    for (size_t i = 0; i < ETCD_JSON_CONNECTIONS_MAX; i++) {
+        struct slot *slot = &server->slots[i];
+        if (!slot->server) return slot;
+        if (!slot->admitted && (!oldest || slot->number < oldest->number)) oldest = slot;
+    }
+    if (oldest) vacate(oldest);
+    return oldest;
 }
 
 static bool start_thread(struct etcd_json_server *server, const struct http_arrival *arrival) {
-    for (size_t i = 0; i < ETCD_JSON_CONNECTIONS_MAX; i++) {
-        struct slot *slot = &server->slots[i];
-        if (slot->ended) vacate(slot);
-        if (slot->server) continue;
-        slot->server = server;
-        slot->arrival = *arrival;
-        if (pthread_create(&slot->thread, NULL, serve, slot) != 0) slot->server = NULL;
-        return slot->server != NULL;
-    }
-    return false;
+    struct slot *slot = make_room(server);
+    if (!slot) return false;
+    *slot = (struct slot){.server = server,
+                          .arrival = *arrival,
+                          .number = server->arrivals++,
+                          .admitted = !server->config.tls};
+    if (pthread_create(&slot->thread, NULL, serve, slot) != 0) slot->server = NULL;
+    return slot->server != NULL;
 }
 
-static void turn_away(int fd) {
+static void turn_away(const struct etcd_json_server *server, int fd) {
     static const char answer[] = "HTTP/1.1 503 Too many connections\r\nConnection: close\r\n"
                                  "Content-Length: 0\r\n\r\n";
-    (void)send(fd, answer, sizeof(answer) - 1, MSG_NOSIGNAL); /* The close says as much. */
+    if (!server->config.tls)
+        (void)send(fd, answer, sizeof(answer) - 1, MSG_NOSIGNAL); /* The close says as much. */
     (void)close(fd);
 }
 
@@ -61,25 +87,32 @@ static void *accept_connections(void *ctx) {
     struct etcd_json_server *server = ctx;
     while (!server->stopping) {
         struct pollfd waiting = {.fd = server->listener.fd, .events = POLLIN};
-        if (poll(&waiting, 1, ETCD_JSON_POLL_MS) <= 0) continue;
+        int ready = poll(&waiting, 1, ETCD_JSON_POLL_MS);
+        vacate_ended(server);
+        if (ready <= 0) continue;
         struct http_arrival arrival;
         enum status status = http_listener_accept(&server->listener, &arrival);
         if (status == STATUS_BUSY) (void)poll(NULL, 0, ETCD_JSON_POLL_MS); /* only a pause */
-        if (status == STATUS_OK && !start_thread(server, &arrival)) turn_away(arrival.fd);
+        if (status == STATUS_OK && !start_thread(server, &arrival)) turn_away(server, arrival.fd);
     }
+    for (size_t i = 0; i < ETCD_JSON_CONNECTIONS_MAX; i++) /* all at once: each takes a moment */
+        if (server->slots[i].server) hang_up(&server->slots[i]);
     for (size_t i = 0; i < ETCD_JSON_CONNECTIONS_MAX; i++)
         vacate(&server->slots[i]);
     return NULL;
 }
 
-enum status etcd_json_server_new(const char *listen, const char *grpc_address, struct buf *error,
+enum status etcd_json_server_new(const struct etcd_json_config *config, struct buf *error,
                                  struct etcd_json_server **ret_server) {
+    struct http_tls tls; /* Each connection has its own; this one shows a problem early. */
+    enum status status = http_tls_init(&tls, config->tls, error);
+    http_tls_done(&tls);
     struct http_listener listener;
-    enum status status = http_listener_open(listen, error, &listener);
+    if (status == STATUS_OK) status = http_listener_open(config->listen, error, &listener);
     if (status != STATUS_OK) return status;
     struct etcd_json_server *server = MEMORY_NEW(struct etcd_json_server);
     server->listener = listener;
-    server->grpc_address = memory_copy_text(grpc_address);
+    server->config = *config;
     ASSERT(pthread_create(&server->acceptor, NULL, accept_connections, server) == 0);
     *ret_server = server;
     return STATUS_OK;
@@ -90,6 +123,5 @@ void etcd_json_server_free(struct etcd_json_server *server) {
     server->stopping = true;
     ASSERT(pthread_join(server->acceptor, NULL) == 0);
     http_listener_close(&server->listener);
-    memory_free(server->grpc_address);
     memory_free(server);
 }

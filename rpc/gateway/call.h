@@ -17,8 +17,6 @@
 #define GATEWAY_TIMEOUT_US_MAX 60000000U
 #define GATEWAY_REQUEST_BYTES_MAX (2U << 20)
 #define GATEWAY_ANSWER_BYTES_MAX (256U << 20)
-/* From 3.5.13 on Kubernetes lists from its cache. Patroni parses exactly three integers. */
-#define GATEWAY_ETCD_VERSION "3.5.21"
 
 struct gateway {
     struct kv_backend backend; /* its server is the gateway's own */

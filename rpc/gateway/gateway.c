@@ -65,6 +65,14 @@ enum status gateway_start(struct gateway *gateway, struct buf *error) {
     return STATUS_OK;
 }
 
+const char *gateway_address(const struct gateway *gateway) {
+    return (const char *)gateway->address.data;
+}
+
+uint64_t gateway_own_member_id(const struct gateway *gateway) {
+    return gateway->member_id;
+}
+
 void gateway_drain(struct gateway *gateway, void (*done)(void *ctx), void *ctx) {
     rpc_server_drain(gateway->backend.server, RPC_SERVER_DRAIN_US, done, ctx);
 }

@@ -9,6 +9,9 @@
 #include "range/router/router.h"
 #include "rpc/security/login/login_service.h"
 
+/* From 3.5.13 on Kubernetes lists from its cache. Patroni parses exactly three integers. */
+#define GATEWAY_ETCD_VERSION "3.5.21"
+
 struct gateway;
 
 /* All of it is borrowed for the gateway's life. */
@@ -24,6 +27,10 @@ struct gateway_config {
 struct gateway *gateway_new(const struct gateway_config *config);
 /* Once the router may be asked. Fails as rpc_server_start does. */
 enum status gateway_start(struct gateway *gateway, struct buf *error) MUST_CHECK;
+/* Both after the start: the bound address, which lives as long as the gateway, and its member id.
+ */
+const char *gateway_address(const struct gateway *gateway);
+uint64_t gateway_own_member_id(const struct gateway *gateway);
 /* As rpc_server_drain. */
 void gateway_drain(struct gateway *gateway, void (*done)(void *ctx), void *ctx);
 /* Closes the port, and ends calls and streams. Both take NULL. */

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "rpc/grpc/client_internal.h"
 #include "rpc/security/login/login.h"
+#include "rpc/security/proxy.h"
 #include "rpc/security/tls/tls.h"
 
 static void stream_over(struct rpc_stream *stream) {
@@ -84,6 +85,7 @@ static void start(struct rpc_stream *stream, const struct rpc_open_options *opti
     rpc_handshake_write_renewal(&metadata, stream->channel->tls && stream->events->on_outdated,
                                 options->successor);
     rpc_login_write(rpc_loop_login(stream->loop), &metadata);
+    rpc_proxy_write(options->proxy, &metadata);
     grpc_op ops[2] = {{.op = GRPC_OP_SEND_INITIAL_METADATA}, {.op = GRPC_OP_RECV_STATUS_ON_CLIENT}};
     if (options->wait_for_ready)
         ops[0].flags = GRPC_INITIAL_METADATA_WAIT_FOR_READY |

@@ -1,6 +1,5 @@
 #include "rpc/http/connections.h"
 
-#include <arpa/inet.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -20,20 +19,6 @@ static gnutls_session_t session_of(struct MHD_Connection *mhd) {
 
 static int fd_of(struct MHD_Connection *mhd) {
     return MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
-}
-
-static void read_address(struct MHD_Connection *mhd, struct http_peer *peer) {
-    const void *address =
-        MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr;
-    const struct sockaddr_in *v4 = address;
-    const struct sockaddr_in6 *v6 = address;
-    bool is_v4 = v4->sin_family == AF_INET;
-    char host[INET6_ADDRSTRLEN];
-    ASSERT(inet_ntop(v4->sin_family, is_v4 ? (const void *)&v4->sin_addr : &v6->sin6_addr, host,
-                     sizeof(host)));
-    (void)snprintf(peer->host, sizeof(peer->host), is_v4 ? "ipv4:%s" : "ipv6:[%s]",
-                   host); /* fits */
-    peer->port = ntohs(is_v4 ? v4->sin_port : v6->sin6_port);
 }
 
 static bool knows_host(const struct http_connections *connections, const char *host) {
@@ -64,7 +49,7 @@ struct http_connection *http_connections_add(struct http_connections *connection
     struct http_connection *connection = MEMORY_NEW(struct http_connection);
     connection->mhd = mhd;
     connection->deadline_us = now_us + HTTP_FIRST_REQUEST_US;
-    read_address(mhd, &connection->peer);
+    http_peer_locate(&connection->peer, mhd);
     connection->known_host = knows_host(connections, connection->peer.host);
     if (connections->tls->source)
         attach_tls(connections, connection);

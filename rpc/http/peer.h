@@ -16,4 +16,9 @@ struct http_peer {
     const char *problem; /* static: why the certificate that it showed is not taken; else NULL */
 };
 
+struct MHD_Connection;
+
+/* Sets the host and the port. */
+void http_peer_locate(struct http_peer *peer, struct MHD_Connection *mhd);
+
 #endif

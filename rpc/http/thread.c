@@ -207,23 +207,15 @@ static void *run(void *ctx) {
 
 /* ---- start and stop ---- */
 
-/* It insists on a certificate of its own, which each connection replaces (tls.h). Its bound on
- * connections is above ours, since those that were cut count until it has noticed. */
+/* Its bound on connections is above ours, since those that were cut count until it has noticed. */
 static struct MHD_Daemon *start_daemon(struct http_thread *thread) {
-    const struct tls_files *files = thread->tls.files;
-    struct MHD_OptionItem plaintext[] = {{MHD_OPTION_END}};
-    struct MHD_OptionItem tls[] = {
-        {MHD_OPTION_HTTPS_MEM_CERT, 0, files ? files->chain.data : NULL},
-        {MHD_OPTION_HTTPS_MEM_KEY, 0, files ? files->key.data : NULL},
-        {MHD_OPTION_HTTPS_PRIORITIES, 0, HTTP_TLS_PRIORITIES},
-        {MHD_OPTION_END},
-    };
-    unsigned flags = HTTP_DAEMON_FLAGS | MHD_ALLOW_SUSPEND_RESUME;
-    return MHD_start_daemon(flags | (files ? MHD_USE_TLS : 0), 0, NULL, NULL, request_advanced,
-                            thread, MHD_OPTION_NOTIFY_CONNECTION, connection_changed, thread,
+    struct http_tls_options tls = http_tls_options(&thread->tls);
+    unsigned flags = HTTP_DAEMON_FLAGS | MHD_ALLOW_SUSPEND_RESUME | tls.flags;
+    return MHD_start_daemon(flags, 0, NULL, NULL, request_advanced, thread,
+                            MHD_OPTION_NOTIFY_CONNECTION, connection_changed, thread,
                             MHD_OPTION_CONNECTION_LIMIT, 2 * HTTP_CONNECTIONS_MAX,
                             MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_CONNECTION_BYTES,
-                            MHD_OPTION_ARRAY, files ? tls : plaintext, MHD_OPTION_END);
+                            MHD_OPTION_ARRAY, tls.items, MHD_OPTION_END);
 }
 
 static enum status open_port(struct http_thread *thread, const char *listen, struct buf *error) {

@@ -55,6 +55,16 @@ void http_tls_done(struct http_tls *tls) {
     tls_files_unref(tls->files);
 }
 
+struct http_tls_options http_tls_options(const struct http_tls *tls) {
+    if (!tls->files) return (struct http_tls_options){.items = {{MHD_OPTION_END}}};
+    return (struct http_tls_options){
+        .flags = MHD_USE_TLS,
+        .items = {{MHD_OPTION_HTTPS_MEM_CERT, 0, tls->files->chain.data},
+                  {MHD_OPTION_HTTPS_MEM_KEY, 0, tls->files->key.data},
+                  {MHD_OPTION_HTTPS_PRIORITIES, 0, HTTP_TLS_PRIORITIES},
+                  {MHD_OPTION_END}}};
+}
+
 static void follow_reload(struct http_tls *tls) {
     struct tls_files *before = tls->files;
     tls->files = rpc_tls_files(tls->source);

@@ -6,6 +6,7 @@
 #define FLOTILLA_RPC_HTTP_TLS_H
 
 #include <gnutls/gnutls.h>
+#include <microhttpd.h>
 
 #include "rpc/http/peer.h"
 #include "rpc/security/tls/tls_files.h"
@@ -25,6 +26,15 @@ struct http_tls {
 enum status http_tls_init(struct http_tls *tls, struct rpc_tls *source,
                           struct buf *error) MUST_CHECK;
 void http_tls_done(struct http_tls *tls);
+
+/* What libmicrohttpd needs to start. It insists on a certificate of its own, which each connection
+ * replaces. */
+struct http_tls_options {
+    unsigned flags;
+    struct MHD_OptionItem items[4]; /* for MHD_OPTION_ARRAY */
+};
+
+struct http_tls_options http_tls_options(const struct http_tls *tls);
 
 /* Before the handshake. The result is to be released after the session's end. */
 struct http_tls_credentials *http_tls_attach(struct http_tls *tls, gnutls_session_t session);

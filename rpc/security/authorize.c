@@ -147,6 +147,7 @@ void rpc_audit(struct rpc_authorizer *authorizer, struct grpc_call *call,
     char *address = call ? grpc_call_get_peer(call) : NULL;
     struct audit_event whole = *event;
     if (call) whole.address = address;
+    if (credentials->proxied_address[0]) whole.address = credentials->proxied_address;
     if (!whole.principal)
         whole.principal = principal_format(rpc_credentials_principal(credentials), text);
     if (!whole.action) whole.action = path;

@@ -26,14 +26,14 @@ AS_USER = ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups",
 class Database:
     """One Patroni with its PostgreSQL."""
 
-    def __init__(self, name, directory, store):
+    def __init__(self, name, directory, store, credentials):
         self.data = directory / name
         self.port = cluster.free_port()
         address, api = f"127.0.0.1:{self.port}", f"127.0.0.1:{cluster.free_port()}"
         config = directory / f"{name}.yml"
         config.write_text(json.dumps({
             "scope": "ledger", "name": name, "watchdog": {"mode": "off"},
-            "etcd3": {"hosts": store.json_endpoints, "use_proxies": True},
+            "etcd3": {"hosts": store.json_endpoints, "use_proxies": True, **credentials},
             "restapi": {"listen": api, "connect_address": api},
             "bootstrap": {"dcs": {"ttl": TTL_S, "loop_wait": 1, "retry_timeout": 9},
                           "initdb": ["no-sync", {"auth": "trust"}]},
@@ -86,14 +86,38 @@ class Database:
 
 
 def leader(store):
-    return subprocess.check_output(["etcdctl", "--endpoints", store.endpoints[0], "get",
-                                    "/service/ledger/leader", "--print-value-only"]).strip()
+    options = ["--endpoints", store.endpoints[0]]
+    if store.flotilla:
+        certs = store.flotilla.certs("root")
+        options += ["--cacert", f"{certs}/ca.crt", "--cert", f"{certs}/tls.crt",
+                    "--key", f"{certs}/tls.key"]
+    return subprocess.check_output(["etcdctl", *options, "get", "/service/ledger/leader",
+                                    "--print-value-only"]).strip()
+
+
+def enrol(nodes, directory):
+    """Patroni's settings for a user who may touch only /service/: with a password, and with a
+    certificate."""
+    password = directory / "password"
+    password.touch(0o600)
+    password.write_text("correct horse")
+    nodes.admin("role", "add", "patroni")
+    nodes.admin("role", "grant", "patroni", "read,write", "/service/")
+    nodes.admin("user", "add", "patroni")
+    nodes.admin("user", "grant", "patroni", "patroni")
+    nodes.admin("user", "password", "patroni", "--new-password-file", password)
+    for file in pathlib.Path(nodes.issue("patroni", "user:patroni")).iterdir():
+        (directory / file.name).write_bytes(file.read_bytes())
+    https = {"protocol": "https", "cacert": f"{directory}/ca.crt"}
+    return ({**https, "username": "patroni", "password": "correct horse"},
+            {**https, "cert": f"{directory}/tls.crt", "key": f"{directory}/tls.key"})
 
 
 def fail_over(store, directory, stack):
-    first = stack.enter_context(Database("first", directory, store).running())
+    credentials = enrol(store.flotilla, directory) if store.flotilla else ({}, {})
+    first = stack.enter_context(Database("first", directory, store, credentials[0]).running())
     first.wait_rounds_as_leader(1)
-    second = stack.enter_context(Database("second", directory, store).running())
+    second = stack.enter_context(Database("second", directory, store, credentials[1]).running())
     assert first.query("CREATE TABLE t (n int); INSERT INTO t VALUES (1) RETURNING n") == [1]
     second.wait_answer("SELECT n FROM t", [1])
 
@@ -119,7 +143,7 @@ def main():
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # or PostgreSQL would outlive us
     with contextlib.ExitStack() as stack:
         store = stack.enter_context(
-            etcd_stores.start(["/service/ledger/leader", "/service/ledger/members/"]))
+            etcd_stores.start(["/service/ledger/leader", "/service/ledger/members/"], secure=True))
         directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="flotilla-patroni-"))
         if AS_USER:
             shutil.chown(directory, "postgres")

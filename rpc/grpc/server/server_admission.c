@@ -10,6 +10,7 @@
 #include "base/resources/reached.h"
 #include "rpc/grpc/server/server_internal.h"
 #include "rpc/link/other_protocol.h"
+#include "rpc/security/proxy.h"
 #include "rpc/security/tls/tls.h"
 
 struct rpc_authorizer *rpc_server_authorizer(struct rpc_server *server) {
@@ -95,6 +96,7 @@ static enum rpc_code check_caller(struct rpc_server *server, struct rpc_accept *
         return RPC_OK;
     }
     if (session) credentials->certificate = session->certificate;
+    if (server->config.dialect) rpc_proxy_read(&accept->metadata, credentials);
     enum rpc_code code = read_token(server, accept, error);
     if (code != RPC_OK) return code;
     code =

@@ -241,7 +241,8 @@ bool rpc_call_is_cut_off(const struct rpc_call *call) {
 void rpc_call_address(const struct rpc_call *call, struct buf *out) {
     if (!call->call) return;
     char *peer = grpc_call_get_peer(call->call);
-    buf_append(out, slice_from_text(peer));
+    const char *proxied = call->credentials.proxied_address;
+    buf_append(out, slice_from_text(proxied[0] ? proxied : peer));
     gpr_free(peer);
 }
 

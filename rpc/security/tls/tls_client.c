@@ -82,9 +82,11 @@ static void destruct(void *ctx) {
     memory_free(client);
 }
 
-static void set_certificates(grpc_tls_credentials_options *options, const struct tls_files *files) {
+static void set_certificates(grpc_tls_credentials_options *options,
+                             const struct tls_client *client) {
+    const struct tls_files *files = client->files;
     grpc_tls_identity_pairs *pairs = NULL;
-    if (files->chain.len > 0) {
+    if (rpc_tls_certificate(client->tls)) {
         pairs = grpc_tls_identity_pairs_create();
         grpc_tls_identity_pairs_add_pair(pairs, (const char *)files->key.data,
                                          (const char *)files->chain.data);
@@ -105,7 +107,7 @@ struct tls_client *tls_client_new(struct rpc_tls *tls, const char *method) {
     client->kinds = kinds_that_serve(method);
     atomic_init(&client->server_expiry_s, INT64_MAX);
     grpc_tls_credentials_options *options = grpc_tls_credentials_options_create();
-    set_certificates(options, client->files);
+    set_certificates(options, client);
     grpc_tls_certificate_verifier *verifier =
         grpc_tls_certificate_verifier_external_create(&client->verifier);
     grpc_tls_credentials_options_set_certificate_verifier(options, verifier);

@@ -5,9 +5,14 @@ import base64
 import http.client
 import json
 import os
+import pathlib
+import socket
 import unittest
 
 import cluster
+import http_port
+
+CONNECTIONS_MAX = 128
 
 
 def b64(data):
@@ -15,8 +20,12 @@ def b64(data):
 
 
 def listen_options(port):
-    return ["--etcd-listen", f"127.0.0.1:{cluster.free_port()}",
-            "--etcd-http-listen", f"127.0.0.1:{port}"]
+    return ["--etcd-listen", "127.0.0.1:0", "--etcd-http-listen", f"127.0.0.1:{port}"]
+
+
+def post(connection, path, headers=None, **request):
+    connection.request("POST", f"/v3/{path}", json.dumps(request), headers or {})
+    return connection.getresponse()
 
 
 class Json(unittest.TestCase):
@@ -35,16 +44,13 @@ class Json(unittest.TestCase):
         return connection
 
     def post(self, path, status=200, headers=None, **request):
-        self.connection.request("POST", f"/v3/{path}", json.dumps(request), headers or {})
-        response = self.connection.getresponse()
+        response = post(self.connection, path, headers, **request)
         answer = json.load(response)
         self.assertEqual(response.status, status, answer)
         return answer
 
     def watch(self, key):
-        connection = self.connect()
-        connection.request("POST", "/v3/watch", json.dumps({"create_request": {"key": key}}))
-        response = connection.getresponse()
+        response = post(self.connect(), "watch", create_request={"key": key})
         self.assertTrue(json.loads(response.readline())["result"]["created"])
         return response
 
@@ -72,23 +78,110 @@ class Json(unittest.TestCase):
     def test_discovery_leads_to_this_port(self):
         self.connection.request("GET", "/version")
         self.assertRegex(json.load(self.connection.getresponse())["etcdcluster"], r"^3\.\d+\.\d+$")
-        self.assertEqual(self.post("cluster/member/list")["members"][0]["clientURLs"],
-                         [f"http://127.0.0.1:{self.port}"])
+        member, = self.post("cluster/member/list")["members"]
+        self.assertEqual(member["clientURLs"], [f"http://127.0.0.1:{self.port}"])
+        self.assertEqual(member["ID"], self.post("maintenance/status")["leader"])
 
     def test_the_server_stops_while_a_watch_is_open(self):
         self.watch(b64(b"quiet"))
         self.assertEqual(self.c.router.stop(), 0)
         self.c.router.start()
 
-    def test_it_needs_a_plaintext_grpc_port(self):
-        self.c.cert("create-ca")
-        both = listen_options(cluster.free_port())
-        for options in (both[2:],
-                        [*both, "--insecure=false", "--certs-dir", self.c.issue("r", "router")]):
-            code, _, err = cluster.run(["router", "--listen", f"127.0.0.1:{cluster.free_port()}",
-                                        "--placement", self.c.placement_address, *options])
-            self.assertNotEqual(code, 0)
-            self.assertIn("--etcd-http-listen", err)
+    def test_it_needs_the_grpc_port(self):
+        code, _, err = cluster.run(["router", "--listen", "127.0.0.1:0", "--insecure",
+                                    "--placement", self.c.placement_address,
+                                    *listen_options(cluster.free_port())[2:]])
+        self.assertNotEqual(code, 0)
+        self.assertIn("--etcd-http-listen needs --etcd-listen", err)
+
+
+class Users(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.port = cluster.free_port()
+        cls.c = cls.enterClassContext(cluster.Cluster(nodes=1, ranges=1, secure=True))
+        cls.audit = pathlib.Path(cls.c.path("audit"))
+        password = pathlib.Path(cls.c.path("password"))
+        password.touch(0o600)
+        password.write_text("correct horse")
+        cls.c.admin("role", "add", "app")
+        cls.c.admin("role", "grant", "app", "read,write", "app/")
+        for user in ("ada", "bob", "eve"):
+            cls.c.admin("user", "add", user)
+            cls.c.admin("user", "grant", user, "app")
+        cls.c.admin("user", "password", "ada", "--new-password-file", password)
+        cls.c.router.stop()
+        cls.c.router.arguments += [*listen_options(cls.port), "--audit-log", cls.audit]
+        cls.c.router.start()
+
+    def connect(self, certs=None, source="127.0.0.1"):
+        context = http_port.tls_context(certs or http_port.trusting(self.c, "anonymous"))
+        connection = http.client.HTTPSConnection("127.0.0.1", self.port, timeout=30,
+                                                 context=context, source_address=(source, 0))
+        self.addCleanup(connection.close)
+        return connection
+
+    def put(self, connection, key, value=b"", token=None):
+        """The error, if there is one."""
+        headers = {"Authorization": token} if token else {}
+        answer = post(connection, "kv/put", headers, key=b64(key), value=b64(value))
+        return json.load(answer).get("error")
+
+    def log_in(self, connection, password="correct horse"):
+        return json.load(post(connection, "auth/authenticate", name="ada", password=password))
+
+    def test_a_stranger_finds_the_port_but_gets_nothing_from_the_servers_certificate(self):
+        guest = self.connect()
+        member, = json.load(post(guest, "cluster/member/list"))["members"]
+        self.assertEqual(member["clientURLs"], [f"https://127.0.0.1:{self.port}"])
+        for value in (b"", bytes(1 << 20)):
+            self.assertEqual(self.put(guest, b"app/a", value), "etcdserver: user name is empty")
+        for token in ("forged", "caf\xe9", "x" * 5000):
+            self.assertEqual(self.put(guest, b"app/a", token=token),
+                             "etcdserver: invalid auth token")
+
+    def test_a_token_has_its_users_permissions_for_one_request(self):
+        token = self.log_in(self.connect())["token"]
+        ada = self.connect()
+        self.assertIsNone(self.put(ada, b"app/a", os.urandom(1 << 20), token))
+        self.assertEqual(self.put(ada, b"other", token=token), "etcdserver: permission denied")
+        self.assertEqual(self.put(ada, b"app/a"), "etcdserver: user name is empty")
+
+    def test_a_certificate_names_the_user_until_it_is_revoked(self):
+        certs = self.c.issue("bob", "user:bob")
+        bob = self.connect(certs)
+        watch = post(self.connect(certs), "watch", create_request={"key": b64(b"app/b")})
+        self.assertTrue(json.loads(watch.readline())["result"]["created"])
+        self.assertIsNone(self.put(bob, b"app/b"))
+        self.assertIn("events", json.loads(watch.readline())["result"])
+        self.assertEqual(self.put(bob, b"other"), "etcdserver: permission denied")
+        self.c.cert("revoke", certs)
+        crl = pathlib.Path(self.c.path("ca"), "ca.crl").read_bytes()
+        pathlib.Path(self.c.certs("router"), "ca.crl").write_bytes(crl)
+        self.assertIn("revoked", cluster.wait_until("bob is refused",
+                                                    lambda: self.put(bob, b"app/c")))
+        self.assertIn("error", json.loads(watch.readline()))
+
+    def test_a_certificate_of_another_authority_is_refused(self):
+        self.c.cert("create-ca", ca="foreign")
+        self.c.issue("eve", "user:eve", ca="foreign")
+        eve = self.connect(http_port.trusting(self.c, "eve"))
+        self.assertIn("not from a trusted authority", self.put(eve, b"app/e"))
+
+    def test_wrong_passwords_are_held_against_their_own_host(self):
+        guesser = self.connect(source="127.0.0.9")
+        cluster.wait_until("the guesser is throttled", lambda: "authentication failed"
+                           not in self.log_in(guesser, "guess")["error"])
+        self.assertIn("token", self.log_in(self.connect()))
+        cluster.wait_until("the audit log names it", lambda: "127.0.0.9" in self.audit.read_text())
+
+    def test_strangers_cannot_fill_the_port(self):
+        early = self.connect(self.c.certs("root"))
+        self.assertIsNone(self.put(early, b"a"))
+        for _ in range(CONNECTIONS_MAX + 8):
+            self.enterContext(socket.create_connection(("127.0.0.1", self.port), 30))
+        self.assertIsNone(self.put(self.connect(self.c.certs("root")), b"a"))
+        self.assertIsNone(self.put(early, b"a"))
 
 
 if __name__ == "__main__":
