@@ -2,7 +2,10 @@
 import { asFailure, Code, encode, Failure, type Link, type Stream } from "./link";
 import { KEY_VALUE, type PipeCall, type PipeReply, type PipeResponse } from "./wire";
 
-const BATCH_BYTES = 1 << 20;
+// The server ends the stream at a message with over 65,536 list elements, or four times as many
+// fields. Each takes at least two bytes, so a batch of this size is safe. A larger call goes alone.
+const BATCH_BYTES = 128 << 10;
+const PARTS_MAX = 10_000; // keys or steps of one call
 /** For the server's own answer at the deadline, which says more than silence. */
 export const GRACE_MS = 500;
 const CHANGED_NOTHING = [Code.RESOURCE_EXHAUSTED, Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED];
@@ -15,6 +18,15 @@ interface Waiter {
 
 export function failureOf({ code, text, retryAfterUs }: PipeReply): Failure {
   return new Failure(code, text, !CHANGED_NOTHING.includes(code), Number(retryAfterUs) / 1000);
+}
+
+function encodeCall(call: PipeCall): Buffer {
+  const { batchGet, write } = call;
+  const steps = (write?.guards?.length ?? 0) + (write?.operations?.length ?? 0);
+  if ((batchGet?.keys?.length ?? steps) > PARTS_MAX) {
+    throw new Failure(Code.INVALID_ARGUMENT, "the request has over 10,000 keys or steps; split it");
+  }
+  return encode(KEY_VALUE.Pipe, { calls: [call] });
 }
 
 /** It holds a call only while its caller waits, so the callers bound its queue. */
@@ -34,7 +46,7 @@ export class Pipe {
   call(call: PipeCall, timeoutMs: number): Promise<PipeReply> {
     const id = call.id = ++this.lastId;
     call.timeoutUs = timeoutMs * 1000;
-    this.unsent.set(id, encode(KEY_VALUE.Pipe, { calls: [call] }));
+    this.unsent.set(id, encodeCall(call));
     if (!this.sending) setImmediate(() => this.send());
     this.sending = true;
     return new Promise((resolve, reject) => {
@@ -63,10 +75,10 @@ export class Pipe {
     const batch: Buffer[] = [];
     let bytes = 0;
     for (const [id, message] of this.unsent) {
+      if (bytes > 0 && bytes + message.length > BATCH_BYTES) break;
       this.unsent.delete(id);
       batch.push(message);
       bytes += message.length;
-      if (bytes >= BATCH_BYTES) break;
     }
     this.sending = bytes > 0;
     if (this.sending) this.stream.send(Buffer.concat(batch), () => this.send());

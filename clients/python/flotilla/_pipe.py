@@ -6,7 +6,10 @@ import itertools
 from ._link import CODES, Code, Failure, Link, Stream, check_size
 from .v1 import kv_pb2 as kv
 
-BATCH_BYTES = 1 << 20
+# The server ends the stream at a message with over 65,536 list elements, or four times as many
+# fields. Each takes at least two bytes, so a batch of this size is safe. A larger call goes alone.
+BATCH_BYTES = 128 << 10
+PARTS_MAX = 10_000  # keys or steps of one call
 GRACE_S = 0.5  # for the server's own answer at the deadline, which says more than silence
 CHANGED_NOTHING = (Code.RESOURCE_EXHAUSTED, Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED)
 
@@ -16,6 +19,15 @@ def check_reply(reply: kv.PipeReply) -> kv.PipeReply:
         return reply
     code = CODES.get(reply.code, Code.UNKNOWN)
     raise Failure(code, reply.text, code not in CHANGED_NOTHING, reply.retry_after_us / 1e6)
+
+
+def encode_call(call: kv.PipeCall) -> bytes:
+    message = kv.PipeRequest(calls=(call,)).SerializeToString()
+    if len(message) <= BATCH_BYTES:
+        return message
+    if len(call.batch_get.keys) + len(call.write.guards) + len(call.write.operations) > PARTS_MAX:
+        raise Failure(Code.INVALID_ARGUMENT, "the request has over 10,000 keys or steps; split it")
+    return check_size(message)
 
 
 class Pipe:
@@ -35,7 +47,7 @@ class Pipe:
     async def call(self, call: kv.PipeCall, timeout_s: float) -> kv.PipeReply:
         call.id = number = next(self._ids)
         call.timeout_us = int(timeout_s * 1e6) + 1
-        self._unsent[number] = check_size(kv.PipeRequest(calls=(call,)).SerializeToString())
+        self._unsent[number] = encode_call(call)
         self._waiting[number] = reply = self._loop.create_future()
         self._has_unsent.set()
         timer = self._loop.call_later(timeout_s + GRACE_S, self._time_out, number)
@@ -67,9 +79,9 @@ class Pipe:
     def _take_batch(self) -> bytes:
         batch = bytearray()
         for number in list(self._unsent):
-            batch += self._unsent.pop(number)
-            if len(batch) >= BATCH_BYTES:
+            if batch and len(batch) + len(self._unsent[number]) > BATCH_BYTES:
                 break
+            batch += self._unsent.pop(number)
         return bytes(batch)
 
     async def _send(self) -> None:

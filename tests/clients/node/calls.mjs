@@ -151,3 +151,17 @@ withClient("a renewed lease outlives a longer one", async (db, key) => {
   await kept.revoke();
   assert.deepEqual(await db.scan(key).toArray(), []);
 });
+
+withClient("large calls spare the shared stream", async (db, key) => {
+  const many = (count, each) => Array(count).fill(each);
+  await db.put(key, "1");
+  const [, ...reads] = await Promise.all(
+    [db.put(key, "2"), ...range(14).map(() => db.getMany(many(10_000, "k")))]);
+  assert.deepEqual(reads, many(14, many(10_000, undefined)));
+  const results = await Promise.allSettled([
+    db.write(many(70_000, put("k", ""))), db.write(many(70_000, ifAbsent("k"))),
+    db.getMany(many(70_000, "k")), db.getMany(many(40_000, "")), db.getMany(many(40_000, "")),
+    db.put(key, "3"),
+  ]);
+  assert.deepEqual(results.map(({ reason }) => reason?.name), [...many(5, "Invalid"), undefined]);
+});

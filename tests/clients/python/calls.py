@@ -183,6 +183,17 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
             self.assertGreater(await kept.time_to_live(), 0)
         self.assertIsNone(await self.db.get(self.key + "kept"))
 
+    async def test_large_calls_spare_the_shared_stream(self):
+        await self.db.put(self.key, "1")
+        *reads, _ = await asyncio.gather(*(self.db.get_many(["k"] * 10_000) for _ in range(14)),
+                                         self.db.put(self.key, "2"))
+        self.assertEqual(reads, [[None] * 10_000] * 14)
+        results = await asyncio.gather(
+            self.db.write(*[put("k", "")] * 70_000), self.db.write(*[if_absent("k")] * 70_000),
+            self.db.get_many(["k"] * 70_000), self.db.get_many([""] * 40_000),
+            self.db.get_many([""] * 40_000), self.db.put(self.key, "3"), return_exceptions=True)
+        self.assertEqual(list(map(type, results)), [flotilla.Invalid] * 5 + [flotilla.Written])
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)
