@@ -4,9 +4,12 @@
 #     secrets.sh DIRECTORY [NODES [NAMESPACE]]
 #
 # Creates the CA and the certificates that DIRECTORY lacks. The CA's key goes into no secret.
+# NODES defaults to the number that was last given for DIRECTORY, or else to 3.
 set -euo pipefail
 directory=${1:?give a directory for the CA and the certificates}
-nodes=${2:-3}
+nodes=3
+[[ ! -f $directory/nodes ]] || nodes=$(<"$directory/nodes")
+nodes=${2:-$nodes}
 namespace=${3:-flotilla}
 
 issue() { # directory, arguments of `flotilla cert`...
@@ -37,6 +40,7 @@ if [[ ! $nodes =~ ^[1-9][0-9]*$ ]]; then
 fi
 mkdir -p "$directory"
 cd "$directory"
+echo "$nodes" >nodes
 [[ -f ca/ca.crt ]] || flotilla cert create-ca --ca-dir ca >&2
 issue root create-client root
 issue placement create-node placement --hosts "localhost,placement.$namespace.svc"

@@ -2,10 +2,10 @@
 # Runs the named tests, or all, on the image that `./dev image --test` has unpacked. Each has its
 # own namespaces, so it reaches no network, and leaves no mount, process or file but its logs.
 #
-#     tests/image/run.sh [compose] [kubernetes] [api_server]
+#     tests/image/run.sh [compose] [kubernetes] [api_server] [secrets]
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-[[ $# -gt 0 ]] || set -- compose kubernetes api_server
+[[ $# -gt 0 ]] || set -- compose kubernetes api_server secrets
 
 for name in "$@"; do
     logs=$PWD/build/logs/image/$name
