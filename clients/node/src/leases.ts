@@ -118,7 +118,7 @@ export interface Lock {
   readonly token: bigint;
   /** Refuses a write once the lock is lost. */
   readonly guard: Step;
-  /** Whether its lease is alive. */
+  /** Whether its lease is alive, and its watch has seen no change of the key. */
   readonly held: boolean;
 }
 
@@ -129,12 +129,15 @@ async function tryLock(session: Session, lease: Lease, key: Buffer, value: Data)
   return answer.refusal === "REFUSAL_GUARD" ? 0n : written(request.write, answer).version;
 }
 
+function watchKey(session: Session, key: Buffer, after: bigint): Promise<Watch> {
+  return Watch.begin(session, { start: key, end: Buffer.concat([key, Buffer.of(0)]) }, { after });
+}
+
 async function awaitRelease(session: Session, key: Buffer, waitMs: number): Promise<void> {
   const get = { key, mode: "READ_MODE_SNAPSHOT" } as const;
   const holder = promised((await session.piped({ get }, session.reading())).get);
   if (!holder.found) return;
-  const span = { start: key, end: Buffer.concat([key, Buffer.of(0)]) };
-  const events = await Watch.begin(session, span, { after: BigInt(holder.asOf) });
+  const events = await watchKey(session, key, BigInt(holder.asOf));
   const timer = setTimeout(() => events.close(), timerMs(waitMs));
   try {
     for await (const event of events) if (event.deleted) return;
@@ -164,6 +167,22 @@ async function acquire(
   }
 }
 
+async function runHolding<T>(
+  session: Session, lease: Lease, key: Buffer, token: bigint, body: (lock: Lock) => T | Promise<T>,
+): Promise<T> {
+  const events = await watchKey(session, key, token);
+  let lost = false;
+  const lose = (): boolean => (lost = true);
+  // Without its watch, a holder cannot tell whether it still has the key.
+  void events[Symbol.asyncIterator]().next().then(lose, lose).finally(() => events.close());
+  const guard = ifVersion(key, token);
+  try {
+    return await body({ token, guard, get held() { return !lost && lease.alive; } });
+  } finally {
+    events.close();
+  }
+}
+
 export async function withLock<T>(
   session: Session, key: Buffer, body: (lock: Lock) => T | Promise<T>,
   { value, ttlMs, waitMs }: { value: Data; ttlMs: number; waitMs: number },
@@ -172,8 +191,7 @@ export async function withLock<T>(
     const lease = await Lease.grant(session, ttlMs, true);
     try {
       const token = await acquire(session, lease, key, value, deadline);
-      const lock = { token, guard: ifVersion(key, token), get held() { return lease.alive; } };
-      if (token > 0n) return await body(lock);
+      if (token > 0n) return await runHolding(session, lease, key, token, body);
     } finally {
       // An error from here would pass for the outcome of the body's last write.
       await lease.revoke(Math.min(ttlMs, session.timeoutMs)).catch((error: Error) => {

@@ -120,7 +120,7 @@ class Lock:
 
     @property
     def held(self) -> bool:
-        """Whether its lease is alive."""
+        """Whether its lease is alive, and its watch has seen no change of the key."""
         return self._twin.held
 
     @property

@@ -126,11 +126,13 @@ class AsyncLock:
         self._session, self._key, self._value = session, key, value
         self._ttl, self._wait = ttl, math.inf if wait is None else wait
         self._lease: AsyncLease | None = None
+        self._watcher: asyncio.Task[None] | None = None  # it runs until the key changes
 
     @property
     def held(self) -> bool:
-        """Whether its lease is alive."""
-        return self.token > 0 and self._lease is not None and self._lease.alive
+        """Whether its lease is alive, and its watch has seen no change of the key."""
+        lease, watcher = self._lease, self._watcher  # the blocking form asks from another thread
+        return bool(lease and lease.alive and watcher and not watcher.done())
 
     @property
     def guard(self) -> kv.Guard:
@@ -150,6 +152,7 @@ class AsyncLock:
                     lease = await AsyncLease(self._session, self._ttl)._grant(keep_alive=True)
                     self._lease, self.token = lease, 0
                     self.token = await self._acquire(lease, deadline)
+                    self._watcher = self._session.spawn(self._await_loss())
                     return self
         except BaseException:
             await self.__aexit__()
@@ -157,6 +160,9 @@ class AsyncLock:
 
     async def __aexit__(self, *_: object) -> None:
         lease, self._lease, self._entered = self._lease, None, False
+        if self._watcher:
+            self._watcher.cancel()
+        self._watcher = None
         if lease:
             await lease.__aexit__()
 
@@ -189,9 +195,19 @@ class AsyncLock:
         holder = (await self._session.piped(call, self._session.reading(None))).get
         if not holder.found:
             return
-        request = kv.WatchRequest(intervals=[kv.Interval(start=self._key, end=self._key + b"\0")],
-                                  after=holder.as_of)
-        async with AsyncWatch(self._session, request) as events:
+        async with self._watch(holder.as_of) as events:
             async for event in events:
                 if event.deleted:
                     return
+
+    async def _await_loss(self) -> None:
+        """Without its watch, a holder cannot tell whether it still has the key."""
+        try:
+            async with self._watch(self.token) as events:
+                await anext(events)
+        except Error as error:
+            log.warning("the lock %r counts as lost: %s", self._key, error)
+
+    def _watch(self, after: int) -> AsyncWatch:
+        interval = kv.Interval(start=self._key, end=self._key + b"\0")
+        return AsyncWatch(self._session, kv.WatchRequest(intervals=[interval], after=after))

@@ -1,6 +1,7 @@
 // What is particular to the Node client. bindings_test.py provides the cluster.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import {
   add, Client, ifAbsent, ifEquals, ifExists, ifUnchanged, ifVersion, insert, Invalid, put, Refused,
@@ -164,4 +165,17 @@ withClient("large calls spare the shared stream", async (db, key) => {
     db.put(key, "3"),
   ]);
   assert.deepEqual(results.map(({ reason }) => reason?.name), [...many(5, "Invalid"), undefined]);
+});
+
+withClient("a lock is lost with its key", async (db, key) => {
+  for (const takeAway of [() => db.delete(key), () => db.put(key, "stolen")]) {
+    await db.lock(key, async (lock) => {
+      await db.put(`${key}neighbour`, "");
+      await sleep(200);
+      assert.equal(lock.held, true);
+      await takeAway();
+      for (const end = Date.now() + 10_000; lock.held && Date.now() < end;) await sleep(10);
+      assert.equal(lock.held, false);
+    });
+  }
 });

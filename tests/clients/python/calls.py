@@ -194,6 +194,17 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
             self.db.get_many([""] * 40_000), self.db.put(self.key, "3"), return_exceptions=True)
         self.assertEqual(list(map(type, results)), [flotilla.Invalid] * 5 + [flotilla.Written])
 
+    async def test_a_lock_is_lost_with_its_key(self):
+        for take_away in self.db.delete, lambda key: self.db.put(key, "stolen"):
+            async with self.db.lock(self.key) as lock:
+                await self.db.put(self.key + "neighbour", "")
+                await asyncio.sleep(0.2)
+                self.assertTrue(lock.held)
+                await take_away(self.key)
+                async with asyncio.timeout(10):
+                    while lock.held:
+                        await asyncio.sleep(0.01)
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)
