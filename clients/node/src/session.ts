@@ -14,6 +14,7 @@ const ATTEMPT_MS_MIN = 50; // a shorter retry would only replace the real error 
 /** The time of one call, and whether one of its attempts may have written. */
 export class Attempts {
   inDoubt = false;
+  unimplementedAt?: Set<string>; // addresses
   private failures = 0;
   private share: number;
   private readonly deadline: number;
@@ -79,6 +80,14 @@ export class Session {
     if (this.address() === address) this.servers.push(...this.servers.splice(0, 1));
   }
 
+  /** A method that one server lacks is a final failure only when all servers lack it. */
+  judge(failure: Failure, address: string, attempts: Attempts): Failure {
+    if (failure.code !== Code.UNIMPLEMENTED) return failure;
+    const lacking = (attempts.unimplementedAt ??= new Set()).add(address);
+    if (this.servers.every((server) => lacking.has(server.address))) return failure;
+    return new Failure(Code.UNAVAILABLE, failure.message);
+  }
+
   async retry<T>(
     attempts: Attempts, attempt: (link: Link, server: Server) => Promise<T>,
   ): Promise<T> {
@@ -87,7 +96,7 @@ export class Session {
       try {
         return await attempt(await this.link(attempts), server);
       } catch (error) {
-        const failure = asFailure(error);
+        const failure = this.judge(asFailure(error), server.address, attempts);
         attempts.note(failure);
         if (failure.isFinal) throw attempts.error(failure);
         if (failure.pauseMs === 0) this.passOver(server.address);

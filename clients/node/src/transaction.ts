@@ -108,7 +108,7 @@ export class Attempt {
       if (outcome.state === "OPEN" && answer.read?.code) throw failureOf(answer.read);
       if (outcome.state === "OPEN" || outcome.state === "COMMITTED") return answer;
     } catch (error) {
-      const failure = asFailure(error);
+      const failure = session.judge(asFailure(error), address, attempts);
       attempts.note(failure);
       if (!failure.isFinal && !this.error) session.passOver(address);
       if (step.commit && !this.begin.readOnly) throw unknown(failure.message, this.begin.requestId);

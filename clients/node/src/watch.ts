@@ -78,7 +78,7 @@ export class Watch implements AsyncIterable<Event> {
         const link = this.stream?.link ?? await this.session.link(attempts);
         return await this.read(link, SILENCE_MS_MAX);
       } catch (error) {
-        const failure = asFailure(error);
+        const failure = this.session.judge(asFailure(error), address, attempts);
         if (this.closed) return;
         if (failure.isFinal) throw failure.notDone();
         this.session.passOver(address);

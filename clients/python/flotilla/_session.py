@@ -24,6 +24,7 @@ class Attempts:
         self.deadline = time.monotonic() + timeout_s
         self.writes, self.request_id = writes, request_id
         self.in_doubt = False
+        self.unimplemented_at: tuple[str, ...] = ()  # addresses
         self._share_s = min(ATTEMPT_S, timeout_s / 2)  # a silent server must not take all of it
         self._failures = 0
 
@@ -81,13 +82,24 @@ class Session:
         if self.address() == address:
             self._servers.append(self._servers.pop(0))
 
+    def judge(self, failure: Failure, address: str, attempts: Attempts) -> Failure:
+        """A method that one server lacks is a final failure only when all servers lack it."""
+        if failure.code is not Code.UNIMPLEMENTED:
+            return failure
+        if address not in attempts.unimplemented_at:
+            attempts.unimplemented_at += (address,)
+        if all(server.address in attempts.unimplemented_at for server in self._servers):
+            return failure
+        return Failure(Code.UNAVAILABLE, str(failure))
+
     async def retry(self, attempts: Attempts,
                     attempt: Callable[[Server, Link], Awaitable[T]]) -> T:
         while True:
             server = self._servers[0]
             try:
                 return await attempt(server, await self.link(attempts))
-            except Failure as failure:
+            except Failure as error:
+                failure = self.judge(error, server.address, attempts)
                 attempts.note(failure)
                 if not failure.is_final and not failure.pause_s:
                     self.pass_over(server.address)

@@ -98,7 +98,8 @@ class Attempt:
             if answer.outcome.state in (kv.Outcome.OPEN, kv.Outcome.COMMITTED):
                 check_reply(answer.read)
                 return answer
-        except Failure as failure:
+        except Failure as error:
+            failure = self._session.judge(error, address, self._attempts)
             self._attempts.note(failure)
             if not failure.is_final and not self.error:
                 self._session.pass_over(address)

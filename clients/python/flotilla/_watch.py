@@ -61,9 +61,10 @@ class AsyncWatch:
             try:
                 link = self._stream.link if self._stream else await self._session.link(attempts)
                 await self._read(link, SILENCE_S_MAX)
-            except Failure as failure:
+            except Failure as error:
                 if self._closed:
                     break
+                failure = self._session.judge(error, address, attempts)
                 if failure.is_final:
                     raise failure.not_done() from None
                 self._session.pass_over(address)

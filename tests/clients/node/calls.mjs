@@ -179,3 +179,17 @@ withClient("a lock is lost with its key", async (db, key) => {
     });
   }
 });
+
+withClient("an address without the service is passed over", async (_, key) => {
+  const { PLACEMENT_ADDRESS: wrong, FLOTILLA_ROUTER: right } = process.env;
+  const firstEvent = async (db) =>
+    (await db.watch(key, { after: 1n }))[Symbol.asyncIterator]().next();
+  for (const call of [
+    (db) => db.put(key, ""), (db) => db.lease(1000), firstEvent,
+    (db) => db.transact((txn) => txn.get(key)),
+  ]) {
+    const [served, refused] = [new Client([wrong, right]), new Client([wrong, wrong])];
+    await call(served).finally(() => served.close());
+    await assert.rejects(call(refused).finally(() => refused.close()), Invalid);
+  }
+});

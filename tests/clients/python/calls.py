@@ -3,6 +3,7 @@
 import asyncio
 import concurrent.futures
 import itertools
+import os
 import pickle
 import random
 import unittest
@@ -204,6 +205,20 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
                 async with asyncio.timeout(10):
                     while lock.held:
                         await asyncio.sleep(0.01)
+
+    async def test_an_address_without_the_service_is_passed_over(self):
+        async def first_event(db):
+            async with db.watch(self.key, after=1) as events:
+                return await anext(events)
+
+        wrong, right = os.environ["PLACEMENT_ADDRESS"], os.environ["FLOTILLA_ROUTER"]
+        for call in (lambda db: db.put(self.key, ""), lambda db: db.lease(1), first_event,
+                     lambda db: db.transact(lambda txn: txn.get(self.key))):
+            async with flotilla.AsyncClient([wrong, right]) as db:
+                await call(db)
+            async with flotilla.AsyncClient([wrong, wrong]) as db:
+                with self.assertRaises(flotilla.Invalid):
+                    await call(db)
 
 
 if __name__ == "__main__":

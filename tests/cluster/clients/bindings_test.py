@@ -32,7 +32,7 @@ class Bindings(unittest.TestCase):
         done = subprocess.run(
             command, cwd=self.directory, capture_output=True, text=True, timeout=240, check=False,
             env={**cluster.environment(), "FLOTILLA_ROUTER": self.c.router_address,
-                 "PYTHONPATH": path})
+                 "PYTHONPATH": path, "PLACEMENT_ADDRESS": self.c.placement_address})
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertFalse(quiet and done.stderr, done.stderr)
         return done.stdout
