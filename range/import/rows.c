@@ -3,8 +3,8 @@
  * memtable with a few rows here and there would be compacted with all tables between them.
  *
  * That table is durable before the round's batch records the entry as applied. After a crash in
- * between, the entry is applied again, which leaves the same rows. No earlier entry is: installing
- * a table makes all earlier writes durable. */
+ * between, the entry is applied again, which leaves the same rows. No entry of an earlier round
+ * is: installing a table makes all earlier writes durable. */
 #include "range/import/internal.h"
 
 #include "range/export_message.h"

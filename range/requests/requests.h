@@ -7,6 +7,9 @@
 #include "range/formats/entry.h"
 #include "txn/locks/locks.h"
 
+#define RANGE_RESTORING_TEXT \
+    "the cluster is being restored; it opens when `flotilla restore` has finished"
+
 struct range_item;
 struct range_sleeper;
 
@@ -47,6 +50,7 @@ struct range_pending {
     uint64_t call_id;
     enum range_pending_state state;
     bool has_request_id;   /* a command: asking again settles an unknown outcome */
+    bool settles;          /* a command: it only ends a transaction, and a restore lets it pass */
     bool quorum;           /* READ: a ReadIndex whatever the lease says */
     bool minds_read_locks; /* READ: it exports records, so locks for reading delay it too */
     bool holds_nothing;    /* CLAIM: of a transaction that has no lock for update yet */

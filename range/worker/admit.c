@@ -93,17 +93,33 @@ static bool check_recovered(const struct admission *call) {
     return false;
 }
 
+static bool refuse_as_restoring(const struct admission *call) {
+    range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_UNAVAILABLE,
+                      SLICE_LITERAL(RANGE_RESTORING_TEXT));
+    return false;
+}
+
 /* No client may see a cluster that is half restored. Routers retry until their deadline. */
 static bool check_open(const struct admission *call) {
     if (!range_store_restoring(call->worker->store)) return true;
     enum range_request_kind kind = call->request.kind;
-    if (kind != RANGE_GET && kind != RANGE_SCAN && kind != RANGE_WRITE && kind != RANGE_WATCH &&
-        kind != RANGE_MERGE)
+    if (kind != RANGE_GET && kind != RANGE_SCAN && kind != RANGE_WATCH && kind != RANGE_MERGE)
         return true;
-    range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_UNAVAILABLE,
-                      SLICE_LITERAL("the cluster is being restored; it opens when `flotilla "
-                                    "restore` has finished"));
-    return false;
+    return refuse_as_restoring(call);
+}
+
+/* A restore waits for the locks that were taken before it closed the cluster, so the steps that end
+ * them must pass. A refusal must not be recorded, since it could replace a restored record. */
+static bool only_settles(const struct txn_part *part) {
+    if (!part) return false;
+    if (part->phase == TXN_FINISH) return part->commit_ts > 0 || part->outcome.len == 0;
+    return part->phase == TXN_CHECK || part->phase == TXN_PUSH || part->phase == TXN_RELEASE ||
+           part->phase == TXN_FORGET;
+}
+
+static bool check_open_for(const struct admission *call, const struct txn_command *command) {
+    return !range_store_restoring(call->worker->store) || only_settles(command->part) ||
+           refuse_as_restoring(call);
 }
 
 static bool check_room(const struct admission *call, size_t bytes) {
@@ -239,7 +255,7 @@ static void admit_write(struct admission *call) {
                           "upgrade the others, or wait until placement is heard"));
         return;
     }
-    if (!check_new_formats(call, &command)) return;
+    if (!check_open_for(call, &command) || !check_new_formats(call, &command)) return;
     if (command.part && !check_part(call, command.part)) return;
     if (!check_command(call, &command) || !check_room(call, bytes.len) || !check_time(call)) return;
     if (!range_lock_room_check(call->worker, call->client, call->request.call_id, &command)) return;
@@ -254,6 +270,7 @@ static void admit_write(struct admission *call) {
     pending->arrived_us = call->frame->arrived_us;
     pending->admitted_us = call->worker->now_us;
     pending->has_request_id = command.request_id.len > 0;
+    pending->settles = only_settles(command.part);
     pending->may_ride = command.part && range_ride_suits(command.part);
     range_lock_room_reserve(pending, &command);
     if (call->replica->lock_waits->claims.queues.count > 0)

@@ -42,6 +42,26 @@ Test(range_import, is_refused_by_an_open_cluster) {
     cr_assert_not(is_stored("h"));
 }
 
+Test(range_import, no_write_gets_a_timestamp_after_the_closing) {
+    solo_start();
+    solo.oracle_held = true;
+    const struct range_reply *queued = solo_ask(solo_put("h", "mine"));
+    SOLO_EXPECT(queued, SOLO_WAITS);
+    range_store_set_restore_phase(solo.store, 1);
+    solo_resume();
+    SOLO_EXPECT(queued, RANGE_REPLY_UNAVAILABLE);
+    cr_assert_not(is_stored("h"));
+}
+
+Test(range_import, a_lock_from_before_the_closing_can_end) {
+    solo_start();
+    solo_write(solo_lock("h"));
+    range_store_set_restore_phase(solo.store, 1);
+    SOLO_EXPECT(solo_ask(solo_lock("i")), RANGE_REPLY_UNAVAILABLE);
+    SOLO_EXPECT(solo_ask(solo_put("i", "mine")), RANGE_REPLY_UNAVAILABLE);
+    SOLO_EXPECT(solo_ask(solo_release("h", 0)), RANGE_REPLY_OK);
+}
+
 Test(range_import, is_void_behind_the_seal_also_after_a_restart) {
     start();
     SOLO_EXPECT(solo_ask(import_of(put("h"), true)), RANGE_REPLY_OK);
