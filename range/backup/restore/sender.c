@@ -75,6 +75,24 @@ static void go_on_at(struct call *call, struct slice key) {
     call->due_us = 0;
 }
 
+/* A tracked put costs work by the size of the value that it replaces, which only the range knows.
+ * False: the write has a single row. */
+static bool send_in_halves(const struct call *call) {
+    const struct slice all = slice_from_buf(&call->bytes);
+    struct decoder rows = decoder_make(all);
+    struct range_export_row row;
+    size_t cut = 0;
+    while (cut < all.len / 2 && range_export_row_decode(&rows, &row) && !decoder_finished(&rows))
+        cut = all.len - decoder_left(&rows);
+    if (cut == 0) return false;
+    const struct slice halves[] = {slice_make(all.data, cut),
+                                   slice_make(all.data + cut, all.len - cut)};
+    for (size_t i = 0; i < 2; i++)
+        backup_sender_add(call->sender,
+                          &(struct backup_send){.op = ROUTER_WRITE, .rows = halves[i]});
+    return true;
+}
+
 static void on_served(struct call *call, const struct router_reply *reply) {
     struct backup_sender *sender = call->sender;
     enum txn_result result = call->op == ROUTER_WRITE ? reply->outcome->result : TXN_DONE;
@@ -82,9 +100,9 @@ static void on_served(struct call *call, const struct router_reply *reply) {
         backup_restoring_fail(sender->state, STATUS_EXISTS,
                               "the prefix to restore into is not empty; choose another with "
                               "--into, or replace its keys with --overwrite");
-    else if (result != TXN_DONE)
-        backup_restoring_fail(sender->state, STATUS_INVALID,
-                              "the cluster has refused a write, with result %d", (int)result);
+    else if (result != TXN_DONE && !(result == TXN_REFUSED_WORK && send_in_halves(call)))
+        backup_restoring_fail(sender->state, STATUS_INVALID, "the cluster has refused a write: %s",
+                              txn_result_text(result));
     if (call->op == ROUTER_IMPORT) sender->records_end = max_u64(sender->records_end, reply->as_of);
     if (reply->more)
         go_on_at(call, reply->resume);

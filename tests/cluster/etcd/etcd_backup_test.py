@@ -41,6 +41,19 @@ class EtcdBackup(unittest.TestCase):
             self.ctl("lease", "revoke", lease)
             self.assertNotIn("kvs", self.ctl("get", "leased"))
 
+    def test_a_prefix_replaces_values_that_have_grown(self):
+        target = self.enterContext(tempfile.TemporaryDirectory())
+        keys = [f"job/{number}" for number in range(16)]
+        with self.start() as servers:
+            for key in keys:
+                self.ctl("put", key, "small")
+            self.flotilla(servers, "backup", "run", "--to", target)
+            for key in keys:  # together more than one write may examine
+                self.ctl("put", key, value=b"x" * 1420000)
+            self.flotilla(servers, "restore", "--from", target, "--prefix", "job/", "--overwrite")
+            self.assertEqual([row["value"] for row in self.ctl("get", "--prefix", "job/")["kvs"]],
+                             ["c21hbGw="] * len(keys))
+
 
 if __name__ == "__main__":
     cluster.need_binary()
