@@ -1,11 +1,13 @@
 // A watch that outlives its streams.
 import { Compacted } from "./errors";
-import { asFailure, encode, within, type Link, type Stream } from "./link";
+import { asFailure, Code, encode, within, type Link, type Stream } from "./link";
 import { Attempts, type Session } from "./session";
 import { checkOptions, Row, toSpan, toVersion, type Event, type Span } from "./values";
 import { KEY_VALUE, type WatchRequest, type WatchResponse } from "./wire";
 
-const SILENCE_MS_MAX = 30_000; // a healthy server reports progress more often
+// A server that answers pings may be cut off from its cluster, so a silent stream is given up. But
+// a long catch-up is silent too, so the time doubles until there is progress.
+const SILENCE_MS = 30_000;
 
 export interface WatchOptions {
   /** The changes after this version; by default, from now on. */
@@ -23,6 +25,7 @@ export interface WatchOptions {
 export class Watch implements AsyncIterable<Event> {
   private stream?: Stream<WatchResponse>;
   private closed = false;
+  private silenceMs = SILENCE_MS;
   private events: Event[] = []; // the next one is last
   private progressBefore: bigint; // those events
   private readonly newest = new Map<string, bigint>(); // above `after`, which a new stream repeats
@@ -74,13 +77,15 @@ export class Watch implements AsyncIterable<Event> {
   private async readSomewhere(): Promise<void> {
     for (const attempts = new Attempts(Infinity); !this.closed;) {
       const address = this.stream?.link.address ?? this.session.address();
+      let link: Link | undefined;
       try {
-        const link = this.stream?.link ?? await this.session.link(attempts);
-        return await this.read(link, SILENCE_MS_MAX);
+        link = this.stream?.link ?? await this.session.link(attempts);
+        return await this.read(link, this.silenceMs);
       } catch (error) {
         const failure = this.session.judge(asFailure(error), address, attempts);
         if (this.closed) return;
         if (failure.isFinal) throw failure.notDone();
+        if (failure.code === Code.DEADLINE_EXCEEDED && link) this.silenceMs *= 2;
         this.session.passOver(address);
         await attempts.pause(failure.pauseMs);
       }
@@ -125,6 +130,7 @@ export class Watch implements AsyncIterable<Event> {
     this.progressBefore = this.after;
     if (BigInt(answer.progress) <= this.after) return;
     this.after = BigInt(answer.progress);
+    this.silenceMs = SILENCE_MS;
     for (const [name, version] of this.newest) if (version <= this.after) this.newest.delete(name);
   }
 }

@@ -4,12 +4,14 @@ import collections
 import math
 
 from ._errors import Compacted
-from ._link import Failure, Link, Stream
+from ._link import Code, Failure, Link, Stream
 from ._session import Attempts, Session
 from ._values import Event
 from .v1 import kv_pb2 as kv
 
-SILENCE_S_MAX = 30  # a healthy server reports progress more often
+# A server that answers pings may be cut off from its cluster, so a silent stream is given up. But a
+# long catch-up is silent too, so the time doubles until there is progress.
+SILENCE_S = 30
 
 
 class AsyncWatch:
@@ -22,6 +24,7 @@ class AsyncWatch:
         self._session, self._request = session, request
         self._stream: Stream | None = None
         self._closed = False
+        self._silence_s = SILENCE_S
         self._events: collections.deque[Event] = collections.deque()
         self._progress_before = request.after  # those events
         self._newest: dict[bytes, int] = {}  # above the progress, which a new stream repeats
@@ -57,16 +60,19 @@ class AsyncWatch:
         await self.__aenter__()
         attempts = Attempts(math.inf)
         while not self._events and not self._closed:
+            link = None
             address = self._stream.link.address if self._stream else self._session.address()
             try:
                 link = self._stream.link if self._stream else await self._session.link(attempts)
-                await self._read(link, SILENCE_S_MAX)
+                await self._read(link, self._silence_s)
             except Failure as error:
                 if self._closed:
                     break
                 failure = self._session.judge(error, address, attempts)
                 if failure.is_final:
                     raise failure.not_done() from None
+                if failure.code is Code.DEADLINE_EXCEEDED and link:
+                    self._silence_s *= 2
                 self._session.pass_over(address)
                 await attempts.pause(failure.pause_s)
         return not self._closed
@@ -97,6 +103,6 @@ class AsyncWatch:
                 self._events.append(Event(event.key, event.value, event.version, event.deleted,
                                           event.previous_version, event.previous_value))
         if answer.progress > self._request.after:
-            self._request.after = answer.progress
+            self._request.after, self._silence_s = answer.progress, SILENCE_S
             self._newest = {key: version for key, version in self._newest.items()
                             if version > answer.progress}

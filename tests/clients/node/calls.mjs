@@ -193,3 +193,13 @@ withClient("an address without the service is passed over", async (_, key) => {
     await assert.rejects(call(refused).finally(() => refused.close()), Invalid);
   }
 });
+
+test("a watch outlasts a silent catch up", async (t) => {
+  const real = setTimeout;
+  t.mock.method(globalThis, "setTimeout", (run, ms) => real(run, ms >= 30_000 ? ms / 100 : ms));
+  const db = new Client(process.env.SLOW_ADDRESS, { certsDir: "" });
+  t.after(() => db.close());
+  const events = await db.watch("", { after: 1n });
+  real(() => events.close(), 10_000).unref();
+  assert.equal(`${(await events[Symbol.asyncIterator]().next()).value?.key}`, "late");
+});

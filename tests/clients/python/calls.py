@@ -7,6 +7,7 @@ import os
 import pickle
 import random
 import unittest
+import unittest.mock
 
 import flotilla
 from flotilla import add, if_absent, if_equals, if_exists, if_unchanged, if_version, insert, put
@@ -219,6 +220,12 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
             async with flotilla.AsyncClient([wrong, wrong]) as db:
                 with self.assertRaises(flotilla.Invalid):
                     await call(db)
+
+    async def test_a_watch_outlasts_a_silent_catch_up(self):
+        self.enterContext(unittest.mock.patch("flotilla._watch.SILENCE_S", 0.3))
+        async with (flotilla.AsyncClient(os.environ["SLOW_ADDRESS"], certs_dir="") as db,
+                    db.watch("", after=1) as events, asyncio.timeout(10)):
+            self.assertEqual((await anext(events)).key, b"late")
 
 
 if __name__ == "__main__":

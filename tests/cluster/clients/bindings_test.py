@@ -3,10 +3,13 @@
 
 # Takes about 40 s.
 
+import concurrent.futures
+import contextlib
 import pathlib
 import re
 import subprocess
 import sys
+import time
 import unittest
 
 import cluster
@@ -19,11 +22,34 @@ def blocks(page, language):
     return re.findall(rf"```{language}\n(.*?)```", (ROOT / page).read_text(), re.DOTALL)
 
 
+@contextlib.contextmanager
+def slow_server(directory):
+    """Yields the address of a stand-in, whose watches catch up in silence for a second."""
+    kv, services = cluster.generated_client(directory, "kv")
+    import grpc
+
+    class Slow(services.KeyValueServicer):
+        def Watch(self, request, context):
+            time.sleep(1)
+            yield kv.WatchResponse(events=[kv.Event(key=b"late", version=2)], progress=2)
+
+    server = grpc.server(concurrent.futures.ThreadPoolExecutor(16),
+                         options=[("grpc.http2.max_ping_strikes", 0)])
+    services.add_KeyValueServicer_to_server(Slow(), server)
+    port = server.add_insecure_port("127.0.0.1:0")
+    server.start()
+    try:
+        yield f"127.0.0.1:{port}"
+    finally:
+        server.stop(0).wait()
+
+
 class Bindings(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.c = cls.enterClassContext(cluster.Cluster(nodes=1, ranges=1))
         cls.directory = pathlib.Path(cls.c.directory)
+        cls.slow_address = cls.enterClassContext(slow_server(cls.c.directory))
         (cls.directory / "node_modules").mkdir()
         (cls.directory / "node_modules/flotilla-client").symlink_to(ROOT / "clients/node")
 
@@ -32,7 +58,8 @@ class Bindings(unittest.TestCase):
         done = subprocess.run(
             command, cwd=self.directory, capture_output=True, text=True, timeout=240, check=False,
             env={**cluster.environment(), "FLOTILLA_ROUTER": self.c.router_address,
-                 "PYTHONPATH": path, "PLACEMENT_ADDRESS": self.c.placement_address})
+                 "PYTHONPATH": path, "PLACEMENT_ADDRESS": self.c.placement_address,
+                 "SLOW_ADDRESS": self.slow_address})
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertFalse(quiet and done.stderr, done.stderr)
         return done.stdout
