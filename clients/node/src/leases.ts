@@ -19,8 +19,9 @@ type LeaseMethod =
 export async function ask(
   session: Session, method: LeaseMethod, request: LeaseRequest, attempts: Attempts,
 ): Promise<LeaseResponse> {
+  const urgent = method === "RenewLease"; // a crowd of calls must not cost the client its locks
   const answer = await session.retry(
-    attempts, (link) => link.call(KEY_VALUE[method], request, attempts.shareMs()));
+    attempts, (link) => link.call(KEY_VALUE[method], request, attempts.shareMs()), urgent);
   if (answer.result === "NOT_FOUND") {
     const what = method.endsWith("Hold") ? "hold" : "lease";
     throw new Refused(`the ${what} has ended, or never existed`, "ended");

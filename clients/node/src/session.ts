@@ -1,7 +1,8 @@
 // Retries and fail-over. All calls go to one server until it fails them, and then to the next.
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { unknown } from "./errors";
+import { Unavailable, unknown } from "./errors";
+import { Line } from "./line";
 import { asFailure, Code, Failure, type Link } from "./link";
 import type { Server } from "./server";
 import { toMs } from "./values";
@@ -56,6 +57,7 @@ export class Attempts {
 
 export class Session {
   private closed = false;
+  private readonly line = new Line();
 
   constructor(private readonly servers: Server[], readonly timeoutMs: number) {}
 
@@ -88,21 +90,35 @@ export class Session {
     return new Failure(Code.UNAVAILABLE, failure.message);
   }
 
+  /** A call keeps its place through all its attempts. An urgent one does not wait for it. */
   async retry<T>(
-    attempts: Attempts, attempt: (link: Link, server: Server) => Promise<T>,
+    attempts: Attempts, attempt: (link: Link, server: Server) => Promise<T>, urgent = false,
   ): Promise<T> {
-    for (;;) {
-      const server = this.servers[0];
-      try {
-        return await attempt(await this.link(attempts), server);
-      } catch (error) {
-        const failure = this.judge(asFailure(error), server.address, attempts);
-        attempts.note(failure);
-        if (failure.isFinal) throw attempts.error(failure);
-        if (failure.pauseMs === 0) this.passOver(server.address);
-        if (!await attempts.pause(failure.pauseMs)) throw attempts.error(failure);
+    if (!this.line.tryEnter(urgent)) await this.waitInLine(attempts);
+    try {
+      for (;;) {
+        const server = this.servers[0];
+        try {
+          return await attempt(await this.link(attempts), server);
+        } catch (error) {
+          const failure = this.judge(asFailure(error), server.address, attempts);
+          attempts.note(failure);
+          if (failure.isFinal) throw attempts.error(failure);
+          if (failure.pauseMs === 0) this.passOver(server.address);
+          if (!await attempts.pause(failure.pauseMs)) throw attempts.error(failure);
+        }
       }
+    } finally {
+      this.line.leave();
     }
+  }
+
+  private async waitInLine(attempts: Attempts): Promise<void> {
+    if (await this.line.wait(attempts.leftMs())) {
+      if (attempts.leftMs() >= ATTEMPT_MS_MIN) return;
+      this.line.leave();
+    }
+    throw new Unavailable("the call was not sent: its time ran out behind other calls");
   }
 
   piped(call: PipeCall, attempts: Attempts): Promise<PipeReply> {

@@ -22,8 +22,9 @@ def to_ttl_ms(ttl: float) -> int:
 
 async def ask(session: Session, method: str, request: kv.LeaseRequest,
               attempts: Attempts) -> kv.LeaseResponse:
+    urgent = method == "RenewLease"  # a crowd of calls must not cost the client its locks
     answer: kv.LeaseResponse = kv.LeaseResponse.FromString(
-        await session.unary(method, request.SerializeToString(), attempts))
+        await session.unary(method, request.SerializeToString(), attempts, urgent))
     if answer.result == kv.LeaseResponse.NOT_FOUND:
         what = "hold" if method.endswith("Hold") else "lease"
         raise Refused(f"the {what} has ended, or never existed", "ended")

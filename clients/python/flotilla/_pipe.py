@@ -22,7 +22,7 @@ def check_reply(reply: kv.PipeReply) -> kv.PipeReply:
 
 
 def encode_call(call: kv.PipeCall) -> bytes:
-    message = kv.PipeRequest(calls=(call,)).SerializeToString()
+    message: bytes = kv.PipeRequest(calls=(call,)).SerializeToString()
     if len(message) <= BATCH_BYTES:
         return message
     if len(call.batch_get.keys) + len(call.write.guards) + len(call.write.operations) > PARTS_MAX:

@@ -5,7 +5,8 @@ import random
 import time
 from collections.abc import Awaitable, Callable, Coroutine
 
-from ._errors import Error, unknown
+from ._errors import Error, Unavailable, unknown
+from ._line import Line
 from ._link import KEY_VALUE, Code, Failure, Link
 from ._server import Server
 from ._values import T, to_seconds
@@ -59,6 +60,7 @@ class Session:
     def __init__(self, servers: list[Server], timeout_s: float) -> None:
         self._servers, self._timeout_s = servers, to_seconds(timeout_s)
         self._tasks: set[asyncio.Task[None]] = set()
+        self._line = Line()
         self.closed = False
 
     def timeout_s(self, given: float | None) -> float:
@@ -92,27 +94,42 @@ class Session:
             return failure
         return Failure(Code.UNAVAILABLE, str(failure))
 
-    async def retry(self, attempts: Attempts,
-                    attempt: Callable[[Server, Link], Awaitable[T]]) -> T:
-        while True:
-            server = self._servers[0]
-            try:
-                return await attempt(server, await self.link(attempts))
-            except Failure as error:
-                failure = self.judge(error, server.address, attempts)
-                attempts.note(failure)
-                if not failure.is_final and not failure.pause_s:
-                    self.pass_over(server.address)
-                if failure.is_final or not await attempts.pause(failure.pause_s):
-                    raise attempts.error(failure) from None
+    async def retry(self, attempts: Attempts, attempt: Callable[[Server, Link], Awaitable[T]],
+                    urgent: bool = False) -> T:
+        """A call keeps its place through all its attempts. An urgent one does not wait for it."""
+        if not self._line.try_enter(urgent):
+            await self._wait_in_line(attempts)
+        try:
+            while True:
+                server = self._servers[0]
+                try:
+                    return await attempt(server, await self.link(attempts))
+                except Failure as error:
+                    failure = self.judge(error, server.address, attempts)
+                    attempts.note(failure)
+                    if not failure.is_final and not failure.pause_s:
+                        self.pass_over(server.address)
+                    if failure.is_final or not await attempts.pause(failure.pause_s):
+                        raise attempts.error(failure) from None
+        finally:
+            self._line.leave()
+
+    async def _wait_in_line(self, attempts: Attempts) -> None:
+        if await self._line.wait(attempts.left_s()):
+            if attempts.left_s() >= ATTEMPT_S_MIN:
+                return
+            self._line.leave()
+        raise Unavailable("the call was not sent: its time ran out behind other calls")
 
     def piped(self, call: kv.PipeCall, attempts: Attempts) -> Awaitable[kv.PipeReply]:
         return self.retry(attempts,
                           lambda server, link: server.pipe(link).call(call, attempts.share_s()))
 
-    def unary(self, method: str, request: bytes, attempts: Attempts) -> Awaitable[bytes]:
+    def unary(self, method: str, request: bytes, attempts: Attempts,
+              urgent: bool) -> Awaitable[bytes]:
         return self.retry(
-            attempts, lambda _, link: link.call(KEY_VALUE + method, request, attempts.share_s()))
+            attempts, lambda _, link: link.call(KEY_VALUE + method, request, attempts.share_s()),
+            urgent)
 
     def spawn(self, work: Coroutine[None, None, None]) -> asyncio.Task[None]:
         """The task ends with the session at the latest."""

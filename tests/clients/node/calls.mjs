@@ -203,3 +203,21 @@ test("a watch outlasts a silent catch up", async (t) => {
   real(() => events.close(), 10_000).unref();
   assert.equal(`${(await events[Symbol.asyncIterator]().next()).value?.key}`, "late");
 });
+
+test("a crowd waits and what was never sent is not done", async (t) => {
+  const db = new Client(process.env.SLOW_ADDRESS, { certsDir: "" });
+  t.after(() => db.close());
+  const start = async (count, timeoutMs) => new Set(await Promise.all(
+    range(count).map(() => db.put("k", "", { timeoutMs }).catch((error) => error.name))));
+  const lease = await db.lease(60_000);
+  const [sent, late, patient] = [start(2048, 60_000), start(100, 2000), start(3000, 60_000)];
+  assert.deepEqual(await late, new Set(["Unavailable"]));
+  await lease.renew(5000);
+  db.close();
+  assert.deepEqual([await sent, await patient], [new Set(["Unknown"]), new Set(["Invalid"])]);
+});
+
+withClient("a crowd is served in order", async (db, key) => {
+  const done = await Promise.all(range(6000).map(() => db.write([add(key, 1)])));
+  assert.ok(done.every(({ numbers }, index) => index - Number(numbers[0]) < 2048));
+});

@@ -227,6 +227,30 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
                     db.watch("", after=1) as events, asyncio.timeout(10)):
             self.assertEqual((await anext(events)).key, b"late")
 
+    async def test_a_crowd_waits_and_what_was_never_sent_is_not_done(self):
+        def start(count, timeout):
+            return asyncio.gather(*(db.put("k", "", timeout=timeout) for _ in range(count)),
+                                  return_exceptions=True)
+
+        async with flotilla.AsyncClient(os.environ["SLOW_ADDRESS"], certs_dir="") as db:
+            lease = await db.lease(60)
+            sent, late, patient = start(2048, 60), start(100, 2), start(3000, 60)
+            self.assertEqual(set(map(type, await late)), {flotilla.Unavailable})
+            await lease.renew(timeout=5)
+        self.assertEqual(set(map(type, await sent)), {flotilla.Unknown})
+        self.assertEqual(set(map(type, await patient)), {flotilla.Invalid})
+
+    async def test_a_crowd_is_served_in_order_and_cancelled_calls_keep_no_place(self):
+        for turns in range(1, 4):
+            calls = [asyncio.create_task(self.db.get(self.key)) for _ in range(4096)]
+            for _ in range(turns):
+                await asyncio.sleep(0)
+            for call in calls:
+                call.cancel()
+            await asyncio.wait(calls)
+        done = await asyncio.gather(*(self.db.write(add(self.key, 1)) for _ in range(6000)))
+        self.assertLess(max(index - each.numbers[0] for index, each in enumerate(done)), 2048)
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)

@@ -24,7 +24,8 @@ def blocks(page, language):
 
 @contextlib.contextmanager
 def slow_server(directory):
-    """Yields the address of a stand-in, whose watches catch up in silence for a second."""
+    """Yields the address of a stand-in, whose watches catch up in silence for a second. It serves
+    leases, and answers no call of a pipe."""
     kv, services = cluster.generated_client(directory, "kv")
     import grpc
 
@@ -32,6 +33,16 @@ def slow_server(directory):
         def Watch(self, request, context):
             time.sleep(1)
             yield kv.WatchResponse(events=[kv.Event(key=b"late", version=2)], progress=2)
+
+        def Pipe(self, requests, context):
+            for _ in requests:
+                pass
+            yield kv.PipeResponse()
+
+        def GrantLease(self, request, context):
+            return kv.LeaseResponse(lease=kv.Lease(id=1))
+
+        RenewLease = GrantLease
 
     server = grpc.server(concurrent.futures.ThreadPoolExecutor(16),
                          options=[("grpc.http2.max_ping_strikes", 0)])

@@ -1,0 +1,38 @@
+// Bounds the calls that are under way, so that their retries cannot crowd each other out.
+import { timerMs } from "./values";
+
+const CALLS_MAX = 2048;
+
+type Turn = (entered: boolean) => void;
+
+/** Calls wait in order, and only while all places are taken. One that has entered must leave. */
+export class Line {
+  private entered = 0;
+  private readonly waiting = new Set<Turn>();
+  // It sees later additions. A new iterator for each turn would walk over the deleted ones again.
+  private readonly turns = this.waiting.values();
+
+  tryEnter(urgent: boolean): boolean {
+    if (this.entered >= CALLS_MAX && !urgent) return false;
+    this.entered++;
+    return true;
+  }
+
+  /** Whether the call has entered. */
+  wait(timeoutMs: number): Promise<boolean> {
+    return new Promise((resolve) => {
+      const turn: Turn = (entered) => {
+        this.waiting.delete(turn);
+        clearTimeout(timer);
+        resolve(entered);
+      };
+      const timer = setTimeout(() => turn(false), timerMs(timeoutMs));
+      this.waiting.add(turn);
+    });
+  }
+
+  leave(): void {
+    if (this.waiting.size === 0 || this.entered > CALLS_MAX) this.entered--;
+    else this.turns.next().value?.(true);
+  }
+}
