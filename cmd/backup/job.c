@@ -17,6 +17,7 @@
 
 #define PATIENCE_US 30000000u
 #define WARN_EVERY_US 30000000u
+#define RECOVERED_US 3000000u /* without a retry */
 /* A callback may come from a hook that runs after the tick. */
 #define TICK_US_MAX 100000u
 
@@ -30,8 +31,9 @@ struct running_job {
     job_tick_fn *tick; /* NULL outside of job_run */
     void *ctx;
     bool done;
-    bool answered; /* placement has sent a map, or has refused the user */
-    uint64_t warn_at_us;
+    bool answered;        /* placement has sent a map, or has refused the user */
+    uint64_t warn_at_us;  /* 0: the user knows of no trouble */
+    uint64_t troubled_us; /* when there last was some */
 };
 
 static struct running_job *running_of(struct job *job) {
@@ -43,6 +45,11 @@ static struct running_job *running_of(struct job *job) {
 void job_warn_of_retry(struct job *job, const char *reason) {
     struct running_job *running = running_of(job);
     uint64_t now_us = rpc_loop_now_us(job->loop);
+    if (reason) running->troubled_us = now_us;
+    if (running->warn_at_us > 0 && now_us >= running->troubled_us + RECOVERED_US) {
+        running->warn_at_us = 0;
+        common_complain_text(job->command, "working again");
+    }
     if (!reason || now_us < running->warn_at_us) return;
     running->warn_at_us = now_us + WARN_EVERY_US;
     common_complain_text(job->command, "%s; trying again", reason);

@@ -77,7 +77,8 @@ int job_open_target(struct job *job, bool writes) MUST_CHECK;
 /* The archive at the open target. Free it before job_close. */
 struct backup_archive *job_archive_new(const struct job *job);
 
-/* Tells the user now and then why the job makes no progress. NULL: it does. */
+/* Tells the user now and then why the job makes no progress, and when it does again. NULL: it does.
+ */
 void job_warn_of_retry(struct job *job, const char *reason);
 
 /* Runs the loop, and calls `tick` after every turn, until it returns JOB_DONE. Otherwise it returns

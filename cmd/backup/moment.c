@@ -234,6 +234,8 @@ static const char *read_version(struct slice digits, struct moment *ret_moment) 
 static const char *read_moment(struct slice text, uint64_t now_ms, struct moment *ret_moment) {
     if (text.len == 0) return unknown_form;
     size_t digits = count_digits(text);
+    if (slice_equal(text, SLICE_LITERAL("now")) || slice_equal(text, SLICE_LITERAL("latest")))
+        return "is not a time; for the newest moment, leave the option out";
     if (digits == text.len) return read_version(text, ret_moment);
     if (digits > 0 && text.data[digits] == ':') {
         return "has no date; write it like '2026-12-26 14:05'";

@@ -125,6 +125,12 @@ static void explain_remains(const struct run *run, const struct backup_restore_r
                    ". Some keys may have been written; to complete them, run the command again "
                    "with --overwrite --at %" PRIu64,
                    report->at_ts);
+    else if (report->status == STATUS_CORRUPTION)
+        buf_printf(error,
+                   ". The cluster stays closed. Put back a good copy, and run the command again "
+                   "with --at %" PRIu64 "; or ask `flotilla backup verify` for a moment that is "
+                   "intact, and restore that into another new cluster",
+                   report->at_ts);
     else
         buf_printf(error,
                    ". The cluster stays closed until the restore has finished; to go on, run it "

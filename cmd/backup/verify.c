@@ -1,4 +1,5 @@
 /* flotilla backup verify */
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/printable.h"
@@ -38,6 +39,7 @@ static void print_json(const struct backup_verify *found, bool ok, uint64_t newe
     cJSON *object = json_object();
     json_add_bool(object, "ok", ok);
     upkeep_add_moment(object, "newest", newest_ts);
+    upkeep_add_moment(object, "spared", found->spared_ts);
     json_add_u64(object, "manifests", found->manifests);
     json_add_u64(object, "pieces", found->pieces);
     json_add_u64(object, "rows", found->rows);
@@ -66,6 +68,9 @@ static int verify(struct upkeep *upkeep, struct verify_run *run, bool json) {
         newest_ts = backup_catalog_newest_moment(backup_archive_catalog(upkeep->archive));
         if (newest_ts == 0) buf_printf(&upkeep->job->error, UPKEEP_INCOMPLETE);
     }
+    if (run->found.spared_ts > 0)
+        buf_printf(&upkeep->job->error, ". The moment %s (--at %" PRIu64 ") can still be restored",
+                   moment_format(run->found.spared_ts).text, run->found.spared_ts);
     bool ok = newest_ts > 0;
     if (json)
         print_json(&run->found, ok, newest_ts);

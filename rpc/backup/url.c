@@ -97,7 +97,8 @@ const char *backup_url_parse_endpoint(const char *text, struct slice *ret_host) 
     const struct backup_url url = split(BACKUP_URL_S3, text);
     if (!has_scheme || url.host.len == 0 || url.path.len > 0 ||
         !backup_url_is_plain(url.host, "._-:[]"))
-        return "name the S3 server with --s3-endpoint https://HOST[:PORT]; Amazon's is "
+        return "name the S3 server with --s3-endpoint https://HOST[:PORT] or http://HOST[:PORT]; "
+               "Amazon's is "
                "https://s3.REGION.amazonaws.com";
     *ret_host = url.host;
     return NULL;

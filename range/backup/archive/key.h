@@ -7,8 +7,9 @@
 
 #define BACKUP_KEY_BYTES 32
 #define BACKUP_KEY_FILE_BYTES_MAX 4096
-#define BACKUP_KEY_FILE_HELP \
-    "a key file holds 32 random bytes in hex or base64; make one with `openssl rand -hex 32`"
+#define BACKUP_KEY_FILE_HELP                                                                       \
+    "a key file holds 32 random bytes in hex or base64; for a new backup, make one with `openssl " \
+    "rand -hex 32`"
 
 struct backup_key {
     uint8_t bytes[BACKUP_KEY_BYTES];

@@ -10,6 +10,8 @@
 struct backup_verify {
     uint64_t manifests, pieces, rows, bytes; /* found intact */
     uint64_t problem_count;
+    uint64_t
+        spared_ts; /* with damaged pieces: the newest moment that needs none; 0: none is known */
     struct buf problems; /* a line for each of the first ones; the caller frees it */
 };
 

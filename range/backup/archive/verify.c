@@ -1,6 +1,7 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "range/backup/archive/piece.h"
 #include "range/backup/archive/state.h"
 #include "range/backup/archive/upkeep.h"
@@ -23,6 +24,8 @@ struct verifying {
     size_t piece_idx; /* the next of the walk's manifest */
     struct check checks[PIECES_AT_ONCE];
     struct backup_catalog found; /* from the pieces alone, without summaries */
+    uint64_t damaged_pieces;
+    struct backup_window damage; /* from the first moment that may need one, to their last row */
 };
 
 static void advance(void *ctx);
@@ -30,6 +33,29 @@ static void advance(void *ctx);
 static void report(struct backup_verify *verify, const char *text, const char *more) {
     if (verify->problem_count++ < BACKUP_PROBLEMS_NAMED_MAX)
         buf_printf(&verify->problems, "%s%s\n", text, more);
+}
+
+static void note_damage(struct verifying *verifying, const struct backup_coverage *coverage) {
+    struct backup_window *damage = &verifying->damage;
+    uint64_t first_ts = backup_is_base(coverage) ? coverage->until_ts : coverage->after_ts + 1;
+    if (verifying->damaged_pieces++ == 0) *damage = (struct backup_window){first_ts, 0};
+    damage->first_ts = min_u64(damage->first_ts, first_ts);
+    damage->last_ts = max_u64(damage->last_ts, coverage->until_ts);
+}
+
+/* A moment is spared if it lies before all damage, or starts from bases behind all of it. */
+static uint64_t newest_spared(const struct backup_catalog *catalog, struct backup_window damage) {
+    uint64_t ts = backup_catalog_newest_moment(catalog);
+    struct backup_chains chains = backup_catalog_chains(catalog, ts);
+    bool renewed = backup_chains_oldest_base(&chains) > damage.last_ts;
+    backup_chains_done(&chains);
+    if (renewed) return ts;
+    struct backup_windows windows = backup_catalog_windows(catalog);
+    ts = 0;
+    for (size_t i = 0; i < windows.count && windows.items[i].first_ts < damage.first_ts; i++)
+        ts = min_u64(windows.items[i].last_ts, damage.first_ts - 1);
+    memory_free(windows.items);
+    return ts;
 }
 
 static void check_done(struct check *check) {
@@ -73,12 +99,14 @@ static bool continue_check(struct backup_archive *archive, struct check *check) 
     enum status status = backup_piece_reader_status(check->reader);
     if (status == STATUS_CORRUPTION) {
         report(verify, backup_piece_reader_error(check->reader), "");
+        note_damage(archive->operation.state, &check->piece.coverage);
     } else if (status != STATUS_OK) {
         backup_archive_fail(archive, status, "%s", backup_piece_reader_error(check->reader));
         return false;
     } else if (check->misfit || check->rows != check->piece.rows) {
         report(verify, backup_piece_name(check->piece.writer, check->piece.id).text,
                " does not hold the rows that its manifest describes");
+        note_damage(archive->operation.state, &check->piece.coverage);
     } else {
         verify->pieces++;
         verify->rows += check->rows;
@@ -133,6 +161,7 @@ static void start(struct backup_archive *archive) {
     buf_done(&verifying->verify->problems);
     *verifying->verify = (struct backup_verify){0};
     backup_catalog_done(&verifying->found);
+    verifying->damaged_pieces = 0;
     verifying->first_manifest = archive->head.first;
     backup_archive_walk(archive, archive->head.first, archive->head.number, advance);
 }
@@ -144,11 +173,11 @@ static void fail_unless_pruned(struct backup_archive *archive) {
     if (archive->head.first != verifying->first_manifest)
         start(archive);
     else
-        backup_archive_fail(archive, STATUS_CORRUPTION,
-                            "%" PRIu64
-                            " %s damaged or missing; put back a good copy, or take a new "
-                            "full backup",
-                            count, count == 1 ? "object is" : "objects are");
+        backup_archive_fail(
+            archive, STATUS_CORRUPTION,
+            "%" PRIu64
+            " %s damaged or missing; put back a good copy, or start a backup in a new target",
+            count, count == 1 ? "object is" : "objects are");
 }
 
 static void advance(void *ctx) {
@@ -166,6 +195,8 @@ static void advance(void *ctx) {
     if (verify->problem_count == 0 && !keeps_promises(&archive->catalog, &verifying->found))
         report(verify, backup_manifest_name(archive->head.summary).text,
                " promises moments that the pieces do not cover");
+    if (verifying->damaged_pieces > 0 && verifying->damaged_pieces == verify->problem_count)
+        verify->spared_ts = newest_spared(&archive->catalog, verifying->damage);
     if (verify->problem_count == 0)
         backup_archive_succeed(archive);
     else

@@ -101,6 +101,7 @@ class Targets(unittest.TestCase):
         self.assertEqual(cluster.run(["put", "--router", self.c.router_address, "k", "v"])[0], 0)
         cluster.wait_until("it complains", lambda: "trying again" in feed.log())
         s3.start()
+        cluster.wait_until("it reports the recovery", lambda: "working again" in feed.log(), 60)
         self.assertEqual(feed.stop(60), 0, feed.log())
         self.assertEqual(cluster.run([*words, "--once"])[0], 0)
         count = len(os.listdir(s3.directory / "data" / minio.BUCKET / "f/changes"))

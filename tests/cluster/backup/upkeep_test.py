@@ -56,6 +56,16 @@ def damage_is_named(backup):
     assert backup.command("backup", "verify")["ok"]
 
 
+def damage_spares_a_moment(backup):
+    older, newer = sorted(pathlib.Path(backup.url, "piece").iterdir())
+    first, second = windows(backup)
+    for piece, spared in (older, second), (newer, first):
+        good = piece.read_bytes()
+        piece.unlink()
+        refused(backup, ["verify"], 1, f"(--at {spared[1]}) can still be restored")
+        piece.write_bytes(good)
+
+
 def prune_keeps_its_promise(backup):
     before = windows(backup)
     assert len(before) == 2, before
@@ -91,6 +101,7 @@ def main():
             assert agent.wait(60) == 0, agent.tail()
         mistakes_are_named(c, backup)
         damage_is_named(backup)
+        damage_spares_a_moment(backup)
         prune_keeps_its_promise(backup)
         prune_runs_beside_an_agent(c, backup)
 
