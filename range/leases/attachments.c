@@ -1,6 +1,6 @@
 /* The keys of a lease. An attachment stays when its key is deleted or overwritten, so only the
- * key's own row says whether it still has the lease. The router reads and deletes the keys in its
- * own name: the user who attached a key was permitted to write it. */
+ * key's own row says whether it still has the lease. The router deletes the keys in its own
+ * name: the user who attached a key was permitted to write it. Listing them needs `read`. */
 #include "range/leases/call.h"
 
 #define TIDY_US UINT64_C(60000000)
@@ -113,7 +113,9 @@ static void scanned(struct lease_call *call, const struct router_reply *reply) {
         }
         call->keys[i] = arena_copy(&call->scratch, key);
     }
+    bool shows_keys = !call->timer.closed && !call->request.admin;
     const struct router_request request = {.op = ROUTER_GET,
+                                           .user = shows_keys ? call->request.user : SLICE_EMPTY,
                                            .at = call->reply.ts,
                                            .with_meta = true,
                                            .key_count = call->key_count,

@@ -116,6 +116,12 @@ void lease_call_read(struct lease_call *call) {
     lease_call_send(call, request, timer_read);
 }
 
+bool lease_call_is_stale(const struct lease_call *call) {
+    if (call->due.version == 0) return false;
+    return call->due.version != call->version ||
+           call->env.now_us(call->env.ctx) >= call->due.until_us;
+}
+
 bool lease_call_owns(const struct lease_call *call, const struct lease_timer *timer) {
     if (call->request.admin || call->request.user.len == 0) return true;
     return slice_equal(call->request.user, timer->owner);

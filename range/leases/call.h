@@ -14,11 +14,17 @@ struct lease_call;
 typedef void lease_step_fn(struct lease_call *call);
 typedef void lease_reply_fn(struct lease_call *call, const struct router_reply *reply);
 
+/* What the reaper has found: it ends the timer of this version, if it can read it in time. */
+struct lease_due {
+    uint64_t version;
+    uint64_t until_us; /* a later read may have waited out an outage, beside a renewal */
+};
+
 struct lease_call {
     struct lease_env env;
     struct lease_request request;
     struct lease_name name;
-    uint64_t due_version; /* the reaper's: it ends the timer of this version only */
+    struct lease_due due; /* the reaper's; else zeroed */
     bool tidies;          /* the reaper's: it only drops attachments that are out of date */
     lease_done_fn *done;
     void *ctx;
@@ -53,7 +59,8 @@ void lease_call_fail_unreadable(struct lease_call *call);
 void lease_call_send(struct lease_call *call, struct router_request request, lease_reply_fn *then);
 void lease_call_write(struct lease_call *call, struct txn_command command, struct slice user,
                       lease_reply_fn *then);
-void lease_call_read(struct lease_call *call); /* the timer; then `decide` */
+void lease_call_read(struct lease_call *call);           /* the timer; then `decide` */
+bool lease_call_is_stale(const struct lease_call *call); /* its `due` does not hold for that read */
 bool lease_call_owns(const struct lease_call *call, const struct lease_timer *timer);
 void lease_call_deny(struct lease_call *call);
 /* Counts one more item of the reply. False: it does not fit, and the reply says `more`. */
@@ -85,8 +92,8 @@ struct slice lease_attachment_key(struct arena *arena, int64_t id, struct slice 
 void lease_write_begin(struct lease_call *call);                                      /* likewise */
 void lease_hold_begin(struct lease_call *call);                                       /* holds.c */
 void lease_list_begin(struct lease_call *call);                                       /* list.c */
-/* leases.c: revokes or releases. NOT_FOUND if the timer has another version by now. */
-void lease_expire(const struct lease_env *env, struct lease_name name, uint64_t version,
+/* leases.c: revokes or releases. NOT_FOUND if `due` does not hold. */
+void lease_expire(const struct lease_env *env, struct lease_name name, struct lease_due due,
                   lease_done_fn *done, void *ctx);
 
 #endif

@@ -119,7 +119,7 @@ static void decide(struct lease_call *call) {
         lease_call_deny(call);
     else if (call->request.op == LEASE_HOLD_CONFIRM)
         confirm(call); /* even if the hold is gone: an earlier copy may have confirmed it */
-    else if (call->version == 0 || (call->due_version && call->due_version != call->version))
+    else if (call->version == 0 || lease_call_is_stale(call))
         lease_call_answer(call, LEASE_NOT_FOUND);
     else
         give_back(call);

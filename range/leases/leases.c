@@ -42,7 +42,7 @@ static void closed(struct lease_call *call, const struct router_reply *reply) {
 
 static void close_lease(struct lease_call *call) {
     struct txn_guard guard = still_open(call);
-    if (call->due_version) guard = lease_guard_version(call->timer_key, call->due_version);
+    if (call->due.version) guard = lease_guard_version(call->timer_key, call->due.version);
     call->timer.closed = true;
     struct txn_op ops[] = {
         lease_op_put(call->timer_key, lease_timer_encode(&call->scratch, &call->timer)),
@@ -72,7 +72,7 @@ static void decide(struct lease_call *call) {
         grant(call);
     else if (op == LEASE_GRANT)
         lease_call_answer(call, LEASE_EXISTS);
-    else if (call->version == 0 || (call->due_version && call->due_version != call->version))
+    else if (call->version == 0 || lease_call_is_stale(call))
         lease_call_answer(call, LEASE_NOT_FOUND);
     else if (!is_public && !lease_call_owns(call, &call->timer))
         lease_call_deny(call);
@@ -108,11 +108,11 @@ void lease_submit(const struct lease_env *env, const struct lease_request *reque
     begin(lease_call_new(env, request, done, ctx));
 }
 
-void lease_expire(const struct lease_env *env, struct lease_name name, uint64_t version,
+void lease_expire(const struct lease_env *env, struct lease_name name, struct lease_due due,
                   lease_done_fn *done, void *ctx) {
     const struct lease_request request = {
         .op = name.kind == LEASE_KIND_HOLD ? LEASE_HOLD_RELEASE : LEASE_REVOKE, .id = name.id};
     struct lease_call *call = lease_call_new(env, &request, done, ctx);
-    call->due_version = version;
+    call->due = due;
     begin(call);
 }

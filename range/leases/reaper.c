@@ -66,6 +66,7 @@ struct lease_reaper {
     uint64_t served_until_us;   /* it may reap until then */
     uint64_t outage_us;         /* when the last outage was seen to end; 0: there was none */
     uint64_t failing_us;        /* when the first of the pulses that failed was sent; 0: none did */
+    uint64_t restored_us;       /* when it last saw a restore begin or end; 0: never */
     uint32_t expiries;          /* under way */
     int64_t untidy_id;          /* of the next lease to be tidied; 0: none */
     bool tidying;               /* one is */
@@ -138,11 +139,14 @@ static void note(struct lease_reaper *reaper, const struct range_row *row) {
     metric_add(&metric_lease_timers, 1);
     uint64_t left_ms = lease_timer_left_ms(&timer, row->version, reaper->loaded_ts);
     uint64_t wait_us = min_u64(timer.ttl_ms, left_ms + LEASE_GRACE_MS) * 1000;
+    /* A restore renews every timer, since their owners must first find the new cluster. */
+    uint64_t renewed_us = reaper->restored_us > 0 ? reaper->restored_us + timer.ttl_ms * 1000 : 0;
     if (entry->refused)
         metric_add(&metric_lease_refused_holds, 1);
+    else if (timer.closed)
+        heap_push(&reaper->due, &entry->by_time, now_us(reaper) + FINISH_US);
     else
-        heap_push(&reaper->due, &entry->by_time,
-                  now_us(reaper) + (timer.closed ? FINISH_US : wait_us));
+        heap_push(&reaper->due, &entry->by_time, max_u64(now_us(reaper) + wait_us, renewed_us));
 }
 
 static void stop(struct lease_reaper *reaper) {
@@ -258,7 +262,9 @@ static void look(struct lease_reaper *reaper, struct range_store *store) {
     lead.restore_phase = range_store_restore_phase(store);
     /* After a split it goes on, or a range that keeps splitting would keep extending the grace. */
     bool elected = lead.range_id == reaper->lead.range_id && lead.term != reaper->lead.term;
-    if (lead.range_id == 0 || elected || lead.restore_phase != reaper->lead.restore_phase) {
+    bool restored = reaper->look_us > 0 && lead.restore_phase != reaper->lead.restore_phase;
+    if (restored) reaper->restored_us = now_us(reaper);
+    if (lead.range_id == 0 || elected || restored) {
         stop(reaper);
         reaper->empty_ts = 0;
     }
@@ -301,7 +307,8 @@ static void reap(struct lease_reaper *reaper, uint32_t room) {
         if (spared) continue;
         room--;
         reaper->expiries++;
-        lease_expire(&reaper->env, entry->name, entry->version, expired, reaper);
+        const struct lease_due due = {entry->version, reaper->served_until_us};
+        lease_expire(&reaper->env, entry->name, due, expired, reaper);
     }
     reaper->reaping = false;
 }
@@ -360,8 +367,8 @@ uint64_t lease_reaper_turn(struct lease_reaper *reaper, struct range_store *stor
     uint64_t now = now_us(reaper);
     if (reaper->phase == STOPPING) stop(reaper);
     if (now >= reaper->look_us) {
-        reaper->look_us = now + LOOK_US;
         look(reaper, store);
+        reaper->look_us = now + LOOK_US;
     }
     if (reaper->phase == FOLLOWING) follow(reaper, now);
     return reaper->phase == IDLE && !reaper->reading ? reaper->look_us : now + TURN_US;

@@ -179,6 +179,17 @@ Test(leases, an_outage_of_the_oracle_is_followed_by_the_grace) {
     expect_end_between(3900, 6000);
 }
 
+Test(leases, an_expiry_that_begins_during_an_outage_yields_to_the_grace) {
+    lease_a(4000);
+    rig_run_ms(1500);
+    EXPECT(DONE, KEEP_ALIVE, .id = 7);
+    rig_run_ms(3500);
+    cluster_stop_oracle(rig.cluster, true);
+    rig_run_ms(3500);
+    cluster_stop_oracle(rig.cluster, false);
+    expect_end_between(3900, 6000);
+}
+
 Test(leases, a_leap_of_the_oracle_ends_nothing) {
     lease_a(4000);
     rig_run_ms(1500);
@@ -187,14 +198,16 @@ Test(leases, a_leap_of_the_oracle_ends_nothing) {
     expect_end_between(2400, 4000);
 }
 
-Test(leases, a_restore_is_followed_by_the_grace) {
-    lease_a(3000);
+Test(leases, a_restore_renews_them_on_every_node) {
+    lease_a(30000);
     for (uint64_t phase = 1; phase <= 2; phase++) {
-        rig_run_ms(phase * 2000);
+        rig_run_ms(phase * 15000);
         for (uint64_t node = 1; node <= RIG_NODES; node++)
             range_store_set_restore_phase(cluster_store(rig.cluster, node), phase);
     }
-    expect_end_between(2900, 5000);
+    rig_run_ms(2000);
+    cluster_crash(rig.cluster, cluster_leader(rig.cluster, RIG_LAST_RANGE));
+    expect_end_between(27900, 30000);
 }
 
 Test(leases, without_leases_the_reaper_falls_silent) {
