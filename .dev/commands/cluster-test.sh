@@ -17,6 +17,7 @@ command_run() {
     local tests=(tests/cluster/*/"${1:-}"_test.py)
     [[ -x ${tests[0]} ]] || die "cluster-test: name one of the files tests/cluster/*/NAME_test.py"
     need "$packages_build $packages_test"
+    need_program_of etcd-server etcd
     configure_debug >&2 || die "configuring failed; see above"
     ninja -C build/debug cmd/flotilla clients/c/libflotilla.so.1.0.0 tests/clients/c/{calls,driver} \
         examples/transfer examples/reserve >&2 || die "the build failed; see above"

@@ -178,11 +178,22 @@ struct keeper {
     struct rpc_stream *stream; /* NULL: closed */
     uint32_t renewals;         /* under way */
     bool half_closed;
+    bool denied; /* a lease of another user: the stream ends once the others are answered */
 };
+
+static void close_with(const struct keeper *keeper, enum router_code code, struct slice text) {
+    struct arena arena = {0};
+    struct gateway_error error = gateway_error_from_router(&arena, code, text);
+    rpc_stream_end(keeper->stream, error.code, error.text);
+    arena_done(&arena);
+}
 
 static void settle(struct keeper *keeper) {
     if (!keeper->stream) {
         if (keeper->renewals == 0) memory_free(keeper);
+    } else if (keeper->denied) {
+        rpc_stream_hold(keeper->stream, true);
+        if (keeper->renewals == 0) close_with(keeper, ROUTER_DENIED, SLICE_EMPTY);
     } else if (keeper->half_closed) {
         if (keeper->renewals == 0) rpc_stream_close(keeper->stream, RPC_OK, "%s", "");
     } else {
@@ -192,10 +203,7 @@ static void settle(struct keeper *keeper) {
 
 static void send_renewal(const struct keeper *keeper, const struct lease_reply *reply) {
     if (reply->code != ROUTER_OK) {
-        struct arena arena = {0};
-        struct gateway_error error = gateway_error_from_router(&arena, reply->code, reply->text);
-        rpc_stream_close(keeper->stream, error.code, "%s", error.text);
-        arena_done(&arena);
+        close_with(keeper, reply->code, reply->text);
         return;
     }
     Etcdserverpb__ResponseHeader header = header_of(keeper->gateway, reply);
@@ -209,7 +217,10 @@ static void send_renewal(const struct keeper *keeper, const struct lease_reply *
 
 static void renewed(void *ctx, const struct lease_reply *reply) {
     struct keeper *keeper = ctx;
-    if (keeper->stream) send_renewal(keeper, reply);
+    if (reply->code == ROUTER_DENIED)
+        keeper->denied = true;
+    else if (keeper->stream)
+        send_renewal(keeper, reply);
     keeper->renewals--;
     settle(keeper);
 }

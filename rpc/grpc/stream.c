@@ -423,9 +423,13 @@ void rpc_stream_vclose(struct rpc_stream *stream, enum rpc_code code, const char
     close_with(stream, code, text, code == RPC_OK);
 }
 
-void rpc_stream_end_for_stop(void *ctx, struct rpc_stream *stream) {
+void rpc_stream_end(struct rpc_stream *stream, enum rpc_code code, const char *text) {
     ASSERT(stream->is_server);
-    close_with(stream, RPC_UNAVAILABLE, "the server is shutting down; ask another", true);
+    close_with(stream, code, text, true);
+}
+
+void rpc_stream_end_for_stop(void *ctx, struct rpc_stream *stream) {
+    rpc_stream_end(stream, RPC_UNAVAILABLE, "the server is shutting down; ask another");
 }
 
 void rpc_stream_close(struct rpc_stream *stream, enum rpc_code code, const char *format, ...) {

@@ -33,7 +33,7 @@ void etcd_counts_free(struct etcd_counts *counts) {
 void etcd_counts_note_page(struct etcd_counts *counts, const struct etcd_step *step,
                            int64_t revision) {
     const Etcdserverpb__RangeResponse *page = step->response->response_range;
-    bool has_first_keys = step->read.rows_max != SIZE_MAX;
+    bool has_first_keys = step->read.rows_max != SIZE_MAX && !step->read.reverse;
     if (!page->more || !has_first_keys) return;
     struct slot *slot = &counts->slots[slot_of(step->read.span.end, revision)];
     buf_assign(&slot->start, rpc_slice_from_bytes(page->kvs[page->n_kvs - 1]->key));

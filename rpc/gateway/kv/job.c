@@ -7,6 +7,9 @@
 
 /* How a range's refusal of a read below its safe point begins (range/read/read.c). */
 #define TOO_OLD "the read is too old"
+/* A write that is done gets so much for its answer, whatever the room: two of the largest values.
+ */
+#define ASSURED_BYTES ((size_t)2 * GATEWAY_REQUEST_BYTES_MAX)
 
 /* ---- life ---- */
 
@@ -25,7 +28,7 @@ void etcd_job_reset(struct etcd_job *job) {
 static bool charge(struct etcd_job *job, size_t bytes) {
     struct account *account = rpc_call_account(job->call->caller.call);
     if (bytes <= ACCOUNT_SMALL_BYTES) bytes = 0;
-    bool may_refuse = job->attempt.commit_ts == 0; /* a write that is done must be answered */
+    bool may_refuse = job->attempt.commit_ts == 0 || bytes > ASSURED_BYTES;
     if (may_refuse && bytes > job->charged_bytes &&
         !account_admits(account, ACCOUNT_STATE, bytes - job->charged_bytes))
         return false;
@@ -99,7 +102,19 @@ static void keep_row(struct etcd_job *job, const struct range_row *row) {
     kept->lease = row->meta.lease;
 }
 
-static void read_from(struct etcd_job *job, struct slice start);
+static void read_within(struct etcd_job *job, struct slice start, struct slice end);
+
+static struct slice end_of(struct etcd_span span) {
+    return etcd_span_is_open(span) ? SLICE_EMPTY : span.end;
+}
+
+static void read_on(struct etcd_job *job, struct slice resume) {
+    const struct etcd_span span = job->read->span;
+    if (job->read->reverse)
+        read_within(job, span.key, resume);
+    else
+        read_within(job, resume, end_of(span));
+}
 
 static void on_rows(void *ctx, const struct router_reply *reply) {
     struct etcd_job *job = ctx;
@@ -112,16 +127,16 @@ static void on_rows(void *ctx, const struct router_reply *reply) {
     bool counted = job->read->known_count > 0 && job->read->row_count >= job->read->rows_max;
     if (counted) job->read->count = job->read->known_count;
     if (!charge(job, job->attempt.arena.used_bytes))
-        etcd_job_fail(
-            job, RPC_RESOURCE_EXHAUSTED,
-            "this gateway has no memory for so many rows; set a limit, or name fewer keys");
+        etcd_job_fail(job, RPC_RESOURCE_EXHAUSTED,
+                      "this gateway has no memory for so many rows; name fewer keys, or set a "
+                      "limit and sort only by key, without filters");
     else if (scans && reply->more && !counted)
-        read_from(job, reply->resume);
+        read_on(job, reply->resume);
     else
         job->then(job);
 }
 
-static void read_from(struct etcd_job *job, struct slice start) {
+static void read_within(struct etcd_job *job, struct slice start, struct slice end) {
     const struct etcd_read *read = job->read;
     struct router_request request = {.read_mode = RANGE_READ_AT, .at = job->read_ts};
     if (read->span.end.len == 0) {
@@ -131,7 +146,8 @@ static void read_from(struct etcd_job *job, struct slice start) {
     } else {
         request.op = ROUTER_SCAN;
         request.start = start;
-        request.end = etcd_span_is_open(read->span) ? SLICE_EMPTY : read->span.end;
+        request.end = end;
+        request.reverse = read->reverse;
         request.row_limit =
             (uint32_t)min_u64(read->rows_max - read->row_count, RANGE_SCAN_ROWS_MAX);
         request.count_only = request.row_limit == 0;
@@ -146,7 +162,7 @@ void etcd_job_read(struct etcd_job *job, struct etcd_read *read, uint64_t ts, et
     job->read = read;
     job->read_ts = ts;
     job->then = then;
-    read_from(job, read->span.key);
+    read_within(job, read->span.key, end_of(read->span));
 }
 
 static void on_compacted(void *ctx, const struct router_reply *reply) {

@@ -18,6 +18,7 @@ struct etcd_read {
     struct etcd_span span;
     size_t rows_max; /* the keys behind so many are only counted */
     bool keys_only;
+    bool reverse; /* the rows are the last of the span */
     bool begun;
     Etcdserverpb__KeyValue **rows;
     size_t row_count, row_cap;

@@ -121,7 +121,7 @@ static bool descends(const Etcdserverpb__RangeRequest *range) {
 static size_t rows_needed(const Etcdserverpb__RangeRequest *range) {
     bool filters = range->min_mod_revision || range->max_mod_revision ||
                    range->min_create_revision || range->max_create_revision;
-    bool sorts = range->sort_target != SORT_BY(KEY) || descends(range);
+    bool sorts = range->sort_target != SORT_BY(KEY);
     if (range->count_only) return 0;
     return filters || sorts || range->limit <= 0 ? SIZE_MAX : (size_t)range->limit + 1;
 }
@@ -134,6 +134,7 @@ struct etcd_step etcd_step_of(const Etcdserverpb__RequestOp *op, bool after_writ
         step.read.keys_only = step.range->count_only ||
                               (step.range->keys_only && step.range->sort_target != SORT_BY(VALUE));
         if (!after_writes) step.read.rows_max = rows_needed(step.range);
+        step.read.reverse = descends(step.range) && step.read.rows_max != SIZE_MAX;
     } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
         step.put = op->request_put;
         step.read.span.key = rpc_slice_from_bytes(step.put->key);

@@ -196,7 +196,15 @@ class EtcdKv(unittest.TestCase):
         ada = self.enterContext(cluster.grpc_channel(
             self.address, certs=self.cluster.issue("ada", "user:ada")))
         cluster.wait_until("ada may write", lambda: not refusal(call, ada, "KV/Put", key=b"a"))
-        call(ada, "KV/Put", key=b"a", lease=call(ada, "Lease/LeaseGrant", TTL=3600).ID)
+        lease = call(ada, "Lease/LeaseGrant", TTL=3600).ID
+        call(ada, "KV/Put", key=b"a", lease=lease)
+        self.assertEqual(call(ada, "Lease/LeaseTimeToLive", ID=lease, keys=True).keys, [b"a"])
+        self.call("Put", key=b"secret", lease=lease)
+        self.assertIn("DENIED", refusal(call, ada, "Lease/LeaseTimeToLive", ID=lease, keys=True))
+        foreign = call(self.channel, "Lease/LeaseGrant", TTL=3600).ID
+        renewals = gateway_test.keep_alive(ada, [lease] * 8 + [foreign])
+        self.assertEqual([next(renewals).ID for _ in range(8)], [lease] * 8)
+        self.assertIn("DENIED", refusal(next, renewals))
         for kind in ("request_range", "request_put", "request_delete_range"):
             self.assertEqual(refusal(call, ada, "KV/Txn", success=[
                 {"request_put": {"key": b"a"}}, {kind: {"key": b"b"}}]),
@@ -213,6 +221,39 @@ class EtcdKv(unittest.TestCase):
         self.assertFalse(next(responses).canceled)
         self.call("Put", key=b"a")
         self.assertEqual(next(responses).events[0].kv.version, 3)
+
+
+class LittleMemory(unittest.TestCase):
+    """The rows under big/ are more than the gateway has room for, beside any other large read."""
+    BIG = {"key": b"big/", "range_end": b"big0"}
+
+    @classmethod
+    def setUpClass(cls):
+        address = free_address()
+        cls.enterClassContext(cluster.Cluster(
+            nodes=1, split_keys="big/20", secure=False,
+            router_options=["--etcd-listen", address, "--memory", "128MiB"]))
+        cls.channel = cls.enterClassContext(grpc.insecure_channel(
+            address, [("grpc.enable_http_proxy", 0), ("grpc.max_receive_message_length", -1)]))
+        for number in range(40):
+            call(cls.channel, "KV/Put", key=b"big/%02d" % number, value=bytes(1 << 20))
+
+    def at_once(self, function):
+        with concurrent.futures.ThreadPoolExecutor(3) as pool:
+            return list(pool.map(lambda _: function(), range(3)))
+
+    def test_the_last_keys_are_read_without_the_others(self):
+        for last in self.at_once(lambda: call(self.channel, "KV/Range", **self.BIG,
+                                              sort_order="DESCEND", limit=1)):
+            self.assertEqual(([kv.key for kv in last.kvs], last.count, last.more),
+                             ([b"big/39"], 40, True))
+
+    def test_reads_after_a_commit_are_bounded_too(self):
+        def write_and_read():
+            return refusal(call, self.channel, "KV/Txn", success=[
+                {"request_range": self.BIG}, {"request_put": {"key": b"written"}}])
+        cluster.wait_until("one gives way", lambda: "UNAVAILABLE etcdserver: request timed out"
+                           in self.at_once(write_and_read), 20)
 
 
 if __name__ == "__main__":
