@@ -109,7 +109,8 @@ static void judge_node(struct verdict *verdict, const cJSON *node) {
         find_lost(verdict, node, "is silent", seen, "start it");
     else if (admin_item(node, "problem"))
         find(verdict, node, "does not serve clients", NULL,
-             "read its log; check its --advertise and the network to it");
+             "start it if it has stopped; else read its log, and check its --advertise and the "
+             "network to it");
     if (admin_number(node, "disk_free_bytes") <
         admin_number(node, "disk_bytes") / 100 * PLACEMENT_DISK_FREE_PERCENT_MIN)
         find(verdict, node, "has a disk that is nearly full", admin_item(node, "disk_full_ms"),
@@ -260,7 +261,7 @@ void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *
     }
     if (cJSON_IsTrue(admin_item(status, "restoring")))
         find(&verdict, NULL, "the cluster is being restored and serves no clients", NULL,
-             "wait for `flotilla restore`; if it has stopped, run the same command again");
+             "wait for `flotilla restore`; if it has stopped, run it again without --at");
     if (admin_number(status, "members_silent"))
         find(&verdict, NULL, "a member of placement is silent",
              leaderless_ms ? leaderless_ms : since(status, "members_silent"),

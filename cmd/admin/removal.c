@@ -4,19 +4,29 @@
 
 #include "cmd/admin/admin_ask.h"
 
-static void print_ids(const cJSON *ids, const char *separator, struct buf *out) {
+/* An answer about one node has no other's name, and no answer has that of a forgotten one. */
+static void print_missing(const cJSON *answer, struct buf *out) {
     const cJSON *id = NULL;
-    cJSON_ArrayForEach(id, ids) {
-        buf_printf(out, "%.0f%s", id->valuedouble, id->next ? separator : "");
+    const cJSON *node = NULL;
+    buf_printf(out, "start the missing nodes (");
+    cJSON_ArrayForEach(id, admin_item(answer, "missing_nodes")) {
+        buf_printf(out, "%.0f", id->valuedouble);
+        cJSON_ArrayForEach(node, admin_item(answer, "nodes")) {
+            if ((double)admin_number(node, "id") == id->valuedouble)
+                buf_printf(out, ": %s", admin_text(node, "name"));
+        }
+        buf_printf(out, "%s", id->next ? ", " : "");
     }
+    buf_printf(out, ")");
 }
 
-void admin_advise_on_majority(const cJSON *answer, struct buf *out) {
-    const cJSON *missing = admin_item(answer, "missing_nodes");
-    buf_printf(out, "start the missing nodes (");
-    print_ids(missing, ", ", out);
-    buf_printf(out, "); only if they are gone for good, run `flotilla admin unsafe-recover ");
-    print_ids(missing, " ", out);
+void admin_advise_on_majority(const cJSON *status, struct buf *out) {
+    const cJSON *id = NULL;
+    print_missing(status, out);
+    buf_printf(out, "; only if they are gone for good, run `flotilla admin unsafe-recover");
+    cJSON_ArrayForEach(id, admin_item(status, "missing_nodes")) {
+        buf_printf(out, " %.0f", id->valuedouble);
+    }
     buf_printf(out, "`, which may lose acknowledged writes");
 }
 
@@ -27,7 +37,8 @@ bool admin_removal_lacks_majority(const cJSON *answer, struct buf *why) {
                "%" PRIu64 " ranges of node %" PRIu64
                " have lost their majority, and no replica can move without one: ",
                ranges, admin_number(admin_first(answer, "nodes"), "id"));
-    admin_advise_on_majority(answer, why);
+    print_missing(answer, why);
+    buf_printf(why, "; `flotilla admin status` says what to do if they run, or are gone for good");
     return true;
 }
 
