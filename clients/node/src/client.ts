@@ -1,7 +1,7 @@
 // The calls of a client.
 import { Invalid, Refused, Unknown } from "./errors";
 import { ask, askToWrite, Lease, withLock, type Lock } from "./leases";
-import { getAll, rowOf, Scan, type ScanOptions } from "./reads";
+import { getAll, rowOf, Scan, toKeys, type ScanOptions } from "./reads";
 import { Runs, type Committed, type TransactOptions } from "./runs";
 import { readTls, Server, type Identity } from "./server";
 import { Session } from "./session";
@@ -107,7 +107,7 @@ export class Client {
     keys: readonly Data[], options: Omit<ReadOptions, "mode"> = {},
   ): Promise<(Row | undefined)[]> {
     checkOptions(options, "at", "timeoutMs");
-    return getAll(keys, (rest, at = toVersion(options.at ?? 0n)) =>
+    return getAll(toKeys(keys), (rest, at = toVersion(options.at ?? 0n)) =>
       this.read({ batchGet: { keys: rest, at } }, options));
   }
 
@@ -139,9 +139,9 @@ export class Client {
   async write(
     steps: readonly Step[], options: WriteOptions & { lease?: bigint } = {},
   ): Promise<Written> {
-    checkOptions(options, "requestId", "lease", "timeoutMs");
     const { lease, timeoutMs } = options;
     const write = writeRequest(steps, options.requestId);
+    checkOptions(options, "requestId", "lease", "timeoutMs");
     if (lease !== undefined) {
       return askToWrite(this.session, "WriteWithLease", { id: toInt64(lease), write }, timeoutMs);
     }
@@ -184,6 +184,7 @@ export class Client {
   async lock<T>(
     key: Data, body: (lock: Lock) => T | Promise<T>, options: LockOptions = {},
   ): Promise<T> {
+    if (typeof body !== "function") throw new TypeError("the second argument must be a function");
     checkOptions(options, "value", "ttlMs", "waitMs");
     const { value = "", ttlMs = 10_000, waitMs = Infinity } = options;
     return withLock(this.session, toBytes(key), body, { value, ttlMs, waitMs });

@@ -16,12 +16,15 @@ export function rowOf(key: Buffer, answer: GetResponse): Row | undefined {
   return answer.found ? new Row(key, answer.value, BigInt(answer.version)) : undefined;
 }
 
+export function toKeys(keys: readonly Data[]): Buffer[] {
+  if (!Array.isArray(keys)) throw new TypeError("expected an array of keys; use get() for one key");
+  return keys.map(toBytes);
+}
+
 /** `ask` takes the remaining keys, and the version at which the first ones were read. */
 export async function getAll(
-  keys: readonly Data[], ask: (rest: Buffer[], asOf?: string) => Promise<PipeReply>,
+  wanted: Buffer[], ask: (rest: Buffer[], asOf?: string) => Promise<PipeReply>,
 ): Promise<(Row | undefined)[]> {
-  if (!Array.isArray(keys)) throw new TypeError("expected an array of keys; use get() for one key");
-  const wanted = keys.map(toBytes);
   const rows: (Row | undefined)[] = [];
   for (let asOf: string | undefined; rows.length < wanted.length;) {
     const answer = promised((await ask(wanted.slice(rows.length), asOf)).batchGet);

@@ -64,6 +64,18 @@ async function authenticate(link: Link, identity: Identity): Promise<void> {
   await greet(link); // a rejection passes: the server has yet to hear of a new password
 }
 
+function tlsHint(failure: string, usesTls: boolean): string {
+  if (!usesTls) {
+    const hungUp = /Failed to connect|ECONNRESET|EPIPE/.test(failure);
+    return hungUp ? "; if the server uses TLS, give certsDir" : "";
+  }
+  if (failure.includes("wrong version number")) {
+    return "; the server does not use TLS, so give neither certsDir nor $FLOTILLA_CERTS_DIR";
+  }
+  const misnamed = failure.includes("does not match certificate");
+  return misnamed ? "; use a name that the server's certificate got with --hosts" : "";
+}
+
 export class Server {
   private current?: Link;
   private currentPipe?: Pipe;
@@ -113,8 +125,7 @@ export class Server {
       // The certificate's files may be in the middle of a renewal.
       if (error instanceof Invalid) throw new Failure(Code.UNAVAILABLE, error.message);
       const { code, message, pauseMs } = asFailure(error);
-      const hungUp = !this.#identity.certsDir && /Failed to connect|ECONNRESET|EPIPE/.test(message);
-      const hint = hungUp ? "; if the server uses TLS, give certsDir" : "";
+      const hint = tlsHint(message, Boolean(this.#identity.certsDir));
       throw new Failure(code, message.replace(/\. Resolution note: $/, "") + hint, false, pauseMs);
     }
   }

@@ -2,7 +2,7 @@
 import { Conflict, Denied, Invalid, Unavailable, unknown, type NotDone } from "./errors";
 import { asFailure, encode, within, type Stream } from "./link";
 import { failureOf, GRACE_MS } from "./pipe";
-import { getAll, Scan, type ScanOptions } from "./reads";
+import { getAll, Scan, toKeys, type ScanOptions } from "./reads";
 import type { Attempts, Session } from "./session";
 import { checkOptions, toSpan, type Data, type Row, type Span } from "./values";
 import {
@@ -128,23 +128,29 @@ export class Attempt {
   }
 }
 
+/** A failed read fails its transaction. If nobody awaits it, Node must not end the process too. */
+function reportedAnyway<T>(read: Promise<T>): Promise<T> {
+  read.catch(() => undefined);
+  return read;
+}
+
 /** Reads see one snapshot, and the transaction's own writes. Writes wait for the commit. */
 export class Transaction {
   /** @internal */
   constructor(private readonly attempt: Attempt) {}
 
   /** With `forUpdate`, it waits for the key's lock and holds that to the end. */
-  async get(key: Data, options: { forUpdate?: boolean } = {}): Promise<Row | undefined> {
-    return (await this.getMany([key], options))[0];
+  get(key: Data, options: { forUpdate?: boolean } = {}): Promise<Row | undefined> {
+    return reportedAnyway(this.getMany([key], options).then(([row]) => row));
   }
 
   /** The row of each key, or undefined. */
-  async getMany(
+  getMany(
     keys: readonly Data[], options: { forUpdate?: boolean } = {},
   ): Promise<(Row | undefined)[]> {
     checkOptions(options, "forUpdate");
-    return getAll(keys, (rest) =>
-      this.attempt.read({ batchGet: { keys: rest }, forUpdate: options.forUpdate }, rest[0]));
+    return reportedAnyway(getAll(toKeys(keys), (rest) =>
+      this.attempt.read({ batchGet: { keys: rest }, forUpdate: options.forUpdate }, rest[0])));
   }
 
   /** The rows of a prefix or an interval. */

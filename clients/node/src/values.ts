@@ -101,6 +101,7 @@ export function toRequestId(given: Data | undefined): Buffer {
 
 /** In JavaScript, a misspelt bound or request id would otherwise be dropped in silence. */
 export function checkOptions<T extends object>(options: T, ...known: (keyof T & string)[]): void {
+  if (options === undefined) throw new TypeError(`expected the options { ${known.join(", ")} }`);
   const stray = typeof options === "object"
     ? Object.keys(options).find((name) => !(known as string[]).includes(name))
     : String(options);

@@ -50,6 +50,14 @@ class Compacted(NotDone):
     """The history that a watch needs is gone. Scan the keys, and watch after the scan's version."""
 
 
+def quoted(data: bytes) -> str:
+    """As text if it is UTF-8. Either way without control characters, and fit to paste."""
+    try:
+        return repr(data.decode())
+    except UnicodeDecodeError:
+        return repr(data)
+
+
 def unknown(why: object, request_id: bytes | None) -> Unknown:
-    how = f" with request_id={request_id!r}" if request_id else ""
+    how = f" with request_id={quoted(request_id)}" if request_id else ""
     return Unknown(f"the outcome is unknown; repeat the call{how}: {why}", request_id)

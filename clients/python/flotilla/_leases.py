@@ -5,8 +5,9 @@ import contextlib
 import logging
 import math
 import time
+import warnings
 
-from ._errors import Compacted, Conflict, Error, Refused, Unavailable
+from ._errors import Compacted, Conflict, Error, Refused, Unavailable, quoted
 from ._session import Attempts, Session
 from ._values import Written, to_seconds
 from ._watch import AsyncWatch
@@ -82,7 +83,8 @@ class AsyncLease:
         try:
             await self.revoke(timeout=min(self.ttl, self._session.timeout_s(None)))
         except Error as error:
-            log.warning("lease %d is left to expire: %s", self.id, error)
+            log.warning("lease %d is left to expire, since revoking it failed with %s", self.id,
+                        type(error).__name__)
 
     async def _grant(self, keep_alive: bool) -> "AsyncLease":
         """One that is granted twice does no harm: the other expires."""
@@ -123,11 +125,16 @@ class AsyncLock:
     def __init__(self, session: Session, key: bytes, value: bytes, ttl: float,
                  wait: float | None) -> None:
         self.token = 0
-        self._entered = False
+        self._entered = self._used = False
         self._session, self._key, self._value = session, key, value
         self._ttl, self._wait = ttl, math.inf if wait is None else wait
         self._lease: AsyncLease | None = None
         self._watcher: asyncio.Task[None] | None = None  # it runs until the key changes
+
+    def __del__(self) -> None:
+        if not self._used:
+            warnings.warn(f"the lock {quoted(self._key)} was never taken; use lock() in a `with` "
+                          "statement", RuntimeWarning, stacklevel=2)
 
     @property
     def held(self) -> bool:
@@ -145,7 +152,7 @@ class AsyncLock:
     async def __aenter__(self) -> "AsyncLock":
         if self._entered:
             raise RuntimeError("this object is in use; call lock() for each `with` statement")
-        self._entered = True
+        self._entered = self._used = True
         deadline = time.monotonic() + self._wait
         try:
             while True:
@@ -170,7 +177,7 @@ class AsyncLock:
     async def _acquire(self, lease: AsyncLease, deadline: float) -> int:
         while not (token := await self._try(lease)):
             if time.monotonic() >= deadline:
-                raise Conflict(f"{self._key!r} is still locked after {self._wait} s")
+                raise Conflict(f"{quoted(self._key)} is still locked after {self._wait} s")
             with contextlib.suppress(TimeoutError, Compacted):
                 async with asyncio.timeout(min(deadline - time.monotonic(), self._ttl)):
                     await self._await_release()
@@ -207,7 +214,7 @@ class AsyncLock:
             async with self._watch(self.token) as events:
                 await anext(events)
         except Error as error:
-            log.warning("the lock %r counts as lost: %s", self._key, error)
+            log.warning("the lock %s counts as lost: %s", quoted(self._key), error)
 
     def _watch(self, after: int) -> AsyncWatch:
         interval = kv.Interval(start=self._key, end=self._key + b"\0")

@@ -43,6 +43,17 @@ def is_loopback(host: str) -> bool:
         return host == "localhost"
 
 
+def tls_hint(failure: str, uses_tls: bool) -> str:
+    if not uses_tls:
+        hung_up = re.search("Socket closed|reset by", failure)
+        return "if the server uses TLS, give certs_dir" if hung_up else ""
+    if "wrong version number" in failure:
+        return "the server does not use TLS, so give neither certs_dir nor $FLOTILLA_CERTS_DIR"
+    if "is not in peer certificate" in failure:
+        return "use a name that the server's certificate got with --hosts"
+    return ""
+
+
 class Server:
     def __init__(self, address: str, identity: Identity, insecure: bool) -> None:
         host, _, port = address.rpartition(":")
@@ -83,8 +94,8 @@ class Server:
             return Failure(Code.UNAVAILABLE, str(error))
         except Failure as failure:
             await self._disconnect()
-            if not self._identity.certs_dir and re.search("Socket closed|reset by", str(failure)):
-                return Failure(failure.code, f"{failure}; if the server uses TLS, give certs_dir")
+            if hint := tls_hint(str(failure), bool(self._identity.certs_dir)):
+                return Failure(failure.code, f"{failure}; {hint}")
             return failure
         link.rejected = False
         return link

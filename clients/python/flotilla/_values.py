@@ -5,7 +5,7 @@ import math
 import os
 from typing import Generic, TypeVar
 
-from ._errors import Invalid
+from ._errors import Invalid, quoted
 
 T = TypeVar("T")
 Data = str | bytes
@@ -29,7 +29,8 @@ class Row:
         """The value as `add` stores it. Raises ValueError for anything else."""
         number = int(self.value)
         if b"%d" % number != self.value:
-            raise ValueError(f"the value of {self.key!r} is not a number in plain decimal digits")
+            raise ValueError(
+                f"the value of {quoted(self.key)} is not a number in plain decimal digits")
         return number
 
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from ._errors import Refused
+from ._errors import Refused, quoted
 from ._values import Data, Written, to_bytes, to_int64, to_request_id
 from .v1 import kv_pb2 as kv
 
@@ -75,7 +75,7 @@ def write_request(steps: Iterable[Step], request_id: Data | None) -> kv.WriteReq
 def refused(refusal: int, text: str, key: bytes | None, number: int | None = None) -> Refused:
     known = kv.DESCRIPTOR.enum_types_by_name["Refusal"].values_by_number.get(refusal)
     reason = known.name.removeprefix("REFUSAL_").lower() if known else "other"
-    return Refused(f"{key!r}: {text}" if key else text, reason, key or None, number)
+    return Refused(f"{quoted(key)}: {text}" if key else text, reason, key or None, number)
 
 
 def written(request: kv.WriteRequest, answer: kv.WriteResponse) -> Written:

@@ -41,6 +41,11 @@ withClient("numbers keep all 64 bits", async (db, key) => {
   assert.deepEqual(numbers, [least + 1n, least]);
 });
 
+withClient("a forgotten await fails the transaction, and not the process", async (db, key) => {
+  await assert.rejects(db.transact((txn) => void txn.get(key)), /await every read/);
+  await db.get(key);
+});
+
 withClient("bad arguments change nothing", async (db, key) => {
   for (const call of [
     () => db.put(key, 5), () => add(key, 2.5), () => add(key, 2 ** 53), () => add(key, "1"),

@@ -50,6 +50,15 @@ class Blocking(unittest.TestCase):
             self.assertRaises(flotilla.Invalid, call)
         self.assertIsNone(db.get(key))
 
+    def test_a_key_is_named_as_text(self):
+        self.db.put(self.key + "Zürich\x1b", "")
+        with self.assertRaisesRegex(flotilla.Refused, r"Zürich\\x1b"):
+            self.db.write(insert(self.key + "Zürich\x1b", ""))
+
+    def test_a_lock_that_is_never_taken_warns(self):
+        with self.assertWarnsRegex(RuntimeWarning, "never taken"):
+            self.db.lock(self.key)
+
     def test_a_prefix_spans_exactly_its_keys(self):
         chance = random.Random(1)
         for _ in range(5000):

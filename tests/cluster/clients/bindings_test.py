@@ -96,6 +96,22 @@ class Bindings(unittest.TestCase):
         for output in self.run_quietly(*PYTHON, "-c", python), self.run_typescript(typescript):
             self.assertEqual(output, "reserved; the exposure became 250000\n")
 
+    def test_tls_against_a_plaintext_server_is_explained(self):
+        certs = self.c.path("slip")
+        self.c.cert("create-ca", ca="slip-ca")
+        self.c.cert("create-client", "root", "--certs-dir", certs, ca="slip-ca")
+        python = f"""import flotilla
+try:
+    flotilla.Client("{self.slow_address}", certs_dir="{certs}", timeout=3).get("k")
+except flotilla.Unavailable as error:
+    print(error)"""
+        typescript = f"""import {{ Client }} from "flotilla-client";
+const db = new Client("{self.slow_address}", {{ certsDir: "{certs}", timeoutMs: 3000 }});
+await db.get("k").catch((error) => console.log(String(error))).finally(() => db.close());"""
+        for output in (self.run_quietly(*PYTHON, "-c", python, quiet=False),
+                       self.run_typescript(typescript)):
+            self.assertIn("the server does not use TLS", output)
+
     def test_the_guides_run(self):
         *blocking, for_asyncio = blocks("clients/python/README.md", "python")
         self.assertIn("ada", self.run_quietly(*PYTHON, "-c", "".join(blocking)))
