@@ -183,6 +183,7 @@ enum status router_replies(struct router *router, uint64_t node_id, struct slice
                            uint64_t now_us) MUST_CHECK;
 /* The stream broke: what was sent there may or may not have arrived. */
 void router_node_down(struct router *router, uint64_t node_id, uint64_t now_us);
+/* There is a new stream, which takes all that is sent from now on. */
 void router_node_up(struct router *router, uint64_t node_id, uint64_t now_us);
 /* Stale reads go to this node's replicas, where it has one; 0, and at first: to all in turn. */
 void router_set_near_node(struct router *router, uint64_t node_id);

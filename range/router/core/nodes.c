@@ -98,9 +98,20 @@ void router_on_node_down(struct router *router, uint64_t node_id) {
                             "the connection to the node that leads the range was lost");
 }
 
+/* A new stream may have replaced one that still works for a moment. A watch's question would
+ * outlast that one, and rounds on the new stream cannot find it. */
+static void repeat_watch_questions(struct router_node *node) {
+    LIST_FOR_EACH_SAFE (link, &node->sent) {
+        struct router_part *part = CONTAINER_OF(link, struct router_part, link);
+        if (part->call->op == ROUTER_WATCH) router_part_give_up(part, "its stream was replaced");
+    }
+}
+
 /* Searches that are between two rounds need not wait for the next. */
 void router_on_node_up(struct router *router, uint64_t node_id) {
-    router_node(router, node_id)->down = false;
+    struct router_node *node = router_node(router, node_id);
+    node->down = false;
+    repeat_watch_questions(node);
     LIST_FOR_EACH (link, &router->searching) {
         struct route *route = CONTAINER_OF(link, struct route, in_searching);
         if (route->probe_id != 0 || !range_descriptor_on_node(&route->descriptor, node_id))

@@ -59,6 +59,25 @@ class Relay(unittest.TestCase):
             metric(node, "rpc_node_relays_open") == 0 for node in c.nodes), 20)
         self.assertEqual(put(KEY + "/last", 3000)[1], 0)
 
+    def test_a_watch_moves_back_to_the_direct_way(self):
+        def relays_open():
+            return sum(metric(node, "rpc_node_relays_open") for node in c.nodes)
+
+        def is_told(name, timeout_s):
+            self.assertEqual(put(f"{KEY}/{name}", 5000)[1], 0)
+            wait_until(f"the watch tells of {name}", lambda: name in watch.log(), timeout_s)
+        watch = cluster.Process("watch", c.directory, [
+            "watch", "--prefix", KEY, "--router", c.router_address]).launch()
+        self.addCleanup(watch.kill)
+        wait_until("it watches", lambda: put(KEY + "/first", 5000) and "first" in watch.log())
+        self.proxy.cut(c.router.child.pid)
+        is_told("relayed", 20)
+        time.sleep(1.5)  # Only an idle watch asks a question that outlasts the relay.
+        self.assertGreater(relays_open(), 0)
+        self.proxy.heal()
+        wait_until("the relay is closed", lambda: relays_open() == 0, 20)
+        is_told("direct", 6)  # A question that was lost with it would end after twice as long.
+
     def test_packets_that_vanish_are_found_out(self):
         relays = metric(c.router, "rpc_relay_up_total")
         self.assertEqual(put(KEY + "/before", 3000)[1], 0)
