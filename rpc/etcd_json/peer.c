@@ -5,7 +5,8 @@
 
 void etcd_json_peer_attach(struct etcd_json_peer *peer, struct MHD_Connection *mhd) {
     if (!peer->tls.source) return;
-    http_peer_locate(&peer->known, mhd);
+    http_peer_locate(&peer->known,
+                     MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr);
     peer->session = MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session;
     peer->credentials = http_tls_attach(&peer->tls, peer->session);
     peer->transport.fd =

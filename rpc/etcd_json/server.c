@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/resources/descriptors.h"
 #include "rpc/etcd_json/connection.h"
 #include "rpc/etcd_json/limits.h"
 #include "rpc/http/tls.h"
@@ -13,7 +14,8 @@
 struct slot {
     struct etcd_json_server *server; /* NULL: there is no thread to join */
     struct http_arrival arrival;
-    uint64_t number; /* in order of arrival */
+    struct http_peer peer; /* only its host */
+    uint64_t number;       /* in order of arrival */
     pthread_t thread;
     atomic_bool admitted, ended; /* set by that thread */
 };
@@ -52,16 +54,42 @@ static void vacate_ended(struct etcd_json_server *server) {
         if (server->slots[i].ended) vacate(&server->slots[i]);
 }
 
-/* A free slot, or else the oldest stranger's, so that strangers cannot fill the port. */
-static struct slot *make_room(struct etcd_json_server *server) {
-    struct slot *oldest = NULL;
-    for (size_t i = 0; i < ETCD_JSON_CONNECTIONS_MAX; i++) {
-        struct slot *slot = &server->slots[i];
-        if (!slot->server) return slot;
-        if (!slot->admitted && (!oldest || slot->number < oldest->number)) oldest = slot;
+static bool is_stranger(const struct slot *slot) {
+    return slot->server && !slot->admitted;
+}
+
+/* The oldest stranger of the host that has most, so that one host cannot end all others' logins.
+ * Also counts the strangers. */
+static struct slot *most_expendable(struct etcd_json_server *server, uint32_t *ret_strangers) {
+    struct slot *chosen = NULL;
+    uint32_t most = 0;
+    *ret_strangers = 0;
+    for (struct slot *slot = server->slots; slot < server->slots + ETCD_JSON_CONNECTIONS_MAX;
+         slot++) {
+        if (!is_stranger(slot)) continue;
+        ++*ret_strangers;
+        uint32_t alike = 0;
+        for (size_t i = 0; i < ETCD_JSON_CONNECTIONS_MAX; i++)
+            alike += is_stranger(&server->slots[i]) &&
+                     strcmp(server->slots[i].peer.host, slot->peer.host) == 0;
+        if (chosen && (alike < most || (alike == most && chosen->number < slot->number))) continue;
+        chosen = slot;
+        most = alike;
     }
-    if (oldest) vacate(oldest);
-    return oldest;
+    return chosen;
+}
+
+/* Strangers can fill neither the port, nor the descriptors that it shares with the other ports. */
+static struct slot *make_room(struct etcd_json_server *server) {
+    struct slot *free_slot = NULL;
+    for (size_t i = 0; i < ETCD_JSON_CONNECTIONS_MAX && !free_slot; i++)
+        if (!server->slots[i].server) free_slot = &server->slots[i];
+    uint32_t strangers = 0;
+    struct slot *victim = most_expendable(server, &strangers);
+    bool few = strangers < descriptors_connection_end() / ETCD_JSON_DESCRIPTORS_PER_STRANGER;
+    if (!victim || (free_slot && few)) return free_slot;
+    vacate(victim);
+    return victim;
 }
 
 static bool start_thread(struct etcd_json_server *server, const struct http_arrival *arrival) {
@@ -71,6 +99,7 @@ static bool start_thread(struct etcd_json_server *server, const struct http_arri
                           .arrival = *arrival,
                           .number = server->arrivals++,
                           .admitted = !server->config.tls};
+    http_peer_locate(&slot->peer, (const struct sockaddr *)&arrival->address);
     if (pthread_create(&slot->thread, NULL, serve, slot) != 0) slot->server = NULL;
     return slot->server != NULL;
 }

@@ -49,7 +49,8 @@ struct http_connection *http_connections_add(struct http_connections *connection
     struct http_connection *connection = MEMORY_NEW(struct http_connection);
     connection->mhd = mhd;
     connection->deadline_us = now_us + HTTP_FIRST_REQUEST_US;
-    http_peer_locate(&connection->peer, mhd);
+    http_peer_locate(&connection->peer,
+                     MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr);
     connection->known_host = knows_host(connections, connection->peer.host);
     if (connections->tls->source)
         attach_tls(connections, connection);

@@ -16,9 +16,7 @@ struct http_peer {
     const char *problem; /* static: why the certificate that it showed is not taken; else NULL */
 };
 
-struct MHD_Connection;
-
-/* Sets the host and the port. */
-void http_peer_locate(struct http_peer *peer, struct MHD_Connection *mhd);
+/* Sets the host and the port. An IPv4 client of an IPv6 socket is written as IPv4. */
+void http_peer_locate(struct http_peer *peer, const struct sockaddr *address);
 
 #endif

@@ -178,10 +178,12 @@ class Users(unittest.TestCase):
     def test_strangers_cannot_fill_the_port(self):
         early = self.connect(self.c.certs("root"))
         self.assertIsNone(self.put(early, b"a"))
+        slow = self.connect(self.c.certs("root"), "127.0.0.8")
+        slow.connect()
         for _ in range(CONNECTIONS_MAX + 8):
             self.enterContext(socket.create_connection(("127.0.0.1", self.port), 30))
-        self.assertIsNone(self.put(self.connect(self.c.certs("root")), b"a"))
-        self.assertIsNone(self.put(early, b"a"))
+        for client in (self.connect(self.c.certs("root")), early, slow):
+            self.assertIsNone(self.put(client, b"a"))
 
 
 if __name__ == "__main__":
