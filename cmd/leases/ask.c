@@ -88,7 +88,10 @@ int lease_demand(struct lease_asker *asker, const char *noun, struct lease_quest
     if (exit_code != CMD_OK || asker->answer->result == LEASE_DONE) return exit_code;
     const struct kv_lease_answer *answer = asker->answer;
     if (answer->outcome) {
-        common_complain_text(asker->name, "refused: %s", answer->refusal);
+        common_complain_text(asker->name, "refused: %s%s", answer->refusal,
+                             question.op == LEASE_HOLD_RELEASE
+                                 ? "; `flotilla hold list` shows the keys to correct"
+                                 : "");
         return CMD_FAILED;
     }
     bool unknown = asker->caller.in_doubt && !question.command;

@@ -134,7 +134,7 @@ static int contend(struct holder *holder, bool waits) {
     } else if (exit_code == CMD_OK && waits) {
         holder_await_change(&holder->asker, holder->key, &sighting, holder->ttl_us / 4);
     } else if (exit_code == CMD_OK) {
-        common_complain_text(holder->asker.name, "the lock is held");
+        common_complain_text(holder->asker.name, "the lock is held: its key exists");
         exit_code = CMD_FAILED;
     }
     buf_done(&sighting.value);

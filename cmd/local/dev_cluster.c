@@ -122,6 +122,10 @@ static enum status choose_root(struct dev_cluster *dev) {
 /* ---- start ---- */
 
 static enum status start(struct dev_cluster *dev) {
+    if (dev->options.etcd_http_listen[0] && !dev->options.etcd_listen[0]) {
+        buf_printf(&dev->error, "--etcd-http-listen needs --etcd-listen");
+        return STATUS_INVALID;
+    }
     enum status status = choose_root(dev);
     if (status != STATUS_OK) return status;
     const struct demo_cluster_config config = {.root = cluster_root_path(&dev->root),

@@ -114,6 +114,7 @@ static void scanned(struct lease_call *call, const struct router_reply *reply) {
         call->keys[i] = arena_copy(&call->scratch, key);
     }
     bool shows_keys = !call->timer.closed && !call->request.admin;
+    call->denial = "the lease has keys that you may not read; ask without its keys";
     const struct router_request request = {.op = ROUTER_GET,
                                            .user = shows_keys ? call->request.user : SLICE_EMPTY,
                                            .at = call->reply.ts,

@@ -65,6 +65,8 @@ static void replied(void *ctx, const struct router_reply *reply) {
     struct lease_call *call = ctx;
     if (reply->code == ROUTER_OK)
         call->on_reply(call, reply);
+    else if (reply->code == ROUTER_DENIED && call->denial)
+        lease_call_fail(call, reply->code, slice_from_text(call->denial));
     else
         lease_call_fail(call, reply->code, reply->text);
 }
@@ -119,7 +121,7 @@ void lease_call_read(struct lease_call *call) {
 bool lease_call_is_stale(const struct lease_call *call) {
     if (call->due.version == 0) return false;
     return call->due.version != call->version ||
-           call->env.now_us(call->env.ctx) >= call->due.until_us;
+           *call->due.failed_pulses != call->due.failed_before;
 }
 
 bool lease_call_owns(const struct lease_call *call, const struct lease_timer *timer) {

@@ -14,10 +14,12 @@ struct lease_call;
 typedef void lease_step_fn(struct lease_call *call);
 typedef void lease_reply_fn(struct lease_call *call, const struct router_reply *reply);
 
-/* What the reaper has found: it ends the timer of this version, if it can read it in time. */
+/* What the reaper has found: it ends the timer of this version. But if a pulse fails before the
+ * timer is read, that read may have waited out an outage beside a renewal. */
 struct lease_due {
     uint64_t version;
-    uint64_t until_us; /* a later read may have waited out an outage, beside a renewal */
+    const uint64_t *failed_pulses; /* the reaper's count, which outlives the call */
+    uint64_t failed_before;
 };
 
 struct lease_call {
@@ -33,6 +35,7 @@ struct lease_call {
     struct arena scratch; /* until the next page, or the next read of the timer */
     struct slice timer_key, marker_key;
     lease_reply_fn *on_reply;
+    const char *denial; /* replaces the text of a denial, which may name a key; NULL: it does not */
     /* ---- the timer, as last read ---- */
     lease_step_fn *decide; /* follows each read */
     struct buf value;

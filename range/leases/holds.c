@@ -42,7 +42,7 @@ static void reserve(struct lease_call *call) {
     }
     if (!fits || timer.add_count == 0) {
         lease_call_fail(call, ROUTER_INVALID,
-                        SLICE_LITERAL("a hold needs 1 to 100 adds, each of more than -2^63"));
+                        SLICE_LITERAL("a hold needs 1 to 100 adds (--add), none of them of -2^63"));
         return;
     }
     lease_call_add_creation(call, &command, &timer);

@@ -66,6 +66,7 @@ struct lease_reaper {
     uint64_t served_until_us;   /* it may reap until then */
     uint64_t outage_us;         /* when the last outage was seen to end; 0: there was none */
     uint64_t failing_us;        /* when the first of the pulses that failed was sent; 0: none did */
+    uint64_t failed_pulses;     /* ever */
     uint64_t restored_us;       /* when it last saw a restore begin or end; 0: never */
     uint32_t expiries;          /* under way */
     int64_t untidy_id;          /* of the next lease to be tidied; 0: none */
@@ -307,7 +308,8 @@ static void reap(struct lease_reaper *reaper, uint32_t room) {
         if (spared) continue;
         room--;
         reaper->expiries++;
-        const struct lease_due due = {entry->version, reaper->served_until_us};
+        const struct lease_due due = {entry->version, &reaper->failed_pulses,
+                                      reaper->failed_pulses};
         lease_expire(&reaper->env, entry->name, due, expired, reaper);
     }
     reaper->reaping = false;
@@ -322,6 +324,7 @@ static void pulsed(void *ctx, const struct router_reply *reply) {
         reaper->failing_us = 0;
     else if (reaper->failing_us == 0)
         reaper->failing_us = reaper->pulse_us;
+    reaper->failed_pulses += reply->code != ROUTER_OK;
     reaper->served_until_us = reply->code == ROUTER_OK ? reaper->pulse_us + OUTAGE_US : 0;
 }
 

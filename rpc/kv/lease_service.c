@@ -29,13 +29,17 @@ struct lease_service {
 
 /* ---- replies ---- */
 
+static const char *give_back_refusal(enum txn_result result) {
+    if (result == TXN_REFUSED_NOT_A_NUMBER) return "a key is deleted, or its value is not a number";
+    return result == TXN_DONE ? "" : txn_result_text(result);
+}
+
 static Flotilla__V1__Lease *lease_to_proto(struct arena *arena, const struct lease_info *info) {
     Flotilla__V1__Lease *lease = KV_NEW(arena, Flotilla__V1__Lease, flotilla__v1__lease);
     lease->id = info->id;
     lease->ttl_ms = info->ttl_ms;
     lease->left_ms = info->left_ms;
-    lease->refusal = kv_printable(
-        arena, slice_from_text(info->refusal == TXN_DONE ? "" : txn_result_text(info->refusal)));
+    lease->refusal = kv_printable(arena, slice_from_text(give_back_refusal(info->refusal)));
     lease->n_give_back = info->add_count;
     lease->give_back = ARENA_NEW_ARRAY(arena, Flotilla__V1__GiveBack *, info->add_count);
     for (uint32_t i = 0; i < info->add_count; i++) {
