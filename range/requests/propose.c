@@ -221,8 +221,8 @@ static void refuse_covered(struct range_replica *replica, struct slice text) {
     }
 }
 
-/* These were admitted before the cluster was closed. Their timestamps may be later than the closing,
- * so the restore would not see them, and they would hide what it imports. */
+/* These were admitted before the cluster was closed. Their timestamps may be later than the
+ * closing, so the restore would not see them, and they would hide what it imports. */
 static void refuse_for_restore(struct range_replica *replica) {
     LIST_FOR_EACH_SAFE (link, &replica->commands->waiting) {
         struct range_pending *pending = range_pending_of(link);
