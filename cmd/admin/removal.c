@@ -20,11 +20,11 @@ static void print_missing(const cJSON *answer, struct buf *out) {
     buf_printf(out, ")");
 }
 
-void admin_advise_on_majority(const cJSON *status, struct buf *out) {
+void admin_advise_on_majority(const cJSON *answer, struct buf *out) {
     const cJSON *id = NULL;
-    print_missing(status, out);
+    print_missing(answer, out);
     buf_printf(out, "; only if they are gone for good, run `flotilla admin unsafe-recover");
-    cJSON_ArrayForEach(id, admin_item(status, "missing_nodes")) {
+    cJSON_ArrayForEach(id, admin_item(answer, "missing_nodes")) {
         buf_printf(out, " %.0f", id->valuedouble);
     }
     buf_printf(out, "`, which may lose acknowledged writes");
@@ -37,8 +37,8 @@ bool admin_removal_lacks_majority(const cJSON *answer, struct buf *why) {
                "%" PRIu64 " ranges of node %" PRIu64
                " have lost their majority, and no replica can move without one: ",
                ranges, admin_number(admin_first(answer, "nodes"), "id"));
-    print_missing(answer, why);
-    buf_printf(why, "; `flotilla admin status` says what to do if they run, or are gone for good");
+    admin_advise_on_majority(answer, why);
+    buf_printf(why, ". If they are running, see `flotilla admin status`");
     return true;
 }
 

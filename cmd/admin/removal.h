@@ -5,8 +5,8 @@
 
 #include "base/json.h"
 
-/* Appends the way out of a lost majority. */
-void admin_advise_on_majority(const cJSON *status, struct buf *out);
+/* Appends the way out of a lost majority. `answer` is a status, or the answer about one node. */
+void admin_advise_on_majority(const cJSON *answer, struct buf *out);
 
 /* These take the answer about one node. If they return true, they have appended a sentence. */
 bool admin_removal_lacks_majority(const cJSON *answer, struct buf *why);

@@ -89,8 +89,12 @@ class Retiring(unittest.TestCase):
         self.admin("status", "--check", code=1)
         self.admin("status", "--check", "--json", code=1)
         self.admin("status", "--check", "--watch", code=2)
-        self.assertIn(advice, self.refusal("decommission", 2))
-        self.assertIn(advice, self.admin("node", "forget", 2, "--yes", code=1))
+        nodes, recovery = advice.split("; ")
+        self.assertRegex(nodes, r"start the missing nodes \(2: \S+, 4: \S+\)")
+        for refusal in (self.refusal("decommission", 2),
+                        self.admin("node", "forget", 2, "--yes", code=1)):
+            self.assertRegex(refusal, r"start the missing nodes \(2: \S+, 4\); ")
+            self.assertIn(recovery, refusal)
         self.follow(advice, "--yes")
         self.assertIn("kept", run(["get", "key", *router])[1])
         self.add_node()
