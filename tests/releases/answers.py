@@ -10,8 +10,9 @@ import urllib.error
 import urllib.request
 
 import cluster
+import etcd_api
 import http_port
-from servers import Servers, has
+from servers import Servers, address_for, has
 
 # In this order, on four nodes. SPARE has no replica of range 1, LEADER leads it, FOLLOWER does not.
 ADMIN = """
@@ -30,6 +31,19 @@ ADMIN = """
 CLIENTS = """
     put k v; get k; get absent; scan; scan --count-only; watch k --after VERSION --limit 1
     write --add n_1; write --add n_1_max_0; delete k; top --once"""
+# ID is the lease or hold that was made last.
+TIMERS = """
+    lease grant 1h; put leased v --lease ID; lease keep-alive ID --once; lease show ID; lease list
+    lease revoke ID; put brief v --ttl 1h; hold reserve 1h --add n_1; hold list
+    hold confirm ID --put sold_1; hold reserve 1h --add n_2; hold release ID
+    hold reserve 1h --add n_1_max_0"""
+COPIES = """
+    backup run --to BACKUP --keep-history; put fed/a 1; put fed/a 2; delete fed/a
+    backup run --to BACKUP --keep-history; backup list --from BACKUP; backup verify --from BACKUP
+    backup prune --from BACKUP --keep 1d; restore --from BACKUP --prefix sold --into back/
+    delete-span --prefix back/; feed list; admin holds list; admin upgrade status
+    admin upgrade finalize"""
+FEED = "feed run audit --to - --prefix fed/ --previous --once"
 BENCHES = """
     hot-issuer --count 50 --issuers 8 --ledger LEDGER; verify --ledger LEDGER
     put --count 50 --keys 50; get --count 50 --keys 50"""
@@ -63,8 +77,7 @@ class Observer:
     def command(self, line, *options):
         """A release that lacks the command prints nothing, and so nothing is noted."""
         words = [self.words.get(word, word.replace("_", " ")) for word in line.split()]
-        where = (["--placement", self.servers.placement_address] if words[0] in ("admin", "top")
-                 else ["--router", self.servers.router_address])
+        where = address_for(self.servers, words)
         code, out, _ = cluster.run([*words, *options, *where], 120)
         if code == 2 and words[0] == "admin":  # its work is needed, even without JSON
             cluster.run([*words, *where], 120)
@@ -80,7 +93,7 @@ class Observer:
         self.words = {
             "LEADER": first["leader_node"], "SPARE": min({1, 2, 3, 4} - set(held)),
             "FOLLOWER": min(set(held) - {first["leader_node"]}), "LEDGER": servers.path("ledger"),
-            "NODE_ADDRESS": f"127.0.0.1:{servers.nodes[0].port}"}
+            "NODE_ADDRESS": f"127.0.0.1:{servers.nodes[0].port}", "BACKUP": servers.path("backup")}
 
     def console_has_load(self):
         """Placement collects the nodes' activity once a second; until then lists are empty."""
@@ -88,6 +101,27 @@ class Observer:
         top = json.loads(self.servers.must("top", "--json"))
         return (top["overview"].get("load") and top["heat_map"]["hottest"]
                 and all(node.get("activity") for node in top["nodes"]["nodes"]))
+
+    def timers_and_copies(self):
+        for line in _lines(TIMERS):
+            out = self.command(line, "--json")
+            if line.startswith(("lease grant", "hold reserve")) and out:
+                self.words["ID"] = json.loads(out).get("id")
+        self.command(FEED)
+        for line in _lines(COPIES):
+            self.command(line, "--json")
+        self.command(FEED)
+        self.command("export --prefix sold")
+        with Servers(nodes=1, ranges=1) as empty:
+            out = empty.must("restore", "--from", self.words["BACKUP"], "--json")
+        self.note("json `restore --from BACKUP` ", json.loads(out))
+
+    def etcd(self, gateway):
+        for method in gateway.methods():
+            self.found[f"method etcd {method}"].add("served")
+        for path, status, answer in gateway.answers():
+            self.found[f"route etcd {path}"].add(f"status {status}")
+            self.note(f"json etcd {path} ", answer)
 
     def commands(self):
         self.choose_words()
@@ -99,6 +133,8 @@ class Observer:
             out = self.command(line, "--json")
             if line.startswith("put") and out:
                 self.words["VERSION"] = int(json.loads(out)["version"]) - 1
+        if has("backup"):
+            self.timers_and_copies()
         for line in _lines(ADMIN):
             self.command(f"admin {line}", "--json")
 
@@ -147,8 +183,13 @@ class Observer:
 def observe():
     """{"json `admin status` .nodes[].id": ["number"], "route placement /": ["text/html"], ...}"""
     with_http = has("node", "--http-listen")
-    with Servers(nodes=4, **(http_port.EVERYWHERE if with_http else {})) as servers:
+    gateway = etcd_api.Gateway() if has("router", "--etcd-listen") else None
+    servers = Servers(nodes=4, **(http_port.EVERYWHERE if with_http else {}))
+    servers.router.arguments += gateway.options if gateway else []
+    with servers:
         observer = Observer(servers)
+        if gateway:
+            observer.etcd(gateway)
         observer.commands()
         observer.ports(with_http)
         if has("cert"):

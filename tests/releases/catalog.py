@@ -7,6 +7,11 @@ HERE = pathlib.Path(__file__).resolve().parent
 RELEASES = sorted(path.parent.name for path in HERE.glob("*/cluster.tar.xz"))
 
 
+def having(file):
+    """Earlier releases lack the files of later features."""
+    return [release for release in RELEASES if (HERE / release / file).exists()]
+
+
 def load(release, part):
     return json.loads((HERE / release / f"{part}.json").read_text())
 

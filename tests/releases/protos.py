@@ -47,7 +47,8 @@ def observe(tree):
     root = tree / "rpc/proto"
     with tempfile.NamedTemporaryFile() as out:
         subprocess.run(["protoc", f"-I{root}", f"--descriptor_set_out={out.name}",
-                        *sorted(root.glob("flotilla/**/*.proto"))], check=True)
+                        *sorted(root.glob("flotilla/**/*.proto")), *root.glob("etcd/*.proto")],
+                       check=True)
         files = descriptor_pb2.FileDescriptorSet.FromString(out.read()).file
     return dict(fact for file in files for fact in _file(file))
 

@@ -42,7 +42,7 @@ def main():
         sys.exit(__doc__)
     tree = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) == 3 else HERE.parents[1]
     # cluster.py reads these when it is imported.
-    os.environ.update(FLOTILLA_BIN=str(tree / "build/debug/cmd/flotilla"), TEST_PORTS="1-40")
+    os.environ.update(FLOTILLA_BIN=str(tree / "build/debug/cmd/flotilla"), TEST_PORTS="1-79")
     sys.path += [str(HERE.parents[1] / "bench/harness"), str(HERE.parent / "cluster/support")]
     enter_namespace()
     record(sys.argv[1], tree)

@@ -14,6 +14,22 @@ def has(*command):
     return last in "".join(run([*words, "--help"])[1:]).split()
 
 
+def address_for(servers, command):
+    """The option that leads a command to the cluster, if it needs one."""
+    if command[0] == "backup" and command[1] != "run":
+        return []
+    if command[0] in ("admin", "top", "backup", "restore", "feed"):
+        return ["--placement", servers.placement_address]
+    return ["--router", servers.router_address]
+
+
+def must(servers, *arguments):
+    """Runs a command against placement or the router, and returns its output."""
+    code, out, err = run([*arguments, *address_for(servers, arguments)], 120)
+    assert code == 0, f"{arguments} exited with {code}: {err}"
+    return out
+
+
 class Servers(Cluster):
     """One member of placement, nodes and a router. Its schedulers are paused, if it has any."""
 
@@ -36,9 +52,4 @@ class Servers(Cluster):
         return [name for name in names if os.path.isdir(self.path(name))]
 
     def must(self, *arguments):
-        """Runs a command against placement or the router, and returns its output."""
-        where = (["--placement", self.placement_address] if arguments[0] in ("admin", "top")
-                 else ["--router", self.router_address])
-        code, out, err = run([*arguments, *where], 120)
-        assert code == 0, f"{arguments} exited with {code}: {err}"
-        return out
+        return must(self, *arguments)

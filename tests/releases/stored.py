@@ -1,13 +1,15 @@
 """A stored cluster: how a release fills one, and how it is opened and asked again.
 
 The archive holds the data directories, the ledgers of `flotilla bench`, and contents.json: every
-row, and every request with the answer that the release itself gave to its repetition."""
+row, and every request with the answer that the release itself gave to its repetition. A
+second archive holds the backups, the feed's files and the export of the same cluster."""
 
 import contextlib
 import io
 import json
 import os
 import pathlib
+import shutil
 import subprocess
 import tarfile
 import tempfile
@@ -16,6 +18,8 @@ import grpc
 
 import catalog
 import cluster
+import copies
+import timers
 from servers import Servers, has
 
 PASSWORD = "a password of the stored cluster"
@@ -72,6 +76,12 @@ def run_transaction(servers, request_id):
                    env=cluster.environment(), stdout=subprocess.DEVNULL)
 
 
+def wait_for_user(servers):
+    get = ["get", "a/balance", "--router", servers.router_address,
+           "--certs-dir", servers.issue("ada", "user:ada")]
+    cluster.wait_until("the router knows the user", lambda: cluster.run(get)[0] == 0)
+
+
 def answers(servers, requests):
     clients = {user: Client(servers, user) for user in {request["user"] for request in requests}}
     return [clients[request["user"]].answer(request["method"], bytes.fromhex(request["bytes"]))
@@ -82,8 +92,9 @@ def answers(servers, requests):
 def unpacked(release):
     """(servers that have not started, contents.json). They get free ports and new certificates."""
     directory = tempfile.mkdtemp(prefix="flotilla-release-")
-    with tarfile.open(catalog.HERE / release / "cluster.tar.xz") as archive:
-        archive.extractall(directory)
+    for path in (catalog.HERE / release).glob("*.tar.xz"):
+        with tarfile.open(path) as archive:
+            archive.extractall(directory)
     contents = json.loads(pathlib.Path(directory, "contents.json").read_text())
     servers = Servers(directory=directory, secure=contents["secure"])
     try:
@@ -146,11 +157,9 @@ class Recorder:
         for prefix in ("a/", "z/"):
             servers.admin("role", "grant", "clerk", "read,write", prefix)
         servers.admin("user", "grant", "ada", "clerk")
-        get = ["get", "a/balance", "--router", servers.router_address,
-               "--certs-dir", servers.issue("ada", "user:ada")]
-        cluster.wait_until("the router knows the user", lambda: cluster.run(get)[0] == 0)
+        wait_for_user(servers)
 
-    def fill(self):
+    def fill(self, midway=lambda: None):
         """A crash in between leaves half of it in table files, and half in the write-ahead log."""
         for tag in ("early", "late"):
             self.write_within_ranges(tag)
@@ -160,8 +169,29 @@ class Recorder:
                 self.write_across_ranges(tag)
                 self.servers.admin("split", "--key", {"early": "a/f", "late": "z/f"}[tag])
             if tag == "early":
+                midway()
                 self.servers.crash()
                 self.servers.start()
+
+    def fill_and_copy(self):
+        """Each backup gets a full copy and an increment. The last changes reach neither the backups
+        nor the feeds. Returns the names of the copies."""
+        servers, contents = self.servers, self.contents
+        feed = tempfile.mkdtemp(prefix="feed-")  # the cluster stores this path
+
+        def copy():
+            for backup in copies.backups_of(servers):
+                copies.run_backup(servers, backup)
+            copies.run_feeds(servers, feed)
+        contents["timers"] = timers.leave_open(servers)
+        self.fill(midway=copy)
+        timers.expect_open(servers, contents["timers"])
+        copy()
+        shutil.move(feed, servers.path(copies.FEED_FILES))
+        servers.must("export", "--to", servers.path(copies.EXPORT))
+        contents["copied_rows"] = self.client.rows()
+        contents["uncopied_changes"] = copies.make_changes(servers, "release")
+        return [*copies.BACKUPS, copies.FEED_FILES, copies.EXPORT]
 
     def finish(self):
         contents = self.contents
@@ -212,5 +242,8 @@ def record(release):
     _found_in_the_future(directory)
     with Servers(directory=directory, secure=has("cert")) as servers:
         recorder = Recorder(servers)
-        recorder.fill()
+        if has("backup"):
+            _pack(directory, recorder.fill_and_copy(), catalog.HERE / release / "copies.tar.xz")
+        else:
+            recorder.fill()
         _pack(directory, recorder.finish(), catalog.HERE / release / "cluster.tar.xz")

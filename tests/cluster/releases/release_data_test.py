@@ -13,6 +13,7 @@ sys.path.append(f"{cluster.ROOT}/tests/releases")
 try:
     import catalog
     import stored
+    import timers
 except ModuleNotFoundError as missing:
     cluster.skip(str(missing))
 
@@ -72,6 +73,8 @@ class StoredClusters(unittest.TestCase):
                 servers.must("admin", "check")
                 if contents["secure"]:
                     self.expect_user(servers)
+                if "timers" in contents:
+                    timers.settle(servers, contents["timers"])
                 self.expect_new_write_once(servers)
                 self.expect_loss_is_seen(servers, contents)
 

@@ -1,0 +1,78 @@
+#!/usr/bin/python3
+"""The backups of every release restore and continue, its feeds continue, and its export imports."""
+
+# Takes about 15 s.
+
+import sys
+import unittest
+
+import cluster
+import zones
+
+sys.path.append(f"{cluster.ROOT}/tests/releases")
+try:
+    import catalog
+    import copies
+    import stored
+    import timers
+    from servers import Servers
+except ModuleNotFoundError as missing:
+    cluster.skip(str(missing))
+
+
+class StoredCopies(unittest.TestCase):
+    def for_each_release(self, check):
+        releases = catalog.having("copies.tar.xz")
+        self.assertIn("019a49df", releases)
+        for release in releases:
+            with self.subTest(release), stored.unpacked(release) as (servers, contents):
+                check(servers, contents)
+
+    def expect_restored(self, servers, contents):
+        for backup in copies.backups_of(servers):
+            self.assertTrue(backup.command("backup", "verify")["ok"])
+            self.assertEqual(backup.command("backup", "list")["encrypted"], bool(backup.access))
+            with Servers(nodes=1, ranges=1, secure=True) as new:
+                backup.restore(new)
+                stored.wait_for_user(new)
+                self.assertEqual(stored.answers(new, contents["requests"]), contents["answers"])
+                self.assertEqual(stored.Client(new).rows(), contents["copied_rows"])
+                timers.settle(new, contents["timers"])
+
+    def expect_continued(self, servers, contents):
+        left = contents["uncopied_changes"]
+        changes = left + copies.make_changes(servers.start(), "today")
+        # The feed's directory has moved with the archive.
+        copies.continue_feeds(servers, servers.path(copies.FEED_FILES), changes, "--new-sink")
+        plain, encrypted = copies.backups_of(servers)
+        for backup in plain, encrypted:
+            copies.continue_backup(servers, backup)
+        newest = stored.Client(servers).rows()
+        servers.crash()
+        key, value, version = left[0]
+        then = [*contents["copied_rows"], [key.encode().hex(), value.encode().hex(), int(version)]]
+        for backup, moment, rows in (plain, ["--at", version], then), (encrypted, [], newest):
+            with Servers(nodes=1, ranges=1, secure=True) as new:
+                backup.restore(new, *moment)
+                self.assertEqual(stored.Client(new).rows(), sorted(rows))
+
+    def expect_imported(self, servers, contents):
+        with Servers(nodes=1, ranges=1, secure=True) as new:
+            new.must("import", servers.path(copies.EXPORT))
+            self.assertEqual([row[:2] for row in stored.Client(new).rows()],
+                             [row[:2] for row in contents["copied_rows"]])
+
+    def test_backups_restore_with_request_ids_leases_and_holds(self):
+        self.for_each_release(self.expect_restored)
+
+    def test_backups_and_feeds_continue_without_a_gap(self):
+        self.for_each_release(self.expect_continued)
+
+    def test_the_export_imports(self):
+        self.for_each_release(self.expect_imported)
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    zones.enter()  # where that is possible: the nodes dial their stored addresses at first
+    unittest.main()

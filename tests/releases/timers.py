@@ -1,0 +1,68 @@
+"""Leases and holds that one binary opens, and another must find and settle."""
+
+import json
+
+import cluster
+from servers import must
+
+TTL = "1000h"
+SEATS, TICKET = "a/seats", "z/ticket"
+LEASED = ("a/leased", "z/leased")
+
+
+def _lines(servers, *command):
+    return [json.loads(line) for line in must(servers, *command, "--json").splitlines()]
+
+
+def _reserve(servers, seats):
+    return _lines(servers, "hold", "reserve", TTL, "--add", f"{SEATS} -{seats} min 0",
+                  "--request-id", f"hold-{seats}")[0]
+
+
+def _listed(servers, lease):
+    lines = [*_lines(servers, "lease", "list"), *_lines(servers, "lease", "show", lease),
+             *_lines(servers, "hold", "list")]
+    return [{name: line[name] for name in ("id", "ttl_ms", "give_back", "key") if name in line}
+            for line in lines]
+
+
+def _exit_code(servers, *command):
+    return cluster.run([*command, "--router", servers.router_address])[0]
+
+
+def leave_open(servers):
+    """Of 100 seats, 1 is sold, and 2 and 4 are held. Returns what the other functions need."""
+    lease = must(servers, "lease", "grant", TTL).strip()
+    for key in LEASED:
+        must(servers, "put", key, "alive", "--lease", lease)
+    must(servers, "put", "z/session", "ada", "--ttl", TTL)
+    must(servers, "put", SEATS, 100)
+    holds = [_reserve(servers, seats)["id"] for seats in (1, 2, 4)]
+    must(servers, "hold", "confirm", holds[0])
+    listed = _listed(servers, lease)
+    assert {lease, *holds[1:]} <= {line.get("id") for line in listed}, listed
+    return {"lease": lease, "holds": holds, "listed": listed}
+
+
+def expect_open(servers, opened):
+    listed = _listed(servers, opened["lease"])
+    assert listed == opened["listed"], (listed, opened["listed"])
+    must(servers, "lease", "keep-alive", opened["lease"], "--once")
+    again = _reserve(servers, 2)
+    assert again["replayed"] and again["id"] == opened["holds"][1], again
+    assert int(must(servers, "get", SEATS)) == 93
+
+
+def settle(servers, opened):
+    """Only the released hold gives its seats back, once, and the lease takes its keys along."""
+    expect_open(servers, opened)
+    _, confirmed, released = opened["holds"]
+    must(servers, "hold", "confirm", confirmed, "--insert", f"{TICKET} paid")
+    must(servers, "hold", "release", released)
+    for hold in opened["holds"]:
+        assert _exit_code(servers, "hold", "release", hold) in (0, 1)
+    assert int(must(servers, "get", SEATS)) == 97
+    assert must(servers, "get", TICKET).strip() == "paid"
+    assert not _lines(servers, "hold", "list")
+    must(servers, "lease", "revoke", opened["lease"])
+    assert [_exit_code(servers, "get", key) for key in LEASED] == [1, 1]
