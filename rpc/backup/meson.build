@@ -14,7 +14,12 @@ rpc_backup_sources = files(
   'target/s3.c',
   'target/s3_credentials.c',
   'target/s3_http.c',
+  'target/s3_process.c',
+  'target/s3_profile.c',
+  'target/s3_provider.c',
+  'target/s3_refusal.c',
   'target/s3_reply.c',
+  'target/s3_web_identity.c',
   'target/store.c',
   'url.c',
 )

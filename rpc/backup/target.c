@@ -149,7 +149,8 @@ enum status backup_target_open(struct rpc_loop *loop, const struct backup_target
     status = probe(store, config->writes, error);
     if (status != STATUS_OK) {
         store->close(store);
-        return status;
+        /* A refusal may pass while our settings stay the same, so a later start is worth trying. */
+        return status == STATUS_INVALID ? STATUS_UNAVAILABLE : status;
     }
     struct target *target = MEMORY_NEW(struct target);
     target->objects =

@@ -6,7 +6,7 @@
 #include "range/backup/objects.h"
 #include "rpc/grpc/loop.h"
 
-/* A text that is NULL or empty is not set. The S3 settings then come from the AWS_* variables. */
+/* A text that is NULL or empty is not set. docs/s3.md says what applies then. */
 struct backup_target_config {
     const char *url; /* a path, file:///PATH or s3://BUCKET/PATH */
     const char *s3_endpoint, *s3_region, *s3_credentials_file, *s3_ca_file;
@@ -14,7 +14,8 @@ struct backup_target_config {
     bool shared; /* files get the mode that the umask allows, instead of being private */
 };
 
-/* Blocks until the target has answered. Fails with a sentence; INVALID: the settings are wrong.
+/* Blocks until the target has answered. Fails with a sentence; INVALID: the settings are wrong,
+ * whatever the target might answer.
  * The URL of a target that has opened holds no credentials; print no other. */
 enum status backup_target_open(struct rpc_loop *loop, const struct backup_target_config *config,
                                struct buf *error, struct backup_objects **ret_objects) MUST_CHECK;

@@ -17,6 +17,13 @@ bool backup_url_is_plain(struct slice text, const char *others) {
     return true;
 }
 
+void backup_url_append_encoded(struct buf *query, struct slice value) {
+    for (size_t i = 0; i < value.len; i++)
+        buf_printf(query,
+                   backup_url_is_plain(slice_make(value.data + i, 1), "-._~") ? "%c" : "%%%02X",
+                   value.data[i]);
+}
+
 static bool skip(const char **text, const char *scheme) {
     if (strncasecmp(*text, scheme, strlen(scheme)) != 0) return false;
     *text += strlen(scheme);

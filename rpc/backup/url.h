@@ -25,5 +25,7 @@ const char *backup_url_parse_endpoint(const char *text, struct slice *ret_host);
 
 /* Whether the text has only ASCII letters, digits and characters of `others`. */
 bool backup_url_is_plain(struct slice text, const char *others);
+/* Appends a value of a query or a form, with percent escapes. */
+void backup_url_append_encoded(struct buf *query, struct slice value);
 
 #endif

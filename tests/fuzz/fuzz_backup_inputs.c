@@ -3,6 +3,8 @@
 #include "range/backup/feed/definition.h"
 #include "range/backup/feed/files.h"
 #include "rpc/backup/target/s3_credentials.h"
+#include "rpc/backup/target/s3_profile.h"
+#include "rpc/backup/target/s3_refusal.h"
 #include "rpc/backup/target/s3_reply.h"
 #include "rpc/backup/url.h"
 
@@ -19,10 +21,23 @@ static void check_url(const char *text) {
     ASSERT(url.kind == BACKUP_URL_S3 ? !strstr(text, "/../") : url.path.len > 0);
 }
 
+static void check_profile(struct slice bytes) {
+    struct buf error = {0};
+    struct backup_s3_profile profile = {0};
+    const enum status status = backup_s3_profile_parse(&profile, bytes, "default", &error);
+    ASSERT((status == STATUS_OK) == (error.len == 0));
+    for (enum backup_s3_setting i = 0; i < BACKUP_S3_SETTING_COUNT; i++) {
+        const char *value = backup_s3_profile_get(&profile, i);
+        if (value) ASSERT(status == STATUS_OK && strcspn(value, "\n") == profile.values[i].len);
+    }
+    backup_s3_profile_done(&profile);
+    buf_done(&error);
+}
+
 static void check_s3(struct slice bytes) {
     struct buf error = {0};
     struct backup_s3_credentials credentials = {0};
-    if (backup_s3_credentials_parse(bytes, "default", &error, &credentials) == STATUS_OK)
+    if (backup_s3_credentials_from_json(bytes, &error, &credentials) == STATUS_OK)
         ASSERT(credentials.key.len > 0 && !strpbrk((const char *)credentials.token.data, "\r\n"));
     else
         ASSERT(error.len > 0);
@@ -30,6 +45,8 @@ static void check_s3(struct slice bytes) {
     ASSERT(backup_s3_reply_prepare(&error) == STATUS_OK);
     struct backup_s3_reply reply = backup_s3_reply_parse(bytes);
     ASSERT(reply.keys.len == 0 || (reply.is_listing && reply.keys.data[reply.keys.len - 1] == 0));
+    const enum status status = backup_s3_refusal_explain(404, bytes, &error).status;
+    ASSERT(reply.code.len > 0 ? status != STATUS_OK : status == STATUS_UNAVAILABLE);
     backup_s3_reply_done(&reply);
     buf_done(&error);
 }
@@ -53,6 +70,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct buf text = buf_from_slice(bytes);
     check_url(buf_text(&text));
     buf_done(&text);
+    check_profile(bytes);
     check_s3(bytes);
     check_feed(bytes);
     return 0;

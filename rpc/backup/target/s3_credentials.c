@@ -1,82 +1,75 @@
 #include "rpc/backup/target/s3_credentials.h"
 
-#include <stdlib.h>
-#include <strings.h>
+#include <time.h>
 
-#include "rpc/backup/settings.h"
+#include "base/json.h"
 
-enum { KEY_ID, KEY, TOKEN, FIELD_COUNT };
+static bool check_field(const char *name, const char *text, struct buf *error) {
+    const bool is_set = text && *text;
+    if (is_set && slice_is_printable(slice_from_text(text))) return true;
+    buf_printf(error, "%s %s", name,
+               is_set ? "has a blank or an unprintable character" : "is not set");
+    return false;
+}
 
-static const char *const field_names[FIELD_COUNT] = {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY",
-                                                     "AWS_SESSION_TOKEN"};
+static bool parse_time(const char *text, uint64_t *ret_ms) {
+    struct tm parts = {0}, zone = {0};
+    const char *rest = strptime(text, "%Y-%m-%d", &parts);
+    if (rest) rest = strptime(rest + (*rest == 'T'), " %H:%M:%S", &parts);
+    if (rest && *rest == '.') rest += 1 + strspn(rest + 1, "0123456789");
+    if (rest) rest = strptime(rest, "%z", &zone);
+    if (!rest || *rest) return false;
+    const time_t seconds = timegm(&parts) - zone.tm_gmtoff;
+    /* Programs in Go print the year 1 for "never". */
+    *ret_ms = seconds > 0 ? (uint64_t)seconds * 1000 : 0;
+    return true;
+}
 
-static enum status assemble(const struct slice *fields, struct buf *error,
-                            struct backup_s3_credentials *ret_credentials) {
-    for (size_t i = 0; i < FIELD_COUNT; i++) {
-        if (fields[i].len == 0 ? i == TOKEN : slice_is_printable(fields[i])) continue;
-        buf_printf(error, "%s %s", field_names[i],
-                   fields[i].len ? "has a blank or an unprintable character" : "is not set");
+enum status backup_s3_credentials_make(const struct backup_s3_credential_texts *texts,
+                                       struct buf *error,
+                                       struct backup_s3_credentials *ret_credentials) {
+    const char *token = texts->token ? texts->token : "";
+    if (!check_field("AWS_ACCESS_KEY_ID", texts->key_id, error) ||
+        !check_field("AWS_SECRET_ACCESS_KEY", texts->key, error) ||
+        (*token && !check_field("AWS_SESSION_TOKEN", token, error)))
+        return STATUS_INVALID;
+    uint64_t expires_ms = 0;
+    if (texts->expiration && *texts->expiration && !parse_time(texts->expiration, &expires_ms)) {
+        buf_printf(error, "Expiration is not a time such as 2030-01-31T12:00:00Z");
         return STATUS_INVALID;
     }
-    *ret_credentials = (struct backup_s3_credentials){secret_from_slice(fields[KEY_ID]),
-                                                      secret_from_slice(fields[KEY]),
-                                                      secret_from_slice(fields[TOKEN])};
+    *ret_credentials =
+        (struct backup_s3_credentials){secret_from_slice(slice_from_text(texts->key_id)),
+                                       secret_from_slice(slice_from_text(texts->key)),
+                                       secret_from_slice(slice_from_text(token)), expires_ms};
     return STATUS_OK;
 }
 
-static bool names_field(struct slice name, const char *field) {
-    const struct slice export = SLICE_LITERAL("export ");
-    const size_t at = slice_has_prefix(name, export) ? export.len : 0;
-    return name.len - at == strlen(field) &&
-           strncasecmp((const char *)name.data + at, field, strlen(field)) == 0;
+static const char *text_of(const cJSON *object, const char *name) {
+    return cJSON_GetStringValue(cJSON_GetObjectItem(object, name));
 }
 
-static struct slice unquoted(struct slice value) {
-    const bool quoted = value.len >= 2 && (value.data[0] == '"' || value.data[0] == '\'') &&
-                        value.data[value.len - 1] == value.data[0];
-    return quoted ? slice_make(value.data + 1, value.len - 2) : value;
-}
-
-enum status backup_s3_credentials_parse(struct slice text, const char *profile, struct buf *error,
-                                        struct backup_s3_credentials *ret_credentials) {
-    struct slice fields[FIELD_COUNT] = {0};
-    struct backup_settings settings = {.rest = text, .section = slice_from_text(profile)};
-    enum status status;
-    while ((status = backup_settings_next(&settings)) == STATUS_OK) {
-        if (!slice_equal(settings.section, slice_from_text(profile))) continue;
-        for (size_t i = 0; i < FIELD_COUNT; i++)
-            if (names_field(settings.name, field_names[i])) fields[i] = unquoted(settings.value);
-    }
-    if (status == STATUS_NOT_FOUND) return assemble(fields, error, ret_credentials);
-    buf_printf(error, "line %u is not `name = value`", settings.line);
+enum status backup_s3_credentials_from_json(struct slice json, struct buf *error,
+                                            struct backup_s3_credentials *ret_credentials) {
+    cJSON *object = cJSON_ParseWithLength((const char *)json.data, json.len);
+    const cJSON *version = cJSON_GetObjectItem(object, "Version");
+    const struct backup_s3_credential_texts texts = {
+        text_of(object, "AccessKeyId"), text_of(object, "SecretAccessKey"),
+        text_of(object, "SessionToken"), text_of(object, "Expiration")};
+    enum status status = STATUS_INVALID;
+    if (cJSON_IsNumber(version) && version->valueint == 1 && texts.key_id && texts.key)
+        status = backup_s3_credentials_make(&texts, error, ret_credentials);
+    else
+        buf_printf(error, "expected JSON with \"Version\": 1, AccessKeyId and SecretAccessKey");
+    cJSON_Delete(object);
     return status;
 }
 
-static enum status from_environment(struct buf *error,
-                                    struct backup_s3_credentials *ret_credentials) {
-    struct slice fields[FIELD_COUNT] = {0};
-    for (size_t i = 0; i < FIELD_COUNT; i++) {
-        const char *value = getenv(field_names[i]);
-        if (value) fields[i] = slice_from_text(value);
-    }
-    const enum status status = assemble(fields, error, ret_credentials);
-    if (status != STATUS_OK) buf_printf(error, "; set it, or give --s3-credentials-file");
-    return status;
-}
-
-enum status backup_s3_credentials_load(const char *path, struct buf *error,
-                                       struct backup_s3_credentials *ret_credentials) {
-    if (!path) return from_environment(error, ret_credentials);
-    const char *profile = getenv("AWS_PROFILE");
-    if (!profile || !*profile) profile = "default";
-    struct secret text;
-    if (secret_read_file(path, error, &text) != STATUS_OK) return STATUS_INVALID;
-    const enum status status =
-        backup_s3_credentials_parse(slice_from_secret(&text), profile, error, ret_credentials);
-    if (status != STATUS_OK)
-        buf_printf(error, " in %s (profile %s; AWS_PROFILE chooses another)", path, profile);
-    secret_done(&text);
-    return status;
+struct backup_s3_credentials backup_s3_credentials_copy(const struct backup_s3_credentials *from) {
+    return (struct backup_s3_credentials){secret_from_slice(slice_from_secret(&from->key_id)),
+                                          secret_from_slice(slice_from_secret(&from->key)),
+                                          secret_from_slice(slice_from_secret(&from->token)),
+                                          from->expires_ms};
 }
 
 void backup_s3_credentials_done(struct backup_s3_credentials *credentials) {

@@ -7,14 +7,23 @@
 struct backup_s3_credentials {
     struct secret key_id, key;
     struct secret token; /* of a temporary session; may be empty */
+    uint64_t expires_ms; /* since 1970; 0 if unknown */
 };
 
-/* From the file, or from the environment if `path` is NULL. Fails with a sentence. */
-enum status backup_s3_credentials_load(const char *path, struct buf *error,
+/* Credentials as their source gave them. NULL or empty: absent. */
+struct backup_s3_credential_texts {
+    const char *key_id, *key, *token;
+    const char *expiration; /* RFC 3339 */
+};
+
+/* Both fail with INVALID and a sentence. The JSON is what a credential_process prints. */
+enum status backup_s3_credentials_make(const struct backup_s3_credential_texts *texts,
+                                       struct buf *error,
                                        struct backup_s3_credentials *ret_credentials) MUST_CHECK;
-/* `text` is an AWS credentials file, of which `profile` is read, or assigns the AWS_* variables. */
-enum status backup_s3_credentials_parse(struct slice text, const char *profile, struct buf *error,
-                                        struct backup_s3_credentials *ret_credentials) MUST_CHECK;
+enum status
+backup_s3_credentials_from_json(struct slice json, struct buf *error,
+                                struct backup_s3_credentials *ret_credentials) MUST_CHECK;
+struct backup_s3_credentials backup_s3_credentials_copy(const struct backup_s3_credentials *from);
 void backup_s3_credentials_done(struct backup_s3_credentials *credentials);
 
 #endif

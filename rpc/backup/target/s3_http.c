@@ -3,14 +3,14 @@
 #define CURL_DISABLE_TYPECHECK /* its macros would hide the table's fields */
 #include <curl/curl.h>
 #include <inttypes.h>
+#include <openssl/evp.h>
+#include <openssl/md5.h>
 #include <openssl/sha.h>
-#include <stdlib.h>
-#include <sys/stat.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "rpc/backup/blocking.h"
 #include "rpc/backup/library.h"
-#include "rpc/backup/target/s3_credentials.h"
 #include "rpc/backup/url.h"
 
 #define CONNECT_S_MAX 10L
@@ -29,6 +29,7 @@
     X(curl_easy_setopt)   \
     X(curl_easy_perform)  \
     X(curl_easy_getinfo)  \
+    X(curl_easy_header)   \
     X(curl_easy_strerror) \
     X(curl_easy_cleanup)  \
     X(curl_slist_append)  \
@@ -39,15 +40,16 @@ struct backup_s3_http {
         CURL_FUNCTIONS(BACKUP_LIBRARY_FIELD)
     } api;
     char *endpoint, *signing;
-    char *ca_file;      /* or NULL */
-    char *renewed_file; /* the credentials, if they can be read again */
+    char *ca_file; /* or NULL */
     bool is_local;
-    struct backup_s3_credentials credentials;   /* as they were at the start */
     CURL *handles[BACKUP_BLOCKING_THREADS_MAX]; /* each keeps its connection */
 };
 
 struct exchange {
     const struct backup_s3_http *http;
+    const struct backup_s3_message *message;
+    struct backup_s3_answer *answer;
+    struct buf md5; /* of an upload, in hexadecimal */
     CURL *handle;
     struct curl_slist *headers;
     CURLcode result; /* the first failure */
@@ -61,18 +63,10 @@ static void note(struct exchange *exchange, CURLcode result) {
     if (exchange->result == CURLE_OK) exchange->result = result;
 }
 
-static const char *setting(const char *given, const char *variable) {
-    const char *value = given && *given ? given : getenv(variable);
-    return value && *value ? value : NULL;
-}
-
-static enum status choose_server(struct backup_s3_http *http,
-                                 const struct backup_target_config *config, struct buf *error) {
-    const char *endpoint = setting(config->s3_endpoint, "AWS_ENDPOINT_URL");
-    const char *region = setting(setting(config->s3_region, "AWS_REGION"), "AWS_DEFAULT_REGION");
-    const char *ca_file = setting(config->s3_ca_file, "AWS_CA_BUNDLE");
-    if (!endpoint) endpoint = "";
-    if (!region) region = "us-east-1";
+static enum status set_server(struct backup_s3_http *http, const struct backup_s3_server *server,
+                              struct buf *error) {
+    const char *endpoint = server->endpoint ? server->endpoint : "";
+    const char *region = server->region ? server->region : "us-east-1";
     struct slice host;
     const char *problem = backup_url_parse_endpoint(endpoint, &host);
     if (!problem && (strlen(region) > 64 || !backup_url_is_plain(slice_from_text(region), "-_")))
@@ -89,7 +83,7 @@ static enum status choose_server(struct backup_s3_http *http,
     struct buf signing = {0};
     buf_printf(&signing, "aws:amz:%s:s3", region);
     http->signing = buf_text(&signing);
-    if (ca_file) http->ca_file = memory_copy_text(ca_file);
+    if (server->ca_file) http->ca_file = memory_copy_text(server->ca_file);
     return STATUS_OK;
 }
 
@@ -105,33 +99,26 @@ static enum status load_curl(struct backup_s3_http *http, struct buf *error) {
     return STATUS_UNSUPPORTED;
 }
 
-enum status backup_s3_http_new(const struct backup_target_config *config, struct buf *error,
+enum status backup_s3_http_new(const struct backup_s3_server *server, struct buf *error,
                                struct backup_s3_http **ret_http) {
     struct backup_s3_http *http = MEMORY_NEW(struct backup_s3_http);
-    const char *path = config->s3_credentials_file;
-    if (path && !*path) path = NULL;
-    enum status status = choose_server(http, config, error);
-    if (status == STATUS_OK) status = backup_s3_credentials_load(path, error, &http->credentials);
+    enum status status = set_server(http, server, error);
     if (status == STATUS_OK) status = load_curl(http, error);
     if (status != STATUS_OK) {
         backup_s3_http_free(http);
         return status;
     }
-    struct stat file;
-    if (path && stat(path, &file) == 0 && S_ISREG(file.st_mode))
-        http->renewed_file = memory_copy_text(path);
     *ret_http = http;
     return STATUS_OK;
 }
 
 void backup_s3_http_free(struct backup_s3_http *http) {
+    if (!http) return;
     for (size_t i = 0; i < BACKUP_BLOCKING_THREADS_MAX; i++)
         if (http->handles[i]) http->api.curl_easy_cleanup(http->handles[i]);
-    backup_s3_credentials_done(&http->credentials);
     memory_free(http->endpoint);
     memory_free(http->signing);
     memory_free(http->ca_file);
-    memory_free(http->renewed_file);
     memory_free(http);
 }
 
@@ -145,34 +132,37 @@ static void add_header_take(struct exchange *exchange, struct buf *line) {
     buf_done(line);
 }
 
-/* The file is read for each request, so that keys can be replaced under a running job. */
-static enum status set_credentials(struct exchange *exchange, struct buf *error) {
-    const struct backup_s3_http *http = exchange->http;
-    struct backup_s3_credentials renewed = {0};
-    if (http->renewed_file &&
-        backup_s3_credentials_load(http->renewed_file, error, &renewed) != STATUS_OK)
-        return STATUS_IO; /* it may be half written */
-    const struct backup_s3_credentials *used = http->renewed_file ? &renewed : &http->credentials;
-    SET(exchange, CURLOPT_AWS_SIGV4, http->signing);
-    SET(exchange, CURLOPT_USERNAME, used->key_id.data);
-    SET(exchange, CURLOPT_PASSWORD, used->key.data);
-    if (used->token.len > 0) {
-        struct buf line = {0};
-        buf_printf(&line, "x-amz-security-token: %s", (const char *)used->token.data);
-        add_header_take(exchange, &line);
-    }
-    backup_s3_credentials_done(&renewed);
-    return STATUS_OK;
+static void append_hex(struct buf *text, struct slice bytes) {
+    for (size_t i = 0; i < bytes.len; i++)
+        buf_printf(text, "%02x", bytes.data[i]);
 }
 
-/* With this the server refuses a body that was damaged on its way. */
-static void add_content_hash(struct exchange *exchange, struct slice body) {
+/* The hash makes the server refuse a body that was damaged on its way. */
+static void sign(struct exchange *exchange, struct slice body) {
+    const struct backup_s3_credentials *credentials = exchange->message->credentials;
+    SET(exchange, CURLOPT_AWS_SIGV4, exchange->http->signing);
+    SET(exchange, CURLOPT_USERNAME, credentials->key_id.data);
+    SET(exchange, CURLOPT_PASSWORD, credentials->key.data);
     uint8_t hash[SHA256_DIGEST_LENGTH];
     ASSERT(SHA256(body.data, body.len, hash));
     struct buf line = {0};
     buf_printf(&line, "x-amz-content-sha256: ");
-    for (size_t i = 0; i < sizeof(hash); i++)
-        buf_printf(&line, "%02x", hash[i]);
+    append_hex(&line, slice_make(hash, sizeof(hash)));
+    add_header_take(exchange, &line);
+    if (credentials->token.len == 0) return;
+    buf_printf(&line, "x-amz-security-token: %s", (const char *)credentials->token.data);
+    add_header_take(exchange, &line);
+}
+
+/* Object Lock demands a checksum, and every server knows this one. An OpenSSL that has only its
+ * FIPS provider lacks MD5; other buckets still work then. */
+static void add_md5(struct exchange *exchange, struct slice body) {
+    uint8_t hash[MD5_DIGEST_LENGTH], base64[2 * MD5_DIGEST_LENGTH];
+    if (!EVP_Q_digest(NULL, "MD5", "-fips", body.data, body.len, hash, NULL)) return;
+    ASSERT(EVP_EncodeBlock(base64, hash, sizeof(hash)) > 0);
+    append_hex(&exchange->md5, slice_make(hash, sizeof(hash)));
+    struct buf line = {0};
+    buf_printf(&line, "Content-MD5: %s", (const char *)base64);
     add_header_take(exchange, &line);
 }
 
@@ -183,39 +173,40 @@ static void add_range(struct exchange *exchange, struct backup_extent extent) {
     add_header_take(exchange, &line);
 }
 
-static void set_verb(struct exchange *exchange, const struct backup_request *request) {
-    const bool puts = request->verb == BACKUP_VERB_PUT;
-    const struct slice body = puts && request->bytes.len > 0 ? request->bytes : SLICE_LITERAL("");
-    add_content_hash(exchange, body);
-    if (request->verb == BACKUP_VERB_GET) add_range(exchange, request->extent);
-    if (request->verb == BACKUP_VERB_REMOVE) SET(exchange, CURLOPT_CUSTOMREQUEST, "DELETE");
-    if (!puts) return;
-    SET(exchange, CURLOPT_CUSTOMREQUEST, "PUT");
+static void set_message(struct exchange *exchange) {
+    const struct backup_s3_message *message = exchange->message;
+    const struct slice body = message->body.len > 0 ? message->body : SLICE_LITERAL("");
+    if (message->credentials) sign(exchange, body);
+    if (message->extent.len > 0) add_range(exchange, message->extent);
+    if (message->method == BACKUP_S3_DELETE) SET(exchange, CURLOPT_CUSTOMREQUEST, "DELETE");
+    if (message->method == BACKUP_S3_GET || message->method == BACKUP_S3_DELETE) return;
     SET(exchange, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)body.len);
     SET(exchange, CURLOPT_POSTFIELDS, body.data);
+    if (message->method == BACKUP_S3_POST) return;
+    SET(exchange, CURLOPT_CUSTOMREQUEST, "PUT");
+    add_md5(exchange, body);
     add_header(exchange, "Content-Type: application/octet-stream");
     add_header(exchange, "If-None-Match: *");
 }
 
 static size_t on_bytes(char *bytes, size_t size, size_t count, void *ctx) {
-    struct backup_request *request = ctx;
-    const size_t total = request->received.len + count;
-    if (total > XML_BYTES_MAX && total > request->extent.len) return 0;
-    buf_append(&request->received, slice_make(bytes, count));
+    const struct exchange *exchange = ctx;
+    const size_t total = exchange->answer->body.len + count;
+    if (total > XML_BYTES_MAX && total > exchange->message->extent.len) return 0;
+    buf_append(&exchange->answer->body, slice_make(bytes, count));
     return count;
 }
 
 static int on_progress(void *ctx, curl_off_t to_receive, curl_off_t received, curl_off_t to_send,
                        curl_off_t sent) {
-    struct backup_request *request = ctx;
-    return request->call.cancelled;
+    const struct exchange *exchange = ctx;
+    return *exchange->message->cancelled;
 }
 
-static void set_transfer(struct exchange *exchange, const char *resource,
-                         struct backup_request *request) {
+static void set_transfer(struct exchange *exchange) {
     const struct backup_s3_http *http = exchange->http;
     struct buf url = {0};
-    buf_printf(&url, "%s%s", http->endpoint, resource);
+    buf_printf(&url, "%s%s", http->endpoint, exchange->message->resource);
     SET(exchange, CURLOPT_URL, buf_text(&url));
     buf_done(&url);
     if (http->ca_file) SET(exchange, CURLOPT_CAINFO, http->ca_file);
@@ -229,9 +220,9 @@ static void set_transfer(struct exchange *exchange, const char *resource,
     SET(exchange, CURLOPT_LOW_SPEED_TIME, STALL_S_MAX);
     SET(exchange, CURLOPT_BUFFERSIZE, TRANSFER_BYTES);
     SET(exchange, CURLOPT_WRITEFUNCTION, on_bytes);
-    SET(exchange, CURLOPT_WRITEDATA, request);
+    SET(exchange, CURLOPT_WRITEDATA, exchange);
     SET(exchange, CURLOPT_XFERINFOFUNCTION, on_progress);
-    SET(exchange, CURLOPT_XFERINFODATA, request);
+    SET(exchange, CURLOPT_XFERINFODATA, exchange);
     SET(exchange, CURLOPT_NOPROGRESS, 0L);
 }
 
@@ -248,22 +239,41 @@ static enum status explain(const struct exchange *exchange, struct buf *error) {
     return exchange->result == CURLE_OPERATION_TIMEDOUT ? STATUS_TIMEOUT : STATUS_UNAVAILABLE;
 }
 
+/* Empty if the answer has no such header. Valid until the next call. */
+static const char *header(const struct exchange *exchange, const char *name) {
+    struct curl_header *found = NULL;
+    const CURLHcode result =
+        exchange->http->api.curl_easy_header(exchange->handle, name, 0, CURLH_HEADER, -1, &found);
+    return result == CURLHE_OK ? found->value : "";
+}
+
+static void read_head(struct exchange *exchange) {
+    struct backup_s3_answer *answer = exchange->answer;
+    note(exchange, exchange->http->api.curl_easy_getinfo(exchange->handle, CURLINFO_RESPONSE_CODE,
+                                                         &answer->code));
+    const char *etag = header(exchange, "ETag");
+    answer->has_etag = *etag != '\0';
+    answer->etag_matches = exchange->md5.len > 0 && strcasestr(etag, buf_text(&exchange->md5));
+    answer->has_request_id = *header(exchange, "x-amz-request-id") != '\0';
+    answer->is_html = strcasestr(header(exchange, "Content-Type"), "text/html") != NULL;
+}
+
 enum status backup_s3_http_send(struct backup_s3_http *http, uint32_t thread_idx,
-                                const char *resource, struct backup_request *request,
-                                long *ret_code) {
+                                const struct backup_s3_message *message, struct buf *error,
+                                struct backup_s3_answer *answer) {
     if (!http->handles[thread_idx]) http->handles[thread_idx] = http->api.curl_easy_init();
-    struct exchange exchange = {.http = http, .handle = http->handles[thread_idx]};
+    struct exchange exchange = {
+        .http = http, .message = message, .answer = answer, .handle = http->handles[thread_idx]};
     ASSERT(exchange.handle);
-    const enum status status = set_credentials(&exchange, &request->error);
-    if (status != STATUS_OK) return status;
-    set_verb(&exchange, request);
-    set_transfer(&exchange, resource, request);
-    buf_clear(&request->received);
+    set_message(&exchange);
+    set_transfer(&exchange);
+    buf_clear(&answer->body);
     if (exchange.result == CURLE_OK) exchange.result = http->api.curl_easy_perform(exchange.handle);
-    note(&exchange, http->api.curl_easy_getinfo(exchange.handle, CURLINFO_RESPONSE_CODE, ret_code));
+    read_head(&exchange);
     http->api.curl_easy_reset(exchange.handle);
     http->api.curl_slist_free_all(exchange.headers);
+    buf_done(&exchange.md5);
     /* A server that refuses an upload may close the connection before all of it is sent. */
-    if (exchange.result == CURLE_OK || *ret_code == 412) return STATUS_OK;
-    return explain(&exchange, &request->error);
+    if (exchange.result == CURLE_OK || answer->code == 412) return STATUS_OK;
+    return explain(&exchange, error);
 }

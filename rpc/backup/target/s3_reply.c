@@ -7,6 +7,7 @@
 #include "rpc/backup/url.h"
 
 #define CODE_BYTES_MAX 64
+#define SESSION "/AssumeRoleWithWebIdentityResponse/AssumeRoleWithWebIdentityResult/Credentials/"
 
 #define EXPAT_FUNCTIONS(X)         \
     X(XML_ParserCreate)            \
@@ -41,6 +42,13 @@ static void on_text(void *ctx, const char *text, int len) {
     buf_append(&reading->text, slice_make(text, (size_t)len));
 }
 
+static void note_session(struct backup_s3_reply *reply, const char *field, struct slice text) {
+    if (strcmp(field, "AccessKeyId") == 0) buf_assign(&reply->session.key_id, text);
+    if (strcmp(field, "SecretAccessKey") == 0) buf_assign(&reply->session.key, text);
+    if (strcmp(field, "SessionToken") == 0) buf_assign(&reply->session.token, text);
+    if (strcmp(field, "Expiration") == 0) buf_assign(&reply->session.expiration, text);
+}
+
 static void on_end(void *ctx, const char *name) {
     struct reading *reading = ctx;
     struct backup_s3_reply *reply = &reading->reply;
@@ -55,7 +63,9 @@ static void on_end(void *ctx, const char *name) {
         buf_assign(&reply->token, text);
     } else if (strcmp(path, "/ListBucketResult") == 0) {
         reply->is_listing = true;
-    } else if (strcmp(path, "/Error/Code") == 0) {
+    } else if (strncmp(path, SESSION, strlen(SESSION)) == 0) {
+        note_session(reply, path + strlen(SESSION), text);
+    } else if (strcmp(path, "/Error/Code") == 0 || strcmp(path, "/ErrorResponse/Error/Code") == 0) {
         if (text.len <= CODE_BYTES_MAX && backup_url_is_plain(text, "."))
             buf_assign(&reply->code, text);
     }
@@ -81,5 +91,9 @@ void backup_s3_reply_done(struct backup_s3_reply *reply) {
     buf_done(&reply->code);
     buf_done(&reply->keys);
     buf_done(&reply->token);
+    buf_done(&reply->session.key_id);
+    buf_done(&reply->session.key);
+    buf_done(&reply->session.token);
+    buf_done(&reply->session.expiration);
     *reply = (struct backup_s3_reply){0};
 }

@@ -1,4 +1,5 @@
-/* The XML that S3 answers with: a page of a listing, or an error. Expat reads it. */
+/* The XML that S3 and STS answer with: a page of a listing, a session, or an error. Expat reads it.
+ */
 #ifndef FLOTILLA_RPC_BACKUP_TARGET_S3_REPLY_H
 #define FLOTILLA_RPC_BACKUP_TARGET_S3_REPLY_H
 
@@ -10,6 +11,9 @@ struct backup_s3_reply {
     bool is_listing, truncated;
     struct buf keys;  /* each followed by a NUL */
     struct buf token; /* continues a truncated listing */
+    struct {
+        struct buf key_id, key, token, expiration;
+    } session; /* in exchange for a web identity */
 };
 
 /* Loads Expat; call it on the main thread before any parsing. */

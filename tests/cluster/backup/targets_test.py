@@ -3,6 +3,7 @@
 
 # Takes about 10 s.
 
+import hashlib
 import http.server
 import json
 import os
@@ -23,11 +24,13 @@ class Careless(http.server.BaseHTTPRequestHandler):
     """Overwrites objects, and quotes a request's headers when it refuses one."""
 
     def do_PUT(self):
-        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        sent = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         self.server.tokens.add(self.headers["x-amz-security-token"])
         body = f"<Error><Code>AccessDenied</Code><Message>{self.headers}</Message></Error>".encode()
         self.send_response(403 if "denied" in self.path else 200)
         self.send_header("Content-Length", len(body))
+        self.send_header("ETag", hashlib.md5(sent).hexdigest())
+        self.send_header("x-amz-request-id", "1")
         self.end_headers()
         self.wfile.write(body)
 
@@ -39,7 +42,9 @@ class Targets(unittest.TestCase):
     def setUpClass(cls):
         for name in [name for name in os.environ if name.startswith("AWS_")]:
             del os.environ[name]
+        os.environ.setdefault("XDG_CACHE_HOME", os.path.expanduser("~/.cache"))  # has MinIO
         cls.c = cls.enterClassContext(cluster.Cluster(nodes=1, ranges=2))
+        os.environ["HOME"] = cls.c.path("home")
 
     def feed(self, url, *options):
         return ["feed", "run", "f", "--to", url, "--placement", self.c.placement_address, *options]

@@ -1,10 +1,12 @@
 /* The parsers of targets and feeds. */
 #include <criterion/criterion.h>
+#include <time.h>
 
 #include "base/prng.h"
 #include "range/backup/feed/definition.h"
 #include "range/backup/feed/files.h"
 #include "rpc/backup/target/s3_credentials.h"
+#include "rpc/backup/target/s3_profile.h"
 #include "rpc/backup/target/s3_reply.h"
 #include "rpc/backup/url.h"
 
@@ -16,6 +18,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static const char listing[] =
     "<ListBucketResult><IsTruncated>true</IsTruncated><Contents><Key>a&amp;b</Key></Contents>"
     "<NextContinuationToken>t</NextContinuationToken></ListBucketResult>";
+
+static const char process_output[] =
+    "{\"Version\":1,\"AccessKeyId\":\"a\",\"SecretAccessKey\":\"b\",\"SessionToken\":\"c\","
+    "\"Expiration\":\"2030-01-31T12:00:00.5+01:00\"}";
 
 Test(backup_url, splits_each_kind) {
     const struct {
@@ -62,18 +68,47 @@ Test(backup_credentials, are_read_however_the_file_was_saved) {
         const char *end = bits & 1 ? "\r\n" : "\n", *quote = bits & 2 ? "\"" : "";
         struct buf text = {0}, error = {0};
         if (bits & 4) buf_printf(&text, "\xef\xbb\xbf");
+        if (bits & 64)
+            buf_printf(&text, "[a]%s[profile  %sdefault%s] ; b%s", end, quote, quote, end);
         if (bits & 8) buf_printf(&text, "[default]%s# comment%s%s", end, end, end);
         buf_printf(&text, "%s=id%s", bits & 16 ? "export AWS_ACCESS_KEY_ID" : "aws_access_key_id",
                    end);
         buf_printf(&text, "\taws_secret_access_key = %sa/+#=%s", quote, quote);
+        if (bits & 128) buf_printf(&text, "%ss3 =%s  aws_access_key_id = no", end, end);
         if (bits & 32) buf_printf(&text, "%s[other]%saws_access_key_id=no%s", end, end, end);
-        struct backup_s3_credentials keys;
-        cr_assert_eq(backup_s3_credentials_parse(slice_from_buf(&text), "default", &error, &keys),
+        struct backup_s3_profile profile = {0};
+        cr_assert_eq(backup_s3_profile_parse(&profile, slice_from_buf(&text), "default", &error),
                      STATUS_OK);
-        cr_assert(slice_equal(slice_from_secret(&keys.key_id), S("id")));
-        cr_assert(slice_equal(slice_from_secret(&keys.key), S("a/+#=")));
-        backup_s3_credentials_done(&keys);
+        cr_assert_str_eq(backup_s3_profile_get(&profile, BACKUP_S3_KEY_ID), "id");
+        cr_assert_str_eq(backup_s3_profile_get(&profile, BACKUP_S3_KEY), "a/+#=");
+        backup_s3_profile_done(&profile);
         buf_done(&text);
+    }
+}
+
+Test(backup_credentials, expire_at_the_same_moment_in_every_zone) {
+    const struct {
+        const char *text;
+        time_t offset_s;
+    } zones[] = {{"Z", 0}, {".123456Z", 0}, {"+05:30", 19800}, {".5-0800", -28800}};
+    struct prng prng;
+    prng_init(&prng, 4);
+    for (size_t round = 0; round < 200; round++) {
+        const uint64_t moment_s = prng_between(&prng, 1, UINT32_MAX);
+        const time_t local_s = (time_t)moment_s + zones[round % COUNT(zones)].offset_s;
+        char local[32];
+        cr_assert(strftime(local, sizeof(local), "%FT%T", gmtime(&local_s)));
+        struct buf text = {0}, error = {0};
+        buf_printf(&text, "%s%s", local, zones[round % COUNT(zones)].text);
+        struct backup_s3_credential_texts texts = {"id", "key", NULL, buf_text(&text)};
+        struct backup_s3_credentials keys;
+        cr_assert_eq(backup_s3_credentials_make(&texts, &error, &keys), STATUS_OK);
+        cr_assert_eq(keys.expires_ms, moment_s * 1000);
+        backup_s3_credentials_done(&keys);
+        texts.expiration = local;
+        cr_assert_eq(backup_s3_credentials_make(&texts, &error, &keys), STATUS_INVALID);
+        buf_done(&text);
+        buf_done(&error);
     }
 }
 
@@ -117,6 +152,7 @@ Test(backup_inputs, keep_the_properties_of_the_fuzz_target_when_damaged) {
         "kafka://a:1/t",
         "https://h:1/",
         listing,
+        process_output,
         "\1\5\1a\1-",
         "aws_access_key_id=a\naws_secret_access_key=b\naws_session_token=cde",
         "{\"format\":1,\"feed_id\":\"7\",\"position\":\"13\"}\n"};

@@ -1,0 +1,78 @@
+#include "rpc/backup/target/s3_web_identity.h"
+
+#include "rpc/backup/settings.h"
+#include "rpc/backup/target/s3_reply.h"
+#include "rpc/backup/url.h"
+
+enum status backup_s3_web_identity_open(const struct backup_s3_profile *profile,
+                                        const char *ca_file, struct buf *error,
+                                        struct backup_s3_http **ret_sts) {
+    const struct backup_s3_server server = {
+        .endpoint = backup_settings_variable("AWS_ENDPOINT_URL_STS"), .ca_file = ca_file};
+    struct slice host;
+    if (!backup_s3_profile_get(profile, BACKUP_S3_ROLE)) {
+        buf_printf(error, "web identity needs a role; set AWS_ROLE_ARN, or role_arn in a profile");
+        return STATUS_INVALID;
+    }
+    if (!server.endpoint || backup_url_parse_endpoint(server.endpoint, &host)) {
+        buf_printf(error, "web identity needs AWS_ENDPOINT_URL_STS=https://HOST[:PORT]; "
+                          "Amazon's is https://sts.REGION.amazonaws.com");
+        return STATUS_INVALID;
+    }
+    return backup_s3_http_new(&server, error, ret_sts);
+}
+
+static enum status write_form(struct buf *form, const struct backup_s3_profile *profile,
+                              struct buf *error) {
+    struct secret token;
+    const enum status status = backup_settings_read_file(
+        backup_s3_profile_get(profile, BACKUP_S3_IDENTITY_FILE), error, &token);
+    if (status != STATUS_OK) return status;
+    const char *session = backup_s3_profile_get(profile, BACKUP_S3_SESSION_NAME);
+    buf_printf(form, "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=");
+    backup_url_append_encoded(form, slice_from_secret(&profile->values[BACKUP_S3_ROLE]));
+    buf_printf(form, "&RoleSessionName=");
+    backup_url_append_encoded(form, slice_from_text(session ? session : "flotilla"));
+    buf_printf(form, "&WebIdentityToken=");
+    backup_url_append_encoded(form, backup_settings_trim(slice_from_secret(&token)));
+    secret_done(&token);
+    return STATUS_OK;
+}
+
+static enum status read_answer(const struct backup_s3_answer *answer, struct buf *error,
+                               struct backup_s3_credentials *ret_credentials) {
+    struct backup_s3_reply reply = backup_s3_reply_parse(slice_from_buf(&answer->body));
+    const struct backup_s3_credential_texts texts = {
+        buf_text(&reply.session.key_id), buf_text(&reply.session.key),
+        buf_text(&reply.session.token), buf_text(&reply.session.expiration)};
+    enum status status = STATUS_UNAVAILABLE;
+    if (answer->code == 200 && *texts.key_id) {
+        status = backup_s3_credentials_make(&texts, error, ret_credentials);
+        if (status != STATUS_OK) buf_printf(error, " in the reply of the token service");
+    } else {
+        buf_printf(error,
+                   "the token service gave no credentials (HTTP %ld%s%s); check the web identity "
+                   "token, the role and AWS_ENDPOINT_URL_STS",
+                   answer->code, reply.code.len > 0 ? " " : "", buf_text(&reply.code));
+    }
+    backup_s3_reply_done(&reply);
+    return status;
+}
+
+enum status backup_s3_web_identity_fetch(struct backup_s3_http *sts,
+                                         const struct backup_s3_profile *profile,
+                                         const _Atomic bool *cancelled, struct buf *error,
+                                         struct backup_s3_credentials *ret_credentials) {
+    struct buf form = {0};
+    enum status status = write_form(&form, profile, error);
+    const struct backup_s3_message message = {.method = BACKUP_S3_POST,
+                                              .resource = "/",
+                                              .body = slice_from_buf(&form),
+                                              .cancelled = cancelled};
+    struct backup_s3_answer answer = {0};
+    if (status == STATUS_OK) status = backup_s3_http_send(sts, 0, &message, error, &answer);
+    if (status == STATUS_OK) status = read_answer(&answer, error, ret_credentials);
+    buf_done(&answer.body);
+    buf_done(&form);
+    return status;
+}

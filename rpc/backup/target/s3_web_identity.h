@@ -1,0 +1,18 @@
+/* Credentials in exchange for an OpenID token, by STS's AssumeRoleWithWebIdentity. */
+#ifndef FLOTILLA_RPC_BACKUP_TARGET_S3_WEB_IDENTITY_H
+#define FLOTILLA_RPC_BACKUP_TARGET_S3_WEB_IDENTITY_H
+
+#include "rpc/backup/target/s3_http.h"
+#include "rpc/backup/target/s3_profile.h"
+
+/* Checks the settings and prepares a client of the token service. Fails with a sentence. */
+enum status backup_s3_web_identity_open(const struct backup_s3_profile *profile,
+                                        const char *ca_file, struct buf *error,
+                                        struct backup_s3_http **ret_sts) MUST_CHECK;
+/* Reads the token and exchanges it. One call at a time. Fails with a sentence. */
+enum status backup_s3_web_identity_fetch(struct backup_s3_http *sts,
+                                         const struct backup_s3_profile *profile,
+                                         const _Atomic bool *cancelled, struct buf *error,
+                                         struct backup_s3_credentials *ret_credentials) MUST_CHECK;
+
+#endif

@@ -1,0 +1,127 @@
+"""A bucket `b` and a token service on loopback, with the quirks of servers other than MinIO."""
+
+import base64
+import contextlib
+import datetime
+import hashlib
+import http.server
+import re
+import threading
+import urllib.parse
+
+
+def error(code, name):
+    return code, f"<Error><Code>{name}</Code></Error>".encode(), {}
+
+
+def xml(**elements):
+    return "".join(f"<{name}>{text}</{name}>" for name, text in elements.items())
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    protocol_version, disable_nagle_algorithm = "HTTP/1.1", True
+
+    def log_message(self, *_):
+        pass
+
+    def handle(self):
+        with contextlib.suppress(ConnectionError):  # tests kill their clients
+            super().handle()
+
+    def serve(self):
+        sent = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        with self.server.lock:
+            code, body, headers = self.server.answer(self, sent)
+        self.send_response(code)
+        for name, value in {"Content-Length": len(body), **headers}.items():
+            self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(body)
+
+    do_GET = do_PUT = do_DELETE = do_POST = serve
+
+
+class Server(http.server.ThreadingHTTPServer):
+    """Serves while it is open as a context. It checks no signature."""
+
+    request_queue_size = 32
+
+    def __init__(self):
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.endpoint = f"http://127.0.0.1:{self.server_port}"
+        self.lock = threading.Lock()
+        self.objects = {}
+        self.signers = []  # of each request: (key id, region, token)
+        self.forms = []  # that the token service has received
+        self.instead = {}  # by method: the answer to every such request
+        self.expired = set()  # key ids
+        self.session_s = 3600
+        self.locked = False  # Object Lock: a put needs a checksum
+        self.encrypted = False  # ETags are no MD5
+        self.only_prefix = ""  # of listings; access to a missing object is then denied
+        self.unreadable = False  # access to every object is denied
+
+    def __enter__(self):
+        threading.Thread(target=self.serve_forever, args=[0.02]).start()
+        return self
+
+    def __exit__(self, *_):
+        self.shutdown()
+        self.server_close()
+
+    def answer(self, request, sent):
+        if request.command == "POST":
+            self.forms.append(dict(urllib.parse.parse_qsl(sent.decode())))
+            return self.instead.get("POST") or self.session()
+        key_id, region = re.search(r"=(.*?)/\d+/(.*?)/", request.headers["Authorization"]).groups()
+        self.signers.append((key_id, region, request.headers["x-amz-security-token"]))
+        if key_id in self.expired:
+            return error(400, "ExpiredToken")
+        return self.instead.get(request.command) or self.perform(request, sent)
+
+    def session(self):
+        end = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=self.session_s)
+        keys = xml(AccessKeyId=f"web{len(self.forms)}", SecretAccessKey="hunter2",
+                   SessionToken="session", Expiration=end.isoformat())
+        result = xml(AssumeRoleWithWebIdentityResult=xml(Credentials=keys))
+        return 200, xml(AssumeRoleWithWebIdentityResponse=result).encode(), {}
+
+    def perform(self, request, sent):
+        url = urllib.parse.urlsplit(request.path)
+        key, query = url.path.removeprefix("/b/"), dict(urllib.parse.parse_qsl(url.query))
+        if query:
+            return self.listing(query.get("prefix", ""), query.get("start-after", ""))
+        if request.command == "PUT":
+            return self.put(key, sent, request.headers["Content-MD5"])
+        if request.command == "GET":
+            return self.get(key, *request.headers["Range"].removeprefix("bytes=").split("-"))
+        self.objects.pop(key, None)
+        return 204, b"", {}
+
+    def tag(self, key):
+        return {"ETag": f'"{hashlib.md5(self.objects[key] + b"x" * self.encrypted).hexdigest()}"'}
+
+    def put(self, key, sent, checksum):
+        if self.locked and checksum != base64.b64encode(hashlib.md5(sent).digest()).decode():
+            return error(400, "InvalidRequest")
+        if key in self.objects:
+            return error(412, "PreconditionFailed")
+        self.objects[key] = sent
+        return 200, b"", self.tag(key)
+
+    def get(self, key, first, last):
+        if self.unreadable or (self.only_prefix and key not in self.objects):
+            return error(403, "AccessDenied")
+        if key not in self.objects:
+            return error(404, "NoSuchKey")
+        part = self.objects[key][int(first):int(last) + 1 if last else None]
+        return (206, part, self.tag(key)) if part else error(416, "InvalidRange")
+
+    def listing(self, prefix, after):
+        if not prefix.startswith(self.only_prefix):
+            return error(403, "AccessDenied")
+        keys = sorted(key for key in self.objects
+                      if key > after and key.startswith(prefix) and "/" not in key[len(prefix):])
+        rows = "".join(xml(Contents=xml(Key=key)) for key in keys[:1000])
+        more = xml(IsTruncated=str(len(keys) > 1000).lower())
+        return 200, xml(ListBucketResult=more + rows).encode(), {}
