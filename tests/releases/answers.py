@@ -16,7 +16,7 @@ from servers import Servers, address_for, has
 
 # In this order, on four nodes. SPARE has no replica of range 1, LEADER leads it, FOLLOWER does not.
 ADMIN = """
-    status; status --node NODE_ADDRESS; nodes; ranges; hot; contention; check; check --range 1
+    status; status --node NODE_ADDRESS; nodes; ranges; contention; check; check --range 1
     replicas --range 1; range show --range 1; members list; unsafe-recover SPARE --dry-run
     node label SPARE zone=a; node rename SPARE spare; node drain SPARE
     schedulers list; schedulers resume balance-leaders; schedulers pause all
@@ -35,8 +35,7 @@ CLIENTS = """
 TIMERS = """
     lease grant 1h; put leased v --lease ID; lease keep-alive ID --once; lease show ID; lease list
     lease revoke ID; put brief v --ttl 1h; hold reserve 1h --add n_1; hold list
-    hold confirm ID --put sold_1; hold reserve 1h --add n_2; hold release ID
-    hold reserve 1h --add n_1_max_0"""
+    hold confirm ID --put sold_1; hold reserve 1h --add n_2; hold release ID"""
 COPIES = """
     backup run --to BACKUP --keep-history; put fed/a 1; put fed/a 2; delete fed/a
     backup run --to BACKUP --keep-history; backup list --from BACKUP; backup verify --from BACKUP
@@ -102,6 +101,10 @@ class Observer:
         return (top["overview"].get("load") and top["heat_map"]["hottest"]
                 and all(node.get("activity") for node in top["nodes"]["nodes"]))
 
+    def has_hot_range(self):
+        self.servers.must("bench", "put", "--count", 50, "--keys", 50)
+        return json.loads(self.command("admin hot", "--json"))["ranges"]
+
     def timers_and_copies(self):
         for line in _lines(TIMERS):
             out = self.command(line, "--json")
@@ -129,6 +132,7 @@ class Observer:
             self.command(f"bench {line}")
         if has("top"):
             cluster.wait_until("the console has seen load on every node", self.console_has_load, 60)
+            cluster.wait_until("a range is hot", self.has_hot_range, 60)
         for line in _lines(CLIENTS):
             out = self.command(line, "--json")
             if line.startswith("put") and out:

@@ -43,8 +43,12 @@ class Gateway:
     def serves(self, method):
         """The request is malformed, so that every method ends at once and does nothing."""
         with cluster.grpc_channel(self.address) as channel:
-            code = channel.unary_stream(method)(b"\xff", timeout=60, wait_for_ready=True).code()
-        return code not in (grpc.StatusCode.UNIMPLEMENTED, grpc.StatusCode.DEADLINE_EXCEEDED)
+            try:
+                list(channel.unary_stream(method)(b"\xff", timeout=60, wait_for_ready=True))
+            except grpc.RpcError as error:
+                assert error.code() != grpc.StatusCode.DEADLINE_EXCEEDED, method
+                return error.code() != grpc.StatusCode.UNIMPLEMENTED
+        return True
 
     def methods(self):
         assert not self.serves("/etcdserverpb.KV/Absent")

@@ -3,7 +3,8 @@
 
     tests/releases/record.py NAME [TREE]
 
-NAME is the release's commit. TREE is its checkout, with build/debug built; default: this one."""
+NAME is the release's commit. TREE is its checkout, with build/debug and clients/node built;
+default: this one."""
 
 import importlib
 import os
@@ -26,13 +27,17 @@ def enter_namespace():
 
 
 def record(release, tree):
-    catalog, answers, flags, library, names, protos, stored = map(importlib.import_module, (
-        "catalog", "answers", "flags", "library", "names", "protos", "stored"))
+    catalog, answers, bindings, flags, library, names, protos, stored = map(
+        importlib.import_module,
+        ("catalog", "answers", "bindings", "flags", "library", "names", "protos", "stored"))
     (HERE / release).mkdir(exist_ok=True)
     stored.record(release)
     catalog.save(release, "flags", flags.observe())
     catalog.save(release, "protos", protos.observe(tree))
     catalog.save(release, "library", library.observe(tree))
+    for client in bindings.READERS:
+        if (tree / "clients" / client).exists():
+            catalog.save(release, client, bindings.observe(client, tree / "clients" / client))
     catalog.save(release, "names", names.observe(tree))
     catalog.save(release, "answers", answers.common([answers.observe() for _ in range(RUNS)]))
 

@@ -1,0 +1,61 @@
+#!/usr/bin/python3
+"""clients/python and clients/node keep the public API of every release."""
+
+# Takes about 5 s.
+
+import pathlib
+import shutil
+import sys
+import tempfile
+import unittest
+
+import cluster
+
+sys.path.append(f"{cluster.ROOT}/tests/releases")
+import bindings  # noqa: E402
+import catalog  # noqa: E402
+
+CLIENTS = pathlib.Path(cluster.ROOT, "clients")
+
+
+class Clients(unittest.TestCase):
+    def test_each_release(self):
+        for client in bindings.READERS:
+            releases = catalog.having(f"{client}.json")
+            self.assertIn("019a49df", releases)
+            new = bindings.observe(client, CLIENTS / client)
+            for release in releases:
+                with self.subTest(client=client, release=release):
+                    found = list(bindings.breaks(catalog.load(release, client), new))
+                    self.assertFalse(found, "\n" + "\n".join(found))
+
+    def breaks_after(self, client, folder, edits):
+        copy = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(CLIENTS / client / folder, copy / folder)
+        (copy / "node_modules").symlink_to(CLIENTS / "node/node_modules")
+        for file, before, after in edits:
+            path = copy / folder / file
+            self.assertIn(before, path.read_text())
+            path.write_text(path.read_text().replace(before, after))
+        return list(bindings.breaks(catalog.load("019a49df", client),
+                                    bindings.observe(client, copy)))
+
+    def test_the_check_of_python_tells_breaks_from_additions(self):
+        self.assertCountEqual(self.breaks_after("python", "flotilla", (
+            ("_errors.py", "self.reason,", "self.why,"),
+            ("_errors.py", "(NotDone, ValueError)", "(NotDone)"),
+            ("_blocking.py", "keep_alive: bool = True", "keep_alive=False, owner, note=None"),
+        )), ["Refused.reason is gone", "Invalid is ValueError is gone",
+             "Client.lease(keep_alive) default is False instead of True",
+             "Client.lease needs owner too"])
+
+    def test_the_check_of_typescript_tells_breaks_from_additions(self):
+        self.assertCountEqual(self.breaks_after("node", "dist", (
+            ("values.d.ts", "id: bigint", "id: number; note: string"),
+            ("values.d.ts", "Data = string", "Data = number | string"),
+            ("errors.d.ts", "requestId?: Buffer | undefined)", "requestId: Buffer | undefined)"),
+        )), ["Hold.id is number instead of bigint", "new Unknown needs argument 1 too"])
+
+
+if __name__ == "__main__":
+    unittest.main()
