@@ -21,6 +21,7 @@ rpc_backup_sources = files(
   'target/s3_reply.c',
   'target/s3_web_identity.c',
   'target/store.c',
+  'target/volume.c',
   'url.c',
 )
 

@@ -13,6 +13,7 @@
 
 #include "base/memory.h"
 #include "base/prng.h"
+#include "rpc/backup/target/volume.h"
 
 #define PARTIAL ".partial/"
 /* An older partial file was left by a writer that died. If not, that writer tries again. */
@@ -24,6 +25,8 @@ struct directory {
     struct backup_store store;
     struct buf path; /* with a NUL */
     mode_t file_mode, folder_mode;
+    struct backup_volume *volume;
+    enum backup_verb noted_verb; /* a writer knows its volume by what it wrote last */
 };
 
 static int sync_parent(int root, const char *name) {
@@ -164,6 +167,11 @@ static enum status explain(int failure, struct buf *error) {
                           "as the owner, with sudo -u");
         return STATUS_INVALID;
     }
+    if (failure == BACKUP_VOLUME_REPLACED) {
+        buf_printf(error, ": the directory was replaced or emptied; mount its volume again, or "
+                          "restart this command");
+        return STATUS_IO;
+    }
     char text[128];
     buf_printf(error, ": %s", strerror_r(failure, text, sizeof(text)));
     switch (failure) {
@@ -209,13 +217,17 @@ static enum status perform(struct backup_store *self, struct backup_request *req
     const struct directory *directory = CONTAINER_OF(self, struct directory, store);
     const char *path = (const char *)directory->path.data;
     const int root = open(path, OPEN_FOLDER);
-    const int failure = root < 0 ? errno : perform_in(directory, root, request);
+    int failure = root < 0 ? errno : backup_volume_check(directory->volume, root);
+    const bool present = !failure;
+    if (present) failure = perform_in(directory, root, request);
+    if (!failure && request->verb == directory->noted_verb)
+        backup_volume_note_file(directory->volume, root, request->name);
     if (root >= 0) close(root);
     if (!failure) return STATUS_OK;
     buf_printf(&request->error, "cannot %s %s%s", backup_verb_text(request->verb), path,
                request->name);
     const enum status status = explain(failure, &request->error);
-    const bool absent = root >= 0 && failure == ENOENT && request->verb == BACKUP_VERB_GET;
+    const bool absent = present && failure == ENOENT && request->verb == BACKUP_VERB_GET;
     return absent ? STATUS_NOT_FOUND : status;
 }
 
@@ -245,6 +257,7 @@ static int prepare(struct directory *directory, bool writes) {
 
 static void close_directory(struct backup_store *self) {
     struct directory *directory = CONTAINER_OF(self, struct directory, store);
+    backup_volume_free(directory->volume);
     buf_done(&directory->path);
     memory_free(directory);
 }
@@ -252,10 +265,13 @@ static void close_directory(struct backup_store *self) {
 enum status backup_directory_open(struct slice path, const struct backup_target_config *config,
                                   struct buf *error, struct backup_store **ret_store) {
     struct directory *directory = MEMORY_NEW(struct directory);
-    *directory = (struct directory){.store = {perform, close_directory},
-                                    .path = buf_from_slice(path),
-                                    .file_mode = config->shared ? 0666 : 0600,
-                                    .folder_mode = config->shared ? 0777 : 0700};
+    *directory =
+        (struct directory){.store = {perform, close_directory},
+                           .path = buf_from_slice(path),
+                           .file_mode = config->shared ? 0666 : 0600,
+                           .folder_mode = config->shared ? 0777 : 0700,
+                           .volume = backup_volume_new(),
+                           .noted_verb = config->writes ? BACKUP_VERB_PUT : BACKUP_VERB_GET};
     if (path.data[path.len - 1] != '/') buf_append_byte(&directory->path, '/');
     const int failure = prepare(directory, config->writes);
     if (failure) {
