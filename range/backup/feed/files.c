@@ -22,6 +22,7 @@ struct files {
     uint64_t last;        /* the highest number known to be taken; 0: none */
     uint64_t position_ts; /* of that file */
     uint64_t stored;      /* the number of our own last file */
+    uint64_t missing;     /* a number that was taken, and whose file is gone; 0: none */
     /* While it looks for the last file: none lies above `bound`, and it lists above `probe`. */
     uint64_t bound, probe;
 
@@ -130,6 +131,11 @@ static void put_next(struct files *files) {
 static void on_header(void *ctx, const struct backup_object_result *result) {
     struct files *files = ctx;
     struct backup_files_header header;
+    if (result->status == STATUS_NOT_FOUND) { /* rightly so only if a later file exists */
+        files->missing = files->last;
+        find_last(files);
+        return;
+    }
     if (failed(files, result)) return;
     if (!backup_files_header_decode(result->bytes, &header) ||
         header.feed_id != files->batch->feed_id) {
@@ -148,6 +154,20 @@ static void on_header(void *ctx, const struct backup_object_result *result) {
     }
 }
 
+static void check_last(struct files *files) {
+    files->objects->get(files->objects, name_of(files->last).text,
+                        (struct backup_extent){0, HEADER_BYTES_MAX}, on_header, files);
+}
+
+static void refuse_missing(struct files *files) {
+    buf_printf(
+        &files->error,
+        "the feed's newest file, %s, is gone, so its consumer could miss what follows; bring "
+        "it back, or give the feed an empty location, with --new-sink",
+        name_of(files->last).text);
+    files->cb(files->ctx, STATUS_MISMATCH, buf_text(&files->error));
+}
+
 static void go_on_after_last(struct files *files) {
     if (files->last == 0 && files->batch->continues)
         files->cb(files->ctx, STATUS_MISMATCH,
@@ -155,11 +175,12 @@ static void go_on_after_last(struct files *files) {
                   "check that the volume is mounted, or add --new-sink to begin with file 1");
     else if (files->last == 0)
         put_next(files);
+    else if (files->last == files->missing)
+        refuse_missing(files);
     else if (files->last == files->stored)
         files->cb(files->ctx, STATUS_OK, NULL);
     else
-        files->objects->get(files->objects, name_of(files->last).text,
-                            (struct backup_extent){0, HEADER_BYTES_MAX}, on_header, files);
+        check_last(files);
 }
 
 /* A year has millions of files, so it bisects instead of listing them all. */
@@ -187,7 +208,7 @@ static void write_batch(struct backup_sink *self, const struct backup_feed_batch
     if (files->last == 0)
         find_last(files);
     else
-        put_next(files);
+        check_last(files);
 }
 
 static void cancel_write(struct backup_sink *self) {

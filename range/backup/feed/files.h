@@ -3,8 +3,8 @@
  * A number is taken by a put-if-absent, after the number before it exists. The numbers are thus the
  * order, with no gaps, even while a process that was replaced still writes: it only adds repeats.
  *
- * The first line of a file is its header. It lets the next run refuse the files of another feed,
- * and files that it would continue after a gap.
+ * The first line of a file is its header. The newest header is read before every put, to refuse the
+ * files of another feed, and a location in which the new file would follow a gap.
  *
  *   {"format":1,"feed_id":"1234","position":"471411917979648003"}
  */

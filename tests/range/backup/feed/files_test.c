@@ -92,6 +92,14 @@ Test(feed_files, a_number_that_the_consumer_has_freed_does_not_count) {
     cr_assert(awaited && strstr(buf_text(awaited), "{\"resolved\":\"30\"}"));
 }
 
+Test(feed_files, a_running_feed_refuses_a_location_that_has_lost_its_newest_file) {
+    cr_assert_eq(WRITE(0, .after_ts = 10, .resolved_ts = 20), STATUS_OK);
+    cr_assert_eq(WRITE(0, .after_ts = 20, .resolved_ts = 30), STATUS_OK);
+    consume(2);
+    cr_assert_eq(WRITE(0, .after_ts = 30, .resolved_ts = 40), STATUS_MISMATCH);
+    cr_assert_eq(store->count, 1);
+}
+
 Test(feed_files, the_last_of_many_files_is_found_in_few_calls) {
     struct prng prng;
     prng_init(&prng, 1);
