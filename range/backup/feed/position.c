@@ -33,12 +33,15 @@ static enum status check_definition(const struct backup_feed_config *config,
                    stored.scan ? " --scan" : "");
         return STATUS_INVALID;
     }
-    if (slice_equal(stored.sink, ours->sink) || hold->progress_ts == 0 || config->new_sink)
-        return STATUS_OK;
+    const bool same_sink =
+        slice_equal(stored.sink, ours->sink) ||
+        (config->former_sink.len > 0 && slice_equal(stored.sink, config->former_sink));
+    if (same_sink || hold->progress_ts == 0 || config->new_sink) return STATUS_OK;
     buf_printf(text, "feed %s delivers to ", config->name);
     table_quote(stored.sink, text);
-    buf_printf(text, ", which would miss what goes elsewhere; add --new-sink to move the feed, or "
-                     "choose another name");
+    buf_printf(text, ", which would miss what goes to ");
+    table_quote(ours->sink, text);
+    buf_printf(text, "; add --new-sink to move the feed, or choose another name");
     return STATUS_INVALID;
 }
 

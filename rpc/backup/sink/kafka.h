@@ -1,5 +1,11 @@
 /* Writes a feed to a Kafka topic: one message for each event, keyed by the event's key, and each
- * mark to every partition. librdkafka repeats for ever what may pass. */
+ * mark to every partition. librdkafka repeats for ever what may pass.
+ *
+ * 1. A producer's first message to a partition goes alone. A broker accepts any sequence number
+ *    from a producer that it does not know, so a second batch could overtake a refused first one.
+ * 2. A message counts only if a broker has answered for it. librdkafka also infers success from
+ *    that of a later batch, which is wrong if the broker has forgotten the producer.
+ * 3. A write counts only while the brokers report the cluster id that they had at the start. */
 #ifndef FLOTILLA_RPC_BACKUP_SINK_KAFKA_H
 #define FLOTILLA_RPC_BACKUP_SINK_KAFKA_H
 
@@ -18,5 +24,7 @@ struct backup_kafka_config {
 /* Blocks until it has found the topic. Fails with a sentence; INVALID: the settings are wrong. */
 enum status backup_kafka_open(const struct backup_kafka_config *config, struct buf *error,
                               struct backup_writer **ret_writer) MUST_CHECK;
+/* Valid until the writer is closed. Empty if the brokers report none. */
+struct slice backup_kafka_cluster_id(struct backup_writer *writer);
 
 #endif

@@ -1,7 +1,11 @@
 #include "rpc/backup/sink/kafka_library.h"
 
 #include "base/access/secret.h"
+#include "base/assert.h"
+#include "base/numbers.h"
 #include "rpc/backup/settings.h"
+
+#define SCRAM_FIXED_VERSION 0x02060100 /* before 2.6.1, the last message repeats the nonce */
 
 static const struct property {
     const char *name, *value;
@@ -15,11 +19,12 @@ static const struct property {
     {"message.timeout.ms", "0", true},
     {"delivery.timeout.ms", "0", true},
     {"delivery.report.only.error", "false", true},
-    {"partitioner", "murmur2_random", true}, /* as Java's producer */
+    {"partitioner", NULL, true},
     {"transactional.id", NULL, true},
     {"bootstrap.servers", NULL, true},
     {"metadata.broker.list", NULL, true},
     {"message.max.bytes", "16777216", false}, /* two values of 1 MiB, escaped sixfold */
+    {"batch.size", "1000000", false},
     {"socket.nagle.disable", "true", false},
     {"client.id", "flotilla-feed", false},
     {0},
@@ -89,4 +94,22 @@ enum status backup_kafka_configure(const struct backup_kafka_api *api, rd_kafka_
         return STATUS_INVALID;
     }
     return *properties_file ? set_from_file(api, conf, properties_file, error) : STATUS_OK;
+}
+
+void backup_kafka_limit_batches(const struct backup_kafka_api *api, rd_kafka_conf_t *conf,
+                                size_t bytes) {
+    struct buf value = {0};
+    buf_printf(&value, "%d", (int)min_u64(max_u64(bytes, 1), INT32_MAX));
+    const char *problem = set(api, conf, SLICE_LITERAL("batch.size"), slice_from_buf(&value));
+    ASSERT(!problem);
+    buf_done(&value);
+}
+
+bool backup_kafka_has_faulty_scram(const struct backup_kafka_api *api,
+                                   const rd_kafka_conf_t *conf) {
+    char mechanism[32] = "";
+    size_t size = sizeof(mechanism);
+    return api->rd_kafka_version() < SCRAM_FIXED_VERSION &&
+           api->rd_kafka_conf_get(conf, "sasl.mechanisms", mechanism, &size) == RD_KAFKA_CONF_OK &&
+           slice_has_prefix(slice_from_text(mechanism), SLICE_LITERAL("SCRAM-"));
 }

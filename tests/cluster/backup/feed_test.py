@@ -1,18 +1,21 @@
 #!/usr/bin/python3
 """Feeds deliver every change to each kind of sink, whatever is killed on the way."""
 
-# Takes about 12 s.
+# Takes about 18 s.
 
+import ctypes
 import itertools
 import json
 import os
 import pathlib
 import shutil
+import socket
 import subprocess
 import unittest
 
 import cluster
 import kafka_mock
+import kafka_strict
 
 
 def parsed(text):
@@ -59,13 +62,13 @@ class Feeds(unittest.TestCase):
     def once(self, sink, *options, code=0):
         return self.command(*self.run_words(sink, "--once", *options), code=code)
 
-    def launch(self, sink, *options, output=None):
+    def launch(self, sink, *options, output=None, greeting="after version"):
         process = self.enterContext(subprocess.Popen(
             [cluster.BIN, "feed", *self.run_words(sink, *options), "--interval", "50ms",
              "--placement", self.c.placement_address],
             stdout=output, stderr=subprocess.PIPE, text=True, env=cluster.environment()))
         self.addCleanup(process.kill)
-        self.assertIn("after version", process.stderr.readline())
+        self.assertIn(greeting, process.stderr.readline())
         return process
 
     def expect_end(self, process, code, words=""):
@@ -116,6 +119,31 @@ class Feeds(unittest.TestCase):
         self.assertEqual(self.consume(parsed(self.path.read_text().split("\n", 1)[1])),
                          self.written)
 
+    def test_a_socket_has_delivered_only_what_its_reader_took(self):
+        self.write(a="1")
+        ours, theirs = socket.socketpair()
+        with ours, theirs:
+            feed = self.launch("-", "--once", "--scan", output=theirs)
+            cluster.wait_until("a mark", lambda: b"resolved" in ours.recv(4096, socket.MSG_PEEK))
+        self.expect_end(feed, 1, "Broken pipe")
+        ours, theirs = socket.socketpair()
+        with theirs:
+            feed = self.launch("-", "--once", "--scan", output=theirs)
+        with ours, ours.makefile() as reader:
+            self.assertEqual(self.consume(parsed(reader.read())), self.written)
+        self.expect_end(feed, 0)
+
+    def test_a_network_socket_is_refused(self):
+        server = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        output = self.enterContext(socket.create_connection(server.getsockname()))
+        self.expect_end(self.launch("-", output=output, greeting="Unix stream socket"), 2)
+
+    def test_a_deleted_output_file_stops_the_feed(self):
+        with self.path.open("a") as output:
+            feed = self.launch("-", output=output)
+        self.path.unlink()
+        self.expect_end(feed, 1, "was deleted")
+
     @staticmethod
     def read_up_to_change(feed):
         text = b""
@@ -137,6 +165,7 @@ class Feeds(unittest.TestCase):
         successor = self.launch(self.path, "--ordered")
         self.expect_end(feed, 1, "taken over")
         away = self.path.rename(self.path.with_suffix(".away"))
+        self.path.mkdir()  # the empty mount point
         self.write(a="4", z=None)
         self.assertIn("trying again", successor.stderr.readline())
         away.rename(self.path)
@@ -233,6 +262,65 @@ class Feeds(unittest.TestCase):
         self.path.write_text("\ufeffcompression.type = gzip\r\n")
         self.once(url, "--scan", "--ordered", "--kafka-config-file", self.path)
         self.assertEqual(self.consume(line for _, line in mock.read("changes")[0]), self.written)
+
+    def strict_kafka(self, *properties):
+        """Returns the broker, and the arguments of a run."""
+        broker = self.enterContext(kafka_strict.Broker())
+        self.path.touch(0o600)
+        self.path.write_text("\n".join(properties))
+        return broker, (broker.url, "--scan", "--kafka-config-file", self.path)
+
+    def test_kafka_refusing_a_producers_first_batch_keeps_the_order(self):
+        broker, arguments = self.strict_kafka("batch.num.messages=1")
+        broker.stumbles_at = 1
+        self.write(**dict.fromkeys("abcd", "1"))
+        self.once(*arguments)
+        self.assertEqual(list(self.consume(broker.lines)), list(self.written))
+
+    def test_kafka_forgetting_the_producer_loses_nothing(self):
+        broker, arguments = self.strict_kafka("batch.num.messages=1")
+        broker.stumbles_at = 2
+        self.write(**dict.fromkeys("abcd", "1"))
+        self.once(*arguments)
+        self.assertEqual(self.consume(broker.lines), self.written)
+
+    def test_kafkas_limit_stops_only_a_message_that_exceeds_it(self):
+        broker, arguments = self.strict_kafka()
+        broker.limit = 3000
+        self.write(**dict.fromkeys("abcdefgh", "x" * 1000))
+        self.once(*arguments)
+        self.write(b="2")
+        self.write(a="x" * 4000)
+        self.write(a="3")
+        self.assertIn(f'"{self.prefix}a"', self.once(*arguments, code=1))
+        broker.limit = 5000
+        self.once(*arguments)
+        self.assertEqual(self.consume(broker.lines), self.written)
+
+    def test_another_kafka_cluster_is_another_sink(self):
+        broker, arguments = self.strict_kafka()
+        broker.cluster_id = ""  # stored as by a release that did not ask for it
+        self.once(*arguments)
+        broker.cluster_id = "first"
+        self.once(*arguments)
+        listed = self.listed()
+        self.assertEqual((listed["sink"], listed["kafka_cluster_id"]), ("kafka:changes", "first"))
+        feed = self.launch(*arguments)
+        broker.cluster_id = "second"
+        self.write(a="1")
+        self.expect_end(feed, 1, "no longer belong")
+        self.assertIn("--new-sink", self.once(*arguments, code=2))
+        broker.lines.clear()
+        self.once(*arguments, "--new-sink")
+        self.assertEqual(self.consume(broker.lines), self.written)
+
+    def test_a_refused_scram_login_names_the_library_that_kafka_4_needs(self):
+        _, arguments = self.strict_kafka("security.protocol=sasl_plaintext", "sasl.username=ada",
+                                         "sasl.mechanism=SCRAM-SHA-512", "sasl.password=hunter2")
+        error = self.once(*arguments, "--timeout-ms", "2000", code=1)
+        too_old = ctypes.CDLL("librdkafka.so.1").rd_kafka_version() < 0x02060100
+        self.assertEqual("2.6.1" in error, too_old, error)
+        self.assertNotIn("hunter2", error)
 
 
 if __name__ == "__main__":

@@ -266,3 +266,14 @@ Test(feed, another_definition_is_refused_before_the_hold_is_taken) {
     expect_end(STATUS_INVALID, "--new-sink");
     cr_assert_eq(world.hold.generation, 1);
 }
+
+Test(feed, a_sinks_former_name_counts_until_the_next_mark) {
+    start_following();
+    world.config.former_sink = S("here");
+    world.config.definition.sink = S("here@1");
+    start_following();
+    pass(MARK_US);
+    world.config.definition.sink = S("here@2");
+    start();
+    expect_end(STATUS_INVALID, "here@1");
+}
