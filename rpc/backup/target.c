@@ -120,19 +120,22 @@ static enum status probe_writing(struct backup_store *store, struct buf *error) 
     return STATUS_UNSUPPORTED;
 }
 
-static enum status probe(struct backup_store *store, bool writes, struct buf *error) {
+static enum status probe(struct backup_store *store, enum backup_url_kind kind, bool writes,
+                         struct buf *error) {
     struct buf why = {0};
     const enum status status =
         writes ? probe_writing(store, &why) : perform_now(store, BACKUP_VERB_LIST, "", &why);
     if (status != STATUS_OK) buf_append(error, slice_from_buf(&why));
     buf_done(&why);
-    return status;
+    /* A server's refusal may pass while our settings stay the same. */
+    return status == STATUS_INVALID && kind == BACKUP_URL_S3 ? STATUS_UNAVAILABLE : status;
 }
 
 static enum status open_store(const struct backup_target_config *config, struct buf *error,
-                              struct backup_store **ret_store) {
+                              enum backup_url_kind *ret_kind, struct backup_store **ret_store) {
     struct backup_url url;
     const char *problem = backup_url_parse(config->url ? config->url : "", &url);
+    if (!problem) *ret_kind = url.kind;
     if (!problem && url.kind == BACKUP_URL_DIRECTORY)
         return backup_directory_open(url.path, config, error, ret_store);
     if (!problem && url.kind == BACKUP_URL_S3)
@@ -144,13 +147,13 @@ static enum status open_store(const struct backup_target_config *config, struct 
 enum status backup_target_open(struct rpc_loop *loop, const struct backup_target_config *config,
                                struct buf *error, struct backup_objects **ret_objects) {
     struct backup_store *store = NULL;
-    enum status status = open_store(config, error, &store);
+    enum backup_url_kind kind = BACKUP_URL_DIRECTORY;
+    enum status status = open_store(config, error, &kind, &store);
     if (status != STATUS_OK) return status;
-    status = probe(store, config->writes, error);
+    status = probe(store, kind, config->writes, error);
     if (status != STATUS_OK) {
         store->close(store);
-        /* A refusal may pass while our settings stay the same, so a later start is worth trying. */
-        return status == STATUS_INVALID ? STATUS_UNAVAILABLE : status;
+        return status;
     }
     struct target *target = MEMORY_NEW(struct target);
     target->objects =

@@ -15,7 +15,7 @@ struct backup_target_config {
 };
 
 /* Blocks until the target has answered. Fails with a sentence; INVALID: the settings are wrong,
- * whatever the target might answer.
+ * whatever a server might answer.
  * The URL of a target that has opened holds no credentials; print no other. */
 enum status backup_target_open(struct rpc_loop *loop, const struct backup_target_config *config,
                                struct buf *error, struct backup_objects **ret_objects) MUST_CHECK;

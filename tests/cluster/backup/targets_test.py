@@ -67,6 +67,7 @@ class Targets(unittest.TestCase):
         self.assertEqual((root / "large").stat().st_mode & 0o777, 0o600)
         self.assertEqual(list(root.glob(".partial/*")), [])
         self.refused("Not a directory", root / "large")
+        self.assertEqual(cluster.run(self.feed(root / "large", "--once"))[0], 2)
 
     def test_a_careless_server_over_tls(self):
         key, certificate = self.c.path("s3.key"), self.c.path("s3.crt")
