@@ -1,5 +1,6 @@
 /* `flotilla delete-span`: removes the keys of an interval, a portion at a time. */
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "clients/c/span_delete.h"
 #include "cmd/commands.h"
@@ -51,6 +52,8 @@ static void print_result(struct kv_session *session, const struct router_span_de
         buf_printf(&out, "deleted %" PRIu64 " key%s\n", deletion->deleted,
                    deletion->deleted == 1 ? "" : "s");
         (void)kv_print_take(session, &out); /* kv_main tells */
+        if (deletion->deleted > 0)
+            fprintf(stderr, "the version before the deletion is %" PRIu64 "\n", deletion->as_of);
     }
 }
 

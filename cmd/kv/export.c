@@ -6,6 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/clock.h"
+#include "cmd/backup/moment.h"
 #include "cmd/cli/terminal.h"
 #include "cmd/commands.h"
 #include "cmd/kv/span.h"
@@ -23,7 +25,8 @@ static const struct config_option export_option_table[] = {
      "write to this file (- for standard output), with a header and a trailer that import checks"},
     SPAN_PREFIX(struct export_options),
     KV_ENTRY(struct export_options, "at", CONFIG_TEXT, at, "now", "", 0, 0,
-             "the version to export: one that an earlier command printed, or 'now'"),
+             "the moment to export: a version, a time (2026-12-26 14:05, local or with a zone), an "
+             "age (-10m) or 'now'"),
     KV_ENTRY(struct export_options, "hex", CONFIG_BOOL, hex, "false", "", 0, 0,
              "read and print keys and values in hexadecimal"),
     KV_CONNECTION(struct export_options),
@@ -158,13 +161,31 @@ static int export_span(struct export_run *run, uint64_t at) {
     return CMD_OK;
 }
 
+/* False: said what is wrong. */
+static bool parse_at(struct kv_session *session, uint64_t *ret_at) {
+    const char *text = kv_session_options(session)->at;
+    if (strcmp(text, "now") == 0 || text[strspn(text, " +0123456789")] == 0)
+        return kv_parse_at(session, ret_at);
+    struct buf error = {0};
+    struct moment moment;
+    buf_printf(&error, "--at ");
+    enum status status =
+        moment_parse(slice_from_text(text), clock_wall_ms(clock_system()), &error, &moment);
+    if (status == STATUS_OK)
+        *ret_at = moment.first_ts;
+    else
+        common_complain("export", &error);
+    buf_done(&error);
+    return status == STATUS_OK;
+}
+
 static int run_export(struct kv_session *session, void *target) {
     struct export_options *options = target;
     options->kv.json = true; /* it prints nothing else */
     struct export_run run = {.session = session};
     uint64_t at;
     bool sound =
-        span_choose(session, "export", options->prefix, &run.span) && kv_parse_at(session, &at);
+        span_choose(session, "export", options->prefix, &run.span) && parse_at(session, &at);
     int exit_code = sound ? CMD_OK : CMD_USAGE;
     if (sound && options->to[0]) exit_code = begin_frame(&run, options->to);
     if (exit_code == CMD_OK) exit_code = export_span(&run, at);
