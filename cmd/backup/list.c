@@ -7,6 +7,7 @@
 #include "cmd/backup/moment.h"
 #include "cmd/backup/upkeep.h"
 #include "cmd/cli/terminal.h"
+#include "range/backup/agent/hold.h"
 
 struct list_options {
     struct job_options job;
@@ -14,7 +15,8 @@ struct list_options {
 };
 
 struct listing {
-    char cluster_id[17], hold[24];
+    char cluster_id[17];
+    struct backup_hold_name hold;
     bool encrypted;
     uint64_t manifests, pieces, bytes;
     struct backup_windows windows;
@@ -36,7 +38,7 @@ static struct listing make_listing(const struct backup_catalog *catalog) {
     struct listing listing = {.manifests = catalog->last_manifest - catalog->first_manifest + 1,
                               .windows = backup_catalog_windows(catalog)};
     snprintf(listing.cluster_id, sizeof listing.cluster_id, "%016" PRIx64, catalog->cluster_id);
-    snprintf(listing.hold, sizeof listing.hold, "backup/%016" PRIx64, catalog->backup_id);
+    listing.hold = backup_hold_name(catalog);
     for (size_t i = 0; i < catalog->run_count; i++) {
         listing.pieces += catalog->runs[i].pieces;
         listing.bytes += catalog->runs[i].bytes;
@@ -47,7 +49,7 @@ static struct listing make_listing(const struct backup_catalog *catalog) {
 static void print_json(const struct listing *listing) {
     cJSON *object = json_object();
     json_add_text(object, "cluster_id", listing->cluster_id);
-    json_add_text(object, "hold", listing->hold);
+    json_add_text(object, "hold", listing->hold.text);
     json_add_bool(object, "encrypted", listing->encrypted);
     json_add_u64(object, "manifests", listing->manifests);
     json_add_u64(object, "pieces", listing->pieces);
@@ -79,7 +81,7 @@ static void print_text(const struct listing *listing) {
     table_print_take(&table, &rows);
     printf("backup of cluster %s: %s, %s, history hold %s\n%s", listing->cluster_id,
            size_format(listing->bytes).text, listing->encrypted ? "encrypted" : "not encrypted",
-           listing->hold, listing->windows.count ? buf_text(&rows) : UPKEEP_INCOMPLETE "\n");
+           listing->hold.text, listing->windows.count ? buf_text(&rows) : UPKEEP_INCOMPLETE "\n");
     buf_done(&rows);
 }
 

@@ -22,8 +22,9 @@ static const struct config_option run_options[] = {
     JOB_TARGET_OPTIONS(struct run_options, "to"),
     OPTION("continuous", CONFIG_BOOL, continuous, "false", "", 0, 0,
            "keep running, and store the changes at every --interval"),
-    OPTION("full", CONFIG_BOOL, full, "false", "", 0, 0,
-           "copy all keys again, even if the changes would do"),
+    OPTION(
+        "full", CONFIG_BOOL, full, "false", "", 0, 0,
+        "copy all keys again, after storing the changes that the cluster has kept for this backup"),
     OPTION("keep-history", CONFIG_BOOL, keep_history, "false", "", 0, 0,
            "have the cluster keep its history for up to 36 hours after this run, so that the next "
            "one can be incremental"),

@@ -18,6 +18,7 @@ _Static_assert(2 * PIECE_BYTES + RANGE_REPLY_BYTES_MAX <= BACKUP_PIECE_BYTES_MAX
 
 enum phase {
     STARTING,  /* until the archive is claimed and the history is held */
+    BRIDGING,  /* a single full run first stores the changes that were held for it */
     LEVELLING, /* brings all chains to `start_ts`; a single run also takes its bases there */
     FOLLOWING, /* cuts increments, and takes each base at the latest cut */
     ENDING,    /* until everything that is sealed is listed */
@@ -65,10 +66,33 @@ void backup_agent_free(struct backup_agent *agent) {
 
 static void start(struct backup_agent *agent) {
     if (!agent->keeper.start_ts) return;
-    const struct agent_pass_goal goal = {.bases = !agent->state.config.continuous,
+    bool bridges = agent_is_single_full(&agent->state);
+    const struct agent_pass_goal goal = {.bases = !agent->state.config.continuous && !bridges,
                                          .increments = true,
                                          .reach_ts = agent->keeper.held_ts};
     agent_pass_start(&agent->pass, &goal);
+    agent->phase = bridges ? BRIDGING : LEVELLING;
+}
+
+/* Lets the hold move to `start_ts`. A pass has sealed its last batch in this tick, if it had any.
+ */
+static void end_pass(struct backup_agent *agent) {
+    if (agent->batches.first)
+        agent_batch_seal_take(agent_batch_new(&agent->batches), agent->keeper.start_ts);
+}
+
+/* A full copy needs no history, so it goes on if a range has lost some in spite of the hold. */
+static void bridge(struct backup_agent *agent) {
+    static const struct agent_pass_goal all_broken = {
+        .bases = true, .increments = true, .reach_ts = UINT64_MAX};
+    agent_pass_tick(&agent->pass, agent->keeper.start_ts);
+    if (agent->pass.scan.forgotten) {
+        agent->state.report.gap_ts = agent->keeper.moment_ts;
+        agent_pass_done(&agent->pass);
+    }
+    if (agent->pass.running) return;
+    end_pass(agent);
+    agent_pass_start(&agent->pass, &all_broken);
     agent->phase = LEVELLING;
 }
 
@@ -77,8 +101,7 @@ static void level(struct backup_agent *agent) {
     uint64_t start_ts = agent->keeper.start_ts;
     agent_pass_tick(&agent->pass, start_ts);
     if (agent->pass.running) return;
-    /* The pass has sealed its last batch in this tick, if it had any. */
-    if (agent->batches.first) agent_batch_seal_take(agent_batch_new(&agent->batches), start_ts);
+    end_pass(agent);
     if (config->continuous) {
         agent->follow = agent_follow_new(&agent->batches, start_ts);
         agent->pass_at_listed = agent->batches.sealed;
@@ -135,6 +158,7 @@ uint64_t backup_agent_tick(struct backup_agent *agent, uint64_t now_us) {
     state->report.trouble = NULL;
     if (state->report.over || (agent->stopping && agent->phase != FOLLOWING)) stop_reading(agent);
     if (agent->phase == STARTING) start(agent);
+    if (agent->phase == BRIDGING) bridge(agent);
     if (agent->phase == LEVELLING) level(agent);
     if (agent->phase == FOLLOWING) follow(agent);
     if (state->report.over) return UINT64_MAX;

@@ -17,7 +17,7 @@ struct backup_agent_config {
     struct backup_control *control;
     struct backup_archive *archive; /* not yet claimed; a failure of it ends the agent */
     bool continuous;
-    bool full;            /* takes a new base of all keys, even if increments would do */
+    bool full;            /* takes a new base of all keys, after the changes that were held */
     bool keeps_history;   /* a single run leaves its hold, so that the next can be an increment */
     uint64_t bytes_per_s; /* of rows that are scanned; 0: no limit */
     /* 0 for the defaults. */

@@ -1,10 +1,10 @@
 #include "range/backup/agent/keeper.h"
 
-#include <inttypes.h>
-
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "range/backup/agent/hold.h"
+#include "range/backup/archive/runs.h"
 
 /* A daily run must be able to finish before the hold of the last one ends. */
 #define KEPT_HISTORY_MS (36ULL * 3600 * 1000)
@@ -21,34 +21,15 @@ static const struct backup_catalog *catalog_of(const struct agent_keeper *keeper
 
 /* ---- where to start ---- */
 
-static const struct history_hold *find_hold(const struct agent_keeper *keeper,
-                                            const struct control_reply *reply) {
-    for (uint32_t i = 0; i < reply->hold_count; i++)
-        if (slice_equal(reply->holds[i].name, slice_from_buf(&keeper->name)))
-            return &reply->holds[i];
-    return NULL;
-}
-
-static bool knows_archive(const struct agent_keeper *keeper, const struct history_hold *hold) {
-    struct decoder note = decoder_make(hold->note);
-    return decode_u64_be(&note) >= catalog_of(keeper)->newest_ts;
-}
-
-/* Chains that reach this far can be continued. Those below the hold were given up earlier. */
-static uint64_t continuable_ts(const struct agent_keeper *keeper, const struct history_hold *hold) {
-    if (!hold || !knows_archive(keeper, hold)) return UINT64_MAX;
-    return max_u64(hold->ts, keeper->facts.permitted_ts);
-}
-
-static void choose_held_ts(struct agent_keeper *keeper, const struct history_hold *hold) {
+static void choose_held_ts(struct agent_keeper *keeper, const struct history_hold *hold,
+                           uint64_t lowest_ts) {
     struct agent_state *state = state_of(keeper);
     if (keeper->facts.now_ts <= catalog_of(keeper)->newest_ts)
         agent_fail(state, STATUS_MISMATCH,
                    SLICE_LITERAL("the backup has versions that the cluster has not reached; check "
                                  "placement's clock, or back up to a new location"));
     keeper->held_ts = hold ? keeper->facts.now_ts : 0; /* a new hold starts at the present */
-    if (state->config.full && !state->config.continuous) return;
-    uint64_t lowest_ts = continuable_ts(keeper, hold);
+    if (agent_is_single_full(state) && hold && hold->state == HISTORY_HOLD_RELEASED) return;
     struct backup_chains chains = backup_catalog_chains(catalog_of(keeper), UINT64_MAX);
     for (size_t i = 0; i < chains.count; i++) {
         const struct backup_chain *chain = &chains.items[i];
@@ -62,8 +43,9 @@ static void choose_held_ts(struct agent_keeper *keeper, const struct history_hol
 }
 
 /* Before it gives up any history, the agent makes sure that its catalog is still the newest. */
-static enum agent_step survey(struct agent_keeper *keeper, const struct history_hold *hold) {
-    choose_held_ts(keeper, hold);
+static enum agent_step survey(struct agent_keeper *keeper, const struct control_reply *list) {
+    const struct history_hold *hold = backup_hold_find(catalog_of(keeper), list);
+    choose_held_ts(keeper, hold, backup_hold_continuable_ts(catalog_of(keeper), list));
     bool raises = hold && hold->state == HISTORY_HOLD_ACTIVE && keeper->held_ts > hold->ts;
     return raises ? AGENT_PROBE : AGENT_ACQUIRE;
 }
@@ -77,7 +59,7 @@ static enum agent_step check_hold(const struct agent_keeper *keeper,
     if (!hold || hold->state != HISTORY_HOLD_ACTIVE)
         agent_lose_history(state_of(keeper), HOLD_LOST);
     else if (hold->generation < keeper->generation ||
-             (hold->ts < keeper->held_ts && !knows_archive(keeper, hold)))
+             (hold->ts < keeper->held_ts && !backup_hold_knows(hold, catalog_of(keeper))))
         agent_lose_history(state_of(keeper), "the cluster was set back to an older state");
     return AGENT_PLACEMENT;
 }
@@ -101,9 +83,9 @@ static enum agent_step after_success(struct agent_keeper *keeper,
         keeper->owner = reply->facts.now_ts; /* no other process is given this number */
         return AGENT_CLAIM;
     case AGENT_SURVEY:
-        return survey(keeper, find_hold(keeper, reply));
+        return survey(keeper, reply);
     case AGENT_CHECK:
-        return check_hold(keeper, find_hold(keeper, reply));
+        return check_hold(keeper, backup_hold_find(catalog_of(keeper), reply));
     case AGENT_PLACEMENT:
         if (reply->backup.len > 0) buf_assign(&keeper->placement, reply->backup);
         keeper->digest = reply->digest;
@@ -187,6 +169,14 @@ static void call_placement(struct agent_keeper *keeper) {
 
 /* ---- the archive ---- */
 
+static bool has_reached_goal(const struct agent_keeper *keeper) {
+    if (!agent_is_single_full(state_of(keeper))) return keeper->moment_ts >= keeper->start_ts;
+    struct backup_chains chains = backup_catalog_chains(catalog_of(keeper), UINT64_MAX);
+    bool renewed = backup_chains_oldest_base(&chains) >= keeper->start_ts;
+    backup_chains_done(&chains);
+    return renewed;
+}
+
 static void on_manifest(void *ctx, enum status status, const char *error) {
     struct agent_keeper *keeper = ctx;
     keeper->calling = false;
@@ -196,15 +186,14 @@ static void on_manifest(void *ctx, enum status status, const char *error) {
     }
     keeper->moment_ts = backup_catalog_newest_moment(catalog_of(keeper));
     if (keeper->step == AGENT_CLAIM) {
-        buf_printf(&keeper->name, "backup/%016" PRIx64, catalog_of(keeper)->backup_id);
+        buf_printf(&keeper->name, "%s", backup_hold_name(catalog_of(keeper)).text);
         keeper->step = AGENT_SURVEY;
     } else if (keeper->step == AGENT_PROBE) {
         keeper->step = keeper->generation ? AGENT_REGAIN : AGENT_ACQUIRE;
     } else {
         agent_batches_note_listed(keeper->batches, keeper->batch_count);
         buf_done(&keeper->placement);
-        if (keeper->moment_ts >= keeper->start_ts)
-            state_of(keeper)->report.moment_ts = keeper->moment_ts;
+        if (has_reached_goal(keeper)) state_of(keeper)->report.moment_ts = keeper->moment_ts;
         keeper->step = AGENT_MOVE;
     }
 }

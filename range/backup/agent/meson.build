@@ -2,6 +2,7 @@ backup_sources += files(
   'agent.c',
   'batches.c',
   'follow.c',
+  'hold.c',
   'keeper.c',
   'pass.c',
   'scan.c',

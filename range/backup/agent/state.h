@@ -11,6 +11,10 @@ struct agent_state {
     uint64_t now_us, due_us; /* of the present tick, and of the next */
 };
 
+static inline bool agent_is_single_full(const struct agent_state *state) {
+    return state->config.full && !state->config.continuous;
+}
+
 void agent_wake_at(struct agent_state *state, uint64_t at_us);
 /* Whether `at_us` has come. If not, the next tick is due by then. */
 bool agent_is_due(struct agent_state *state, uint64_t at_us);

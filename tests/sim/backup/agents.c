@@ -24,7 +24,6 @@ static void start_agent(struct site_job *job) {
     config.full = sim->hurting && sim_chance(sim, 150);
     sim_note(sim, "%s: continuous=%d full=%d keeps_history=%d", job->kind->name, config.continuous,
              config.full, config.keeps_history);
-    runner->agents->starts_over |= config.full && !config.continuous;
     runner->owed_ts = config.continuous ? 0 : sim->rules->last_timestamp;
     runner->stop_us = UINT64_MAX;
     if (sim->hurting && sim_chance(sim, 300))
@@ -66,11 +65,10 @@ static uint64_t tick_agent(struct site_job *job, uint64_t host_us) {
     }
     /* An agent that was replaced may find that the hold has moved on without it. */
     bool lost = report.gap_ts > 0 || (report.over && report.status == STATUS_COMPACTED);
-    if (lost && agents->config.keeps_history && !agents->has_rival && !agents->starts_over)
+    if (lost && agents->config.keeps_history && !agents->has_rival)
         sim_broken(sim, "a backup holds the history that it needs", "a gap after %" PRIu64 ": %s",
                    report.gap_ts, report.error ? report.error : "it takes a new base");
     if (report.over) judge_end(runner, &report);
-    if (report.over && report.status == STATUS_OK) agents->starts_over = false;
     job->over = report.over;
     return due_us;
 }

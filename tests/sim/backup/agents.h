@@ -28,7 +28,6 @@ struct agents {
     struct backup_agent_config config;
     uint32_t continuous_per_mille; /* of the runs */
     bool has_rival;
-    bool starts_over; /* a single full run has given up the history, and no run has completed */
     uint64_t claimed_ts, keep_ts; /* for the next copy */
     uint64_t goal_ts;             /* that must become restorable in the end */
     struct site_job pruner;

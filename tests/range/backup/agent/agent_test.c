@@ -177,6 +177,33 @@ Test(backup_agent, holds_history_after_a_run_only_on_request) {
     cr_assert_eq(first.report.rows, SOURCE_KEYS);
 }
 
+Test(backup_agent, a_full_run_keeps_the_moments_that_were_held_for_it) {
+    START(.keeps_history = true);
+    expect_end(STATUS_OK);
+    uint64_t ts = source_put(3);
+    write_for(10);
+    START(.full = true, .bytes_per_s = 10 * SOURCE_ROW_BYTES);
+    UNTIL(first.report.rows >= 30);
+    backup_agent_stop(first.agent);
+    expect_end(STATUS_SHUTDOWN); /* the changes alone are not what was asked for */
+    expect_restorable(ts);
+    ts = source_put(3);
+    START(.full = true);
+    expect_end(STATUS_OK);
+    cr_assert_eq(first.report.rows, SOURCE_KEYS + 1);
+    expect_restorable(ts);
+}
+
+Test(backup_agent, a_full_run_reports_forgotten_changes_and_completes) {
+    START(.keeps_history = true);
+    expect_end(STATUS_OK);
+    uint64_t ts = first.report.moment_ts;
+    source.forgotten_ts = source_put(3);
+    START(.full = true);
+    expect_end(STATUS_OK);
+    cr_assert_eq(first.report.gap_ts, ts);
+}
+
 Test(backup_agent, goes_on_where_a_slow_run_was_stopped) {
     START(.bytes_per_s = 10 * SOURCE_ROW_BYTES);
     uint64_t began_us = source.now_us;
@@ -326,6 +353,7 @@ static void run_at_random(void) {
     struct prng *prng = &source.prng;
     struct backup_agent_config config = {.keeps_history = true, .base_age_ms = 150};
     config.continuous = prng_below(prng, 2);
+    config.full = prng_below(prng, 4) == 0;
     config.cut_us = prng_between(prng, 1000, 30000);
     config.bytes_per_s = prng_below(prng, 2) * 1000 * SOURCE_ROW_BYTES;
     start(&first, config);

@@ -159,6 +159,10 @@ void router_export_free(struct router_export *export) {
 enum router_export_state router_export_poll(struct router_export *export, uint64_t now_us,
                                             struct router_export_result *ret_result) {
     *ret_result = (struct router_export_result){0};
+    if (export->needed_ts < source.forgotten_ts) {
+        ret_result->compacted = source.forgotten_ts;
+        return ROUTER_EXPORT_FAILED;
+    }
     if (export->next_idx == export->count) return ROUTER_EXPORT_DONE;
     ASSERT(export->needed_ts >= source.hold.ts);
     buf_clear(&export->page);

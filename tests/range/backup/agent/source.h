@@ -22,6 +22,7 @@ extern struct source {
     struct history_hold hold; /* generation 0: none */
     uint8_t note[sizeof(uint64_t)];
     bool stalled[SOURCE_RANGES]; /* watches hear nothing of the keys with this remainder */
+    uint64_t forgotten_ts;       /* exports of earlier changes fail, whatever is held */
     double replies_lost;         /* the share of placement's */
 } source;
 
