@@ -29,7 +29,8 @@ static const struct config_table prune_table = {
         "within --keep stays restorable. That time counts back from the backup's newest moment, so "
         "a backup that has stopped does not shrink. Data can go only once a newer full copy has "
         "replaced it, so older moments may remain. It needs no cluster, may run while the backup "
-        "grows, and may be interrupted. If a part to keep is missing, nothing is removed.",
+        "grows, and may be interrupted. It first reads the copy that takes the place of the "
+        "removed data. If that is damaged, or a part to keep is missing, nothing is removed.",
     .examples = "  flotilla backup prune --from /mnt/backups/ledger --keep 7d --dry-run\n",
     TABLE_OPTIONS(option_table),
 };

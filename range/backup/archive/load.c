@@ -15,10 +15,10 @@ static void list_after(struct backup_archive *archive, const char *after) {
 }
 
 static void on_bad_manifest(struct backup_archive *archive) {
-    if (archive->walk.status != STATUS_CORRUPTION) {
+    if (archive->walk.status != STATUS_CORRUPTION && archive->walk.status != STATUS_IO) {
         backup_archive_fail_walk(archive);
-    } else if (++archive->load.attempts == ATTEMPTS_MAX) {
-        backup_archive_fail(archive, STATUS_CORRUPTION,
+    } else if (archive->walk.status == STATUS_IO || ++archive->load.attempts == ATTEMPTS_MAX) {
+        backup_archive_fail(archive, archive->walk.status,
                             "%s; put back a good copy. Failing that, a copy of the backup without "
                             "this manifest and all later ones may restore earlier moments",
                             buf_text(&archive->walk.error));

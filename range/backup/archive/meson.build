@@ -2,6 +2,8 @@ backup_sources += files(
   'append.c',
   'block.c',
   'catalog.c',
+  'damage.c',
+  'inspection.c',
   'key.c',
   'load.c',
   'manifest.c',

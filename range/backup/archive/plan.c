@@ -1,16 +1,25 @@
+/* A checked plan goes in rounds: choose pieces, read the new ones, and after damage choose again
+ * from what is left. Each round excludes at least one more piece, so the rounds end. */
 #include "range/backup/archive/plan.h"
 
 #include <inttypes.h>
 
+#include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
-#include "range/backup/archive/state.h"
+#include "range/backup/archive/inspection.h"
 
 struct planning {
     struct backup_plan plan, *ret_plan;
     uint64_t oldest_base_ts;
     struct backup_catalog found; /* the chosen pieces, also those without rows */
     struct buf placement;        /* read, and not yet in the plan */
+
+    struct backup_plan_check *check; /* NULL: no piece is read */
+    struct backup_inspection inspection;
+    struct backup_piece_set inspected;
+    size_t avoided_count; /* of the damaged pieces, as many as this round knew of */
+    struct backup_salvage salvage;
 };
 
 void backup_plan_done(struct backup_plan *plan) {
@@ -64,6 +73,35 @@ static void choose_pieces(struct planning *planning, const struct backup_manifes
     }
 }
 
+static void deliver(struct backup_archive *archive) {
+    struct planning *planning = archive->operation.state;
+    *planning->ret_plan = planning->plan;
+    planning->plan = (struct backup_plan){0};
+    backup_archive_succeed(archive);
+}
+
+static void on_inspected(struct backup_archive *archive) {
+    struct planning *planning = archive->operation.state;
+    if (planning->inspection.damaged.count == planning->avoided_count)
+        deliver(archive);
+    else
+        backup_salvage_start(&planning->salvage);
+}
+
+static void inspect(struct planning *planning) {
+    for (size_t i = 0; i < planning->plan.piece_count; i++) {
+        const struct backup_piece *piece = &planning->plan.pieces[i];
+        ASSERT(!backup_piece_set_has(&planning->inspection.damaged, piece));
+        if (!backup_is_before_end(piece->coverage.begin, planning->check->end) ||
+            !backup_is_before_end(planning->check->begin, piece->coverage.end) ||
+            backup_piece_set_has(&planning->inspected, piece))
+            continue;
+        backup_piece_set_add(&planning->inspected, piece);
+        backup_inspection_add(&planning->inspection, piece);
+    }
+    backup_inspection_run(&planning->inspection, on_inspected);
+}
+
 /* The summary only said where to look. The plan rests on the pieces that were found. */
 static void conclude(struct backup_archive *archive) {
     struct planning *planning = archive->operation.state;
@@ -76,27 +114,41 @@ static void conclude(struct backup_archive *archive) {
                             backup_manifest_name(archive->head.summary).text);
         return;
     }
-    *planning->ret_plan = *plan;
-    *plan = (struct backup_plan){0};
-    backup_archive_succeed(archive);
+    if (planning->check)
+        inspect(planning);
+    else
+        deliver(archive);
+}
+
+/* A salvage avoids every damaged manifest, so a second one would not help. */
+static void on_bad_manifest(struct backup_archive *archive) {
+    struct planning *planning = archive->operation.state;
+    if (!planning->check || planning->salvage.newest_ts ||
+        !backup_is_damage(archive->walk.status)) {
+        backup_archive_fail_walk(archive);
+        return;
+    }
+    backup_inspection_report(&planning->inspection, buf_text(&archive->walk.error), "");
+    backup_salvage_start(&planning->salvage);
 }
 
 static void on_arrived(void *ctx) {
     struct backup_archive *archive = ctx;
+    struct planning *planning = archive->operation.state;
     while (backup_walk_next(&archive->walk)) {
         if (archive->walk.status != STATUS_OK) {
-            backup_archive_fail_walk(archive);
+            on_bad_manifest(archive);
             return;
         }
-        choose_pieces(archive->operation.state, &archive->walk.manifest);
+        backup_manifest_drop_lost(&archive->walk.manifest, &planning->inspection.damaged);
+        choose_pieces(planning, &archive->walk.manifest);
     }
     if (backup_walk_ended(&archive->walk)) conclude(archive);
 }
 
-static void choose_manifests(struct backup_archive *archive) {
+static void choose_manifests(struct backup_archive *archive, const struct backup_catalog *catalog) {
     struct planning *planning = archive->operation.state;
     struct backup_plan *plan = &planning->plan;
-    const struct backup_catalog *catalog = &archive->catalog;
     plan->chains = backup_catalog_chains(catalog, plan->at_ts);
     if (!all_reach(&plan->chains, plan->at_ts)) {
         backup_archive_fail(archive, STATUS_NOT_FOUND,
@@ -115,18 +167,52 @@ static void choose_manifests(struct backup_archive *archive) {
     backup_archive_walk(archive, first, last, on_arrived);
 }
 
-static void planning_done(void *state) {
-    struct planning *planning = state;
+static void on_loaded(struct backup_archive *archive) {
+    choose_manifests(archive, &archive->catalog);
+}
+
+static void round_done(struct planning *planning) {
     backup_plan_done(&planning->plan);
     backup_catalog_done(&planning->found);
     buf_done(&planning->placement);
 }
 
+static void on_salvaged(struct backup_archive *archive) {
+    struct planning *planning = archive->operation.state;
+    if (planning->salvage.newest_ts != planning->plan.at_ts) {
+        backup_inspection_fail(&planning->inspection,
+                               "; the intact pieces do not cover this moment");
+        return;
+    }
+    round_done(planning);
+    planning->plan.at_ts = planning->salvage.newest_ts;
+    planning->avoided_count = planning->inspection.damaged.count;
+    choose_manifests(archive, &planning->salvage.catalog);
+}
+
+static void planning_done(void *state) {
+    struct planning *planning = state;
+    round_done(planning);
+    backup_inspection_done(&planning->inspection);
+    backup_piece_set_done(&planning->inspected);
+    backup_salvage_done(&planning->salvage);
+}
+
+void backup_archive_plan_intact(struct backup_archive *archive, uint64_t at_ts,
+                                struct backup_plan_check *check, struct backup_plan *ret_plan,
+                                backup_done_cb *cb, void *ctx) {
+    struct planning *planning = MEMORY_NEW(struct planning);
+    *planning =
+        (struct planning){.plan.at_ts = at_ts,
+                          .ret_plan = ret_plan,
+                          .check = check,
+                          .inspection = {archive, check ? &check->found : NULL},
+                          .salvage = {archive, &planning->inspection.damaged, at_ts, on_salvaged}};
+    backup_archive_begin(archive, (struct backup_operation){cb, ctx, planning, planning_done});
+    backup_archive_load(archive, on_loaded);
+}
+
 void backup_archive_plan(struct backup_archive *archive, uint64_t at_ts,
                          struct backup_plan *ret_plan, backup_done_cb *cb, void *ctx) {
-    struct planning *planning = MEMORY_NEW(struct planning);
-    planning->plan.at_ts = at_ts;
-    planning->ret_plan = ret_plan;
-    backup_archive_begin(archive, (struct backup_operation){cb, ctx, planning, planning_done});
-    backup_archive_load(archive, choose_manifests);
+    backup_archive_plan_intact(archive, at_ts, NULL, ret_plan, cb, ctx);
 }

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_RANGE_BACKUP_ARCHIVE_PLAN_H
 #define FLOTILLA_RANGE_BACKUP_ARCHIVE_PLAN_H
 
-#include "range/backup/archive/archive.h"
+#include "range/backup/archive/upkeep.h"
 
 struct backup_plan {
     uint64_t at_ts;
@@ -18,6 +18,18 @@ struct backup_plan {
  */
 void backup_archive_plan(struct backup_archive *archive, uint64_t at_ts,
                          struct backup_plan *ret_plan, backup_done_cb *cb, void *ctx);
+
+struct backup_plan_check {
+    struct slice begin, end;    /* only pieces with such keys are read; an empty `end` is no end */
+    struct backup_verify found; /* without `manifests` and `spared_ts` */
+};
+
+/* The same, but it also reads every byte of the plan's pieces, and plans around damaged ones.
+ * CORRUPTION if the intact ones do not give the moment. `check` is borrowed until the callback;
+ * with NULL, no piece is read. */
+void backup_archive_plan_intact(struct backup_archive *archive, uint64_t at_ts,
+                                struct backup_plan_check *check, struct backup_plan *ret_plan,
+                                backup_done_cb *cb, void *ctx);
 void backup_plan_done(struct backup_plan *plan);
 
 /* Whether a row of one of the plan's pieces counts. Ask for every row: a base may be superseded for

@@ -1,8 +1,9 @@
 /* Pruning, in steps that may be cut off anywhere:
  *
  * 1. Choose the oldest manifest that a promised moment needs.
- * 2. Check that the manifests from there on are intact and that their pieces exist. Otherwise the
- *    older part might be the only good copy.
+ * 2. Check that the manifests from there on are intact and that their pieces exist. Read those up
+ *    to that moment: if they are intact, no later moment can need the older part to get around
+ * damage.
  * 3. Retire the older manifests in a new one.
  * 4. Remove their pieces, and then them.
  * 5. Remove the pieces that earlier writers never listed. Those writers can append no more. */
@@ -10,8 +11,7 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
-#include "range/backup/archive/state.h"
-#include "range/backup/archive/upkeep.h"
+#include "range/backup/archive/inspection.h"
 
 #define REMOVALS_AT_ONCE 16
 #define NOTHING_PRUNED "; nothing was pruned. Run `flotilla backup verify`"
@@ -30,6 +30,10 @@ struct pruning {
     struct listed_piece *listed;
     size_t listed_count, listed_cap;
     struct buf cursor; /* of the listing of pieces */
+
+    uint64_t inspected_ts; /* the pieces up to this moment are read; 0 if nothing is retired */
+    struct backup_inspection inspection;
+    struct backup_verify found;
 
     struct backup_name *doomed; /* to be removed */
     size_t doomed_count, doomed_cap;
@@ -201,9 +205,17 @@ static void retire(struct backup_archive *archive) {
 
 /* ---- step 2 ---- */
 
+static void on_inspected(struct backup_archive *archive) {
+    struct pruning *pruning = archive->operation.state;
+    if (pruning->found.problem_count > 0)
+        backup_inspection_fail(&pruning->inspection, NOTHING_PRUNED);
+    else
+        backup_archive_load(archive, retire);
+}
+
 static void on_kept_listed(void *ctx, const struct backup_object_result *result) {
     struct backup_archive *archive = ctx;
-    const struct pruning *pruning = archive->operation.state;
+    struct pruning *pruning = archive->operation.state;
     if (ended_by(archive, result)) return;
     for (size_t i = 0; i < result->name_count; i++) {
         uint8_t id[BACKUP_ID_BYTES];
@@ -222,7 +234,14 @@ static void on_kept_listed(void *ctx, const struct backup_object_result *result)
                             backup_piece_name(listed->writer, listed->id).text);
         return;
     }
-    backup_archive_load(archive, retire);
+    backup_inspection_run(&pruning->inspection, on_inspected);
+}
+
+static void note_kept(struct pruning *pruning, const struct backup_piece *piece) {
+    const struct backup_coverage *coverage = &piece->coverage;
+    uint64_t first_ts = backup_is_base(coverage) ? coverage->until_ts : coverage->after_ts + 1;
+    if (first_ts <= pruning->inspected_ts) backup_inspection_add(&pruning->inspection, piece);
+    note_listed(pruning, piece);
 }
 
 static void on_kept_arrived(void *ctx) {
@@ -235,7 +254,7 @@ static void on_kept_arrived(void *ctx) {
         }
         for (size_t i = 0; i < walk->manifest.piece_count; i++)
             if (walk->manifest.pieces[i].rows > 0)
-                note_listed(archive->operation.state, &walk->manifest.pieces[i]);
+                note_kept(archive->operation.state, &walk->manifest.pieces[i]);
     }
     if (backup_walk_ended(walk)) start_listing_pieces(archive, on_kept_listed);
 }
@@ -279,6 +298,8 @@ static void choose(struct backup_archive *archive) {
         return;
     }
     pruning->first = first_needed(&archive->catalog, pruning->prune->keep_ts);
+    if (pruning->first > archive->head.first)
+        pruning->inspected_ts = moment_from(&archive->catalog, pruning->prune->keep_ts);
     pruning->writer = archive->head.writer;
     pruning->prune->oldest_ts = oldest_moment_left(&archive->catalog, pruning->first);
     backup_archive_walk(archive, pruning->first, archive->head.number, on_kept_arrived);
@@ -289,12 +310,15 @@ static void pruning_done(void *state) {
     memory_free(pruning->listed);
     memory_free(pruning->doomed);
     buf_done(&pruning->cursor);
+    backup_inspection_done(&pruning->inspection);
+    buf_done(&pruning->found.problems);
 }
 
 void backup_archive_prune(struct backup_archive *archive, struct backup_prune *prune,
                           backup_done_cb *cb, void *ctx) {
     struct pruning *pruning = MEMORY_NEW(struct pruning);
     pruning->prune = prune;
+    pruning->inspection = (struct backup_inspection){archive, &pruning->found};
     backup_archive_begin(archive, (struct backup_operation){cb, ctx, pruning, pruning_done});
     backup_archive_load(archive, choose);
 }

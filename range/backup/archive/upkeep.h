@@ -6,12 +6,14 @@
 
 #define BACKUP_PROBLEMS_NAMED_MAX 100
 
+/* Whether a failed read counts against its object. An outage of the target does not. */
+bool backup_is_damage(enum status status);
+
 /* The caller zeroes it, and may read it at any time. */
 struct backup_verify {
     uint64_t manifests, pieces, rows, bytes; /* found intact */
     uint64_t problem_count;
-    uint64_t
-        spared_ts; /* with damaged pieces: the newest moment that needs none; 0: none is known */
+    uint64_t spared_ts;  /* after damage: the newest moment that intact objects give; 0: none */
     struct buf problems; /* a line for each of the first ones; the caller frees it */
 };
 
@@ -30,7 +32,8 @@ struct backup_prune {
 };
 
 /* Retires the oldest manifests in a new one, and then removes them with their pieces. It needs no
- * claim, and finishes the work of a prune that was interrupted. */
+ * claim, and finishes the work of a prune that was interrupted. CORRUPTION, with nothing removed,
+ * if a piece to keep is missing, or one up to the oldest promised moment is damaged. */
 void backup_archive_prune(struct backup_archive *archive, struct backup_prune *prune,
                           backup_done_cb *cb, void *ctx);
 

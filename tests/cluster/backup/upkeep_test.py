@@ -51,7 +51,8 @@ def damage_is_named(backup):
     for arguments in ["verify"], ["prune", "--keep", "0s"]:
         refused(backup, arguments, 1, f"{piece.name} is missing")
     piece.write_bytes(good[:20] + bytes([good[20] ^ 1]) + good[21:])
-    refused(backup, ["verify"], 1, f"{piece.name} is damaged")
+    for arguments in ["verify"], ["prune", "--keep", "0s"]:
+        refused(backup, arguments, 1, f"{piece.name} is damaged")
     piece.write_bytes(good)
     assert backup.command("backup", "verify")["ok"]
 

@@ -113,6 +113,11 @@ static enum status do_put(struct memory_objects *store, const struct memory_call
 }
 
 static void do_get(struct memory_objects *store, struct memory_call *call) {
+    const char *unreadable = store->faults.unreadable;
+    if (unreadable && strncmp(call->name, unreadable, strlen(unreadable)) == 0) {
+        answer(call, STATUS_IO);
+        return;
+    }
     const struct buf *found = memory_objects_find(store, call->name);
     if (!found) {
         answer(call, STATUS_NOT_FOUND);

@@ -12,12 +12,13 @@ struct memory_object {
 
 /* May be changed at any time. */
 struct memory_faults {
-    double refused;        /* the share of calls that fail without effect */
-    double reply_lost;     /* ... that take effect and report a timeout */
-    double late;           /* ... that report a timeout and take effect afterwards */
-    bool full;             /* puts fail with NO_SPACE */
-    uint64_t delay_us_max; /* of each call */
-    size_t page_names;     /* of a listing; 0 for the port's maximum */
+    double refused;         /* the share of calls that fail without effect */
+    double reply_lost;      /* ... that take effect and report a timeout */
+    double late;            /* ... that report a timeout and take effect afterwards */
+    bool full;              /* puts fail with NO_SPACE */
+    uint64_t delay_us_max;  /* of each call */
+    size_t page_names;      /* of a listing; 0 for the port's maximum */
+    const char *unreadable; /* gets of names with this prefix fail with IO; NULL: none */
 };
 
 struct memory_objects {

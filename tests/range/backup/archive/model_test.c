@@ -108,3 +108,44 @@ Test(backup_model, moments_and_plans_match_before_and_after_pruning) {
     }
     cr_assert(after > 0 && after < before);
 }
+
+/* Returns the newest moment. */
+static uint64_t check_intact_moments(const struct model *intact, uint64_t from_ts) {
+    struct backup_archive *archive = new_archive();
+    uint64_t newest = 0;
+    for (uint64_t ts = 1; ts <= TS_MAX; ts++)
+        if (is_restorable(intact, ts)) newest = ts;
+    for (uint64_t ts = min_u64(from_ts, newest); ts <= TS_MAX; ts++) {
+        struct backup_plan plan = {0};
+        struct backup_plan_check check = {0};
+        bool planned = AWAIT(backup_archive_plan_intact, archive, ts, &check, &plan) == STATUS_OK;
+        cr_assert_eq(planned, is_restorable(intact, ts), "%s", answer.error);
+        for (size_t key = 0; planned && key < KEYS; key++)
+            check_plan(&plan, slice_from_text(bounds[key]));
+        backup_plan_done(&plan);
+        buf_done(&check.found.problems);
+    }
+    return newest;
+}
+
+Test(backup_model, the_intact_pieces_give_all_their_moments_before_and_after_pruning) {
+    for (uint64_t seed = 0; seed < seeds_of(30); seed++) {
+        fixture_restart(seed);
+        struct prng prng;
+        prng_init(&prng, seed);
+        struct model intact = {0}, lost = {0};
+        struct backup_archive *writer = new_writer();
+        for (uint64_t i = 18; i / 3 <= TS_MAX; i++) {
+            bool damaged = i == 18 || prng_below(&prng, 5) == 0;
+            struct backup_piece piece =
+                store_piece(writer, draw(&prng, damaged ? &lost : &intact, i / 3));
+            cr_assert_eq(list_piece(writer, piece), STATUS_OK);
+            if (damaged) memory_objects_find(store, name_of(piece).text)->len--;
+        }
+        cr_assert_eq(verify(), STATUS_CORRUPTION);
+        cr_assert_eq(verified.spared_ts, check_intact_moments(&intact, 1));
+        struct backup_prune pruned = {prng_below(&prng, TS_MAX + 5)};
+        enum status status = AWAIT(backup_archive_prune, writer, &pruned);
+        check_intact_moments(&intact, status == STATUS_OK ? pruned.keep_ts : 1);
+    }
+}
