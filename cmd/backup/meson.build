@@ -9,6 +9,7 @@ cmd_sources += files(
   'restore.c',
   'run.c',
   'scratch.c',
+  'uncovered.c',
   'upkeep.c',
   'verify.c',
 )

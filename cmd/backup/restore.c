@@ -5,18 +5,19 @@
 #include <stdio.h>
 
 #include "base/clock.h"
-#include "base/memory.h"
+#include "base/printable.h"
 #include "base/prng.h"
 #include "cmd/backup/job.h"
 #include "cmd/backup/moment.h"
 #include "cmd/backup/scratch.h"
+#include "cmd/backup/uncovered.h"
 #include "cmd/cli/terminal.h"
 #include "cmd/kv/kv.h"
 
 struct restore_options {
     struct job_options job;
     char *at, *prefix, *into, *temp_dir;
-    bool hex, overwrite, json;
+    bool hex, overwrite, missing_only, json;
     uint64_t retry_for_s;
 };
 
@@ -32,6 +33,9 @@ static const struct config_option restore_options[] = {
     OPTION("into", CONFIG_TEXT, into, "", "", 0, 0, "replace --prefix by this in every key"),
     OPTION("overwrite", CONFIG_BOOL, overwrite, "false", "", 0, 0,
            "with --prefix: replace existing keys; those that the backup lacks stay"),
+    OPTION(
+        "missing-only", CONFIG_BOOL, missing_only, "false", "", 0, 0,
+        "with --prefix: write only the keys that do not exist, and leave the others as they are"),
     OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0, "read --prefix and --into as hexadecimal"),
     OPTION("temp-dir", CONFIG_PATH, temp_dir, "", "", 0, 0,
            "merge a long chain of increments here instead of in TMPDIR or /var/tmp"),
@@ -52,7 +56,8 @@ static const struct config_table restore_table = {
     .examples =
         "  flotilla restore --from /mnt/backups/ledger\n"
         "  flotilla restore --from s3://backups/ledger --at '2026-12-26 14:05 UTC'\n"
-        "  flotilla restore --from /mnt/backups/ledger --at -10m --prefix a/ --into old/a/\n",
+        "  flotilla restore --from /mnt/backups/ledger --at -10m --prefix a/ --into old/a/\n"
+        "  flotilla restore --from /mnt/backups/ledger --at -10m --prefix a/ --missing-only\n",
     TABLE_OPTIONS(restore_options),
 };
 
@@ -62,7 +67,7 @@ struct run {
     struct moment at;
     struct buf prefix, into;
     struct backup_restore *restore;
-    struct progress progress;
+    struct progress checking, progress;
     uint64_t well_us; /* when the cluster last took rows, or gave no trouble */
 };
 
@@ -83,8 +88,13 @@ static bool parse_prefix(const struct run *run, const char *flag, const char *te
 
 static bool parse_options(struct run *run) {
     const struct restore_options *options = run->options;
-    if (!options->prefix[0] && (options->into[0] || options->overwrite)) {
-        buf_printf(&run->job->error, "--into and --overwrite need --prefix");
+    if (!options->prefix[0] && (options->into[0] || options->overwrite || options->missing_only)) {
+        buf_printf(&run->job->error, "--into, --overwrite and --missing-only need --prefix");
+        return false;
+    }
+    if (options->overwrite && options->missing_only) {
+        buf_printf(&run->job->error,
+                   "--overwrite replaces existing keys, and --missing-only keeps them; choose one");
         return false;
     }
     if (options->at[0] && moment_parse(slice_from_text(options->at), clock_wall_ms(clock_system()),
@@ -92,6 +102,11 @@ static bool parse_options(struct run *run) {
         return false;
     return parse_prefix(run, "prefix", options->prefix, &run->prefix) &&
            parse_prefix(run, "into", options->into, &run->into);
+}
+
+static enum backup_existing existing_of(const struct restore_options *options) {
+    if (options->missing_only) return BACKUP_EXISTING_KEEP;
+    return options->overwrite ? BACKUP_EXISTING_OVERWRITE : BACKUP_EXISTING_REFUSE;
 }
 
 /* ---- the outcome ---- */
@@ -106,6 +121,8 @@ static void print_json(const struct backup_restore_report *report) {
     json_add_u64(result, "request_records", report->records);
     json_add_u64(result, "row_bytes", report->row_bytes);
     json_add_u64(result, "resumed_bytes", report->kept_bytes);
+    json_add_u64(result, "existing_keys", report->existing_keys);
+    json_add_u64(result, "damaged_objects", report->checked->problem_count);
     common_print_json_take(result);
     buf_done(&version);
 }
@@ -116,6 +133,9 @@ static void print_text(const struct run *run, const struct backup_restore_report
         printf(" and %" PRIu64 " request record%s", report->records,
                report->records == 1 ? "" : "s");
     printf(" as of %s (version %" PRIu64 ")\n", moment_format(report->at_ts).text, report->at_ts);
+    if (run->options->missing_only)
+        printf("left %" PRIu64 " existing key%s unchanged\n", report->existing_keys,
+               report->existing_keys == 1 ? "" : "s");
 }
 
 static void explain_remains(const struct run *run, const struct backup_restore_report *report) {
@@ -123,14 +143,15 @@ static void explain_remains(const struct run *run, const struct backup_restore_r
     if (run->prefix.len > 0)
         buf_printf(error,
                    ". Some keys may have been written; to complete them, run the command again "
-                   "with --overwrite --at %" PRIu64,
-                   report->at_ts);
+                   "with %s --at %" PRIu64,
+                   run->options->overwrite ? "--overwrite" : "--missing-only", report->at_ts);
     else if (report->status == STATUS_CORRUPTION)
-        buf_printf(error,
-                   ". The cluster stays closed. Put back a good copy, and run the command again "
-                   "with --at %" PRIu64 "; or ask `flotilla backup verify` for a moment that is "
-                   "intact, and restore that into another new cluster",
-                   report->at_ts);
+        buf_printf(
+            error,
+            ". The cluster stays closed. Run the command again with --at %" PRIu64
+            ", which avoids damaged pieces if it can. Otherwise put back a good copy, or restore "
+            "the moment that `flotilla backup verify` names into another new cluster",
+            report->at_ts);
     else
         buf_printf(error,
                    ". The cluster stays closed until the restore has finished; to go on, run it "
@@ -138,30 +159,25 @@ static void explain_remains(const struct run *run, const struct backup_restore_r
                    report->at_ts);
 }
 
-static void suggest_moment(struct buf *error, const char *side, uint64_t ts) {
-    buf_printf(error, "; the nearest %s it is %s (--at %" PRIu64 ")", side, moment_format(ts).text,
-               ts);
-}
-
-/* The time in UTC reveals a mistake about the zone. */
-static void explain_uncovered(const struct run *run, const struct backup_catalog *catalog) {
-    struct buf *error = &run->job->error;
-    struct backup_windows windows = backup_catalog_windows(catalog);
-    size_t next = 0;
-    while (next < windows.count && windows.items[next].last_ts < run->at.first_ts)
-        next++;
-    buf_printf(error, ", %s", moment_format(run->at.first_ts).text);
-    if (next > 0) suggest_moment(error, "before", windows.items[next - 1].last_ts);
-    if (next < windows.count) suggest_moment(error, "after", windows.items[next].first_ts);
-    buf_printf(error, ". `flotilla backup list` shows all that can be restored");
-    memory_free(windows.items);
+static void warn_of_damage(const struct backup_verify *checked) {
+    if (checked->problem_count == 0) return;
+    struct buf lines = {0};
+    printable_append_lines(&lines, slice_from_buf(&checked->problems));
+    fputs(buf_text(&lines), stderr);
+    buf_done(&lines);
+    common_complain_text(restore_table.command,
+                         "the backup is damaged, but its intact pieces gave the same moment");
 }
 
 static int conclude(struct run *run, const struct backup_archive *archive) {
     struct backup_restore_report report = backup_restore_report(run->restore);
     if (!report.over || report.status != STATUS_OK) {
         buf_printf(&run->job->error, "%s", report.error);
-        if (report.uncovered) explain_uncovered(run, backup_archive_catalog(archive));
+        if (report.uncovered)
+            uncovered_explain(run->job, backup_archive_catalog(archive), run->at.first_ts);
+        if (report.damaged && !report.begun)
+            buf_printf(&run->job->error, ". The cluster is unchanged; `flotilla backup verify` "
+                                         "names the newest moment that can be restored");
         if (report.begun && report.status != STATUS_MISMATCH) explain_remains(run, &report);
         return report.denied ? CMD_DENIED : CMD_FAILED;
     }
@@ -172,6 +188,7 @@ static int conclude(struct run *run, const struct backup_archive *archive) {
         return CMD_FAILED;
     }
     if (report.keys + report.records > 0) progress_finish(&run->progress);
+    warn_of_damage(report.checked);
     if (run->options->json)
         print_json(&report);
     else
@@ -190,7 +207,10 @@ static uint64_t tick(void *ctx, uint64_t now_us) {
     run->progress.rows = report.keys + report.records;
     run->progress.bytes = report.row_bytes;
     if (report.over) return JOB_DONE;
-    progress_show(&run->progress);
+    run->checking.rows = report.checked->rows;
+    run->checking.bytes = report.checked->bytes;
+    progress_show(report.row_bytes == 0 && run->checking.rows > 0 ? &run->checking
+                                                                  : &run->progress);
     job_warn_of_retry(job, report.trouble);
     if (job->signals > 0)
         buf_printf(&job->error, "interrupted");
@@ -209,10 +229,11 @@ static int run_restore(struct run *run) {
                                            .at = {run->at.first_ts, run->at.last_ts},
                                            .prefix = slice_from_buf(&run->prefix),
                                            .into = slice_from_buf(&run->into),
-                                           .overwrites = run->options->overwrite};
+                                           .existing = existing_of(run->options)};
     for (size_t i = 0; i < sizeof config.entropy / sizeof config.entropy[0]; i++)
         config.entropy[i] = prng_seed_from_system();
     run->restore = backup_restore_new(&config);
+    progress_init(&run->checking, "verified");
     progress_init(&run->progress, "imported");
     job_run(run->job, tick, run);
     int exit_code = conclude(run, config.archive);

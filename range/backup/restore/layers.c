@@ -27,9 +27,19 @@ static void add_pieces(struct backup_layers *layers, bool bases) {
 
 void backup_layers_init(struct backup_layers *layers, struct backup_restoring *state) {
     *layers = (struct backup_layers){0};
-    MEMORY_RESERVE(layers->sources, layers->cap, state->plan.piece_count + 1);
     backup_spill_init(&layers->spill, state);
+}
+
+void backup_layers_start(struct backup_layers *layers) {
+    MEMORY_RESERVE(layers->sources, layers->cap, layers->spill.state->plan.piece_count + 1);
     add_pieces(layers, false);
+}
+
+void backup_layers_clear(struct backup_layers *layers) {
+    backup_merge_free(layers->reducing);
+    layers->reducing = NULL;
+    layers->first = layers->count = 0;
+    (void)backup_spill_cut(&layers->spill); /* the rows of an unfinished merge are abandoned */
 }
 
 void backup_layers_done(struct backup_layers *layers) {

@@ -15,6 +15,8 @@ struct backup_layers {
 };
 
 void backup_layers_init(struct backup_layers *layers, struct backup_restoring *state);
+void backup_layers_start(struct backup_layers *layers); /* once the plan is made */
+void backup_layers_clear(struct backup_layers *layers); /* before the plan is replaced */
 void backup_layers_done(struct backup_layers *layers);
 /* Poll until it is true, and not afterwards. */
 bool backup_layers_reduce(struct backup_layers *layers);

@@ -63,9 +63,11 @@ static enum backup_read read_spilled(struct backup_merge *merge, struct cursor *
 
 static enum backup_read read_piece(struct backup_merge *merge, struct cursor *cursor) {
     enum backup_read read = backup_piece_reader_next(cursor->reader, &cursor->row);
-    if (read == BACKUP_READ_FAILED)
-        backup_restoring_fail_with(merge->state, backup_piece_reader_status(cursor->reader),
-                                   slice_from_text(backup_piece_reader_error(cursor->reader)));
+    if (read != BACKUP_READ_FAILED) return read;
+    enum status status = backup_piece_reader_status(cursor->reader);
+    merge->state->report.damaged = backup_is_damage(status);
+    backup_restoring_fail_with(merge->state, status,
+                               slice_from_text(backup_piece_reader_error(cursor->reader)));
     return read;
 }
 

@@ -27,7 +27,7 @@ struct backup_prefix *backup_prefix_new(struct backup_layers *layers,
                                      .merge = backup_layers_read(layers, config->prefix)};
     struct backup_send scan = {.op = ROUTER_SCAN, .start = config->into};
     if (buf_assign_prefix_end(&prefix->key, config->into)) scan.end = slice_from_buf(&prefix->key);
-    if (!config->overwrites) backup_sender_add(sender, &scan);
+    if (config->existing == BACKUP_EXISTING_REFUSE) backup_sender_add(sender, &scan);
     return prefix;
 }
 
@@ -40,7 +40,9 @@ void backup_prefix_free(struct backup_prefix *prefix) {
 }
 
 static void send_batch(struct backup_prefix *prefix) {
-    const struct backup_send write = {.op = ROUTER_WRITE, .rows = slice_from_buf(&prefix->batch)};
+    bool keeps = prefix->state->config.existing == BACKUP_EXISTING_KEEP;
+    const struct backup_send write = {.op = keeps ? ROUTER_GET : ROUTER_WRITE,
+                                      .rows = slice_from_buf(&prefix->batch)};
     if (prefix->batch_keys > 0) backup_sender_add(prefix->sender, &write);
     buf_clear(&prefix->batch);
     prefix->batch_keys = 0;

@@ -1,9 +1,12 @@
 /* The steps of a restore. Each is polled until it returns its successor:
  *
- *   a new cluster   OPEN ASK PLAN LOOK REDUCE CLOSE LOOK_AGAIN SPLIT FILL SEAL FINISH
- *   resumed         OPEN ASK PLAN      REDUCE CLOSE            SPLIT FILL SEAL FINISH
+ *   a new cluster   OPEN ASK LOOK PLAN REDUCE CLOSE LOOK_AGAIN SPLIT FILL SEAL FINISH
+ *   resumed         OPEN ASK      PLAN REDUCE CLOSE            SPLIT FILL SEAL FINISH
  *   finished before OPEN ASK                                                   FINISH
- *   a prefix        OPEN     PLAN      REDUCE WRITE
+ *   a prefix        OPEN          PLAN REDUCE WRITE
+ *
+ * PLAN reads every piece that a cluster needs, so damage is avoided or refused before CLOSE. A
+ * prefix needs only some blocks. It does the same only after its rehearsal has met damage.
  *
  * LOOK spares a cluster that is in use. If LOOK_AGAIN finds that a client got in before CLOSE, then
  * CANCEL opens the cluster again. Any other failure after CLOSE leaves it closed. */
@@ -25,8 +28,8 @@
 enum step {
     OPEN,
     ASK,
-    PLAN,
     LOOK,
+    PLAN,
     REDUCE,
     CLOSE,
     LOOK_AGAIN,
@@ -54,6 +57,8 @@ struct backup_restore {
     bool resumes;
     uint64_t recheck_us; /* of those facts; UINT64_MAX: the question is under way */
     struct router_export *look;
+    bool checks_pieces;
+    struct backup_plan_check check;
     struct backup_layers layers;
     struct backup_sender sender;
     struct backup_splits splits;
@@ -83,6 +88,7 @@ static bool begins_call(struct backup_restore *restore) {
 static void archive_answered(void *ctx, enum status status, const char *error) {
     struct backup_restore *restore = ctx;
     restore->call = CALL_SUCCEEDED;
+    restore->state.report.damaged = restore->step == PLAN && backup_is_damage(status);
     if (status) backup_restoring_fail_with(&restore->state, status, slice_from_text(error));
 }
 
@@ -184,17 +190,34 @@ static enum step step_ask(struct backup_restore *restore) {
         resume(restore, at_ts);
     else
         state->report.finished_before = at_ts == state->report.at_ts;
-    return state->report.finished_before ? FINISH : PLAN;
+    if (state->report.finished_before) return FINISH;
+    return restore->resumes ? PLAN : LOOK;
 }
 
 static enum step step_plan(struct backup_restore *restore) {
     struct backup_restoring *state = &restore->state;
     if (begins_call(restore))
-        backup_archive_plan(state->config.archive, state->report.at_ts, &state->plan,
-                            archive_answered, restore);
+        backup_archive_plan_intact(state->config.archive, state->report.at_ts,
+                                   restore->checks_pieces ? &restore->check : NULL, &state->plan,
+                                   archive_answered, restore);
     if (restore->call != CALL_SUCCEEDED) return PLAN;
-    backup_layers_init(&restore->layers, state);
-    return state->config.prefix.len > 0 || restore->resumes ? REDUCE : LOOK;
+    backup_layers_start(&restore->layers);
+    return REDUCE;
+}
+
+static void plan_again_after_damage(struct backup_restore *restore) {
+    struct backup_restoring *state = &restore->state;
+    if (!state->report.damaged || state->report.begun || restore->checks_pieces) return;
+    backup_prefix_free(restore->prefix);
+    restore->prefix = NULL;
+    state->report = (struct backup_restore_report){
+        .at_ts = state->report.at_ts, .checked = &restore->check.found, .error = ""};
+    backup_layers_clear(&restore->layers);
+    backup_plan_done(&state->plan);
+    state->due_us = state->now_us;
+    restore->checks_pieces = true;
+    restore->step = PLAN;
+    restore->call = CALL_NONE;
 }
 
 static enum step step_reduce(struct backup_restore *restore) {
@@ -236,7 +259,7 @@ static enum step step_look(struct backup_restore *restore) {
     bool imported = may_be_imported(restore, page.rows);
     router_export_free(restore->look);
     restore->look = NULL;
-    if (progress == ROUTER_EXPORT_DONE) return restore->step == LOOK ? REDUCE : SPLIT;
+    if (progress == ROUTER_EXPORT_DONE) return restore->step == LOOK ? PLAN : SPLIT;
     if (restore->step == LOOK) return refuse_used_cluster(restore);
     return imported ? SPLIT : CANCEL;
 }
@@ -338,6 +361,7 @@ uint64_t backup_restore_tick(struct backup_restore *restore, uint64_t now_us) {
         buf_clear(&restore->why);
         if (next == OVER) state->report.over = true;
     }
+    plan_again_after_damage(restore);
     backup_sender_tick(&restore->sender);
     recheck_in_trouble(restore);
     return state->report.over ? UINT64_MAX : state->due_us;
@@ -364,6 +388,10 @@ struct backup_restore *backup_restore_new(const struct backup_restore_config *co
     state->config = with_defaults(*config);
     state->report.error = "";
     if (!buf_assign_prefix_end(&state->prefix_end, config->prefix)) buf_clear(&state->prefix_end);
+    state->report.checked = &restore->check.found;
+    restore->checks_pieces = config->prefix.len == 0;
+    restore->check = (struct backup_plan_check){config->prefix, slice_from_buf(&state->prefix_end)};
+    backup_layers_init(&restore->layers, state);
     backup_sender_init(&restore->sender, state);
     return restore;
 }
@@ -379,6 +407,7 @@ void backup_restore_free(struct backup_restore *restore) {
     backup_layers_done(&restore->layers);
     memory_free(restore->splits.keys);
     buf_done(&restore->why);
+    buf_done(&restore->check.found.problems);
     backup_plan_done(&state->plan);
     buf_done(&state->prefix_end);
     buf_done(&state->error);

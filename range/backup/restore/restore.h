@@ -6,7 +6,7 @@
 #ifndef FLOTILLA_RANGE_BACKUP_RESTORE_RESTORE_H
 #define FLOTILLA_RANGE_BACKUP_RESTORE_RESTORE_H
 
-#include "range/backup/archive/archive.h"
+#include "range/backup/archive/upkeep.h"
 #include "range/backup/control.h"
 #include "range/router/router.h"
 
@@ -18,6 +18,13 @@ struct backup_scratch {
     /* Appends `extent` of the file to `out`. */
     enum status (*read)(struct backup_scratch *self, struct backup_extent extent, struct buf *out,
                         struct buf *error);
+};
+
+/* What the restore of a prefix does about keys that exist at its destination. */
+enum backup_existing {
+    BACKUP_EXISTING_REFUSE, /* no key may begin with `into` */
+    BACKUP_EXISTING_OVERWRITE,
+    BACKUP_EXISTING_KEEP,
 };
 
 struct backup_restore_config {
@@ -33,7 +40,7 @@ struct backup_restore_config {
     /* Not empty: only the keys with `prefix` are written, as ordinary writes, with `into` in the
      * prefix's place. Both are borrowed for the restore's life. */
     struct slice prefix, into;
-    bool overwrites; /* otherwise no key may begin with `into` */
+    enum backup_existing existing;
 
     /* 0 for the defaults. */
     uint64_t split_bytes; /* of rows in a new range: 48 MiB */
@@ -45,11 +52,13 @@ struct backup_restore_config {
 
 /* Valid until the next turn. */
 struct backup_restore_report {
-    uint64_t at_ts;                    /* 0 until the moment is chosen */
-    uint64_t keys, records, row_bytes; /* so far */
-    uint64_t kept_bytes;               /* those of `row_bytes` that an earlier run had imported */
-    const char *trouble;               /* why a request is being repeated, or NULL */
-    bool begun;                        /* the cluster may be closed, or the prefix partly written */
+    uint64_t at_ts;                      /* 0 until the moment is chosen */
+    uint64_t keys, records, row_bytes;   /* so far */
+    uint64_t kept_bytes;                 /* those of `row_bytes` that an earlier run had imported */
+    uint64_t existing_keys;              /* left as they are, and not among `keys` */
+    const struct backup_verify *checked; /* the pieces that were read ahead, and their damage */
+    const char *trouble;                 /* why a request is being repeated, or NULL */
+    bool begun; /* the cluster may be closed, or the prefix partly written */
     bool over;
     /* ---- when it is over ---- */
     /* Beside those of the archive: NOT_FOUND, the moment is not restorable; EXISTS, the cluster or
@@ -57,6 +66,7 @@ struct backup_restore_report {
     enum status status;
     const char *error;
     bool uncovered; /* NOT_FOUND: the backup has moments, but not the one that was asked for */
+    bool damaged;   /* an object of the backup is damaged, missing or unreadable */
     bool denied;    /* a node has missed a permission */
     bool finished_before; /* OK: an earlier run had opened the cluster, and nothing has changed */
 };

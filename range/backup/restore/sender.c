@@ -11,7 +11,7 @@ struct call {
     uint64_t number;
     enum router_op op;
     struct buf start, end;
-    struct buf bytes;  /* IMPORT: the import; WRITE: the rows */
+    struct buf bytes;  /* IMPORT: the import; WRITE, GET: the rows */
     size_t head_bytes; /* before the rows */
     uint64_t due_us;   /* UINT64_MAX: the router has it */
     struct buf why;    /* its last attempt failed */
@@ -93,13 +93,43 @@ static bool send_in_halves(const struct call *call) {
     return true;
 }
 
+/* The answer may be for the first keys only. The call then goes on with the others. */
+static void write_missing(struct call *call, const struct router_reply *reply) {
+    struct backup_restore_report *report = &call->sender->state->report;
+    struct decoder rows = decoder_make(slice_from_buf(&call->bytes));
+    struct range_export_row row;
+    struct buf missing = {0};
+    for (uint32_t i = 0; i < reply->row_count && range_export_row_decode(&rows, &row); i++) {
+        if (reply->rows[i].version == 0) {
+            range_export_row_encode(&missing, &row);
+        } else {
+            report->keys--;
+            report->existing_keys++;
+        }
+    }
+    const struct backup_send write = {.op = ROUTER_WRITE, .rows = slice_from_buf(&missing)};
+    if (missing.len > 0) backup_sender_add(call->sender, &write);
+    buf_done(&missing);
+    size_t left = decoder_left(&rows);
+    memmove(call->bytes.data, call->bytes.data + call->bytes.len - left, left);
+    call->bytes.len = left;
+    if (left > 0)
+        go_on_at(call, SLICE_EMPTY);
+    else
+        call_free(call);
+}
+
 static void on_served(struct call *call, const struct router_reply *reply) {
     struct backup_sender *sender = call->sender;
     enum txn_result result = call->op == ROUTER_WRITE ? reply->outcome->result : TXN_DONE;
-    if (reply->row_count > 0 || result == TXN_REFUSED_EXISTS)
+    if (result == TXN_REFUSED_EXISTS && sender->state->config.existing == BACKUP_EXISTING_KEEP)
+        backup_sender_add(
+            sender, &(struct backup_send){.op = ROUTER_GET, .rows = slice_from_buf(&call->bytes)});
+    else if (reply->row_count > 0 || result == TXN_REFUSED_EXISTS)
         backup_restoring_fail(sender->state, STATUS_EXISTS,
                               "the prefix to restore into is not empty; choose another with "
-                              "--into, or replace its keys with --overwrite");
+                              "--into, add the keys that it lacks with --missing-only, or "
+                              "replace its keys with --overwrite");
     else if (result != TXN_DONE && !(result == TXN_REFUSED_WORK && send_in_halves(call)))
         backup_restoring_fail(sender->state, STATUS_INVALID, "the cluster has refused a write: %s",
                               txn_result_text(result));
@@ -127,10 +157,12 @@ static void answered(void *ctx, const struct router_reply *reply) {
     }
     /* An answer may come from inside the tick, which then has to run again. */
     call->sender->state->due_us = call->sender->state->now_us;
-    if (reply->code == ROUTER_OK)
-        on_served(call, reply);
-    else
+    if (reply->code != ROUTER_OK)
         on_failure(call, reply);
+    else if (call->op == ROUTER_GET)
+        write_missing(call, reply);
+    else
+        on_served(call, reply);
 }
 
 /* ---- attempts ---- */
@@ -159,11 +191,26 @@ static void submit_write(struct call *call) {
     struct range_export_row row;
     for (size_t cap = 0; range_export_row_decode(&rows, &row);) {
         MEMORY_RESERVE(command.ops, cap, command.op_count + 2);
-        add_ops(&command, &row, state->config.overwrites);
+        add_ops(&command, &row, state->config.existing == BACKUP_EXISTING_OVERWRITE);
     }
     const struct router_request request = {.op = ROUTER_WRITE, .command = &command};
     router_submit(state->config.router, &request, state->now_us, answered, call);
     memory_free(command.ops);
+}
+
+static void submit_get(struct call *call) {
+    const struct backup_restoring *state = call->sender->state;
+    struct router_request request = {.op = ROUTER_GET, .per_range = true};
+    struct decoder rows = decoder_make(slice_from_buf(&call->bytes));
+    struct range_export_row row;
+    struct slice *keys = NULL;
+    for (size_t cap = 0; range_export_row_decode(&rows, &row);) {
+        MEMORY_RESERVE(keys, cap, request.key_count + 1);
+        keys[request.key_count++] = row.key;
+    }
+    request.keys = keys;
+    router_submit(state->config.router, &request, state->now_us, answered, call);
+    memory_free(keys);
 }
 
 static void submit(struct call *call) {
@@ -178,6 +225,8 @@ static void submit(struct call *call) {
     call->due_us = UINT64_MAX;
     if (call->op == ROUTER_WRITE)
         submit_write(call);
+    else if (call->op == ROUTER_GET)
+        submit_get(call);
     else
         router_submit(state->config.router, &request, state->now_us, answered, call);
 }

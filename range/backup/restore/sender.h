@@ -17,6 +17,7 @@ struct backup_sender {
 /*   IMPORT  `rows` into [start, end)
  *   SPLIT   at `start`
  *   WRITE   the keys and values of `rows`
+ *   GET     the keys of `rows`, and then WRITE those that are missing
  *   SCAN    [start, end), which must be empty */
 struct backup_send {
     enum router_op op;

@@ -435,7 +435,7 @@ Test(range_tracked, a_restored_prefix_is_a_new_write_without_a_lease) {
     uint64_t create_ts = solo_write(solo_put("h", "mine"));
     site.stalls = false;
     cr_assert_eq(site_finish(), STATUS_EXISTS);
-    site.config.overwrites = true;
+    site.config.existing = BACKUP_EXISTING_OVERWRITE;
     site_begin();
     cr_assert_eq(site_finish(), STATUS_OK);
     cr_assert(slice_equal(get("h").value, original.value));

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "base/numbers.h"
+#include "range/backup/archive/names.h"
 #include "range/backup/archive/piece.h"
 #include "range/backup/archive/plan.h"
 #include "tests/sim/backup/survey.h"
@@ -13,6 +14,8 @@
 #define RULE_INTACT "a backup is intact at every moment"
 #define RULE_RECORD_MISSING "a backup has the record of each request that was done"
 #define RULE_REFUSAL_MISSING "a backup has the record of each request that was refused"
+#define RULE_SPARED "verify names the newest moment that survives damage"
+#define DAMAGE_TRIALS 3
 
 struct judge {
     struct sim *sim;
@@ -22,6 +25,8 @@ struct judge {
     struct memory_objects *target;
     struct backup_archive *archive;
     bool answered;
+    enum status status;
+    bool damaged; /* CORRUPTION is then an answer */
     /* ---- of the copy before ---- */
     struct backup_windows windows;
 };
@@ -33,7 +38,9 @@ struct content {
 
 static void on_done(void *ctx, enum status status, const char *error) {
     struct judge *judge = ctx;
-    if (status != STATUS_OK) sim_broken(judge->sim, RULE_INTACT, "%s", error);
+    judge->status = status;
+    if (status != STATUS_OK && !(judge->damaged && status == STATUS_CORRUPTION))
+        sim_broken(judge->sim, RULE_INTACT, "%s", error);
     judge->answered = true;
 }
 
@@ -87,13 +94,17 @@ static void require_records(const struct judge *judge, const struct content *con
     }
 }
 
-/* Returns the oldest moment that this settles. */
+/* Returns the oldest moment that this settles; 0 if damage prevents a plan. */
 static uint64_t judge_plan(struct judge *judge, uint64_t at_ts) {
     struct content content = {
         .survey = {judge->ledger, judge->model, at_ts, "every restorable moment equals the model"}};
     uint64_t base_ts = 0;
-    backup_archive_plan(judge->archive, at_ts, &content.plan, on_done, judge);
+    struct backup_plan_check check = {0};
+    backup_archive_plan_intact(judge->archive, at_ts, judge->damaged ? &check : NULL, &content.plan,
+                               on_done, judge);
     await_answer(judge);
+    buf_done(&check.found.problems);
+    if (judge->status != STATUS_OK) return 0;
     for (size_t i = 0; i < content.plan.piece_count; i++)
         add_piece(judge, &content, &content.plan.pieces[i]);
     require_versions(judge->model, &content);
@@ -163,6 +174,74 @@ static void judge_copy(struct judge *judge, const struct agents_copy *copy,
     judge->windows = windows;
 }
 
+/* ---- damage ---- */
+
+static void damage(struct prng *prng, struct memory_objects *target, struct backup_name name) {
+    struct buf *bytes = memory_objects_find(target, name.text);
+    uint64_t offset = prng_below(prng, bytes->len), way = prng_below(prng, 3);
+    if (way == 0) bytes->data[offset] ^= 1;
+    if (way == 1) bytes->len = offset;
+    if (way == 2) memory_objects_erase(target, name.text);
+}
+
+/* A piece that the moment uses, and often a base. Its name is empty if there is none. */
+static struct backup_name draw_piece(struct judge *judge, uint64_t at_ts) {
+    struct backup_plan plan = {0};
+    struct backup_name name = {""};
+    backup_archive_plan(judge->archive, at_ts, &plan, on_done, judge);
+    await_answer(judge);
+    for (int i = 0; i < 2 && plan.piece_count > 0; i++) {
+        const struct backup_piece *piece =
+            &plan.pieces[prng_below(&judge->sim->prng, plan.piece_count)];
+        name = backup_piece_name(piece->writer, piece->id);
+        if (piece->coverage.after_ts == 0) break;
+    }
+    backup_plan_done(&plan);
+    return name;
+}
+
+static uint64_t newest_intact(struct judge *judge) {
+    struct backup_verify verify = {0};
+    backup_archive_verify(judge->archive, &verify, on_done, judge);
+    await_answer(judge);
+    buf_done(&verify.problems);
+    if (judge->status != STATUS_OK) return verify.spared_ts;
+    return backup_catalog_newest_moment(backup_archive_catalog(judge->archive));
+}
+
+/* Returns whether the moment has survived. */
+static bool judge_remains(struct judge *judge, uint64_t at_ts) {
+    bool survives = judge_plan(judge, at_ts) > 0;
+    uint64_t spared_ts = newest_intact(judge);
+    if ((survives && spared_ts < at_ts) || (spared_ts > 0 && judge_plan(judge, spared_ts) == 0))
+        sim_broken(judge->sim, RULE_SPARED, "it names %" PRIu64, spared_ts);
+    struct backup_prune prune = {.keep_ts = at_ts};
+    backup_archive_prune(judge->archive, &prune, on_done, judge);
+    await_answer(judge);
+    if (newest_intact(judge) != spared_ts || (survives && judge_plan(judge, at_ts) == 0))
+        sim_broken(judge->sim, "a prune keeps the only good copy",
+                   "%" PRIu64 " or %" PRIu64 " is lost", at_ts, spared_ts);
+    return survives;
+}
+
+/* Damages one piece in a copy of the moment's target. Returns its name if the moment survives. */
+static struct backup_name judge_damage(struct judge *judge, struct moment moment,
+                                       struct backup_archive_config config) {
+    judge->damaged = true;
+    judge->target = memory_objects_copy(moment.target);
+    config.objects = &judge->target->objects;
+    config.entropy[0] = prng_next(&judge->sim->prng);
+    judge->archive = backup_archive_new(&config);
+    struct backup_name name = draw_piece(judge, moment.ts);
+    if (name.text[0]) damage(&judge->sim->prng, judge->target, name);
+    bool survives = judge_remains(judge, moment.ts);
+    backup_archive_free(judge->archive);
+    memory_objects_free(judge->target);
+    return survives ? name : (struct backup_name){""};
+}
+
+/* ---- the moment to restore ---- */
+
 /* Mostly a commit or the moment before one, else an end of a window. */
 static uint64_t draw_moment(const struct judge *judge) {
     struct prng *prng = &judge->sim->prng;
@@ -187,5 +266,12 @@ struct moment moments_judge(const struct agents *agents, const struct ledger *le
     }
     memory_free(judge.windows.items);
     ASSERT(drawn.target);
+    struct backup_name spare;
+    for (int i = 0; i < DAMAGE_TRIALS; i++)
+        spare = judge_damage(&judge, drawn, agents->main.job.site->archive_config);
+    if (spare.text[0]) {
+        sim_note(judge.sim, "%s is damaged before the restore", spare.text);
+        damage(&judge.sim->prng, drawn.target, spare);
+    }
     return drawn;
 }

@@ -11,7 +11,8 @@ struct moment {
     uint64_t newest_ts; /* that this copy can restore */
 };
 
-/* Compares every restorable moment of every copy with the model, and draws one of them. */
+/* Compares every restorable moment of every copy with the model, and draws one of them. That
+ * copy may be left with damage that a restore of the moment can avoid. */
 struct moment moments_judge(const struct agents *agents, const struct ledger *ledger,
                             const struct model *model);
 

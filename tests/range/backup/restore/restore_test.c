@@ -186,7 +186,7 @@ Test(backup_restore, equals_the_model_whatever_is_lost_or_killed) {
     }
 }
 
-Test(backup_restore, reads_few_pieces_at_once_and_each_only_once) {
+Test(backup_restore, reads_few_pieces_at_once_and_each_only_to_check_and_to_merge) {
     back_up_letters();
     for (uint64_t ts = 3; ts <= TIMES; ts++) {
         history[ts % KEYS][ts] = ts % 3 ? PUT : DELETION;
@@ -197,7 +197,7 @@ Test(backup_restore, reads_few_pieces_at_once_and_each_only_once) {
     site_begin();
     for (uint64_t calls = before; site_turn(); calls = store->calls_made)
         if (store->calls_made - calls > TIMES / 4) cr_assert_fail("too many gets at once");
-    cr_assert_lt(store->calls_made - before, store->count + 30);
+    cr_assert_lt(store->calls_made - before, store->count + TIMES + 30);
     expect_state_at(TIMES);
 }
 
@@ -296,6 +296,30 @@ Test(backup_restore, a_write_just_before_the_closing_is_spared) {
     cr_assert_str_eq(solo_value("a"), "");
 }
 
+/* The piece becomes missing. */
+static void back_up_and_lose(uint64_t after, uint64_t until) {
+    memory_objects_erase(store, add(writer, after, until).text);
+}
+
+Test(backup_restore, damage_leaves_the_cluster_fit_for_another_moment) {
+    back_up_letters();
+    back_up_and_lose(2, 3);
+    expect_run(STATUS_CORRUPTION, "is missing");
+    cr_assert(site.report.damaged && !site.report.begun && !site.facts.restoring);
+    site.config.at = (struct backup_window){2, 2};
+    expect_run(STATUS_OK, "");
+    expect_state_at(2);
+}
+
+Test(backup_restore, older_pieces_stand_in_for_damaged_bases) {
+    back_up_random_history(&site.prng);
+    back_up_and_lose(0, TIMES - 25);
+    back_up_and_lose(0, TIMES - 5);
+    expect_run(STATUS_OK, "");
+    cr_assert_eq(site.report.checked->problem_count, 2);
+    expect_state_at(TIMES);
+}
+
 /* ---- into a live cluster ---- */
 
 Test(backup_restore, a_prefix_does_not_replace_what_a_client_writes_meanwhile) {
@@ -309,9 +333,44 @@ Test(backup_restore, a_prefix_does_not_replace_what_a_client_writes_meanwhile) {
     site.stalls = false;
     expect_end(STATUS_EXISTS, "--overwrite");
     cr_assert_str_eq(solo_value("h"), "mine");
-    site.config.overwrites = true;
+    site.config.existing = BACKUP_EXISTING_OVERWRITE;
     expect_run(STATUS_OK, "");
     cr_assert_str_eq(solo_value("h"), "h1");
     cr_assert_str_eq(solo_value("i"), "");
     cr_assert_eq(stored_record_ts('h' - 'a'), 0);
+}
+
+Test(backup_restore, a_prefix_is_merged_again_after_damage) {
+    back_up_letters();
+    for (uint64_t ts = 3; ts <= 20; ts++) {
+        history[ts][ts] = PUT;
+        back_up(0, KEYS, ts - 1, ts);
+    }
+    back_up_and_lose(0, 10);
+    site.config.prefix = SLICE_LITERAL("h");
+    site.config.fan_in = 2;
+    expect_run(STATUS_OK, "");
+    cr_assert_str_eq(solo_value("h"), "h7");
+}
+
+Test(backup_restore, missing_keys_yield_to_a_write_at_any_step) {
+    back_up_letters();
+    site.config.prefix = SLICE_LITERAL("h");
+    site.config.existing = BACKUP_EXISTING_KEEP;
+    for (int turns = 0; site.report.keys == 0; turns++) {
+        solo_write(solo_put("h", NULL));
+        site_begin();
+        while (!site.report.begun)
+            cr_assert(site_turn());
+        for (int i = 0; i < turns; i++)
+            site_turn();
+        solo_settle();
+        site.stalls = true; /* the next request comes after the client's */
+        site_turn();
+        solo_write(solo_put("h", "mine"));
+        site.stalls = false;
+        expect_end(STATUS_OK, "");
+        cr_assert_str_eq(solo_value("h"), "mine");
+        cr_assert_eq(site.report.keys + site.report.existing_keys, 1);
+    }
 }
