@@ -266,9 +266,11 @@ struct moment moments_judge(const struct agents *agents, const struct ledger *le
     }
     memory_free(judge.windows.items);
     ASSERT(drawn.target);
-    struct backup_name spare;
+    const struct backup_archive_config config = agents->main.job.site->archive_config;
+    const struct moment newest = {drawn.target, drawn.newest_ts}; /* a prune removes most for it */
     for (int i = 0; i < DAMAGE_TRIALS; i++)
-        spare = judge_damage(&judge, drawn, agents->main.job.site->archive_config);
+        judge_damage(&judge, newest, config);
+    const struct backup_name spare = judge_damage(&judge, drawn, config);
     if (spare.text[0]) {
         sim_note(judge.sim, "%s is damaged before the restore", spare.text);
         damage(&judge.sim->prng, drawn.target, spare);
