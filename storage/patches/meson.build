@@ -12,7 +12,7 @@ if not probe.compiled()
 elif probe.returncode() == 1
   error('RocksDB @0@ loses rows in silence when a read fails (@1@). '.format(rocksdb_dep.version(),
       probe.stdout().strip())
-    + 'Install RocksDB 8.5.3 or later, or use a patched one: on Debian 12, ./dev does that by '
+    + 'Install RocksDB 9.5 or later, or use a patched one: on Debian 12, ./dev does that by '
     + 'itself, and for meson add -Dpkg_config_path="$(./dev libraries --path)". '
     + 'storage/patches/README.md has the details.')
 elif probe.returncode() != 0

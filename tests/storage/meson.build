@@ -20,3 +20,6 @@ endif
 
 test('storage_damage', executable('test_storage_damage', 'damage_sweep_test.c', 'harness.c',
   include_directories: root_inc, dependencies: [criterion_dep, storage_rocksdb_dep]), timeout: 300)
+
+test('storage_manifest_guard', executable('test_storage_manifest_guard', 'manifest_guard_test.c',
+  manifest_guard, dependencies: [criterion_dep, rocksdb_dep]), timeout: 300)
