@@ -190,7 +190,7 @@ void router_coordinator_begin(struct router_coordinator *coordinator, struct rou
     if (!router_intervals_fit(&coordinator->router->cache, command))
         refuse_too_many_pieces(call);
     else if (part->uncertain && !call->has_request_id)
-        router_call_abandon(call, SLICE_LITERAL("the range was split while it was written to"));
+        router_part_abandon(part, "the range was split while it was written to");
     else if (waits_in_lane(client, command))
         part->state = PART_HELD;
     else if (router_key_wait_take_turn(&coordinator->key_waits, &client->key_wait, call->age,

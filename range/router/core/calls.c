@@ -327,6 +327,16 @@ void router_call_abandon(struct router_call *call, struct slice why) {
     buf_done(&text);
 }
 
+void router_part_abandon(struct router_part *part, const char *why) {
+    const struct route *route = router_part_last_route(part);
+    struct buf text = {0};
+    if (route) describe_route(&text, part->call, route);
+    buf_printf(&text, "%s%s", route ? ": " : "", why);
+    (void)blame_other_range(part, &text); /* either text will do */
+    router_call_abandon(part->call, slice_from_buf(&text));
+    buf_done(&text);
+}
+
 void router_part_give_up(struct router_part *part, const char *why) {
     struct router *router = part->call->router;
     struct route *route = router_part_last_route(part);
@@ -336,7 +346,7 @@ void router_part_give_up(struct router_part *part, const char *why) {
         router->retries_total++;
         router_part_ready(part);
     } else {
-        router_call_abandon(part->call, slice_from_text(why));
+        router_part_abandon(part, why);
     }
     if (route) route_probe_failed(router, route, attempt_id);
 }

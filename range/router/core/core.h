@@ -24,6 +24,8 @@ void router_call_fail(struct router_call *call, enum router_code code, struct sl
 void router_call_expire(struct router_call *call, const struct router_part *part);
 /* The router's end, or a write that must not be repeated. */
 void router_call_abandon(struct router_call *call, struct slice text);
+/* Likewise, and the text names the part's range, or the failing one that the call waits for. */
+void router_part_abandon(struct router_part *part, const char *why);
 
 /* The first part; a write has no other. */
 static inline struct router_part *router_call_part(const struct router_call *call) {

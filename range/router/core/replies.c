@@ -208,8 +208,8 @@ static void on_unknown(struct router_part *part) {
     if (router_part_repeatable(part)) {
         router_part_back_off(part);
     } else {
-        router_call_abandon(part->call,
-                            SLICE_LITERAL("the range lost its leader after the proposal"));
+        router_part_abandon(part, "the deadline passed, or the range lost its leader after the "
+                                  "proposal");
     }
     if (route) route_probe_failed(router, route, attempt_id);
 }

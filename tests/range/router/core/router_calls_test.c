@@ -59,6 +59,16 @@ Test(router_calls, a_change_without_time_is_not_sent) {
     }
 }
 
+Test(router_calls, a_write_that_cannot_be_repeated_names_its_range) {
+    struct result *put = wire_put("a", "");
+    REPLY(TAKE(1), UNKNOWN);
+    ENDED(put, UNKNOWN, "range 1 [");
+    put = wire_put("a", "");
+    TAKE(1);
+    router_node_down(wire.router, 1, wire.now_us);
+    ENDED(put, UNKNOWN, "range 1 [");
+}
+
 Test(router_calls, an_uncertain_write_is_sent_until_the_last_moment) {
     wire.timeout_us = 50 * MS;
     wire_put("a", "id");
