@@ -3,10 +3,13 @@
  *   key   4,096 bytes 0xff ‖ name
  *   name  kind u8 (a letter) ‖ whatever its owner chooses
  *
- * They are longer than any user's key, and sort behind all of those. Only a request that says
- * `reserved` reads or writes them, and the nodes check no user's permission on them: whoever sets
- * that flag must have checked that the keys and bounds which came from a user are not reserved.
- * Without the flag, scans and watches end at txn_reserved_start(). Exports include them.
+ * They are longer than any user's key, and sort behind all of those. On the wire and in the log,
+ * only a request that says `reserved` reads or writes them. Without the flag, scans and watches end
+ * at txn_reserved_start(). Exports include them.
+ *
+ * The router sets the flag wherever a request needs it, unless the request is narrowed. Nodes check
+ * no user's permission on these keys, so whatever comes from a user goes through
+ * router_submit_narrowed or router_watch_narrow.
  *
  * No range begins at a reserved key, because released routers refuse so long a bound. The last
  * range therefore holds them all. */
@@ -45,6 +48,10 @@ static inline bool txn_bound_fits(struct slice bound, bool reserved) {
 static inline struct slice txn_users_end(struct slice end) {
     return end.len == 0 || txn_key_is_reserved(end) ? txn_reserved_start() : end;
 }
+
+struct txn_command;
+/* Whether a guard or an operation has a reserved key or bound. */
+bool txn_command_names_reserved(const struct txn_command *command);
 
 struct slice txn_reserved_key(struct arena *arena, struct slice name);
 /* Of a reserved key, from which it borrows. */

@@ -55,7 +55,8 @@ static void submit(void *ctx, const struct router_request *request, router_done_
                    void *done_ctx) {
     struct library_route *route = ctx;
     if (route->own)
-        router_submit(router_runtime_router(route->own), request, now_us(route), done, done_ctx);
+        router_submit_narrowed(router_runtime_router(route->own), request, now_us(route), done,
+                               done_ctx);
     else
         kv_client_submit(route->routers, request, done, done_ctx);
     want_turn(route);

@@ -139,6 +139,7 @@ static void watch_by_itself(struct watch *watch, struct router *router) {
     watch->timer.fire = on_timer;
     watch->own = router_watch_new(router, &watch->interval, 1, after_of(watch),
                                   watch->options.previous_values, &events, watch);
+    router_watch_narrow(watch->own, SLICE_EMPTY);
     if (watch->options.ordered) router_watch_set_ordered(watch->own, 0);
     on_wake_at(watch, 0);
     await_end(watch);

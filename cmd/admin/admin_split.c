@@ -95,7 +95,8 @@ static void submit(void *ctx) {
         .per_range = true,
         .split_key = key,
         .deadline_us = deadline_us < split->deadline_us ? deadline_us : split->deadline_us};
-    router_submit(router_runtime_router(split->runtime), &request, now_us, on_reply, split);
+    router_submit_narrowed(router_runtime_router(split->runtime), &request, now_us, on_reply,
+                           split);
 }
 
 static bool ask(struct split *split, bool reading) {

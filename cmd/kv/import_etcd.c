@@ -120,7 +120,8 @@ static void write_batch(struct copy *copy, struct txn_op *ops, uint32_t count) {
     }
     lease_attach(&command, &copy->arena);
     const struct router_request request = {.op = ROUTER_WRITE, .command = &command};
-    router_submit(router_runtime_router(copy->runtime), &request, now_us(copy), written, copy);
+    router_submit_narrowed(router_runtime_router(copy->runtime), &request, now_us(copy), written,
+                           copy);
     await_answer(copy);
     if (copy->exit_code != CMD_OK) return;
     if (copy->result == TXN_DONE) {

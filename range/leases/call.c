@@ -75,10 +75,7 @@ void lease_call_send(struct lease_call *call, struct router_request request, lea
     call->on_reply = then;
     request.deadline_us = call->request.deadline_us;
     request.account = call->request.account;
-    if (request.op != ROUTER_WRITE) {
-        request.reserved = true;
-        request.read_mode = RANGE_READ_AT;
-    }
+    if (request.op != ROUTER_WRITE) request.read_mode = RANGE_READ_AT;
     router_submit(call->env.router, &request, call->env.now_us(call->env.ctx), replied, call);
 }
 
@@ -91,7 +88,6 @@ void lease_call_write(struct lease_call *call, struct txn_command command, struc
         command.request_id = slice_make(id, sizeof(id));
         command.short_lived = true;
     }
-    command.reserved = true;
     const struct router_request request = {.op = ROUTER_WRITE, .user = user, .command = &command};
     lease_call_send(call, request, then);
 }

@@ -92,7 +92,8 @@ void lease_submit(const struct lease_env *env, const struct lease_request *reque
 
 /* Attaches the key of each tracked put to its lease, by guards and operations behind the command's
  * own, in new arrays in `arena`. If one of those guards refuses, a lease was not found. Such a
- * command becomes `reserved`, so check the user's keys first (txn_command_check). */
+ * command becomes `reserved`, unless it names a reserved key already: that one stays as it is, for
+ * router_submit_narrowed to refuse. */
 void lease_attach(struct txn_command *command, struct arena *arena);
 /* The two halves of LEASE_WRITE, for a caller that submits the command itself. The first fails
  * with a sentence in `error`. `own_guard_count` is that of the command before it. */

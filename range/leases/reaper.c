@@ -175,7 +175,6 @@ static bool release(struct lease_reaper *reaper) {
 
 static void begin_read(struct lease_reaper *reaper, struct router_request request,
                        router_done_fn *done) {
-    request.reserved = true;
     reaper->reading = true;
     router_submit(reaper->env.router, &request, now_us(reaper), done, reaper);
 }
@@ -225,7 +224,6 @@ static void loaded(void *ctx, const struct router_reply *reply) {
     reaper->watch_us = reaper->needed_us = now_us(reaper);
     reaper->watch = router_watch_new(reaper->env.router, &reaper->timers, 1, reaper->loaded_ts,
                                      false, &events, reaper);
-    router_watch_set_reserved(reaper->watch);
 }
 
 static void load(struct lease_reaper *reaper, struct slice start) {

@@ -1,6 +1,7 @@
 /* Writes that attach keys to a lease. */
 #include "base/containers/hashmap.h"
 #include "range/leases/call.h"
+#include "txn/reserved.h"
 
 struct slice lease_key(struct arena *arena, int64_t id) {
     const struct lease_name name = {LEASE_KIND_LEASE, id};
@@ -20,7 +21,7 @@ void lease_attach(struct txn_command *command, struct arena *arena) {
     uint32_t own_count = command->op_count, extra = 0;
     for (uint32_t i = 0; i < own_count; i++)
         extra += attaches(&command->ops[i]);
-    if (extra == 0) return;
+    if (extra == 0 || txn_command_names_reserved(command)) return;
     lease_command_grow(command, arena, extra);
     command->reserved = true;
     struct idmap guarded = {0};

@@ -68,6 +68,13 @@ void router_submit(struct router *router, const struct router_request *request, 
     router_leave(router, outermost);
 }
 
+void router_submit_narrowed(struct router *router, const struct router_request *request,
+                            uint64_t now_us, router_done_fn *done, void *ctx) {
+    struct router_request narrowed = *request;
+    narrowed.narrowed = true;
+    router_submit(router, &narrowed, now_us, done, ctx);
+}
+
 /* Groups begin last, so that they have all writes of the batch. */
 static bool has_frames(struct router *router, bool outermost) {
     while (outermost && router_coordinator_begin_group(router->coordinator))

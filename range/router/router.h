@@ -105,10 +105,10 @@ struct router_request {
     struct slice start, end; /* SCAN, WATCH, over any ranges, in order; empty end: no end */
     bool reverse, keys_only;
     /* Since cluster version 5: */
-    bool with_meta;                 /* GET, SCAN: rows have `meta` */
-    bool count_only;                /* SCAN: the reply has `count` in place of rows */
-    bool reserved;                  /* it may touch reserved keys; a WRITE says so in its command */
-    uint32_t row_limit, byte_limit; /* SCAN; 0: the most there may be (range/request.h) */
+    bool with_meta;                    /* GET, SCAN: rows have `meta` */
+    bool count_only;                   /* SCAN: the reply has `count` in place of rows */
+    bool narrowed;                     /* set by router_submit_narrowed alone */
+    uint32_t row_limit, byte_limit;    /* SCAN; 0: the most there may be (range/request.h) */
     const struct txn_command *command; /* WRITE */
     enum txn_priority priority;        /* WRITE over several ranges */
     /* WRITE; not 0: the claim of this age and the command's request id holds the keys that it
@@ -164,9 +164,15 @@ struct router *router_new(const struct router_config *config, const struct route
 /* Every outstanding call is answered (UNKNOWN or UNAVAILABLE) first. */
 void router_free(struct router *router);
 
-/* The callback comes exactly once, possibly before submit returns. */
+/* For the cluster's own code: the request sees all rows, the reserved ones too (txn/reserved.h).
+ * The callback comes exactly once, possibly before submit returns. */
 void router_submit(struct router *router, const struct router_request *request, uint64_t now_us,
                    router_done_fn *done, void *ctx);
+/* Likewise, for a request whose keys or bounds come from a user, root included. A reserved key is
+ * INVALID, and a scan ends with the users' keys. A command that says `reserved` may name such keys:
+ * the cluster has added them to the user's (lease_attach). */
+void router_submit_narrowed(struct router *router, const struct router_request *request,
+                            uint64_t now_us, router_done_fn *done, void *ctx);
 /* Sends the frames gathered since the last flush: call it once after a batch of events. */
 void router_flush(struct router *router, uint64_t now_us);
 /* Retries, time-outs. */

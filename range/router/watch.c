@@ -58,16 +58,13 @@ struct router_watch *router_watch_new(struct router *router,
     return watch;
 }
 
-void router_watch_set_user(struct router_watch *watch, struct slice user) {
+void router_watch_narrow(struct router_watch *watch, struct slice user) {
+    watch->narrowed = true;
     watch->user = user;
 }
 
 void router_watch_set_with_meta(struct router_watch *watch) {
     watch->with_meta = true;
-}
-
-void router_watch_set_reserved(struct router_watch *watch) {
-    watch->reserved = true;
 }
 
 void router_watch_set_ordered(struct router_watch *watch, size_t backlog_bytes_max) {

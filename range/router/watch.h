@@ -64,12 +64,11 @@ struct router_watch *router_watch_new(struct router *router,
                                       const struct router_interval *intervals, uint32_t count,
                                       uint64_t after, bool previous_values,
                                       const struct router_watch_events *events, void *ctx);
-/* As router_request.user; borrowed until the watch is freed. Before the first turn. */
-void router_watch_set_user(struct router_watch *watch, struct slice user);
+/* For a watch whose intervals come from a user: its questions are as by router_submit_narrowed.
+ * `user` is as in router_request, and borrowed until the watch is freed. Before the first turn. */
+void router_watch_narrow(struct router_watch *watch, struct slice user);
 /* Events get `meta` and `previous_meta`. Before the first turn. */
 void router_watch_set_with_meta(struct router_watch *watch);
-/* Its intervals may have reserved keys (txn/reserved.h). Before the first turn. */
-void router_watch_set_reserved(struct router_watch *watch);
 /* Makes it an ordered watch, before the first turn. It holds back at most so many bytes of events;
  * 0: ROUTER_WATCH_BACKLOG_BYTES_DEFAULT. A longer history is caught up with in several passes. */
 void router_watch_set_ordered(struct router_watch *watch, size_t backlog_bytes_max);

@@ -45,7 +45,7 @@ static void withdraw(struct queue_call *call) {
     const struct txn_command command = {
         .guard_count = 2, .guards = guards, .op_count = 1, .ops = &op};
     const struct router_request request = {.op = ROUTER_WRITE, .command = &command};
-    router_submit(call->gateway->backend.router, &request, now_us(call), withdrawn, NULL);
+    router_submit_narrowed(call->gateway->backend.router, &request, now_us(call), withdrawn, NULL);
 }
 
 static void call_free(struct queue_call *call) {
@@ -296,6 +296,7 @@ void queue_wait(struct queue_call *call) {
     call->changed_ts = 0;
     call->watch = router_watch_new(call->gateway->backend.router, &call->span, 1, call->ts, false,
                                    &events, call);
+    router_watch_narrow(call->watch, SLICE_EMPTY);
     wake_at(call, now_us(call));
 }
 

@@ -34,7 +34,7 @@ struct slice kv_request_ids_scope(const struct kv_caller *caller, struct slice i
 
 static void submit(const struct kv_backend *backend, const struct router_request *request,
                    router_done_fn *done, void *ctx) {
-    router_submit(backend->router, request, rpc_loop_now_us(backend->loop), done, ctx);
+    router_submit_narrowed(backend->router, request, rpc_loop_now_us(backend->loop), done, ctx);
 }
 
 /* A user's status probe. An anchor that equals the id may be a transaction's, which has moved with

@@ -37,8 +37,8 @@ struct kv_caller {
  *
  * Threads: the loop thread. */
 
-/* As router_submit, in the caller's name and namespace. It checks no permissions, so services call
- * kv_access_submit instead. The caller is borrowed until this returns. */
+/* As router_submit_narrowed, in the caller's name and namespace. It checks no permissions, so
+ * services call kv_access_submit instead. The caller is borrowed until this returns. */
 void kv_request_ids_submit(const struct kv_caller *caller, const struct router_request *request,
                            router_done_fn *done, void *ctx);
 /* The id in the caller's namespace. */
@@ -57,7 +57,7 @@ uint64_t kv_call_timeout_us(const struct rpc_call *call);
 struct kv_caller kv_caller_of_call(const struct kv_backend *backend, struct rpc_call *call);
 struct kv_caller kv_caller_of_stream(const struct kv_backend *backend, struct rpc_stream *stream);
 
-/* As router_submit, for GET, SCAN and WRITE. The caller is borrowed until this returns.
+/* As router_submit_narrowed, for GET, SCAN and WRITE. The caller is borrowed until this returns.
  * ROUTER_DENIED: a permission is missing, which is audited. ROUTER_UNAVAILABLE: also while no
  * policy is known. */
 void kv_access_submit(const struct kv_caller *caller, const struct router_request *request,

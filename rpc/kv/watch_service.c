@@ -254,7 +254,7 @@ static void begin(struct watcher *watcher, const Flotilla__V1__WatchRequest *req
         router_watch_new(service->backend.router, watcher->intervals, watcher->interval_count,
                          request->after > 0 ? request->after : RANGE_WATCH_FROM_NOW,
                          request->previous_values, &events, watcher);
-    router_watch_set_user(watcher->watch, watcher->caller.user);
+    router_watch_narrow(watcher->watch, watcher->caller.user);
     if (request->ordered) router_watch_set_ordered(watcher->watch, 0);
     take_turn(watcher);
 }

@@ -99,6 +99,7 @@ static void begin_watch(struct backup_source *source) {
     const struct router_interval span = {definition->prefix, slice_from_buf(&source->end)};
     source->watch = router_watch_new(source->config->router, &span, 1, source->start_ts,
                                      definition->previous, &events, source);
+    router_watch_narrow(source->watch, SLICE_EMPTY);
     if (definition->ordered) router_watch_set_ordered(source->watch, 0);
     source->due_us = 0;
 }
@@ -159,7 +160,8 @@ static uint64_t scan(struct backup_source *source) {
         .byte_limit = (uint32_t)min_u64(source->config->batch_bytes, RANGE_REPLY_BYTES_MAX)};
     source->scan_call = MEMORY_NEW(struct backup_scan_call);
     source->scan_call->source = source;
-    router_submit(source->config->router, &request, source->now_us, on_page, source->scan_call);
+    router_submit_narrowed(source->config->router, &request, source->now_us, on_page,
+                           source->scan_call);
     return source->scan_call ? UINT64_MAX : source->now_us;
 }
 

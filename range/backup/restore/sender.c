@@ -194,7 +194,7 @@ static void submit_write(struct call *call) {
         add_ops(&command, &row, state->config.existing == BACKUP_EXISTING_OVERWRITE);
     }
     const struct router_request request = {.op = ROUTER_WRITE, .command = &command};
-    router_submit(state->config.router, &request, state->now_us, answered, call);
+    router_submit_narrowed(state->config.router, &request, state->now_us, answered, call);
     memory_free(command.ops);
 }
 
@@ -228,7 +228,7 @@ static void submit(struct call *call) {
     else if (call->op == ROUTER_GET)
         submit_get(call);
     else
-        router_submit(state->config.router, &request, state->now_us, answered, call);
+        router_submit_narrowed(state->config.router, &request, state->now_us, answered, call);
 }
 
 static struct call *first_due(const struct backup_sender *sender) {

@@ -162,8 +162,7 @@ static void probe_if_due(struct etcd_watch_stream *stream, uint64_t now_us) {
                                            .read_mode = RANGE_READ_AT,
                                            .at = RANGE_AT_NOW,
                                            .key_count = 1,
-                                           .keys = &key,
-                                           .reserved = true};
+                                           .keys = &key};
     router_submit(stream->hub->router, &request, now_us, on_probed, stream->probe);
     arena_done(&arena);
 }

@@ -280,7 +280,7 @@ void etcd_watcher_start(struct etcd_watcher *watcher, int64_t now) {
     uint64_t after = min_u64(etcd_revision_to_ts(watcher->after + 1) - 1, etcd_revision_to_ts(now));
     watcher->watch = router_watch_new(stream->hub->router, &interval, 1, after, request->prev_kv,
                                       &events, watcher);
-    router_watch_set_user(watcher->watch, stream->user);
+    router_watch_narrow(watcher->watch, stream->user);
     router_watch_set_with_meta(watcher->watch);
     router_watch_set_ordered(watcher->watch, 0);
     if (request->progress_notify && interval.start.data[interval.start.len - 1] == '/')

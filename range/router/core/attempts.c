@@ -1,5 +1,6 @@
 /* An attempt of a part: how it is encoded for a node, and how long its answer is waited for. */
 #include "range/router/core/operations.h"
+#include "txn/reserved.h"
 
 static struct slice *keys_in_order(const struct router_part *part) {
     const struct router_call *call = part->call;
@@ -60,12 +61,21 @@ enum range_request_kind router_request_kind(enum router_op op) {
     return kinds[op];
 }
 
+/* A read says `reserved` only where that makes a difference, because nodes from before cluster
+ * version 5 refuse the flag. A write says it in its command, and exports need not. */
+static bool reaches_reserved_rows(const struct range_request *request) {
+    if (request->kind == RANGE_GET) /* its keys are in order */
+        return txn_key_is_reserved(request->keys[request->key_count - 1]);
+    bool has_span =
+        request->kind == RANGE_SCAN || (request->kind == RANGE_WATCH && !request->watch->exports);
+    return has_span && (request->end.len == 0 || txn_key_is_reserved(request->end));
+}
+
 static void encode_attempt(struct router_part *part, const struct route *route, struct buf *frame) {
     const struct router_call *call = part->call;
     struct range_request request = {.call_id = part->attempt.id,
                                     .kind = router_request_kind(call->op),
                                     .user = call->user,
-                                    .reserved = call->reserved,
                                     .range_id = route->descriptor.range_id,
                                     .epoch = route->descriptor.epoch,
                                     .timeout_us = node_timeout_us(call),
@@ -93,6 +103,7 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
         request.keys = keys_in_order(part);
         request.claim = call->claim;
     }
+    request.reserved = !call->narrowed && reaches_reserved_rows(&request);
     range_request_encode(frame, &request);
 }
 

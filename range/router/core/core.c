@@ -165,7 +165,7 @@ struct router_call *router_call_start(struct router *router, const struct router
     call->op = request->op;
     router->watch_calls += of_watch;
     call->service = service;
-    call->reserved = request->reserved;
+    call->narrowed = request->narrowed;
     if (request->user.len > 0) call->user = arena_copy(&call->arena, request->user);
     call->done = done;
     call->ctx = ctx;

@@ -30,7 +30,7 @@ static bool check_keys(struct router_call *call, const struct router_request *re
         struct slice key = request->keys[i];
         if (key.len == 0) {
             buf_printf(&error, "key %u is empty; keys have 1 to %u bytes", i, TXN_KEY_BYTES_MAX);
-        } else if (!txn_key_fits(key, request->reserved)) {
+        } else if (!txn_key_fits(key, !request->narrowed)) {
             buf_printf(&error, "key %u (%s) has %zu bytes; the limit is %u", i, log_bytes(key),
                        key.len, TXN_KEY_BYTES_MAX);
         } else if (i > 0 && acquires(request->claim) &&

@@ -15,8 +15,8 @@
 
 static bool check_bounds(struct router_call *call, const struct router_request *request) {
     struct buf error = {0};
-    if (!txn_bound_fits(request->start, request->reserved) ||
-        !txn_bound_fits(request->end, request->reserved)) {
+    if (!txn_bound_fits(request->start, !request->narrowed) ||
+        !txn_bound_fits(request->end, !request->narrowed)) {
         buf_printf(&error, "a bound of the scan has %zu bytes; the limit is %u",
                    request->start.len > request->end.len ? request->start.len : request->end.len,
                    TXN_BOUND_BYTES_MAX);

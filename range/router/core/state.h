@@ -223,7 +223,7 @@ struct router_call {
     struct slice piece_start, piece_end; /* as last sent */
     bool advanced;                       /* a part of [start, end) is done with */
     bool reverse, keys_only;
-    bool reserved; /* also of GET and WATCH */
+    bool narrowed; /* of any kind of call: it does not see reserved rows */
     bool count_only;
     uint64_t count; /* count_only: so far */
     bool with_meta; /* GET, too */

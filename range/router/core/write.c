@@ -1,9 +1,16 @@
 /* WRITE: one command for one range. */
 #include "range/router/core/operations.h"
+#include "txn/reserved.h"
 
 bool router_write_begin(struct router_call *call, const struct router_request *request) {
     struct router *router = call->router;
     const struct txn_command *command = request->command;
+    struct txn_command widened;
+    if (!request->narrowed && txn_command_names_reserved(command)) {
+        widened = *command;
+        widened.reserved = true;
+        command = &widened;
+    }
     struct buf error = {0};
     if (txn_command_check(command, &error) != STATUS_OK) {
         router_call_fail(call, ROUTER_INVALID, slice_from_buf(&error));

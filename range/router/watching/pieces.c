@@ -292,7 +292,7 @@ static void answered(void *ctx, const struct router_reply *reply) {
 
 static void submit(struct watch_piece *piece, struct router_request *request) {
     request->user = piece->watch->user;
-    request->reserved = piece->watch->reserved;
+    request->narrowed = piece->watch->narrowed;
     request->start = slice_from_buf(&piece->start);
     piece->question =
         router_call_start(piece->watch->router, request, CALL_CLIENT, 0, answered, piece);

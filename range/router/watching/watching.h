@@ -44,7 +44,7 @@ struct router_watch {
     uint32_t piece_count;
     struct list_node pieces;
     bool previous_values, with_meta;
-    bool reserved;
+    bool narrowed;
     struct slice user;
     const struct router_watch_events *events;
     void *ctx;

@@ -181,8 +181,7 @@ void etcd_job_read_compacted(struct etcd_job *job, etcd_job_fn *then) {
                                            .read_mode = RANGE_READ_AT,
                                            .at = job->attempt.snapshot,
                                            .key_count = 1,
-                                           .keys = &key,
-                                           .reserved = true};
+                                           .keys = &key};
     job->then = then;
     router_submit(backend->router, &request, rpc_loop_now_us(backend->loop), on_compacted, job);
 }

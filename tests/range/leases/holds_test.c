@@ -45,6 +45,41 @@ Test(holds, repeated_requests_get_their_first_answers) {
     cr_assert_str_eq(rig_get("free"), "7");
 }
 
+static void on_claimed(void *ctx, const struct router_reply *reply) {
+    cr_assert_eq(reply->code, ROUTER_OK);
+    if (ctx) *(bool *)ctx = reply->rows[0].version == RANGE_CLAIM_HELD;
+}
+
+static void claim(uint64_t age, enum range_claim_action action, bool *ret_held) {
+    const struct lease_env *env = &rig.client.env;
+    const struct slice key = S("free");
+    const struct range_claim claim = {
+        .action = action, .age = age, .request_id = slice_make(&age, sizeof(age))};
+    const struct router_request request = {
+        .op = ROUTER_GET, .key_count = 1, .keys = &key, .claim = &claim};
+    router_submit(env->router, &request, env->now_us(env->ctx), on_claimed, ret_held);
+    rig_run_ms(20);
+}
+
+/* The next transaction is always in line when one lets go, so the key is never free. */
+Test(holds, get_their_turn_at_a_key_that_is_locked_for_update) {
+    const struct lease_env *env = &rig.client.env;
+    uint64_t holder = env->now_us(env->ctx);
+    bool held = false;
+    claim(holder, RANGE_CLAIM_ACQUIRE, &held);
+    struct answer *hold = SUBMIT(HOLD_RESERVE, .ttl_ms = 60000, .command = add("free", -3, "ask"));
+    while (!hold->done) {
+        uint64_t next = env->now_us(env->ctx);
+        cr_assert(held);
+        held = false;
+        claim(next, RANGE_CLAIM_ACQUIRE, &held);
+        claim(holder, RANGE_CLAIM_RELEASE, NULL);
+        rig_run_ms(100);
+        holder = next;
+    }
+    cr_assert_eq(rig_result(hold), LEASE_DONE);
+}
+
 Test(holds, a_confirmation_overtakes_the_give_back) {
     EXPECT(DONE, HOLD_RESERVE, .id = 7, .ttl_ms = 1000, .command = add("free", -3, ""));
     rig.reaping.delays_writes = true;

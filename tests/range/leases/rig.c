@@ -209,5 +209,5 @@ const char *rig_get(const char *key) {
 }
 
 uint32_t rig_rows(void) {
-    return ask_router((struct router_request){.op = ROUTER_SCAN, .reserved = true})->rows;
+    return ask_router((struct router_request){.op = ROUTER_SCAN})->rows;
 }

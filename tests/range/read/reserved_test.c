@@ -215,14 +215,35 @@ Test(router_reserved, a_count_sums_the_pieces_of_all_ranges_at_one_timestamp) {
     cr_assert_eq(result->reply.count, 15);
 }
 
-Test(router_reserved, only_a_request_that_says_so_names_one) {
+Test(router_reserved, only_a_narrowed_request_is_kept_from_them) {
     struct slice key = longest_key(&wire.arena);
-    ENDED(SUBMIT(.op = ROUTER_GET, .keys = &key, .key_count = 1), INVALID, "the limit is 4096");
-    ENDED(SUBMIT(.op = ROUTER_SCAN, .start = key), INVALID, "the limit is 4097");
-    SUBMIT(.op = ROUTER_GET, .keys = &key, .key_count = 1, .reserved = true);
+    struct txn_op put = {.kind = TXN_OP_PUT, .key = key};
+    const struct txn_command command = {.op_count = 1, .ops = &put};
+    ENDED(SUBMIT(.op = ROUTER_GET, .keys = &key, .key_count = 1, .narrowed = true), INVALID,
+          "the limit is 4096");
+    ENDED(SUBMIT(.op = ROUTER_SCAN, .start = key, .narrowed = true), INVALID, "the limit is 4097");
+    ENDED(SUBMIT(.op = ROUTER_WRITE, .command = &command, .narrowed = true), INVALID,
+          "the limit is 4096");
+    SUBMIT(.op = ROUTER_SCAN, .start = S("z"), .narrowed = true);
+    cr_assert_not(TAKE(1)->request.reserved);
+
+    SUBMIT(.op = ROUTER_GET, .keys = &key, .key_count = 1);
     cr_assert(TAKE(1)->request.reserved);
-    SUBMIT(.op = ROUTER_SCAN, .start = key, .reserved = true);
+    SUBMIT(.op = ROUTER_SCAN, .start = S("z"));
     cr_assert(TAKE(1)->request.reserved);
+    SUBMIT(.op = ROUTER_WRITE, .command = &command);
+    struct txn_command sent;
+    cr_assert_eq(txn_command_decode(TAKE(1)->request.command, &wire.arena, &sent), STATUS_OK);
+    cr_assert(sent.reserved);
+}
+
+/* Nodes from before cluster version 5 would refuse it. */
+Test(router_reserved, the_flag_is_left_out_where_it_changes_nothing) {
+    struct slice key = S("z");
+    SUBMIT(.op = ROUTER_GET, .keys = &key, .key_count = 1);
+    cr_assert_not(TAKE(1)->request.reserved);
+    SUBMIT(.op = ROUTER_SCAN, .start = key, .end = S("zz"));
+    cr_assert_not(TAKE(1)->request.reserved);
 }
 
 Test(etcd_revision, maps_one_to_one_and_rounds_down_in_between) {

@@ -61,7 +61,7 @@ Test(router_users, a_denial_ends_a_watch) {
     bool denied = false;
     struct router_watch *watch =
         router_watch_new(wire.router, &interval, 1, 1, false, &events, &denied);
-    router_watch_set_user(watch, S("ada"));
+    router_watch_narrow(watch, S("ada"));
     router_watch_turn(watch, wire.now_us);
     wire_step();
     REPLY(take_for("ada"), DENIED);

@@ -177,7 +177,7 @@ static void send_request(struct sim *sim, struct sim_timer *timer) {
     const struct router_request write = {.op = ROUTER_WRITE,
                                          .command = &request->command,
                                          .deadline_us = host_us + sim_around(sim, patience_us)};
-    router_submit(router->router, &write, host_us, on_answer, request);
+    router_submit_narrowed(router->router, &write, host_us, on_answer, request);
     sim_router_settle(router);
 }
 

@@ -286,7 +286,7 @@ static void send(struct banker *banker) {
     }
     banker->waiting = true;
     sim_trace_client(&router->host, "ask", banker->request_id);
-    router_submit(router->router, &request, host_us, done, banker);
+    router_submit_narrowed(router->router, &request, host_us, done, banker);
     sim_router_settle(router);
 }
 

@@ -385,7 +385,7 @@ static void send_operation(struct client *client) {
     operation->attempts++;
     client->waiting = true;
     client->sent_us = sim->now_us;
-    router_submit(router->router, &sending->request, host_us, done, client);
+    router_submit_narrowed(router->router, &sending->request, host_us, done, client);
     memory_free(sending);
     sim_router_settle(router);
 }

@@ -218,6 +218,7 @@ void sim_watcher_start(struct sim_router *router) {
     watcher->due_us = 0;
     watcher->held_until_us = 0;
     watcher->watch = router_watch_new(router->router, &interval, 1, after, true, &events, watcher);
+    router_watch_narrow(watcher->watch, SLICE_EMPTY);
     if (watcher->ordered) router_watch_set_ordered(watcher->watch, 0);
     for (const struct bytesmap_node *node = bytesmap_next(&watcher->keys, NULL); node;
          node = bytesmap_next(&watcher->keys, node)) {

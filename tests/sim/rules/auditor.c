@@ -200,7 +200,7 @@ static void ask(struct sim_auditor *auditor) {
     auditor->asked = true;
     auditor->asked_ts = sim->rules->last_timestamp;
     sim->errands++;
-    router_submit(router->router, &request, host_us, answered, auditor);
+    router_submit_narrowed(router->router, &request, host_us, answered, auditor);
     sim_router_settle(router);
 }
 
