@@ -2,20 +2,25 @@
 
 #include "base/numbers.h"
 #include "range/leases/reaper.h"
+#include "range/router/record_gc.h"
 #include "tests/sim/etcd/follower.h"
+#include "tests/sim/etcd/outage.h"
 #include "tests/sim/etcd/tenant.h"
 #include "tests/sim/rules/rules.h"
 
 #define TENANTS 3U
 
-/* What lives in one router's process. Simulated nodes have no routers, so their reapers do. */
+/* What lives in one router's process. Simulated nodes have no routers, so their reapers and
+ * their collectors of records do. */
 struct gateway {
     struct sim_guest guest;
     struct run *run;
     struct sim_router *router;
     struct follower *follower;
     struct lease_reaper *reapers[SIM_NODES_MAX];
-    uint64_t reap_us;
+    struct router_record_gc *collectors[SIM_NODES_MAX];
+    uint64_t collectors_incarnation; /* of the router that they were made for */
+    uint64_t reap_us, collect_us;
 };
 
 struct run {
@@ -46,16 +51,46 @@ static void turn_reapers(struct gateway *gateway, uint64_t host_us) {
     }
 }
 
+/* Only after their router is gone, which answers what they have asked. */
+static void free_collectors(struct gateway *gateway) {
+    for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
+        router_record_gc_free(gateway->collectors[i]);
+        gateway->collectors[i] = NULL;
+    }
+}
+
+static void turn_collectors(struct gateway *gateway, uint64_t host_us) {
+    const struct sim_host *host = &gateway->router->host;
+    if (gateway->collectors_incarnation != host->incarnation) free_collectors(gateway);
+    gateway->collectors_incarnation = host->incarnation;
+    gateway->collect_us = host_us + SIM_SECOND_US;
+    if (host->sim->hurting) return; /* a failed read would end the wrong process */
+    for (uint32_t i = host->number - 1; i < host->sim->config.nodes; i += SIM_ROUTERS) {
+        struct router_record_gc **gc = &gateway->collectors[i];
+        const struct sim_node *node = &host->sim->nodes[i];
+        if (!node->store) continue;
+        if (!*gc)
+            *gc = router_record_gc_new(gateway->router->router, node->host.engine,
+                                       TXN_REQUEST_WINDOW_MS);
+        if (!router_record_gc_due(*gc, host_us)) continue;
+        router_record_gc_read(*gc);
+        router_record_gc_go_on(*gc, host_us);
+    }
+}
+
 static uint64_t turn(struct sim_guest *guest, uint64_t host_us) {
     struct gateway *gateway = CONTAINER_OF(guest, struct gateway, guest);
     if (host_us >= gateway->reap_us) turn_reapers(gateway, host_us);
-    return min_u64(gateway->reap_us, follower_turn(gateway->follower, host_us));
+    if (host_us >= gateway->collect_us) turn_collectors(gateway, host_us);
+    uint64_t next_us = min_u64(gateway->reap_us, gateway->collect_us);
+    if (!gateway->follower) return next_us;
+    return min_u64(next_us, follower_turn(gateway->follower, host_us));
 }
 
 static void stop(struct sim_guest *guest) {
     struct gateway *gateway = CONTAINER_OF(guest, struct gateway, guest);
-    follower_stop(gateway->follower);
-    gateway->reap_us = 0;
+    if (gateway->follower) follower_stop(gateway->follower);
+    gateway->reap_us = gateway->collect_us = 0;
     for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
         lease_reaper_free(gateway->reapers[i]);
         gateway->reapers[i] = NULL;
@@ -107,22 +142,33 @@ static void heal(struct sim *sim, struct run *run) {
     sim_run_until(sim, all_have_ended, "leases and holds end");
 }
 
-uint64_t sim_etcd_run(struct sim *sim) {
-    struct run *run = MEMORY_NEW(struct run);
+static void judge_followers(struct sim *sim, struct run *run) {
     struct model model;
-    hurt(sim, run);
-    heal(sim, run);
     model_init(&model, &run->ledger, "reads and results hold at the commit");
     for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
         if (sim->routers[i].host.up) sim_host_stop(&sim->routers[i].host, SIM_END_KILL);
-        sim->routers[i].guest = NULL;
         sim->life.watched += follower_judge(run->gateways[i].follower, &model);
         follower_free(run->gateways[i].follower);
+        run->gateways[i].follower = NULL;
+        sim_host_start(&sim->routers[i].host);
+    }
+    model_done(&model);
+}
+
+uint64_t sim_etcd_run(struct sim *sim) {
+    struct run *run = MEMORY_NEW(struct run);
+    hurt(sim, run);
+    heal(sim, run);
+    judge_followers(sim, run);
+    sim_outage_run(sim);
+    for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
+        sim_host_stop(&sim->routers[i].host, SIM_END_KILL);
+        sim->routers[i].guest = NULL;
+        free_collectors(&run->gateways[i]);
     }
     for (uint32_t i = 0; i < TENANTS; i++)
         tenant_free(run->tenants[i]);
     uint64_t requests = run->ledger.count;
-    model_done(&model);
     ledger_done(&run->ledger);
     memory_free(run);
     return requests;

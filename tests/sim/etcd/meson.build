@@ -1,1 +1,1 @@
-sim_etcd_sources = files('etcd.c', 'follower.c', 'tenant.c')
+sim_etcd_sources = files('etcd.c', 'follower.c', 'outage.c', 'tenant.c')

@@ -181,7 +181,7 @@ static void send_put(struct tenant *tenant, struct sim_router *router, struct sl
     lease_attach(&command, &arena);
     const struct router_request request = {
         .op = ROUTER_WRITE, .command = &command, .deadline_us = env_now_us(router) + 2 * TTL_US};
-    router_submit(router->router, &request, env_now_us(router), on_reply, tenant);
+    router_submit_narrowed(router->router, &request, env_now_us(router), on_reply, tenant);
     arena_done(&arena);
 }
 
@@ -191,7 +191,7 @@ static void send_get(struct tenant *tenant, struct sim_router *router) {
                                            .key_count = 1,
                                            .keys = &key,
                                            .deadline_us = env_now_us(router) + 2 * TTL_US};
-    router_submit(router->router, &request, env_now_us(router), on_reply, tenant);
+    router_submit_narrowed(router->router, &request, env_now_us(router), on_reply, tenant);
 }
 
 static void act(struct sim *sim, struct sim_timer *timer) {
