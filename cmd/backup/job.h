@@ -34,8 +34,7 @@ struct job_options {
                "the S3 server, as https://HOST[:PORT]"),                                       \
         JOB_OPTION(type, "s3-region", CONFIG_TEXT, s3_region, "", "the region of the bucket"), \
         JOB_OPTION(type, "s3-credentials-file", CONFIG_PATH, s3_credentials_file, "",          \
-                   "read S3 credentials from this file instead of AWS_ACCESS_KEY_ID and "      \
-                   "AWS_SECRET_ACCESS_KEY"),                                                   \
+                   "read S3 credentials from this file instead of the environment or ~/.aws"), \
         JOB_OPTION(type, "s3-ca-file", CONFIG_PATH, s3_ca_file, "",                            \
                    "trust the certificate authority in this file for the S3 server")
 

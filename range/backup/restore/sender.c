@@ -209,7 +209,7 @@ static void submit_get(struct call *call) {
         keys[request.key_count++] = row.key;
     }
     request.keys = keys;
-    router_submit(state->config.router, &request, state->now_us, answered, call);
+    router_submit_narrowed(state->config.router, &request, state->now_us, answered, call);
     memory_free(keys);
 }
 
