@@ -80,6 +80,9 @@ static void turn_collectors(struct gateway *gateway, uint64_t host_us) {
 
 static uint64_t turn(struct sim_guest *guest, uint64_t host_us) {
     struct gateway *gateway = CONTAINER_OF(guest, struct gateway, guest);
+    /* A node's reaper may begin long after another node's collector. */
+    if (gateway->reap_us == 0)
+        gateway->reap_us = host_us + prng_below(&gateway->router->host.sim->prng, SIM_SECOND_US);
     if (host_us >= gateway->reap_us) turn_reapers(gateway, host_us);
     if (host_us >= gateway->collect_us) turn_collectors(gateway, host_us);
     uint64_t next_us = min_u64(gateway->reap_us, gateway->collect_us);
