@@ -9,6 +9,7 @@ const program = ts.createProgram([`${dist}index.d.ts`], {
   strict: true, module: ts.ModuleKind.Node16, lib: ["lib.es2022.d.ts"], types: [],
 });
 const checker = program.getTypeChecker();
+const HIDDEN = ts.ModifierFlags.NonPublicAccessibilityModifier;
 const facts = {};
 
 const text = (type) => checker.typeToString(type, undefined, ts.TypeFormatFlags.NoTruncation);
@@ -17,7 +18,7 @@ const alternatives = (type) => (type.isUnion() ? type.types : [type]);
 function isPublic(declaration) {
   return declaration?.getSourceFile().fileName.startsWith(dist)
     && !(declaration.name && ts.isPrivateIdentifier(declaration.name))
-    && !(ts.getCombinedModifierFlags(declaration) & ts.ModifierFlags.NonPublicAccessibilityModifier);
+    && !(ts.getCombinedModifierFlags(declaration) & HIDDEN);
 }
 
 const membersOf = (type) => type.getProperties().filter((one) => isPublic(one.declarations?.[0]));
