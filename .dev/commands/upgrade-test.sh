@@ -1,39 +1,52 @@
-# ./dev upgrade-test: roll a cluster from the last release to this tree and back, under load
+# ./dev upgrade-test: roll a cluster from each release to this tree and back, under load
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
-last_release=747247ff
 first_release=d9f6cc8c
+releases=(019a49df 747247ff "$first_release")
+# shellcheck disable=SC2034 # bench.sh measures its snapshot scan against this one
+last_release=747247ff
 
 command_help() {
     cat <<TEXT
-./dev upgrade-test [--only SCENARIO] [--seed N] [--release BINARY] [--first-release BINARY]
+./dev upgrade-test [--from COMMIT] [--only SCENARIO] [--seed N] [--release COMMIT=BINARY]...
 
-Builds the releases $last_release and $first_release from git, once, into $cache.
+Builds the releases ${releases[*]} from git, once, into $cache.
+The first two scenarios run from each of them but $first_release.
 
-rolling  Three members of placement, three nodes and a router go from $last_release to this tree and
+rolling  Three members of placement, three nodes and a router go from the release to this tree and
          back, in several orders. Reservations and transactions over several ranges run meanwhile,
          some through the released libflotilla; no client may see an error, and the data is verified.
-         Then the upgrade is finalized, and the old binary must be refused.
+         Then the upgrade is finalized. If that raises the cluster version, the old binary must be
+         refused; otherwise it must still work.
 contended
          Servers are killed and upgraded while two hot pairs of keys have transactions open, before
          and after finalizing. The released libflotilla reads them, and recovers what is left.
+continued
+         From 019a49df on: a cluster rolls forward and back with leases and holds open. Each binary
+         continues the other's backups and feeds, and restores the backups.
+backups  From 747247ff: backups, feeds and restores are refused until the upgrade is finalized.
 cold     A rolling upgrade from $first_release must be refused with a clear message, and leave the old binary usable.
 
 Ends with a line "N passed, N failed". Exit code 0 only if none failed.
 
+    --from COMMIT            only this release
     --seed N                 random seed for the last order of restarts
-    --release BINARY         use this build of $last_release: cmd/flotilla in a build directory that has
-                             rpc/library/libflotilla.so too
-    --first-release BINARY   use this build of $first_release
+    --release COMMIT=BINARY  use this build of a release: cmd/flotilla in a build directory that has
+                             its libflotilla.so too
 TEXT
+}
+
+library_folder() { # commit
+    if [[ $1 == 747247ff ]]; then echo rpc/library; else echo clients/c; fi
 }
 
 # For fill_cache: leaves the binary and the library of $commit where a build directory has them.
 compile_release() {
-    local targets=(cmd/flotilla) options=(-Djemalloc=false)
+    local targets=(cmd/flotilla) options=(-Djemalloc=false) folder
+    folder=$(library_folder "$commit")
     say "Building release $commit; its log is $log"
     if [[ $commit != "$first_release" ]]; then
-        targets+=(rpc/library/libflotilla.so.1.0.0)
+        targets+=("$folder/libflotilla.so.1.0.0")
         options+=(-Dstatic_grpc=true)
     fi
     {
@@ -42,7 +55,7 @@ compile_release() {
             ninja -C build/debug "${targets[@]}" &&
             (cd build/debug && cp --parents "${targets[@]}" "$entry") || return
         [[ $commit == "$first_release" ]] ||
-            cp -P build/debug/rpc/library/libflotilla.so{,.1} "$entry/rpc/library"
+            cp -P "build/debug/$folder"/libflotilla.so{,.1} "$entry/$folder"
     } >"$log" 2>&1
 }
 
@@ -56,30 +69,54 @@ released_binary() { # commit
     echo "$entry/cmd/flotilla"
 }
 
+need_release() { # commit
+    [[ " ${releases[*]} " == *" $1 "* ]] ||
+        die "upgrade-test: '$1' is not a release; choose one of ${releases[*]}"
+}
+
+# Adds the release to the caller's $options.
+add_release() { # commit, its binary or ""
+    local commit=$1 binary=$2 folder library include=build/upgrade-test/$1
+    [[ -n $binary ]] || binary=$(released_binary "$commit") || exit 1
+    if [[ $commit == "$first_release" ]]; then
+        options+=(--first-release "$binary")
+        return
+    fi
+    folder=$(library_folder "$commit")
+    library=${binary%/*/*}/$folder
+    [[ -e $library/libflotilla.so ]] || die "upgrade-test: $library has no libflotilla.so; build it"
+    mkdir -p "$include"
+    git show "$commit:$folder/flotilla.h" >"$include/flotilla.h" ||
+        die "this clone lacks release $commit: git fetch --unshallow"
+    options+=(--release "$commit" "$binary" "$library" "$include")
+}
+
 command_run() {
-    local release="" first="" library include=build/upgrade-test options=()
+    local commit chosen=("${releases[@]}") options=()
+    local -A binaries=()
     while [[ $# -gt 0 ]]; do
         [[ $# -ge 2 ]] || die "upgrade-test: '$1' needs a value; see ./dev upgrade-test --help"
         case $1 in
-        --release) release=$(realpath -e "$2") || die "upgrade-test: there is no $2" ;;
-        --first-release) first=$(realpath -e "$2") || die "upgrade-test: there is no $2" ;;
+        --from)
+            need_release "$2"
+            chosen=("$2")
+            ;;
+        --release)
+            [[ $2 == *=* ]] || die "upgrade-test: --release takes COMMIT=BINARY"
+            need_release "${2%%=*}"
+            binaries[${2%%=*}]=$(realpath -e "${2#*=}") || die "upgrade-test: there is no ${2#*=}"
+            ;;
         --only | --seed) options+=("$1" "$2") ;;
         *) die "upgrade-test: unexpected argument '$1'; see ./dev upgrade-test --help" ;;
         esac
         shift 2
     done
-    need "$packages_build git lld python3"
-    [[ -n $release ]] || release=$(released_binary "$last_release") || exit 1
-    [[ -n $first ]] || first=$(released_binary "$first_release") || exit 1
-    library=${release%/*/*}/rpc/library
-    [[ -e $library/libflotilla.so ]] || die "upgrade-test: $library has no libflotilla.so; build it"
+    need "$packages_build git lld python3 python3-grpcio python3-protobuf protobuf-compiler-grpc"
+    for commit in "${chosen[@]}"; do
+        add_release "$commit" "${binaries[$commit]:-}"
+    done
     configure_debug >&2 || die "configuring failed; see above"
     ninja -C build/debug cmd/flotilla >&2 || die "the build failed; see above"
-    mkdir -p "$include"
-    git show "$last_release:rpc/library/flotilla.h" >"$include/flotilla.h" ||
-        die "this clone lacks release $last_release: git fetch --unshallow"
     cluster_test_environment
-    exec tests/upgrade/upgrade_test.py \
-        --release "$release" --first-release "$first" --library "$library" --include "$include" \
-        "${options[@]}"
+    exec tests/upgrade/upgrade_test.py "${options[@]}"
 }

@@ -1,11 +1,12 @@
 #!/usr/bin/python3
-"""Rolls a cluster between the last release and this build under verified load, finalizes it, and
+"""Rolls a cluster between each release and this build under verified load, finalizes it, and
 tries the cold upgrade from the first release. `./dev upgrade-test` is the front end.
 
 The steps of a scenario build on each other, so a scenario ends at its first failure."""
 
 import argparse
 import contextlib
+import functools
 import os
 import random
 import signal
@@ -18,12 +19,20 @@ import traceback
 import cluster
 from certificates import hand_lead_to
 from cluster import Cluster, Process, run, wait_until
+from continued import Continued
 from metrics import metric
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-RELEASED_VERSION = 4  # the cluster version of the last release
+CLUSTER_VERSIONS = {"747247ff": 4, "019a49df": 5}
 PATIENCE_S = 120
 NEW = cluster.BIN
+
+
+@functools.cache
+def newest_version():
+    """The cluster version of this build, which may be that of a release too."""
+    with Cluster(nodes=1, ranges=1, secure=False) as c:
+        return c.admin("upgrade", "status")["newest_version"]
 
 
 def ended_with(process, *words):
@@ -115,6 +124,8 @@ class Rolling:
 
     def __init__(self, options):
         self.options, self.old = options, options.release
+        self.version = options.version
+        self.raises_version = newest_version() > self.version
         self.random = random.Random(options.seed)
         # A node that restarts misses more than its leaders keep, and needs their snapshots.
         self.c = Cluster(nodes=3, members=3, issuers=16, secure=False,
@@ -133,7 +144,7 @@ class Rolling:
             try:
                 self.load.wait_progress()
                 yield from self.roll_forward_and_back()
-                yield from self.finalize()
+                yield from self.finalize() if self.raises_version else self.finalize_nothing()
                 self.load.verify()
                 yield "no client saw an error, and nothing was lost or doubled"
             finally:
@@ -165,7 +176,7 @@ class Rolling:
     def roll(self, processes, program, crash=False):
         for process in processes:
             self.restart(process, program, crash)
-        assert self.upgrade_status()["cluster_version"] == RELEASED_VERSION
+        assert self.upgrade_status()["cluster_version"] == self.version
 
     def split_and_compare(self):
         """Every replica evaluates a split and a checksum, whichever binary it runs."""
@@ -183,20 +194,23 @@ class Rolling:
         c, old = self.c, self.old
         self.roll([*c.nodes, c.router], NEW)
         status = self.upgrade_status()
-        assert not status["finalized"] and not status["ready"], status
-        assert all(n["newest_version"] > RELEASED_VERSION for n in status["nodes"]), status
-        assert "placement member" in self.refusal()
+        assert status["finalized"] != self.raises_version and not status["ready"], status
+        self.wait_upgrade("the nodes are known to be new", lambda status: all(
+            node["newest_version"] == newest_version() for node in status["nodes"]))
+        if self.raises_version:
+            assert "placement member" in self.refusal()
         yield "nodes and router go first, and the old placement does not raise the version"
 
         self.roll(c.members[:1], NEW)
         hand_lead_to(c, c.members[0])
         self.roll(c.nodes[:1], NEW)
         hand_lead_to(c, c.members[1])
-        assert c.status()["range_version"] == RELEASED_VERSION
+        assert c.status()["range_version"] == self.version
         yield "an old member leads after a new one has registered a new node"
 
         self.roll(c.members[1:], NEW)
-        self.wait_upgrade("the upgrade can be finalized", lambda status: status["ready"])
+        state = "ready" if self.raises_version else "finalized"
+        self.wait_upgrade(f"the upgrade is {state}", lambda status: status[state])
         self.split_and_compare()
         yield "all are new, and nothing finalizes by itself"
 
@@ -227,7 +241,7 @@ class Rolling:
         self.restart(process, self.old)
         hand_lead_to(self.c, self.c.members[0])
         self.wait_upgrade("it is known to be old", lambda status: entry(status)["heard"] and
-                          entry(status)["newest_version"] == RELEASED_VERSION)
+                          entry(status)["newest_version"] == self.version)
         wait_until("it is named", lambda: f"{address} runs an old binary" in self.refusal())
         self.restart(process, NEW)
 
@@ -236,6 +250,13 @@ class Rolling:
         process.program = self.old
         ended_with(process, *words)
         self.restart(process, NEW)
+
+    def finalize_nothing(self):
+        c = self.c
+        assert c.admin("upgrade", "finalize", "--timeout-ms", 30000)["finalized"]
+        self.roll([c.nodes[0], c.members[1], c.router], self.old)
+        self.split_and_compare()
+        yield "without a new cluster version, finalize leaves the way back open"
 
     def finalize(self):
         c = self.c
@@ -247,13 +268,13 @@ class Rolling:
         finalize = ["admin", "upgrade", "finalize", "--placement", c.placement_address]
         wait_until("finalize succeeds", lambda: run(finalize)[0] == 0, PATIENCE_S, 0.2)
         status = c.admin("upgrade", "finalize", "--timeout-ms", 30000)
-        assert status["finalized"] and status["cluster_version"] > RELEASED_VERSION, status
+        assert status["finalized"] and status["cluster_version"] == newest_version(), status
         self.load.wait_progress()
         self.split_and_compare()
         yield "finalize raises the version, and may be repeated"
 
         self.expect_refused(c.nodes[0], "binary is too old", "finalized")
-        self.expect_refused(c.members[1], "start the newer binary")
+        self.expect_refused(c.members[1], "newer binary")
         newcomers = (c.make_node(4), "binary is too old"), (c.make_member(4), "too old")
         for newcomer, words in newcomers:
             newcomer.program = self.old
@@ -333,7 +354,8 @@ class Contended:
         c = self.c
         for process in c.router, *c.nodes, c.placement:
             self.crash(process, NEW)
-        assert self.reads_from_locks() == 0
+        if self.options.version < 5:
+            assert self.reads_from_locks() == 0
         self.crash(c.nodes[0], self.old)
         self.crash(c.nodes[0], NEW, client=self.old)
         yield "all go forward, and a node goes back, with transactions open"
@@ -465,7 +487,7 @@ def backups(options):
         with tarfile.open(f"{HERE}/../cluster/backup/samples/format-1.tar.xz") as sample:
             sample.extractall(c.directory)
         expect_refused()
-        yield "the last release refuses them"
+        yield "the release refuses them"
 
         for process in c.processes():
             assert process.stop(PATIENCE_S) == 0, process.tail()
@@ -483,24 +505,40 @@ def backups(options):
 
 
 SCENARIOS = {"rolling": lambda options: Rolling(options).run(),
-             "contended": lambda options: Contended(options).run(), "cold": cold,
-             "backups": backups}
+             "contended": lambda options: Contended(options).run(),
+             "continued": lambda options: Continued(options).run(),
+             "backups": backups, "cold": cold}
+
+
+def trials(arguments):
+    """(scenario, release, its options). Leases, backups and feeds came with cluster version 5."""
+    for commit, binary, library, include in arguments.release:
+        options = argparse.Namespace(release=binary, library=library, include=include,
+                                     version=CLUSTER_VERSIONS[commit], seed=arguments.seed)
+        for name in "rolling", "contended", "continued" if options.version >= 5 else "backups":
+            yield name, commit, options
+    if arguments.first_release:
+        yield "cold", "d9f6cc8c", arguments
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--release", required=True, help="the last release's binary")
-    parser.add_argument("--library", required=True, help="the directory of its libflotilla.so")
-    parser.add_argument("--include", required=True, help="the directory of its flotilla.h")
-    parser.add_argument("--first-release", required=True, help="the first release's binary")
+    parser.add_argument("--release", nargs=4, action="append", default=[],
+                        metavar=("COMMIT", "BINARY", "LIBRARY", "INCLUDE"),
+                        help="a release, with the directories of its libflotilla.so and flotilla.h")
+    parser.add_argument("--first-release", help="the first release's binary")
     parser.add_argument("--seed", type=int, default=1, help="of the shuffled order")
     parser.add_argument("--only", choices=SCENARIOS)
-    options = parser.parse_args()
+    arguments = parser.parse_args()
+    chosen = [trial for trial in trials(arguments) if arguments.only in (None, trial[0])]
+    if not chosen:
+        parser.error("the release has no such scenario; see ./dev upgrade-test --help")
     passed = failed = 0
-    for name in [options.only] if options.only else SCENARIOS:
+    for scenario, commit, options in chosen:
+        name = f"{scenario} from {commit}"
         began = time.monotonic()
         try:
-            for step in SCENARIOS[name](options):
+            for step in SCENARIOS[scenario](options):
                 passed += 1
                 print(f"ok   {name}: {step} ({time.monotonic() - began:.0f} s)", flush=True)
         except (AssertionError, OSError, subprocess.SubprocessError):
