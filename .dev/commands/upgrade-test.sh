@@ -42,7 +42,7 @@ library_folder() { # commit
 
 # For fill_cache: leaves the binary and the library of $commit where a build directory has them.
 compile_release() {
-    local targets=(cmd/flotilla) options=(-Djemalloc=false) folder
+    local targets=(cmd/flotilla) options=(-Djemalloc=false "-Dpkg_config_path=$mended") folder
     folder=$(library_folder "$commit")
     say "Building release $commit; its log is $log"
     if [[ $commit != "$first_release" ]]; then
@@ -60,11 +60,15 @@ compile_release() {
 }
 
 released_binary() { # commit
-    local commit=$1 entry
+    local commit=$1 entry mended=""
     git cat-file -e "$commit^{commit}" 2>/dev/null ||
         die "this clone lacks release $commit: git fetch --unshallow, or name a build of it (--help)"
+    # Later releases refuse to build with a RocksDB that hides failed reads.
+    if [[ $commit != "$first_release" && $commit != 747247ff ]]; then
+        mended=$(mended_rocksdb_path) || return
+    fi
     # The binary is linked against the system's shared libraries.
-    entry=$(cache_entry "release-$commit" "$(pkg-config --modversion rocksdb grpc)")
+    entry=$(cache_entry "release-$commit" "$(pkg-config --modversion rocksdb grpc)$mended")
     fill_cache "$entry" compile_release || return
     echo "$entry/cmd/flotilla"
 }
