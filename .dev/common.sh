@@ -15,7 +15,7 @@ packages_build="gcc g++ dpkg-dev patch libc6-dev meson ninja-build pkg-config li
 packages_clang="clang libclang-rt-$llvm_version-dev"
 packages_test="git $packages_clang lld llvm-$llvm_version valgrind python3 python3-grpcio python3-protobuf
     protobuf-compiler-grpc iproute2 spin zsh fish mandoc man-db chromium chromium-driver kcat curl
-    etcd-client"
+    etcd-client gnuplot-nox ccache"
 packages_model="spin gcc libc6-dev python3"
 packages_libraries="cmake liblz4-dev libprotobuf-dev libprotoc-dev"
 packages_compare="etcd-server etcd-client gnuplot-nox python3"
@@ -29,7 +29,8 @@ packages_split="python3 python3-grpcio python3-protobuf protobuf-compiler-grpc"
 packages_slow="strace python3"
 packages_package="build-essential debhelper fakeroot git lintian"
 packages_package_test="debootstrap iproute2 systemd-container"
-packages_lint_new="git clang-tidy shellcheck python3-flake8 python3-mypy"
+packages_lint_new="git clang-tidy shellcheck python3-flake8 python3-mypy $packages_etcd_go
+    golang-google-grpc-dev protoc-gen-go-1-3"
 packages_lint="$packages_lint_new clang lld clang-format cppcheck binutils systemd"
 
 # ---- talking -----------------------------------------------------------------------------------
@@ -172,10 +173,18 @@ configure() { # name, compiler, meson options...
     echo "$wanted" >"build/$name/.options"
 }
 
+# Puts ccache before the compilers, once. All clones share its results, because meson's paths are
+# relative and the directory is left out of the hash. Debug information may thus name another clone.
+use_compiler_cache() {
+    [[ :$PATH: == *:/usr/lib/ccache:* ]] || PATH=/usr/lib/ccache:$PATH
+    export CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
+}
+
 # Without jemalloc: valgrind must see every allocation. Cluster tests start the program thousands of
 # times, which takes half as long with a static gRPC.
 configure_debug() {
-    need lld
+    need lld ccache
+    use_compiler_cache
     configure debug gcc -Djemalloc=false -Dstatic_grpc=true -Dc_link_args=-fuse-ld=lld
 }
 

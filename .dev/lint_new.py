@@ -4,11 +4,11 @@
     lint_new.py BUILD     BUILD is an up-to-date build directory, for clang-tidy
 
 A file of that release is left alone, also when it has moved. Python, TypeScript and JavaScript
-outside of the tests must pass a type checker too, for which clients/node must be built. Prints the
+outside of the tests must pass a type checker too, for which clients/node must be built. The
+layering, the links and the patches of tests/mutations are checked in all files. Prints the
 findings, and ends with exit code 1 if there is one."""
 
 import concurrent.futures
-import json
 import os
 import pathlib
 import re
@@ -19,10 +19,11 @@ ROOT = pathlib.Path(__file__).resolve().parents[1]
 RELEASE = "747247ff"
 FLAKE8 = ["/usr/bin/python3", "-m", "flake8", "--max-line-length=100"]
 MYPY = ["/usr/bin/python3", "-m", "mypy", "--strict", "--allow-untyped-calls",
-        "--follow-imports=silent", "--ignore-missing-imports", "--cache-dir=build/mypy"]
+        "--follow-imports=silent", "--cache-dir=build/mypy"]
 SHELLCHECK = ["shellcheck", "-x", "--format=gcc"]
 ESLINT = ["clients/node/node_modules/.bin/eslint", "--config=clients/node/eslint.config.mjs"]
 TSC = ["clients/node/node_modules/.bin/tsc", "--noEmit"]
+WHOLE_TREE = [["tests/layering.sh"], [".dev/links.py"], ["tests/mutations/mutate.py", "--verify"]]
 PYTHON_CLIENT = "clients/python/"
 GENERATED = PYTHON_CLIENT + "flotilla/v1/"
 
@@ -55,23 +56,20 @@ def is_test(name: str) -> bool:
     return name.startswith("tests/")
 
 
-def tidy_commands(build: pathlib.Path, sources: list[str], headers: list[str]) -> list[list[str]]:
-    """One file a run, as in tidy.py. Headers are judged where a source includes them."""
-    entries = json.loads((build / "compile_commands.json").read_text())
-    compiled = {(build / entry["file"]).resolve() for entry in entries}
-    only_new = "--header-filter=/(" + "|".join(map(re.escape, headers)) + ")$"
-    return [["clang-tidy", "--quiet", only_new, name,
-             *(["-p", str(build)] if ROOT / name in compiled
-               else ["--", "-D_GNU_SOURCE", "-I.", "-Iclients/c"])]
-            for name in sources]
+def by_folder(names: list[str]) -> list[list[str]]:
+    folders: dict[str, list[str]] = {}
+    for name in names:
+        folders.setdefault(os.path.dirname(name), []).append(name)
+    return list(folders.values())
 
 
 def python_commands(names: list[str]) -> list[list[str]]:
     """The client is a package, and is checked as one."""
     scripts = [name for name in names if not is_test(name) and not name.startswith(PYTHON_CLIENT)]
     return [[*FLAKE8, *(name for name in names if not name.startswith(GENERATED))],
-            [*MYPY, f"--config-file={PYTHON_CLIENT}pyproject.toml", f"{PYTHON_CLIENT}flotilla"],
-            *([*MYPY, name] for name in scripts)]
+            [*MYPY, "--ignore-missing-imports", f"--config-file={PYTHON_CLIENT}pyproject.toml",
+             f"{PYTHON_CLIENT}flotilla"],
+            *([*MYPY, "--config-file=.dev/mypy.ini", *folder] for folder in by_folder(scripts))]
 
 
 def pages_have_sound_types(names: list[str]) -> bool:
@@ -98,8 +96,9 @@ def main() -> int:
     for name in new_files(ROOT, RELEASE):
         files.setdefault(language_of(ROOT / name), []).append(name)
     scripts = [name for suffix in (".js", ".mjs", ".ts", ".mts") for name in files.get(suffix, [])]
-    commands = tidy_commands(pathlib.Path(sys.argv[1]).resolve(), files.get(".c", []),
-                             files.get(".h", []))
+    commands = [[".dev/tidy.py", os.path.abspath(sys.argv[1]), "--only", *files.get(".c", []),
+                 *files.get(".h", [])], *WHOLE_TREE]
+    commands += [[".dev/vet_go.sh", *package] for package in by_folder(files.get(".go", []))]
     commands += [[*SHELLCHECK, name] for name in files.get(".sh", [])]
     commands += [[*ESLINT, *scripts], [*TSC, "--project", "clients/node/tsconfig.scripts.json"]]
     commands += python_commands(files.get(".py", []))
@@ -107,7 +106,7 @@ def main() -> int:
         verdicts = list(pool.map(is_clean, commands))
     if pages := [name for name in files.get(".js", []) if not is_test(name)]:
         verdicts.append(pages_have_sound_types(pages))
-    print(f"{verdicts.count(True)} of {len(verdicts)} checks of new files are clean")
+    print(f"{verdicts.count(True)} of {len(verdicts)} checks are clean")
     return 0 if all(verdicts) else 1
 
 

@@ -13,7 +13,7 @@ import health_pb2 as health
 import health_pb2_grpc
 import reflection_pb2 as reflection
 import reflection_pb2_grpc
-from google.protobuf import descriptor_pb2  # type: ignore[import]
+from google.protobuf import descriptor_pb2
 
 from transfer import connect
 

@@ -9,10 +9,11 @@ import os
 import re
 import sys
 import time
+from collections.abc import Callable
 
+import flotilla.v1.kv_pb2 as kv
+import flotilla.v1.kv_pb2_grpc as kv_pb2_grpc
 import grpc
-from flotilla.v1 import kv_pb2 as kv
-from flotilla.v1 import kv_pb2_grpc
 
 from transfer import connect
 
@@ -24,14 +25,15 @@ NOT_WORTH_A_RETRY = (grpc.StatusCode.INVALID_ARGUMENT, grpc.StatusCode.UNIMPLEME
 
 def write(store: kv_pb2_grpc.KeyValueStub, request: kv.WriteRequest) -> kv.WriteResponse:
     """Retries until the write is done or refused. The unchanged request id makes that safe."""
+    send: Callable[..., kv.WriteResponse] = store.Write
     for _ in range(ATTEMPTS - 1):
         try:
-            return store.Write(request, timeout=5)
+            return send(request, timeout=5)
         except grpc.RpcError as error:
             if error.code() in NOT_WORTH_A_RETRY:
                 raise
             time.sleep(0.5)
-    return store.Write(request, timeout=5)
+    return send(request, timeout=5)
 
 
 def reservation(issuer: bytes, name: bytes, amount: int) -> kv.WriteRequest:

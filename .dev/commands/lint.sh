@@ -55,7 +55,7 @@ run_lint() {
     if [[ $* == --new ]]; then
         { configure_debug && ninja -C build/debug; } >&2 || die "the build failed; see above"
         build_node_client
-        tests/layering.sh && .dev/lint_new.py build/debug
+        .dev/lint_new.py build/debug
         return
     fi
     [[ $# -eq 0 ]] || die "lint: unknown option '$1'; see ./dev lint --help"
@@ -93,14 +93,15 @@ command_help() {
     cat <<'TEXT'
 ./dev lint [--new]
 
-With --new it does what continuous integration does: it checks the layering of all files, and runs
-clang-tidy, flake8, eslint, shellcheck, mypy and tsc on the files newer than release 747247ff.
+With --new it does what continuous integration does. It checks the layering, the links and the
+patches of tests/mutations. It runs clang-tidy, flake8, eslint, shellcheck, go vet, mypy and tsc on
+the files newer than release 747247ff.
 
 Without --new it runs clang-tidy, cppcheck and shellcheck, checks the folders' layering, and checks
 that every patch of tests/mutations still applies. Markdown must keep to 100 columns. Its links, and
 the paths that code and documents cite, must exist. Builds the release binary and checks its
 hardening, and that of the systemd units. Fails on any finding. clang-tidy reads only files that
-have changed since it found them clean; remove build/tidy to read all.
+have changed since it found them clean; remove ~/.cache/flotilla/tidy to read all.
 TEXT
 }
 

@@ -36,10 +36,12 @@ class Zones:
     seconds: int
 
     def load(self, workload: str, zone: int, clients: int, seconds: int, *more: object) -> Process:
-        return Process("load", self.c.directory, [
+        load = Process("load", self.c.directory, [
             "bench", workload, "--router", f"127.0.0.1:{self.c.nodes[zone].port}", "--unary",
             "--clients", clients, "--connections", min(clients, 3), "--in-flight", 1,
-            "--random-values", "--duration-s", seconds, *more]).launch()
+            "--random-values", "--duration-s", seconds, *more])
+        load.launch()
+        return load
 
     def put_ms(self, clients: int) -> float:
         return float(self.c.finish_bench(self.load("put", 0, clients, self.seconds))["p50_ms"])
