@@ -38,7 +38,9 @@ class Version(unittest.TestCase):
         versions = [self.after("git tag other"), self.after("git tag v1.2.0"),
                     self.after("git commit -qm second --allow-empty"), self.after("echo >>meson.build")]
         self.assertRegex(" ".join(versions), r"^1\.2\.0~1\.g\w{12} 1\.2\.0 (1\.2\.0\+1\.g\w{12}) \1\.dirty$")
-        for older, newer in zip(versions, versions[1:]) if shutil.which("dpkg") else ():
+        if not shutil.which("dpkg"):
+            self.skipTest("dpkg is not installed")
+        for older, newer in zip(versions, versions[1:]):
             self.shell(f"dpkg --compare-versions {older} lt {newer}")
 
     def test_an_archive_has_that_of_its_commit(self):

@@ -16,6 +16,8 @@ import cluster
 from cluster import Cluster, run, wait_until
 
 BUILD = pathlib.Path(cluster.BIN).resolve().parents[1]
+SANITIZED = BUILD.name == "asan"
+CC = ["clang", "-fsanitize=address,undefined"] if SANITIZED else ["cc"]
 WAYS = ("router", "placement")
 installed = {}  # of setUpModule: "libdir", "reserve"
 
@@ -38,7 +40,7 @@ def setUpModule():
     flags = must("pkg-config", "--cflags", "--libs", "flotilla", PKG_CONFIG_LIBDIR=found,
                  PKG_CONFIG_SYSROOT_DIR=root)
     installed.update(libdir=found.parent, reserve=root / "reserve")
-    must("cc", f"{cluster.ROOT}/examples/reserve.c", *shlex.split(flags), "-o", installed["reserve"])
+    must(*CC, f"{cluster.ROOT}/examples/reserve.c", *shlex.split(flags), "-o", installed["reserve"])
 
 
 def small_cluster(secure=False):
@@ -81,17 +83,23 @@ class Library(unittest.TestCase):
                         "issuer", "id", amount, LD_LIBRARY_PATH=installed["libdir"])
             self.assertEqual((done.returncode, "whole number" in done.stderr), (2, True), amount)
 
-    def check_calls(self, c, way):
-        must(BUILD / "tests/clients/c/calls", "--jobs", 1, **{f"LIBRARY_{way.upper()}": address(c, way)})
+    def check_calls(self, c, way, cases="*"):
+        """Their list goes to the log, where the runner counts them."""
+        done = call(BUILD / "tests/clients/c/calls", "--jobs", 1, "--verbose", "--filter", cases,
+                    **{f"LIBRARY_{way.upper()}": address(c, way)})
+        print(done.stdout, done.stderr, flush=True)
+        self.assertEqual(done.returncode, 0)
+        self.assertIn("[PASS]", done.stderr)
 
     def test_pkg_config_finds_it_in_the_build_directory_too(self):
         flags = must("pkg-config", "--cflags", "--libs", "flotilla", PKG_CONFIG_LIBDIR=BUILD / "meson-uninstalled")
-        must("cc", f"{cluster.ROOT}/examples/reserve.c", *shlex.split(flags), "-o", "/dev/null")
+        must(*CC, f"{cluster.ROOT}/examples/reserve.c", *shlex.split(flags), "-o", "/dev/null")
 
     def test_by_way_of_a_router(self):
         with small_cluster() as c:
             self.check_reservations(c)
-            self.check_calls(c, "router")
+            # The next test has these two, which need a router in the library, and TLS.
+            self.check_calls(c, "router", "!(calls/a_connection_that_falls_idle_*|calls/plaintext_to_*)")
 
     def test_with_tls_and_without_any_router(self):
         with small_cluster(secure=True) as c:
@@ -120,6 +128,7 @@ class Library(unittest.TestCase):
             wait_until("ada reserves by herself", lambda: as_ada("placement", "2")[0] == 0)
             self.assertRegex(as_ada("placement", "2")[1], "became 2\n")
 
+    @unittest.skipIf(SANITIZED, "Python cannot load a sanitized library")
     def test_a_connection_outlives_its_router(self):
         """In this process, with SIGPIPE as a C program has it."""
         class Bytes(ctypes.Structure):

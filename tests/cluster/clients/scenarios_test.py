@@ -2,6 +2,7 @@
 """One table of scenarios for the C, Python and Node clients; see tests/clients/README.md."""
 
 # Takes about 90 s.
+# Only in CI: it takes over a minute.
 
 import concurrent.futures
 import contextlib

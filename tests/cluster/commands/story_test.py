@@ -2,6 +2,7 @@
 """The story of `./dev demo --story` plays to its end, and its last line has the three zeros."""
 
 # Takes about 125 s.
+# Only in CI: it keeps a processor busy for long.
 # Loads the machine: eleven servers, which lose their leaders if they wait for a processor.
 
 import contextlib

@@ -2,6 +2,7 @@
 """After a disaster: placement from a backup, ranges without their majority, a replica that differs."""
 
 # Takes about 80 s.
+# Only in CI: it takes over a minute.
 
 import json
 import os

@@ -3,6 +3,7 @@
 over and stops: no error, and nothing lost of what it allocated."""
 
 # Takes about 55 s.
+# Only in CI: it keeps a processor busy for long.
 # Loads the machine: valgrind takes a processor.
 
 import shutil

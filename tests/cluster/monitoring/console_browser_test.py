@@ -5,6 +5,7 @@ With --screenshots DIRECTORY the load runs for longer, and a picture of each vie
 those of docs/console.md."""
 
 # Takes about 105 s.
+# Only in CI: it keeps a processor busy for long.
 # Loads the machine: a browser takes a processor.
 
 import argparse

@@ -5,6 +5,7 @@ serve on without an error, and a new certificate brings it back without a restar
 Its own metrics tell what still reaches it."""
 
 # Takes about 70 s.
+# Only in CI: it takes over a minute.
 
 import contextlib
 import http.client

@@ -2,6 +2,7 @@
 """TLS on real processes: who may start how, the way from plaintext, and rotation under load."""
 
 # Takes about 70 s.
+# Only in CI: it takes over a minute.
 
 import os
 import pathlib

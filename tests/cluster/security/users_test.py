@@ -2,6 +2,7 @@
 """Users, roles and logins on a cluster with TLS."""
 
 # Takes about 90 s.
+# Only in CI: it takes over a minute.
 
 import itertools
 import json

@@ -1,0 +1,60 @@
+# Runs and times the stages of ./dev test, and leaves their records for .dev/summary.py.
+# shellcheck shell=bash disable=SC2154 # ./dev and its command set the shared variables
+
+stages=build/logs/stages
+
+logged() { # command...
+    ("$@") >"$record.log" 2>&1 </dev/null
+}
+
+# A failure is recorded, not returned. The command's output goes to the stage's log. It can show
+# progress on descriptor 3, and leaves its results in files whose names begin with $record.
+stage() { # name, command...
+    local record=$stages/$1 TIMEFORMAT='%1R %1U %1S' times code=0 verb=ended
+    : >"$record.stage"
+    say "$1 begins"
+    { times=$({ time logged "${@:2}"; } 2>&1) || code=$?; } 3>&2
+    echo "$code ${times##*$'\n'}" >"$record.stage"
+    [[ $code -eq 0 ]] || verb=FAILED
+    say "$1 $verb after ${times%% *} s"
+}
+
+has_passed() { # name of a stage
+    grep -qs '^0 ' "$stages/$1.stage"
+}
+
+# Passes ninja's output on, and shows every tenth part of a long build as progress.
+show_progress() { # build name
+    local line part last=0
+    while IFS= read -r line; do
+        echo "$line"
+        [[ $line =~ ^\[([0-9]+)/([0-9]{3,})\] ]] || continue
+        part=$((10 * BASH_REMATCH[1] / BASH_REMATCH[2]))
+        [[ $part -eq $last ]] || echo "    build/$1: $((10 * part))%" >&3
+        last=$part
+    done
+}
+
+# Runs two functions at once, or with --serial one after the other.
+together() { # function, function
+    if [[ $serial == true ]]; then
+        "$1"
+        "$2"
+        return
+    fi
+    "$2" &
+    local other=$!
+    "$1"
+    wait "$other"
+}
+
+# Gives a function a process group of its own, so that an interrupt ends all that it has started.
+interruptibly() { # function
+    set -m
+    "$1" </dev/null &
+    set +m
+    # shellcheck disable=SC2064 # the job that has just begun
+    trap "kill -- -$! 2>/dev/null" EXIT
+    wait "$!"
+    trap - EXIT
+}
