@@ -60,10 +60,7 @@ static void add_json(cJSON *feeds, const struct listed_feed *feed) {
     json_add_escaped(object, "name", feed->name);
     json_add_text(object, "state", feed->state);
     json_add_bytes(object, "prefix", feed->definition.prefix, false);
-    const struct feed_sink_name sink = feed_split_sink_name(feed->definition.sink);
-    json_add_bytes(object, "sink", sink.place, false);
-    if (sink.kafka_cluster_id.len > 0)
-        json_add_bytes(object, "kafka_cluster_id", sink.kafka_cluster_id, false);
+    json_add_bytes(object, "sink", feed->definition.sink, false);
     json_add_bool(object, "ordered", feed->definition.ordered);
     json_add_bool(object, "previous", feed->definition.previous);
     json_add_bool(object, "scan", feed->definition.scan);

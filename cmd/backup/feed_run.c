@@ -76,8 +76,7 @@ struct run {
     struct job *job;
     const struct feed_options *options;
     struct backup_url url;
-    struct buf prefix, sink_name;
-    struct slice kafka_cluster_id; /* the sink owns it */
+    struct buf prefix, sink_name, sink_id;
     struct backup_feed_config config;
     struct backup_feed *feed;
     bool announced;
@@ -172,7 +171,8 @@ static int open_sink(struct run *run) {
                                                    .warn = warn_of_kafka};
         const enum status status = backup_kafka_open(&config, &job->error, &writer);
         if (status != STATUS_OK) return common_exit_code(status);
-        run->kafka_cluster_id = backup_kafka_cluster_id(writer);
+        buf_printf(&run->sink_id, "Kafka cluster ");
+        buf_append(&run->sink_id, backup_kafka_cluster_id(writer));
     } else if (backup_output_open(style, &job->error, &writer) != STATUS_OK) {
         return CMD_USAGE;
     }
@@ -180,28 +180,12 @@ static int open_sink(struct run *run) {
     return CMD_OK;
 }
 
-struct feed_sink_name feed_split_sink_name(struct slice name) {
-    const uint8_t *separator = slice_has_prefix(name, SLICE_LITERAL(FEED_KAFKA_PREFIX))
-                                   ? memchr(name.data, FEED_KAFKA_SEPARATOR, name.len)
-                                   : NULL;
-    if (!separator) return (struct feed_sink_name){.place = name};
-    const size_t len = (size_t)(separator - name.data);
-    return (struct feed_sink_name){slice_make(name.data, len),
-                                   slice_make(separator + 1, name.len - len - 1)};
-}
-
 /* The same for each spelling of a sink. Brokers come and go, so their addresses do not count. */
-static struct slice name_sink(struct run *run) {
-    const struct backup_url *url = &run->url;
-    struct buf *name = &run->sink_name;
+static struct slice name_sink(const struct backup_url *url, struct buf *name) {
     if (url->kind == BACKUP_URL_S3)
         buf_printf(name, "s3://%.*s/", (int)url->host.len, url->host.data);
-    if (url->kind == BACKUP_URL_KAFKA) buf_printf(name, FEED_KAFKA_PREFIX);
+    if (url->kind == BACKUP_URL_KAFKA) buf_printf(name, "kafka:");
     buf_append(name, url->path);
-    if (run->kafka_cluster_id.len > 0) {
-        buf_append_byte(name, FEED_KAFKA_SEPARATOR);
-        buf_append(name, run->kafka_cluster_id);
-    }
     char *resolved = url->kind == BACKUP_URL_DIRECTORY ? realpath(buf_text(name), NULL) : NULL;
     if (resolved) buf_assign(name, slice_from_text(resolved));
     free(resolved);
@@ -249,8 +233,8 @@ static int conclude(const struct run *run) {
 static int deliver(struct run *run) {
     run->config.router = run->job->router;
     run->config.control = run->job->control;
-    run->config.definition.sink = name_sink(run);
-    run->config.former_sink = feed_split_sink_name(run->config.definition.sink).place;
+    run->config.definition.sink = name_sink(&run->url, &run->sink_name);
+    run->config.sink_id = slice_from_buf(&run->sink_id);
     run->feed = backup_feed_new(&run->config);
     job_run(run->job, tick, run);
     const int exit_code = conclude(run);
@@ -269,6 +253,7 @@ static int run_feed(struct job *job, void *values) {
     if (exit_code == CMD_OK) exit_code = deliver(&run);
     buf_done(&run.prefix);
     buf_done(&run.sink_name);
+    buf_done(&run.sink_id);
     return exit_code;
 }
 

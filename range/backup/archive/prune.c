@@ -3,7 +3,7 @@
  * 1. Choose the oldest manifest that a promised moment needs.
  * 2. Check that the manifests from there on are intact and that their pieces exist. Read those up
  *    to that moment: if they are intact, no later moment can need the older part to get around
- * damage.
+ *    damage.
  * 3. Retire the older manifests in a new one.
  * 4. Remove their pieces, and then them.
  * 5. Remove the pieces that earlier writers never listed. Those writers can append no more. */

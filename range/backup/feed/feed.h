@@ -26,8 +26,7 @@ struct backup_feed_config {
     struct backup_sink *sink;
     const char *name;
     struct backup_feed_definition definition;
-    /* The vaguer name that earlier releases stored for this sink; empty: the same. */
-    struct slice former_sink;
+    struct slice sink_id; /* tells sinks of the same name apart; may be empty */
     uint64_t owner;       /* random, not 0 */
     uint64_t after_ts;    /* where a new feed begins; 0: now. An existing one ignores it. */
     uint64_t lifetime_ms; /* of the hold; 0: the default */

@@ -3,6 +3,7 @@ backup_sources += files(
   'feed.c',
   'files.c',
   'lines.c',
+  'owner.c',
   'position.c',
   'source.c',
 )

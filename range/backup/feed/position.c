@@ -1,6 +1,7 @@
 #include "range/backup/feed/position.h"
 
 #include "base/table.h"
+#include "range/backup/feed/owner.h"
 
 void backup_position_init(struct backup_position *position,
                           const struct backup_feed_config *config) {
@@ -33,14 +34,14 @@ static enum status check_definition(const struct backup_feed_config *config,
                    stored.scan ? " --scan" : "");
         return STATUS_INVALID;
     }
-    const bool same_sink =
-        slice_equal(stored.sink, ours->sink) ||
-        (config->former_sink.len > 0 && slice_equal(stored.sink, config->former_sink));
-    if (same_sink || hold->progress_ts == 0 || config->new_sink) return STATUS_OK;
+    const bool same_name = slice_equal(stored.sink, ours->sink);
+    if (same_name && !backup_feed_owner_has_other_sink(hold->owner, config->sink_id))
+        return STATUS_OK;
+    if (hold->progress_ts == 0 || config->new_sink) return STATUS_OK;
     buf_printf(text, "feed %s delivers to ", config->name);
     table_quote(stored.sink, text);
-    buf_printf(text, ", which would miss what goes to ");
-    table_quote(ours->sink, text);
+    buf_printf(text, "%s, which would miss what goes to ", same_name ? " in another cluster" : "");
+    table_quote(same_name ? config->sink_id : ours->sink, text);
     buf_printf(text, "; add --new-sink to move the feed, or choose another name");
     return STATUS_INVALID;
 }
@@ -54,9 +55,11 @@ static void explain_dropped(struct backup_position *position) {
 
 static enum status take_list(struct backup_position *position, const struct control_reply *reply) {
     position->op = CONTROL_ACQUIRE;
+    position->owner = backup_feed_owner_next(position->config, 0);
     for (uint32_t i = 0; i < reply->hold_count; i++) {
         if (!slice_equal(reply->holds[i].name, slice_from_buf(&position->name))) continue;
         position->existed = true;
+        position->owner = backup_feed_owner_next(position->config, reply->holds[i].owner);
         if (history_hold_is_dropped_feed(&reply->holds[i])) {
             explain_dropped(position);
             return STATUS_COMPACTED;
@@ -134,7 +137,7 @@ static struct control_request next_request(const struct backup_position *positio
     if (position->op == CONTROL_LIST) return (struct control_request){.op = CONTROL_LIST};
     struct history_hold hold = {.name = slice_from_buf(&position->name),
                                 .kind = HISTORY_HOLD_FEED,
-                                .owner = position->config->owner,
+                                .owner = position->owner,
                                 .lifetime_ms = position->config->lifetime_ms,
                                 .generation = position->generation,
                                 .ts = position->delivered_ts,

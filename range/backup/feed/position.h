@@ -12,6 +12,7 @@ struct backup_position {
     bool calling;
     uint64_t now_us, due_us;
     bool existed;
+    uint64_t owner; /* chosen after the list */
 
     /* Once it is held. */
     uint64_t generation, feed_id;

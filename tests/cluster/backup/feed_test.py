@@ -299,12 +299,10 @@ class Feeds(unittest.TestCase):
 
     def test_another_kafka_cluster_is_another_sink(self):
         broker, arguments = self.strict_kafka()
-        broker.cluster_id = ""  # stored as by a release that did not ask for it
-        self.once(*arguments)
         broker.cluster_id = "first"
         self.once(*arguments)
-        listed = self.listed()
-        self.assertEqual((listed["sink"], listed["kafka_cluster_id"]), ("kafka:changes", "first"))
+        self.assertEqual(self.listed()["sink"], "kafka:changes")  # as 019a49df expects it
+        self.assertNotIn("changes@", self.once("-", "--scan", code=2))
         feed = self.launch(*arguments)
         broker.cluster_id = "second"
         self.write(a="1")

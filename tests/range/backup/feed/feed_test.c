@@ -37,6 +37,7 @@ static void apply(const struct control_request *request) {
     const bool creates = request->op == CONTROL_ACQUIRE && hold->generation++ == 0;
     if ((creates || request->op == CONTROL_MOVE) && request->hold.note.len > 0)
         buf_assign(&world.note, request->hold.note);
+    if (request->op == CONTROL_ACQUIRE) hold->owner = request->hold.owner;
     if (request->hold.ts > hold->ts) hold->ts = request->hold.ts;
     if (request->hold.progress_ts > 0) hold->progress_ts = request->hold.progress_ts;
     hold->note = slice_from_buf(&world.note);
@@ -267,13 +268,34 @@ Test(feed, another_definition_is_refused_before_the_hold_is_taken) {
     cr_assert_eq(world.hold.generation, 1);
 }
 
-Test(feed, a_sinks_former_name_counts_until_the_next_mark) {
+/* Release 019a49df continues a feed only if its note has not changed. */
+Test(feed, a_sinks_id_is_adopted_and_leaves_the_note_as_it_was) {
     start_following();
-    world.config.former_sink = S("here");
-    world.config.definition.sink = S("here@1");
-    start_following();
-    pass(MARK_US);
-    world.config.definition.sink = S("here@2");
+    struct buf note = buf_from_slice(world.hold.note);
+    world.config.sink_id = S("first");
+    for (int i = 0; i < 2; i++) {
+        const uint64_t previous = world.hold.owner;
+        start_following();
+        pass(MARK_US);
+        cr_assert_neq(world.hold.owner, previous);
+    }
+    cr_assert(slice_equal(world.hold.note, slice_from_buf(&note)));
+    buf_done(&note);
+    world.config.sink_id = S("second");
     start();
-    expect_end(STATUS_INVALID, "here@1");
+    expect_end(STATUS_INVALID, "in another cluster");
+}
+
+Test(feed, a_sinks_id_outlasts_a_move_that_delivered_nothing) {
+    struct backup_feed_config config = world.config;
+    world.config.sink_id = S("first");
+    start_following();
+    world.config = config;
+    world.config.definition.sink = S("there");
+    world.config.new_sink = true;
+    start();
+    config.sink_id = S("second");
+    world.config = config;
+    start();
+    expect_end(STATUS_INVALID, "in another cluster");
 }
