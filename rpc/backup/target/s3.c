@@ -261,7 +261,7 @@ static enum status configure(struct s3 *s3, const struct backup_target_config *c
     const struct backup_s3_server server = choose_server(config, &profile);
     if (status == STATUS_OK) status = backup_s3_http_new(&server, error, &s3->http);
     if (status == STATUS_OK)
-        status = backup_s3_provider_new_take(&profile, path, server.ca_file, error, &s3->provider);
+        status = backup_s3_provider_new_take(&profile, path, &server, error, &s3->provider);
     backup_s3_profile_done(&profile);
     return status;
 }

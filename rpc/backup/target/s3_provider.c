@@ -40,12 +40,12 @@ static enum status keys_of(struct backup_s3_profile *profile, struct buf *error,
     return status;
 }
 
-static enum status choose_source(struct backup_s3_provider *provider, const char *ca_file,
-                                 struct buf *error) {
+static enum status choose_source(struct backup_s3_provider *provider,
+                                 const struct backup_s3_server *s3, struct buf *error) {
     struct backup_s3_profile *profile = &provider->profile;
     if (backup_s3_profile_get(profile, BACKUP_S3_IDENTITY_FILE)) {
         provider->source = WEB_IDENTITY;
-        return backup_s3_web_identity_open(profile, ca_file, error, &provider->sts);
+        return backup_s3_web_identity_open(profile, s3, error, &provider->sts);
     }
     if (backup_s3_profile_get(profile, BACKUP_S3_ROLE)) {
         buf_printf(error,
@@ -67,14 +67,14 @@ static enum status choose_source(struct backup_s3_provider *provider, const char
 }
 
 enum status backup_s3_provider_new_take(struct backup_s3_profile *profile, const char *path,
-                                        const char *ca_file, struct buf *error,
+                                        const struct backup_s3_server *s3, struct buf *error,
                                         struct backup_s3_provider **ret_provider) {
     struct backup_s3_provider *provider = MEMORY_NEW(struct backup_s3_provider);
     *provider = (struct backup_s3_provider){.profile = *profile,
                                             .path = path ? memory_copy_text(path) : NULL,
                                             .mutex = PTHREAD_MUTEX_INITIALIZER};
     *profile = (struct backup_s3_profile){0};
-    const enum status status = choose_source(provider, ca_file, error);
+    const enum status status = choose_source(provider, s3, error);
     if (status == STATUS_OK)
         *ret_provider = provider;
     else

@@ -3,14 +3,15 @@
 #define FLOTILLA_RPC_BACKUP_TARGET_S3_PROVIDER_H
 
 #include "rpc/backup/target/s3_credentials.h"
+#include "rpc/backup/target/s3_http.h"
 #include "rpc/backup/target/s3_profile.h"
 
 struct backup_s3_provider;
 
 /* Consumes the profile, which was loaded from `path`. It only checks the settings, and asks no
- * command or server yet. `path` and `ca_file` may be NULL. Fails with a sentence. */
+ * command or server yet. `path` may be NULL. Fails with a sentence. */
 enum status backup_s3_provider_new_take(struct backup_s3_profile *profile, const char *path,
-                                        const char *ca_file, struct buf *error,
+                                        const struct backup_s3_server *s3, struct buf *error,
                                         struct backup_s3_provider **ret_provider) MUST_CHECK;
 void backup_s3_provider_free(struct backup_s3_provider *provider); /* NULL is fine */
 

@@ -4,22 +4,46 @@
 #include "rpc/backup/target/s3_reply.h"
 #include "rpc/backup/url.h"
 
+/* Customers' own servers have names in these domains too, such as those of load balancers. */
+static const char *amazon_domain_of(const char *host) {
+    if (strncmp(host, "s3.", 3) != 0 && !strstr(host, ".s3.")) return NULL;
+    const char *domain = strstr(host, ".amazonaws.com");
+    const bool known = domain && (strcmp(domain, ".amazonaws.com") == 0 ||
+                                  strcmp(domain, ".amazonaws.com.cn") == 0);
+    return known ? domain : NULL;
+}
+
+void backup_s3_web_identity_default_url(const struct backup_s3_server *s3, struct buf *url) {
+    struct slice authority;
+    if (!s3->endpoint || backup_url_parse_endpoint(s3->endpoint, &authority)) return;
+    struct buf host = buf_from_slice(authority);
+    host.len = strcspn(buf_text(&host), ":");
+    const char *domain = amazon_domain_of(buf_text(&host));
+    if (domain) buf_printf(url, "https://sts.%s%s", s3->region ? s3->region : "us-east-1", domain);
+    buf_done(&host);
+}
+
 enum status backup_s3_web_identity_open(const struct backup_s3_profile *profile,
-                                        const char *ca_file, struct buf *error,
+                                        const struct backup_s3_server *s3, struct buf *error,
                                         struct backup_s3_http **ret_sts) {
-    const struct backup_s3_server server = {
-        .endpoint = backup_settings_variable("AWS_ENDPOINT_URL_STS"), .ca_file = ca_file};
-    struct slice host;
     if (!backup_s3_profile_get(profile, BACKUP_S3_ROLE)) {
         buf_printf(error, "web identity needs a role; set AWS_ROLE_ARN, or role_arn in a profile");
         return STATUS_INVALID;
     }
-    if (!server.endpoint || backup_url_parse_endpoint(server.endpoint, &host)) {
+    struct buf usual = {0};
+    backup_s3_web_identity_default_url(s3, &usual);
+    const char *given = backup_settings_variable("AWS_ENDPOINT_URL_STS");
+    const struct backup_s3_server sts = {.endpoint = given ? given : buf_text(&usual),
+                                         .ca_file = s3->ca_file};
+    struct slice host;
+    enum status status = STATUS_INVALID;
+    if (backup_url_parse_endpoint(sts.endpoint, &host))
         buf_printf(error, "web identity needs AWS_ENDPOINT_URL_STS=https://HOST[:PORT]; "
                           "Amazon's is https://sts.REGION.amazonaws.com");
-        return STATUS_INVALID;
-    }
-    return backup_s3_http_new(&server, error, ret_sts);
+    else
+        status = backup_s3_http_new(&sts, error, ret_sts);
+    buf_done(&usual);
+    return status;
 }
 
 static enum status write_form(struct buf *form, const struct backup_s3_profile *profile,

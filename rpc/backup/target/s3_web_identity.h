@@ -5,9 +5,12 @@
 #include "rpc/backup/target/s3_http.h"
 #include "rpc/backup/target/s3_profile.h"
 
+/* Appends the URL of the region's token service if the S3 server is Amazon's. Otherwise it appends
+ * nothing: a token that is meant for another server must not go to Amazon. */
+void backup_s3_web_identity_default_url(const struct backup_s3_server *s3, struct buf *url);
 /* Checks the settings and prepares a client of the token service. Fails with a sentence. */
 enum status backup_s3_web_identity_open(const struct backup_s3_profile *profile,
-                                        const char *ca_file, struct buf *error,
+                                        const struct backup_s3_server *s3, struct buf *error,
                                         struct backup_s3_http **ret_sts) MUST_CHECK;
 /* Reads the token and exchanges it. One call at a time. Fails with a sentence. */
 enum status backup_s3_web_identity_fetch(struct backup_s3_http *sts,

@@ -8,6 +8,7 @@
 #include "rpc/backup/target/s3_credentials.h"
 #include "rpc/backup/target/s3_profile.h"
 #include "rpc/backup/target/s3_reply.h"
+#include "rpc/backup/target/s3_web_identity.h"
 #include "rpc/backup/url.h"
 
 #define S(text) slice_from_text(text)
@@ -167,5 +168,27 @@ Test(backup_inputs, keep_the_properties_of_the_fuzz_target_when_damaged) {
         }
         cr_assert_eq(LLVMFuzzerTestOneInput(input.data, input.len - prng_below(&prng, 3)), 0);
         buf_done(&input);
+    }
+}
+
+Test(backup_web_identity, only_amazons_s3_implies_amazons_token_service) {
+    const struct {
+        struct backup_s3_server s3;
+        const char *url;
+    } cases[] = {{{"https://s3.eu-west-1.amazonaws.com", "eu-west-1"},
+                  "https://sts.eu-west-1.amazonaws.com"},
+                 {{"https://s3.amazonaws.com:443/"}, "https://sts.us-east-1.amazonaws.com"},
+                 {{"https://bucket.vpce-1.s3.us-east-1.vpce.amazonaws.com"},
+                  "https://sts.us-east-1.amazonaws.com"},
+                 {{"https://s3.cn-north-1.amazonaws.com.cn", "cn-north-1"},
+                  "https://sts.cn-north-1.amazonaws.com.cn"},
+                 {{"https://minio-1.us-east-1.elb.amazonaws.com"}, ""},
+                 {{"https://s3.amazonaws.com.example"}, ""},
+                 {{"https://s3.example"}, ""}};
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        struct buf url = {0};
+        backup_s3_web_identity_default_url(&cases[i].s3, &url);
+        cr_assert_str_eq(buf_text(&url), cases[i].url);
+        buf_done(&url);
     }
 }
