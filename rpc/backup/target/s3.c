@@ -157,10 +157,14 @@ static enum status get_once(struct attempt *attempt, struct backup_extent extent
 }
 
 /* Leaves the bytes in the answer. A server may deny access to a missing object if the user may list
- * only a part of the bucket. If the listing has the object, it may have arrived in between. */
+ * only a part of the bucket. If the listing has the object, it may have arrived in between.
+ * A proxy's page can have an ETag, so bytes with no other sign of S3 need a listing too. */
 static enum status get(struct attempt *attempt, struct backup_extent extent) {
     enum status status = get_once(attempt, extent);
-    if (attempt->cause != BACKUP_S3_CAUSE_POLICY) return status;
+    const struct backup_s3_answer *answer = &attempt->answer;
+    const bool doubtful = status == STATUS_OK && answer->code / 100 == 2 &&
+                          !answer->has_request_id && !answer->is_binary;
+    if (!doubtful && attempt->cause != BACKUP_S3_CAUSE_POLICY) return status;
     status = look_up(attempt);
     return status == STATUS_OK ? get_once(attempt, extent) : status;
 }

@@ -256,6 +256,7 @@ static void read_head(struct exchange *exchange) {
     answer->etag_matches = exchange->md5.len > 0 && strcasestr(etag, buf_text(&exchange->md5));
     answer->has_request_id = *header(exchange, "x-amz-request-id") != '\0';
     answer->is_html = strcasestr(header(exchange, "Content-Type"), "text/html") != NULL;
+    answer->is_binary = strcasestr(header(exchange, "Content-Type"), "/octet-stream") != NULL;
 }
 
 enum status backup_s3_http_send(struct backup_s3_http *http, uint32_t thread_idx,

@@ -28,6 +28,7 @@ struct backup_s3_answer {
     long code;
     struct buf body; /* the caller frees it */
     bool has_etag, has_request_id, is_html;
+    bool is_binary;    /* it has the type of our uploads */
     bool etag_matches; /* PUT: it is the MD5 of what was sent */
 };
 

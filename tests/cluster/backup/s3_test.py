@@ -19,7 +19,7 @@ SECRET = "hunter2"
 PAGE = b"<html>Back soon</html>"
 FOREIGN = [(200, PAGE, {}), (200, b"", {"ETag": '"5f-0"'}), (204, b"", {}), (302, b"", {}),
            (206, PAGE, {"ETag": '"5f-16"', "Content-Type": "text/html"}), (403, PAGE, {}),
-           (404, PAGE, {})]
+           (404, PAGE, {}), (206, b"Back soon", {"ETag": '"5f-9"', "Content-Type": "text/plain"})]
 
 
 def keys(key_id):
@@ -110,6 +110,12 @@ class S3(unittest.TestCase):
         self.back_up()
         self.s3.unreadable = True
         self.assertIn("AccessDenied", self.command("backup", "list", "--from", "s3://b/p", code=1))
+
+    def test_objects_that_a_copy_gave_another_type_are_read(self):
+        self.use_environment()
+        self.back_up()
+        self.s3.content_type = "text/plain"
+        self.command("backup", "verify", "--from", "s3://b/p")
 
     def test_a_feed_waits_out_the_answers_of_a_proxy(self):
         self.use_environment()

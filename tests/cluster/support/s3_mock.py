@@ -56,6 +56,7 @@ class Server(http.server.ThreadingHTTPServer):
         self.instead = {}  # by method: the answer to every such request
         self.expired = set()  # key ids
         self.session_s = 3600
+        self.content_type = "application/octet-stream"  # of every object
         self.locked = False  # Object Lock: a put needs a checksum
         self.encrypted = False  # ETags are no MD5
         self.only_prefix = ""  # of listings; access to a missing object is then denied
@@ -115,7 +116,8 @@ class Server(http.server.ThreadingHTTPServer):
         if key not in self.objects:
             return error(404, "NoSuchKey")
         part = self.objects[key][int(first):int(last) + 1 if last else None]
-        return (206, part, self.tag(key)) if part else error(416, "InvalidRange")
+        headers = self.tag(key) | {"Content-Type": self.content_type}
+        return (206, part, headers) if part else error(416, "InvalidRange")
 
     def listing(self, prefix, after):
         if not prefix.startswith(self.only_prefix):
