@@ -215,7 +215,7 @@ run_experiment() { # the name of one in bench/experiments/, options...
 last_released_binary() (
     # shellcheck source=/dev/null
     source .dev/commands/upgrade-test.sh
-    released_binary "$last_release"
+    released_binary 747247ff
 )
 
 compares_with_release() { # options...

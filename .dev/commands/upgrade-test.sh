@@ -3,8 +3,6 @@
 
 first_release=d9f6cc8c
 releases=(019a49df 747247ff "$first_release")
-# shellcheck disable=SC2034 # bench.sh measures its snapshot scan against this one
-last_release=747247ff
 
 command_help() {
     cat <<TEXT
