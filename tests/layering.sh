@@ -5,9 +5,9 @@
 set -euo pipefail
 cd "${1:-$(dirname "$0")/..}"
 
-folders="base raft storage txn range placement rpc clients bench cmd"
+folders="base raft storage txn range placement rpc backup clients bench cmd"
 # Libraries inside of a folder, with dependencies of their own.
-inner_folders="raft/host placement/plan range/backup range/leases range/etcd rpc/backup"
+inner_folders="raft/host placement/plan range/leases range/etcd backup/io"
 
 # What each folder may include besides itself.
 allowed_for() {
@@ -21,8 +21,8 @@ allowed_for() {
     placement) echo placement/plan raft raft/host txn storage base ;;
     range) echo raft raft/host txn storage base ;;
     rpc) echo range range/etcd range/leases placement placement/plan raft raft/host txn storage base ;;
-    range/backup | range/leases | range/etcd) echo range txn storage base ;;
-    rpc/backup) echo rpc range/backup "$(allowed_for rpc)" ;;
+    backup | range/leases | range/etcd) echo range txn storage base ;;
+    backup/io) echo rpc backup "$(allowed_for rpc)" ;;
     clients) echo rpc range range/leases placement txn base ;;
     bench | cmd | tests) echo "$folders $inner_folders" ;;
     esac
@@ -36,18 +36,18 @@ range_order="formats core apply node inbox disk requests stats snapshot peers lo
 range_orchestrators="replica worker"
 # Sub-folders of which only the order is checked. "." stands for the sources directly in the folder.
 declare -A orders=([range/router]="claims core coordinator watching . interactive"
-    [range/backup]=". archive agent restore feed"
+    [backup]=". archive agent restore feed io"
     [placement]="plan state oracle view service . report driver")
 SOURCES_PER_FOLDER_MAX=32
 
 # Libraries that belong to one folder: a pattern of the header and who may include it.
 library_rules() {
     cat <<'RULES'
-^grpc/ rpc rpc/backup tests
-^protobuf-c/ rpc rpc/backup tests
-^curl/ rpc/backup
-^librdkafka/ rpc/backup tests
-^zstd\.h$ range/backup
+^grpc/ rpc backup/io tests
+^protobuf-c/ rpc backup/io tests
+^curl/ backup/io
+^librdkafka/ backup/io tests
+^zstd\.h$ backup
 ^google/ rpc tests
 ^microhttpd\.h$ rpc
 ^gnutls/ rpc
@@ -58,7 +58,7 @@ RULES
 }
 
 # Deterministic state machines are handed time, threads, disk and network; they fetch none of it.
-pure_folders="raft raft/host txn placement/plan range/backup range/leases range/etcd"
+pure_folders="raft raft/host txn placement/plan backup range/leases range/etcd"
 impure_headers='^(pthread|threads|time|unistd|fcntl|poll|signal|sys/.*|netinet/.*|arpa/.*)(\.h)?$|^base/(containers/mailbox|mutex)\.h$'
 
 libraries=$(library_rules)
@@ -92,7 +92,7 @@ check_own() { # file folder included
         [[ $first == "$2" ]] || contains "$(allowed_for "$2")" "$first" ||
             complain "$1" "$2/ must not include \"$3\""
     else
-        contains "rpc rpc/backup tests" "$2" || complain "$1" "\"$3\" is in no folder of this project"
+        contains "rpc backup/io tests" "$2" || complain "$1" "\"$3\" is in no folder of this project"
     fi
 }
 

@@ -9,7 +9,7 @@ memory_engine_dep = declare_dependency(dependencies: storage_dep,
 
 # Their target for backups.
 memory_objects_dep = declare_dependency(dependencies: base_dep,
-  link_with: static_library('memory_objects', 'range/backup/memory_objects.c', dependencies: base_dep,
+  link_with: static_library('memory_objects', 'backup/memory_objects.c', dependencies: base_dep,
     implicit_include_directories: false, build_by_default: false))
 
 criterion_dep = dependency('criterion', required: get_option('tests'))
@@ -52,7 +52,7 @@ left_out = threads_only ? without_threads : []
 # One test program per folder: tests/<folder>/*.c, run by `meson test`. Programs that are not
 # Criterion's are in the suite 'program': --filter selects them by name, not their tests.
 if criterion_dep.found()
-  foreach folder : ['base', 'storage', 'raft', 'txn', 'range', 'placement', 'rpc', 'cmd']
+  foreach folder : ['base', 'storage', 'raft', 'txn', 'range', 'placement', 'rpc', 'backup', 'cmd']
     if folder not in left_out
       subdir(folder)
     endif

@@ -1,5 +1,5 @@
 /* What backups, feeds and restores ask of placement. Both sides need these types, and neither may
- * include the other: range/backup/control.h is the port, and placement/admin.h has the entry point.
+ * include the other: backup/control.h is the port, and placement/admin.h has the entry point.
  *
  * A history hold keeps every range's safe point at or below its timestamp. Every request may be
  * sent again after an unknown outcome. */

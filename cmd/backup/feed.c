@@ -3,11 +3,11 @@
 
 #include <stdio.h>
 
+#include "backup/control.h"
+#include "backup/feed/definition.h"
 #include "base/table.h"
 #include "cmd/admin/admin.h"
 #include "cmd/backup/moment.h"
-#include "range/backup/control.h"
-#include "range/backup/feed/definition.h"
 #include "storage/mvcc.h"
 
 #define RETRY_US 200000u

@@ -2,16 +2,16 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "backup/feed/feed.h"
+#include "backup/feed/files.h"
+#include "backup/io/sink/kafka.h"
+#include "backup/io/sink/output.h"
 #include "base/clock.h"
 #include "base/numbers.h"
 #include "base/prng.h"
 #include "cmd/backup/feed.h"
 #include "cmd/backup/moment.h"
 #include "cmd/kv/kv.h"
-#include "range/backup/feed/feed.h"
-#include "range/backup/feed/files.h"
-#include "rpc/backup/sink/kafka.h"
-#include "rpc/backup/sink/output.h"
 
 #define COMMAND "feed run"
 #define BATCH_BYTES (4u << 20)

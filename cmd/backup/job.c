@@ -2,6 +2,10 @@
 
 #include <unistd.h>
 
+#include "backup/io/control.h"
+#include "backup/io/target.h"
+#include "backup/io/url.h"
+#include "backup/retrying.h"
 #include "base/access/secret.h"
 #include "base/config/config_names.h"
 #include "base/config/config_text.h"
@@ -10,10 +14,6 @@
 #include "base/prng.h"
 #include "cmd/admin/admin.h"
 #include "cmd/signals.h"
-#include "range/backup/retrying.h"
-#include "rpc/backup/control.h"
-#include "rpc/backup/target.h"
-#include "rpc/backup/url.h"
 
 #define PATIENCE_US 30000000u
 #define WARN_EVERY_US 30000000u

@@ -1,11 +1,11 @@
 /* What the commands of backup, restore and feed share: their options, and a loop with the ports
- * that the state machines of range/backup/ run on. Threads: the main thread, which is the loop's.
+ * that the state machines of backup/ run on. Threads: the main thread, which is the loop's.
  */
 #ifndef FLOTILLA_CMD_BACKUP_JOB_H
 #define FLOTILLA_CMD_BACKUP_JOB_H
 
+#include "backup/archive/archive.h"
 #include "cmd/common.h"
-#include "range/backup/archive/archive.h"
 #include "rpc/router/router_runtime.h"
 
 /* The field `job` of a command's options. What the command's table lacks stays NULL. */

@@ -1,5 +1,5 @@
 /* `flotilla restore`: the restore on real ports, and what it tells the user. */
-#include "range/backup/restore/restore.h"
+#include "backup/restore/restore.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -2,11 +2,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "backup/agent/agent.h"
 #include "base/numbers.h"
 #include "cmd/backup/job.h"
 #include "cmd/backup/moment.h"
 #include "cmd/cli/terminal.h"
-#include "range/backup/agent/agent.h"
 
 #define STOP_US 20000000u
 

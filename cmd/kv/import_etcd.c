@@ -8,13 +8,13 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "backup/io/etcd/source.h"
 #include "base/numbers.h"
 #include "base/prng.h"
 #include "clients/c/retry.h"
 #include "cmd/cli/password.h"
 #include "cmd/cli/terminal.h"
 #include "range/leases/leases.h"
-#include "rpc/backup/etcd/source.h"
 #include "rpc/router/router_runtime.h"
 
 #define BATCH_KEYS 256U /* with a lease, each brings a reserved key */

@@ -1,12 +1,12 @@
 /* What targets and feeds read from outside: URLs, settings, S3's replies, notes and headers. */
+#include "backup/feed/definition.h"
+#include "backup/feed/files.h"
+#include "backup/io/target/s3_credentials.h"
+#include "backup/io/target/s3_profile.h"
+#include "backup/io/target/s3_refusal.h"
+#include "backup/io/target/s3_reply.h"
+#include "backup/io/url.h"
 #include "base/assert.h"
-#include "range/backup/feed/definition.h"
-#include "range/backup/feed/files.h"
-#include "rpc/backup/target/s3_credentials.h"
-#include "rpc/backup/target/s3_profile.h"
-#include "rpc/backup/target/s3_refusal.h"
-#include "rpc/backup/target/s3_reply.h"
-#include "rpc/backup/url.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,7 +5,8 @@ import re
 
 import catalog
 
-FOLDERS = ("base", "bench", "clients", "cmd", "placement", "raft", "range", "rpc", "storage", "txn")
+FOLDERS = ("backup", "base", "bench", "clients", "cmd", "placement", "raft", "range",
+           "rpc", "storage", "txn")
 METRIC = re.compile(r"\bX\((\w+), (COUNTER|GAUGE|HISTOGRAM),\s*(?:\\\s*)?\"([^\"]*)\"")
 FIELD = re.compile(r'add_\w+\([^,;"]+,\s*"(\w+)"|\\"(\w+)\\":')
 

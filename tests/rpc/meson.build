@@ -69,4 +69,3 @@ foreach name, link_args : {'exported': [], 'hidden': ['-Wl,--exclude-libs,ALL']}
       link_args: link_args), args: name, suite: 'program')
   endif
 endforeach
-subdir('backup')

@@ -1,6 +1,6 @@
 /* Tracked rows and the guard COMPARE, through a real router and a store with three ranges. */
 #include "range/router/watch.h"
-#include "tests/range/backup/restore/site.h"
+#include "tests/backup/restore/site.h"
 
 #define KEYS 6U
 #define WRITES 400U

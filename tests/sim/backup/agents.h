@@ -2,8 +2,8 @@
 #ifndef FLOTILLA_TESTS_SIM_BACKUP_AGENTS_H
 #define FLOTILLA_TESTS_SIM_BACKUP_AGENTS_H
 
-#include "range/backup/agent/agent.h"
-#include "range/backup/archive/upkeep.h"
+#include "backup/agent/agent.h"
+#include "backup/archive/upkeep.h"
 #include "tests/sim/backup/site.h"
 
 #define AGENTS_COPIES_MAX 16u

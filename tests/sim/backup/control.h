@@ -1,9 +1,9 @@
-/* A router's port to placement, as rpc/backup/ has it. Requests and replies are lost and delayed
+/* A router's port to placement, as backup/io/ has it. Requests and replies are lost and delayed
  * like other messages, so a request may take effect long after its sender has died. */
 #ifndef FLOTILLA_TESTS_SIM_BACKUP_CONTROL_H
 #define FLOTILLA_TESTS_SIM_BACKUP_CONTROL_H
 
-#include "range/backup/control.h"
+#include "backup/control.h"
 #include "tests/sim/world.h"
 
 struct sim_control {

@@ -5,10 +5,10 @@
 
 #include <inttypes.h>
 
+#include "backup/archive/names.h"
+#include "backup/archive/piece.h"
+#include "backup/archive/plan.h"
 #include "base/numbers.h"
-#include "range/backup/archive/names.h"
-#include "range/backup/archive/piece.h"
-#include "range/backup/archive/plan.h"
 #include "tests/sim/backup/survey.h"
 
 #define RULE_INTACT "a backup is intact at every moment"

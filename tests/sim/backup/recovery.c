@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "range/backup/restore/restore.h"
+#include "backup/restore/restore.h"
 #include "tests/sim/backup/survey.h"
 #include "tests/sim/rules/rules.h"
 

@@ -1,0 +1,178 @@
+/* The phases of a run, which only go forward. */
+#include "backup/agent/agent.h"
+
+#include "backup/agent/follow.h"
+#include "backup/agent/keeper.h"
+#include "backup/agent/pass.h"
+#include "base/memory.h"
+#include "base/numbers.h"
+#include "storage/mvcc.h"
+
+#define CUT_US 10000000U
+#define BASE_AGE_MS (24ULL * 3600 * 1000)
+#define RETRY_US 200000U
+#define PIECE_BYTES (16U << 20)
+
+_Static_assert(2 * PIECE_BYTES + RANGE_REPLY_BYTES_MAX <= BACKUP_PIECE_BYTES_MAX,
+               "a piece of changes has room for the answers that were under way");
+
+enum phase {
+    STARTING,  /* until the archive is claimed and the history is held */
+    BRIDGING,  /* a single full run first stores the changes that were held for it */
+    LEVELLING, /* brings all chains to `start_ts`; a single run also takes its bases there */
+    FOLLOWING, /* cuts increments, and takes each base at the latest cut */
+    ENDING,    /* until everything that is sealed is listed */
+};
+
+struct backup_agent {
+    struct agent_state state;
+    enum phase phase;
+    bool stopping;
+    struct agent_batches batches;
+    struct agent_keeper keeper;
+    struct agent_pass pass;
+    struct agent_follow *follow;
+    uint64_t pass_at_listed; /* the next pass waits until so many batches are listed */
+};
+
+struct backup_agent *backup_agent_new(const struct backup_agent_config *config) {
+    struct backup_agent *agent = MEMORY_NEW(struct backup_agent);
+    struct backup_agent_config *own = &agent->state.config;
+    *own = *config;
+    if (!own->cut_us) own->cut_us = CUT_US;
+    if (!own->base_age_ms) own->base_age_ms = BASE_AGE_MS;
+    if (!own->retry_us) own->retry_us = RETRY_US;
+    own->piece_bytes = limit_or_max(own->piece_bytes, PIECE_BYTES);
+    agent->batches.state = &agent->state;
+    agent->keeper.batches = agent->pass.scan.batches = &agent->batches;
+    return agent;
+}
+
+static void stop_reading(struct backup_agent *agent) {
+    agent_pass_done(&agent->pass);
+    agent_follow_free(agent->follow);
+    agent->follow = NULL;
+    agent->phase = ENDING;
+}
+
+void backup_agent_free(struct backup_agent *agent) {
+    if (!agent) return;
+    stop_reading(agent);
+    agent_keeper_done(&agent->keeper);
+    agent_batches_done(&agent->batches);
+    buf_done(&agent->state.error);
+    memory_free(agent);
+}
+
+static void start(struct backup_agent *agent) {
+    if (!agent->keeper.start_ts) return;
+    bool bridges = agent_is_single_full(&agent->state);
+    const struct agent_pass_goal goal = {.bases = !agent->state.config.continuous && !bridges,
+                                         .increments = true,
+                                         .reach_ts = agent->keeper.held_ts};
+    agent_pass_start(&agent->pass, &goal);
+    agent->phase = bridges ? BRIDGING : LEVELLING;
+}
+
+/* Lets the hold move to `start_ts`. A pass has sealed its last batch in this tick, if it had any.
+ */
+static void end_pass(struct backup_agent *agent) {
+    if (agent->batches.first)
+        agent_batch_seal_take(agent_batch_new(&agent->batches), agent->keeper.start_ts);
+}
+
+/* A full copy needs no history, so it goes on if a range has lost some in spite of the hold. */
+static void bridge(struct backup_agent *agent) {
+    static const struct agent_pass_goal all_broken = {
+        .bases = true, .increments = true, .reach_ts = UINT64_MAX};
+    agent_pass_tick(&agent->pass, agent->keeper.start_ts);
+    if (agent->pass.scan.forgotten) {
+        agent->state.report.gap_ts = agent->keeper.moment_ts;
+        agent_pass_done(&agent->pass);
+    }
+    if (agent->pass.running) return;
+    end_pass(agent);
+    agent_pass_start(&agent->pass, &all_broken);
+    agent->phase = LEVELLING;
+}
+
+static void level(struct backup_agent *agent) {
+    const struct backup_agent_config *config = &agent->state.config;
+    uint64_t start_ts = agent->keeper.start_ts;
+    agent_pass_tick(&agent->pass, start_ts);
+    if (agent->pass.running) return;
+    end_pass(agent);
+    if (config->continuous) {
+        agent->follow = agent_follow_new(&agent->batches, start_ts);
+        agent->pass_at_listed = agent->batches.sealed;
+        agent->phase = FOLLOWING;
+    } else {
+        agent->keeper.wants_release = !config->keeps_history;
+        agent->phase = ENDING;
+    }
+}
+
+/* When one base is overdue, all that have half its age are renewed with it. Otherwise the bounds
+ * between them would stay forever, and their number could only grow. */
+static void start_bases(struct backup_agent *agent, uint64_t cut_ts) {
+    const struct backup_agent_config *config = &agent->state.config;
+    uint64_t age = min_u64(cut_ts, config->base_age_ms << MVCC_TS_COUNTER_BITS);
+    uint64_t lowest_ts = config->full ? agent->keeper.start_ts : 0;
+    const struct agent_pass_goal goal = {.bases = true,
+                                         .reach_ts = agent->keeper.start_ts,
+                                         .renewed_ts = max_u64(lowest_ts, cut_ts - age / 2),
+                                         .overdue_ts = max_u64(lowest_ts, cut_ts - age)};
+    agent_pass_start(&agent->pass, &goal);
+}
+
+static void follow(struct backup_agent *agent) {
+    uint64_t last_ts = agent->keeper.stamp_ts;
+    agent_follow_tick(agent->follow, last_ts);
+    uint64_t cut_ts = agent_follow_cut_ts(agent->follow);
+    if (last_ts && cut_ts >= last_ts) {
+        stop_reading(agent);
+        return;
+    }
+    if (!agent->pass.running) {
+        if (agent->batches.listed < agent->pass_at_listed) return;
+        start_bases(agent, cut_ts);
+    }
+    agent_pass_tick(&agent->pass, cut_ts);
+    agent->pass_at_listed = agent->batches.sealed + 1;
+}
+
+static void end(struct backup_agent *agent) {
+    if (agent->keeper.start_ts && (agent->keeper.step != AGENT_IDLE || agent->batches.first))
+        return;
+    bool has_last_cut = !agent->state.config.continuous || agent->keeper.stamp_ts;
+    if (!agent->state.report.moment_ts || !has_last_cut)
+        agent_fail(&agent->state, STATUS_SHUTDOWN,
+                   SLICE_LITERAL("stopped before the backup was complete; run it again to go on"));
+    agent->state.report.over = true;
+}
+
+uint64_t backup_agent_tick(struct backup_agent *agent, uint64_t now_us) {
+    struct agent_state *state = &agent->state;
+    state->now_us = now_us;
+    state->due_us = UINT64_MAX;
+    state->report.trouble = NULL;
+    if (state->report.over || (agent->stopping && agent->phase != FOLLOWING)) stop_reading(agent);
+    if (agent->phase == STARTING) start(agent);
+    if (agent->phase == BRIDGING) bridge(agent);
+    if (agent->phase == LEVELLING) level(agent);
+    if (agent->phase == FOLLOWING) follow(agent);
+    if (state->report.over) return UINT64_MAX;
+    agent->keeper.wants_stamp = agent->stopping && agent->phase == FOLLOWING;
+    agent->keeper.needed_ts = agent_pass_needed_ts(&agent->pass);
+    agent_keeper_tick(&agent->keeper);
+    if (agent->phase == ENDING) end(agent);
+    return state->due_us;
+}
+
+void backup_agent_stop(struct backup_agent *agent) {
+    agent->stopping = true;
+}
+
+struct backup_agent_report backup_agent_report(const struct backup_agent *agent) {
+    return agent->state.report;
+}

@@ -1,0 +1,64 @@
+/* Keeps the archive and the history hold in step, by one call at a time.
+ *
+ *   start        FACTS, CLAIM, SURVEY, perhaps PROBE, ACQUIRE
+ *   a manifest   CHECK, PLACEMENT, ANNOUNCE, APPEND, MOVE
+ *   hold taken   PROBE, REGAIN, and the manifest from its beginning
+ *
+ * 1. The hold moves only after the manifest that makes its history needless.
+ * 2. The archive alone decides between two agents. One whose hold was taken stores an empty
+ *    manifest, and takes the hold back if that succeeds.
+ * 3. Before each manifest, the hold's note is raised above all of its timestamps. A cluster whose
+ *    note is behind the archive was set back to an older copy, and lacks writes that the archive
+ *    has. Its changes must not be added to those. */
+#ifndef FLOTILLA_BACKUP_AGENT_KEEPER_H
+#define FLOTILLA_BACKUP_AGENT_KEEPER_H
+
+#include "backup/agent/batches.h"
+#include "backup/control.h"
+
+enum agent_step {
+    AGENT_FACTS,
+    AGENT_CLAIM,
+    AGENT_SURVEY,
+    AGENT_ACQUIRE,
+    AGENT_IDLE,
+    AGENT_CHECK,
+    AGENT_PLACEMENT,
+    AGENT_ANNOUNCE,
+    AGENT_APPEND,
+    AGENT_MOVE,
+    AGENT_PROBE,
+    AGENT_REGAIN,
+    AGENT_STAMP,
+    AGENT_RELEASE,
+};
+
+/* Zeroed except `batches` is ready for use. */
+struct agent_keeper {
+    struct agent_batches *batches;
+    /* Set by the owner. */
+    uint64_t needed_ts; /* a scan reads at this timestamp */
+    bool wants_stamp;
+    bool wants_release; /* cleared when that is done */
+    /* For the owner. */
+    uint64_t start_ts; /* issued after the hold was granted; 0 until then */
+    uint64_t held_ts;
+    uint64_t stamp_ts; /* issued after `wants_stamp` was set */
+
+    enum agent_step step;
+    bool calling;
+    uint64_t call_at_us;
+    struct buf trouble;
+    struct control_facts facts; /* of the last reply */
+    struct buf name;            /* these three are of the hold */
+    uint64_t owner, generation;
+    uint64_t moment_ts;   /* the catalog's newest */
+    size_t batch_count;   /* of the manifest under way */
+    struct buf placement; /* its backup, until that is in a manifest */
+    uint64_t digest;
+};
+
+void agent_keeper_tick(struct agent_keeper *keeper);
+void agent_keeper_done(struct agent_keeper *keeper);
+
+#endif

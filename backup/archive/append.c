@@ -1,0 +1,186 @@
+/* Stores manifests: claims, additions and retirements.
+ *
+ * The target gives each number to one manifest, and the loser reads the winner's before it decides
+ * again. A put that succeeds proves nothing yet, because pruning frees old numbers for a writer
+ * that has slept. The newest manifest is never pruned, so every put is followed by a load. */
+#include <inttypes.h>
+
+#include "backup/archive/state.h"
+#include "base/assert.h"
+#include "base/memory.h"
+#include "base/numbers.h"
+
+struct claim {
+    uint64_t id, cluster_id;
+};
+
+struct append {
+    uint64_t claim_id;
+    uint32_t cluster_version;
+    struct backup_manifest draft; /* its pieces and placement */
+    struct arena arena;
+};
+
+static void apply_outgoing(struct backup_archive *archive) {
+    struct backup_manifest manifest = {0};
+    const char *why;
+    enum status status =
+        backup_manifest_open(&archive->sealer, slice_from_buf(&archive->outgoing), &manifest, &why);
+    ASSERT(status == STATUS_OK);
+    backup_archive_apply(archive, &manifest);
+    backup_manifest_done(&manifest);
+}
+
+static void on_put(void *ctx, const struct backup_object_result *result) {
+    struct backup_archive *archive = ctx;
+    archive->stored = result->status == STATUS_OK;
+    if (archive->stored) {
+        apply_outgoing(archive);
+        backup_archive_load(archive, archive->after_put);
+    } else if (result->status == STATUS_EXISTS) {
+        backup_archive_load(archive, archive->after_put);
+        /* Even if the listing hides it, or this would try the same number for ever. */
+        archive->load.newest = archive->head.number + 1;
+    } else {
+        backup_archive_fail(archive, result->status, "cannot store %s: %s",
+                            backup_manifest_name(archive->head.number + 1).text, result->error);
+    }
+}
+
+static void summarize(const struct backup_catalog *catalog, struct backup_manifest *manifest) {
+    manifest->head.summary = manifest->head.number;
+    MEMORY_RESERVE(manifest->runs, manifest->run_cap, catalog->run_count);
+    for (size_t i = 0; i < catalog->run_count; i++)
+        if (catalog->runs[i].first_manifest >= manifest->head.first)
+            manifest->runs[manifest->run_count++] = catalog->runs[i];
+}
+
+static void fail_too_large(struct backup_archive *archive) {
+    backup_archive_fail(archive, STATUS_TOO_LARGE,
+                        "the backup has too many pieces; prune it, or back up to a new location");
+}
+
+/* The head of `manifest` is the last one with the caller's changes. */
+static void put_next(struct backup_archive *archive, struct backup_manifest manifest,
+                     backup_step_fn *then) {
+    struct backup_head *head = &manifest.head;
+    head->number++;
+    memcpy(head->previous, archive->head_sha256, sizeof head->previous);
+    if (head->first != archive->head.first ||
+        head->number - head->summary >= archive->config.summary_every)
+        summarize(&archive->catalog, &manifest);
+    bool needs_placement = head->summary == head->number;
+    for (size_t i = 0; i < manifest.piece_count; i++) {
+        needs_placement |= backup_is_base(&manifest.pieces[i].coverage);
+        head->newest_ts = max_u64(head->newest_ts, manifest.pieces[i].coverage.until_ts);
+    }
+    if (needs_placement && manifest.placement.len == 0)
+        manifest.placement = slice_from_buf(&archive->catalog.placement);
+
+    uint8_t id[BACKUP_ID_BYTES];
+    backup_archive_random(archive, id, sizeof id);
+    struct backup_objects *objects = archive->config.objects;
+    archive->after_put = then;
+    if (backup_manifest_seal(&archive->sealer, id, &manifest, &archive->outgoing))
+        objects->put(objects, backup_manifest_name(head->number).text,
+                     slice_from_buf(&archive->outgoing), on_put, archive);
+    else
+        backup_archive_load(archive, fail_too_large); /* so as not to call back from the call */
+    memory_free(manifest.runs);
+}
+
+void backup_archive_retire(struct backup_archive *archive, uint64_t first, backup_step_fn *then) {
+    ASSERT(first > archive->head.first && first <= archive->head.number);
+    struct backup_manifest manifest = {.head = archive->head};
+    manifest.head.first = first;
+    put_next(archive, manifest, then);
+}
+
+static uint64_t random_id(struct backup_archive *archive) {
+    uint64_t id = 0;
+    while (id == 0)
+        backup_archive_random(archive, &id, sizeof id);
+    return id;
+}
+
+static void fail_fenced(struct backup_archive *archive) {
+    backup_archive_fail(archive, STATUS_LOCKED,
+                        "another agent has taken over this backup (%s); run only one at a time",
+                        backup_manifest_name(archive->head.writer).text);
+}
+
+static void try_claim(struct backup_archive *archive) {
+    const struct claim *claim = archive->operation.state;
+    struct backup_head head = archive->head;
+    if (head.number == 0)
+        head = (struct backup_head){
+            .backup_id = random_id(archive), .cluster_id = claim->cluster_id, .first = 1};
+    if (head.cluster_id != claim->cluster_id) {
+        backup_archive_fail(archive, STATUS_MISMATCH,
+                            "this location holds a backup of another cluster (%016" PRIx64
+                            ", not %016" PRIx64 "); back up to a new location",
+                            head.cluster_id, claim->cluster_id);
+    } else if (head.claim_id == claim->id) {
+        archive->claim_id = claim->id;
+        archive->writer = head.writer;
+        backup_archive_succeed(archive);
+    } else if (archive->stored) {
+        fail_fenced(archive);
+    } else {
+        head.writer = head.number + 1;
+        head.claim_id = claim->id;
+        put_next(archive, (struct backup_manifest){.head = head}, try_claim);
+    }
+}
+
+void backup_archive_claim(struct backup_archive *archive, uint64_t cluster_id, backup_done_cb *cb,
+                          void *ctx) {
+    struct claim *claim = MEMORY_NEW(struct claim);
+    *claim = (struct claim){random_id(archive), cluster_id};
+    backup_archive_begin(archive, (struct backup_operation){cb, ctx, claim});
+    archive->claim_id = 0;
+    backup_archive_load(archive, try_claim);
+}
+
+static void try_append(struct backup_archive *archive) {
+    const struct append *append = archive->operation.state;
+    if (archive->head.claim_id != append->claim_id) {
+        fail_fenced(archive);
+    } else if (archive->stored) {
+        archive->claim_id = append->claim_id;
+        backup_archive_succeed(archive);
+    } else {
+        struct backup_manifest manifest = append->draft;
+        manifest.head = archive->head;
+        if (append->cluster_version > manifest.head.cluster_version)
+            manifest.head.cluster_version = append->cluster_version;
+        put_next(archive, manifest, try_append);
+    }
+}
+
+static void append_done(void *state) {
+    arena_done(&((struct append *)state)->arena);
+}
+
+void backup_archive_append(struct backup_archive *archive, const struct backup_addition *addition,
+                           backup_done_cb *cb, void *ctx) {
+    ASSERT(archive->claim_id != 0);
+    struct append *append = MEMORY_NEW(struct append);
+    *append = (struct append){archive->claim_id, addition->cluster_version};
+    archive->claim_id = 0; /* only success gives it back */
+    struct backup_manifest *draft = &append->draft;
+    draft->placement = arena_copy(&append->arena, addition->placement);
+    draft->pieces = ARENA_NEW_ARRAY(&append->arena, struct backup_piece, addition->piece_count);
+    for (size_t i = 0; i < addition->piece_count; i++) {
+        struct backup_piece piece = addition->pieces[i];
+        ASSERT(backup_coverage_is_valid(&piece.coverage));
+        ASSERT(piece.rows == 0 || (piece.writer == archive->writer && piece.bytes > 0));
+        piece.coverage = backup_coverage_copy(&piece.coverage, &append->arena);
+        draft->pieces[draft->piece_count++] = piece;
+    }
+    backup_archive_begin(archive, (struct backup_operation){cb, ctx, append, append_done});
+    if (archive->head.claim_id == append->claim_id)
+        try_append(archive);
+    else
+        backup_archive_load(archive, fail_fenced); /* so as not to call back from the call */
+}

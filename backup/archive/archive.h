@@ -1,0 +1,65 @@
+/* A backup at its target: a chain of manifests, which list pieces.
+ *
+ * Everything in this folder runs on the target's thread, needs no clock, and repeats no failed
+ * call: give it a retrying target (retrying.h). A callback never comes from inside the call, and
+ * may start the next operation. Any object may be freed with calls under way, which then never
+ * call back. Free in this order: readers, writers and plans; the archive; the target.
+ *
+ * An archive runs one operation at a time (open, claim, append, plan, verify, prune). Any number of
+ * pieces may be read and written beside it. */
+#ifndef FLOTILLA_BACKUP_ARCHIVE_ARCHIVE_H
+#define FLOTILLA_BACKUP_ARCHIVE_ARCHIVE_H
+
+#include "backup/archive/catalog.h"
+#include "backup/archive/key.h"
+#include "backup/objects.h"
+
+struct backup_archive;
+
+struct backup_archive_config {
+    struct backup_objects *objects;
+    const struct backup_key *key; /* copied; NULL for a backup without encryption */
+    /* Names and the keys of single objects derive from this. It must never be used twice: fill all
+     * four with prng_seed_from_system. Needed only for writing and pruning. */
+    uint64_t entropy[4];
+    /* 0 for the defaults. */
+    uint32_t block_bytes;   /* rows that are compressed together: 64 KiB */
+    uint32_t summary_every; /* manifests from one summary to the next: 256 */
+};
+
+/* `error` is a sentence for the user, valid until the callback returns. Beside the target's own:
+ *   CORRUPTION   an object is damaged or missing; the sentence names it
+ *   MISMATCH     a wrong, missing or needless key; a backup of another cluster
+ *   UNSUPPORTED  written by a newer release
+ *   LOCKED       another agent has claimed the backup */
+typedef void backup_done_cb(void *ctx, enum status status, const char *error);
+
+struct backup_archive *backup_archive_new(const struct backup_archive_config *config);
+void backup_archive_free(struct backup_archive *archive);
+
+/* Reads the catalog, or brings it up to date. An empty target is OK, with `last_manifest` 0. */
+void backup_archive_open(struct backup_archive *archive, backup_done_cb *cb, void *ctx);
+
+/* Lives as long as the archive, and changes with its operations. */
+const struct backup_catalog *backup_archive_catalog(const struct backup_archive *archive);
+
+/* Opens the backup, or creates it, and becomes its only writer by storing a manifest. No earlier
+ * writer can append after that, so only now does the catalog say for certain what is left to do. */
+void backup_archive_claim(struct backup_archive *archive, uint64_t cluster_id, backup_done_cb *cb,
+                          void *ctx);
+
+struct backup_addition {
+    /* Stored since the claim, and listed in no earlier addition. Pieces may overlap in keys and in
+     * time. Together they hold every row of each one's coverage. */
+    const struct backup_piece *pieces;
+    size_t piece_count;
+    uint32_t cluster_version;
+    struct slice placement; /* placement's backup; empty if it has not changed */
+};
+
+/* Stores the next manifest. `addition` is copied. After a failure the manifest may or may not be
+ * stored, and the claim is gone with all its pieces: claim again, and go on from the catalog. */
+void backup_archive_append(struct backup_archive *archive, const struct backup_addition *addition,
+                           backup_done_cb *cb, void *ctx);
+
+#endif

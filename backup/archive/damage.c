@@ -1,0 +1,148 @@
+#include "backup/archive/damage.h"
+
+#include "base/memory.h"
+#include "base/numbers.h"
+
+/* ---- sets of pieces ---- */
+
+static size_t lower_bound(const struct backup_piece_set *set, const uint8_t *id) {
+    size_t low = 0, high = set->count;
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        if (memcmp(set->ids[middle], id, BACKUP_ID_BYTES) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+void backup_piece_set_add(struct backup_piece_set *set, const struct backup_piece *piece) {
+    size_t idx = lower_bound(set, piece->id);
+    MEMORY_RESERVE(set->ids, set->cap, set->count + 1);
+    memmove(set->ids + idx + 1, set->ids + idx, (set->count++ - idx) * BACKUP_ID_BYTES);
+    memcpy(set->ids[idx], piece->id, BACKUP_ID_BYTES);
+}
+
+bool backup_piece_set_has(const struct backup_piece_set *set, const struct backup_piece *piece) {
+    size_t idx = lower_bound(set, piece->id);
+    return idx < set->count && memcmp(set->ids[idx], piece->id, BACKUP_ID_BYTES) == 0;
+}
+
+void backup_piece_set_done(struct backup_piece_set *set) {
+    memory_free(set->ids);
+    *set = (struct backup_piece_set){0};
+}
+
+/* ---- what is lost ---- */
+
+bool backup_is_damage(enum status status) {
+    return status == STATUS_CORRUPTION || status == STATUS_MISMATCH || status == STATUS_IO ||
+           status == STATUS_INVALID;
+}
+
+static void on_probed(void *ctx, const struct backup_object_result *result) {
+    struct backup_archive *archive = ctx;
+    archive->operation.probing = false;
+    if (result->status != STATUS_OK && result->status != STATUS_NOT_FOUND)
+        backup_archive_fail(archive, STATUS_UNAVAILABLE, "cannot read the backup: %s",
+                            result->error);
+}
+
+bool backup_archive_passes_damage(struct backup_archive *archive, enum status status) {
+    struct backup_objects *objects = archive->config.objects;
+    if (!backup_is_damage(status)) return false;
+    if (status != STATUS_CORRUPTION && !archive->operation.probing) {
+        archive->operation.probing = true;
+        objects->get(objects, backup_manifest_name(archive->head.number).text,
+                     (struct backup_extent){0, 1}, on_probed, archive);
+    }
+    return true;
+}
+
+static bool share_rows(const struct backup_coverage *a, const struct backup_coverage *b) {
+    if (backup_is_base(a) != backup_is_base(b) || !backup_is_before_end(a->begin, b->end) ||
+        !backup_is_before_end(b->begin, a->end))
+        return false;
+    if (backup_is_base(a)) return a->until_ts == b->until_ts;
+    return a->after_ts < b->until_ts && b->after_ts < a->until_ts;
+}
+
+void backup_manifest_drop_lost(struct backup_manifest *manifest,
+                               const struct backup_piece_set *damaged) {
+    if (damaged->count == 0) return;
+    struct backup_coverage *lost = memory_alloc((manifest->piece_count + 1) * sizeof *lost);
+    /* Round 0 drops the damaged pieces, and each later one the partners of one lost piece. */
+    for (size_t round = 0, lost_count = 0; round <= lost_count; round++) {
+        size_t kept = 0;
+        for (size_t i = 0; i < manifest->piece_count; i++) {
+            const struct backup_piece piece = manifest->pieces[i];
+            if (round == 0 ? backup_piece_set_has(damaged, &piece)
+                           : share_rows(&lost[round - 1], &piece.coverage))
+                lost[lost_count++] = piece.coverage;
+            else
+                manifest->pieces[kept++] = piece;
+        }
+        manifest->piece_count = kept;
+    }
+    memory_free(lost);
+}
+
+/* ---- what is left ---- */
+
+static void extend_stretch(struct backup_salvage *salvage, struct backup_manifest *manifest) {
+    backup_manifest_drop_lost(manifest, salvage->damaged);
+    salvage->stretch.last_manifest = manifest->head.number;
+    for (size_t i = 0; i < manifest->piece_count; i++) {
+        backup_catalog_add_piece(&salvage->stretch, &manifest->pieces[i], salvage->open_run_idx);
+        if (backup_is_base(&manifest->pieces[i].coverage))
+            salvage->open_run_idx = salvage->stretch.run_count;
+    }
+}
+
+static void end_stretch(struct backup_salvage *salvage) {
+    struct backup_windows windows = backup_catalog_windows(&salvage->stretch);
+    uint64_t ts = 0;
+    for (size_t i = 0; i < windows.count && windows.items[i].first_ts <= salvage->limit_ts; i++)
+        ts = min_u64(windows.items[i].last_ts, salvage->limit_ts);
+    memory_free(windows.items);
+    if (ts >= salvage->newest_ts) {
+        const struct backup_catalog worse = salvage->catalog;
+        salvage->newest_ts = ts;
+        salvage->catalog = salvage->stretch;
+        salvage->stretch = worse;
+    }
+    backup_catalog_done(&salvage->stretch);
+    salvage->open_run_idx = 0;
+}
+
+static void on_arrived(void *ctx) {
+    struct backup_salvage *salvage = ctx;
+    struct backup_walk *walk = &salvage->archive->walk;
+    while (backup_walk_next(walk)) {
+        if (walk->status == STATUS_OK) {
+            extend_stretch(salvage, &walk->manifest);
+        } else if (backup_archive_passes_damage(salvage->archive, walk->status)) {
+            end_stretch(salvage);
+        } else {
+            backup_archive_fail_walk(salvage->archive);
+            return;
+        }
+    }
+    if (!backup_walk_ended(walk)) return;
+    end_stretch(salvage);
+    salvage->then(salvage->archive);
+}
+
+void backup_salvage_start(struct backup_salvage *salvage) {
+    struct backup_archive *archive = salvage->archive;
+    salvage->newest_ts = 0;
+    backup_walk_start(&archive->walk, archive->head.first, archive->head.number, on_arrived,
+                      salvage);
+    archive->walk.backup_id = archive->head.backup_id;
+}
+
+void backup_salvage_done(struct backup_salvage *salvage) {
+    backup_catalog_done(&salvage->catalog);
+    backup_catalog_done(&salvage->stretch);
+}

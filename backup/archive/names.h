@@ -1,0 +1,25 @@
+/* The names of a backup's objects. Numbers have 12 digits, so that names sort by them.
+ *
+ *   manifest/<number>
+ *   piece/<the number of its writer's claim>-<its id in hex> */
+#ifndef FLOTILLA_BACKUP_ARCHIVE_NAMES_H
+#define FLOTILLA_BACKUP_ARCHIVE_NAMES_H
+
+#include "backup/archive/catalog.h"
+#include "backup/objects.h"
+
+#define BACKUP_MANIFEST_FOLDER "manifest/"
+#define BACKUP_PIECE_FOLDER "piece/"
+
+struct backup_name {
+    char text[BACKUP_NAME_BYTES_MAX];
+};
+
+struct backup_name backup_manifest_name(uint64_t number);
+struct backup_name backup_piece_name(uint64_t writer, const uint8_t *id);
+
+/* These return the number, or 0 for any other name. */
+uint64_t backup_manifest_name_parse(const char *name);
+uint64_t backup_piece_name_parse(const char *name, uint8_t *ret_id);
+
+#endif

@@ -1,0 +1,33 @@
+/* What a feed is, as the note of its history hold keeps it.
+ *
+ *   note   format u8 (1) ‖ flags u8 (bit 0 ordered, 1 previous, 2 scan) ‖ prefix bytes ‖ sink bytes
+ */
+#ifndef FLOTILLA_BACKUP_FEED_DEFINITION_H
+#define FLOTILLA_BACKUP_FEED_DEFINITION_H
+
+#include "base/control/control.h"
+
+#define BACKUP_FEED_HOLD_PREFIX "feed/" /* and then the feed's name */
+#define BACKUP_FEED_NAME_BYTES_MAX 64u
+#define BACKUP_FEED_PREFIX_BYTES_MAX 512u
+#define BACKUP_FEED_SINK_BYTES_MAX 500u
+
+_Static_assert(BACKUP_FEED_PREFIX_BYTES_MAX + BACKUP_FEED_SINK_BYTES_MAX + 6 <=
+                   HISTORY_HOLD_NOTE_BYTES_MAX,
+               "a definition fits into a note");
+
+struct backup_feed_definition {
+    struct slice prefix;
+    struct slice sink; /* any text that tells this sink from others */
+    bool ordered;      /* whole transactions, in commit order */
+    bool previous;     /* events carry the value that they replace */
+    bool scan;         /* it begins with the keys as they are at its start */
+};
+
+void backup_feed_definition_encode(struct buf *out,
+                                   const struct backup_feed_definition *definition);
+/* The definition borrows from the note. */
+bool backup_feed_definition_decode(struct slice note,
+                                   struct backup_feed_definition *ret_definition) MUST_CHECK;
+
+#endif

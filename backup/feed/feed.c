@@ -1,0 +1,145 @@
+/* Decides when the source's events go to the sink, and hands acknowledged marks to the position. */
+#include "backup/feed/feed.h"
+
+#include "backup/feed/position.h"
+#include "backup/feed/source.h"
+#include "base/memory.h"
+#include "base/numbers.h"
+
+/* The phase only advances. FINISHING: the last batch has gone to the sink. */
+enum phase { ACQUIRING, DELIVERING, FINISHING, ENDED };
+
+struct backup_feed {
+    struct backup_feed_config config;
+    enum phase phase;
+    bool stop_wanted;
+    struct backup_position position;
+    struct backup_source source;
+
+    bool writing;
+    struct backup_feed_batch batch; /* the one that the sink has, or had last */
+    struct backup_events events;    /* of that batch */
+    uint64_t mark_due_us;
+    uint64_t timed_mark_ts; /* the last mark that the clock asked for */
+    uint64_t event_count;
+
+    enum status status;
+    struct buf error;
+};
+
+struct backup_feed *backup_feed_new(const struct backup_feed_config *config) {
+    struct backup_feed *feed = MEMORY_NEW(struct backup_feed);
+    feed->config = *config;
+    backup_position_init(&feed->position, &feed->config);
+    return feed;
+}
+
+void backup_feed_free(struct backup_feed *feed) {
+    if (!feed) return;
+    if (feed->writing) feed->config.sink->cancel(feed->config.sink);
+    backup_source_done(&feed->source);
+    backup_position_done(&feed->position);
+    backup_events_done(&feed->events);
+    buf_done(&feed->error);
+    memory_free(feed);
+}
+
+static void end_on_failure(struct backup_feed *feed, enum status status, struct slice why) {
+    if (status == STATUS_OK || feed->phase == ENDED) return;
+    feed->phase = ENDED;
+    feed->status = status;
+    buf_assign(&feed->error, why);
+}
+
+static void on_written(void *ctx, enum status status, const char *error) {
+    struct backup_feed *feed = ctx;
+    feed->writing = false;
+    backup_events_done(&feed->events);
+    if (status != STATUS_OK) {
+        end_on_failure(feed, STATUS_IO, slice_from_text(error));
+        return;
+    }
+    feed->event_count += feed->batch.count;
+    if (feed->batch.resolved_ts > 0) feed->position.delivered_ts = feed->batch.resolved_ts;
+}
+
+static void write_batch(struct backup_feed *feed, bool with_mark) {
+    feed->events = feed->source.events;
+    feed->source.events = (struct backup_events){0};
+    feed->batch = (struct backup_feed_batch){
+        .feed_id = feed->position.feed_id,
+        .after_ts = max_u64(feed->position.start_ts, feed->position.delivered_ts),
+        .continues = feed->position.stored_ts > 0 && !feed->config.new_sink,
+        .events = feed->events.items,
+        .count = feed->events.count,
+        .resolved_ts = with_mark ? feed->source.resolved_ts : 0};
+    feed->writing = true;
+    feed->config.sink->write(feed->config.sink, &feed->batch, on_written, feed);
+}
+
+static uint64_t deliver(struct backup_feed *feed, uint64_t now_us) {
+    const struct backup_feed_config *config = &feed->config;
+    const struct backup_source *source = &feed->source;
+    if (feed->writing || source->inside_transaction) return UINT64_MAX;
+    if (feed->stop_wanted || (config->once && source->resolved_ts >= feed->position.acquired_ts))
+        feed->phase = FINISHING;
+    const bool has_mark = source->resolved_ts > feed->position.delivered_ts;
+    const bool has_events = source->events.count > 0;
+    if (!has_mark && !has_events) return UINT64_MAX;
+    if (feed->phase == FINISHING || now_us >= feed->mark_due_us) {
+        feed->mark_due_us = now_us + config->mark_us;
+        feed->timed_mark_ts = source->resolved_ts;
+        write_batch(feed, has_mark);
+    } else if (has_events && (config->eager || backup_source_is_full(source))) {
+        write_batch(feed, has_mark && config->definition.ordered);
+    } else {
+        return feed->mark_due_us;
+    }
+    return now_us; /* the source has room again */
+}
+
+static void advance_phase(struct backup_feed *feed) {
+    const struct backup_position *position = &feed->position;
+    end_on_failure(feed, position->status, slice_from_buf(&position->text));
+    end_on_failure(feed, feed->source.status, slice_from_buf(&feed->source.text));
+    const bool settled = !feed->writing && position->stored_ts >= position->delivered_ts;
+    if ((feed->phase == ACQUIRING && feed->stop_wanted) || (feed->phase == FINISHING && settled))
+        feed->phase = ENDED;
+    if (feed->phase != ACQUIRING || position->op != CONTROL_MOVE) return;
+    backup_source_init(&feed->source, &feed->config, position->start_ts,
+                       feed->config.definition.scan && position->stored_ts == 0);
+    feed->phase = DELIVERING;
+}
+
+uint64_t backup_feed_tick(struct backup_feed *feed, uint64_t now_us) {
+    struct backup_position *position = &feed->position;
+    uint64_t due_us = UINT64_MAX;
+    advance_phase(feed);
+    if (feed->phase == DELIVERING) {
+        due_us = backup_source_tick(&feed->source, now_us);
+        due_us = min_u64(due_us, deliver(feed, now_us));
+        advance_phase(feed);
+    }
+    if (feed->phase == ENDED) return UINT64_MAX;
+    /* An ordered feed has a mark in every batch, which is too many for placement's log. */
+    const bool hurry = feed->phase == FINISHING || position->stored_ts < feed->timed_mark_ts;
+    return min_u64(due_us, backup_position_tick(position, now_us, hurry));
+}
+
+void backup_feed_stop(struct backup_feed *feed) {
+    feed->stop_wanted = true;
+}
+
+struct backup_feed_report backup_feed_report(struct backup_feed *feed) {
+    struct buf *text = feed->position.text.len > 0 ? &feed->position.text : &feed->source.text;
+    if (feed->phase == ENDED) text = &feed->error;
+    return (struct backup_feed_report){.started = feed->source.config != NULL,
+                                       .resumed = feed->position.existed,
+                                       .ended = feed->phase == ENDED,
+                                       .start_ts = feed->position.start_ts,
+                                       .resolved_ts = feed->position.delivered_ts,
+                                       .event_count = feed->event_count,
+                                       .status = feed->status,
+                                       .denied = feed->source.denied,
+                                       .text = text->len > 0 ? buf_text(text) : NULL};
+}

@@ -1,0 +1,43 @@
+#include "backup/feed/lines.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/json.h"
+
+static void add_version(cJSON *object, const char *name, uint64_t version) {
+    char digits[24];
+    (void)snprintf(digits, sizeof(digits), "%" PRIu64, version); /* fits */
+    json_add_text(object, name, digits);
+}
+
+void backup_line_of_event(struct buf *out, const struct range_event *event,
+                          struct backup_line_style style) {
+    cJSON *object = json_object();
+    json_add_bytes(object, "key", event->key, style.hex);
+    if (!event->deleted) json_add_bytes(object, "value", event->value, style.hex);
+    add_version(object, "version", event->version);
+    json_add_bool(object, "deleted", event->deleted);
+    if (style.previous && event->previous_version > 0) {
+        add_version(object, "previous_version", event->previous_version);
+        json_add_bytes(object, "previous_value", event->previous_value, style.hex);
+    }
+    json_print_take(out, object);
+}
+
+void backup_line_of_mark(struct buf *out, uint64_t resolved_ts) {
+    cJSON *object = json_object();
+    add_version(object, "resolved", resolved_ts);
+    json_print_take(out, object);
+}
+
+void backup_lines_of_batch(struct buf *out, const struct backup_feed_batch *batch,
+                           struct backup_line_style style) {
+    for (size_t i = 0; i < batch->count; i++) {
+        backup_line_of_event(out, &batch->events[i], style);
+        buf_append_byte(out, '\n');
+    }
+    if (batch->resolved_ts == 0) return;
+    backup_line_of_mark(out, batch->resolved_ts);
+    buf_append_byte(out, '\n');
+}

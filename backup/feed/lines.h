@@ -1,0 +1,23 @@
+/* What consumers of a feed read (docs/feeds.md). Versions are strings, because they exceed 2^53.
+ *
+ *   {"key":"a","value":"1","version":"471411917979648003","deleted":false}
+ *   {"resolved":"471411917979648010"}
+ */
+#ifndef FLOTILLA_BACKUP_FEED_LINES_H
+#define FLOTILLA_BACKUP_FEED_LINES_H
+
+#include "backup/feed/sink.h"
+
+struct backup_line_style {
+    bool hex;      /* text is written in hexadecimal, too */
+    bool previous; /* with the version and value that an event replaces */
+};
+
+/* These two append no newline. */
+void backup_line_of_event(struct buf *out, const struct range_event *event,
+                          struct backup_line_style style);
+void backup_line_of_mark(struct buf *out, uint64_t resolved_ts);
+void backup_lines_of_batch(struct buf *out, const struct backup_feed_batch *batch,
+                           struct backup_line_style style);
+
+#endif

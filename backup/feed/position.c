@@ -1,0 +1,163 @@
+#include "backup/feed/position.h"
+
+#include "backup/feed/owner.h"
+#include "base/table.h"
+
+void backup_position_init(struct backup_position *position,
+                          const struct backup_feed_config *config) {
+    *position = (struct backup_position){.config = config, .op = CONTROL_LIST};
+    buf_printf(&position->name, BACKUP_FEED_HOLD_PREFIX "%s", config->name);
+    backup_feed_definition_encode(&position->note, &config->definition);
+}
+
+void backup_position_done(struct backup_position *position) {
+    position->config->control->cancel(position->config->control, position);
+    buf_done(&position->name);
+    buf_done(&position->note);
+    buf_done(&position->text);
+}
+
+static enum status check_definition(const struct backup_feed_config *config,
+                                    const struct history_hold *hold, struct buf *text) {
+    const struct backup_feed_definition *ours = &config->definition;
+    struct backup_feed_definition stored;
+    if (!backup_feed_definition_decode(hold->note, &stored)) {
+        buf_printf(text, "a later release created this feed; run it with that release");
+        return STATUS_UNSUPPORTED;
+    }
+    if (!slice_equal(stored.prefix, ours->prefix) || stored.ordered != ours->ordered ||
+        stored.previous != ours->previous || stored.scan != ours->scan) {
+        buf_printf(text, "feed %s was created with --prefix ", config->name);
+        table_quote(stored.prefix, text);
+        buf_printf(text, "%s%s%s; give exactly these options, or choose another name",
+                   stored.ordered ? " --ordered" : "", stored.previous ? " --previous" : "",
+                   stored.scan ? " --scan" : "");
+        return STATUS_INVALID;
+    }
+    const bool same_name = slice_equal(stored.sink, ours->sink);
+    if (same_name && !backup_feed_owner_has_other_sink(hold->owner, config->sink_id))
+        return STATUS_OK;
+    if (hold->progress_ts == 0 || config->new_sink) return STATUS_OK;
+    buf_printf(text, "feed %s delivers to ", config->name);
+    table_quote(stored.sink, text);
+    buf_printf(text, "%s, which would miss what goes to ", same_name ? " in another cluster" : "");
+    table_quote(same_name ? config->sink_id : ours->sink, text);
+    buf_printf(text, "; add --new-sink to move the feed, or choose another name");
+    return STATUS_INVALID;
+}
+
+static void explain_dropped(struct backup_position *position) {
+    buf_printf(&position->text,
+               "feed %s was dropped or ended by a restore, and a new one would skip changes; run "
+               "`flotilla feed drop %s --forget`, and begin again with --scan",
+               position->config->name, position->config->name);
+}
+
+static enum status take_list(struct backup_position *position, const struct control_reply *reply) {
+    position->op = CONTROL_ACQUIRE;
+    position->owner = backup_feed_owner_next(position->config, 0);
+    for (uint32_t i = 0; i < reply->hold_count; i++) {
+        if (!slice_equal(reply->holds[i].name, slice_from_buf(&position->name))) continue;
+        position->existed = true;
+        position->owner = backup_feed_owner_next(position->config, reply->holds[i].owner);
+        if (history_hold_is_dropped_feed(&reply->holds[i])) {
+            explain_dropped(position);
+            return STATUS_COMPACTED;
+        }
+        return check_definition(position->config, &reply->holds[i], &position->text);
+    }
+    if (position->config->after_ts <= reply->facts.now_ts) return STATUS_OK;
+    buf_printf(&position->text, "--after lies in the future; leave it out to begin now");
+    return STATUS_INVALID;
+}
+
+static uint64_t feed_id(const struct backup_position *position, uint64_t cluster_id) {
+    return checksum64_seeded(position->config->definition.prefix,
+                             checksum64_seeded(slice_from_buf(&position->name), cluster_id));
+}
+
+static enum status take_hold(struct backup_position *position, const struct control_reply *reply) {
+    const struct history_hold *hold = &reply->holds[0];
+    position->op = CONTROL_MOVE;
+    position->generation = hold->generation;
+    position->feed_id = feed_id(position, reply->facts.cluster_id);
+    position->start_ts = hold->ts;
+    position->acquired_ts = reply->facts.now_ts;
+    position->stored_ts = hold->progress_ts;
+    /* Another process may have created it since the list. */
+    return check_definition(position->config, hold, &position->text);
+}
+
+static void explain(struct backup_position *position, const struct control_reply *reply) {
+    const char *name = position->config->name;
+    const bool held = position->op == CONTROL_MOVE;
+    if (held && reply->status == STATUS_MISMATCH)
+        buf_printf(&position->text, "another process has taken over feed %s", name);
+    else if (held && reply->status == STATUS_NOT_FOUND)
+        buf_printf(&position->text, "feed %s was dropped", name);
+    else if (held && reply->status == STATUS_COMPACTED)
+        buf_printf(&position->text,
+                   "feed %s was dropped or has expired; if it has expired, run it again with a "
+                   "longer --expire-after",
+                   name);
+    else if (reply->status == STATUS_COMPACTED && position->existed)
+        buf_printf(&position->text,
+                   "feed %s stood still for too long, and its changes are no longer retained; run "
+                   "`flotilla feed drop %s --forget`, and begin again with --scan",
+                   name, name);
+    else if (reply->status == STATUS_COMPACTED && position->config->after_ts == 0)
+        explain_dropped(position); /* a restore has finished since the list */
+    else if (reply->status == STATUS_COMPACTED)
+        buf_printf(&position->text,
+                   "the changes since --after are no longer retained; begin now, with --scan");
+    else
+        buf_append(&position->text,
+                   reply->text.len > 0 ? reply->text : slice_from_text(status_text(reply->status)));
+}
+
+static void on_reply(void *ctx, const struct control_reply *reply) {
+    struct backup_position *position = ctx;
+    position->calling = false;
+    buf_clear(&position->text);
+    if (reply->status != STATUS_OK) {
+        explain(position, reply);
+        position->due_us = position->now_us + position->config->retry_us;
+        if (!control_may_pass(reply->status)) position->status = reply->status;
+    } else if (position->op == CONTROL_LIST) {
+        position->status = take_list(position, reply);
+    } else if (position->op == CONTROL_ACQUIRE) {
+        position->status = take_hold(position, reply);
+    } else {
+        position->stored_ts = reply->holds[0].progress_ts;
+        position->due_us = position->now_us + position->config->mark_us;
+    }
+}
+
+static struct control_request next_request(const struct backup_position *position) {
+    if (position->op == CONTROL_LIST) return (struct control_request){.op = CONTROL_LIST};
+    struct history_hold hold = {.name = slice_from_buf(&position->name),
+                                .kind = HISTORY_HOLD_FEED,
+                                .owner = position->owner,
+                                .lifetime_ms = position->config->lifetime_ms,
+                                .generation = position->generation,
+                                .ts = position->delivered_ts,
+                                .progress_ts = position->delivered_ts};
+    const bool acquires = position->op == CONTROL_ACQUIRE;
+    if (acquires && !position->existed) hold.ts = position->config->after_ts;
+    /* A new sink counts only once it has taken a mark. */
+    if (acquires || position->delivered_ts > 0) hold.note = slice_from_buf(&position->note);
+    return (struct control_request){.op = position->op, .hold = hold};
+}
+
+/* It also calls when there is no new mark, to learn of a takeover or a drop. */
+uint64_t backup_position_tick(struct backup_position *position, uint64_t now_us, bool hurry) {
+    position->now_us = now_us;
+    if (position->calling) return UINT64_MAX;
+    const bool urgent =
+        hurry && position->delivered_ts > position->stored_ts && position->text.len == 0;
+    if (!urgent && now_us < position->due_us) return position->due_us;
+    const struct control_request request = next_request(position);
+    position->calling = true;
+    position->config->control->call(position->config->control, &request, on_reply, position);
+    return UINT64_MAX;
+}

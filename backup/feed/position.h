@@ -1,0 +1,33 @@
+/* A feed's position in placement. It looks the feed up before it takes the hold, so that a mistyped
+ * command does not stop a feed that is running. */
+#ifndef FLOTILLA_BACKUP_FEED_POSITION_H
+#define FLOTILLA_BACKUP_FEED_POSITION_H
+
+#include "backup/feed/feed.h"
+
+struct backup_position {
+    const struct backup_feed_config *config;
+    struct buf name, note;
+    enum control_op op; /* LIST, then ACQUIRE, and from then on MOVE */
+    bool calling;
+    uint64_t now_us, due_us;
+    bool existed;
+    uint64_t owner; /* chosen after the list */
+
+    /* Once it is held. */
+    uint64_t generation, feed_id;
+    uint64_t start_ts, acquired_ts;
+    uint64_t delivered_ts; /* the feed sets it to each mark that the sink acknowledges */
+    uint64_t stored_ts;    /* the last mark that placement has; 0: none */
+
+    enum status status; /* a final failure */
+    struct buf text;    /* why the last call failed */
+};
+
+void backup_position_init(struct backup_position *position,
+                          const struct backup_feed_config *config);
+void backup_position_done(struct backup_position *position);
+/* `hurry`: store a new mark at once, rather than at the usual pace. Returns when it is next due. */
+uint64_t backup_position_tick(struct backup_position *position, uint64_t now_us, bool hurry);
+
+#endif

@@ -1,0 +1,30 @@
+/* The port to which a feed delivers. One thread, and one write at a time. */
+#ifndef FLOTILLA_BACKUP_FEED_SINK_H
+#define FLOTILLA_BACKUP_FEED_SINK_H
+
+#include "base/status.h"
+#include "range/watch_message.h"
+
+struct backup_feed_batch {
+    uint64_t feed_id;  /* the same for the same cluster, name and prefix */
+    uint64_t after_ts; /* the feed's position before this batch */
+    bool continues;    /* the sink is known to have taken an earlier batch */
+    const struct range_event *events;
+    size_t count;
+    uint64_t resolved_ts; /* the mark that follows the events; 0: none */
+};
+
+/* A failure ends the feed, so a sink repeats by itself whatever may pass. */
+typedef void backup_sink_cb(void *ctx, enum status status, const char *error);
+
+/* An implementation has this as its first member. */
+struct backup_sink {
+    /* Stores the events in order, and lets nobody see the mark before all of them. Calls back once,
+     * when both are durable, and never from inside the call. The batch is borrowed until then. */
+    void (*write)(struct backup_sink *self, const struct backup_feed_batch *batch,
+                  backup_sink_cb *cb, void *ctx);
+    /* The write neither calls back nor reads its batch any more. No other write follows. */
+    void (*cancel)(struct backup_sink *self);
+};
+
+#endif

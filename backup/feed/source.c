@@ -1,0 +1,171 @@
+#include "backup/feed/source.h"
+
+#include "base/memory.h"
+#include "base/numbers.h"
+#include "range/router/watch.h"
+
+/* The router answers every call, so this may outlive its source. */
+struct backup_scan_call {
+    struct backup_source *source; /* NULL: gone */
+};
+
+void backup_events_done(struct backup_events *events) {
+    memory_free(events->items);
+    arena_done(&events->arena);
+    *events = (struct backup_events){0};
+}
+
+static void add_event(struct backup_events *events, struct range_event event) {
+    event.key = arena_copy(&events->arena, event.key);
+    event.value = arena_copy(&events->arena, event.value);
+    event.previous_value = arena_copy(&events->arena, event.previous_value);
+    MEMORY_RESERVE(events->items, events->cap, events->count + 1);
+    events->items[events->count++] = event;
+    events->bytes += sizeof(event) + event.key.len + event.value.len + event.previous_value.len;
+}
+
+void backup_source_init(struct backup_source *source, const struct backup_feed_config *config,
+                        uint64_t start_ts, bool scan) {
+    *source = (struct backup_source){.config = config,
+                                     .start_ts = start_ts,
+                                     .scanning = scan,
+                                     .scan_key = buf_from_slice(config->definition.prefix)};
+    if (!buf_assign_prefix_end(&source->end, config->definition.prefix)) buf_clear(&source->end);
+}
+
+void backup_source_done(struct backup_source *source) {
+    if (source->scan_call) source->scan_call->source = NULL;
+    router_watch_free(source->watch);
+    backup_events_done(&source->events);
+    buf_done(&source->end);
+    buf_done(&source->scan_key);
+    buf_done(&source->text);
+}
+
+bool backup_source_is_full(const struct backup_source *source) {
+    return source->events.bytes >= source->config->batch_bytes && !source->inside_transaction;
+}
+
+/* ---- the watch ---- */
+
+static bool on_changed(void *ctx, const struct range_event *events, uint32_t count) {
+    struct backup_source *source = ctx;
+    if (backup_source_is_full(source)) return false;
+    for (uint32_t i = 0; i < count; i++)
+        add_event(&source->events, events[i]);
+    return true;
+}
+
+static void on_progress(void *ctx, uint64_t version) {
+    struct backup_source *source = ctx;
+    source->resolved_ts = max_u64(source->resolved_ts, version);
+}
+
+static bool on_committed(void *ctx, const struct range_event *events, uint32_t count,
+                         uint64_t progress) {
+    struct backup_source *source = ctx;
+    if (!on_changed(source, events, count)) return false;
+    source->inside_transaction = progress == 0;
+    on_progress(source, progress);
+    return true;
+}
+
+static void on_over(void *ctx, uint64_t compacted, struct slice why) {
+    struct backup_source *source = ctx;
+    source->status = compacted > 0 ? STATUS_COMPACTED : STATUS_UNSUPPORTED;
+    buf_assign(&source->text, why);
+    if (compacted > 0) buf_printf(&source->text, "; drop the feed, and begin again with --scan");
+}
+
+static void on_denied(void *ctx, struct slice why) {
+    struct backup_source *source = ctx;
+    on_over(source, 0, why);
+    source->denied = true;
+}
+
+static void on_wake_at(void *ctx, uint64_t at_us) {
+    struct backup_source *source = ctx;
+    source->due_us = at_us;
+}
+
+static void begin_watch(struct backup_source *source) {
+    static const struct router_watch_events events = {.changed = on_changed,
+                                                      .committed = on_committed,
+                                                      .progress = on_progress,
+                                                      .over = on_over,
+                                                      .denied = on_denied,
+                                                      .wake_at = on_wake_at};
+    const struct backup_feed_definition *definition = &source->config->definition;
+    const struct router_interval span = {definition->prefix, slice_from_buf(&source->end)};
+    source->watch = router_watch_new(source->config->router, &span, 1, source->start_ts,
+                                     definition->previous, &events, source);
+    router_watch_narrow(source->watch, SLICE_EMPTY);
+    if (definition->ordered) router_watch_set_ordered(source->watch, 0);
+    source->due_us = 0;
+}
+
+static uint64_t follow(struct backup_source *source) {
+    if (!source->watch) begin_watch(source);
+    router_watch_hold(source->watch, backup_source_is_full(source));
+    if (source->due_us <= source->now_us) {
+        source->due_us = UINT64_MAX;
+        router_watch_turn(source->watch, source->now_us);
+    }
+    return source->due_us;
+}
+
+/* ---- the scan ---- */
+
+static void take_page(struct backup_source *source, const struct router_reply *page) {
+    for (uint32_t i = 0; i < page->row_count; i++) {
+        const struct range_row *row = &page->rows[i];
+        add_event(
+            &source->events,
+            (struct range_event){.key = row->key, .version = row->version, .value = row->value});
+    }
+    buf_clear(&source->text);
+    source->scanning = page->more;
+    if (page->more)
+        buf_assign(&source->scan_key, page->resume);
+    else
+        source->resolved_ts = source->start_ts;
+}
+
+static void on_page(void *ctx, const struct router_reply *reply) {
+    struct backup_source *source = ((struct backup_scan_call *)ctx)->source;
+    memory_free(ctx);
+    if (!source) return;
+    source->scan_call = NULL;
+    if (reply->code == ROUTER_OK) {
+        take_page(source, reply);
+    } else if (reply->code == ROUTER_DENIED) {
+        on_denied(source, reply->text);
+    } else if (reply->code == ROUTER_INVALID) {
+        on_over(source, source->start_ts, reply->text);
+    } else {
+        buf_assign(&source->text, reply->text);
+        source->due_us = source->now_us + source->config->retry_us;
+    }
+}
+
+static uint64_t scan(struct backup_source *source) {
+    if (source->scan_call || backup_source_is_full(source)) return UINT64_MAX;
+    if (source->now_us < source->due_us) return source->due_us;
+    const struct router_request request = {
+        .op = ROUTER_SCAN,
+        .read_mode = RANGE_READ_AT,
+        .at = source->start_ts,
+        .start = slice_from_buf(&source->scan_key),
+        .end = slice_from_buf(&source->end),
+        .byte_limit = (uint32_t)min_u64(source->config->batch_bytes, RANGE_REPLY_BYTES_MAX)};
+    source->scan_call = MEMORY_NEW(struct backup_scan_call);
+    source->scan_call->source = source;
+    router_submit_narrowed(source->config->router, &request, source->now_us, on_page,
+                           source->scan_call);
+    return source->scan_call ? UINT64_MAX : source->now_us;
+}
+
+uint64_t backup_source_tick(struct backup_source *source, uint64_t now_us) {
+    source->now_us = now_us;
+    return source->scanning ? scan(source) : follow(source);
+}

@@ -1,0 +1,40 @@
+/* The reading side of a feed: a scan at its start, if wanted, and then a watch from there. */
+#ifndef FLOTILLA_BACKUP_FEED_SOURCE_H
+#define FLOTILLA_BACKUP_FEED_SOURCE_H
+
+#include "backup/feed/feed.h"
+
+/* Copies of events. Zeroed is empty. */
+struct backup_events {
+    struct range_event *items;
+    size_t count, cap, bytes;
+    struct arena arena;
+};
+
+struct backup_source {
+    const struct backup_feed_config *config;
+    uint64_t start_ts;
+    uint64_t now_us, due_us;
+    struct buf end;
+    bool scanning;
+    struct buf scan_key;
+    struct backup_scan_call *scan_call; /* under way */
+    struct router_watch *watch;
+
+    struct backup_events events; /* the feed takes them */
+    uint64_t resolved_ts;        /* all changes up to it have been in `events`; 0 during the scan */
+    bool inside_transaction;     /* `events` ends with a part of one */
+
+    enum status status; /* a final failure */
+    bool denied;
+    struct buf text; /* why the last call failed */
+};
+
+void backup_source_init(struct backup_source *source, const struct backup_feed_config *config,
+                        uint64_t start_ts, bool scan);
+void backup_source_done(struct backup_source *source);
+uint64_t backup_source_tick(struct backup_source *source, uint64_t now_us);
+bool backup_source_is_full(const struct backup_source *source);
+void backup_events_done(struct backup_events *events);
+
+#endif

@@ -1,0 +1,110 @@
+#include "backup/restore/prefix.h"
+
+#include "base/memory.h"
+#include "txn/reserved.h"
+
+/* Small, because the cluster has other clients. */
+#define WRITES_MAX 2U
+#define WRITE_KEYS_MAX 1000U
+
+struct backup_prefix {
+    struct backup_restoring *state;
+    struct backup_layers *layers;
+    struct backup_sender *sender;
+    struct backup_merge *merge; /* NULL: all is sent */
+    bool found;
+    struct buf key, batch;
+    uint32_t batch_keys;
+};
+
+struct backup_prefix *backup_prefix_new(struct backup_layers *layers,
+                                        struct backup_sender *sender) {
+    const struct backup_restore_config *config = &sender->state->config;
+    struct backup_prefix *prefix = MEMORY_NEW(struct backup_prefix);
+    *prefix = (struct backup_prefix){.state = sender->state,
+                                     .layers = layers,
+                                     .sender = sender,
+                                     .merge = backup_layers_read(layers, config->prefix)};
+    struct backup_send scan = {.op = ROUTER_SCAN, .start = config->into};
+    if (buf_assign_prefix_end(&prefix->key, config->into)) scan.end = slice_from_buf(&prefix->key);
+    if (config->existing == BACKUP_EXISTING_REFUSE) backup_sender_add(sender, &scan);
+    return prefix;
+}
+
+void backup_prefix_free(struct backup_prefix *prefix) {
+    if (!prefix) return;
+    backup_merge_free(prefix->merge);
+    buf_done(&prefix->key);
+    buf_done(&prefix->batch);
+    memory_free(prefix);
+}
+
+static void send_batch(struct backup_prefix *prefix) {
+    bool keeps = prefix->state->config.existing == BACKUP_EXISTING_KEEP;
+    const struct backup_send write = {.op = keeps ? ROUTER_GET : ROUTER_WRITE,
+                                      .rows = slice_from_buf(&prefix->batch)};
+    if (prefix->batch_keys > 0) backup_sender_add(prefix->sender, &write);
+    buf_clear(&prefix->batch);
+    prefix->batch_keys = 0;
+}
+
+static void rehearse(struct backup_prefix *prefix, const struct range_export_row *row) {
+    prefix->found = true;
+    if (row->key.len > TXN_KEY_BYTES_MAX)
+        backup_restoring_fail(prefix->state, STATUS_TOO_LARGE,
+                              "a key would have %zu bytes, and the limit is %u; choose a shorter "
+                              "prefix for --into",
+                              row->key.len, TXN_KEY_BYTES_MAX);
+    struct slice value;
+    if (!range_export_row_user_value(row, &value))
+        backup_restoring_fail(prefix->state, STATUS_UNSUPPORTED,
+                              "the prefix has rows that this release cannot write; use the release "
+                              "that made the backup");
+}
+
+static void take_row(struct backup_prefix *prefix, struct range_export_row row) {
+    struct backup_restoring *state = prefix->state;
+    size_t replaced = state->config.prefix.len;
+    buf_assign(&prefix->key, state->config.into);
+    buf_append(&prefix->key, slice_make(row.key.data + replaced, row.key.len - replaced));
+    row.key = slice_from_buf(&prefix->key);
+    if (!state->report.begun) {
+        rehearse(prefix, &row);
+        return;
+    }
+    range_export_row_encode(&prefix->batch, &row);
+    state->report.keys++;
+    state->report.row_bytes += row.key.len + row.value.len;
+    if (++prefix->batch_keys == WRITE_KEYS_MAX || prefix->batch.len >= state->config.batch_bytes)
+        send_batch(prefix);
+}
+
+static void end_pass(struct backup_prefix *prefix) {
+    struct backup_restoring *state = prefix->state;
+    backup_merge_free(prefix->merge);
+    prefix->merge = NULL;
+    if (state->report.begun) {
+        send_batch(prefix);
+    } else if (prefix->found) {
+        state->report.begun = true;
+        prefix->merge = backup_layers_read(prefix->layers, state->config.prefix);
+    } else {
+        backup_restoring_fail(state, STATUS_NOT_FOUND,
+                              "no key had this prefix at that moment; check --prefix and --at");
+    }
+}
+
+bool backup_prefix_poll(struct backup_prefix *prefix) {
+    if (!prefix->state->report.begun && prefix->sender->count > 0) return false; /* the scan */
+    while (prefix->merge && prefix->sender->count < WRITES_MAX) {
+        struct range_export_row row;
+        enum backup_read read = backup_merge_next(prefix->merge, &row);
+        if (read == BACKUP_READ_END)
+            end_pass(prefix);
+        else if (read != BACKUP_READ_ROW)
+            return false;
+        else if (row.kind != RANGE_EXPORT_RECORD && !txn_key_is_reserved(row.key))
+            take_row(prefix, row);
+    }
+    return !prefix->merge && prefix->sender->count == 0;
+}

@@ -1,0 +1,416 @@
+/* The steps of a restore. Each is polled until it returns its successor:
+ *
+ *   a new cluster   OPEN ASK LOOK PLAN REDUCE CLOSE LOOK_AGAIN SPLIT FILL SEAL FINISH
+ *   resumed         OPEN ASK      PLAN REDUCE CLOSE            SPLIT FILL SEAL FINISH
+ *   finished before OPEN ASK                                                   FINISH
+ *   a prefix        OPEN          PLAN REDUCE WRITE
+ *
+ * PLAN reads every piece that a cluster needs, so damage is avoided or refused before CLOSE. A
+ * prefix needs only some blocks. It does the same only after its rehearsal has met damage.
+ *
+ * LOOK spares a cluster that is in use. If LOOK_AGAIN finds that a client got in before CLOSE, then
+ * CANCEL opens the cluster again. Any other failure after CLOSE leaves it closed. */
+#include "backup/restore/restore.h"
+
+#include <inttypes.h>
+
+#include "backup/restore/fill.h"
+#include "backup/restore/prefix.h"
+#include "backup/restore/splits.h"
+#include "base/assert.h"
+#include "base/memory.h"
+#include "base/numbers.h"
+
+/* Closing and opening wait for a heartbeat of each node, which is no trouble. */
+#define QUIET_RETRIES_US 15000000U
+#define RECHECK_US 1000000U
+
+enum step {
+    OPEN,
+    ASK,
+    LOOK,
+    PLAN,
+    REDUCE,
+    CLOSE,
+    LOOK_AGAIN,
+    CANCEL,
+    SPLIT,
+    FILL,
+    SEAL,
+    FINISH,
+    WRITE,
+    OVER
+};
+
+enum call_state { CALL_NONE, CALL_UNDER_WAY, CALL_SUCCEEDED };
+
+struct backup_restore {
+    struct backup_restoring state;
+    enum step step;
+    uint64_t step_us; /* when it began */
+    /* ---- the step's one call ---- */
+    enum call_state call;
+    uint64_t retry_us;
+    struct buf why;
+
+    struct control_facts facts; /* of placement's last answer */
+    bool resumes;
+    uint64_t recheck_us; /* of those facts; UINT64_MAX: the question is under way */
+    struct router_export *look;
+    bool checks_pieces;
+    struct backup_plan_check check;
+    struct backup_layers layers;
+    struct backup_sender sender;
+    struct backup_splits splits;
+    size_t splits_sent;
+    struct backup_fill *fill;
+    struct backup_prefix *prefix;
+};
+
+static const struct backup_catalog *catalog_of(const struct backup_restore *restore) {
+    return backup_archive_catalog(restore->state.config.archive);
+}
+
+/* A restore's id is its moment XOR this, so the id of an unfinished one tells its moment. */
+static uint64_t id_mask(const struct backup_restore *restore) {
+    return catalog_of(restore)->backup_id | UINT64_C(1) << 63;
+}
+
+/* ---- calls ---- */
+
+/* True: the caller makes the step's call now. */
+static bool begins_call(struct backup_restore *restore) {
+    if (restore->call != CALL_NONE) return false;
+    restore->call = CALL_UNDER_WAY;
+    return true;
+}
+
+static void archive_answered(void *ctx, enum status status, const char *error) {
+    struct backup_restore *restore = ctx;
+    restore->call = CALL_SUCCEEDED;
+    restore->state.report.damaged = restore->step == PLAN && backup_is_damage(status);
+    if (status) backup_restoring_fail_with(&restore->state, status, slice_from_text(error));
+}
+
+static void placement_answered(void *ctx, const struct control_reply *reply) {
+    struct backup_restore *restore = ctx;
+    struct backup_restoring *state = &restore->state;
+    if (reply->status == STATUS_OK) {
+        restore->call = CALL_SUCCEEDED;
+        restore->facts = reply->facts;
+    } else if (control_may_pass(reply->status)) {
+        restore->call = CALL_NONE;
+        restore->retry_us = state->now_us + state->config.retry_us;
+        if (reply->status != STATUS_BUSY || state->now_us > restore->step_us + QUIET_RETRIES_US)
+            buf_assign(&restore->why, reply->text);
+    } else if (restore->step == CLOSE && restore->resumes && reply->status == STATUS_EXISTS) {
+        /* The last request of the killed run came late. FINISH refuses any other cause. */
+        restore->call = CALL_SUCCEEDED;
+        state->report.finished_before = true;
+    } else {
+        if (restore->step == CLOSE) state->report.begun = restore->resumes;
+        backup_restoring_fail_with(state, reply->status, reply->text);
+    }
+}
+
+/* True once it has succeeded. */
+static bool ask_placement(struct backup_restore *restore, enum control_op op) {
+    struct backup_restoring *state = &restore->state;
+    const struct control_request request = {.op = op,
+                                            .restore_id = state->report.at_ts ^ id_mask(restore),
+                                            .above_ts = catalog_of(restore)->newest_ts,
+                                            .backup = slice_from_buf(&state->plan.placement)};
+    if (restore->call == CALL_SUCCEEDED) return true;
+    if (restore->retry_us <= state->now_us && begins_call(restore))
+        state->config.control->call(state->config.control, &request, placement_answered, restore);
+    backup_restoring_wait(state, restore->call == CALL_NONE ? restore->retry_us : UINT64_MAX,
+                          slice_from_buf(&restore->why));
+    return false;
+}
+
+/* ---- the moment ---- */
+
+/* 0: none of them is restorable. */
+static uint64_t lowest_restorable(const struct backup_restore *restore, struct backup_window of) {
+    struct backup_windows windows = backup_catalog_windows(catalog_of(restore));
+    uint64_t ts = 0;
+    for (size_t i = 0; i < windows.count && ts == 0; i++)
+        if (windows.items[i].first_ts <= of.last_ts && of.first_ts <= windows.items[i].last_ts)
+            ts = max_u64(windows.items[i].first_ts, of.first_ts);
+    memory_free(windows.items);
+    return ts;
+}
+
+static enum step step_open(struct backup_restore *restore) {
+    struct backup_restoring *state = &restore->state;
+    if (begins_call(restore)) backup_archive_open(state->config.archive, archive_answered, restore);
+    if (restore->call != CALL_SUCCEEDED) return OPEN;
+    uint64_t newest_ts = backup_catalog_newest_moment(catalog_of(restore));
+    state->report.at_ts =
+        state->config.at.last_ts ? lowest_restorable(restore, state->config.at) : newest_ts;
+    state->report.uncovered = newest_ts > 0 && state->report.at_ts == 0;
+    if (catalog_of(restore)->last_manifest == 0)
+        backup_restoring_fail(state, STATUS_NOT_FOUND, "there is no backup here; check --from");
+    else if (newest_ts == 0)
+        backup_restoring_fail(
+            state, STATUS_NOT_FOUND,
+            "the backup is incomplete: its first copy of all keys never finished");
+    else if (state->report.uncovered)
+        backup_restoring_fail(state, STATUS_NOT_FOUND, "the backup does not cover that moment");
+    return state->config.prefix.len > 0 ? PLAN : ASK;
+}
+
+static void resume(struct backup_restore *restore, uint64_t at_ts) {
+    struct backup_restoring *state = &restore->state;
+    if (lowest_restorable(restore, (struct backup_window){at_ts, at_ts}) == 0) {
+        backup_restoring_fail(state, STATUS_EXISTS,
+                              "a restore of another backup has begun in this cluster; run that one "
+                              "again, or start a new cluster");
+    } else if (state->config.at.last_ts && at_ts != state->report.at_ts) {
+        backup_restoring_fail(state, STATUS_EXISTS,
+                              "a restore of another moment has begun in this cluster; finish it "
+                              "with --at %" PRIu64 ", or start a new cluster",
+                              at_ts);
+    } else {
+        state->report.at_ts = at_ts;
+        restore->resumes = state->report.begun = true;
+    }
+}
+
+static enum step step_ask(struct backup_restore *restore) {
+    struct backup_restoring *state = &restore->state;
+    if (!ask_placement(restore, CONTROL_FACTS)) return ASK;
+    uint64_t at_ts = restore->facts.restore_id ^ id_mask(restore);
+    if (restore->facts.cluster_version < catalog_of(restore)->cluster_version)
+        backup_restoring_fail(state, STATUS_UNSUPPORTED,
+                              "the backup needs cluster version %u, and this cluster has %u; "
+                              "upgrade it first",
+                              catalog_of(restore)->cluster_version, restore->facts.cluster_version);
+    else if (restore->facts.restoring)
+        resume(restore, at_ts);
+    else
+        state->report.finished_before = at_ts == state->report.at_ts;
+    if (state->report.finished_before) return FINISH;
+    return restore->resumes ? PLAN : LOOK;
+}
+
+static enum step step_plan(struct backup_restore *restore) {
+    struct backup_restoring *state = &restore->state;
+    if (begins_call(restore))
+        backup_archive_plan_intact(state->config.archive, state->report.at_ts,
+                                   restore->checks_pieces ? &restore->check : NULL, &state->plan,
+                                   archive_answered, restore);
+    if (restore->call != CALL_SUCCEEDED) return PLAN;
+    backup_layers_start(&restore->layers);
+    return REDUCE;
+}
+
+static void plan_again_after_damage(struct backup_restore *restore) {
+    struct backup_restoring *state = &restore->state;
+    if (!state->report.damaged || state->report.begun || restore->checks_pieces) return;
+    backup_prefix_free(restore->prefix);
+    restore->prefix = NULL;
+    state->report = (struct backup_restore_report){
+        .at_ts = state->report.at_ts, .checked = &restore->check.found, .error = ""};
+    backup_layers_clear(&restore->layers);
+    backup_plan_done(&state->plan);
+    state->due_us = state->now_us;
+    restore->checks_pieces = true;
+    restore->step = PLAN;
+    restore->call = CALL_NONE;
+}
+
+static enum step step_reduce(struct backup_restore *restore) {
+    if (!backup_layers_reduce(&restore->layers)) return REDUCE;
+    return restore->state.config.prefix.len > 0 ? WRITE : CLOSE;
+}
+
+/* ---- an empty cluster ---- */
+
+static enum step refuse_used_cluster(struct backup_restore *restore) {
+    restore->state.report.begun = false;
+    backup_restoring_fail(&restore->state, STATUS_EXISTS,
+                          "the cluster is not empty: it has been written to. Start a new cluster, "
+                          "or restore some keys into this one with --prefix");
+    return OVER;
+}
+
+/* By a second run that began at the same time. Cancelling would then open a cluster that is half
+ * restored, so the comparison of hashes decides instead. Without a row, the range has a safe point.
+ */
+static bool may_be_imported(const struct backup_restore *restore, struct slice rows) {
+    struct decoder in = decoder_make(rows);
+    struct range_export_row row;
+    return !range_export_row_decode(&in, &row) || row.ts <= restore->state.report.at_ts;
+}
+
+/* Any history counts: a deletion would hide the older version that is restored under it, and a
+ * request record would answer a retry. Only a range that was written to has a safe point. */
+static enum step step_look(struct backup_restore *restore) {
+    const struct router_export_config all = {
+        .until = restore->facts.now_ts, .records = true, .page_bytes = 1};
+    if (!restore->look) restore->look = router_export_new(restore->state.config.router, &all);
+    struct router_export_result page;
+    enum router_export_state progress;
+    do
+        progress = backup_restoring_poll(&restore->state, restore->look, &page);
+    while (progress == ROUTER_EXPORT_PAGE && page.rows.len == 0);
+    if (progress == ROUTER_EXPORT_WAITING || restore->state.report.over) return restore->step;
+    bool imported = may_be_imported(restore, page.rows);
+    router_export_free(restore->look);
+    restore->look = NULL;
+    if (progress == ROUTER_EXPORT_DONE) return restore->step == LOOK ? PLAN : SPLIT;
+    if (restore->step == LOOK) return refuse_used_cluster(restore);
+    return imported ? SPLIT : CANCEL;
+}
+
+static enum step step_close(struct backup_restore *restore) {
+    restore->state.report.begun = true;
+    if (!ask_placement(restore, CONTROL_RESTORE_BEGIN)) return CLOSE;
+    if (restore->state.report.finished_before) return FINISH;
+    restore->state.begun_ts = restore->facts.now_ts;
+    return restore->resumes ? SPLIT : LOOK_AGAIN;
+}
+
+static enum step step_cancel(struct backup_restore *restore) {
+    return ask_placement(restore, CONTROL_RESTORE_CANCEL) ? refuse_used_cluster(restore) : CANCEL;
+}
+
+/* ---- the rows ---- */
+
+/* One at a time, since each cuts the range that the one before has made. */
+static enum step step_split(struct backup_restore *restore) {
+    const struct backup_restoring *state = &restore->state;
+    if (!restore->splits.keys)
+        restore->splits = backup_splits_choose(&state->plan, state->config.split_bytes);
+    if (restore->sender.count > 0) return SPLIT;
+    if (restore->splits_sent == restore->splits.count) return FILL;
+    struct slice key = restore->splits.keys[restore->splits_sent++];
+    backup_sender_add(&restore->sender, &(struct backup_send){.op = ROUTER_SPLIT, .start = key});
+    return SPLIT;
+}
+
+static enum step step_fill(struct backup_restore *restore) {
+    if (!restore->fill)
+        restore->fill = backup_fill_new(&restore->layers, &restore->sender, restore->resumes);
+    return backup_fill_poll(restore->fill) ? SEAL : FILL;
+}
+
+/* Watches, snapshots and guards from the lost cluster then hear that their history is gone. */
+static enum step step_seal(struct backup_restore *restore) {
+    const struct backup_send seal = {.op = ROUTER_IMPORT, .seals = true};
+    if (begins_call(restore)) backup_sender_add(&restore->sender, &seal);
+    return restore->sender.count == 0 ? FINISH : SEAL;
+}
+
+static enum step step_finish(struct backup_restore *restore) {
+    return ask_placement(restore, CONTROL_RESTORE_FINISH) ? OVER : FINISH;
+}
+
+static enum step step_write(struct backup_restore *restore) {
+    if (!restore->prefix) restore->prefix = backup_prefix_new(&restore->layers, &restore->sender);
+    return backup_prefix_poll(restore->prefix) ? OVER : WRITE;
+}
+
+/* ---- a cluster that opens meanwhile ---- */
+
+static bool is_importing(const struct backup_restore *restore) {
+    return restore->step == FILL || restore->step == SEAL;
+}
+
+static void recheck_answered(void *ctx, const struct control_reply *reply) {
+    struct backup_restore *restore = ctx;
+    restore->recheck_us = restore->state.now_us + RECHECK_US;
+    if (reply->status != STATUS_OK || reply->facts.restoring || !is_importing(restore)) return;
+    restore->state.report.finished_before = true;
+    restore->step = FINISH;
+    restore->call = CALL_NONE;
+}
+
+/* Another run, or a killed one's late request, may open the cluster. The nodes then refuse imports
+ * just as they do before they have heard of the restore, so only placement can tell. */
+static void recheck_in_trouble(struct backup_restore *restore) {
+    const struct backup_restoring *state = &restore->state;
+    if (!is_importing(restore) || !state->report.trouble || state->now_us < restore->recheck_us)
+        return;
+    restore->recheck_us = UINT64_MAX;
+    const struct control_request request = {.op = CONTROL_FACTS};
+    state->config.control->call(state->config.control, &request, recheck_answered, restore);
+}
+
+/* ---- the owner's side ---- */
+
+static enum step (*const steps[OVER])(struct backup_restore *) = {
+    [OPEN] = step_open,     [ASK] = step_ask,     [PLAN] = step_plan,       [LOOK] = step_look,
+    [REDUCE] = step_reduce, [CLOSE] = step_close, [LOOK_AGAIN] = step_look, [CANCEL] = step_cancel,
+    [SPLIT] = step_split,   [FILL] = step_fill,   [SEAL] = step_seal,       [FINISH] = step_finish,
+    [WRITE] = step_write};
+
+uint64_t backup_restore_tick(struct backup_restore *restore, uint64_t now_us) {
+    struct backup_restoring *state = &restore->state;
+    state->now_us = now_us;
+    state->due_us = UINT64_MAX;
+    state->merged_bytes = 0;
+    state->report.trouble = NULL;
+    while (!state->report.over) {
+        enum step next = steps[restore->step](restore);
+        if (next == restore->step) break;
+        restore->step = next;
+        restore->step_us = now_us;
+        restore->call = CALL_NONE;
+        buf_clear(&restore->why);
+        if (next == OVER) state->report.over = true;
+    }
+    plan_again_after_damage(restore);
+    backup_sender_tick(&restore->sender);
+    recheck_in_trouble(restore);
+    return state->report.over ? UINT64_MAX : state->due_us;
+}
+
+struct backup_restore_report backup_restore_report(const struct backup_restore *restore) {
+    return restore->state.report;
+}
+
+static struct backup_restore_config with_defaults(struct backup_restore_config config) {
+    if (!config.split_bytes) config.split_bytes = 48U << 20;
+    if (!config.check_bytes) config.check_bytes = 8U << 20;
+    if (!config.batch_bytes) config.batch_bytes = config.prefix.len ? 256U << 10 : 2816U << 10;
+    if (!config.fan_in) config.fan_in = 64;
+    if (!config.retry_us) config.retry_us = 50000;
+    if (config.into.len == 0) config.into = config.prefix;
+    ASSERT(config.fan_in >= 2);
+    return config;
+}
+
+struct backup_restore *backup_restore_new(const struct backup_restore_config *config) {
+    struct backup_restore *restore = MEMORY_NEW(struct backup_restore);
+    struct backup_restoring *state = &restore->state;
+    state->config = with_defaults(*config);
+    state->report.error = "";
+    if (!buf_assign_prefix_end(&state->prefix_end, config->prefix)) buf_clear(&state->prefix_end);
+    state->report.checked = &restore->check.found;
+    restore->checks_pieces = config->prefix.len == 0;
+    restore->check = (struct backup_plan_check){config->prefix, slice_from_buf(&state->prefix_end)};
+    backup_layers_init(&restore->layers, state);
+    backup_sender_init(&restore->sender, state);
+    return restore;
+}
+
+void backup_restore_free(struct backup_restore *restore) {
+    if (!restore) return;
+    struct backup_restoring *state = &restore->state;
+    state->config.control->cancel(state->config.control, restore);
+    backup_sender_done(&restore->sender);
+    router_export_free(restore->look);
+    backup_fill_free(restore->fill);
+    backup_prefix_free(restore->prefix);
+    backup_layers_done(&restore->layers);
+    memory_free(restore->splits.keys);
+    buf_done(&restore->why);
+    buf_done(&restore->check.found.problems);
+    backup_plan_done(&state->plan);
+    buf_done(&state->prefix_end);
+    buf_done(&state->error);
+    buf_done(&state->trouble);
+    memory_free(restore);
+}

@@ -1,0 +1,248 @@
+#include "backup/restore/sender.h"
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "base/numbers.h"
+#include "range/import_message.h"
+
+struct call {
+    struct list_node link;
+    struct backup_sender *sender; /* NULL: it is gone, and the router's answer frees the call */
+    uint64_t number;
+    enum router_op op;
+    struct buf start, end;
+    struct buf bytes;  /* IMPORT: the import; WRITE, GET: the rows */
+    size_t head_bytes; /* before the rows */
+    uint64_t due_us;   /* UINT64_MAX: the router has it */
+    struct buf why;    /* its last attempt failed */
+};
+
+static void call_free(struct call *call) {
+    if (call->sender) call->sender->count--;
+    list_remove(&call->link);
+    buf_done(&call->start);
+    buf_done(&call->end);
+    buf_done(&call->bytes);
+    buf_done(&call->why);
+    memory_free(call);
+}
+
+void backup_sender_init(struct backup_sender *sender, struct backup_restoring *state) {
+    *sender = (struct backup_sender){.state = state};
+    list_init(&sender->calls);
+}
+
+void backup_sender_done(struct backup_sender *sender) {
+    LIST_FOR_EACH_SAFE (node, &sender->calls) {
+        struct call *call = CONTAINER_OF(node, struct call, link);
+        list_remove(node);
+        call->sender = NULL;
+        if (call->due_us != UINT64_MAX) call_free(call);
+    }
+}
+
+void backup_sender_add(struct backup_sender *sender, const struct backup_send *send) {
+    struct call *call = MEMORY_NEW(struct call);
+    *call = (struct call){.sender = sender,
+                          .number = ++sender->made,
+                          .op = send->op,
+                          .start = buf_from_slice(send->start),
+                          .end = buf_from_slice(send->end)};
+    const struct range_import head = {.begun_ts = sender->state->begun_ts, .seals = send->seals};
+    if (send->op == ROUTER_IMPORT) range_import_encode(&call->bytes, &head);
+    call->head_bytes = call->bytes.len;
+    buf_append(&call->bytes, send->rows);
+    list_push_back(&sender->calls, &call->link);
+    sender->count++;
+}
+
+bool backup_sender_passed(const struct backup_sender *sender, uint64_t number) {
+    return sender->count == 0 ||
+           CONTAINER_OF(sender->calls.next, struct call, link)->number > number;
+}
+
+/* ---- answers ---- */
+
+static void go_on_at(struct call *call, struct slice key) {
+    if (call->op == ROUTER_IMPORT) {
+        struct buf *bytes = &call->bytes;
+        size_t left = range_import_bytes_from(slice_from_buf(bytes), key);
+        memmove(bytes->data + call->head_bytes, bytes->data + bytes->len - left, left);
+        bytes->len = call->head_bytes + left;
+    }
+    buf_assign(&call->start, key);
+    buf_clear(&call->why);
+    call->due_us = 0;
+}
+
+/* A tracked put costs work by the size of the value that it replaces, which only the range knows.
+ * False: the write has a single row. */
+static bool send_in_halves(const struct call *call) {
+    const struct slice all = slice_from_buf(&call->bytes);
+    struct decoder rows = decoder_make(all);
+    struct range_export_row row;
+    size_t cut = 0;
+    while (cut < all.len / 2 && range_export_row_decode(&rows, &row) && !decoder_finished(&rows))
+        cut = all.len - decoder_left(&rows);
+    if (cut == 0) return false;
+    const struct slice halves[] = {slice_make(all.data, cut),
+                                   slice_make(all.data + cut, all.len - cut)};
+    for (size_t i = 0; i < 2; i++)
+        backup_sender_add(call->sender,
+                          &(struct backup_send){.op = ROUTER_WRITE, .rows = halves[i]});
+    return true;
+}
+
+/* The answer may be for the first keys only. The call then goes on with the others. */
+static void write_missing(struct call *call, const struct router_reply *reply) {
+    struct backup_restore_report *report = &call->sender->state->report;
+    struct decoder rows = decoder_make(slice_from_buf(&call->bytes));
+    struct range_export_row row;
+    struct buf missing = {0};
+    for (uint32_t i = 0; i < reply->row_count && range_export_row_decode(&rows, &row); i++) {
+        if (reply->rows[i].version == 0) {
+            range_export_row_encode(&missing, &row);
+        } else {
+            report->keys--;
+            report->existing_keys++;
+        }
+    }
+    const struct backup_send write = {.op = ROUTER_WRITE, .rows = slice_from_buf(&missing)};
+    if (missing.len > 0) backup_sender_add(call->sender, &write);
+    buf_done(&missing);
+    size_t left = decoder_left(&rows);
+    memmove(call->bytes.data, call->bytes.data + call->bytes.len - left, left);
+    call->bytes.len = left;
+    if (left > 0)
+        go_on_at(call, SLICE_EMPTY);
+    else
+        call_free(call);
+}
+
+static void on_served(struct call *call, const struct router_reply *reply) {
+    struct backup_sender *sender = call->sender;
+    enum txn_result result = call->op == ROUTER_WRITE ? reply->outcome->result : TXN_DONE;
+    if (result == TXN_REFUSED_EXISTS && sender->state->config.existing == BACKUP_EXISTING_KEEP)
+        backup_sender_add(
+            sender, &(struct backup_send){.op = ROUTER_GET, .rows = slice_from_buf(&call->bytes)});
+    else if (reply->row_count > 0 || result == TXN_REFUSED_EXISTS)
+        backup_restoring_fail(sender->state, STATUS_EXISTS,
+                              "the prefix to restore into is not empty; choose another with "
+                              "--into, add the keys that it lacks with --missing-only, or "
+                              "replace its keys with --overwrite");
+    else if (result != TXN_DONE && !(result == TXN_REFUSED_WORK && send_in_halves(call)))
+        backup_restoring_fail(sender->state, STATUS_INVALID, "the cluster has refused a write: %s",
+                              txn_result_text(result));
+    if (call->op == ROUTER_IMPORT) sender->records_end = max_u64(sender->records_end, reply->as_of);
+    if (reply->more)
+        go_on_at(call, reply->resume);
+    else
+        call_free(call);
+}
+
+static void on_failure(struct call *call, const struct router_reply *reply) {
+    struct backup_restoring *state = call->sender->state;
+    call->due_us = state->now_us + state->config.retry_us;
+    buf_assign(&call->why, reply->text);
+    if (reply->code != ROUTER_INVALID && reply->code != ROUTER_DENIED) return;
+    state->report.denied = reply->code == ROUTER_DENIED;
+    backup_restoring_fail_with(state, STATUS_INVALID, reply->text);
+}
+
+static void answered(void *ctx, const struct router_reply *reply) {
+    struct call *call = ctx;
+    if (!call->sender) {
+        call_free(call);
+        return;
+    }
+    /* An answer may come from inside the tick, which then has to run again. */
+    call->sender->state->due_us = call->sender->state->now_us;
+    if (reply->code != ROUTER_OK)
+        on_failure(call, reply);
+    else if (call->op == ROUTER_GET)
+        write_missing(call, reply);
+    else
+        on_served(call, reply);
+}
+
+/* ---- attempts ---- */
+
+/* A tracked row may be too large for a plain put or an insert. It loses its lease, which may have
+ * ended, and which does not know the new key. */
+static void add_ops(struct txn_command *command, const struct range_export_row *row,
+                    bool overwrites) {
+    struct txn_op op = {.kind = overwrites ? TXN_OP_PUT : TXN_OP_INSERT, .key = row->key};
+    if (row->kind == RANGE_EXPORT_TRACKED) {
+        if (!overwrites) command->ops[command->op_count++] = op; /* refuses a key that exists */
+        op.kind = TXN_OP_PUT;
+        op.tracked = true;
+    }
+    bool readable = range_export_row_user_value(row, &op.value);
+    ASSERT(readable); /* prefix.c has rehearsed it */
+    command->ops[command->op_count++] = op;
+}
+
+/* The request id keeps a late attempt from undoing what a client has written since. */
+static void submit_write(struct call *call) {
+    const struct backup_restoring *state = call->sender->state;
+    const uint64_t id[] = {state->config.entropy[0], state->config.entropy[1], call->number};
+    struct txn_command command = {.request_id = slice_make(id, sizeof id)};
+    struct decoder rows = decoder_make(slice_from_buf(&call->bytes));
+    struct range_export_row row;
+    for (size_t cap = 0; range_export_row_decode(&rows, &row);) {
+        MEMORY_RESERVE(command.ops, cap, command.op_count + 2);
+        add_ops(&command, &row, state->config.existing == BACKUP_EXISTING_OVERWRITE);
+    }
+    const struct router_request request = {.op = ROUTER_WRITE, .command = &command};
+    router_submit_narrowed(state->config.router, &request, state->now_us, answered, call);
+    memory_free(command.ops);
+}
+
+static void submit_get(struct call *call) {
+    const struct backup_restoring *state = call->sender->state;
+    struct router_request request = {.op = ROUTER_GET, .per_range = true};
+    struct decoder rows = decoder_make(slice_from_buf(&call->bytes));
+    struct range_export_row row;
+    struct slice *keys = NULL;
+    for (size_t cap = 0; range_export_row_decode(&rows, &row);) {
+        MEMORY_RESERVE(keys, cap, request.key_count + 1);
+        keys[request.key_count++] = row.key;
+    }
+    request.keys = keys;
+    router_submit_narrowed(state->config.router, &request, state->now_us, answered, call);
+    memory_free(keys);
+}
+
+static void submit(struct call *call) {
+    const struct backup_restoring *state = call->sender->state;
+    const struct router_request request = {.op = call->op,
+                                           .start = slice_from_buf(&call->start),
+                                           .end = slice_from_buf(&call->end),
+                                           .keys_only = true,
+                                           .row_limit = 1,
+                                           .split_key = slice_from_buf(&call->start),
+                                           .import = slice_from_buf(&call->bytes)};
+    call->due_us = UINT64_MAX;
+    if (call->op == ROUTER_WRITE)
+        submit_write(call);
+    else if (call->op == ROUTER_GET)
+        submit_get(call);
+    else
+        router_submit_narrowed(state->config.router, &request, state->now_us, answered, call);
+}
+
+static struct call *first_due(const struct backup_sender *sender) {
+    LIST_FOR_EACH (node, &sender->calls) {
+        struct call *call = CONTAINER_OF(node, struct call, link);
+        if (call->due_us <= sender->state->now_us) return call;
+        backup_restoring_wait(sender->state, call->due_us, slice_from_buf(&call->why));
+    }
+    return NULL;
+}
+
+/* Submitting one call may answer and free any other, so each search starts anew. */
+void backup_sender_tick(struct backup_sender *sender) {
+    struct call *call;
+    while (!sender->state->report.over && (call = first_due(sender)) != NULL)
+        submit(call);
+}

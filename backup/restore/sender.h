@@ -1,0 +1,35 @@
+/* The requests of a restore to ranges. Each is repeated until it has succeeded in all ranges of its
+ * span. A refusal ends the restore. */
+#ifndef FLOTILLA_BACKUP_RESTORE_SENDER_H
+#define FLOTILLA_BACKUP_RESTORE_SENDER_H
+
+#include "backup/restore/state.h"
+#include "base/containers/list.h"
+
+struct backup_sender {
+    struct backup_restoring *state;
+    struct list_node calls; /* oldest first */
+    uint32_t count;
+    uint64_t made;        /* the number of the newest call */
+    uint64_t records_end; /* by the answers to imports, older request records may have expired */
+};
+
+/*   IMPORT  `rows` into [start, end)
+ *   SPLIT   at `start`
+ *   WRITE   the keys and values of `rows`
+ *   GET     the keys of `rows`, and then WRITE those that are missing
+ *   SCAN    [start, end), which must be empty */
+struct backup_send {
+    enum router_op op;
+    struct slice start, end, rows; /* copied */
+    bool seals;
+};
+
+void backup_sender_init(struct backup_sender *sender, struct backup_restoring *state);
+void backup_sender_done(struct backup_sender *sender);
+void backup_sender_add(struct backup_sender *sender, const struct backup_send *send);
+void backup_sender_tick(struct backup_sender *sender); /* submits what is due */
+/* Whether all calls up to this number have succeeded. */
+bool backup_sender_passed(const struct backup_sender *sender, uint64_t number);
+
+#endif

@@ -1,0 +1,45 @@
+#include "backup/restore/state.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/numbers.h"
+
+void backup_restoring_fail_with(struct backup_restoring *state, enum status status,
+                                struct slice text) {
+    if (state->report.over) return;
+    buf_assign(&state->error, text);
+    state->report.over = true;
+    state->report.status = status;
+    state->report.error = buf_text(&state->error);
+}
+
+void backup_restoring_fail(struct backup_restoring *state, enum status status, const char *format,
+                           ...) {
+    char text[1024];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof text, format, arguments); /* the sentences are shorter */
+    va_end(arguments);
+    backup_restoring_fail_with(state, status, slice_from_text(text));
+}
+
+void backup_restoring_wait(struct backup_restoring *state, uint64_t due_us, struct slice why) {
+    state->due_us = min_u64(state->due_us, due_us);
+    if (why.len == 0 || state->report.trouble) return;
+    buf_assign(&state->trouble, why);
+    state->report.trouble = buf_text(&state->trouble);
+}
+
+enum router_export_state backup_restoring_poll(struct backup_restoring *state,
+                                               struct router_export *export,
+                                               struct router_export_result *ret_result) {
+    enum router_export_state progress = router_export_poll(export, state->now_us, ret_result);
+    if (progress == ROUTER_EXPORT_WAITING)
+        backup_restoring_wait(state, ret_result->due_us, ret_result->why);
+    if (progress == ROUTER_EXPORT_FAILED && ret_result->compacted == 0) {
+        state->report.denied = ret_result->denied;
+        backup_restoring_fail_with(state, STATUS_INVALID, ret_result->why);
+    }
+    return progress;
+}

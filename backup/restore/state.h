@@ -1,0 +1,33 @@
+/* What the parts of a restore share. Each part is polled, and says whether it has finished. */
+#ifndef FLOTILLA_BACKUP_RESTORE_STATE_H
+#define FLOTILLA_BACKUP_RESTORE_STATE_H
+
+#include "backup/archive/plan.h"
+#include "backup/restore/restore.h"
+#include "range/router/export.h"
+
+struct backup_restoring {
+    struct backup_restore_config config; /* with its defaults */
+    struct backup_plan plan;
+    struct buf prefix_end; /* empty: none */
+    uint64_t begun_ts;     /* as in range_import */
+    struct backup_restore_report report;
+    struct buf error, trouble;
+    /* ---- of this tick ---- */
+    uint64_t now_us, due_us;
+    uint64_t merged_bytes;
+};
+
+/* Ends the restore. Only the first failure counts. */
+void backup_restoring_fail(struct backup_restoring *state, enum status status, const char *format,
+                           ...) __attribute__((format(printf, 3, 4)));
+void backup_restoring_fail_with(struct backup_restoring *state, enum status status,
+                                struct slice text);
+/* Something waits until `due_us` at most. `why`: the failure that it retries, or empty. */
+void backup_restoring_wait(struct backup_restoring *state, uint64_t due_us, struct slice why);
+/* router_export_poll, which also waits, and ends the restore on any failure but `compacted`. */
+enum router_export_state backup_restoring_poll(struct backup_restoring *state,
+                                               struct router_export *export,
+                                               struct router_export_result *ret_result);
+
+#endif

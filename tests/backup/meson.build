@@ -1,0 +1,7 @@
+if not threads_only
+  subdir('archive')
+  subdir('agent')
+  subdir('feed')
+  subdir('restore')
+endif
+subdir('io')

@@ -1,0 +1,141 @@
+#include "tests/backup/restore/site.h"
+
+#include "base/assert.h"
+
+struct site site;
+
+static struct backup_restore *restore;
+static struct buf replies; /* frames, each with its length */
+static bool map_is_wanted;
+static struct {
+    struct control_request request;
+    control_done_fn *done; /* NULL: nothing is asked */
+    void *ctx;
+} asked;
+
+/* ---- the network ---- */
+
+static void take_replies(struct range_session *session, struct slice frame) {
+    if (prng_unit(&site.prng) >= site.loss) encode_bytes(&replies, frame);
+}
+
+static void ignore(struct range_session *session) {}
+
+static enum status send_requests(void *ctx, uint64_t node_id, struct slice frame) {
+    static struct range_session session = {take_replies, ignore, ignore};
+    if (node_id != 1) return STATUS_UNAVAILABLE;
+    if (prng_unit(&site.prng) < site.loss || (site.stalls && site.report.begun)) return STATUS_OK;
+    return range_store_requests(solo.store, &session, frame);
+}
+
+static void deliver_replies(void) {
+    struct decoder in = decoder_make(slice_from_buf(&replies));
+    while (!decoder_finished(&in))
+        ASSERT(router_replies(site.config.router, 1, decode_bytes(&in), solo.now_us) == STATUS_OK);
+    buf_clear(&replies);
+}
+
+/* ---- placement ---- */
+
+static void want_map(void *ctx, const struct router_lack *lack) {
+    map_is_wanted = true;
+}
+
+static void send_map(void) {
+    map_is_wanted = false;
+    LIST_FOR_EACH (node, &solo.worker->all) {
+        const struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_all);
+        const struct router_range range = {.descriptor = replica->descriptor, .leader_node = 1};
+        router_set_ranges(site.config.router, &range, 1, solo.now_us);
+    }
+}
+
+static void ask(struct backup_control *self, const struct control_request *request,
+                control_done_fn *done, void *ctx) {
+    ASSERT(!asked.done);
+    asked.request = *request;
+    asked.done = done;
+    asked.ctx = ctx;
+}
+
+static void cancel(struct backup_control *self, void *ctx) {
+    asked.done = NULL;
+}
+
+static void answer_control(void) {
+    enum control_op op = asked.request.op;
+    bool finished = op == CONTROL_RESTORE_BEGIN && !site.facts.restoring &&
+                    site.facts.restore_id == asked.request.restore_id;
+    if (op != CONTROL_FACTS && !finished) {
+        site.facts.restoring = op == CONTROL_RESTORE_BEGIN;
+        site.facts.restore_id = op == CONTROL_RESTORE_CANCEL ? 0 : asked.request.restore_id;
+        range_store_set_restore_phase(solo.store, site.facts.restoring ? 1 : 2);
+    }
+    site.facts.now_ts = solo.next_ts++;
+    control_done_fn *done = asked.done;
+    asked.done = NULL;
+    done(asked.ctx, &(struct control_reply){.status = finished ? STATUS_EXISTS : STATUS_OK,
+                                            .facts = site.facts});
+}
+
+/* ---- the restore ---- */
+
+void site_init(void) {
+    static struct backup_control control = {ask, cancel};
+    const struct router_config routing = {.default_timeout_us = 50000,
+                                          .backoff_min_us = 1000,
+                                          .backoff_max_us = 5000,
+                                          .attempt_timeout_us = 20000,
+                                          .outstanding_max = 100,
+                                          .outstanding_bytes_max = 64U << 20};
+    const struct router_io io = {.send = send_requests, .refresh = want_map};
+    solo_init();
+    solo_start();
+    site = (struct site){.config = {.router = router_new(&routing, &io), .control = &control},
+                         .facts.cluster_version = RANGE_VERSION_FINALIZED};
+    prng_init(&site.prng, 1);
+    router_node_up(site.config.router, 1, solo.now_us);
+}
+
+static void kill_restore(void) {
+    backup_restore_free(restore);
+    kill_archive(site.config.archive);
+    restore = NULL;
+}
+
+void site_done(void) {
+    kill_restore();
+    router_free(site.config.router);
+    solo_done();
+    buf_done(&replies);
+}
+
+void site_begin(void) {
+    kill_restore();
+    site.config.archive = new_archive();
+    site.config.entropy[0]++;
+    restore = backup_restore_new(&site.config);
+    site.report = backup_restore_report(restore);
+}
+
+bool site_turn(void) {
+    (void)turn(); /* the target's */
+    solo.now_us += 1000;
+    solo_settle();
+    deliver_replies();
+    if (map_is_wanted) send_map();
+    if (asked.done) answer_control();
+    router_tick(site.config.router, solo.now_us);
+    if (restore) {
+        backup_restore_tick(restore, solo.now_us);
+        site.report = backup_restore_report(restore);
+    }
+    router_flush(site.config.router, solo.now_us);
+    return !site.report.over;
+}
+
+enum status site_finish(void) {
+    for (uint32_t turns = 0; site_turn(); turns++)
+        ASSERT_CMP(turns, <, 100000);
+    return site.report.status;
+}
