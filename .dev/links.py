@@ -19,12 +19,13 @@ CODE = re.compile(r"`[^`]+`")
 LINK = re.compile(r"\]\(([^)\s]+)[^)]*\)|^\[[^\]]+\]: +(\S+)", re.M)
 HEADING = re.compile(r"^#+ +(.*)", re.M)
 FOLDERS = (".dev", "base", "bench", "clients", "cmd", "debian", "docs", "examples", "placement",
-           "backup", "raft", "range", "rpc", "storage", "tests", "txn")
+           "backup", "etcd", "raft", "range", "rpc", "storage", "tests", "txn")
 CITATION = re.compile(rf"""
     (?<![\w./$}}:-])                # not the tail of a longer path, nor one in another commit
     ( (?:{"|".join(map(re.escape, FOLDERS))})/[a-z_\d./-]*(?:README)?\.(?:md|c|h|py|sh|pml|proto)
     | docs/[\w/-]+/                 # a folder of the manual
     | [A-Z]+\.md )                  # a page in capitals, at the root or beside the file
+    (?<!pb-c\.h)                    # not a generated header
     (?![\w*<{{-]|\.\w)
     (?:,[ ]"([A-Z][^"\n]*)")?       # a heading
     """, re.X)

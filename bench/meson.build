@@ -20,6 +20,15 @@ bench_sources = files(
   'roof/roof_rpc.c',
   'roof/roof_socket.c',
 )
+
+# A client of etcd's API, for the comparing benchmark: no part of a server.
+rpc_etcd_lib = static_library('rpc_etcd',
+  ['etcd_client/client.c', 'etcd_client/messages.c', 'etcd_client/update.c', etcd_generated[1]],
+  implicit_include_directories: false,
+  include_directories: [root_inc, rpc_proto_inc], dependencies: [rpc_dep])
+rpc_etcd_dep = declare_dependency(link_with: [rpc_etcd_lib, etcd_proto_lib], include_directories: root_inc,
+  dependencies: [rpc_dep])
+
 math_dep = meson.get_compiler('c').find_library('m')
 
 # This folder has a limits.h of its own: it must not stand in for the system's.

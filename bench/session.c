@@ -2,8 +2,8 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "bench/etcd_client/client.h"
 #include "bench/limits.h"
-#include "rpc/etcd/client.h"
 #include "rpc/kv/kv_client.h"
 
 /* Longer than any run: run_until is given it where only an event ends the wait. */

@@ -184,12 +184,7 @@ rpc_lib = static_library('rpc', rpc_sources + rpc_proto_headers + [descriptor_so
 rpc_dep = declare_dependency(link_with: [rpc_lib, rpc_proto_lib], include_directories: root_inc,
   dependencies: rpc_uses + grpc_dep + rpc_private)
 
-# A client of etcd's API, for the comparing benchmark: no part of a server.
+# etcd's messages, for etcd/ and for the comparing benchmark.
 etcd_proto_lib = static_library('etcd_proto', etcd_generated, c_args: ['-w'],
   implicit_include_directories: false,
   include_directories: [root_inc, rpc_proto_inc], dependencies: [protobuf_c_dep])
-rpc_etcd_lib = static_library('rpc_etcd', ['etcd/client.c', 'etcd/messages.c', 'etcd/update.c', etcd_generated[1]],
-  implicit_include_directories: false,
-  include_directories: [root_inc, rpc_proto_inc], dependencies: [rpc_dep])
-rpc_etcd_dep = declare_dependency(link_with: [rpc_etcd_lib, etcd_proto_lib], include_directories: root_inc,
-  dependencies: [rpc_dep])

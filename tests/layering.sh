@@ -5,9 +5,9 @@
 set -euo pipefail
 cd "${1:-$(dirname "$0")/..}"
 
-folders="base raft storage txn range placement rpc backup clients bench cmd"
+folders="base raft storage txn range placement rpc backup etcd clients bench cmd"
 # Libraries inside of a folder, with dependencies of their own.
-inner_folders="raft/host placement/plan range/leases range/etcd backup/io"
+inner_folders="raft/host placement/plan range/leases backup/io etcd/kv etcd/server etcd/json etcd/import bench/etcd_client"
 
 # What each folder may include besides itself.
 allowed_for() {
@@ -20,11 +20,13 @@ allowed_for() {
     placement/plan) echo base ;;
     placement) echo placement/plan raft raft/host txn storage base ;;
     range) echo raft raft/host txn storage base ;;
-    rpc) echo range range/etcd range/leases placement placement/plan raft raft/host txn storage base ;;
-    backup | range/leases | range/etcd) echo range txn storage base ;;
+    rpc) echo range range/leases placement placement/plan raft raft/host txn storage base ;;
+    backup | range/leases | etcd) echo range txn storage base ;;
     backup/io) echo rpc backup "$(allowed_for rpc)" ;;
+    etcd/kv | etcd/server | etcd/json) echo etcd etcd/kv etcd/server rpc "$(allowed_for rpc)" ;;
+    etcd/import) echo backup/io txn base ;;
     clients) echo rpc range range/leases placement txn base ;;
-    bench | cmd | tests) echo "$folders $inner_folders" ;;
+    bench* | cmd | tests) echo "$folders $inner_folders" ;;
     esac
 }
 
@@ -44,13 +46,13 @@ SOURCES_PER_FOLDER_MAX=32
 library_rules() {
     cat <<'RULES'
 ^grpc/ rpc backup/io tests
-^protobuf-c/ rpc backup/io tests
-^curl/ backup/io
+^protobuf-c/ rpc backup/io etcd/kv etcd/server etcd/json bench/etcd_client tests
+^curl/ backup/io etcd/import
 ^librdkafka/ backup/io tests
 ^zstd\.h$ backup
 ^google/ rpc tests
-^microhttpd\.h$ rpc
-^gnutls/ rpc
+^microhttpd\.h$ rpc etcd/json
+^gnutls/ rpc etcd/json
 ^rocksdb/ storage tests
 ^xxhash\.h$ base
 ^yaml\.h$ base
@@ -58,7 +60,7 @@ RULES
 }
 
 # Deterministic state machines are handed time, threads, disk and network; they fetch none of it.
-pure_folders="raft raft/host txn placement/plan backup range/leases range/etcd"
+pure_folders="raft raft/host txn placement/plan backup range/leases etcd"
 impure_headers='^(pthread|threads|time|unistd|fcntl|poll|signal|sys/.*|netinet/.*|arpa/.*)(\.h)?$|^base/(containers/mailbox|mutex)\.h$'
 
 libraries=$(library_rules)
@@ -92,7 +94,7 @@ check_own() { # file folder included
         [[ $first == "$2" ]] || contains "$(allowed_for "$2")" "$first" ||
             complain "$1" "$2/ must not include \"$3\""
     else
-        contains "rpc backup/io tests" "$2" || complain "$1" "\"$3\" is in no folder of this project"
+        contains "rpc backup/io etcd/server tests" "$2" || complain "$1" "\"$3\" is in no folder of this project"
     fi
 }
 

@@ -52,7 +52,7 @@ left_out = threads_only ? without_threads : []
 # One test program per folder: tests/<folder>/*.c, run by `meson test`. Programs that are not
 # Criterion's are in the suite 'program': --filter selects them by name, not their tests.
 if criterion_dep.found()
-  foreach folder : ['base', 'storage', 'raft', 'txn', 'range', 'placement', 'rpc', 'backup', 'cmd']
+  foreach folder : ['base', 'storage', 'raft', 'txn', 'range', 'placement', 'rpc', 'backup', 'etcd', 'cmd']
     if folder not in left_out
       subdir(folder)
     endif

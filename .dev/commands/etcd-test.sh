@@ -17,7 +17,7 @@ file_of_etcd_test() { # name
     case $1 in
     etcdctl) echo tests/cluster/etcd/etcdctl_test.py ;;
     kubernetes) echo bench/kubernetes/kubernetes_demo.py ;;
-    python | node | clientv3 | patroni) echo "tests/etcd/$1_test.py" ;;
+    python | node | clientv3 | patroni) echo "tests/etcd/programs/$1_test.py" ;;
     *) die "etcd-test: unknown argument '$1'; ./dev etcd-test --help lists the tests" ;;
     esac
 }

@@ -1,8 +1,6 @@
 rpc_backup_sources = files(
   'blocking.c',
   'control.c',
-  'etcd/answers.c',
-  'etcd/source.c',
   'library.c',
   'settings.c',
   'sink/kafka.c',

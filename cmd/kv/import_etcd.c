@@ -8,12 +8,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "backup/io/etcd/source.h"
 #include "base/numbers.h"
 #include "base/prng.h"
 #include "clients/c/retry.h"
 #include "cmd/cli/password.h"
 #include "cmd/cli/terminal.h"
+#include "etcd/import/source.h"
 #include "range/leases/leases.h"
 #include "rpc/router/router_runtime.h"
 

@@ -6,6 +6,10 @@ if criterion_dep.found()
   count_allocations = ['-Wl,--wrap=malloc', '-Wl,--wrap=calloc', '-Wl,--wrap=realloc', '-Wl,--wrap=free']
   test('bench', executable('test_bench', test_sources, dependencies: [criterion_dep, bench_dep],
     link_args: count_allocations), timeout: 300)
+  # The client of etcd's API, over a stand-in for a member.
+  test('rpc_etcd', executable('test_rpc_etcd', ['etcd_client/etcd_fake.c', 'etcd_client/etcd_test.c', etcd_generated[1]],
+                              include_directories: rpc_proto_inc, implicit_include_directories: false,
+                              dependencies: [criterion_dep, rpc_etcd_dep]), kwargs: realtime)
 endif
 
 # The benchmarks that are scripts, which no sanitizer looks into.

@@ -12,7 +12,7 @@ fuzz_targets = [
   ['console_parameters', [cmd_dep]],
   ['control', [base_dep]],
   ['decoder', [base_dep]],
-  ['etcd_source', [rpc_backup_dep]],
+  ['etcd_source', [etcd_import_dep]],
   ['etcd_json', [etcd_json_dep], [etcd_generated[1]], rpc_proto_inc],
   ['header_limit', [rpc_dep]],
   ['http_host', [rpc_dep]],

@@ -5,7 +5,7 @@ import re
 
 import catalog
 
-FOLDERS = ("backup", "base", "bench", "clients", "cmd", "placement", "raft", "range",
+FOLDERS = ("backup", "base", "bench", "clients", "cmd", "etcd", "placement", "raft", "range",
            "rpc", "storage", "txn")
 METRIC = re.compile(r"\bX\((\w+), (COUNTER|GAUGE|HISTOGRAM),\s*(?:\\\s*)?\"([^\"]*)\"")
 FIELD = re.compile(r'add_\w+\([^,;"]+,\s*"(\w+)"|\\"(\w+)\\":')

@@ -27,10 +27,6 @@ test_rpc_kv = executable('test_rpc_kv', ['harness/certified.c', 'kv/claim_messag
 test('rpc_pki', executable('test_rpc_pki', 'security/certificate_test.c', dependencies: [criterion_dep, rpc_dep]))
 # Passwords and tokens, without a network.
 test('rpc_login', executable('test_rpc_login', 'security/login_test.c', dependencies: [criterion_dep, rpc_dep]), timeout: 300)
-# The client of etcd's API, over a stand-in for a member.
-test('rpc_etcd', executable('test_rpc_etcd', ['harness/etcd_fake.c', 'etcd/etcd_test.c', etcd_generated[1]],
-                            include_directories: rpc_proto_inc, implicit_include_directories: false,
-                            dependencies: [criterion_dep, rpc_etcd_dep]), kwargs: realtime)
 # The suites that exchange messages, with TLS (certified.h).
 with_tls = realtime + {'env': ['FLOTILLA_TEST_SECURE=1']}
 test('rpc_secure', test_rpc, args: ['--filter', 'rpc_@(abuse|branch|link*|standard|stream|unary)/*'],
@@ -52,10 +48,6 @@ test('rpc_failover', executable('test_rpc_failover', ['harness/certified.c', 'ha
                                 dependencies: [criterion_dep, library_dep]), kwargs: realtime)
 # The HTTP server and its handlers.
 test('rpc_http', executable('test_rpc_http', 'http/http_test.c', dependencies: [criterion_dep, http_dep]), kwargs: realtime)
-# etcd's messages as JSON.
-test('rpc_etcd_json', executable('test_rpc_etcd_json', 'etcd_json/codec_test.c', etcd_generated[1],
-                                 include_directories: rpc_proto_inc, implicit_include_directories: false,
-                                 dependencies: [criterion_dep, etcd_json_dep]), kwargs: realtime)
 # A method compiles with a role, and in no way without one.
 foreach row, good : {'RPC_METHOD("/a/b", RPC_ROLE_NODE)': true, 'RPC_METHOD("/a/b")': false,
                      '.path_by_rpc_method = "/a/b"': false}

@@ -1,0 +1,20 @@
+/* Each page of a list tells how many keys its whole interval has. Counting those for every page
+ * would make paging quadratic, so a page leaves the count for the next one here. The keys of a
+ * revision never change, so an entry is never wrong. Threads: the loop thread. */
+#ifndef FLOTILLA_ETCD_KV_COUNTS_H
+#define FLOTILLA_ETCD_KV_COUNTS_H
+
+#include <stdint.h>
+
+struct etcd_counts;
+struct etcd_step;
+
+struct etcd_counts *etcd_counts_new(void);
+void etcd_counts_free(struct etcd_counts *counts);
+/* Of an answered Range that has read at `revision`, and follows no write. */
+void etcd_counts_note_page(struct etcd_counts *counts, const struct etcd_step *step,
+                           int64_t revision);
+/* Of a Range that names its revision. 0: unknown. */
+int64_t etcd_counts_find(const struct etcd_counts *counts, const struct etcd_step *step);
+
+#endif

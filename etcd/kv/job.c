@@ -1,0 +1,223 @@
+#include "etcd/kv/job.h"
+
+#include "base/memory.h"
+#include "base/numbers.h"
+#include "etcd/compaction.h"
+#include "etcd/revision.h"
+
+/* How a range's refusal of a read below its safe point begins (range/read/read.c). */
+#define TOO_OLD "the read is too old"
+/* A write that is done gets so much for its answer, whatever the room: two of the largest values.
+ */
+#define ASSURED_BYTES ((size_t)2 * GATEWAY_REQUEST_BYTES_MAX)
+
+/* ---- life ---- */
+
+struct etcd_job *etcd_job_new(struct gateway_call *call) {
+    struct etcd_job *job = MEMORY_NEW(struct etcd_job);
+    job->call = call;
+    job->attempt.snapshot = RANGE_AT_NOW;
+    return job;
+}
+
+void etcd_job_reset(struct etcd_job *job) {
+    arena_done(&job->attempt.arena);
+    job->attempt = (struct etcd_attempt){.snapshot = RANGE_AT_NOW};
+}
+
+static bool charge(struct etcd_job *job, size_t bytes) {
+    struct account *account = rpc_call_account(job->call->caller.call);
+    if (bytes <= ACCOUNT_SMALL_BYTES) bytes = 0;
+    bool may_refuse = job->attempt.commit_ts == 0 || bytes > ASSURED_BYTES;
+    if (may_refuse && bytes > job->charged_bytes &&
+        !account_admits(account, ACCOUNT_STATE, bytes - job->charged_bytes))
+        return false;
+    account_recharge(account, ACCOUNT_STATE, &job->charged_bytes, bytes);
+    return bytes <= GATEWAY_ANSWER_BYTES_MAX;
+}
+
+static void job_free(struct etcd_job *job) {
+    arena_done(&job->attempt.arena);
+    memory_free((void *)job->compares);
+    memory_free(job);
+}
+
+void etcd_job_reply(struct etcd_job *job, const ProtobufCMessage *response) {
+    charge(job, 0);
+    gateway_reply(job->call, response);
+    job_free(job);
+}
+
+/* After the commit, no error may say that nothing has changed. */
+void etcd_job_fail(struct etcd_job *job, enum rpc_code code, const char *text) {
+    charge(job, 0);
+    if (job->attempt.commit_ts > 0)
+        gateway_fail_router(job->call, ROUTER_UNKNOWN, SLICE_EMPTY);
+    else
+        gateway_fail(job->call, code, text);
+    job_free(job);
+}
+
+void etcd_job_fail_router(struct etcd_job *job, enum router_code code, struct slice text) {
+    struct gateway_error error = gateway_error_from_router(&job->attempt.arena, code, text);
+    if (code == ROUTER_INVALID && strstr(error.text, TOO_OLD))
+        error = (struct gateway_error){RPC_OUT_OF_RANGE, ETCD_COMPACTED};
+    etcd_job_fail(job, error.code, error.text);
+}
+
+/* ---- reads ---- */
+
+static void submit(struct etcd_job *job, struct router_request request, router_done_fn *done) {
+    struct gateway_call *call = job->call;
+    if (rpc_loop_now_us(call->gateway->backend.loop) >= call->deadline_us) {
+        etcd_job_fail_router(job, ROUTER_TIMEOUT, SLICE_EMPTY);
+        return;
+    }
+    request.user = call->caller.user;
+    request.deadline_us = call->deadline_us;
+    kv_access_submit(&call->caller, &request, done, job);
+}
+
+/* False: the job has failed. */
+static bool accept_read(struct etcd_job *job, const struct router_reply *reply) {
+    if (reply->code != ROUTER_OK) {
+        etcd_job_fail_router(job, reply->code, reply->text);
+        return false;
+    }
+    if (job->attempt.snapshot == RANGE_AT_NOW && reply->as_of > 0)
+        job->attempt.snapshot = job->read_ts = reply->as_of;
+    return true;
+}
+
+static void keep_row(struct etcd_job *job, const struct range_row *row) {
+    struct etcd_read *read = job->read;
+    struct arena *arena = &job->attempt.arena;
+    Etcdserverpb__KeyValue *kept = etcd_read_add(read, arena);
+    kept->key =
+        rpc_bytes_from_slice(read->span.end.len ? arena_copy(arena, row->key) : read->span.key);
+    if (!read->keys_only) kept->value = rpc_bytes_from_slice(arena_copy(arena, row->value));
+    kept->create_revision = etcd_revision_from_ts(row->meta.create_ts);
+    kept->mod_revision = etcd_revision_from_ts(row->version);
+    kept->version = (int64_t)row->meta.count;
+    kept->lease = row->meta.lease;
+}
+
+static void read_within(struct etcd_job *job, struct slice start, struct slice end);
+
+static struct slice end_of(struct etcd_span span) {
+    return etcd_span_is_open(span) ? SLICE_EMPTY : span.end;
+}
+
+static void read_on(struct etcd_job *job, struct slice resume) {
+    const struct etcd_span span = job->read->span;
+    if (job->read->reverse)
+        read_within(job, span.key, resume);
+    else
+        read_within(job, resume, end_of(span));
+}
+
+static void on_rows(void *ctx, const struct router_reply *reply) {
+    struct etcd_job *job = ctx;
+    if (!accept_read(job, reply)) return;
+    bool scans = job->read->span.end.len > 0;
+    if (scans && job->read->row_count >= job->read->rows_max)
+        job->read->count += (int64_t)reply->count;
+    for (uint32_t i = 0; i < reply->row_count; i++)
+        if (reply->rows[i].version > 0) keep_row(job, &reply->rows[i]);
+    bool counted = job->read->known_count > 0 && job->read->row_count >= job->read->rows_max;
+    if (counted) job->read->count = job->read->known_count;
+    if (!charge(job, job->attempt.arena.used_bytes))
+        etcd_job_fail(job, RPC_RESOURCE_EXHAUSTED,
+                      "this gateway has no memory for so many rows; name fewer keys, or set a "
+                      "limit and sort only by key, without filters");
+    else if (scans && reply->more && !counted)
+        read_on(job, reply->resume);
+    else
+        job->then(job);
+}
+
+static void read_within(struct etcd_job *job, struct slice start, struct slice end) {
+    const struct etcd_read *read = job->read;
+    struct router_request request = {.read_mode = RANGE_READ_AT, .at = job->read_ts};
+    if (read->span.end.len == 0) {
+        request.op = ROUTER_GET;
+        request.key_count = 1;
+        request.keys = &read->span.key;
+    } else {
+        request.op = ROUTER_SCAN;
+        request.start = start;
+        request.end = end;
+        request.reverse = read->reverse;
+        request.row_limit =
+            (uint32_t)min_u64(read->rows_max - read->row_count, RANGE_SCAN_ROWS_MAX);
+        request.count_only = request.row_limit == 0;
+        request.keys_only = read->keys_only;
+    }
+    request.with_meta = !request.count_only;
+    submit(job, request, on_rows);
+}
+
+void etcd_job_read(struct etcd_job *job, struct etcd_read *read, uint64_t ts, etcd_job_fn *then) {
+    read->begun = true;
+    job->read = read;
+    job->read_ts = ts;
+    job->then = then;
+    read_within(job, read->span.key, end_of(read->span));
+}
+
+static void on_compacted(void *ctx, const struct router_reply *reply) {
+    struct etcd_job *job = ctx;
+    if (!accept_read(job, reply)) return;
+    job->attempt.knows_compacted = true;
+    job->attempt.compacted = etcd_compaction_of(&reply->rows[0]);
+    job->then(job);
+}
+
+void etcd_job_read_compacted(struct etcd_job *job, etcd_job_fn *then) {
+    const struct kv_backend *backend = &job->call->gateway->backend;
+    const struct slice key = etcd_compaction_key(&job->attempt.arena);
+    const struct router_request request = {.op = ROUTER_GET,
+                                           .deadline_us = job->call->deadline_us,
+                                           .read_mode = RANGE_READ_AT,
+                                           .at = job->attempt.snapshot,
+                                           .key_count = 1,
+                                           .keys = &key};
+    job->then = then;
+    router_submit(backend->router, &request, rpc_loop_now_us(backend->loop), on_compacted, job);
+}
+
+/* ---- writes ---- */
+
+static void on_written(void *ctx, const struct router_reply *reply) {
+    struct etcd_job *job = ctx;
+    if (reply->code != ROUTER_OK) {
+        etcd_job_fail_router(job, reply->code, reply->text);
+        return;
+    }
+    enum txn_result result = reply->outcome->result;
+    if (result == TXN_DONE) job->attempt.commit_ts = reply->outcome->commit_ts;
+    if (result == TXN_REFUSED_GUARD) job->attempt.refused_ts = reply->outcome->commit_ts;
+    /* A missing lease is an error only in the branch that is taken, which is open while it hopes.
+     */
+    if (result == TXN_REFUSED_GUARD && reply->outcome->index >= job->attempt.own_guards &&
+        !job->attempt.hopes)
+        etcd_job_fail(job, RPC_NOT_FOUND, "etcdserver: requested lease not found");
+    else if (result == TXN_DONE || result == TXN_REFUSED_GUARD || result == TXN_REFUSED_TOO_OLD)
+        job->then(job);
+    else if (result == TXN_REFUSED_WORK)
+        etcd_job_fail(job, RPC_INVALID_ARGUMENT,
+                      "one write may not touch so many keys or such large values; name fewer keys");
+    else
+        etcd_job_fail(job, RPC_INTERNAL, txn_result_text(result));
+}
+
+void etcd_job_write(struct etcd_job *job, struct txn_command command, etcd_job_fn *then) {
+    struct prng *prng = &job->call->gateway->prng;
+    const uint64_t id[2] = {prng_next(prng), prng_next(prng)};
+    command.request_id = arena_copy(&job->attempt.arena, slice_make(id, sizeof(id)));
+    command.short_lived = true;
+    job->attempt.own_guards = command.guard_count;
+    job->then = then;
+    lease_attach(&command, &job->attempt.arena);
+    submit(job, (struct router_request){.op = ROUTER_WRITE, .command = &command}, on_written);
+}

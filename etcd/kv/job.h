@@ -1,0 +1,124 @@
+/* One call of the KV service, as a transaction (README.md). Threads: the loop thread. */
+#ifndef FLOTILLA_ETCD_KV_JOB_H
+#define FLOTILLA_ETCD_KV_JOB_H
+
+#include "etcd/server/call.h"
+#include "range/router/watch.h"
+
+#define ETCD_COMPACTED "etcdserver: mvcc: required revision has been compacted"
+#define ETCD_FUTURE "etcdserver: mvcc: required revision is a future revision"
+
+/* Keys as etcd names them. An empty end: the one key. An end of one zero byte: no end. */
+struct etcd_span {
+    struct slice key, end;
+};
+
+/* A read and its result. */
+struct etcd_read {
+    struct etcd_span span;
+    size_t rows_max; /* the keys behind so many are only counted */
+    bool keys_only;
+    bool reverse; /* the rows are the last of the span */
+    bool begun;
+    Etcdserverpb__KeyValue **rows;
+    size_t row_count, row_cap;
+    int64_t count;
+    int64_t known_count; /* from an earlier page; 0: the keys must be counted */
+};
+
+/* An operation of the chosen branches. Exactly one of the three requests is set. */
+struct etcd_step {
+    const Etcdserverpb__RangeRequest *range;
+    const Etcdserverpb__PutRequest *put;
+    const Etcdserverpb__DeleteRangeRequest *deletion;
+    struct etcd_read read;
+    struct txn_op op; /* of a put */
+    Etcdserverpb__ResponseOp *response;
+};
+
+/* What a conflict throws away. */
+struct etcd_attempt {
+    struct arena arena;
+    uint64_t snapshot; /* RANGE_AT_NOW until the first read is answered */
+    bool hopes;        /* that the compares hold: they are guards of its write, and not read */
+    uint64_t commit_ts;
+    uint64_t refused_ts; /* a read at it shows why such a guard has failed; 0: none has */
+    bool knows_compacted;
+    int64_t compacted;
+    struct etcd_read *compared; /* one for each of the job's compares */
+    struct etcd_step *steps;
+    uint32_t step_count;
+    uint32_t own_guards; /* those of leases follow */
+    Etcdserverpb__TxnResponse *response;
+};
+
+struct etcd_job;
+typedef void etcd_job_fn(struct etcd_job *job);
+
+struct etcd_job {
+    struct gateway_call *call;
+    const Etcdserverpb__TxnRequest *txn;
+    bool bare;                              /* the client has sent its one operation alone */
+    const Etcdserverpb__Compare **compares; /* of all branches */
+    uint32_t compare_count, compare_cap, op_count;
+    Etcdserverpb__ResponseHeader header; /* of every response in it */
+    struct etcd_attempt attempt;
+    size_t charged_bytes;
+    /* The request under way, and what follows it. */
+    struct etcd_read *read;
+    uint64_t read_ts;
+    etcd_job_fn *then;
+};
+
+static inline struct etcd_span etcd_span_of(ProtobufCBinaryData key, ProtobufCBinaryData end) {
+    return (struct etcd_span){rpc_slice_from_bytes(key), rpc_slice_from_bytes(end)};
+}
+
+static inline bool etcd_span_is_open(struct etcd_span span) {
+    return span.end.len == 1 && span.end.data[0] == 0;
+}
+
+static inline bool etcd_span_has(struct etcd_span span, struct slice key) {
+    if (span.end.len == 0) return slice_equal(span.key, key);
+    return slice_compare(key, span.key) >= 0 &&
+           (etcd_span_is_open(span) || slice_compare(key, span.end) < 0);
+}
+
+static inline bool etcd_span_is_empty(struct etcd_span span) {
+    return !etcd_span_has(span, span.key);
+}
+
+/* ---- job.c: requests to the router. A failure answers the call and frees the job. ---- */
+
+struct etcd_job *etcd_job_new(struct gateway_call *call);
+void etcd_job_reset(struct etcd_job *job); /* for another attempt */
+/* These three free the job. */
+void etcd_job_reply(struct etcd_job *job, const ProtobufCMessage *response);
+void etcd_job_fail(struct etcd_job *job, enum rpc_code code, const char *text);
+void etcd_job_fail_router(struct etcd_job *job, enum router_code code, struct slice text);
+/* Of a span that is not empty. */
+void etcd_job_read(struct etcd_job *job, struct etcd_read *read, uint64_t ts, etcd_job_fn *then);
+void etcd_job_read_compacted(struct etcd_job *job, etcd_job_fn *then);
+/* `then` finds a commit_ts, or none if it has to decide again. */
+void etcd_job_write(struct etcd_job *job, struct txn_command command, etcd_job_fn *then);
+
+/* ---- rows.c: etcd's meaning of compares and operations ---- */
+
+/* Appends a row, and counts it. */
+Etcdserverpb__KeyValue *etcd_read_add(struct etcd_read *read, struct arena *arena);
+bool etcd_compare_holds(const Etcdserverpb__Compare *compare, const struct etcd_read *read);
+/* Whether a range can evaluate it, as the guard that the second function makes. */
+bool etcd_compare_is_guard(const Etcdserverpb__Compare *compare);
+struct txn_guard etcd_compare_guard(const Etcdserverpb__Compare *compare);
+/* Of an operation that is no Txn. `after_writes`: earlier steps may change what it reads. */
+struct etcd_step etcd_step_of(const Etcdserverpb__RequestOp *op, bool after_writes);
+bool etcd_step_reads(const struct etcd_step *step);
+bool etcd_step_writes_what_it_reads(const struct etcd_step *step);
+/* Once all steps have their rows, and the job its header. */
+void etcd_step_answer(struct etcd_job *job, struct etcd_step *step);
+
+/* ---- txn.c ---- */
+
+void etcd_txn_run(struct etcd_job *job); /* of a checked request */
+
+#endif

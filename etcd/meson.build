@@ -1,0 +1,4 @@
+subdir('watch')
+subdir('server')
+subdir('json')
+subdir('import')

@@ -1,0 +1,67 @@
+/* What the gateway's services share: its state, and one unary call. Threads: the loop thread. */
+#ifndef FLOTILLA_ETCD_SERVER_CALL_H
+#define FLOTILLA_ETCD_SERVER_CALL_H
+
+#include "base/prng.h"
+#include "etcd/kv.pb-c.h"
+#include "etcd/server/gateway.h"
+#include "range/leases/leases.h"
+#include "rpc/grpc/message.h"
+#include "rpc/kv/service_internal.h"
+
+/* Begins a row of a table of methods: {GATEWAY_METHOD("KV/Range"), .unary = ...}. */
+#define GATEWAY_METHOD(name) RPC_METHOD("/etcdserverpb." name, RPC_ROLE_USER)
+
+#define GATEWAY_TIMEOUT_US_DEFAULT 7000000U
+/* Far below the life of a short-lived request record. */
+#define GATEWAY_TIMEOUT_US_MAX 60000000U
+#define GATEWAY_REQUEST_BYTES_MAX (2U << 20)
+#define GATEWAY_ANSWER_BYTES_MAX (256U << 20)
+
+struct gateway {
+    struct kv_backend backend; /* its server is the gateway's own */
+    struct prng prng;
+    uint64_t member_id;
+    struct buf address; /* the bound one */
+    struct gateway_config config;
+    struct login_tokens *tokens; /* NULL without TLS */
+    struct gateway_watches *watches;
+    struct etcd_counts *counts;
+};
+
+struct gateway_call {
+    struct gateway *gateway;
+    struct kv_caller caller; /* for kv_access_submit */
+    struct arena arena;      /* holds `request`, and is freed with the call */
+    const void *request;
+    uint64_t deadline_us; /* on the loop's clock, a little before the caller's */
+};
+
+/* Unpacks the request, skipping unknown fields. NULL: the call has been refused. */
+struct gateway_call *gateway_call_new(struct gateway *gateway, struct rpc_call *rpc,
+                                      const ProtobufCMessageDescriptor *type, struct slice bytes);
+/* Each of these three answers the call and frees it. */
+void gateway_reply(struct gateway_call *call, const ProtobufCMessage *response);
+void gateway_fail(struct gateway_call *call, enum rpc_code code, const char *text);
+void gateway_fail_router(struct gateway_call *call, enum router_code code, struct slice text);
+
+struct gateway_error {
+    enum rpc_code code;
+    const char *text;
+};
+
+/* A router's failure in etcd's words, where etcd has some. Otherwise `text`, in the arena. */
+struct gateway_error gateway_error_from_router(struct arena *arena, enum router_code code,
+                                               struct slice text);
+Etcdserverpb__ResponseHeader gateway_header(const struct gateway *gateway, int64_t revision);
+uint64_t gateway_member_id(struct slice address); /* never 0 */
+struct lease_env gateway_lease_env(struct gateway *gateway);
+
+/* Each adds its methods to the gateway's server. */
+void gateway_serve_auth(struct gateway *gateway);
+void gateway_serve_election(struct gateway *gateway);
+void gateway_serve_cluster(struct gateway *gateway);
+void gateway_serve_kv(struct gateway *gateway);
+void gateway_serve_lease(struct gateway *gateway);
+
+#endif

@@ -1,0 +1,94 @@
+#include "etcd/server/gateway.h"
+
+#include "base/log.h"
+#include "base/memory.h"
+#include "etcd/kv/counts.h"
+#include "etcd/server/call.h"
+#include "etcd/server/watch.h"
+
+/* By these texts a client knows that it has to log in, or to log in again. */
+static enum rpc_code reword(enum rpc_code code, bool has_token, bool anonymous, struct buf *text) {
+    if (code != RPC_UNAUTHENTICATED || (!has_token && !anonymous)) return code;
+    buf_assign(text, slice_from_text(has_token ? "etcdserver: invalid auth token"
+                                               : "etcdserver: user name is empty"));
+    return has_token ? RPC_UNAUTHENTICATED : RPC_INVALID_ARGUMENT;
+}
+
+struct gateway *gateway_new(const struct gateway_config *config) {
+    static const struct rpc_dialect dialect = {
+        .token_key = "token",
+        .no_method = "this is Flotilla's port for etcd's clients, which lacks it; manage users and "
+                     "members with `flotilla admin`, at the servers' own ports",
+        .reword = reword};
+    const struct rpc_server_config server_config = {.listen = config->listen,
+                                                    .share =
+                                                        rpc_server_client_share(config->native),
+                                                    .answer_bytes_max = GATEWAY_ANSWER_BYTES_MAX,
+                                                    .dialect = &dialect};
+    struct rpc_server *server = rpc_server_new(config->loop, &server_config);
+    struct gateway *gateway = MEMORY_NEW(struct gateway);
+    gateway->config = *config;
+    gateway->backend =
+        (struct kv_backend){.loop = config->loop, .server = server, .router = config->router};
+    prng_init(&gateway->prng, prng_seed_from_system());
+    rpc_server_lend_policy(config->native, server);
+    if (config->logins) gateway->tokens = login_tokens_new(server);
+    gateway->counts = etcd_counts_new();
+    gateway_serve_auth(gateway);
+    gateway_serve_election(gateway);
+    gateway_serve_cluster(gateway);
+    gateway_serve_kv(gateway);
+    gateway_serve_lease(gateway);
+    gateway->watches = gateway_watches_new(gateway);
+    return gateway;
+}
+
+/* Status names this gateway as the leader, and clients look for that in the member list. One that
+ * listens on a wildcard address cannot tell which member it is, and speaks as the first. */
+static struct slice listed_address(const struct gateway *gateway) {
+    const char *list = gateway->config.advertise;
+    struct slice own = slice_from_buf(&gateway->address);
+    for (const char *at = list; *at; at += strspn(at, ", ")) {
+        size_t len = strcspn(at, ", ");
+        if (slice_equal(own, slice_make(at, len))) return own;
+        at += len;
+    }
+    return list[0] ? slice_make(list, strcspn(list, ", ")) : own;
+}
+
+enum status gateway_start(struct gateway *gateway, struct buf *error) {
+    enum status status = rpc_server_start(gateway->backend.server, error);
+    if (status != STATUS_OK) return status;
+    rpc_server_address(gateway->backend.server, &gateway->address);
+    gateway->member_id = gateway_member_id(listed_address(gateway));
+    log_info("etcd_listening", "address=%s", buf_text(&gateway->address));
+    return STATUS_OK;
+}
+
+const char *gateway_address(const struct gateway *gateway) {
+    return (const char *)gateway->address.data;
+}
+
+uint64_t gateway_own_member_id(const struct gateway *gateway) {
+    return gateway->member_id;
+}
+
+void gateway_drain(struct gateway *gateway, void (*done)(void *ctx), void *ctx) {
+    rpc_server_drain(gateway->backend.server, RPC_SERVER_DRAIN_US, done, ctx);
+}
+
+void gateway_close(struct gateway *gateway) {
+    if (!gateway) return;
+    rpc_server_lend_policy(gateway->config.native, NULL);
+    rpc_server_free(gateway->backend.server);
+    gateway->backend.server = NULL;
+}
+
+void gateway_free(struct gateway *gateway) {
+    if (!gateway) return;
+    gateway_watches_free(gateway->watches);
+    etcd_counts_free(gateway->counts);
+    login_tokens_free(gateway->tokens);
+    buf_done(&gateway->address);
+    memory_free(gateway);
+}

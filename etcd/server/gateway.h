@@ -1,0 +1,40 @@
+/* etcd's v3 API on a port of its own (README.md).
+ *
+ *   order at stop:  gateway_close → policy_feed_free → router_free → gateway_free
+ *
+ * Threads: the loop thread, which also owns the router. */
+#ifndef FLOTILLA_ETCD_SERVER_GATEWAY_H
+#define FLOTILLA_ETCD_SERVER_GATEWAY_H
+
+#include "range/router/router.h"
+#include "rpc/security/login/login_service.h"
+
+/* From 3.5.13 on Kubernetes lists from its cache. Patroni parses exactly three integers. */
+#define GATEWAY_ETCD_VERSION "3.5.21"
+
+struct gateway;
+
+/* All of it is borrowed for the gateway's life. */
+struct gateway_config {
+    const char *listen;
+    const char *advertise; /* the member list, comma-separated; empty: the bound address */
+    struct rpc_loop *loop;
+    struct rpc_server *native; /* lends its policy and the clients' share of memory */
+    struct router *router;
+    struct login_service *logins; /* NULL without TLS */
+};
+
+struct gateway *gateway_new(const struct gateway_config *config);
+/* Once the router may be asked. Fails as rpc_server_start does. */
+enum status gateway_start(struct gateway *gateway, struct buf *error) MUST_CHECK;
+/* Both after the start: the bound address, which lives as long as the gateway, and its member id.
+ */
+const char *gateway_address(const struct gateway *gateway);
+uint64_t gateway_own_member_id(const struct gateway *gateway);
+/* As rpc_server_drain. */
+void gateway_drain(struct gateway *gateway, void (*done)(void *ctx), void *ctx);
+/* Closes the port, and ends calls and streams. Both take NULL. */
+void gateway_close(struct gateway *gateway);
+void gateway_free(struct gateway *gateway);
+
+#endif
