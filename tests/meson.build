@@ -86,6 +86,3 @@ subdir('tour')
 if 'placement_sim' not in left_out
   subdir('placement_sim')
 endif
-
-# Hot paths whose instructions are counted; ./dev bench instructions is the front end.
-subdir('instructions')

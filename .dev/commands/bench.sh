@@ -6,17 +6,11 @@ command_help() {
 ./dev bench hot-issuer|hot-pair|counterparties|bank|put|get|mixed|scan [OPTIONS]
 ./dev bench limits [--seconds 3] [--directory DIR] [--json FILE]
 ./dev bench raft [--duration-ms 1000] [--batches 1,8,64,512]
-./dev bench instructions [PATH...] [--check] [--update] [--tolerance 5] [--profile] [--json FILE]
 
 Builds Flotilla and runs its load generator against a running router. Two commands need no cluster:
 `limits` measures this machine's limits (disk, engine, gRPC, sockets) in less than a minute, `raft`
 the Raft core alone (entries and steps per second, bytes allocated per entry, memory of an idle
 core).
-
-`instructions` counts the instructions of hot paths under callgrind, which do not depend on the
-machine's load, and shows the change against bench/instructions.json. Exit code 1 only with --check
-and when a path grew by more than --tolerance percent; --update rewrites the file (of the named
-paths, or all); --profile shows where each path's instructions go.
 
 Every option of the load generator:
 
@@ -177,18 +171,12 @@ and draws rate, p99, processor time, memory, disk and ranges into build/benchmar
 code 1 when data is wrong, or one of those figures drifts by a fifth in the second half. A feed and
 a continuous backup run throughout. The backup is pruned, and at the end restored and compared.
 TEXT
-    if [[ ${1:-} == compare || ${1:-} == instructions ]] || is_experiment "${1:-}"; then return; fi
+    if [[ ${1:-} == compare ]] || is_experiment "${1:-}"; then return; fi
     help_of_program "$flotilla" bench "$@"
 }
 
 is_experiment() { # name
     [[ $1 == soak || -x bench/experiments/${1//-/_}.py ]]
-}
-
-count_instructions() {
-    need "$packages_build valgrind python3"
-    build_release tests/instructions/flotilla_instructions
-    exec tests/instructions/instructions.py --binary build/release/tests/instructions/flotilla_instructions "$@"
 }
 
 run_experiment() { # the name of one in bench/experiments/, options...
@@ -256,10 +244,6 @@ command_run() {
     fi
     if is_experiment "${1:-}"; then
         run_experiment "$@"
-    fi
-    if [[ ${1:-} == instructions ]]; then
-        shift
-        count_instructions "$@"
     fi
     build_release cmd/flotilla
     exec "$flotilla" bench "$@"

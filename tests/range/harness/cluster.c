@@ -299,14 +299,6 @@ static void deliver(struct cluster *cluster, struct event *event) {
 
 /* ---- workers ---- */
 
-/* A worker's part of a turn and nothing else: tests/instructions/ counts what runs in here. */
-static __attribute__((noinline)) bool drive_worker(struct range_worker *worker, bool synced,
-                                                   uint64_t now_us) {
-    if (!synced) return range_worker_turn(worker, now_us);
-    range_worker_synced(worker, now_us);
-    return false;
-}
-
 /* As placement's answers to heartbeats do. */
 static void give_ids(struct node *node) {
     uint32_t wanted = range_store_ids_wanted(node->store);
@@ -325,8 +317,8 @@ static void worker_turn(struct node *node, uint32_t index) {
             storage_write(node->engine, range_worker_batch(worker), STORAGE_SYNCED);
         ASSERT(status == STATUS_OK);
         driver->syncing = false;
-        (void)drive_worker(worker, true, now_us); /* after a sync there is no other */
-    } else if (drive_worker(worker, false, now_us)) {
+        range_worker_synced(worker, now_us); /* after a sync there is no other */
+    } else if (range_worker_turn(worker, now_us)) {
         driver->syncing = true;
         driver->sync_done_us = cluster->now_us + cluster->config.sync_us;
     }
