@@ -3,6 +3,8 @@
  * name: the user who attached a key was permitted to write it. Listing them needs `read`. */
 #include "range/leases/call.h"
 
+#include "base/assert.h"
+
 #define TIDY_US UINT64_C(60000000)
 
 static void scan(struct lease_call *call);
@@ -25,6 +27,7 @@ static void deleted(struct lease_call *call, const struct router_reply *reply) {
 
 /* `leased` has the page's keys that still have the lease. */
 static void delete_page(struct lease_call *call, const struct range_row *leased, uint32_t count) {
+    ASSERT(call->timer.closed && call->version > 0); /* no key can be attached any more */
     struct txn_command command = {0};
     lease_command_grow(&command, &call->scratch, call->key_count + count + 1);
     /* Another call may have finished, and the id may have been granted again. */

@@ -1,5 +1,6 @@
 #include "range/leases/call.h"
 
+#include "base/assert.h"
 #include "base/memory.h"
 #include "base/resources/account.h"
 
@@ -35,6 +36,9 @@ struct lease_call *lease_call_new(const struct lease_env *env, const struct leas
 }
 
 void lease_call_answer(struct lease_call *call, enum lease_result result) {
+    /* Nobody hears that a lease has ended while it may have keys. */
+    if (call->name.kind == LEASE_KIND_LEASE && result == LEASE_NOT_FOUND)
+        ASSERT(!call->timer.closed);
     call->reply.result = result;
     call->done(call->ctx, &call->reply);
     account_unref(call->request.account);
@@ -81,6 +85,7 @@ void lease_call_send(struct lease_call *call, struct router_request request, lea
 
 void lease_call_write(struct lease_call *call, struct txn_command command, struct slice user,
                       lease_reply_fn *then) {
+    ASSERT_CMP(command.guard_count, >, 0); /* so a slow or deposed writer is harmless */
     uint64_t id[2];
     if (command.request_id.len == 0) { /* with one, the router sees it through an election */
         id[0] = call->env.random(call->env.ctx);

@@ -3,6 +3,8 @@
  * so that a repeated request finds its record. */
 #include "range/leases/call.h"
 
+#include "base/assert.h"
+
 static void answer_outcome(struct lease_call *call, const struct txn_outcome *outcome) {
     bool done = outcome->result == TXN_DONE;
     call->reply.outcome = outcome;
@@ -105,6 +107,7 @@ static void given_back(struct lease_call *call, const struct router_reply *reply
 /* In the router's name: permissions were checked with the reservation. An add alone would count a
  * deleted key as 0, and so bring back seats of a show that is cancelled. */
 static void give_back(struct lease_call *call) {
+    ASSERT(call->version > 0 && !lease_call_is_stale(call) && lease_call_owns(call, &call->timer));
     struct txn_command command = {.op_count = call->timer.add_count, .ops = call->timer.adds};
     lease_command_grow(&command, &call->scratch, command.op_count);
     for (uint32_t i = 0; i < command.op_count; i++)

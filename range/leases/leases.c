@@ -2,6 +2,7 @@
  * on what it has read. If the guard fails, it begins again. */
 #include "range/leases/leases.h"
 
+#include "base/assert.h"
 #include "range/leases/call.h"
 
 static void renewed(struct lease_call *call, const struct router_reply *reply) {
@@ -23,6 +24,7 @@ static void grant(struct lease_call *call) {
 
 /* A renewal keeps the value, so it does not make this guard fail. */
 static struct txn_guard still_open(const struct lease_call *call) {
+    ASSERT(call->version > 0 && !call->timer.closed && lease_call_owns(call, &call->timer));
     return (struct txn_guard){
         .kind = TXN_GUARD_EQUALS, .key = call->timer_key, .value = slice_from_buf(&call->value)};
 }
@@ -42,6 +44,7 @@ static void closed(struct lease_call *call, const struct router_reply *reply) {
 
 static void close_lease(struct lease_call *call) {
     struct txn_guard guard = still_open(call);
+    ASSERT(!lease_call_is_stale(call)); /* it expires only at the version that was timed */
     if (call->due.version) guard = lease_guard_version(call->timer_key, call->due.version);
     call->timer.closed = true;
     struct txn_op ops[] = {

@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 
+#include "base/assert.h"
 #include "base/containers/hashmap.h"
 #include "base/containers/heap.h"
 #include "base/containers/list.h"
@@ -175,6 +176,7 @@ static bool release(struct lease_reaper *reaper) {
 
 static void begin_read(struct lease_reaper *reaper, struct router_request request,
                        router_done_fn *done) {
+    ASSERT(!reaper->reading);
     reaper->reading = true;
     router_submit(reaper->env.router, &request, now_us(reaper), done, reaper);
 }
@@ -282,6 +284,7 @@ static void look(struct lease_reaper *reaper, struct range_store *store) {
 
 static void expired(void *ctx, const struct lease_reply *reply) {
     struct lease_reaper *reaper = ctx;
+    ASSERT_CMP(reaper->expiries, >, 0);
     reaper->expiries--;
     if (release(reaper) || reply->code != ROUTER_OK) return; /* its entry comes due again */
     if (reply->result == LEASE_DONE) metric_add(&metric_lease_expired_total, 1);
@@ -294,11 +297,13 @@ static void expired(void *ctx, const struct lease_reply *reply) {
 static void reap(struct lease_reaper *reaper, uint32_t room) {
     uint64_t now = now_us(reaper);
     if (reaper->reaping || reaper->phase != FOLLOWING || now >= reaper->served_until_us) return;
+    ASSERT(reaper->lead.range_id > 0 && reaper->watch); /* it leads, and hears of renewals */
     reaper->reaping = true;
     while (room > 0 && reaper->expiries < EXPIRIES_MAX) {
         const struct heap_node *first = heap_min(&reaper->due);
         if (!first || first->key > now) break;
         struct entry *entry = CONTAINER_OF(heap_pop(&reaper->due), struct entry, by_time);
+        ASSERT(!entry->refused); /* such a hold waits for its operator */
         uint64_t grace_us = reaper->outage_us + min_u64(entry->ttl_ms, LEASE_GRACE_MS) * 1000;
         bool spared = reaper->outage_us > 0 && grace_us > now;
         /* Only the watch removes an entry, so whatever fails is tried again. */

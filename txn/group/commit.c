@@ -1,5 +1,6 @@
 /* A lock of a committed group becomes a version for each member that is DONE, and the record of its
  * request unless that is left out. No record can be there: the lock has kept other attempts out. */
+#include "base/assert.h"
 #include "txn/group/members.h"
 #include "txn/locks/escrow.h"
 #include "txn/locks/lock_rows.h"
@@ -60,10 +61,13 @@ static enum status write_versions(struct txn_evaluation *eval, const struct txn_
     struct txn_overlay *overlay = &eval->apply->overlay;
     struct txn_overlay_key *key = txn_overlay_key(overlay, lock->key);
     struct txn_member_write write;
+    uint64_t free_ts = lock->ts;
     if (request->named.born) txn_overlay_know_unborn(key);
     while (txn_member_write_next(writes, &write)) {
         const struct txn_outcome *outcome = outcome_of(eval, write.member);
         if (outcome->result != TXN_DONE) continue;
+        ASSERT_CMP(outcome->commit_ts, >=, free_ts); /* no version is shared */
+        free_ts = outcome->commit_ts + 1;
         bool puts = write.kind == TXN_OP_PUT;
         enum status status = puts ? STATUS_OK : txn_overlay_load(overlay, key);
         if (status != STATUS_OK) return status;
@@ -99,6 +103,7 @@ static enum status commit_adds(struct txn_evaluation *eval, struct txn_lock lock
 
 enum status txn_group_commit_lock(struct txn_evaluation *eval, const struct txn_lock *lock,
                                   uint64_t commit_ts) {
+    ASSERT(txn_group_can_commit(eval, lock, commit_ts)); /* no version without the decision */
     struct request request;
     struct decoder writes = txn_member_writes_open(lock, &request.named);
     enum status status;

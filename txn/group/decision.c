@@ -1,6 +1,8 @@
 /* From the verdicts of all parts to the fate of each member. */
 #include "txn/group/group.h"
 
+#include "base/assert.h"
+
 /* The verdicts of one part, while they are read. */
 struct part {
     struct decoder in;
@@ -74,6 +76,15 @@ static void encode_fate(struct buf *out, struct fate *fate) {
     txn_outcome_encode(out, outcome);
 }
 
+/* A member commits only on verdicts that accept it and still hold. It is refused only if no part,
+ * and so not its anchor, has left it out. This is true of any verdicts, however wrong. */
+static void check_fate(const struct txn_outcome *fate, const struct part *part) {
+    const struct txn_member_verdict *verdict = &part->next;
+    if (fate->result == TXN_DONE)
+        ASSERT(verdict->outcome.result == TXN_DONE && !(verdict->follows && part->misled));
+    ASSERT(txn_member_is_left_out(fate) || !txn_member_is_left_out(&verdict->outcome));
+}
+
 /* False: no part knows the member. */
 static bool decide_member(uint32_t member, struct part *parts, uint32_t count, struct arena *arena,
                           struct buf *out) {
@@ -86,6 +97,7 @@ static bool decide_member(uint32_t member, struct part *parts, uint32_t count, s
     for (struct part *part = parts; part < parts + count; part++) {
         if (!speaks_of(part, member)) continue;
         known = true;
+        check_fate(&fate.outcome, part);
         if (part->next.outcome.result == TXN_DONE && fate.outcome.result != TXN_DONE)
             part->misled = true;
         read_verdict(part, arena);

@@ -3,6 +3,7 @@
  * Another range may yet leave a member out. So an escrow add counts those of earlier members as
  * open, and its verdict holds whatever becomes of them. Any other operation sees what they have
  * written, and its verdict `follows` them. */
+#include "base/assert.h"
 #include "txn/group/members.h"
 #include "txn/locks/escrow.h"
 
@@ -125,6 +126,7 @@ static void judge_ops(struct member *member) {
 
 static void keep_request(const struct member *member) {
     struct group_key *anchor = anchor_of(member);
+    ASSERT(!has_request(anchor, member->share.request_id)); /* a request takes effect once */
     struct group_request *kept = arena_alloc(member->eval->arena, sizeof(*kept));
     bool inserts = txn_command_inserts(&member->command);
     *kept = (struct group_request){.request = {.id = member->share.request_id,
@@ -140,6 +142,8 @@ static void keep_request(const struct member *member) {
 static void keep_write(const struct member *member, uint32_t index) {
     const struct txn_op *op = &member->command.ops[index];
     struct group_key *key = member->keys[index];
+    ASSERT(!key->blocked);
+    ASSERT(!key->last_write || key->last_write->write.member < member->share.member);
     struct group_write *kept = arena_alloc(member->eval->arena, sizeof(*kept));
     *kept = (struct group_write){.write = member->writes[index]};
     *(key->last_write ? &key->last_write->next : &key->first_write) = kept;

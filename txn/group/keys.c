@@ -1,4 +1,5 @@
 /* The keys of a group's prewrite. Each gets one lock, however many members write it. */
+#include "base/assert.h"
 #include "txn/group/members.h"
 #include "txn/locks/lock_rows.h"
 
@@ -64,7 +65,9 @@ static void set_adds(struct txn_lock *lock, const struct txn_adds *adds) {
 
 /* A lock names one request. Each further one gets an escrow that adds nothing, and is told apart
  * by another timestamp of the block. */
-static void lock_key(struct txn_apply *apply, const struct group_key *key, struct txn_lock lock) {
+static void lock_key(const struct txn_evaluation *eval, const struct group_key *key,
+                     struct txn_lock lock) {
+    struct txn_apply *apply = eval->apply;
     const struct group_request *request = key->requests;
     lock.key = key->stored->node.key;
     lock.kind = TXN_LOCK_PUT;
@@ -74,6 +77,7 @@ static void lock_key(struct txn_apply *apply, const struct group_key *key, struc
     while (request && request->next) {
         request = request->next;
         lock.locked_ts++;
+        ASSERT_CMP(lock.locked_ts - lock.ts, <, eval->command->part->members); /* in its block */
         put_lock(apply, &lock, request, NULL);
     }
 }
@@ -86,7 +90,7 @@ void txn_group_lock_keys(const struct txn_evaluation *eval, const struct txn_gro
     if (part->patience == TXN_WAITS_ONLY_HERE) lock.age = TXN_AGE_PAST_WAITING;
     for (const struct group_key *key = keys->keys; key < keys->keys + keys->count; key++) {
         if (!key->first_write && !key->requests) continue;
-        lock_key(eval->apply, key, lock);
+        lock_key(eval, key, lock);
         any = true;
     }
     if (any) return;
