@@ -35,6 +35,7 @@ base_sources = files(
   'resources/descriptors.c',
   'resources/machine.c',
   'resources/reached.c',
+  'resources/whole_file.c',
   'telemetry/histogram.c',
   'telemetry/key_counts.c',
   'telemetry/metrics.c',

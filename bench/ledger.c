@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/resources/whole_file.h"
 #include "bench/limits.h"
 
 static const char *const state_names[LEDGER_STATE_COUNT] = {"pending", "acked", "refused",
@@ -62,16 +63,8 @@ static enum status file_error(struct buf *error, const char *doing, const char *
     return status;
 }
 
-enum status ledger_save(const struct ledger *ledger, const char *path, struct buf *error) {
-    enum status status = STATUS_OK;
-    struct buf temporary = {0};
-    buf_printf(&temporary, "%s.tmp", path);
-    const char *temporary_path = buf_text(&temporary);
-    FILE *file = fopen(temporary_path, "we");
-    if (!file) {
-        status = file_error(error, "create", temporary_path);
-        goto out;
-    }
+/* A failure sticks in the stream. */
+static void print_ledger(const struct ledger *ledger, FILE *file) {
     const char *kind = ledger->transfers ? " transfers" : ledger->pairs ? " pairs" : "";
     fprintf(file, "flotilla-ledger 1 %016" PRIx64 " %" PRId64 " %zu%s\n", ledger->run,
             ledger->limit, ledger->count, kind);
@@ -80,15 +73,16 @@ enum status ledger_save(const struct ledger *ledger, const char *path, struct bu
         fprintf(file, "%zu %" PRIu32 " %" PRIu32 " %s\n", n, entry->issuer, entry->amount,
                 state_names[entry->state]);
     }
-    /* Every fprintf's failure sticks in the stream; closing reports the last buffer's. */
-    bool written = !ferror(file) && fflush(file) == 0 && fsync(fileno(file)) == 0;
-    if (!written) status = file_error(error, "write", temporary_path);
-    if (fclose(file) != 0 && written) status = file_error(error, "write", temporary_path);
-    if (status == STATUS_OK && rename(temporary_path, path) != 0)
-        status = file_error(error, "replace", path);
-    if (status != STATUS_OK) (void)unlink(temporary_path); /* it is of no use to anyone */
-out:
-    buf_done(&temporary);
+}
+
+enum status ledger_save(const struct ledger *ledger, const char *path, struct buf *error) {
+    struct whole_file file = {0};
+    enum status status = whole_file_open(&file, path, WHOLE_FILE_SHARED, error);
+    if (status == STATUS_OK) {
+        print_ledger(ledger, file.stream);
+        status = whole_file_commit(&file, error);
+    }
+    whole_file_done(&file);
     return status;
 }
 

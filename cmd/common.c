@@ -15,6 +15,7 @@
 #include "base/access/secret.h"
 #include "base/assert.h"
 #include "base/config/config_names.h"
+#include "base/resources/whole_file.h"
 #include "cmd/cli/cli.h"
 #include "cmd/cli/output.h"
 
@@ -119,23 +120,10 @@ static enum status describe_errno(struct buf *error, const char *doing, const ch
 }
 
 enum status common_write_file(const char *path, const char *line, struct buf *error) {
-    enum status status = STATUS_OK;
-    struct buf temporary = {0};
-    buf_printf(&temporary, "%s.%d.tmp", path, (int)getpid());
-    const char *temporary_path = buf_text(&temporary);
-    FILE *file = fopen(temporary_path, "we");
-    if (!file) {
-        status = describe_errno(error, "create", temporary_path);
-        goto out;
-    }
-    bool written = fprintf(file, "%s\n", line) >= 0 && fflush(file) == 0;
-    if (!written) status = describe_errno(error, "write", temporary_path);
-    if (fclose(file) != 0 && written) status = describe_errno(error, "write", temporary_path);
-    if (status == STATUS_OK && rename(temporary_path, path) != 0)
-        status = describe_errno(error, "replace", path);
-    if (status != STATUS_OK) (void)unlink(temporary_path); /* it is of no use to anyone */
-out:
-    buf_done(&temporary);
+    struct buf text = {0};
+    buf_printf(&text, "%s\n", line);
+    enum status status = whole_file_write(path, WHOLE_FILE_SHARED, slice_from_buf(&text), error);
+    buf_done(&text);
     return status;
 }
 

@@ -97,7 +97,6 @@ cmd_sources = files(
   'rows/json_row.c',
   'rows/line_reader.c',
   'rows/row_reader.c',
-  'rows/whole_file.c',
   'server/advertise.c',
   'server/client_loops.c',
   'server/cluster_age.c',

@@ -3,17 +3,18 @@
  * With --to a header comes first, and an end only after the last page (rows/export_frame.h). */
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/resources/whole_file.h"
 #include "cmd/backup/moment.h"
 #include "cmd/cli/terminal.h"
 #include "cmd/commands.h"
 #include "cmd/kv/span.h"
 #include "cmd/rows/export_frame.h"
 #include "cmd/rows/json_row.h"
-#include "cmd/rows/whole_file.h"
 
 struct export_options {
     struct kv_options kv;
@@ -118,13 +119,28 @@ static bool is_standard_output(const char *path) {
             named.st_dev == output.st_dev && named.st_ino == output.st_ino);
 }
 
+/* A symbolic link is followed, as it would be by the shell's `>`. */
+static enum status open_file(struct export_run *run, const char *path) {
+    struct stat found;
+    if (stat(path, &found) == 0 && !S_ISREG(found.st_mode)) {
+        buf_printf(&run->error,
+                   "%s is not a regular file; name one, or write to standard output with -", path);
+        return STATUS_INVALID;
+    }
+    char *real = realpath(path, NULL);
+    enum status status =
+        whole_file_open(&run->file, real ? real : path, WHOLE_FILE_PRIVATE, &run->error);
+    free(real);
+    return status;
+}
+
 /* The header goes out before the cluster is asked, so that an import behind a pipe never takes a
  * failed scan for an empty span. The exit code. */
 static int begin_frame(struct export_run *run, const char *path) {
     struct buf header = {0};
     run->framed = true;
     if (!is_standard_output(path)) {
-        enum status status = whole_file_open(&run->file, path, &run->error);
+        enum status status = open_file(run, path);
         if (status != STATUS_OK) return common_exit_code(status);
     }
     export_frame_append_header(&header);

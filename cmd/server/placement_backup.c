@@ -1,10 +1,9 @@
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
-#include <libgen.h>
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/resources/whole_file.h"
 #include "cmd/admin/maintenance.h"
 #include "cmd/common.h"
 #include "cmd/kv/kv.h"
@@ -14,37 +13,6 @@
 static enum status file_error(struct buf *error, const char *verb, const char *path) {
     buf_printf(error, "cannot %s %s: %s", verb, path, strerror(errno));
     return STATUS_IO;
-}
-
-static enum status sync_directory(const char *path, struct buf *error) {
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    enum status status = fd >= 0 && fsync(fd) == 0 ? STATUS_OK : file_error(error, "sync", path);
-    if (fd >= 0) (void)close(fd); /* nothing was written through it */
-    return status;
-}
-
-static enum status write_synced(const char *path, struct slice bytes, struct buf *error) {
-    FILE *file = fopen(path, "we");
-    if (!file) return file_error(error, "create", path);
-    bool written = fwrite(bytes.data, 1, bytes.len, file) == bytes.len && fflush(file) == 0 &&
-                   fsync(fileno(file)) == 0;
-    enum status status = written ? STATUS_OK : file_error(error, "write", path);
-    if (fclose(file) != 0 && written) status = file_error(error, "write", path);
-    return status;
-}
-
-static enum status replace_file(const char *path, struct slice bytes, struct buf *error) {
-    struct buf name = {0};
-    buf_printf(&name, "%s.%d.tmp", path, (int)getpid());
-    char *temporary = buf_text(&name);
-    enum status status = write_synced(temporary, bytes, error);
-    if (!status && rename(temporary, path) != 0) status = file_error(error, "replace", path);
-    if (status)
-        (void)unlink(temporary); /* it is of no use to anyone */
-    else
-        status = sync_directory(dirname(temporary), error);
-    buf_done(&name);
-    return status;
 }
 
 static void tell(const struct placement_backup *backup, const char *what, bool json) {
@@ -87,7 +55,7 @@ enum status placement_backup_save(const char *addresses, const char *path, bool 
     struct buf bytes = {0};
     enum status status = fetch(addresses, &bytes, error);
     if (!status) status = placement_backup_decode(slice_from_buf(&bytes), &backup, error);
-    if (!status) status = replace_file(path, slice_from_buf(&bytes), error);
+    if (!status) status = whole_file_write(path, WHOLE_FILE_SHARED, slice_from_buf(&bytes), error);
     if (!status) tell(&backup, "backed up", json);
     placement_state_done(&backup.state);
     buf_done(&bytes);

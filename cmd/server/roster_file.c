@@ -1,10 +1,14 @@
 /* Keeping placement's members over a restart. */
 #include "cmd/server/roster_file.h"
 
+#include <errno.h>
+#include <unistd.h>
+
 #include "base/log.h"
-#include "rpc/security/tls/pem.h"
+#include "base/resources/whole_file.h"
 
 #define FILE_NAME "placement-members"
+#define FILE_BYTES_MAX 65536u
 
 /* After a failure, the next answer of placement's leader brings another attempt. */
 static void keep(void *ctx, struct slice line) {
@@ -13,7 +17,8 @@ static void keep(void *ctx, struct slice line) {
     struct buf text = {0}, error = {0};
     buf_append(&text, line);
     buf_append_byte(&text, '\n');
-    enum status status = pem_file_write(file->directory, FILE_NAME, slice_from_buf(&text), &error);
+    enum status status =
+        whole_file_write(buf_text(&file->path), WHOLE_FILE_PRIVATE, slice_from_buf(&text), &error);
     if (status == STATUS_OK) {
         buf_assign(&file->line, line);
         log_info("placement_members_kept", "roster=\"%.*s\"", (int)line.len,
@@ -28,10 +33,20 @@ static void keep(void *ctx, struct slice line) {
     buf_done(&error);
 }
 
+static enum status read_line(struct roster_file *file, struct buf *error) {
+    FILE *stream = fopen(buf_text(&file->path), "re");
+    buf_reserve(&file->line, FILE_BYTES_MAX);
+    if (stream) file->line.len = fread(file->line.data, 1, FILE_BYTES_MAX, stream);
+    enum status status = stream && !ferror(stream) ? STATUS_OK : STATUS_IO;
+    if (status != STATUS_OK) buf_printf(error, "cannot read it: %s", strerror(errno));
+    if (stream) (void)fclose(stream); /* only read from */
+    return status;
+}
+
 static enum status recall(struct roster_file *file, struct placement_client *client,
                           struct policy_feed *feed, struct buf *error) {
     struct buf *line = &file->line;
-    enum status status = pem_file_read(file->directory, FILE_NAME, line, error);
+    enum status status = read_line(file, error);
     if (status != STATUS_OK) return status;
     if (line->len > 0 && line->data[line->len - 1] == '\n') line->len--;
     status = placement_client_recall(client, slice_from_buf(line));
@@ -47,8 +62,10 @@ static enum status recall(struct roster_file *file, struct placement_client *cli
 void roster_file_start(struct roster_file *file, const char *directory,
                        struct placement_client *client, struct policy_feed *feed) {
     struct buf error = {0};
-    *file = (struct roster_file){.directory = directory};
-    if (pem_file_exists(directory, FILE_NAME) && recall(file, client, feed, &error) != STATUS_OK)
+    *file = (struct roster_file){0};
+    buf_printf(&file->path, "%s/" FILE_NAME, directory);
+    bool exists = access(buf_text(&file->path), F_OK) == 0 || errno != ENOENT;
+    if (exists && recall(file, client, feed, &error) != STATUS_OK)
         log_warn("placement_members_ignored", "file=%s/" FILE_NAME " reason=\"%.*s\"", directory,
                  (int)error.len, (const char *)error.data);
     placement_client_report_roster(client, keep, file);
@@ -56,5 +73,6 @@ void roster_file_start(struct roster_file *file, const char *directory,
 }
 
 void roster_file_done(struct roster_file *file) {
+    buf_done(&file->path);
     buf_done(&file->line);
 }

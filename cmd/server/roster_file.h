@@ -10,9 +10,9 @@
 #include "rpc/security/policy_feed.h"
 
 struct roster_file {
-    const char *directory; /* borrowed */
-    struct buf line;       /* that the file holds, without its end; empty: none */
-    bool failing;          /* the last write failed, and the log has said so */
+    struct buf path;
+    struct buf line; /* that the file holds, without its end; empty: none */
+    bool failing;    /* the last write failed, and the log has said so */
 };
 
 /* Tells the client and the feed (which may be NULL) what the file holds, and keeps the file up to

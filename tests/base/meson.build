@@ -5,7 +5,7 @@ test_sources = files(
 test_sources += files('key_counts.c', 'resources.c', 'tree.c', 'account.c')
 test_sources += files('config_forms.c', 'config_print.c', 'quantity.c')
 test_sources += files('audit.c', 'printable.c', 'secret.c')
-test_sources += files('prometheus.c', 'trace_file.c')
+test_sources += files('prometheus.c', 'trace_file.c', 'whole_file.c')
 if test_sources.length() > 0
   test('base', executable('test_base', test_sources,
     dependencies: [criterion_dep, base_dep, meson.get_compiler('c').find_library('m')]), timeout: 300)

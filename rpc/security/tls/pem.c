@@ -9,6 +9,7 @@
 
 #include "base/access/secret.h"
 #include "base/assert.h"
+#include "base/resources/whole_file.h"
 
 #define READ_BYTES 16384u
 
@@ -102,32 +103,14 @@ enum status pem_file_read(const char *directory, const char *name, struct buf *t
     return status;
 }
 
-static bool write_all(int fd, struct slice text) {
-    for (size_t at = 0; at < text.len;) {
-        ssize_t put = write(fd, text.data + at, text.len - at);
-        if (put < 0) return false;
-        at += (size_t)put;
-    }
-    return true;
-}
-
-static bool sync_directory(const char *directory) {
-    int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool synced = fd >= 0 && fsync(fd) == 0;
-    if (fd >= 0) (void)close(fd); /* only read from */
-    return synced;
-}
-
 enum status pem_file_write(const char *directory, const char *name, struct slice text,
                            struct buf *error) {
-    char *path = path_new(directory, name), *temporary = path_new(directory, ".new.XXXXXX");
-    int fd = mkdir(directory, 0700) == 0 || errno == EEXIST ? mkostemp(temporary, O_CLOEXEC) : -1;
-    bool done = fd >= 0 && write_all(fd, text) && fsync(fd) == 0 && rename(temporary, path) == 0 &&
-                sync_directory(directory);
-    if (!done) buf_printf(error, "cannot write %s: %s", path, strerror(errno));
-    if (!done && fd >= 0) (void)unlink(temporary); /* it is of no use to anyone */
-    if (fd >= 0) (void)close(fd);                  /* fsync has told of any error */
-    free(temporary);
+    char *path = path_new(directory, name);
+    bool done = mkdir(directory, 0700) == 0 || errno == EEXIST;
+    if (done)
+        done = whole_file_write(path, WHOLE_FILE_PRIVATE, text, error) == STATUS_OK;
+    else
+        buf_printf(error, "cannot write %s: %s", path, strerror(errno));
     free(path);
     return done ? STATUS_OK : STATUS_IO;
 }

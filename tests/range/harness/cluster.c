@@ -317,7 +317,7 @@ static void worker_turn(struct node *node, uint32_t index) {
             storage_write(node->engine, range_worker_batch(worker), STORAGE_SYNCED);
         ASSERT(status == STATUS_OK);
         driver->syncing = false;
-        range_worker_synced(worker, now_us); /* after a sync there is no other */
+        range_worker_synced(worker, now_us);
     } else if (range_worker_turn(worker, now_us)) {
         driver->syncing = true;
         driver->sync_done_us = cluster->now_us + cluster->config.sync_us;
