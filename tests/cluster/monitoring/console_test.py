@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The console's API against docs/console.md, and `flotilla top`, on real processes."""
+"""The console's API against its reference page, and `flotilla top`, on real processes."""
 
 # Takes about 30 s.
 
@@ -43,9 +43,9 @@ TYPES = {
 
 def documented():
     """{view: {field: type}}"""
-    text = pathlib.Path(cluster.ROOT, "docs", "console.md").read_text().split("\n## The API\n")[1]
+    text = pathlib.Path(cluster.ROOT, "docs/reference/console-api.md").read_text()
     views = {}
-    for section in text.split("\n### ")[1:]:
+    for section in text.split("\n## ")[1:]:
         rows = re.findall(r"^\| (`.*?) \| (\S+) \|", section, re.M)
         views[section.split("\n")[0].strip("`")] = {
             field: kind for fields, kind in rows for field in re.findall("`(.*?)`", fields)}
