@@ -6,23 +6,20 @@ source .dev/test/builds.sh
 source .dev/test/unit.sh
 source .dev/test/clusters.sh
 
-quick=false serial=false ci=false filter="" clusters_secure=${FLOTILLA_TEST_SECURE:-0}
+quick=false serial=false sanitizers=false ci=false filter="" clusters_secure=${FLOTILLA_TEST_SECURE:-0}
 
 # ---- the schedule: tests that wait run beside work that computes ---------------------------------
 
 usual_clusters() { stage clusters run_cluster_tests "${usual_tests[@]}"; }
-ci_clusters() { stage clusters_ci run_cluster_tests "${ci_tests[@]}"; }
+long_clusters() { stage clusters_long run_cluster_tests "${long_tests[@]}"; }
 realtime_with_gcc() { test_builds realtime debug; }
 realtime_with_sanitizers() { test_builds realtime asan tsan; }
 unit_with_gcc() { test_builds unit debug; }
-unit_with_gcc_and_tsan() { test_builds unit debug tsan; }
-unit_with_asan() { test_builds unit asan; }
-unit_with_all() { together unit_with_gcc_and_tsan unit_with_asan; }
+unit_with_sanitizers() { test_builds unit asan tsan; }
+all_with_gcc() { together realtime_with_gcc unit_with_gcc; }
+all_with_sanitizers() { together realtime_with_sanitizers unit_with_sanitizers; }
 
-all_but_clusters() {
-    together realtime_with_gcc build_with_sanitizers
-    together realtime_with_sanitizers unit_with_all
-}
+sanitized_clusters() { stage clusters_sanitized run_cluster_tests "${sanitized_tests[@]}"; }
 
 linters() {
     if [[ linters == *"$filter"* ]]; then stage linters nice .dev/lint_new.py build/debug; fi
@@ -32,14 +29,19 @@ run_stages() {
     stage build_debug build_with_gcc
     has_passed build_debug || return 0
     if [[ $quick == true ]]; then
-        together realtime_with_gcc unit_with_gcc
-        return
+        all_with_gcc
+    else
+        together usual_clusters all_with_gcc
     fi
-    together usual_clusters all_but_clusters
     if [[ $ci == true ]]; then
-        together ci_clusters linters
-    elif [[ ${#ci_tests[@]} -gt 0 ]]; then
-        say "./dev test --ci adds ${#ci_tests[@]} cluster tests: long, with TLS or with sanitizers"
+        together long_clusters build_with_sanitizers
+        together sanitized_clusters linters
+        all_with_sanitizers
+    elif [[ $sanitizers == true ]]; then
+        build_with_sanitizers
+        all_with_sanitizers
+    else
+        say "./dev test --ci adds the long cluster tests, the sanitizers and the linters"
     fi
 }
 
@@ -50,6 +52,7 @@ read_options() {
         case $1 in
         --quick) quick=true ;;
         --serial) serial=true ;;
+        --sanitizers) sanitizers=true ;;
         --ci) ci=true ;;
         --secure) clusters_secure=1 ;;
         --filter)
@@ -78,17 +81,18 @@ run_tests() {
 
 command_help() {
     cat <<'TEXT'
-./dev test [--quick] [--serial] [--ci] [--secure] [--filter TEXT]
+./dev test [--quick] [--serial] [--sanitizers] [--ci] [--secure] [--filter TEXT]
 
-Builds with gcc and runs the tests of real clusters, side by side. Meanwhile clang builds twice, and
-the unit tests run three times: as gcc built them, under the address and undefined-behaviour
-sanitizers, and those with threads under the thread sanitizer. Ends with the time of each stage, the
-cases that were skipped or failed, a line of JSON and a line of text.
+Builds with gcc, and runs the unit tests, the simulations and the tests of real clusters side by
+side. Ends with the time of each stage, the cases that were skipped or failed, a line of JSON and a
+line of text.
 
-    --quick          the gcc build and its unit tests only
+    --quick          no tests of real clusters
     --serial         one stage and one cluster test at a time: for a busy machine
-    --ci             then also the long cluster tests, some with TLS, some on sanitized servers,
-                     and ./dev lint --new; a skip fails, unless .dev/test/allowed_skips.txt has it
+    --sanitizers     then the unit tests again, under clang's address and undefined-behaviour
+                     sanitizers, and those with threads under its thread sanitizer
+    --ci             that, the long cluster tests, some with TLS, some on sanitized servers, and
+                     ./dev lint --new; a skip fails, unless .dev/test/allowed_skips.txt has it
     --secure         clusters use TLS, unless their test is about plaintext
     --filter TEXT    only tests whose name (suite/test, or file) contains TEXT, long ones too;
                      with --ci, @tls, @asan and @tsan select those runs

@@ -18,19 +18,20 @@ variants() { # variant, patterns...
     done
 }
 
-# Sets $usual_tests and $ci_tests.
+# Sets $usual_tests, and for --ci $long_tests and $sanitized_tests.
 list_cluster_tests() {
     local file again
-    usual_tests=() ci_tests=()
+    usual_tests=() long_tests=() sanitized_tests=()
     for file in tests/models/*_test.sh tests/cluster/*/*_test.py; do
         [[ -x $file ]] || die "$file is not executable; run chmod +x on it"
         [[ $file == *"$filter"* ]] || continue
-        if is_left_to_ci "$file"; then ci_tests+=("$file"); else usual_tests+=("$file"); fi
+        if is_left_to_ci "$file"; then long_tests+=("$file"); else usual_tests+=("$file"); fi
     done
     again=$(variants tls "${also_with_tls[@]}" && variants asan "${also_with_asan[@]}" &&
         variants tsan "${also_with_tsan[@]}")
     for file in $again; do
-        [[ $file != *"$filter"* ]] || ci_tests+=("$file")
+        [[ $file == *"$filter"* ]] || continue
+        if [[ $file == *@tls ]]; then long_tests+=("$file"); else sanitized_tests+=("$file"); fi
     done
 }
 
