@@ -7,7 +7,7 @@ cd "${1:-$(dirname "$0")/..}"
 
 folders="base raft storage txn range placement rpc backup etcd clients bench cmd"
 # Libraries inside of a folder, with dependencies of their own.
-inner_folders="raft/host placement/plan range/leases backup/io etcd/kv etcd/server etcd/json etcd/import bench/etcd_client"
+inner_folders="raft/host placement/plan range/leases backup/io etcd/kv etcd/lock etcd/server etcd/json etcd/import bench/etcd_client"
 
 # What each folder may include besides itself.
 allowed_for() {
@@ -23,7 +23,8 @@ allowed_for() {
     rpc) echo range range/leases placement placement/plan raft raft/host txn storage base ;;
     backup | range/leases | etcd) echo range txn storage base ;;
     backup/io) echo rpc backup "$(allowed_for rpc)" ;;
-    etcd/kv | etcd/server | etcd/json) echo etcd etcd/kv etcd/server rpc "$(allowed_for rpc)" ;;
+    etcd/kv | etcd/lock) echo etcd range/leases range txn storage base ;;
+    etcd/server | etcd/json) echo etcd etcd/kv etcd/lock etcd/server rpc "$(allowed_for rpc)" ;;
     etcd/import) echo backup/io txn base ;;
     clients) echo rpc range range/leases placement txn base ;;
     bench* | cmd | tests) echo "$folders $inner_folders" ;;
@@ -46,7 +47,7 @@ SOURCES_PER_FOLDER_MAX=32
 library_rules() {
     cat <<'RULES'
 ^grpc/ rpc backup/io tests
-^protobuf-c/ rpc backup/io etcd/kv etcd/server etcd/json bench/etcd_client tests
+^protobuf-c/ rpc backup/io etcd/kv etcd/lock etcd/server etcd/json bench/etcd_client tests
 ^curl/ backup/io etcd/import
 ^librdkafka/ backup/io tests
 ^zstd\.h$ backup
@@ -60,7 +61,7 @@ RULES
 }
 
 # Deterministic state machines are handed time, threads, disk and network; they fetch none of it.
-pure_folders="raft raft/host txn placement/plan backup range/leases etcd"
+pure_folders="raft raft/host txn placement/plan backup range/leases etcd etcd/kv etcd/lock"
 impure_headers='^(pthread|threads|time|unistd|fcntl|poll|signal|sys/.*|netinet/.*|arpa/.*)(\.h)?$|^base/(containers/mailbox|mutex)\.h$'
 
 libraries=$(library_rules)

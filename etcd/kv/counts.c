@@ -36,7 +36,7 @@ void etcd_counts_note_page(struct etcd_counts *counts, const struct etcd_step *s
     bool has_first_keys = step->read.rows_max != SIZE_MAX && !step->read.reverse;
     if (!page->more || !has_first_keys) return;
     struct slot *slot = &counts->slots[slot_of(step->read.span.end, revision)];
-    buf_assign(&slot->start, rpc_slice_from_bytes(page->kvs[page->n_kvs - 1]->key));
+    buf_assign(&slot->start, etcd_slice(page->kvs[page->n_kvs - 1]->key));
     buf_append_byte(&slot->start, 0);
     buf_assign(&slot->end, step->read.span.end);
     slot->revision = revision;

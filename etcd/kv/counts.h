@@ -1,6 +1,6 @@
 /* Each page of a list tells how many keys its whole interval has. Counting those for every page
  * would make paging quadratic, so a page leaves the count for the next one here. The keys of a
- * revision never change, so an entry is never wrong. Threads: the loop thread. */
+ * revision never change, so an entry is never wrong. Threads: that of the router. */
 #ifndef FLOTILLA_ETCD_KV_COUNTS_H
 #define FLOTILLA_ETCD_KV_COUNTS_H
 

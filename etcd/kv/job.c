@@ -2,20 +2,23 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "base/resources/account.h"
 #include "etcd/compaction.h"
 #include "etcd/revision.h"
+#include "range/leases/leases.h"
 
 /* How a range's refusal of a read below its safe point begins (range/read/read.c). */
 #define TOO_OLD "the read is too old"
 /* A write that is done gets so much for its answer, whatever the room: two of the largest values.
  */
-#define ASSURED_BYTES ((size_t)2 * GATEWAY_REQUEST_BYTES_MAX)
+#define ASSURED_BYTES ((size_t)2 * ETCD_REQUEST_BYTES_MAX)
 
 /* ---- life ---- */
 
-struct etcd_job *etcd_job_new(struct gateway_call *call) {
+struct etcd_job *etcd_job_new(const struct etcd_kv_call *call) {
     struct etcd_job *job = MEMORY_NEW(struct etcd_job);
-    job->call = call;
+    job->call = *call;
+    job->header = call->caller.header;
     job->attempt.snapshot = RANGE_AT_NOW;
     return job;
 }
@@ -26,14 +29,14 @@ void etcd_job_reset(struct etcd_job *job) {
 }
 
 static bool charge(struct etcd_job *job, size_t bytes) {
-    struct account *account = rpc_call_account(job->call->caller.call);
+    struct account *account = job->call.account;
     if (bytes <= ACCOUNT_SMALL_BYTES) bytes = 0;
     bool may_refuse = job->attempt.commit_ts == 0 || bytes > ASSURED_BYTES;
     if (may_refuse && bytes > job->charged_bytes &&
         !account_admits(account, ACCOUNT_STATE, bytes - job->charged_bytes))
         return false;
     account_recharge(account, ACCOUNT_STATE, &job->charged_bytes, bytes);
-    return bytes <= GATEWAY_ANSWER_BYTES_MAX;
+    return bytes <= ETCD_ANSWER_BYTES_MAX;
 }
 
 static void job_free(struct etcd_job *job) {
@@ -44,42 +47,46 @@ static void job_free(struct etcd_job *job) {
 
 void etcd_job_reply(struct etcd_job *job, const ProtobufCMessage *response) {
     charge(job, 0);
-    gateway_reply(job->call, response);
+    job->call.caller.io->reply(job->call.caller.ctx, response);
     job_free(job);
 }
 
 /* After the commit, no error may say that nothing has changed. */
-void etcd_job_fail(struct etcd_job *job, enum rpc_code code, const char *text) {
+void etcd_job_fail(struct etcd_job *job, enum etcd_code code, const char *text) {
     charge(job, 0);
     if (job->attempt.commit_ts > 0)
-        gateway_fail_router(job->call, ROUTER_UNKNOWN, SLICE_EMPTY);
+        job->call.caller.io->fail_router(job->call.caller.ctx, ROUTER_UNKNOWN, SLICE_EMPTY);
     else
-        gateway_fail(job->call, code, text);
+        job->call.caller.io->end(job->call.caller.ctx, code, text);
     job_free(job);
 }
 
 void etcd_job_fail_router(struct etcd_job *job, enum router_code code, struct slice text) {
-    struct gateway_error error = gateway_error_from_router(&job->attempt.arena, code, text);
-    if (code == ROUTER_INVALID && strstr(error.text, TOO_OLD))
-        error = (struct gateway_error){RPC_OUT_OF_RANGE, ETCD_COMPACTED};
-    etcd_job_fail(job, error.code, error.text);
+    charge(job, 0);
+    if (job->attempt.commit_ts > 0) code = ROUTER_UNKNOWN;
+    job->call.caller.io->fail_router(job->call.caller.ctx, code, text);
+    job_free(job);
 }
 
 /* ---- reads ---- */
 
 static void submit(struct etcd_job *job, struct router_request request, router_done_fn *done) {
-    struct gateway_call *call = job->call;
-    if (rpc_loop_now_us(call->gateway->backend.loop) >= call->deadline_us) {
+    const struct etcd_kv_call *call = &job->call;
+    if (call->caller.io->now_us(call->caller.ctx) >= call->deadline_us) {
         etcd_job_fail_router(job, ROUTER_TIMEOUT, SLICE_EMPTY);
         return;
     }
-    request.user = call->caller.user;
     request.deadline_us = call->deadline_us;
-    kv_access_submit(&call->caller, &request, done, job);
+    call->caller.io->submit(call->caller.ctx, &request, done, job);
 }
 
 /* False: the job has failed. */
 static bool accept_read(struct etcd_job *job, const struct router_reply *reply) {
+    if (reply->code == ROUTER_INVALID &&
+        memmem(reply->text.data, reply->text.len, TOO_OLD, strlen(TOO_OLD))) {
+        etcd_job_fail(job, ETCD_OUT_OF_RANGE, ETCD_COMPACTED);
+        return false;
+    }
     if (reply->code != ROUTER_OK) {
         etcd_job_fail_router(job, reply->code, reply->text);
         return false;
@@ -93,9 +100,8 @@ static void keep_row(struct etcd_job *job, const struct range_row *row) {
     struct etcd_read *read = job->read;
     struct arena *arena = &job->attempt.arena;
     Etcdserverpb__KeyValue *kept = etcd_read_add(read, arena);
-    kept->key =
-        rpc_bytes_from_slice(read->span.end.len ? arena_copy(arena, row->key) : read->span.key);
-    if (!read->keys_only) kept->value = rpc_bytes_from_slice(arena_copy(arena, row->value));
+    kept->key = etcd_bytes(read->span.end.len ? arena_copy(arena, row->key) : read->span.key);
+    if (!read->keys_only) kept->value = etcd_bytes(arena_copy(arena, row->value));
     kept->create_revision = etcd_revision_from_ts(row->meta.create_ts);
     kept->mod_revision = etcd_revision_from_ts(row->version);
     kept->version = (int64_t)row->meta.count;
@@ -127,7 +133,7 @@ static void on_rows(void *ctx, const struct router_reply *reply) {
     bool counted = job->read->known_count > 0 && job->read->row_count >= job->read->rows_max;
     if (counted) job->read->count = job->read->known_count;
     if (!charge(job, job->attempt.arena.used_bytes))
-        etcd_job_fail(job, RPC_RESOURCE_EXHAUSTED,
+        etcd_job_fail(job, ETCD_RESOURCE_EXHAUSTED,
                       "this gateway has no memory for so many rows; name fewer keys, or set a "
                       "limit and sort only by key, without filters");
     else if (scans && reply->more && !counted)
@@ -174,16 +180,16 @@ static void on_compacted(void *ctx, const struct router_reply *reply) {
 }
 
 void etcd_job_read_compacted(struct etcd_job *job, etcd_job_fn *then) {
-    const struct kv_backend *backend = &job->call->gateway->backend;
+    const struct etcd_caller *caller = &job->call.caller;
     const struct slice key = etcd_compaction_key(&job->attempt.arena);
     const struct router_request request = {.op = ROUTER_GET,
-                                           .deadline_us = job->call->deadline_us,
+                                           .deadline_us = job->call.deadline_us,
                                            .read_mode = RANGE_READ_AT,
                                            .at = job->attempt.snapshot,
                                            .key_count = 1,
                                            .keys = &key};
     job->then = then;
-    router_submit(backend->router, &request, rpc_loop_now_us(backend->loop), on_compacted, job);
+    router_submit(caller->router, &request, caller->io->now_us(caller->ctx), on_compacted, job);
 }
 
 /* ---- writes ---- */
@@ -201,19 +207,20 @@ static void on_written(void *ctx, const struct router_reply *reply) {
      */
     if (result == TXN_REFUSED_GUARD && reply->outcome->index >= job->attempt.own_guards &&
         !job->attempt.hopes)
-        etcd_job_fail(job, RPC_NOT_FOUND, "etcdserver: requested lease not found");
+        etcd_job_fail(job, ETCD_NOT_FOUND, "etcdserver: requested lease not found");
     else if (result == TXN_DONE || result == TXN_REFUSED_GUARD || result == TXN_REFUSED_TOO_OLD)
         job->then(job);
     else if (result == TXN_REFUSED_WORK)
-        etcd_job_fail(job, RPC_INVALID_ARGUMENT,
+        etcd_job_fail(job, ETCD_INVALID_ARGUMENT,
                       "one write may not touch so many keys or such large values; name fewer keys");
     else
-        etcd_job_fail(job, RPC_INTERNAL, txn_result_text(result));
+        etcd_job_fail(job, ETCD_INTERNAL, txn_result_text(result));
 }
 
 void etcd_job_write(struct etcd_job *job, struct txn_command command, etcd_job_fn *then) {
-    struct prng *prng = &job->call->gateway->prng;
-    const uint64_t id[2] = {prng_next(prng), prng_next(prng)};
+    struct prng *prng = job->call.caller.prng;
+    uint64_t id[2] = {prng_next(prng)};
+    id[1] = prng_next(prng);
     command.request_id = arena_copy(&job->attempt.arena, slice_make(id, sizeof(id)));
     command.short_lived = true;
     job->attempt.own_guards = command.guard_count;

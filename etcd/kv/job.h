@@ -1,9 +1,9 @@
-/* One call of the KV service, as a transaction (README.md). Threads: the loop thread. */
+/* One call of the KV service, as a transaction (README.md). Threads: that of the router. */
 #ifndef FLOTILLA_ETCD_KV_JOB_H
 #define FLOTILLA_ETCD_KV_JOB_H
 
-#include "etcd/server/call.h"
-#include "range/router/watch.h"
+#include "base/assert.h"
+#include "etcd/kv/kv.h"
 
 #define ETCD_COMPACTED "etcdserver: mvcc: required revision has been compacted"
 #define ETCD_FUTURE "etcdserver: mvcc: required revision is a future revision"
@@ -56,9 +56,12 @@ struct etcd_job;
 typedef void etcd_job_fn(struct etcd_job *job);
 
 struct etcd_job {
-    struct gateway_call *call;
+    struct etcd_kv_call call;
     const Etcdserverpb__TxnRequest *txn;
-    bool bare;                              /* the client has sent its one operation alone */
+    struct { /* the Txn around an operation that the client has sent alone */
+        Etcdserverpb__TxnRequest txn;
+        Etcdserverpb__RequestOp op, *ops[1];
+    } bare;
     const Etcdserverpb__Compare **compares; /* of all branches */
     uint32_t compare_count, compare_cap, op_count;
     Etcdserverpb__ResponseHeader header; /* of every response in it */
@@ -71,7 +74,7 @@ struct etcd_job {
 };
 
 static inline struct etcd_span etcd_span_of(ProtobufCBinaryData key, ProtobufCBinaryData end) {
-    return (struct etcd_span){rpc_slice_from_bytes(key), rpc_slice_from_bytes(end)};
+    return (struct etcd_span){etcd_slice(key), etcd_slice(end)};
 }
 
 static inline bool etcd_span_is_open(struct etcd_span span) {
@@ -90,11 +93,11 @@ static inline bool etcd_span_is_empty(struct etcd_span span) {
 
 /* ---- job.c: requests to the router. A failure answers the call and frees the job. ---- */
 
-struct etcd_job *etcd_job_new(struct gateway_call *call);
+struct etcd_job *etcd_job_new(const struct etcd_kv_call *call);
 void etcd_job_reset(struct etcd_job *job); /* for another attempt */
 /* These three free the job. */
 void etcd_job_reply(struct etcd_job *job, const ProtobufCMessage *response);
-void etcd_job_fail(struct etcd_job *job, enum rpc_code code, const char *text);
+void etcd_job_fail(struct etcd_job *job, enum etcd_code code, const char *text);
 void etcd_job_fail_router(struct etcd_job *job, enum router_code code, struct slice text);
 /* Of a span that is not empty. */
 void etcd_job_read(struct etcd_job *job, struct etcd_read *read, uint64_t ts, etcd_job_fn *then);

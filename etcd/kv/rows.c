@@ -3,7 +3,6 @@
 
 #include "etcd/kv/job.h"
 #include "etcd/revision.h"
-#include "rpc/kv/kv_messages.h"
 
 #define TARGET(name) ETCDSERVERPB__COMPARE__COMPARE_TARGET__##name
 #define RESULT(name) ETCDSERVERPB__COMPARE__COMPARE_RESULT__##name
@@ -14,7 +13,7 @@ static int compare_numbers(int64_t left, int64_t right) {
 }
 
 static int compare_bytes(ProtobufCBinaryData left, ProtobufCBinaryData right) {
-    return slice_compare(rpc_slice_from_bytes(left), rpc_slice_from_bytes(right));
+    return slice_compare(etcd_slice(left), etcd_slice(right));
 }
 
 Etcdserverpb__KeyValue *etcd_read_add(struct etcd_read *read, struct arena *arena) {
@@ -27,7 +26,7 @@ Etcdserverpb__KeyValue *etcd_read_add(struct etcd_read *read, struct arena *aren
         read->rows = rows;
     }
     read->count++;
-    read->rows[read->row_count] = KV_NEW(arena, Etcdserverpb__KeyValue, etcdserverpb__key_value);
+    read->rows[read->row_count] = ETCD_NEW(arena, KeyValue, key_value);
     return read->rows[read->row_count++];
 }
 
@@ -96,12 +95,11 @@ struct txn_guard etcd_compare_guard(const Etcdserverpb__Compare *compare) {
                                       [TARGET(VALUE)] = TXN_COMPARE_VALUE,
                                       [TARGET(LEASE)] = TXN_COMPARE_LEASE};
     struct txn_guard guard = {.kind = TXN_GUARD_COMPARE,
-                              .key = rpc_slice_from_bytes(compare->key),
+                              .key = etcd_slice(compare->key),
                               .target = targets[compare->target],
                               .relation = relations[compare->result]};
     if (compare->target == TARGET(VALUE))
-        guard.value =
-            rpc_slice_from_bytes(OPERAND(compare, VALUE, value, (ProtobufCBinaryData){0}));
+        guard.value = etcd_slice(OPERAND(compare, VALUE, value, (ProtobufCBinaryData){0}));
     else if (compare->target == TARGET(VERSION))
         guard.number = OPERAND(compare, VERSION, version, 0);
     else if (compare->target == TARGET(LEASE))
@@ -137,7 +135,7 @@ struct etcd_step etcd_step_of(const Etcdserverpb__RequestOp *op, bool after_writ
         step.read.reverse = descends(step.range) && step.read.rows_max != SIZE_MAX;
     } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
         step.put = op->request_put;
-        step.read.span.key = rpc_slice_from_bytes(step.put->key);
+        step.read.span.key = etcd_slice(step.put->key);
     } else {
         step.deletion = op->request_delete_range;
         step.read.span = etcd_span_of(step.deletion->key, step.deletion->range_end);
@@ -163,13 +161,13 @@ static void lay_put_over(struct etcd_job *job, struct etcd_read *read, const str
     if (!etcd_span_has(read->span, put->key)) return;
     Etcdserverpb__KeyValue *row = NULL;
     for (size_t i = 0; !row && i < read->row_count; i++)
-        if (slice_equal(rpc_slice_from_bytes(read->rows[i]->key), put->key)) row = read->rows[i];
+        if (slice_equal(etcd_slice(read->rows[i]->key), put->key)) row = read->rows[i];
     if (!row) {
         row = etcd_read_add(read, &job->attempt.arena);
-        row->key = rpc_bytes_from_slice(put->key);
+        row->key = etcd_bytes(put->key);
         row->create_revision = job->header.revision;
     }
-    row->value = rpc_bytes_from_slice(put->value);
+    row->value = etcd_bytes(put->value);
     row->mod_revision = job->header.revision;
     row->version++;
     row->lease = put->lease;
@@ -178,7 +176,7 @@ static void lay_put_over(struct etcd_job *job, struct etcd_read *read, const str
 static void lay_deletion_over(struct etcd_read *read, struct etcd_span span) {
     size_t kept = 0;
     for (size_t i = 0; i < read->row_count; i++)
-        if (!etcd_span_has(span, rpc_slice_from_bytes(read->rows[i]->key)))
+        if (!etcd_span_has(span, etcd_slice(read->rows[i]->key)))
             read->rows[kept++] = read->rows[i];
     read->row_count = kept;
     read->count = (int64_t)kept;
@@ -213,7 +211,7 @@ static bool passes(const Etcdserverpb__RangeRequest *range, const Etcdserverpb__
 static void answer_range(struct etcd_job *job, const struct etcd_step *step) {
     const Etcdserverpb__RangeRequest *range = step->range;
     Etcdserverpb__RangeResponse *response =
-        KV_NEW(&job->attempt.arena, Etcdserverpb__RangeResponse, etcdserverpb__range_response);
+        ETCD_NEW(&job->attempt.arena, RangeResponse, range_response);
     Etcdserverpb__KeyValue **rows = step->read.rows;
     size_t count = 0;
     for (size_t i = 0; !range->count_only && i < step->read.row_count; i++)
@@ -232,8 +230,7 @@ static void answer_range(struct etcd_job *job, const struct etcd_step *step) {
 }
 
 static void answer_put(struct etcd_job *job, const struct etcd_step *step) {
-    Etcdserverpb__PutResponse *response =
-        KV_NEW(&job->attempt.arena, Etcdserverpb__PutResponse, etcdserverpb__put_response);
+    Etcdserverpb__PutResponse *response = ETCD_NEW(&job->attempt.arena, PutResponse, put_response);
     response->header = &job->header;
     if (step->put->prev_kv && step->read.row_count > 0) response->prev_kv = step->read.rows[0];
     step->response->response_case = ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_PUT;
@@ -242,8 +239,7 @@ static void answer_put(struct etcd_job *job, const struct etcd_step *step) {
 
 static void answer_deletion(struct etcd_job *job, const struct etcd_step *step) {
     Etcdserverpb__DeleteRangeResponse *response =
-        KV_NEW(&job->attempt.arena, Etcdserverpb__DeleteRangeResponse,
-               etcdserverpb__delete_range_response);
+        ETCD_NEW(&job->attempt.arena, DeleteRangeResponse, delete_range_response);
     response->header = &job->header;
     response->deleted = step->read.count;
     response->n_prev_kvs = step->deletion->prev_kv ? step->read.row_count : 0;

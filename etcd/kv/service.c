@@ -3,7 +3,6 @@
 #include "etcd/compaction.h"
 #include "etcd/kv/job.h"
 #include "etcd/revision.h"
-#include "rpc/kv/kv_messages.h"
 
 #define LIST_MAX 128U   /* compares, or operations of one branch: etcd's default */
 #define PARTS_MAX 1024U /* of a request with all that is nested in it */
@@ -11,7 +10,7 @@
 /* ---- checks. False: the job has failed. ---- */
 
 static bool refuse(struct etcd_job *job, const char *text) {
-    etcd_job_fail(job, RPC_INVALID_ARGUMENT, text);
+    etcd_job_fail(job, ETCD_INVALID_ARGUMENT, text);
     return false;
 }
 
@@ -20,12 +19,13 @@ static bool check_span(struct etcd_job *job, struct etcd_span span, size_t bytes
     if (span.key.len == 0) return refuse(job, "etcdserver: key is not provided");
     if (span.key.len > bytes_max || span.end.len > bytes_max)
         return refuse(job, "a key may have at most 4096 bytes");
-    if (!reads || job->call->caller.user.len == 0 || etcd_span_is_empty(span)) return true;
+    if (!reads || etcd_span_is_empty(span)) return true;
     struct buf behind = buf_from_slice(span.key), error = {0};
     buf_append_byte(&behind, 0);
     struct router_interval interval = {span.key, span.end.len ? span.end : slice_from_buf(&behind)};
     if (etcd_span_is_open(span)) interval.end = SLICE_EMPTY;
-    enum router_code code = kv_access_check_watch(&job->call->caller, &interval, 1, &error);
+    enum router_code code =
+        job->call.caller.io->check_read(job->call.caller.ctx, &interval, &error);
     if (code != ROUTER_OK) etcd_job_fail_router(job, code, slice_from_buf(&error));
     buf_done(&behind);
     buf_done(&error);
@@ -106,59 +106,6 @@ static bool check_txn(struct etcd_job *job, const Etcdserverpb__TxnRequest *txn)
            check_branch(job, txn->failure, txn->n_failure);
 }
 
-/* ---- transactions ---- */
-
-static void run(struct gateway_call *call, const Etcdserverpb__TxnRequest *txn) {
-    struct etcd_job *job = etcd_job_new(call);
-    job->txn = txn;
-    job->bare = txn != call->request;
-    if (check_txn(job, txn)) etcd_txn_run(job);
-}
-
-static void run_bare(struct gateway_call *call, Etcdserverpb__RequestOp op) {
-    struct arena *arena = &call->arena;
-    Etcdserverpb__TxnRequest *txn =
-        KV_NEW(arena, Etcdserverpb__TxnRequest, etcdserverpb__txn_request);
-    txn->n_success = 1;
-    txn->success = ARENA_NEW_ARRAY(arena, Etcdserverpb__RequestOp *, 1);
-    txn->success[0] = ARENA_NEW_ARRAY(arena, Etcdserverpb__RequestOp, 1);
-    *txn->success[0] = op;
-    run(call, txn);
-}
-
-static void serve_txn(void *ctx, struct rpc_call *rpc, struct slice bytes) {
-    struct gateway_call *call =
-        gateway_call_new(ctx, rpc, &etcdserverpb__txn_request__descriptor, bytes);
-    if (call) run(call, call->request);
-}
-
-static void serve_range(void *ctx, struct rpc_call *rpc, struct slice bytes) {
-    struct gateway_call *call =
-        gateway_call_new(ctx, rpc, &etcdserverpb__range_request__descriptor, bytes);
-    if (!call) return;
-    run_bare(call, (Etcdserverpb__RequestOp){.request_case =
-                                                 ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE,
-                                             .request_range = (void *)call->request});
-}
-
-static void serve_put(void *ctx, struct rpc_call *rpc, struct slice bytes) {
-    struct gateway_call *call =
-        gateway_call_new(ctx, rpc, &etcdserverpb__put_request__descriptor, bytes);
-    if (!call) return;
-    run_bare(call, (Etcdserverpb__RequestOp){.request_case =
-                                                 ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT,
-                                             .request_put = (void *)call->request});
-}
-
-static void serve_delete_range(void *ctx, struct rpc_call *rpc, struct slice bytes) {
-    struct gateway_call *call =
-        gateway_call_new(ctx, rpc, &etcdserverpb__delete_range_request__descriptor, bytes);
-    if (!call) return;
-    run_bare(call, (Etcdserverpb__RequestOp){
-                       .request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE,
-                       .request_delete_range = (void *)call->request});
-}
-
 /* ---- Compact ---- */
 
 static void compact(struct etcd_job *job);
@@ -170,17 +117,17 @@ static void compacted(struct etcd_job *job) {
         return;
     }
     Etcdserverpb__CompactionResponse response = ETCDSERVERPB__COMPACTION_RESPONSE__INIT;
-    job->header = gateway_header(job->call->gateway, etcd_revision_from_ts(job->attempt.commit_ts));
+    job->header.revision = etcd_revision_from_ts(job->attempt.commit_ts);
     response.header = &job->header;
     etcd_job_reply(job, &response.base);
 }
 
 static void compact(struct etcd_job *job) {
-    const Etcdserverpb__CompactionRequest *request = job->call->request;
+    const Etcdserverpb__CompactionRequest *request = (const void *)job->call.request;
     struct etcd_attempt *attempt = &job->attempt;
     bool is_future = request->revision > etcd_revision_from_ts(attempt->snapshot);
     if (is_future || request->revision <= attempt->compacted) {
-        etcd_job_fail(job, RPC_OUT_OF_RANGE, is_future ? ETCD_FUTURE : ETCD_COMPACTED);
+        etcd_job_fail(job, ETCD_OUT_OF_RANGE, is_future ? ETCD_FUTURE : ETCD_COMPACTED);
         return;
     }
     struct buf value = {0};
@@ -196,26 +143,34 @@ static void compact(struct etcd_job *job) {
     buf_done(&value);
 }
 
-/* It hides the history of every user's keys, so it needs the permission to write them all. */
-static void serve_compact(void *ctx, struct rpc_call *rpc, struct slice bytes) {
-    struct gateway_call *call =
-        gateway_call_new(ctx, rpc, &etcdserverpb__compaction_request__descriptor, bytes);
-    if (!call) return;
-    const struct kv_caller *caller = &call->caller;
-    if (caller->user.len > 0 &&
-        !access_allows_span(caller->policy, caller->user, ACCESS_WRITE, SLICE_EMPTY, SLICE_EMPTY))
-        gateway_fail_router(call, ROUTER_DENIED, SLICE_EMPTY);
-    else
-        etcd_job_read_compacted(etcd_job_new(call), compact);
+/* ---- calls ---- */
+
+static const Etcdserverpb__TxnRequest *txn_of(struct etcd_job *job) {
+    const ProtobufCMessageDescriptor *type = job->call.request->descriptor;
+    void *request = (void *)job->call.request; /* It is only read. */
+    Etcdserverpb__RequestOp *op = job->bare.ops[0] = &job->bare.op;
+    if (type == &etcdserverpb__txn_request__descriptor) return request;
+    if (type == &etcdserverpb__range_request__descriptor) {
+        op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+        op->request_range = request;
+    } else if (type == &etcdserverpb__put_request__descriptor) {
+        op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
+        op->request_put = request;
+    } else {
+        ASSERT(type == &etcdserverpb__delete_range_request__descriptor);
+        op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
+        op->request_delete_range = request;
+    }
+    job->bare.txn = (Etcdserverpb__TxnRequest){.n_success = 1, .success = job->bare.ops};
+    return &job->bare.txn;
 }
 
-void gateway_serve_kv(struct gateway *gateway) {
-    static const struct rpc_method methods[] = {
-        {GATEWAY_METHOD("KV/Range"), .unary = serve_range},
-        {GATEWAY_METHOD("KV/Put"), .unary = serve_put},
-        {GATEWAY_METHOD("KV/DeleteRange"), .unary = serve_delete_range},
-        {GATEWAY_METHOD("KV/Txn"), .unary = serve_txn},
-        {GATEWAY_METHOD("KV/Compact"), .unary = serve_compact},
-    };
-    rpc_server_add(gateway->backend.server, methods, sizeof(methods) / sizeof(methods[0]), gateway);
+void etcd_kv_serve(const struct etcd_kv_call *call) {
+    struct etcd_job *job = etcd_job_new(call);
+    if (call->request->descriptor == &etcdserverpb__compaction_request__descriptor) {
+        etcd_job_read_compacted(job, compact);
+        return;
+    }
+    job->txn = txn_of(job);
+    if (check_txn(job, job->txn)) etcd_txn_run(job);
 }

@@ -3,8 +3,6 @@
 #include "etcd/kv/counts.h"
 #include "etcd/kv/job.h"
 #include "etcd/revision.h"
-#include "etcd/server/watch.h"
-#include "rpc/kv/kv_messages.h"
 #include "txn/reserved.h"
 
 static bool lacks_rows(const struct etcd_step *step) {
@@ -15,7 +13,7 @@ static bool lacks_rows(const struct etcd_step *step) {
 
 static void reply(struct etcd_job *job) {
     const struct etcd_step *step = job->attempt.steps;
-    if (!job->bare) {
+    if (job->txn != &job->bare.txn) {
         etcd_job_reply(job, &job->attempt.response->base);
     } else if (step->put) {
         etcd_job_reply(job, &step->response->response_put->base);
@@ -23,10 +21,10 @@ static void reply(struct etcd_job *job) {
         etcd_job_reply(job, &step->response->response_delete_range->base);
     } else {
         if (step->read.span.end.len == 0)
-            gateway_watches_note_read(job->call->gateway->watches, step->read.span.key,
-                                      job->header.revision);
+            job->call.caller.io->note_read(job->call.caller.ctx, step->read.span.key,
+                                           job->header.revision);
         else
-            etcd_counts_note_page(job->call->gateway->counts, step,
+            etcd_counts_note_page(job->call.counts, step,
                                   step->range->revision > 0 ? step->range->revision
                                                             : job->header.revision);
         etcd_job_reply(job, &step->response->response_range->base);
@@ -45,7 +43,7 @@ static void answer(struct etcd_job *job) {
         etcd_job_read_compacted(job, answer);
         return;
     }
-    job->header = gateway_header(job->call->gateway, etcd_revision_from_ts(ts));
+    job->header.revision = etcd_revision_from_ts(ts);
     for (uint32_t i = 0; i < attempt->step_count; i++)
         etcd_step_answer(job, &attempt->steps[i]);
     reply(job);
@@ -82,7 +80,7 @@ static void add_deletion(struct txn_command *command, const struct etcd_read *re
             (struct txn_op){.kind = TXN_OP_DELETE, .key = read->span.key};
     for (size_t i = 0; i < read->row_count; i++)
         command->ops[command->op_count++] =
-            (struct txn_op){.kind = TXN_OP_DELETE, .key = rpc_slice_from_bytes(read->rows[i]->key)};
+            (struct txn_op){.kind = TXN_OP_DELETE, .key = etcd_slice(read->rows[i]->key)};
 }
 
 /* Returns why it is refused, or NULL. */
@@ -94,7 +92,7 @@ static const char *add_put(struct txn_command *command, struct etcd_step *step) 
         .kind = TXN_OP_PUT,
         .tracked = true,
         .key = step->read.span.key,
-        .value = rpc_slice_from_bytes(put->ignore_value ? step->read.rows[0]->value : put->value),
+        .value = etcd_slice(put->ignore_value ? step->read.rows[0]->value : put->value),
         .lease = put->ignore_lease ? step->read.rows[0]->lease : put->lease};
     command->ops[command->op_count++] = step->op;
     return NULL;
@@ -124,7 +122,7 @@ static void commit(struct etcd_job *job) {
     if (command.guard_count + command.op_count > TXN_COMMAND_PARTS_MAX)
         refusal = "one request deletes fewer than 10000 keys; delete them in portions";
     if (refusal)
-        etcd_job_fail(job, RPC_INVALID_ARGUMENT, refusal);
+        etcd_job_fail(job, ETCD_INVALID_ARGUMENT, refusal);
     else if (command.op_count == 0)
         answer(job);
     else
@@ -136,7 +134,7 @@ static void commit(struct etcd_job *job) {
 static void prepare(struct etcd_job *job);
 
 static void read_page(struct etcd_job *job, struct etcd_step *step) {
-    step->read.known_count = etcd_counts_find(job->call->gateway->counts, step);
+    step->read.known_count = etcd_counts_find(job->call.counts, step);
     etcd_job_read(job, &step->read, etcd_revision_to_ts(step->range->revision), prepare);
 }
 
@@ -146,9 +144,9 @@ static bool read_past(struct etcd_job *job, struct etcd_step *step) {
     if (!job->attempt.knows_compacted)
         etcd_job_read_compacted(job, prepare);
     else if (revision > etcd_revision_from_ts(job->attempt.snapshot))
-        etcd_job_fail(job, RPC_OUT_OF_RANGE, ETCD_FUTURE);
+        etcd_job_fail(job, ETCD_OUT_OF_RANGE, ETCD_FUTURE);
     else if (revision < job->attempt.compacted)
-        etcd_job_fail(job, RPC_OUT_OF_RANGE, ETCD_COMPACTED);
+        etcd_job_fail(job, ETCD_OUT_OF_RANGE, ETCD_COMPACTED);
     else if (lacks_rows(step))
         read_page(job, step);
     else
@@ -183,16 +181,14 @@ static bool succeeds(const struct etcd_job *job, const Etcdserverpb__TxnRequest 
 static Etcdserverpb__TxnResponse *choose(struct etcd_job *job, const Etcdserverpb__TxnRequest *txn,
                                          bool *has_written) {
     struct arena *arena = &job->attempt.arena;
-    Etcdserverpb__TxnResponse *response =
-        KV_NEW(arena, Etcdserverpb__TxnResponse, etcdserverpb__txn_response);
+    Etcdserverpb__TxnResponse *response = ETCD_NEW(arena, TxnResponse, txn_response);
     response->header = &job->header;
     response->succeeded = job->attempt.hopes || succeeds(job, txn);
     response->n_responses = response->succeeded ? txn->n_success : txn->n_failure;
     response->responses = ARENA_NEW_ARRAY(arena, Etcdserverpb__ResponseOp *, response->n_responses);
     for (size_t i = 0; i < response->n_responses; i++) {
         const Etcdserverpb__RequestOp *op = response->succeeded ? txn->success[i] : txn->failure[i];
-        Etcdserverpb__ResponseOp *slot =
-            KV_NEW(arena, Etcdserverpb__ResponseOp, etcdserverpb__response_op);
+        Etcdserverpb__ResponseOp *slot = ETCD_NEW(arena, ResponseOp, response_op);
         response->responses[i] = slot;
         if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
             slot->response_case = ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_TXN;

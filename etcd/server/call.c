@@ -90,3 +90,8 @@ Etcdserverpb__ResponseHeader gateway_header(const struct gateway *gateway, int64
     header.raft_term = 1; /* Each range has its own, and clients distrust a term that falls. */
     return header;
 }
+
+struct etcd_caller gateway_caller(struct gateway *gateway, const struct etcd_io *io, void *ctx) {
+    return (struct etcd_caller){io, ctx, gateway->backend.router, &gateway->prng,
+                                gateway_header(gateway, 0)};
+}

@@ -3,7 +3,7 @@
 #define FLOTILLA_ETCD_SERVER_CALL_H
 
 #include "base/prng.h"
-#include "etcd/kv.pb-c.h"
+#include "etcd/kv/kv.h"
 #include "etcd/server/gateway.h"
 #include "range/leases/leases.h"
 #include "rpc/grpc/message.h"
@@ -15,8 +15,8 @@
 #define GATEWAY_TIMEOUT_US_DEFAULT 7000000U
 /* Far below the life of a short-lived request record. */
 #define GATEWAY_TIMEOUT_US_MAX 60000000U
-#define GATEWAY_REQUEST_BYTES_MAX (2U << 20)
-#define GATEWAY_ANSWER_BYTES_MAX (256U << 20)
+#define GATEWAY_REQUEST_BYTES_MAX ETCD_REQUEST_BYTES_MAX
+#define GATEWAY_ANSWER_BYTES_MAX ETCD_ANSWER_BYTES_MAX
 
 struct gateway {
     struct kv_backend backend; /* its server is the gateway's own */
@@ -54,6 +54,7 @@ struct gateway_error {
 struct gateway_error gateway_error_from_router(struct arena *arena, enum router_code code,
                                                struct slice text);
 Etcdserverpb__ResponseHeader gateway_header(const struct gateway *gateway, int64_t revision);
+struct etcd_caller gateway_caller(struct gateway *gateway, const struct etcd_io *io, void *ctx);
 uint64_t gateway_member_id(struct slice address); /* never 0 */
 struct lease_env gateway_lease_env(struct gateway *gateway);
 

@@ -1,20 +1,15 @@
 rpc_gateway_sources = files(
-  '../kv/counts.c',
-  '../kv/job.c',
-  '../kv/rows.c',
-  '../kv/service.c',
-  '../kv/txn.c',
   'auth.c',
   'call.c',
   'cluster.c',
-  'election.c',
-  'queue.c',
   'gateway.c',
+  'kv.c',
   'lease.c',
+  'lock.c',
   'watch.c',
 )
 
-rpc_gateway_uses = [rpc_dep, etcd_watch_dep]
+rpc_gateway_uses = [rpc_dep, etcd_kv_dep, etcd_lock_dep, etcd_watch_dep]
 rpc_gateway_lib = static_library('rpc_gateway',
   rpc_gateway_sources + rpc_proto_headers + [etcd_generated[1]],
   implicit_include_directories: false,

@@ -1,20 +1,29 @@
-#include "etcd/server/queue.h"
+#include "etcd/lock/queue.h"
 
 #include <inttypes.h>
 
 #include "base/memory.h"
+#include "range/leases/leases.h"
 
 #define PAGE_ROWS 1000U
+#define REQUEST_US 7000000U
 
-typedef void reply_fn(struct queue_call *call, const struct router_reply *reply);
+typedef void reply_fn(struct etcd_lock_call *call, const struct router_reply *reply);
 
-static uint64_t now_us(const struct queue_call *call) {
-    return rpc_loop_now_us(call->gateway->backend.loop);
+static uint64_t now_us(const struct etcd_lock_call *call) {
+    return call->caller.io->now_us(call->caller.ctx);
 }
 
-static void fail(struct queue_call *call, enum router_code code, struct slice text) {
-    const struct gateway_error error = gateway_error_from_router(&call->arena, code, text);
-    rpc_stream_close(call->stream, error.code, "%s", error.text);
+static void fail(struct etcd_lock_call *call, enum router_code code, struct slice text) {
+    ASSERT(call->state == QUEUE_RUNNING);
+    call->state = QUEUE_ENDED;
+    call->caller.io->fail_router(call->caller.ctx, code, text);
+}
+
+void queue_end(struct etcd_lock_call *call, enum etcd_code code, const char *text) {
+    ASSERT(call->state == QUEUE_RUNNING);
+    call->state = QUEUE_ENDED;
+    call->caller.io->end(call->caller.ctx, code, text);
 }
 
 /* ---- the end of a call ---- */
@@ -26,7 +35,7 @@ static void withdrawn(void *ctx, const struct router_reply *reply) {
 /* Another call with the same lease, such as the client's retry at another gateway, may have been
  * told that it holds the lock. So the key is deleted only while the entry before it stands, or if
  * no other call has put it. */
-static void withdraw(struct queue_call *call) {
+static void withdraw(struct etcd_lock_call *call) {
     struct slice key = slice_from_buf(&call->own.key);
     struct txn_guard guards[] = {
         {.kind = TXN_GUARD_VERSION, .key = key, .version = call->entered_ts},
@@ -45,10 +54,10 @@ static void withdraw(struct queue_call *call) {
     const struct txn_command command = {
         .guard_count = 2, .guards = guards, .op_count = 1, .ops = &op};
     const struct router_request request = {.op = ROUTER_WRITE, .command = &command};
-    router_submit_narrowed(call->gateway->backend.router, &request, now_us(call), withdrawn, NULL);
+    router_submit_narrowed(call->caller.router, &request, call->closed_us, withdrawn, NULL);
 }
 
-static void call_free(struct queue_call *call) {
+static void call_free(struct etcd_lock_call *call) {
     if (call->entered_ts) withdraw(call);
     buf_done(&call->own.key);
     buf_done(&call->own.value);
@@ -61,14 +70,14 @@ static void call_free(struct queue_call *call) {
 /* ---- requests to the router ---- */
 
 static void replied(void *ctx, const struct router_reply *reply) {
-    struct queue_call *call = ctx;
+    struct etcd_lock_call *call = ctx;
     reply_fn *on_reply = call->on_reply;
     call->on_reply = NULL;
     /* A contender's only write is its entry. */
     if (call->own.key.len > 0 && reply->code == ROUTER_OK && reply->outcome &&
         reply->outcome->result == TXN_DONE)
         call->entered_ts = reply->outcome->commit_ts;
-    if (!call->stream)
+    if (call->state == QUEUE_CLOSED)
         call_free(call);
     else if (reply->code != ROUTER_OK)
         fail(call, reply->code, reply->text);
@@ -76,18 +85,18 @@ static void replied(void *ctx, const struct router_reply *reply) {
         on_reply(call, reply);
 }
 
-static void submit(struct queue_call *call, struct router_request request, reply_fn *on_reply) {
-    const struct kv_caller caller = kv_caller_of_stream(&call->gateway->backend, call->stream);
-    request.deadline_us = now_us(call) + GATEWAY_TIMEOUT_US_DEFAULT;
+static void submit(struct etcd_lock_call *call, struct router_request request, reply_fn *on_reply) {
+    ASSERT(call->state == QUEUE_RUNNING && !call->on_reply && !call->watch);
+    request.deadline_us = now_us(call) + REQUEST_US;
     call->on_reply = on_reply;
-    kv_access_submit(&caller, &request, replied, call);
+    call->caller.io->submit(call->caller.ctx, &request, replied, call);
 }
 
-static void submit_write(struct queue_call *call, struct txn_guard *guard, struct txn_op op,
+static void submit_write(struct etcd_lock_call *call, struct txn_guard *guard, struct txn_op op,
                          reply_fn *on_reply) {
     uint64_t id[2];
-    id[0] = prng_next(&call->gateway->prng);
-    id[1] = prng_next(&call->gateway->prng);
+    id[0] = prng_next(call->caller.prng);
+    id[1] = prng_next(call->caller.prng);
     struct txn_command command = {.request_id = slice_make(id, sizeof(id)),
                                   .short_lived = true,
                                   .guard_count = guard != NULL,
@@ -104,13 +113,13 @@ static void submit_write(struct queue_call *call, struct txn_guard *guard, struc
     buf_done(&error);
 }
 
-static void written(struct queue_call *call, const struct router_reply *reply) {
+static void written(struct etcd_lock_call *call, const struct router_reply *reply) {
     call->ts = reply->outcome->commit_ts;
     call->refused = reply->outcome->result != TXN_DONE;
     call->then(call);
 }
 
-void queue_write(struct queue_call *call, struct txn_guard *guard, struct txn_op op,
+void queue_write(struct etcd_lock_call *call, struct txn_guard *guard, struct txn_op op,
                  queue_step_fn *then) {
     call->then = then;
     submit_write(call, guard, op, written);
@@ -124,7 +133,7 @@ static bool is_before(const struct range_row *row, const struct queue_entry *ent
     return slice_compare(row->key, slice_from_buf(&entry->key)) < 0;
 }
 
-static void consider(struct queue_call *call, const struct range_row *row) {
+static void consider(struct etcd_lock_call *call, const struct range_row *row) {
     bool contends = call->own.key.len > 0;
     if (contends && !is_before(row, &call->own)) return;
     /* A contender looks for the last of these rows, and others for the first. */
@@ -135,9 +144,9 @@ static void consider(struct queue_call *call, const struct range_row *row) {
     call->found.meta = row->meta;
 }
 
-static void scan(struct queue_call *call, struct slice start);
+static void scan(struct etcd_lock_call *call, struct slice start);
 
-static void scanned(struct queue_call *call, const struct router_reply *reply) {
+static void scanned(struct etcd_lock_call *call, const struct router_reply *reply) {
     if (call->ts == RANGE_AT_NOW) call->ts = reply->as_of;
     for (uint32_t i = 0; i < reply->row_count; i++)
         consider(call, &reply->rows[i]);
@@ -151,7 +160,7 @@ static void scanned(struct queue_call *call, const struct router_reply *reply) {
     }
 }
 
-static void scan(struct queue_call *call, struct slice start) {
+static void scan(struct etcd_lock_call *call, struct slice start) {
     const struct router_request request = {.op = ROUTER_SCAN,
                                            .read_mode = RANGE_READ_AT,
                                            .at = call->ts,
@@ -163,17 +172,17 @@ static void scan(struct queue_call *call, struct slice start) {
     submit(call, request, scanned);
 }
 
-static void own_read(struct queue_call *call, const struct router_reply *reply) {
+static void own_read(struct etcd_lock_call *call, const struct router_reply *reply) {
     call->ts = reply->as_of;
     call->own.version = reply->rows[0].version;
     call->own.meta = reply->rows[0].meta;
     if (call->own.version)
         scan(call, call->span.start);
     else
-        rpc_stream_close(call->stream, RPC_UNKNOWN, "mutex: session is expired");
+        queue_end(call, ETCD_UNKNOWN, "mutex: session is expired");
 }
 
-static void look(struct queue_call *call) {
+static void look(struct etcd_lock_call *call) {
     const struct slice key = slice_from_buf(&call->own.key);
     const struct router_request get = {.op = ROUTER_GET,
                                        .read_mode = RANGE_READ_AT,
@@ -197,30 +206,30 @@ static struct slice followed_by(struct arena *arena, struct slice head, uint8_t 
     return slice_make(bytes, head.len + 1);
 }
 
-static void set_name(struct queue_call *call, struct slice name) {
+static void set_name(struct etcd_lock_call *call, struct slice name) {
     call->span.start = followed_by(&call->arena, name, '/');
     call->span.end = followed_by(&call->arena, name, '/' + 1);
 }
 
-void queue_find_head(struct queue_call *call, struct slice name, queue_step_fn *then) {
+void queue_find_head(struct etcd_lock_call *call, struct slice name, queue_step_fn *then) {
     set_name(call, name);
     call->then = then;
     look(call);
 }
 
-static void entered(struct queue_call *call, const struct router_reply *reply) {
+static void entered(struct etcd_lock_call *call, const struct router_reply *reply) {
     if (reply->outcome->result == TXN_DONE)
         look(call);
     else
-        rpc_stream_close(call->stream, RPC_NOT_FOUND, "etcdserver: requested lease not found");
+        queue_end(call, ETCD_NOT_FOUND, "etcdserver: requested lease not found");
 }
 
 /* A repeated put keeps the key's creation, and so its place. */
-void queue_contend(struct queue_call *call, struct slice name, int64_t lease, struct slice value,
-                   queue_step_fn *then) {
+void queue_contend(struct etcd_lock_call *call, struct slice name, int64_t lease,
+                   struct slice value, queue_step_fn *then) {
     if (lease == 0) {
-        rpc_stream_close(call->stream, RPC_INVALID_ARGUMENT,
-                         "a lock or a campaign needs a lease; grant one first");
+        queue_end(call, ETCD_INVALID_ARGUMENT,
+                  "a lock or a campaign needs a lease; grant one first");
         return;
     }
     set_name(call, name);
@@ -239,18 +248,17 @@ void queue_contend(struct queue_call *call, struct slice name, int64_t lease, st
 /* ---- waiting: the watch only says when to look again, so it needs no permission ---- */
 
 static void wake_at(void *ctx, uint64_t at_us) {
-    struct queue_call *call = ctx;
-    rpc_timer_start(call->gateway->backend.loop, &call->timer,
-                    call->changed_ts ? now_us(call) : at_us);
+    struct etcd_lock_call *call = ctx;
+    call->caller.io->wake_at(call->caller.ctx, call->changed_ts ? now_us(call) : at_us);
 }
 
-static void end_wait(struct queue_call *call, uint64_t ts) {
+static void end_wait(struct etcd_lock_call *call, uint64_t ts) {
     if (!call->changed_ts || ts < call->changed_ts) call->changed_ts = ts;
     wake_at(call, 0);
 }
 
 static bool on_changed(void *ctx, const struct range_event *events, uint32_t count) {
-    struct queue_call *call = ctx;
+    struct etcd_lock_call *call = ctx;
     for (uint32_t i = 0; i < count; i++)
         if (!call->found.version || slice_equal(events[i].key, slice_from_buf(&call->found.key)) ||
             slice_equal(events[i].key, slice_from_buf(&call->own.key)))
@@ -269,14 +277,13 @@ static void on_over(void *ctx, uint64_t compacted, struct slice why) {
         fail(ctx, ROUTER_UNAVAILABLE, why);
 }
 
-static void stop_watching(struct queue_call *call) {
+static void stop_watching(struct etcd_lock_call *call) {
     if (call->watch) router_watch_free(call->watch);
     call->watch = NULL;
-    rpc_timer_stop(call->gateway->backend.loop, &call->timer);
 }
 
-static void turn(struct rpc_timer *timer) {
-    struct queue_call *call = CONTAINER_OF(timer, struct queue_call, timer);
+void etcd_lock_turn(struct etcd_lock_call *call) {
+    if (call->state != QUEUE_RUNNING || !call->watch) return;
     if (call->changed_ts) {
         stop_watching(call);
         look(call);
@@ -285,7 +292,7 @@ static void turn(struct rpc_timer *timer) {
     }
 }
 
-void queue_wait(struct queue_call *call) {
+void queue_wait(struct etcd_lock_call *call) {
     static const struct router_watch_events events = {
         .changed = on_changed, .progress = on_progress, .over = on_over, .wake_at = wake_at};
     const char *problem = router_interval_problem(&call->span);
@@ -294,50 +301,16 @@ void queue_wait(struct queue_call *call) {
         return;
     }
     call->changed_ts = 0;
-    call->watch = router_watch_new(call->gateway->backend.router, &call->span, 1, call->ts, false,
-                                   &events, call);
+    call->watch =
+        router_watch_new(call->caller.router, &call->span, 1, call->ts, false, &events, call);
     router_watch_narrow(call->watch, SLICE_EMPTY);
     wake_at(call, now_us(call));
 }
 
-/* ---- the stream ---- */
-
-static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes) {
-    struct queue_call *call = ctx;
-    struct buf error = {0};
-    ProtobufCMessage *request = NULL;
-    if (call->request) {
-        fail(call, ROUTER_INVALID, SLICE_LITERAL("this method takes only one message"));
-    } else if (rpc_message_unpack_response(&call->arena, call->method->type, bytes, &error,
-                                           &request) != STATUS_OK) {
-        fail(call, ROUTER_INVALID, slice_from_buf(&error));
-    } else {
-        call->request = request;
-        call->method->begin(call);
-    }
-    buf_done(&error);
-}
-
-static void on_half_close(void *ctx, struct rpc_stream *stream) {
-    struct queue_call *call = ctx;
-    if (!call->request) fail(call, ROUTER_INVALID, SLICE_LITERAL("no request was sent"));
-}
-
-static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
-    struct queue_call *call = ctx;
-    call->stream = NULL;
+void etcd_lock_close(struct etcd_lock_call *call) {
+    if (!call) return;
+    call->state = QUEUE_CLOSED;
+    call->closed_us = now_us(call);
     stop_watching(call);
     if (!call->on_reply) call_free(call);
-}
-
-void queue_open(struct gateway *gateway, struct rpc_stream *stream,
-                const struct queue_method *method) {
-    static const struct rpc_stream_events events = {.on_message = on_message,
-                                                    .on_half_close = on_half_close,
-                                                    .on_stopping = rpc_stream_end_for_stop,
-                                                    .on_close = on_close};
-    struct queue_call *call = MEMORY_NEW(struct queue_call);
-    *call = (struct queue_call){
-        .gateway = gateway, .method = method, .stream = stream, .timer.fire = turn};
-    rpc_stream_accept(stream, &events, call);
 }

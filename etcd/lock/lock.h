@@ -1,0 +1,30 @@
+/* One call of etcd's services Lock and Election (README.md). Threads: that of the router. No
+ * function here may be called from within a callback of the call. */
+#ifndef FLOTILLA_ETCD_LOCK_LOCK_H
+#define FLOTILLA_ETCD_LOCK_LOCK_H
+
+#include "etcd/caller.h"
+
+enum etcd_lock_method {
+    ETCD_LOCK,
+    ETCD_UNLOCK,
+    ETCD_CAMPAIGN,
+    ETCD_PROCLAIM,
+    ETCD_RESIGN,
+    ETCD_LEADER,
+    ETCD_OBSERVE,
+};
+
+struct etcd_lock_call;
+
+const ProtobufCMessageDescriptor *etcd_lock_request_type(enum etcd_lock_method method);
+/* Borrows the request until the close. Replies are followed by one `end` or `fail_router`, possibly
+ * before this returns. The owner flushes the router. */
+struct etcd_lock_call *etcd_lock_open(const struct etcd_caller *caller,
+                                      enum etcd_lock_method method,
+                                      const ProtobufCMessage *request);
+void etcd_lock_turn(struct etcd_lock_call *call);
+/* The call has ended, or its client has given up. No callback follows. Takes NULL. */
+void etcd_lock_close(struct etcd_lock_call *call);
+
+#endif

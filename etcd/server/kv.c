@@ -1,0 +1,79 @@
+/* The service KV, over etcd/kv/. */
+#include "etcd/server/watch.h"
+
+static uint64_t now_us(void *ctx) {
+    const struct gateway_call *call = ctx;
+    return rpc_loop_now_us(call->gateway->backend.loop);
+}
+
+static void submit(void *ctx, const struct router_request *request, router_done_fn *done,
+                   void *done_ctx) {
+    const struct gateway_call *call = ctx;
+    kv_access_submit(&call->caller, request, done, done_ctx);
+}
+
+static void reply(void *ctx, const ProtobufCMessage *response) {
+    gateway_reply(ctx, response);
+}
+
+static void end(void *ctx, enum etcd_code code, const char *text) {
+    gateway_fail(ctx, (enum rpc_code)code, text);
+}
+
+static void fail_router(void *ctx, enum router_code code, struct slice text) {
+    gateway_fail_router(ctx, code, text);
+}
+
+static enum router_code check_read(void *ctx, const struct router_interval *interval,
+                                   struct buf *error) {
+    const struct gateway_call *call = ctx;
+    return kv_access_check_watch(&call->caller, interval, 1, error);
+}
+
+static void note_read(void *ctx, struct slice key, int64_t revision) {
+    const struct gateway_call *call = ctx;
+    gateway_watches_note_read(call->gateway->watches, key, revision);
+}
+
+/* Compact hides the history of every user's keys, so it needs the permission to write them all. */
+static bool may_compact(const struct kv_caller *caller) {
+    return caller->user.len == 0 ||
+           access_allows_span(caller->policy, caller->user, ACCESS_WRITE, SLICE_EMPTY, SLICE_EMPTY);
+}
+
+static void serve(struct gateway *gateway, struct rpc_call *rpc,
+                  const ProtobufCMessageDescriptor *type, struct slice bytes) {
+    static const struct etcd_io io = {now_us,      submit,     reply,     end,
+                                      fail_router, check_read, note_read, NULL};
+    struct gateway_call *call = gateway_call_new(gateway, rpc, type, bytes);
+    if (!call) return;
+    if (type == &etcdserverpb__compaction_request__descriptor && !may_compact(&call->caller))
+        gateway_fail_router(call, ROUTER_DENIED, SLICE_EMPTY);
+    else
+        etcd_kv_serve(&(struct etcd_kv_call){.caller = gateway_caller(gateway, &io, call),
+                                             .counts = gateway->counts,
+                                             .account = rpc_call_account(rpc),
+                                             .deadline_us = call->deadline_us,
+                                             .request = call->request});
+}
+
+#define SERVE(type)                                                                 \
+    static void serve_##type(void *ctx, struct rpc_call *rpc, struct slice bytes) { \
+        serve(ctx, rpc, &etcdserverpb__##type##_request__descriptor, bytes);        \
+    }
+SERVE(range)
+SERVE(put)
+SERVE(delete_range)
+SERVE(txn)
+SERVE(compaction)
+
+void gateway_serve_kv(struct gateway *gateway) {
+    static const struct rpc_method methods[] = {
+        {GATEWAY_METHOD("KV/Range"), .unary = serve_range},
+        {GATEWAY_METHOD("KV/Put"), .unary = serve_put},
+        {GATEWAY_METHOD("KV/DeleteRange"), .unary = serve_delete_range},
+        {GATEWAY_METHOD("KV/Txn"), .unary = serve_txn},
+        {GATEWAY_METHOD("KV/Compact"), .unary = serve_compaction},
+    };
+    rpc_server_add(gateway->backend.server, methods, sizeof(methods) / sizeof(methods[0]), gateway);
+}

@@ -1,0 +1,120 @@
+/* The services Lock and Election, over etcd/lock/. Every call is served as a stream, because only a
+ * stream learns that its client has given up. */
+#include "etcd/lock/lock.h"
+
+#include "base/memory.h"
+#include "etcd/server/call.h"
+
+struct client {
+    struct gateway *gateway;
+    struct rpc_stream *stream; /* open as long as this lives */
+    enum etcd_lock_method method;
+    struct arena arena;          /* holds the request */
+    struct etcd_lock_call *call; /* NULL until the request has come */
+    struct rpc_timer timer;
+};
+
+static uint64_t now_us(void *ctx) {
+    const struct client *client = ctx;
+    return rpc_loop_now_us(client->gateway->backend.loop);
+}
+
+static void submit(void *ctx, const struct router_request *request, router_done_fn *done,
+                   void *done_ctx) {
+    const struct client *client = ctx;
+    const struct kv_caller caller = kv_caller_of_stream(&client->gateway->backend, client->stream);
+    kv_access_submit(&caller, request, done, done_ctx);
+}
+
+static void reply(void *ctx, const ProtobufCMessage *response) {
+    const struct client *client = ctx;
+    if (rpc_stream_send_message(client->stream, response) != STATUS_OK)
+        rpc_stream_close(client->stream, RPC_UNAVAILABLE, "the client does not read its answers");
+}
+
+static void end(void *ctx, enum etcd_code code, const char *text) {
+    const struct client *client = ctx;
+    rpc_stream_close(client->stream, (enum rpc_code)code, "%s", text);
+}
+
+static void fail_router(void *ctx, enum router_code code, struct slice text) {
+    struct client *client = ctx;
+    const struct gateway_error error = gateway_error_from_router(&client->arena, code, text);
+    rpc_stream_close(client->stream, error.code, "%s", error.text);
+}
+
+static void wake_at(void *ctx, uint64_t at_us) {
+    struct client *client = ctx;
+    rpc_timer_start(client->gateway->backend.loop, &client->timer, at_us);
+}
+
+static void on_timer(struct rpc_timer *timer) {
+    etcd_lock_turn(CONTAINER_OF(timer, struct client, timer)->call);
+}
+
+static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes) {
+    static const struct etcd_io io = {now_us, submit, reply, end, fail_router, .wake_at = wake_at};
+    struct client *client = ctx;
+    const struct etcd_caller caller = gateway_caller(client->gateway, &io, client);
+    struct buf error = {0};
+    ProtobufCMessage *request = NULL;
+    if (client->call)
+        end(client, ETCD_INVALID_ARGUMENT, "this method takes only one message");
+    else if (rpc_message_unpack_response(&client->arena, etcd_lock_request_type(client->method),
+                                         bytes, &error, &request) != STATUS_OK)
+        fail_router(client, ROUTER_INVALID, slice_from_buf(&error));
+    else
+        client->call = etcd_lock_open(&caller, client->method, request);
+    buf_done(&error);
+}
+
+static void on_half_close(void *ctx, struct rpc_stream *stream) {
+    struct client *client = ctx;
+    if (!client->call) end(client, ETCD_INVALID_ARGUMENT, "no request was sent");
+}
+
+static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
+    struct client *client = ctx;
+    etcd_lock_close(client->call);
+    rpc_timer_stop(client->gateway->backend.loop, &client->timer);
+    arena_done(&client->arena);
+    memory_free(client);
+}
+
+static void on_open(struct gateway *gateway, struct rpc_stream *stream,
+                    enum etcd_lock_method method) {
+    static const struct rpc_stream_events events = {.on_message = on_message,
+                                                    .on_half_close = on_half_close,
+                                                    .on_stopping = rpc_stream_end_for_stop,
+                                                    .on_close = on_close};
+    struct client *client = MEMORY_NEW(struct client);
+    *client = (struct client){
+        .gateway = gateway, .method = method, .stream = stream, .timer.fire = on_timer};
+    rpc_stream_accept(stream, &events, client);
+}
+
+/* path, method, place. Calls that wait must not take the places of those that end their wait. */
+#define METHODS(X)                                         \
+    X("/v3lockpb.Lock/Lock", LOCK, WATCH)                  \
+    X("/v3lockpb.Lock/Unlock", UNLOCK, STREAM)             \
+    X("/v3electionpb.Election/Campaign", CAMPAIGN, WATCH)  \
+    X("/v3electionpb.Election/Proclaim", PROCLAIM, STREAM) \
+    X("/v3electionpb.Election/Resign", RESIGN, STREAM)     \
+    X("/v3electionpb.Election/Leader", LEADER, STREAM)     \
+    X("/v3electionpb.Election/Observe", OBSERVE, WATCH)
+
+#define OPEN(path, method, kind)                                      \
+    static void open_##method(void *ctx, struct rpc_stream *stream) { \
+        on_open(ctx, stream, ETCD_##method);                          \
+    }
+METHODS(OPEN)
+
+/* A request is small, since it is kept for as long as its call waits. */
+#define ROW(path, method, kind)                              \
+    {RPC_METHOD(path, RPC_ROLE_USER), .open = open_##method, \
+     .stream = {.message_bytes_max = RPC_SMALL_REQUEST_BYTES_MAX, .place = ACCOUNT_##kind}},
+
+void gateway_serve_election(struct gateway *gateway) {
+    static const struct rpc_method methods[] = {METHODS(ROW)};
+    rpc_server_add(gateway->backend.server, methods, sizeof(methods) / sizeof(methods[0]), gateway);
+}
