@@ -10,6 +10,7 @@ base_sources = files(
   'payload.c',
   'printable.c',
   'prng.c',
+  'reason.c',
   'slice.c',
   'status.c',
   'table.c',

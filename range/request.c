@@ -45,7 +45,8 @@
  *   STALE_EPOCH           count u8 (0 to 2) ‖ descriptors: of the range, and of the half that was
  *                         split off
  *   BUSY                  retry_after_us varint
- *   INVALID, UNAVAILABLE  text (varint length, bytes)
+ *   INVALID               text ‖ reason u8 (base/reason.h), only to a router that reads reasons
+ *   UNAVAILABLE           text (varint length, bytes)
  *   LOCKED, DENIED        likewise
  *   others                nothing
  *
@@ -340,6 +341,7 @@ void range_reply_encode(struct buf *frame, const struct range_reply *reply) {
     case RANGE_REPLY_LOCKED:
     case RANGE_REPLY_DENIED:
         encode_bytes(frame, reply->text);
+        if (reply->reason != REASON_NONE) encode_u8(frame, (uint8_t)reply->reason);
         break;
     case RANGE_REPLY_NO_RANGE:
     case RANGE_REPLY_TIMEOUT:
@@ -715,7 +717,9 @@ static enum status decode_reply_body(struct decoder *in, struct arena *arena,
     case RANGE_REPLY_LOCKED:
     case RANGE_REPLY_DENIED:
         reply->text = decode_bytes(in);
-        return STATUS_OK;
+        if (reply->code != RANGE_REPLY_INVALID || decoder_left(in) == 0) return STATUS_OK;
+        reply->reason = (enum reason)decode_u8(in);
+        return reply->reason != REASON_NONE ? STATUS_OK : STATUS_CORRUPTION;
     case RANGE_REPLY_NO_RANGE:
     case RANGE_REPLY_TIMEOUT:
     case RANGE_REPLY_UNKNOWN:

@@ -12,6 +12,7 @@
 #ifndef FLOTILLA_RANGE_REQUEST_H
 #define FLOTILLA_RANGE_REQUEST_H
 
+#include "base/reason.h"
 #include "range/claim.h"
 #include "range/close_message.h"
 #include "range/descriptor.h"
@@ -182,6 +183,7 @@ struct range_reply {
     /* BUSY. 0, of a read or a watch: the range is not overloaded, but the answer was withheld
      * because the router has not taken the earlier ones. */
     uint32_t retry_after_us;
+    enum reason reason; /* INVALID; NONE unless the session `reads_reasons` (store.h) */
     union {
         struct slice text;   /* INVALID, UNAVAILABLE, LOCKED, DENIED */
         struct slice resume; /* OK, SCAN, more: what remains begins at this key (reverse: ends

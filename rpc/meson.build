@@ -55,6 +55,7 @@ rpc_sources = files(
   'grpc/resolver.c',
   'grpc/status.c',
   'grpc/stream.c',
+  'grpc/trailers.c',
   'grpc/unreachable.c',
   'grpc/wire.c',
   'grpc/wrong_port.c',

@@ -51,7 +51,10 @@ void lease_call_answer(struct lease_call *call, enum lease_result result) {
 }
 
 void lease_call_fail(struct lease_call *call, enum router_code code, struct slice text) {
-    call->reply = (struct lease_reply){.code = code, .text = text, .lease.id = call->name.id};
+    call->reply = (struct lease_reply){.code = code,
+                                       .text = text,
+                                       .retry_after_us = call->reply.retry_after_us,
+                                       .lease.id = call->name.id};
     if (call->has_closed) { /* the other codes promise that nothing has changed */
         call->reply.code = ROUTER_UNKNOWN;
         call->reply.text = SLICE_LITERAL("the lease is revoked, but some of its keys may remain "
@@ -67,6 +70,7 @@ void lease_call_fail_unreadable(struct lease_call *call) {
 
 static void replied(void *ctx, const struct router_reply *reply) {
     struct lease_call *call = ctx;
+    call->reply.retry_after_us = reply->retry_after_us;
     if (reply->code == ROUTER_OK)
         call->on_reply(call, reply);
     else if (reply->code == ROUTER_DENIED && call->denial)

@@ -205,8 +205,8 @@ static void refuse_too_old(const struct range_replica *replica, struct range_cli
                " keeps its history from %" PRIu64
                " on; begin again at a newer timestamp, or give the nodes a longer --retention-s",
                request->at, range_replica_id(replica), replica->range_state.safe_point);
-    range_refuse_text(replica->worker, client, request->call_id, RANGE_REPLY_INVALID,
-                      slice_from_buf(&text));
+    range_refuse_invalid(replica->worker, client, request->call_id, REASON_COMPACTED,
+                         slice_from_buf(&text));
     buf_done(&text);
 }
 

@@ -47,7 +47,7 @@ static void refuse_unknown(struct range_pending *pending, uint64_t newest_ts) {
                "the timestamp %" PRIu64 " has not been issued yet; the newest one is %" PRIu64
                ": use one that a write or a read has returned",
                pending->at, newest_ts);
-    range_pending_refuse_text(pending, RANGE_REPLY_INVALID, slice_from_buf(&text));
+    range_pending_refuse_invalid(pending, REASON_FUTURE, slice_from_buf(&text));
     buf_done(&text);
 }
 

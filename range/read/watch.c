@@ -320,7 +320,7 @@ static void refuse_future(const struct look *look) {
                "the watch begins after %" PRIu64 ", which has not been issued yet; the newest "
                "version is %" PRIu64 ": use one that a write, a read or a watch has returned",
                look->at.after, look->pending->at);
-    range_pending_refuse_text(look->pending, RANGE_REPLY_INVALID, slice_from_buf(&text));
+    range_pending_refuse_invalid(look->pending, REASON_FUTURE, slice_from_buf(&text));
     buf_done(&text);
 }
 

@@ -122,8 +122,16 @@ void range_refuse_text(struct range_worker *worker, struct range_client *client,
                        enum range_reply_code code, struct slice text) {
     struct range_reply reply = {
         .call_id = call_id, .code = code, .retry_after_us = RANGE_RETRY_AFTER_US, .text = text};
+    if (code == RANGE_REPLY_INVALID && client->session->reads_reasons) reply.reason = REASON_OTHER;
     if (code == RANGE_REPLY_BUSY) metric_add(&metric_range_refused_busy_total, 1);
     if (code == RANGE_REPLY_UNKNOWN) metric_add(&metric_range_unknown_total, 1);
+    range_client_reply(worker, client, &reply);
+}
+
+void range_refuse_invalid(struct range_worker *worker, struct range_client *client,
+                          uint64_t call_id, enum reason reason, struct slice text) {
+    struct range_reply reply = {.call_id = call_id, .code = RANGE_REPLY_INVALID, .text = text};
+    if (client->session->reads_reasons) reply.reason = reason;
     range_client_reply(worker, client, &reply);
 }
 
@@ -325,6 +333,12 @@ void range_pending_refuse_text(struct range_pending *pending, enum range_reply_c
         range_refuse_stale_epoch(pending->replica, pending->client, pending->call_id);
     else
         range_refuse_text(pending->replica->worker, pending->client, pending->call_id, code, text);
+    range_pending_free(pending);
+}
+
+void range_pending_refuse_invalid(struct range_pending *pending, enum reason reason,
+                                  struct slice text) {
+    range_refuse_invalid(pending->replica->worker, pending->client, pending->call_id, reason, text);
     range_pending_free(pending);
 }
 

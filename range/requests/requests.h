@@ -93,6 +93,8 @@ void range_refuse(struct range_worker *worker, struct range_client *client, uint
                   enum range_reply_code code);
 void range_refuse_text(struct range_worker *worker, struct range_client *client, uint64_t call_id,
                        enum range_reply_code code, struct slice text);
+void range_refuse_invalid(struct range_worker *worker, struct range_client *client,
+                          uint64_t call_id, enum reason reason, struct slice text);
 void range_refuse_stale_epoch(const struct range_replica *replica, struct range_client *client,
                               uint64_t call_id);
 void range_refuse_not_leader(const struct range_replica *replica, struct range_client *client,
@@ -120,6 +122,8 @@ struct txn_lock range_pending_awaited(const struct range_pending *pending);
 void range_pending_end_wait(struct range_pending *pending); /* it is in no list then */
 /* These answer and free. */
 void range_pending_refuse(struct range_pending *pending, enum range_reply_code code);
+void range_pending_refuse_invalid(struct range_pending *pending, enum reason reason,
+                                  struct slice text);
 void range_pending_refuse_text(struct range_pending *pending, enum range_reply_code code,
                                struct slice text);
 /* Every pending request of a list. */

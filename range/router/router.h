@@ -132,12 +132,14 @@ struct router_request {
 /* Valid during the callback. */
 struct router_reply {
     enum router_code code;
+    enum reason reason; /* INVALID: COMPACTED or FUTURE, if the timestamp is at fault */
     union {
         struct slice text;   /* any but OK */
         struct slice resume; /* SCAN, OK, more: what remains begins at this key (reverse: ends
                                 before it); WATCH, OK: the answer is about the keys before it */
     };
     uint32_t retry_after_us; /* BUSY */
+    uint32_t advice_offset;  /* WRITE: where the advice on its request id begins in `text`, or 0 */
     /* GET: one per key, in the asked order; for the first keys alone, and at least one, when more
      * would not fit into ROUTER_REPLY_BYTES_MAX. SCAN: in key order. */
     uint32_t row_count;

@@ -6,6 +6,7 @@
 #include "base/address.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "rpc/grpc/trailers.h"
 #include "rpc/grpc/unreachable.h"
 #include "rpc/metrics.h"
 #include "rpc/security/login/login.h"
@@ -137,10 +138,9 @@ static void free_call(struct client_call *call) {
 }
 
 /* Tells the caller, once, and takes the call out of the client's books. */
-static void report(struct client_call *call, enum rpc_code code, struct slice text,
-                   struct slice response) {
+static void report(struct client_call *call, struct rpc_status status, struct slice response) {
     if (!call->client) return;
-    struct rpc_status status = {.code = code, .text = text};
+    const struct slice text = status.text;
     struct buf explained = {0};
     if (rpc_is_unreachable(text) && !call->options.unexplained) {
         const struct rpc_dialled dialled = {call->client->address, call->client->server};
@@ -228,6 +228,7 @@ static void discard_if_uncertified(struct client_call *call) {
     if (!session || !rpc_certificate_problem(call->loop, &session->certificate)) return;
     grpc_slice_unref(call->status_text);
     call->status = GRPC_STATUS_UNAVAILABLE;
+    call->trailing.count = 0;
     call->status_text =
         grpc_slice_from_static_string("the server's certificate is expired, untrusted or revoked");
 }
@@ -240,10 +241,10 @@ static void attempt_done(struct rpc_tag *tag, bool ok) {
     bool again = try_again(call);
     if (!again) {
         struct rpc_bytes bytes;
-        enum rpc_code code = (enum rpc_code)call->status;
+        const struct rpc_status status =
+            rpc_trailers_read(call->status, &call->status_text, &call->trailing);
         rpc_bytes_open(&bytes, call->response);
-        report(call, code, rpc_slice_view(&call->status_text),
-               code == RPC_OK ? bytes.view : SLICE_EMPTY);
+        report(call, status, status.code == RPC_OK ? bytes.view : SLICE_EMPTY);
         rpc_bytes_close(&bytes);
     }
     if (call->response) grpc_byte_buffer_destroy(call->response);
@@ -263,7 +264,7 @@ static void refuse_large(struct rpc_task *task) {
     struct buf text = {0};
     buf_printf(&text, "the request has %zu bytes; at most %u are allowed", call->request_bytes,
                RPC_MESSAGE_BYTES_MAX);
-    report(call, RPC_RESOURCE_EXHAUSTED, slice_from_buf(&text), SLICE_EMPTY);
+    report(call, (struct rpc_status){RPC_RESOURCE_EXHAUSTED, slice_from_buf(&text)}, SLICE_EMPTY);
     buf_done(&text);
     free_call(call);
 }
@@ -327,7 +328,7 @@ void rpc_client_free(struct rpc_client *client) {
         rpc_stream_abandon(CONTAINER_OF(client->streams.next, struct rpc_stream, owner_node), why);
     while (!list_empty(&client->calls)) {
         struct client_call *call = CONTAINER_OF(client->calls.next, struct client_call, node);
-        report(call, RPC_CANCELLED, slice_from_text(why), SLICE_EMPTY);
+        report(call, (struct rpc_status){RPC_CANCELLED, slice_from_text(why)}, SLICE_EMPTY);
         if (call->call)
             (void)grpc_call_cancel(call->call, NULL); /* Cannot fail for a call under way. */
         else if (!atomic_load(&call->refuse_task.queued))

@@ -68,8 +68,11 @@ static inline void rpc_args_add_int(grpc_arg *args, size_t *count, const char *k
 gpr_timespec rpc_deadline_from_timeout(uint64_t timeout_us);
 uint64_t rpc_timeout_from_deadline(gpr_timespec deadline);
 
+/* Strict decimal; false leaves *ret_value alone. */
+bool rpc_metadata_number(struct slice text, uint64_t *ret_value);
+
 /* ---- handshake metadata (rpc/link/handshake.h) ---- */
-#define RPC_HANDSHAKE_KEYS 8
+#define RPC_HANDSHAKE_KEYS 9
 
 struct rpc_handshake_metadata {
     size_t count;

@@ -2,6 +2,7 @@
 #ifndef FLOTILLA_RPC_STATUS_H
 #define FLOTILLA_RPC_STATUS_H
 
+#include "base/reason.h"
 #include "base/slice.h"
 #include "base/status.h"
 
@@ -28,6 +29,8 @@ enum rpc_code {
 struct rpc_status {
     enum rpc_code code;
     struct slice text; /* UTF-8; names the thing and the way out; valid during the callback */
+    enum reason reason;
+    uint32_t retry_after_us; /* the pause that the server asks for; 0: none */
 };
 
 const char *rpc_code_name(enum rpc_code code); /* "DEADLINE_EXCEEDED" */

@@ -18,6 +18,7 @@
 #include "base/resources/reached.h"
 #include "rpc/grpc/channel.h"
 #include "rpc/grpc/stream_internal.h"
+#include "rpc/grpc/trailers.h"
 #include "rpc/metrics.h"
 
 /* ---- the queue ---- */
@@ -125,13 +126,12 @@ static bool is_behind(const struct rpc_stream *stream) {
 }
 
 static void start_status_locked(struct rpc_stream *stream) {
-    struct slice text = slice_from_buf(&stream->local_text);
-    grpc_slice details = grpc_slice_from_copied_buffer((const char *)text.data, text.len);
-    grpc_op op = {.op = GRPC_OP_SEND_STATUS_FROM_SERVER};
-    op.data.send_status_from_server.status = (grpc_status_code)stream->local_code;
-    op.data.send_status_from_server.status_details = &details;
+    const struct rpc_status status = {.code = stream->local_code,
+                                      .text = slice_from_buf(&stream->local_text)};
+    struct rpc_trailers trailers;
+    grpc_op op = rpc_trailers_init(&trailers, &status);
     rpc_stream_start_locked(stream, &op, 1, &stream->finish_tag);
-    grpc_slice_unref(details);
+    rpc_trailers_done(&trailers);
 }
 
 /* The queue is empty and nothing more will come: says so to the peer. */
@@ -459,8 +459,7 @@ void rpc_stream_mark_finished(struct rpc_stream *stream) {
 /* What on_close reports: the reason given here when there is one, else what the core says. */
 static void final_status(struct rpc_stream *stream, struct rpc_status *ret_status) {
     if (!stream->is_server && !stream->closing) {
-        ret_status->code = (enum rpc_code)stream->status;
-        ret_status->text = rpc_slice_view(&stream->status_text);
+        *ret_status = rpc_trailers_read(stream->status, &stream->status_text, &stream->trailing);
         return;
     }
     if (stream->closing && !(stream->local_code == RPC_OK && stream->was_cancelled)) {
@@ -487,7 +486,7 @@ void rpc_stream_settled(struct rpc_stream *stream) {
     mutex_unlock(&stream->lock);
     if (!over) return;
     ASSERT(stream->finished);
-    struct rpc_status status;
+    struct rpc_status status = {0};
     final_status(stream, &status);
     report_close(stream, &status);
     grpc_slice_unref(stream->status_text);
@@ -529,6 +528,10 @@ uint64_t rpc_stream_connection_hash(const struct rpc_stream *stream) {
 
 const struct principal *rpc_stream_principal(const struct rpc_stream *stream) {
     return rpc_credentials_principal(&stream->credentials);
+}
+
+bool rpc_stream_peer_reads_reasons(const struct rpc_stream *stream) {
+    return stream->handshake.reads_reasons;
 }
 
 uint64_t rpc_stream_peer_node(const struct rpc_stream *stream) {

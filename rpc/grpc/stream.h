@@ -101,6 +101,7 @@ const struct principal *rpc_stream_principal(const struct rpc_stream *stream);
  * client's from on_open on. 0 when it said nothing. */
 uint64_t rpc_stream_peer_node(const struct rpc_stream *stream);
 uint64_t rpc_stream_peer_incarnation(const struct rpc_stream *stream);
+bool rpc_stream_peer_reads_reasons(const struct rpc_stream *stream);
 /* Server: it replaces a stream that the peer will half-close. */
 bool rpc_stream_is_successor(const struct rpc_stream *stream);
 

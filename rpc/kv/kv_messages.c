@@ -420,6 +420,7 @@ static bool write_simple(struct arena *arena, const struct txn_outcome *outcome,
                          Flotilla__V1__PipeReply *reply) {
     if (outcome->result != TXN_DONE) {
         reply->code = RPC_FAILED_PRECONDITION;
+        reply->reason = FLOTILLA__V1__REASON__REASON_NOT_WRITTEN;
         reply->text = kv_printable(arena, slice_from_text(txn_result_text(outcome->result)));
         return false;
     }
@@ -435,6 +436,19 @@ static bool write_simple(struct arena *arena, const struct txn_outcome *outcome,
     return true;
 }
 
+enum reason kv_reason_of(const struct router_reply *failure) {
+    if (failure->reason != REASON_NONE) return failure->reason;
+    return failure->code == ROUTER_UNKNOWN ? REASON_OTHER : REASON_NOT_WRITTEN;
+}
+
+void kv_call_fail(struct rpc_call *call, const Flotilla__V1__PipeReply *reply) {
+    const struct rpc_status status = {.code = (enum rpc_code)reply->code,
+                                      .text = slice_from_text(reply->text),
+                                      .reason = (enum reason)reply->reason,
+                                      .retry_after_us = (uint32_t)reply->retry_after_us};
+    rpc_call_fail_status(call, &status);
+}
+
 static void write_failure(struct arena *arena, const struct router_reply *reply,
                           Flotilla__V1__PipeReply *ret_reply) {
     struct buf text = {0};
@@ -444,6 +458,10 @@ static void write_failure(struct arena *arena, const struct router_reply *reply,
     ret_reply->code = kv_code_from_router(reply->code);
     ret_reply->text = kv_printable(arena, slice_from_buf(&text));
     ret_reply->retry_after_us = reply->retry_after_us;
+    ret_reply->reason = (Flotilla__V1__Reason)kv_reason_of(reply);
+    if (reply->advice_offset > 0 && reply->advice_offset < text.len)
+        ret_reply->advice_offset =
+            (uint32_t)strlen(kv_printable(arena, slice_make(text.data, reply->advice_offset)));
     ret_reply->anchor = rpc_bytes_from_slice(reply->anchor);
     buf_done(&text);
 }

@@ -24,6 +24,9 @@
 #define SPARE_MAX 4096u
 #define NOT_READY KV_NOT_READY "; this attempt changed nothing"
 
+const struct rpc_status kv_not_ready = {
+    RPC_UNAVAILABLE, {(const uint8_t *)NOT_READY, sizeof(NOT_READY) - 1}, REASON_NOT_WRITTEN};
+
 struct kv_pipe {
     struct kv_service *service;
     struct rpc_stream *stream; /* NULL once closed */
@@ -52,8 +55,9 @@ struct unary_method {
 
 struct kv_service {
     struct kv_backend backend;
-    bool ready;                /* else every call is refused here */
-    struct buf stream_refusal; /* with a zero byte; empty: none */
+    bool ready;                       /* else every call is refused here */
+    struct buf unmapped;              /* why the router has no range map */
+    struct rpc_status stream_refusal; /* of new pipes and watches; OK: none */
     struct rpc_turn_hook hook;
     struct arena request_arena, reply_arena; /* a reply may come while its request is submitted */
     struct unary_method unary[KV_METHOD_COUNT];
@@ -99,7 +103,7 @@ static void answer_unary(struct rpc_call *call, const Flotilla__V1__PipeReply *r
     if (reply->code == RPC_OK) {
         rpc_call_reply_message(call, kv_reply_message(reply));
     } else {
-        rpc_call_fail(call, (enum rpc_code)reply->code, "%s", reply->text);
+        kv_call_fail(call, reply);
     }
 }
 
@@ -208,7 +212,7 @@ static void on_unary(void *ctx, struct rpc_call *call, struct slice request_byte
     ProtobufCMessage *message = NULL;
     struct router_request request;
     if (!service->ready) {
-        rpc_call_fail(call, RPC_UNAVAILABLE, "%s", NOT_READY);
+        rpc_call_fail_status(call, &kv_not_ready);
         return;
     }
     arena_reset(&service->request_arena);
@@ -237,7 +241,7 @@ static void on_delete_span(void *ctx, struct rpc_call *call, struct slice reques
     if (service->ready)
         kv_delete_span(&service->backend, call, request_bytes);
     else
-        rpc_call_fail(call, RPC_UNAVAILABLE, "%s", NOT_READY);
+        rpc_call_fail_status(call, &kv_not_ready);
 }
 
 /* ---- a pipe's requests ---- */
@@ -311,17 +315,21 @@ static const struct rpc_stream_events pipe_events = {.on_message = on_pipe_messa
                                                      .on_stopping = on_pipe_stopping,
                                                      .on_close = on_pipe_close};
 
-/* Of new pipes and watches. NULL: none. */
-static const char *stream_refusal(const struct kv_service *service) {
-    if (!service->ready) return KV_NOT_READY;
-    return service->stream_refusal.len > 0 ? (const char *)service->stream_refusal.data : NULL;
+static void update_refusal(struct kv_service *service) {
+    struct rpc_status *refusal = &service->stream_refusal;
+    *refusal = (struct rpc_status){.code = RPC_OK};
+    if (!service->ready)
+        *refusal = (struct rpc_status){RPC_UNAVAILABLE, SLICE_LITERAL(KV_NOT_READY)};
+    else if (service->unmapped.len > 0)
+        *refusal = (struct rpc_status){RPC_UNAVAILABLE, slice_from_buf(&service->unmapped),
+                                       REASON_NO_PLACEMENT};
+    watch_service_refuse(service->watches, refusal->code == RPC_OK ? NULL : refusal);
 }
 
 static void on_pipe_open(void *ctx, struct rpc_stream *stream) {
     struct kv_service *service = ctx;
-    const char *refusal = stream_refusal(service);
-    if (refusal) {
-        rpc_stream_refuse(stream, RPC_UNAVAILABLE, "%s", refusal);
+    if (service->stream_refusal.code != RPC_OK) {
+        rpc_stream_refuse_status(stream, &service->stream_refusal);
         return;
     }
     struct kv_pipe *pipe = MEMORY_NEW(struct kv_pipe);
@@ -369,15 +377,13 @@ void kv_service_set_ready(struct kv_service *service, bool ready) {
     ASSERT(rpc_loop_on_thread(service->backend.loop));
     service->ready = ready;
     txn_service_set_ready(service->transactions, ready);
-    watch_service_refuse(service->watches, stream_refusal(service));
+    update_refusal(service);
 }
 
 void kv_service_refuse_streams(struct kv_service *service, struct slice why) {
     ASSERT(rpc_loop_on_thread(service->backend.loop));
-    buf_clear(&service->stream_refusal);
-    if (why.len > 0)
-        buf_printf(&service->stream_refusal, "%.*s", (int)why.len, (const char *)why.data);
-    watch_service_refuse(service->watches, stream_refusal(service));
+    buf_assign(&service->unmapped, why);
+    update_refusal(service);
 }
 
 void kv_service_free(struct kv_service *service) {
@@ -395,6 +401,6 @@ void kv_service_free(struct kv_service *service) {
     }
     arena_done(&service->request_arena);
     arena_done(&service->reply_arena);
-    buf_done(&service->stream_refusal);
+    buf_done(&service->unmapped);
     memory_free(service);
 }

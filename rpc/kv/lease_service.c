@@ -69,14 +69,16 @@ static void answer(struct rpc_call *call, struct arena *arena, const struct leas
 static void on_done(void *ctx, const struct lease_reply *reply) {
     struct arena arena = {0};
     Flotilla__V1__PipeReply written = FLOTILLA__V1__PIPE_REPLY__INIT;
-    const struct router_reply plain = {
-        .code = reply->code, .text = reply->text, .outcome = reply->outcome};
+    const struct router_reply plain = {.code = reply->code,
+                                       .text = reply->text,
+                                       .retry_after_us = reply->retry_after_us,
+                                       .outcome = reply->outcome};
     if (reply->code != ROUTER_OK || reply->outcome)
         kv_reply_to_proto(&arena, WRITE_CASE, &plain, &written);
     if (written.code == RPC_OK)
         answer(ctx, &arena, reply, written.write);
     else
-        rpc_call_fail(ctx, (enum rpc_code)written.code, "%s", written.text);
+        kv_call_fail(ctx, &written);
     arena_done(&arena);
 }
 
@@ -185,7 +187,7 @@ static enum router_code begin(const struct method *method, struct rpc_call *call
 static void on_call(void *ctx, struct rpc_call *call, struct slice bytes) {
     const struct method *method = ctx;
     if (!*method->service->ready) {
-        rpc_call_fail(call, RPC_UNAVAILABLE, "%s; this attempt changed nothing", KV_NOT_READY);
+        rpc_call_fail_status(call, &kv_not_ready);
         return;
     }
     struct arena arena = {0};

@@ -50,6 +50,8 @@ struct slice kv_request_ids_scope(const struct kv_caller *caller, struct slice i
  *
  * Threads: the loop thread. */
 
+extern const struct rpc_status kv_not_ready; /* for unary calls while the server starts */
+
 /* The router's time for a unary call, a little less than the caller's. 0: it has no deadline. */
 uint64_t kv_call_timeout_us(const struct rpc_call *call);
 
@@ -98,7 +100,7 @@ struct watch_service;
 struct watch_service *watch_service_new(struct rpc_loop *loop, struct rpc_server *server,
                                         struct router *router);
 void watch_service_free(struct watch_service *service);
-/* New watches are refused with UNAVAILABLE and this text, which is borrowed. NULL: no longer. */
-void watch_service_refuse(struct watch_service *service, const char *why);
+/* New watches are refused with this status, which is borrowed. NULL: no longer. */
+void watch_service_refuse(struct watch_service *service, const struct rpc_status *why);
 
 #endif

@@ -20,7 +20,7 @@ struct watch_service {
     struct kv_backend backend;
     struct rpc_method method;
     struct arena arena;
-    const char *refusal; /* of new watches; NULL: none */
+    const struct rpc_status *refusal; /* of new watches; NULL: none */
     uint32_t count;
     struct watch_line line;
 };
@@ -308,7 +308,7 @@ static const struct rpc_stream_events stream_events = {.on_message = on_message,
 static void on_open(void *ctx, struct rpc_stream *stream) {
     struct watch_service *service = ctx;
     if (service->refusal) {
-        rpc_stream_refuse(stream, RPC_UNAVAILABLE, "%s", service->refusal);
+        rpc_stream_refuse_status(stream, service->refusal);
         return;
     }
     struct watcher *watcher = MEMORY_NEW(struct watcher);
@@ -338,7 +338,7 @@ struct watch_service *watch_service_new(struct rpc_loop *loop, struct rpc_server
     return service;
 }
 
-void watch_service_refuse(struct watch_service *service, const char *why) {
+void watch_service_refuse(struct watch_service *service, const struct rpc_status *why) {
     service->refusal = why;
 }
 

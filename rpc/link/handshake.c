@@ -12,6 +12,7 @@
 #define KEY_TO_NODE "flotilla-to-node"
 #define KEY_INCARNATION "flotilla-incarnation"
 #define KEY_MEMBER "flotilla-member"
+#define KEY_REASONS "flotilla-reasons"
 #define KEY_SUCCESSOR "flotilla-successor"
 #define KEY_CERTIFICATE "flotilla-certificate"
 
@@ -32,6 +33,7 @@ void rpc_handshake_write(struct rpc_handshake_metadata *metadata,
     add(metadata, KEY_NODE, identity->node_id);
     add(metadata, KEY_INCARNATION, identity->incarnation);
     if (identity->member) add(metadata, KEY_MEMBER, 1);
+    if (identity->reads_reasons) add(metadata, KEY_REASONS, 1);
     if (to_node) add(metadata, KEY_TO_NODE, *to_node);
 }
 
@@ -47,8 +49,7 @@ void rpc_handshake_metadata_done(struct rpc_handshake_metadata *metadata) {
     metadata->count = 0;
 }
 
-/* Strict decimal; false leaves *ret_value alone. */
-static bool parse_u64(struct slice text, uint64_t *ret_value) {
+bool rpc_metadata_number(struct slice text, uint64_t *ret_value) {
     if (text.len == 0 || text.len > 20) return false;
     uint64_t value = 0;
     for (size_t i = 0; i < text.len; i++) {
@@ -62,31 +63,34 @@ static bool parse_u64(struct slice text, uint64_t *ret_value) {
 }
 
 void rpc_handshake_read(const grpc_metadata_array *metadata, struct rpc_handshake *ret_handshake) {
-    uint64_t protocol = 0, member = 0, successor = 0;
+    uint64_t protocol = 0, member = 0, successor = 0, reasons = 0;
     *ret_handshake = (struct rpc_handshake){0};
     for (size_t i = 0; i < metadata->count; i++) {
         struct slice key = rpc_slice_view(&metadata->metadata[i].key);
         struct slice value = rpc_slice_view(&metadata->metadata[i].value);
         /* What cannot be read counts as not said: the check names it as 0. */
         if (slice_equal(key, SLICE_LITERAL(KEY_PROTOCOL)))
-            (void)parse_u64(value, &protocol);
+            (void)rpc_metadata_number(value, &protocol);
         else if (slice_equal(key, SLICE_LITERAL(KEY_CLUSTER)))
-            (void)parse_u64(value, &ret_handshake->cluster_id);
+            (void)rpc_metadata_number(value, &ret_handshake->cluster_id);
         else if (slice_equal(key, SLICE_LITERAL(KEY_NODE)))
-            (void)parse_u64(value, &ret_handshake->node_id);
+            (void)rpc_metadata_number(value, &ret_handshake->node_id);
         else if (slice_equal(key, SLICE_LITERAL(KEY_TO_NODE)))
-            (void)parse_u64(value, &ret_handshake->to_node);
+            (void)rpc_metadata_number(value, &ret_handshake->to_node);
         else if (slice_equal(key, SLICE_LITERAL(KEY_INCARNATION)))
-            (void)parse_u64(value, &ret_handshake->incarnation);
+            (void)rpc_metadata_number(value, &ret_handshake->incarnation);
         else if (slice_equal(key, SLICE_LITERAL(KEY_MEMBER)))
-            (void)parse_u64(value, &member);
+            (void)rpc_metadata_number(value, &member);
         else if (slice_equal(key, SLICE_LITERAL(KEY_SUCCESSOR)))
-            (void)parse_u64(value, &successor);
+            (void)rpc_metadata_number(value, &successor);
+        else if (slice_equal(key, SLICE_LITERAL(KEY_REASONS)))
+            (void)rpc_metadata_number(value, &reasons);
         else if (slice_equal(key, SLICE_LITERAL(KEY_CERTIFICATE)))
-            (void)parse_u64(value, &ret_handshake->certificate);
+            (void)rpc_metadata_number(value, &ret_handshake->certificate);
     }
     ret_handshake->successor = successor != 0;
     ret_handshake->member = member != 0;
+    ret_handshake->reads_reasons = reasons != 0;
     ret_handshake->protocol = protocol > UINT32_MAX ? UINT32_MAX : (uint32_t)protocol;
 }
 

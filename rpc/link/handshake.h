@@ -9,6 +9,7 @@
  *   flotilla-member        1: that id, and flotilla-to-node, are members' of placement, not nodes'
  *   flotilla-incarnation   of the node's process (placement/messages.h); 0: not a node's
  *   flotilla-to-node       request only: the node id that is expected to answer; 0: any
+ *   flotilla-reasons       request only; 1: the router can decode replies that carry a reason
  *   flotilla-successor     request only; 1: it replaces a stream that the caller will half-close
  *   flotilla-certificate   request: 1, to hear of renewals; answer: the server's present digest */
 #ifndef FLOTILLA_RPC_HANDSHAKE_H
@@ -25,14 +26,15 @@ struct rpc_identity {
     uint64_t cluster_id; /* 0: not known yet; internal streams are refused until it is */
     uint64_t node_id;    /* 0: not a node */
     uint64_t incarnation;
-    bool member; /* node_id is that of a member of placement */
+    bool member;        /* node_id is that of a member of placement */
+    bool reads_reasons; /* of a router, or of the one that a relay speaks for */
 };
 
 /* What the other side said; `protocol` 0 when it said nothing. */
 struct rpc_handshake {
     uint32_t protocol;
     uint64_t cluster_id, node_id, to_node, incarnation, certificate;
-    bool member, successor;
+    bool member, successor, reads_reasons;
 };
 
 /* The server's view of a caller, and the caller's view of the server that answered. MISMATCH:

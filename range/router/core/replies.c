@@ -214,6 +214,16 @@ static void on_unknown(struct router_part *part) {
     if (route) route_probe_failed(router, route, attempt_id);
 }
 
+static void on_invalid(struct router_part *part, const struct range_reply *reply) {
+    enum reason reason = reply->reason ? reply->reason : reason_of_released_text(reply->text);
+    const struct router_reply told = {
+        .code = ROUTER_INVALID, .reason = reason, .text = reply->text};
+    if ((reason == REASON_COMPACTED || reason == REASON_FUTURE) && !router_call_changes(part->call))
+        router_call_finish(part->call, &told);
+    else
+        router_part_refuse(part, ROUTER_INVALID, reply->text);
+}
+
 static bool refuses_to_serve(enum range_reply_code code) {
     return code == RANGE_REPLY_NOT_LEADER || code == RANGE_REPLY_NO_RANGE ||
            code == RANGE_REPLY_UNAVAILABLE;
@@ -279,7 +289,7 @@ enum status router_on_reply(struct router *router, uint64_t node_id,
         on_unknown(part);
         return STATUS_OK;
     case RANGE_REPLY_INVALID:
-        router_part_refuse(part, ROUTER_INVALID, reply->text);
+        on_invalid(part, reply);
         return STATUS_OK;
     case RANGE_REPLY_DENIED:
         router_part_refuse(part, ROUTER_DENIED, reply->text);

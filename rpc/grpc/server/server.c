@@ -214,12 +214,16 @@ static void take_unknown(struct rpc_server *server, struct rpc_accept *accept) {
     struct slice path = rpc_slice_view(&accept->details.method);
     unsigned served = 0;
     rpc_server_each_service(server->first, note_api, &served);
-    if (!rpc_explain_wrong_port(&text, served, path))
+    struct rpc_status status = {.code = RPC_UNIMPLEMENTED};
+    if (rpc_explain_wrong_port(&text, served, path))
+        status.reason = REASON_WRONG_PORT;
+    else
         buf_printf(&text, "no method %.*s here: %s", (int)(path.len > 200 ? 200 : path.len),
                    (const char *)path.data,
                    server->config.dialect ? server->config.dialect->no_method
                                           : "this is another kind of server, or an older one");
-    rpc_server_refuse(server, accept, RPC_UNIMPLEMENTED, slice_from_buf(&text));
+    status.text = slice_from_buf(&text);
+    rpc_server_refuse_status(server, accept, &status);
     buf_done(&text);
 }
 

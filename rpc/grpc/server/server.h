@@ -154,6 +154,8 @@ void rpc_stream_audit(const struct rpc_stream *stream, const struct audit_event 
 void rpc_call_reply(struct rpc_call *call, struct slice response); /* copies */
 void rpc_call_fail(struct rpc_call *call, enum rpc_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* Likewise, with a reason and a pause for the trailers (rpc/grpc/trailers.h). */
+void rpc_call_fail_status(struct rpc_call *call, const struct rpc_status *status);
 /* Time left of the caller's deadline in us, now; UINT64_MAX: the caller gave none. */
 uint64_t rpc_call_timeout_us(const struct rpc_call *call);
 
@@ -161,7 +163,8 @@ uint64_t rpc_call_timeout_us(const struct rpc_call *call);
 /* `events` must live as long as the stream; events begin after the open handler has returned. */
 void rpc_stream_accept(struct rpc_stream *stream, const struct rpc_stream_events *events,
                        void *ctx);
-/* No event will ever come. */
+/* No event will ever come. The reason is NOT_WRITTEN, unless `status` has another. */
+void rpc_stream_refuse_status(struct rpc_stream *stream, const struct rpc_status *status);
 void rpc_stream_refuse(struct rpc_stream *stream, enum rpc_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

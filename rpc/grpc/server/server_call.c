@@ -8,7 +8,10 @@
 #include "base/resources/reached.h"
 #include "rpc/grpc/message.h"
 #include "rpc/grpc/server/server_internal.h"
+#include "rpc/grpc/trailers.h"
 #include "rpc/metrics.h"
+
+#define TEXT_BYTES_MAX 1023u /* of a failure: clients bound the size of trailers */
 
 struct rpc_call {
     struct rpc_tag tag;
@@ -151,8 +154,8 @@ static void list_unread(struct rpc_call *call, grpc_byte_buffer *response) {
     list_push_back(&call->server->unread, &call->unread.node);
 }
 
-static void answer(struct rpc_call *call, grpc_byte_buffer *response, enum rpc_code code,
-                   const char *text) {
+static void answer(struct rpc_call *call, grpc_byte_buffer *response,
+                   const struct rpc_status *status) {
     ASSERT(rpc_loop_on_thread(call->loop));
     if (!call->server) {
         grpc_byte_buffer_destroy(response);
@@ -166,17 +169,15 @@ static void answer(struct rpc_call *call, grpc_byte_buffer *response, enum rpc_c
     list_push_back(&server->answered, &call->node);
     call->response = response;
     call->tag.done = answered;
-    grpc_slice details = grpc_slice_from_copied_string(text);
+    struct rpc_trailers trailers;
     grpc_op ops[4] = {{.op = GRPC_OP_SEND_INITIAL_METADATA},
                       {.op = GRPC_OP_RECV_CLOSE_ON_SERVER},
-                      {.op = GRPC_OP_SEND_STATUS_FROM_SERVER},
+                      rpc_trailers_init(&trailers, status),
                       {.op = GRPC_OP_SEND_MESSAGE}};
     ops[1].data.recv_close_on_server.cancelled = &call->cancelled;
-    ops[2].data.send_status_from_server.status = (grpc_status_code)code;
-    ops[2].data.send_status_from_server.status_details = &details;
     ops[3].data.send_message.send_message = response;
     rpc_cork_start_batch(&server->cork, call->call, ops, response ? 4 : 3, &call->tag);
-    grpc_slice_unref(details);
+    rpc_trailers_done(&trailers);
 }
 
 void rpc_call_reply_slice(struct rpc_call *call, grpc_slice response) {
@@ -186,7 +187,8 @@ void rpc_call_reply_slice(struct rpc_call *call, grpc_slice response) {
                       "the answer has %zu bytes; at most %u are allowed: ask for less at once", len,
                       call->server->config.answer_bytes_max);
     } else {
-        answer(call, grpc_raw_byte_buffer_create(&response, 1), RPC_OK, "");
+        answer(call, grpc_raw_byte_buffer_create(&response, 1),
+               &(struct rpc_status){.code = RPC_OK});
     }
     grpc_slice_unref(response);
 }
@@ -211,13 +213,19 @@ void rpc_call_reply(struct rpc_call *call, struct slice response) {
 }
 
 void rpc_call_fail(struct rpc_call *call, enum rpc_code code, const char *format, ...) {
-    char text[1024];
+    char text[TEXT_BYTES_MAX + 1];
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof(text), format, arguments); /* A long text is cut. */
     va_end(arguments);
-    ASSERT(code != RPC_OK);
-    answer(call, NULL, code, text);
+    rpc_call_fail_status(call, &(struct rpc_status){.code = code, .text = slice_from_text(text)});
+}
+
+void rpc_call_fail_status(struct rpc_call *call, const struct rpc_status *status) {
+    ASSERT(status->code != RPC_OK);
+    struct rpc_status cut = *status;
+    if (cut.text.len > TEXT_BYTES_MAX) cut.text.len = TEXT_BYTES_MAX;
+    answer(call, NULL, &cut);
 }
 
 uint64_t rpc_call_timeout_us(const struct rpc_call *call) {

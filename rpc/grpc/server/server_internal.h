@@ -112,7 +112,9 @@ void rpc_server_each_branch(struct rpc_server *server,
 /* All take the call out of `accept` (call, payload). */
 void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept);
 void rpc_server_take_stream(struct rpc_server *server, struct rpc_accept *accept);
-/* Answers with a status alone. */
+/* Answer with a status alone. The reason is NOT_WRITTEN, unless `status` has another. */
+void rpc_server_refuse_status(struct rpc_server *server, struct rpc_accept *accept,
+                              const struct rpc_status *status);
 void rpc_server_refuse(struct rpc_server *server, struct rpc_accept *accept, enum rpc_code code,
                        struct slice text);
 /* For a call that comes after rpc_server_free. */

@@ -4,6 +4,7 @@
 #include "base/resources/reached.h"
 #include "rpc/grpc/server/needs_leader.h"
 #include "rpc/grpc/server/server_internal.h"
+#include "rpc/grpc/trailers.h"
 #include "rpc/metrics.h"
 #include "rpc/security/tls/tls.h"
 
@@ -35,28 +36,31 @@ static void refusal_done(struct rpc_tag *tag, bool ok) {
     memory_free(refusal);
 }
 
-static void refuse_call(struct rpc_loop *loop, grpc_call *call, enum rpc_code code,
-                        struct slice text) {
+static void refuse_call(struct rpc_loop *loop, grpc_call *call, struct rpc_status status) {
     struct refusal *refusal = MEMORY_NEW(struct refusal);
     refusal->tag.done = refusal_done;
     refusal->loop = loop;
     refusal->call = call;
     rpc_loop_hold(loop);
     metric_add(&metric_rpc_server_refused_total, 1);
-    grpc_slice details = grpc_slice_from_copied_buffer((const char *)text.data, text.len);
+    if (status.reason == REASON_NONE) status.reason = REASON_NOT_WRITTEN;
+    struct rpc_trailers trailers;
     grpc_op ops[3] = {{.op = GRPC_OP_SEND_INITIAL_METADATA},
                       {.op = GRPC_OP_RECV_CLOSE_ON_SERVER},
-                      {.op = GRPC_OP_SEND_STATUS_FROM_SERVER}};
+                      rpc_trailers_init(&trailers, &status)};
     ops[1].data.recv_close_on_server.cancelled = &refusal->cancelled;
-    ops[2].data.send_status_from_server.status = (grpc_status_code)code;
-    ops[2].data.send_status_from_server.status_details = &details;
     rpc_start_batch(call, ops, 3, &refusal->tag);
-    grpc_slice_unref(details);
+    rpc_trailers_done(&trailers);
 }
 
 void rpc_server_refuse(struct rpc_server *server, struct rpc_accept *accept, enum rpc_code code,
                        struct slice text) {
-    refuse_call(server->loop, accept->call, code, text);
+    rpc_server_refuse_status(server, accept, &(struct rpc_status){.code = code, .text = text});
+}
+
+void rpc_server_refuse_status(struct rpc_server *server, struct rpc_accept *accept,
+                              const struct rpc_status *status) {
+    refuse_call(server->loop, accept->call, *status);
     accept->call = NULL;
 }
 
@@ -165,13 +169,18 @@ void rpc_stream_accept(struct rpc_stream *stream, const struct rpc_stream_events
 }
 
 void rpc_stream_refuse(struct rpc_stream *stream, enum rpc_code code, const char *format, ...) {
-    ASSERT(stream->is_server && stream->pending == 0 && stream->call);
     char text[512];
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof(text), format, arguments); /* A long text is cut. */
     va_end(arguments);
-    refuse_call(stream->loop, stream->call, code, slice_from_text(text));
+    rpc_stream_refuse_status(stream,
+                             &(struct rpc_status){.code = code, .text = slice_from_text(text)});
+}
+
+void rpc_stream_refuse_status(struct rpc_stream *stream, const struct rpc_status *status) {
+    ASSERT(stream->is_server && stream->pending == 0 && stream->call);
+    refuse_call(stream->loop, stream->call, *status);
     stream->call = NULL;
     rpc_loop_release(stream->loop);
     rpc_stream_unref(stream); /* the core's reference, which it has no use for */

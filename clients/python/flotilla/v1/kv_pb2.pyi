@@ -13,6 +13,14 @@ READ_MODE_LINEARIZABLE: ReadMode
 READ_MODE_READ_INDEX: ReadMode
 READ_MODE_SNAPSHOT: ReadMode
 READ_MODE_STALE: ReadMode
+REASON_COMPACTED: Reason
+REASON_FUTURE: Reason
+REASON_NONE: Reason
+REASON_NOT_WRITTEN: Reason
+REASON_NO_PLACEMENT: Reason
+REASON_OTHER: Reason
+REASON_WRONG_LOGIN: Reason
+REASON_WRONG_PORT: Reason
 REFUSAL_BOUND: Refusal
 REFUSAL_EXISTS: Refusal
 REFUSAL_GUARD: Refusal
@@ -343,7 +351,8 @@ class PipeCall(_message.Message):
     def __init__(self, id: _Optional[int] = ..., timeout_us: _Optional[int] = ..., get: _Optional[_Union[GetRequest, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetRequest, _Mapping]] = ..., scan: _Optional[_Union[ScanRequest, _Mapping]] = ..., put: _Optional[_Union[PutRequest, _Mapping]] = ..., delete: _Optional[_Union[DeleteRequest, _Mapping]] = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ...) -> None: ...
 
 class PipeReply(_message.Message):
-    __slots__ = ["anchor", "batch_get", "code", "delete", "get", "id", "put", "retry_after_us", "scan", "text", "write"]
+    __slots__ = ["advice_offset", "anchor", "batch_get", "code", "delete", "get", "id", "put", "reason", "retry_after_us", "scan", "text", "write"]
+    ADVICE_OFFSET_FIELD_NUMBER: _ClassVar[int]
     ANCHOR_FIELD_NUMBER: _ClassVar[int]
     BATCH_GET_FIELD_NUMBER: _ClassVar[int]
     CODE_FIELD_NUMBER: _ClassVar[int]
@@ -351,10 +360,12 @@ class PipeReply(_message.Message):
     GET_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     PUT_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
     RETRY_AFTER_US_FIELD_NUMBER: _ClassVar[int]
     SCAN_FIELD_NUMBER: _ClassVar[int]
     TEXT_FIELD_NUMBER: _ClassVar[int]
     WRITE_FIELD_NUMBER: _ClassVar[int]
+    advice_offset: int
     anchor: bytes
     batch_get: BatchGetResponse
     code: int
@@ -362,11 +373,12 @@ class PipeReply(_message.Message):
     get: GetResponse
     id: int
     put: PutResponse
+    reason: Reason
     retry_after_us: int
     scan: ScanResponse
     text: str
     write: WriteResponse
-    def __init__(self, id: _Optional[int] = ..., code: _Optional[int] = ..., text: _Optional[str] = ..., retry_after_us: _Optional[int] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetResponse, _Mapping]] = ..., scan: _Optional[_Union[ScanResponse, _Mapping]] = ..., put: _Optional[_Union[PutResponse, _Mapping]] = ..., delete: _Optional[_Union[DeleteResponse, _Mapping]] = ..., write: _Optional[_Union[WriteResponse, _Mapping]] = ..., anchor: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., code: _Optional[int] = ..., text: _Optional[str] = ..., retry_after_us: _Optional[int] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetResponse, _Mapping]] = ..., scan: _Optional[_Union[ScanResponse, _Mapping]] = ..., put: _Optional[_Union[PutResponse, _Mapping]] = ..., delete: _Optional[_Union[DeleteResponse, _Mapping]] = ..., write: _Optional[_Union[WriteResponse, _Mapping]] = ..., anchor: _Optional[bytes] = ..., reason: _Optional[_Union[Reason, str]] = ..., advice_offset: _Optional[int] = ...) -> None: ...
 
 class PipeRequest(_message.Message):
     __slots__ = ["calls"]
@@ -561,4 +573,7 @@ class Priority(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class Refusal(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class Reason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []

@@ -1,0 +1,30 @@
+/* Why a request failed, where its code does not tell a program enough. Texts are for people.
+ *
+ * The numbers travel in replies (range/request.h, and Reason of kv.proto), and the names in gRPC's
+ * trailers, so neither may change. A reason that the reader does not know means OTHER. */
+#ifndef FLOTILLA_BASE_REASON_H
+#define FLOTILLA_BASE_REASON_H
+
+#include "base/slice.h"
+
+enum reason {
+    REASON_NONE = 0,         /* none was stated */
+    REASON_OTHER = 1,        /* the code says all that is known */
+    REASON_NOT_WRITTEN = 2,  /* this attempt changed nothing */
+    REASON_COMPACTED = 3,    /* the history at the timestamp is gone */
+    REASON_FUTURE = 4,       /* the timestamp has not been issued yet */
+    REASON_WRONG_PORT = 5,   /* another kind of port serves the method */
+    REASON_NO_PLACEMENT = 6, /* the refusal ends by itself once placement answers */
+    REASON_WRONG_LOGIN = 7,  /* the name or the password is wrong */
+};
+
+const char *reason_name(enum reason reason); /* "NOT_WRITTEN"; "OTHER" for NONE too */
+enum reason reason_from_name(struct slice name);
+
+/* Releases up to 0.2.0 state no reasons. These two read their texts, and are called only where a
+ * failure without a reason arrives. NONE, or 0: the text does not say. */
+enum reason reason_of_released_text(struct slice text);
+/* Where the advice about the request id begins in the text of a failed write. */
+uint32_t reason_advice_of_released_text(struct slice text);
+
+#endif
