@@ -180,8 +180,9 @@ static int export_span(struct export_run *run, uint64_t at) {
 /* False: said what is wrong. */
 static bool parse_at(struct kv_session *session, uint64_t *ret_at) {
     const char *text = kv_session_options(session)->at;
-    if (strcmp(text, "now") == 0 || text[strspn(text, " +0123456789")] == 0)
-        return kv_parse_at(session, ret_at);
+    if (strcmp(text, "now") == 0 || text[0] == 0) return kv_parse_at(session, ret_at);
+    const char *number = text + strspn(text, " +0"); /* a version may be padded or signed */
+    if (number[0] && number[strspn(number, "0123456789")] == 0) text = number;
     struct buf error = {0};
     struct moment moment;
     buf_printf(&error, "--at ");
