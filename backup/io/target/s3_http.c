@@ -70,7 +70,8 @@ static enum status set_server(struct backup_s3_http *http, const struct backup_s
     struct slice host;
     const char *problem = backup_url_parse_endpoint(endpoint, &host);
     if (!problem && (strlen(region) > 64 || !backup_url_is_plain(slice_from_text(region), "-_")))
-        problem = "--s3-region must be a name such as eu-west-1";
+        problem = "the region must be a name such as eu-west-1; it comes from the first of "
+                  "--s3-region, AWS_REGION, AWS_DEFAULT_REGION and `region` in the AWS profile";
     if (problem) {
         buf_printf(error, "%s", problem);
         return STATUS_INVALID;

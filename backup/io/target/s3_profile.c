@@ -1,5 +1,6 @@
 #include "backup/io/target/s3_profile.h"
 
+#include <ctype.h>
 #include <strings.h>
 #include <sys/stat.h>
 
@@ -48,12 +49,28 @@ static struct slice unquoted(struct slice value) {
     return quoted ? slice_make(value.data + 1, value.len - 2) : value;
 }
 
+/* A comment begins after a blank. */
+static struct slice uncommented(struct slice value) {
+    for (size_t i = 1; i < value.len; i++)
+        if ((value.data[i] == '#' || value.data[i] == ';') && isblank(value.data[i - 1]))
+            return backup_settings_trim(slice_make(value.data, i));
+    return value;
+}
+
+/* Commands, paths and secrets may contain what looks like a comment. */
+static struct slice value_of(size_t setting, struct slice text) {
+    if (setting == BACKUP_S3_PROCESS) return text;
+    const bool literal = setting == BACKUP_S3_KEY || setting == BACKUP_S3_IDENTITY_FILE ||
+                         setting == BACKUP_S3_CA_FILE;
+    return unquoted(literal ? text : uncommented(text));
+}
+
 static void note_setting(struct slice *values, const struct backup_settings *settings) {
     const struct slice name = without("export ", settings->name);
     for (size_t i = 0; i < BACKUP_S3_SETTING_COUNT; i++)
         if (name.len == strlen(names[i].in_file) &&
             strncasecmp((const char *)name.data, names[i].in_file, name.len) == 0)
-            values[i] = i == BACKUP_S3_PROCESS ? settings->value : unquoted(settings->value);
+            values[i] = value_of(i, settings->value);
 }
 
 static void lay_over(struct backup_s3_profile *profile, const struct slice *values) {
@@ -77,6 +94,7 @@ enum status backup_s3_profile_parse(struct backup_s3_profile *profile, struct sl
         if (!slice_equal(section, slice_from_text(name)) || settings.indent > indent_max) continue;
         indent_max = settings.value.len == 0 ? settings.indent : SIZE_MAX;
         note_setting(values, &settings);
+        profile->found = true;
     }
     if (status != STATUS_NOT_FOUND) {
         buf_printf(error, "line %u is not `name = value`", settings.line);
@@ -159,6 +177,11 @@ enum status backup_s3_profile_load(struct backup_s3_profile *profile, const char
     profile->may_change = true;
     const enum status status =
         path ? from_given_file(profile, path, error) : from_default_files(profile, error);
+    if (status == STATUS_OK && !profile->found && backup_settings_variable("AWS_PROFILE")) {
+        buf_printf(error, "the profile %s is missing or empty in %s; correct or unset AWS_PROFILE",
+                   chosen_name(), buf_text(&profile->origin));
+        return STATUS_INVALID;
+    }
     buf_printf(&profile->origin, " (profile %s; AWS_PROFILE chooses another)", chosen_name());
     return status;
 }

@@ -22,6 +22,7 @@ struct backup_s3_profile {
     struct secret values[BACKUP_S3_SETTING_COUNT];
     struct buf origin; /* for messages: "the environment" */
     bool may_change;   /* it came from files that can be read again */
+    bool found;        /* a file has a line for it */
 };
 
 /* Fills a zeroed profile from `path`. If that is NULL, it uses the environment or else the default

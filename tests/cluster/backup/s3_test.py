@@ -160,6 +160,17 @@ class S3(unittest.TestCase):
         self.assertEqual(self.signer("--s3-credentials-file", self.write("given", keys("given"))),
                          ("given", "us-east-1", None))
 
+    def test_a_comment_may_follow_the_region(self):
+        self.write(".aws/config", f"[default]\n{keys('config')}region = eu-west-1 # x\n")
+        self.assertEqual(self.signer(), ("config", "eu-west-1", None))
+
+    def test_a_misspelled_profile_is_named(self):
+        self.write(".aws/credentials", f"[work]\n{keys('work')}")
+        os.environ["AWS_PROFILE"] = "wrok"
+        code, _, error = cluster.run(["backup", "list", "--from", "s3://bucket"])
+        self.assertEqual(code, 2)
+        self.assertIn("profile wrok is missing", error)
+
     def test_a_profile_with_a_server_and_a_web_identity(self):
         del os.environ["AWS_ENDPOINT_URL"]
         self.write(".aws/config", f"[default]\nendpoint_url = {self.s3.endpoint}\n"
