@@ -2,7 +2,6 @@
 """`backup list`, `verify` and `prune`: damage and mistakes are named, and pruning beside a running
 agent keeps what it promises."""
 
-import contextlib
 import os
 import pathlib
 
@@ -38,8 +37,11 @@ def mistakes_are_named(c, backup):
     refused(Backup(c.directory), ["verify"], 1, "there is no backup")
     for keep in "7", "-7d", "soon":
         refused(backup, ["prune", f"--keep={keep}"], 2, "such as 7d")
-    with contextlib.suppress(OSError):  # only root can give the folder away
+    try:
         os.chown(f"{backup.url}/manifest", os.geteuid() + 1, -1)
+    except OSError:
+        print("skipped: a prune in another user's folder, since only root can give a folder away")
+    else:
         refused(backup, ["prune", "--keep=0s"], 1, "as the owner")
         os.chown(f"{backup.url}/manifest", os.geteuid(), -1)
 
