@@ -64,6 +64,7 @@ static void fail_too_large(struct backup_archive *archive) {
 static void put_next(struct backup_archive *archive, struct backup_manifest manifest,
                      backup_step_fn *then) {
     struct backup_head *head = &manifest.head;
+    ASSERT(archive->damage.len == 0);
     head->number++;
     memcpy(head->previous, archive->head_sha256, sizeof head->previous);
     if (head->first != archive->head.first ||
@@ -140,6 +141,10 @@ void backup_archive_claim(struct backup_archive *archive, uint64_t cluster_id, b
     backup_archive_begin(archive, (struct backup_operation){cb, ctx, claim});
     archive->claim_id = 0;
     backup_archive_load(archive, try_claim);
+}
+
+bool backup_archive_is_new(const struct backup_archive *archive) {
+    return archive->writer == 1;
 }
 
 static void try_append(struct backup_archive *archive) {

@@ -25,6 +25,8 @@ struct backup_archive_config {
     /* 0 for the defaults. */
     uint32_t block_bytes;   /* rows that are compressed together: 64 KiB */
     uint32_t summary_every; /* manifests from one summary to the next: 256 */
+    /* Damaged manifests do not keep the backup from opening. It must not be claimed or pruned. */
+    bool passes_damage;
 };
 
 /* `error` is a sentence for the user, valid until the callback returns. Beside the target's own:
@@ -43,10 +45,17 @@ void backup_archive_open(struct backup_archive *archive, backup_done_cb *cb, voi
 /* Lives as long as the archive, and changes with its operations. */
 const struct backup_catalog *backup_archive_catalog(const struct backup_archive *archive);
 
+/* With `passes_damage`: what is wrong with a manifest that opening has passed, or NULL. The catalog
+ * then has only the moments that the intact manifests give. */
+const char *backup_archive_damage(struct backup_archive *archive);
+/* Whether the backup may have had a newer moment before that damage. */
+bool backup_archive_may_hide_newer(const struct backup_archive *archive);
+
 /* Opens the backup, or creates it, and becomes its only writer by storing a manifest. No earlier
  * writer can append after that, so only now does the catalog say for certain what is left to do. */
 void backup_archive_claim(struct backup_archive *archive, uint64_t cluster_id, backup_done_cb *cb,
                           void *ctx);
+bool backup_archive_is_new(const struct backup_archive *archive); /* our claim has created it */
 
 struct backup_addition {
     /* Stored since the claim, and listed in no earlier addition. Pieces may overlap in keys and in

@@ -2,6 +2,7 @@
  * known, or else from its summary. Only a listing says which is the newest, so a missing manifest
  * is never taken for the end of the chain. */
 #include "backup/archive/state.h"
+#include "backup/archive/upkeep.h"
 #include "base/numbers.h"
 
 /* A prune may remove manifests while they are read. What stays missing is damage. */
@@ -15,16 +16,19 @@ static void list_after(struct backup_archive *archive, const char *after) {
 }
 
 static void on_bad_manifest(struct backup_archive *archive) {
-    if (archive->walk.status != STATUS_CORRUPTION && archive->walk.status != STATUS_IO) {
-        backup_archive_fail_walk(archive);
-    } else if (archive->walk.status == STATUS_IO || ++archive->load.attempts == ATTEMPTS_MAX) {
-        backup_archive_fail(archive, archive->walk.status,
-                            "%s; put back a good copy. Failing that, a copy of the backup without "
-                            "this manifest and all later ones may restore earlier moments",
-                            buf_text(&archive->walk.error));
-    } else {
+    const enum status status = archive->walk.status;
+    if (status == STATUS_CORRUPTION && ++archive->load.attempts < ATTEMPTS_MAX) {
         backup_walk_stop(&archive->walk);
         list_after(archive, backup_manifest_name(archive->load.newest).text);
+    } else if (archive->config.passes_damage && backup_is_damage(status)) {
+        backup_archive_load_remains(archive);
+    } else if (status == STATUS_CORRUPTION || status == STATUS_IO) {
+        backup_archive_fail(archive, status,
+                            "%s; put back a good copy, or start a backup in a new target. "
+                            "`flotilla backup verify` names the newest moment that is left",
+                            buf_text(&archive->walk.error));
+    } else {
+        backup_archive_fail_walk(archive);
     }
 }
 
@@ -51,8 +55,19 @@ static void on_newest_arrived(void *ctx) {
         on_bad_manifest(archive);
 }
 
+/* No manifest can be applied to them, so the load starts over. */
+static void forget_remains(struct backup_archive *archive) {
+    buf_clear(&archive->damage);
+    archive->head = (struct backup_head){0};
+}
+
 static void read_to_newest(struct backup_archive *archive) {
     const struct backup_load *load = &archive->load;
+    if (archive->damage.len > 0 && load->newest == archive->catalog.last_manifest) {
+        load->then(archive);
+        return;
+    }
+    if (archive->damage.len > 0) forget_remains(archive);
     uint64_t known = archive->head.number;
     if (load->newest < known || (load->newest == known && load->expected)) {
         backup_archive_fail(archive, STATUS_CORRUPTION,

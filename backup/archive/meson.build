@@ -12,6 +12,7 @@ backup_sources += files(
   'piece_writer.c',
   'plan.c',
   'prune.c',
+  'remains.c',
   'runs.c',
   'state.c',
   'verify.c',

@@ -168,7 +168,16 @@ static void choose_manifests(struct backup_archive *archive, const struct backup
 }
 
 static void on_loaded(struct backup_archive *archive) {
-    choose_manifests(archive, &archive->catalog);
+    struct planning *planning = archive->operation.state;
+    const char *damage = backup_archive_damage(archive);
+    if (!damage) {
+        choose_manifests(archive, &archive->catalog);
+    } else if (planning->check) {
+        backup_inspection_report(&planning->inspection, damage, "");
+        backup_salvage_start(&planning->salvage);
+    } else {
+        backup_archive_fail(archive, STATUS_CORRUPTION, "%s", damage);
+    }
 }
 
 static void round_done(struct planning *planning) {

@@ -38,6 +38,8 @@ void backup_archive_free(struct backup_archive *archive) {
     if (!archive) return;
     drop_operation(archive);
     backup_catalog_done(&archive->catalog);
+    backup_catalog_done(&archive->stretch);
+    buf_done(&archive->damage);
     backup_sealer_done(&archive->sealer);
     memory_free(archive);
 }

@@ -43,6 +43,9 @@ struct backup_archive {
     struct backup_operation operation;
     struct backup_walk walk;
     struct backup_load load;
+    /* The state of remains.c. */
+    struct buf damage; /* not empty: `head` is that of the last intact manifest */
+    struct backup_catalog stretch;
     /* The state of append.c. */
     struct buf outgoing;
     bool stored; /* the target has taken `outgoing` */
@@ -67,6 +70,9 @@ void backup_archive_walk(struct backup_archive *archive, uint64_t first, uint64_
 
 /* load.c: brings the catalog up to date. A failure ends the operation. */
 void backup_archive_load(struct backup_archive *archive, backup_step_fn *then);
+
+/* remains.c: completes a load whose walk has just met a damaged manifest. */
+void backup_archive_load_remains(struct backup_archive *archive);
 
 /* append.c: tries once to retire the manifests before `first`, and loads the catalog. */
 void backup_archive_retire(struct backup_archive *archive, uint64_t first, backup_step_fn *then);

@@ -98,7 +98,7 @@ static void start(struct backup_archive *archive) {
     *verifying->verify = (struct backup_verify){0};
     verifying_done(verifying);
     verifying->first_manifest = archive->head.first;
-    backup_archive_walk(archive, archive->head.first, archive->head.number, on_arrived);
+    backup_archive_walk(archive, archive->head.first, archive->catalog.last_manifest, on_arrived);
 }
 
 void backup_archive_verify(struct backup_archive *archive, struct backup_verify *verify,

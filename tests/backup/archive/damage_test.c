@@ -96,3 +96,61 @@ Test(backup_damage, a_target_that_is_gone_is_not_tried_piece_by_piece) {
     cr_assert_eq(wait_for(&verifying), STATUS_UNAVAILABLE);
     cr_assert(verified.problem_count < 30 && verified.spared_ts == 0);
 }
+
+/* Manifest 1 is the claim, 2 and 5 have bases, and 7 is the newest. */
+static struct backup_archive *seven_manifests(uint32_t summary_every) {
+    fixture_restart(1);
+    config.summary_every = summary_every;
+    config.passes_damage = false;
+    struct backup_archive *writer = new_writer();
+    for (uint64_t ts = 0; ts < 50; ts += 10) {
+        if (ts == 30) add(writer, 0, ts);
+        add(writer, ts, ts + 10);
+    }
+    config.passes_damage = true;
+    return writer;
+}
+
+Test(backup_damage, any_set_of_damaged_manifests_spares_what_the_others_give) {
+    static const uint64_t reach[] = {0, 0, 10, 20, 30, 30, 40, 50};
+    for (uint32_t bits = 2; bits < 256; bits++) {
+        seven_manifests(bits & 1 ? 3 : 100);
+        uint64_t spared_ts = 0;
+        bool based = false;
+        for (uint32_t number = 1; number <= 7; number++) {
+            const bool damaged = bits >> number & 1;
+            if (damaged) flip(backup_manifest_name(number));
+            based = !damaged && (based || number == 2 || number == 5);
+            if (based) spared_ts = reach[number];
+        }
+        if (spared_ts == 0) {
+            cr_assert_eq(verify(), STATUS_CORRUPTION);
+            cr_assert_neq(plan_intact(10), STATUS_OK);
+            continue;
+        }
+        expect_spared(spared_ts);
+        cr_assert_eq(verified.problem_count, (uint64_t)__builtin_popcount(bits >> 1));
+        struct backup_archive *reader = new_archive();
+        MUST(backup_archive_open, reader);
+        cr_assert_eq(backup_archive_may_hide_newer(reader),
+                     backup_catalog_newest_moment(&reader->catalog) < 50);
+    }
+}
+
+Test(backup_damage, a_reader_follows_a_writer_that_has_not_noticed_the_damage) {
+    struct backup_archive *writer = seven_manifests(100);
+    memory_objects_erase(store, backup_manifest_name(3).text);
+    expect_windows("10-10 30-50");
+    struct backup_archive *reader = new_archive();
+    MUST(backup_archive_open, reader);
+    add(writer, 50, 60);
+    cr_assert_eq(AWAIT(backup_archive_verify, reader, &verified), STATUS_CORRUPTION);
+    cr_assert_eq(verified.spared_ts, 60);
+}
+
+Test(backup_damage, the_newest_manifest_may_be_unreadable) {
+    seven_manifests(100);
+    const struct backup_name newest = backup_manifest_name(7);
+    store->faults.unreadable = newest.text;
+    expect_spared(40);
+}
