@@ -17,6 +17,7 @@
 #define BATCH_BYTES (4u << 20)
 #define RETRY_US 250000u
 #define STOP_US 20000000u
+#define QUIET_STOP_US 1000000U
 #define STREAM_INTERVAL_MS 1000u
 #define FILES_INTERVAL_MS 10000u
 
@@ -79,8 +80,8 @@ struct run {
     struct buf prefix, sink_name, sink_id;
     struct backup_feed_config config;
     struct backup_feed *feed;
-    bool announced;
-    uint64_t stop_by_us; /* 0: no signal has come */
+    bool announced, told_of_wait;
+    uint64_t signalled_us; /* 0: no signal has come */
 };
 
 bool feed_check_name(const char *name, struct buf *error) {
@@ -195,10 +196,23 @@ static struct slice name_sink(const struct backup_url *url, struct buf *name) {
 
 /* ---- running ---- */
 
+/* A failing target is not waited for after a signal, since the next run repeats the changes. */
+static bool gives_up(struct run *run, uint64_t now_us) {
+    if (run->signalled_us == 0 || now_us < run->signalled_us + QUIET_STOP_US) return false;
+    if (job_target_is_failing(run->job)) return true;
+    if (!run->told_of_wait)
+        common_complain_text(
+            COMMAND,
+            "waiting up to %u s to deliver the last changes; a second signal stops at once",
+            STOP_US / 1000000);
+    run->told_of_wait = true;
+    return now_us >= run->signalled_us + STOP_US;
+}
+
 static uint64_t tick(void *ctx, uint64_t now_us) {
     struct run *run = ctx;
-    if (run->job->signals > 0 && run->stop_by_us == 0) {
-        run->stop_by_us = now_us + STOP_US;
+    if (run->job->signals > 0 && run->signalled_us == 0) {
+        run->signalled_us = now_us;
         backup_feed_stop(run->feed);
     }
     const uint64_t due_us = backup_feed_tick(run->feed, now_us);
@@ -208,8 +222,7 @@ static uint64_t tick(void *ctx, uint64_t now_us) {
                              report.resumed ? "continues" : "begins", report.start_ts,
                              moment_format(report.start_ts).text);
     run->announced = report.started;
-    if (report.ended || run->job->signals > 1 || (run->stop_by_us > 0 && now_us >= run->stop_by_us))
-        return JOB_DONE;
+    if (report.ended || run->job->signals > 1 || gives_up(run, now_us)) return JOB_DONE;
     job_warn_of_retry(run->job, report.text);
     return due_us;
 }

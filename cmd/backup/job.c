@@ -166,8 +166,14 @@ int job_open_target(struct job *job, bool writes) {
     return CMD_OK;
 }
 
+bool job_target_is_failing(struct job *job) {
+    const struct backup_retrying *retrying = running_of(job)->retrying;
+    return retrying && backup_retrying_trouble(retrying);
+}
+
 struct backup_archive *job_archive_new(const struct job *job) {
-    struct backup_archive_config config = {.objects = job->objects, .key = job->key};
+    struct backup_archive_config config = {
+        .objects = job->objects, .key = job->key, .passes_damage = job->passes_damage};
     for (size_t i = 0; i < sizeof config.entropy / sizeof config.entropy[0]; i++)
         config.entropy[i] = prng_seed_from_system();
     return backup_archive_new(&config);

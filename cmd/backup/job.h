@@ -52,6 +52,7 @@ struct job {
     struct rpc_loop *loop;
     uint64_t patience_us; /* 30 s, unless it is set before job_open_target; UINT64_MAX: no end */
     bool shares_files;    /* likewise: new files get the mode that the umask allows */
+    bool passes_damage;   /* for job_archive_new, as in backup_archive_config */
     /* After job_connect. */
     struct router_runtime *runtime;
     struct router *router;
@@ -73,6 +74,7 @@ int job_main(const struct command_args *args, void *values, struct job_options *
 int job_connect(struct job *job) MUST_CHECK; /* waits for the first range map */
 /* Opens options->url and reads the key file. `writes`: also creates and probes the target. */
 int job_open_target(struct job *job, bool writes) MUST_CHECK;
+bool job_target_is_failing(struct job *job); /* a call to it is being repeated */
 /* The archive at the open target. Free it before job_close. */
 struct backup_archive *job_archive_new(const struct job *job);
 

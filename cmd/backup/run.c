@@ -60,10 +60,11 @@ static const struct config_table run_table = {
 struct run {
     struct job *job;
     const struct run_options *options;
+    const struct backup_archive *archive;
     struct backup_agent *agent;
     struct progress progress;
     uint64_t told_ts; /* the last moment that was printed */
-    bool told_gap;
+    bool told_new, told_gap;
     uint64_t well_us;    /* when the cluster last gave no trouble */
     uint64_t stop_by_us; /* 0: no signal has come */
 };
@@ -96,6 +97,10 @@ static void print_moment(struct run *run, const struct backup_agent_report *repo
 }
 
 static void tell_news(struct run *run, const struct backup_agent_report *report) {
+    if (backup_archive_is_new(run->archive) && !run->told_new)
+        common_complain_text(run_table.command, "beginning a new backup, because %s holds none",
+                             run->options->job.url);
+    run->told_new = backup_archive_is_new(run->archive);
     if (report->gap_ts && !run->told_gap)
         common_complain_text(run_table.command,
                              "the cluster no longer has the history after %s, so all keys are "
@@ -131,6 +136,10 @@ static uint64_t tick(void *ctx, uint64_t now_us) {
     if (run->job->signals > 0 && !run->stop_by_us) {
         run->stop_by_us = now_us + STOP_US;
         backup_agent_stop(run->agent);
+        if (job_target_is_failing(run->job))
+            common_complain_text(run_table.command,
+                                 "waiting up to %u s for the target; a second signal stops at once",
+                                 STOP_US / 1000000);
     }
     uint64_t due_us = backup_agent_tick(run->agent, now_us);
     struct backup_agent_report report = backup_agent_report(run->agent);
@@ -162,7 +171,10 @@ static int back_up(struct job *job, void *values) {
                                                .bytes_per_s = options->rate_limit,
                                                .cut_us = options->interval_ms * 1000,
                                                .base_age_ms = options->base_every_s * 1000};
-    struct run run = {.job = job, .options = options, .agent = backup_agent_new(&config)};
+    struct run run = {.job = job,
+                      .options = options,
+                      .archive = config.archive,
+                      .agent = backup_agent_new(&config)};
     progress_init(&run.progress, "copied");
     job_run(job, tick, &run);
     exit_code = conclude(&run);

@@ -84,9 +84,13 @@ static int put_file(const struct directory *directory, int root,
                     const struct backup_request *request) {
     int failure = make_folders(root, request->name, directory->folder_mode);
     if (failure) return failure;
-    if (mkdirat(root, PARTIAL, directory->folder_mode) != 0 && errno != EEXIST) return errno;
+    /* A probe makes no folder, so a writer that is then refused leaves a mount point empty. */
+    const bool in_folder = strchr(request->name, '/');
+    if (in_folder && mkdirat(root, PARTIAL, directory->folder_mode) != 0 && errno != EEXIST)
+        return errno;
     char partial[32];
-    (void)snprintf(partial, sizeof(partial), PARTIAL "%016" PRIx64, prng_seed_from_system());
+    (void)snprintf(partial, sizeof(partial), "%s%016" PRIx64, in_folder ? PARTIAL : ".partial-",
+                   prng_seed_from_system());
     const int fd =
         openat(root, partial, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, directory->file_mode);
     if (fd < 0) return errno == EEXIST ? EAGAIN : errno;
@@ -168,8 +172,8 @@ static enum status explain(int failure, struct buf *error) {
         return STATUS_INVALID;
     }
     if (failure == BACKUP_VOLUME_REPLACED) {
-        buf_printf(error, ": the directory was replaced or emptied; mount its volume again, or "
-                          "restart this command");
+        buf_printf(error, ": the directory was replaced or emptied; mount its volume again (a "
+                          "restart without it would not continue what is stored there)");
         return STATUS_IO;
     }
     char text[128];

@@ -199,7 +199,22 @@ class Feeds(unittest.TestCase):
         self.write(a="1")
         self.path.rename(self.path.with_suffix(".away"))
         self.assertIn("earlier files are missing", self.once(self.path, code=1))
+        self.assertEqual(list(self.path.iterdir()), [])
         self.once(self.path, "--new-sink")
+        self.assertEqual(self.consume(in_files(self.path)), self.written)
+
+    def test_a_signal_does_not_wait_for_a_lost_volume(self):
+        feed = self.launch(self.path)
+        cluster.wait_until("it has a position", lambda: len(list(self.path.glob("changes/*"))) > 1)
+        away = self.path.rename(self.path.with_suffix(".away"))
+        self.path.mkdir()
+        self.write(a="1")
+        self.assertIn("trying again", feed.stderr.readline())
+        feed.terminate()
+        self.assertIn("interrupted", feed.stderr.readline())  # and not that it waits
+        self.expect_end(feed, 1)
+        away.rename(self.path)
+        self.once(self.path)
         self.assertEqual(self.consume(in_files(self.path)), self.written)
 
     def test_an_expired_feed_continues_while_its_history_lasts(self):

@@ -78,6 +78,12 @@ class Slips(unittest.TestCase):
             key.write_bytes(text)
             self.assertIn("save it as UTF-8", self.command(*words, code=2))
 
+    def test_only_a_new_backup_is_announced(self):
+        for count in 1, 0:
+            code, _, error = cluster.run(["backup", "run", "--to", self.c.path("new"),
+                                          "--placement", self.c.placement_address])
+            self.assertEqual((code, error.count("beginning a new backup")), (0, count), error)
+
     def test_a_small_backup_has_a_size(self):
         for words in ("run", "--to"), ("list", "--from"):
             self.assertRegex(self.command("backup", *words, "small"), r" [1-9][\d.]* (Ki)?B")
