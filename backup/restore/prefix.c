@@ -1,6 +1,7 @@
 #include "backup/restore/prefix.h"
 
 #include "base/memory.h"
+#include "storage/row_meta.h"
 #include "txn/reserved.h"
 
 /* Small, because the cluster has other clients. */
@@ -62,6 +63,11 @@ static void rehearse(struct backup_prefix *prefix, const struct range_export_row
                               "that made the backup");
 }
 
+static bool has_lease(const struct range_export_row *row) {
+    struct decoder in = decoder_make(row->value);
+    return row->kind == RANGE_EXPORT_TRACKED && mvcc_meta_decode(&in).lease != 0;
+}
+
 static void take_row(struct backup_prefix *prefix, struct range_export_row row) {
     struct backup_restoring *state = prefix->state;
     size_t replaced = state->config.prefix.len;
@@ -71,6 +77,10 @@ static void take_row(struct backup_prefix *prefix, struct range_export_row row) 
     if (!state->report.begun) {
         rehearse(prefix, &row);
         return;
+    }
+    if (has_lease(&row)) {
+        state->report.leased_keys++;
+        if (state->config.existing == BACKUP_EXISTING_KEEP) return;
     }
     range_export_row_encode(&prefix->batch, &row);
     state->report.keys++;

@@ -149,8 +149,22 @@ static enum step step_open(struct backup_restore *restore) {
     state->report.at_ts =
         state->config.at.last_ts ? lowest_restorable(restore, state->config.at) : newest_ts;
     state->report.uncovered = newest_ts > 0 && state->report.at_ts == 0;
+    const char *damage = backup_archive_damage(state->config.archive);
     if (catalog_of(restore)->last_manifest == 0)
         backup_restoring_fail(state, STATUS_NOT_FOUND, "there is no backup here; check --from");
+    else if (damage && newest_ts == 0)
+        backup_restoring_fail(state, STATUS_CORRUPTION,
+                              "%s, and the intact manifests give no moment; put back a good copy",
+                              damage);
+    else if (damage && state->report.uncovered)
+        backup_restoring_fail(state, STATUS_NOT_FOUND,
+                              "%s, and the intact manifests do not cover that moment", damage);
+    else if (!state->config.at.last_ts && backup_archive_may_hide_newer(state->config.archive))
+        backup_restoring_fail(
+            state, STATUS_CORRUPTION,
+            "%s, so the backup's newest moment may be lost. Put back a good copy, or restore the "
+            "newest one that the intact manifests give with --at %" PRIu64,
+            damage, newest_ts);
     else if (newest_ts == 0)
         backup_restoring_fail(
             state, STATUS_NOT_FOUND,

@@ -56,6 +56,7 @@ struct backup_restore_report {
     uint64_t keys, records, row_bytes;   /* so far */
     uint64_t kept_bytes;                 /* those of `row_bytes` that an earlier run had imported */
     uint64_t existing_keys;              /* left as they are, and not among `keys` */
+    uint64_t leased_keys;                /* of a prefix: made permanent, or with KEEP left out */
     const struct backup_verify *checked; /* the pieces that were read ahead, and their damage */
     const char *trouble;                 /* why a request is being repeated, or NULL */
     bool begun; /* the cluster may be closed, or the prefix partly written */

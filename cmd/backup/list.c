@@ -88,11 +88,19 @@ static void print_text(const struct listing *listing) {
 static int run_list(struct job *job, void *values) {
     const struct list_options *options = values;
     struct upkeep upkeep = {job};
+    job->passes_damage = true;
     int exit_code = upkeep_open(&upkeep);
     if (exit_code == CMD_OK) {
         struct listing listing = make_listing(backup_archive_catalog(upkeep.archive));
         listing.encrypted = job->key != NULL;
-        (options->json ? print_json : print_text)(&listing);
+        const char *damage = backup_archive_damage(upkeep.archive);
+        if (!damage || listing.windows.count > 0)
+            (options->json ? print_json : print_text)(&listing);
+        if (damage) {
+            buf_printf(&job->error, "%s; the intact manifests give %s", damage,
+                       listing.windows.count > 0 ? "only these moments" : "no moment");
+            exit_code = CMD_FAILED;
+        }
         memory_free(listing.windows.items);
     }
     backup_archive_free(upkeep.archive);

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/printable.h"
 #include "base/prng.h"
+#include "cmd/backup/give_backs.h"
 #include "cmd/backup/job.h"
 #include "cmd/backup/moment.h"
 #include "cmd/backup/scratch.h"
@@ -122,6 +123,7 @@ static void print_json(const struct backup_restore_report *report) {
     json_add_u64(result, "row_bytes", report->row_bytes);
     json_add_u64(result, "resumed_bytes", report->kept_bytes);
     json_add_u64(result, "existing_keys", report->existing_keys);
+    json_add_u64(result, "leased_keys", report->leased_keys);
     json_add_u64(result, "damaged_objects", report->checked->problem_count);
     common_print_json_take(result);
     buf_done(&version);
@@ -169,12 +171,18 @@ static void warn_of_damage(const struct backup_verify *checked) {
                          "the backup is damaged, but its intact pieces gave the same moment");
 }
 
-static int conclude(struct run *run, const struct backup_archive *archive) {
+static void warn_of_leases(const struct run *run, uint64_t count) {
+    if (count == 0) return;
+    common_complain_text(restore_table.command, "%" PRIu64 " %s %s", count,
+                         count == 1 ? "key had a lease, and was" : "keys had leases, and were",
+                         run->options->missing_only ? "left out" : "made permanent");
+}
+
+static int conclude(struct run *run, struct backup_archive *archive) {
     struct backup_restore_report report = backup_restore_report(run->restore);
     if (!report.over || report.status != STATUS_OK) {
         buf_printf(&run->job->error, "%s", report.error);
-        if (report.uncovered)
-            uncovered_explain(run->job, backup_archive_catalog(archive), run->at.first_ts);
+        if (report.uncovered) uncovered_explain(run->job, archive, run->at.first_ts);
         if (report.damaged && !report.begun)
             buf_printf(&run->job->error, ". The cluster is unchanged; `flotilla backup verify` "
                                          "names the newest moment that can be restored");
@@ -189,6 +197,7 @@ static int conclude(struct run *run, const struct backup_archive *archive) {
     }
     if (report.keys + report.records > 0) progress_finish(&run->progress);
     warn_of_damage(report.checked);
+    warn_of_leases(run, report.leased_keys);
     if (run->options->json)
         print_json(&report);
     else
@@ -245,9 +254,13 @@ static int run_restore(struct run *run) {
 
 static int restore(struct job *job, void *values) {
     struct run run = {.job = job, .options = values};
+    job->passes_damage = true;
     job->patience_us = run.options->retry_for_s * 1000000;
     int exit_code = parse_options(&run) ? job_open_target(job, false) : CMD_USAGE;
     if (exit_code == CMD_OK) exit_code = job_connect(job);
+    const struct slice destination = slice_from_buf(run.into.len > 0 ? &run.into : &run.prefix);
+    if (exit_code == CMD_OK && destination.len > 0)
+        exit_code = give_backs_check(job, destination, run.options->missing_only);
     if (exit_code == CMD_OK) exit_code = run_restore(&run);
     buf_done(&run.prefix);
     buf_done(&run.into);

@@ -54,7 +54,8 @@ static void suggest_moment(struct buf *error, const char *side, uint64_t ts) {
 }
 
 /* The time in UTC reveals a mistake about the zone. */
-void uncovered_explain(struct job *job, const struct backup_catalog *catalog, uint64_t ts) {
+void uncovered_explain(struct job *job, struct backup_archive *archive, uint64_t ts) {
+    const struct backup_catalog *catalog = backup_archive_catalog(archive);
     struct buf *error = &job->error;
     struct backup_windows windows = backup_catalog_windows(catalog);
     size_t next = 0;
@@ -64,7 +65,7 @@ void uncovered_explain(struct job *job, const struct backup_catalog *catalog, ui
     if (next > 0) suggest_moment(error, "before", windows.items[next - 1].last_ts);
     if (next < windows.count)
         suggest_moment(error, "after", windows.items[next].first_ts);
-    else
+    else if (!backup_archive_damage(archive)) /* which would refuse a run */
         advise(job, catalog, ts);
     buf_printf(error, ". `flotilla backup list` shows all that can be restored");
     memory_free(windows.items);

@@ -6,6 +6,6 @@
 
 /* Continues the job's error with the nearest moments. For a moment after the newest, it asks the
  * cluster whether one more run would cover it. Call it outside of job_run. */
-void uncovered_explain(struct job *job, const struct backup_catalog *catalog, uint64_t ts);
+void uncovered_explain(struct job *job, struct backup_archive *archive, uint64_t ts);
 
 #endif

@@ -84,6 +84,7 @@ static int run_verify(struct job *job, void *values) {
     struct verify_run run = {0};
     progress_init(&run.progress, "verified");
     struct upkeep upkeep = {job, .each_turn = show_progress, .ctx = &run};
+    job->passes_damage = true;
     int exit_code = upkeep_open(&upkeep);
     if (exit_code == CMD_OK) exit_code = verify(&upkeep, &run, options->json);
     backup_archive_free(upkeep.archive);

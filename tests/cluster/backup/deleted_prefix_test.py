@@ -32,6 +32,7 @@ class DeletedPrefix(unittest.TestCase):
         result = cluster.run(["restore", "--from", self.c.path(name), "--prefix", name + "/",
                               "--placement", self.c.placement_address, "--json", *options])
         self.assertEqual(result[0], code, result)
+        self.warnings = result[2]
         return result[2] if code else json.loads(result[1])
 
     def load(self, keys, value):
@@ -81,6 +82,68 @@ class DeletedPrefix(unittest.TestCase):
         self.assertEqual(json.loads(self.client(*export, time)[0])["value"], "old")
         self.assertIn("no date", self.client(*export, "14:05", code=2)[1])
         self.client(*export, "2101-01-01 14:05", code=2)
+        self.assertIn("Unix time", self.client(*export, int(between), code=2)[1])
+        version = self.put("c/1", "newest")
+        for text in version, f"+{version:020}":
+            self.assertEqual(json.loads(self.client(*export, text)[0])["value"], "newest")
+
+    def test_an_open_hold_creates_no_stock(self):
+        self.load(["inv/a", "inv/b"], "100")
+        self.back_up("inv")
+        hold = self.client("hold", "reserve", "10m", "--add", "inv/a -10 min 0")[0].strip()
+        named = rf"{hold} .* \+10 back to inv/a"
+        self.client("delete-span", "--prefix", "inv/")
+        self.assertRegex(self.restore("inv", "--missing-only", code=1), named)
+        self.client("get", "inv/b", code=1)
+        self.restore("inv", "--into", "beside/")
+        self.assertNotIn(hold, self.warnings)
+        self.restore("inv", "--overwrite")
+        self.assertRegex(self.warnings, named)
+        self.client("write", "--put", "inv/a 90", "--delete", "inv/b")
+        self.assertEqual(int(self.restore("inv", "--missing-only")["keys"]), 1)
+        self.client("hold", "release", hold)
+        self.assertEqual(self.client("get", "inv/a")[0].strip(), "100")
+
+    def test_a_key_with_a_lease_is_left_out_or_reported(self):
+        self.put("app/plain", "v")
+        self.client("put", "app/lock", "v", "--ttl", "10m")
+        self.back_up("app")
+        self.client("delete-span", "--prefix", "app/")
+        for mode, keys, word in ("--missing-only", 1, "left out"), ("--overwrite", 2, "permanent"):
+            self.client("get", "app/lock", code=1)
+            result = self.restore("app", mode)
+            self.assertEqual((int(result["keys"]), int(result["leased_keys"])), (keys, 1))
+            self.assertIn(word, self.warnings)
+
+    def test_a_damaged_manifest_spares_the_moment_that_verify_names(self):
+        values = {}
+        for run in range(5):
+            values[self.put("m/1", run)] = str(run)
+            backup = self.back_up("m", *["--full"] * (run == 2))
+        newest = backup.newest()
+        manifests = sorted(pathlib.Path(backup.url, "manifest").iterdir())
+        for index in 0, 3, -1, -3:  # the damage adds up
+            manifests[index].write_bytes(b"")
+            if index == 0:
+                manifests[index].unlink()
+            verified, listed = (cluster.run(["backup", verb, "--from", backup.url, "--json"])
+                                for verb in ("verify", "list"))
+            self.assertEqual((verified[0], listed[0]), (1, 1))
+            self.assertIn(manifests[index].name, verified[2])
+            spared = int(json.loads(verified[1])["spared_version"])
+            self.assertEqual(int(json.loads(listed[1])["windows"][-1]["last_version"]), spared)
+            self.assertEqual(spared == newest, index >= 0)
+            at = [] if spared == newest else ["--at", spared]
+            for refused in ([], ["--at", newest]) if at else ():
+                self.assertIn(f"--at {spared}", self.restore("m", "--overwrite", *refused, code=1))
+            self.restore("m", "--into", f"m{index}/", *at)
+            value = values[max(version for version in values if version <= spared)]
+            self.assertEqual(self.client("get", f"m{index}/1")[0].strip(), value)
+        self.assertEqual(backup.agent(self.c).launch().wait(), 1)
+        self.assertEqual(cluster.run(["backup", "prune", "--from", backup.url, "--keep=0s"])[0], 1)
+        with cluster.Cluster(nodes=1, ranges=1) as new:
+            backup.command("restore", "--placement", new.placement_address, *at)
+            self.assertEqual(stored_rows(new)[b"m/1"][0].decode(), value)
 
 
 if __name__ == "__main__":
