@@ -37,7 +37,7 @@ static int connect_raw(void) {
 static void assert_serves(void) {
     struct rpc_client *client = rpc_client_new(loop, echo->address);
     struct echo_answer answer;
-    echo_call(loop, client, ECHO_UNARY, SLICE_LITERAL("still here"), 5000000, &answer);
+    echo_call(loop, client, ECHO_UNARY, SLICE_LITERAL("still here"), ECHO_PATIENCE_US, &answer);
     cr_assert_eq(answer.code, RPC_OK, "%s", answer.text.data);
     echo_answer_done(&answer);
     rpc_client_free(client);

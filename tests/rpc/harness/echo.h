@@ -19,6 +19,10 @@
 #define ECHO_HELD "/test.Echo/Held"         /* open to all; small queue, hold_back on */
 #define ECHO_DEAF "/test.Echo/Deaf"         /* floods the client: small queue, hold_back off */
 
+/* Only ends a test that hangs. A call with the far deadline that ends has not waited for it. */
+#define ECHO_PATIENCE_US 15000000u
+#define ECHO_FAR_DEADLINE_US 300000000u
+
 struct echo_server {
     struct rpc_loop *loop;
     struct rpc_server *server;
@@ -36,6 +40,8 @@ struct echo_server {
 /* Configuration: NULL listens on a free port of 127.0.0.1. Serves when it returns. */
 struct echo_server *echo_server_new(const struct rpc_server_config *config);
 void echo_server_free(struct echo_server *echo);
+/* The same without the timer that cuts peers off: a shutdown that waits for them aborts. */
+void echo_server_free_unaided(struct echo_server *echo);
 
 /* The same in a process of its own, to be killed or stopped. */
 struct echo_child {
@@ -64,10 +70,10 @@ extern const struct rpc_stream_events echo_client_events;
 /* One unary call, waited for. */
 void echo_call(struct rpc_loop *loop, struct rpc_client *client, const char *method,
                struct slice request, uint64_t timeout_us, struct echo_answer *ret_answer);
-/* Turns the loop until the condition holds; fails the test after 15 s (sanitizers are slow). */
+/* Turns the loop until the condition holds; fails the test after ECHO_PATIENCE_US. */
 #define ECHO_WAIT(loop, condition)                                                             \
     do {                                                                                       \
-        uint64_t echo_until_us_ = rpc_loop_now_us(loop) + 15000000;                            \
+        uint64_t echo_until_us_ = rpc_loop_now_us(loop) + ECHO_PATIENCE_US;                    \
         while (!(condition)) {                                                                 \
             static const bool echo_never_ = false;                                             \
             (void)rpc_loop_run_until(loop, &echo_never_, 2000);                                \

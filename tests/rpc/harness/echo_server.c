@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "rpc/grpc/server/server_internal.h"
 #include "tests/rpc/harness/certified.h"
 
 static void echo_unary(void *ctx, struct rpc_call *call, struct slice request) {
@@ -99,15 +100,47 @@ struct echo_server *echo_server_new(const struct rpc_server_config *config) {
     return echo;
 }
 
-void echo_server_free(struct echo_server *echo) {
+static void stop_serving(struct echo_server *echo) {
     rpc_loop_stop(echo->loop);
     int failed = pthread_join(echo->thread, NULL);
     ASSERT_CMP(failed, ==, 0);
-    rpc_server_free(echo->server);
+}
+
+static void free_rest(struct echo_server *echo) {
     rpc_health_free(echo->health);
     rpc_reflection_free(echo->reflection);
     for (size_t i = 0; i < echo->hanging_count; i++)
         rpc_call_reply(echo->hanging[i], SLICE_EMPTY);
     rpc_loop_free(echo->loop);
     memory_free(echo);
+}
+
+void echo_server_free(struct echo_server *echo) {
+    stop_serving(echo);
+    rpc_server_free(echo->server);
+    free_rest(echo);
+}
+
+struct shutdown {
+    struct rpc_timer timer;
+    struct rpc_server *server;
+    bool gone;
+};
+
+/* Inside a turn of the loop, rpc_server_free only begins the shutdown. */
+static void begin_shutdown(struct rpc_timer *timer) {
+    struct shutdown *shutdown = CONTAINER_OF(timer, struct shutdown, timer);
+    struct rpc_server *server = shutdown->server;
+    server->gone = &shutdown->gone;
+    rpc_server_free(server);
+    rpc_timer_stop(server->loop, &server->disconnect_timer);
+}
+
+void echo_server_free_unaided(struct echo_server *echo) {
+    struct shutdown shutdown = {.timer.fire = begin_shutdown, .server = echo->server};
+    stop_serving(echo);
+    rpc_timer_start(echo->loop, &shutdown.timer, rpc_loop_now_us(echo->loop));
+    if (!rpc_loop_run_until(echo->loop, &shutdown.gone, ECHO_PATIENCE_US))
+        fatal("echo server: the shutdown waits for a peer");
+    free_rest(echo);
 }

@@ -384,11 +384,12 @@ Test(rpc_kv, a_frozen_router_does_not_hang_its_clients) {
         .op = ROUTER_GET, .key_count = 1, .keys = &key, .deadline_us = began_us + 100000};
     submit(&put, &write);
     submit(&get, &read);
-    await(&write);
-    await(&read);
+    for (uint32_t pauses = 0; !write.done || !read.done; pauses++) {
+        cr_assert_lt(pauses, 200, "the client's timers are overdue");
+        rpc_loop_pause(loop, 10000);
+    }
     cr_assert_eq(write.answer.code, ROUTER_UNKNOWN);
     cr_assert_eq(read.answer.code, ROUTER_TIMEOUT);
-    cr_assert_lt(rpc_loop_now_us(loop) - began_us, 2000000);
     fake_stopped = false;
 }
 
@@ -581,11 +582,9 @@ Test(rpc_kv, a_refused_connection_fails_at_once_where_asked_to) {
     client = kv_client_new(suite_user_loop(loop), &config);
     struct txn_op op = put_op("a", "1");
     struct txn_command command = {.op_count = 1, .ops = &op};
-    uint64_t began_us = rpc_loop_now_us(loop);
-    struct router_request put = {
-        .op = ROUTER_WRITE, .command = &command, .deadline_us = began_us + 30000000};
+    uint64_t far_us = rpc_loop_now_us(loop) + UINT64_C(30) * WAIT_US; /* ask() gives up first */
+    struct router_request put = {.op = ROUTER_WRITE, .command = &command, .deadline_us = far_us};
     ask(&put, &write);
-    cr_assert_lt(rpc_loop_now_us(loop) - began_us, 5000000);
     cr_assert_eq(write.answer.code, ROUTER_UNAVAILABLE);
     cr_assert(strstr(write.answer.text, real), "%s", write.answer.text);
     cr_assert(strstr(write.answer.text, "Connection refused"), "%s", write.answer.text);

@@ -279,7 +279,8 @@ Test(rpc_failover, a_pipe_waits_for_a_slow_server_before_a_dead_one) {
 }
 
 static struct kv_client *pipe_failing_fast(const char *addresses) {
-    const struct kv_client_config config = {.address = addresses, .fail_fast = true};
+    const struct kv_client_config config = {
+        .address = addresses, .fail_fast = true, .default_timeout_us = ECHO_FAR_DEADLINE_US};
     return kv_client_new(loop = rpc_loop_new(), &config);
 }
 

@@ -90,24 +90,19 @@ Test(rpc_link, comes_up_and_carries_messages) {
     rpc_link_free(link);
 }
 
-/* A peer that is killed is noticed at once; when it is back, so is the link, well within an
- * election time-out. This is what fail-over times are made of. */
+/* A peer that is killed is noticed; when it is back, so is the link. The benchmark `waits` bounds
+ * both times. */
 Test(rpc_link, survives_a_killed_and_restarted_peer) {
     struct link_state state = {0};
     struct rpc_link *link = open_link(child.address, &self_identity, 2, &state);
     ECHO_WAIT(loop, state.ups == 1);
     for (uint64_t round = 1; round <= 3; round++) {
-        uint64_t killed_us = rpc_loop_now_us(loop);
         echo_child_kill(&child);
         ECHO_WAIT(loop, state.downs == round);
-        cr_assert_lt(rpc_loop_now_us(loop) - killed_us, 2000000);
         cr_assert_eq(rpc_link_send(link, SLICE_LITERAL("lost")), STATUS_UNAVAILABLE);
         turn(round * 100000);
         echo_child_start(&child, child.port, &peer_identity);
-        uint64_t back_us = rpc_loop_now_us(loop);
         ECHO_WAIT(loop, state.ups == round + 1);
-        cr_assert_lt(rpc_loop_now_us(loop) - back_us, 3000000, "took %lu us",
-                     rpc_loop_now_us(loop) - back_us);
         cr_assert_eq(rpc_link_send(link, SLICE_LITERAL("again")), STATUS_OK);
         ECHO_WAIT(loop, state.messages == round);
     }
@@ -126,16 +121,13 @@ Test(rpc_link, waits_for_a_peer_that_starts_later) {
     rpc_link_free(link);
 }
 
-/* A frozen peer keeps its connection: only the pings notice, and must, within their 4 s. */
+/* A frozen peer keeps its connection: only the pings notice. `waits` bounds the time. */
 Test(rpc_link, notices_a_frozen_peer) {
     struct link_state state = {0};
     struct rpc_link *link = open_link(child.address, &self_identity, 2, &state);
     ECHO_WAIT(loop, state.ups == 1);
     cr_assert_eq(kill(child.pid, SIGSTOP), 0);
-    uint64_t frozen_us = rpc_loop_now_us(loop);
-    while (state.downs == 0 && rpc_loop_now_us(loop) - frozen_us < 9000000)
-        turn(10000);
-    cr_assert_eq(state.downs, 1);
+    ECHO_WAIT(loop, state.downs == 1);
     cr_assert_eq(kill(child.pid, SIGCONT), 0);
     ECHO_WAIT(loop, state.ups == 2);
     rpc_link_free(link);

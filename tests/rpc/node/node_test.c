@@ -419,7 +419,7 @@ Test(rpc_node, answers_are_withheld_only_from_a_session_that_is_nearly_full) {
 Test(rpc_node, status_has_metrics) {
     struct rpc_client *client = rpc_client_new(suite_user_loop(loop), two.address);
     struct echo_answer answer;
-    echo_call(loop, client, "/flotilla.v1.Node/Status", SLICE_EMPTY, 5000000, &answer);
+    echo_call(loop, client, "/flotilla.v1.Node/Status", SLICE_EMPTY, ECHO_PATIENCE_US, &answer);
     cr_assert_eq(answer.code, RPC_OK, "%s", answer.text.data);
     cr_assert_geq(answer.response.len, 4);
     cr_assert_eq(answer.response.data[0], 0x08); /* cluster id */
@@ -463,7 +463,7 @@ Test(rpc_node, says_what_it_knows) {
     uint64_t answered_us = 0;
     rpc_node_set_facts(two.rpc, known_facts, &answered_us);
     rpc_node_set_address(two.rpc, 1, "127.0.0.1:1", 0);
-    rpc_node_status_ask(client, false, 5000000, status_heard, &heard);
+    rpc_node_status_ask(client, false, ECHO_PATIENCE_US, status_heard, &heard);
     ECHO_WAIT(loop, heard.done);
     cr_assert_eq(heard.code, RPC_OK);
     cr_assert(heard.node.node_id == 2 && heard.node.cluster_id == NODE_CLUSTER);
@@ -480,13 +480,13 @@ Test(rpc_node, says_what_it_knows) {
     heard = (struct heard_status){0};
     two.store.hears_one = RANGE_HEARS_NOT;
     answered_us = 1;
-    rpc_node_status_ask(client, false, 5000000, status_heard, &heard);
+    rpc_node_status_ask(client, false, ECHO_PATIENCE_US, status_heard, &heard);
     ECHO_WAIT(loop, heard.done);
     cr_assert_eq(heard.peer.hearing, RANGE_HEARS_NOT);
     cr_assert_neq(heard.node.placement_answered_ms, UINT64_MAX);
 
     heard = (struct heard_status){0};
-    rpc_node_status_ask(client, true, 5000000, status_heard, &heard);
+    rpc_node_status_ask(client, true, ECHO_PATIENCE_US, status_heard, &heard);
     ECHO_WAIT(loop, heard.done);
     cr_assert(heard.node.node_id == 2 && heard.node.state == RPC_NODE_STOPPING);
     cr_assert(heard.node.peer_count == 0 && heard.node.replica_count == 0, "brief");

@@ -281,7 +281,7 @@ Test(rpc_placement, a_node_that_leaves_is_down_at_once) {
     struct placement_status status;
     node_join(&node, 1, "127.0.0.1:7101");
     run_for(100000);
-    placement_client_leave(node.client, 1000, on_left, &node);
+    placement_client_leave(node.client, PATIENCE_US / 1000, on_left, &node);
     cr_assert(rpc_loop_run_until(loop, &node.left, PATIENCE_US));
     placement_driver_status(driver, clock_monotonic_us(clock_system()), &status);
     cr_assert(!status.nodes[0].alive);
@@ -295,7 +295,10 @@ Test(rpc_placement, leaving_takes_no_longer_than_it_may) {
     run_for(100000);
     stop_placement();
     placement_client_leave(node.client, 200, on_left, &node);
-    cr_assert(rpc_loop_run_until(loop, &node.left, 1000000));
+    for (uint32_t pauses = 0; !node.left; pauses++) {
+        cr_assert_lt(pauses, 100, "the time to leave is long over");
+        run_for(10000);
+    }
     node_done(&node);
 }
 

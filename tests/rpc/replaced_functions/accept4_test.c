@@ -42,7 +42,7 @@ static void limit_descriptors(rlim_t count) {
 
 static void expect_served(struct rpc_loop *loop, struct rpc_client *client, const char *when) {
     struct echo_answer answer;
-    echo_call(loop, client, ECHO_UNARY, SLICE_LITERAL("x"), 5000000, &answer);
+    echo_call(loop, client, ECHO_UNARY, SLICE_LITERAL("x"), ECHO_PATIENCE_US, &answer);
     cr_assert_eq(answer.code, RPC_OK, "%s: %s", when, (const char *)answer.text.data);
     echo_answer_done(&answer);
 }

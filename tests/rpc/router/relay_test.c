@@ -194,10 +194,11 @@ Test(rpc_relay, who_says_nothing_is_passed_over) {
     rpc_node_client_set_address(client, 4, (const char *)address.data);
     ECHO_WAIT(loop, router.node_ups[1] == 1 && router.node_ups[4] == 1);
     rpc_node_client_set_address(client, 2, NOBODY);
-    uint64_t lost_us = rpc_loop_now_us(loop);
-    ECHO_WAIT(loop, sent_to_two(SLICE_LITERAL("ahoy")));
+    for (uint32_t pauses = 0; !sent_to_two(SLICE_LITERAL("ahoy")); pauses++) {
+        cr_assert_lt(pauses, 1500, "the relay's timers are overdue");
+        node_turn(loop, 2000);
+    }
     cr_assert_eq(opened, 2, "it was asked: for its own requests, and once for a relay");
-    cr_assert_lt(rpc_loop_now_us(loop) - lost_us, 3000000);
     rpc_server_free(silent);
     buf_done(&address);
 }

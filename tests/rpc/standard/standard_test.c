@@ -30,16 +30,16 @@ Test(rpc_standard, health_knows_what_it_was_told) {
     struct rpc_loop *loop = suite_loop_new(CERTIFIED_NODE);
     struct rpc_client *client = rpc_client_new(suite_user_loop(loop), echo->address);
     struct echo_answer answer;
-    echo_call(loop, client, "/grpc.health.v1.Health/Check", SLICE_EMPTY, 5000000, &answer);
+    echo_call(loop, client, "/grpc.health.v1.Health/Check", SLICE_EMPTY, ECHO_PATIENCE_US, &answer);
     cr_assert_eq(answer.code, RPC_OK, "%s", answer.text.data);
     cr_assert(slice_equal(slice_from_buf(&answer.response), SLICE_LITERAL("\x08\x01")));
     echo_answer_done(&answer);
-    echo_call(loop, client, "/grpc.health.v1.Health/Check", SLICE_LITERAL("\x0a\x01x"), 5000000,
-              &answer);
+    echo_call(loop, client, "/grpc.health.v1.Health/Check", SLICE_LITERAL("\x0a\x01x"),
+              ECHO_PATIENCE_US, &answer);
     cr_assert_eq(answer.code, RPC_NOT_FOUND);
     echo_answer_done(&answer);
-    echo_call(loop, client, "/grpc.health.v1.Health/Check", SLICE_LITERAL("\x0a\x7fx"), 5000000,
-              &answer);
+    echo_call(loop, client, "/grpc.health.v1.Health/Check", SLICE_LITERAL("\x0a\x7fx"),
+              ECHO_PATIENCE_US, &answer);
     cr_assert_eq(answer.code, RPC_INVALID_ARGUMENT);
     echo_answer_done(&answer);
     rpc_client_free(client);
@@ -50,8 +50,8 @@ Test(rpc_standard, health_knows_what_it_was_told) {
 
 static void expect_health(struct rpc_loop *loop, struct rpc_client *client, struct slice response) {
     struct echo_answer answer;
-    echo_call(loop, client, "/grpc.health.v1.Health/Check", SLICE_LITERAL("\x0a\x01x"), 5000000,
-              &answer);
+    echo_call(loop, client, "/grpc.health.v1.Health/Check", SLICE_LITERAL("\x0a\x01x"),
+              ECHO_PATIENCE_US, &answer);
     cr_assert_eq(answer.code, RPC_OK, "%s", answer.text.data);
     cr_assert(slice_equal(slice_from_buf(&answer.response), response));
     echo_answer_done(&answer);
