@@ -37,6 +37,8 @@ TESTING = sys.argv[0].endswith("_test.py")
 COARSE_CLOCK = ("--tick-ms", 50, "--heartbeat-ms", 100, "--election-timeout-ms", 300)
 DEFAULT_CLOCK = ()
 BURSTS_PER_S = 5
+PATIENCE_MS = 30000  # the deadline of a call that must succeed
+FAR_DEADLINE_MS = 300000  # run() and wait() give up first, so what ends has not waited for it
 PAUSE_S_MAX = 0.7  # between two looks of a wait, unless it asks for more
 
 _libc = ctypes.CDLL("libc.so.6", use_errno=True)

@@ -10,7 +10,7 @@ import unittest
 
 import cluster
 from cluster import Cluster, wait_until
-from metrics import metric
+from metrics import Growth
 
 SHARE_BYTES = 32 << 20  # of the least --memory
 VALUES, VALUE_BYTES = 24, 256 << 10
@@ -71,14 +71,13 @@ class Memory(unittest.TestCase):
     def test_stalled_watchers_are_ended_and_told_how_to_go_on(self):
         store, stalling = self.connect(), self.connect()
         before = self.write(store)
-        ended_before = metric(c.nodes[0], "limit_unread_reached_total")
+        ended = Growth("limit_unread_reached_total", c.nodes[0])
         waits_before = times_reached("event_memory")
         stalled = [watch(stalling, after=before, ordered=i % 2 == 1) for i in range(200)]
         wait_until("watches wait", lambda: times_reached("event_memory") > waits_before)
         self.assert_within_share()
         self.assertTrue(store.Scan(kv.ScanRequest(start=START, end=END), timeout=60).rows)
-        wait_until("some are ended",
-                   lambda: metric(c.nodes[0], "limit_unread_reached_total") > ended_before)
+        ended.wait()
         self.assert_within_share()
         self.assertIn("limit_reached limit=unread", c.nodes[0].log())
         status = ["admin", "status", "--placement", c.placement_address]
@@ -102,27 +101,25 @@ class Memory(unittest.TestCase):
     def test_a_watcher_that_reads_passes_the_stalled_ones_of_other_connections(self):
         store, stalling = self.connect(), self.connect()
         before = self.write(store)
-        waits = metric(c.nodes[0], "limit_event_memory_reached_total")
+        waits = Growth("limit_event_memory_reached_total", c.nodes[0])
         streams = [watch(stalling, after=before) for _ in range(200)]
-        wait_until("they wait",
-                   lambda: metric(c.nodes[0], "limit_event_memory_reached_total") >= waits + 100)
+        waits.wait(100)
         # Some are ended every two seconds, so only those count that the reader has waited for.
-        ended_before = metric(c.nodes[0], "limit_unread_reached_total")
+        ended = Growth("limit_unread_reached_total", c.nodes[0])
         reader = watch(store, after=before)
         streams += [watch(stalling, after=before) for _ in range(200)]
         while not next(reader).events:
             pass
-        self.assertLess(metric(c.nodes[0], "limit_unread_reached_total") - ended_before, 150)
+        self.assertLess(ended.so_far(), 150)
 
     def test_a_pipe_that_reads_late_gets_every_answer(self):
         store = self.connect()
         self.write(store)
         get = {"get": {"key": START + b"00"}, "timeout_us": 100_000_000}
         calls = [kv.PipeCall(id=i, **get) for i in range(400)]
-        reads_before = metric(c.nodes[0], "range_reads_total")
+        reads = Growth("range_reads_total", c.nodes[0])
         pipe = self.connect().Pipe(iter([kv.PipeRequest(calls=calls)]), timeout=120)
-        wait_until("the range has answered",
-                   lambda: metric(c.nodes[0], "range_reads_total") >= reads_before + len(calls))
+        reads.wait(len(calls))
         self.assert_within_share()
         self.assertTrue(store.Get(kv.GetRequest(key=START + b"01"), timeout=60).found)
         sizes = [len(reply.get.value) for answer in pipe for reply in answer.replies]

@@ -9,7 +9,7 @@ import unittest
 
 import cluster
 from cluster import Cluster, run, wait_until
-from metrics import metric
+from metrics import Growth
 
 RANGES = 12
 MIB = 1 << 20
@@ -86,15 +86,11 @@ class OrderedWatch(unittest.TestCase):
     def test_progress_passes_quiet_ranges_without_a_message_of_theirs(self):
         responses, _ = self.watch()
 
-        def raft_messages():
-            return sum(metric(node, "range_raft_messages_sent_total")
-                       for node in self.cluster.nodes)
-
         def advances_in_silence():
-            before = raft_messages()
+            messages = Growth("range_raft_messages_sent_total", *self.cluster.nodes)
             # Responses that were queued before the count was taken prove nothing.
             self.read_until(responses, (int(time.time() * 1000) + 500) << 18)
-            return raft_messages() == before
+            return messages.so_far() == 0
         wait_until("progress advances while no range says a word", advances_in_silence, LONG_S)
 
 

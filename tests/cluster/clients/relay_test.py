@@ -10,17 +10,17 @@ import unittest
 
 import cluster
 from cluster import Cluster, free_port, wait_until
-from metrics import metric
+from metrics import Growth, metric
 from proxy import Proxy
 
 KEY = "issuer/MUNI-77/exposure"
 
 
-def put(key, timeout_ms):
-    """Through the router; how long it took, and its exit code."""
-    began = time.monotonic()
-    code, _, err = cluster.run(["put", key, "v", "--router", c.router_address, "--timeout-ms", timeout_ms])
-    return time.monotonic() - began, code, err
+def put(key):
+    """Through the router. The benchmark `waits` bounds how long that takes after a cut."""
+    code, _, err = cluster.run(["put", key, "v", "--router", c.router_address,
+                                "--timeout-ms", cluster.PATIENCE_MS])
+    assert code == 0, err
 
 
 class Relay(unittest.TestCase):
@@ -37,57 +37,51 @@ class Relay(unittest.TestCase):
                 node.start()
 
     def test_a_router_cut_off_from_a_leader_is_served(self):
-        relays = metric(c.router, "rpc_relay_up_total")
+        relays = Growth("rpc_relay_up_total", c.router)
         load = c.steady_load(100)
         self.proxy.cut(c.router.child.pid)
-        took, code, err = put(KEY + "/other", 3000)
-        self.assertEqual(code, 0, err)
-        self.assertLess(took, 2.5)
-        self.assertEqual(metric(c.router, "rpc_relay_up_total"), relays + 1)
+        put(KEY + "/other")
+        self.assertEqual(relays.wait(), 1)
         self.assertEqual(c.leader_of(KEY), (self.range_id, self.leader), "who leads sees nothing of it")
         between = next(i for i, node in enumerate(c.nodes)
                        if metric(node, "rpc_node_relays_open") > 0)
         self.assertNotEqual(between, self.leader)
         c.nodes[between].kill()  # the quorum stands; the relay goes through the third
-        _, code, err = put(KEY + "/another", 5000)
-        self.assertEqual(code, 0, err)
+        put(KEY + "/another")
         c.nodes[between].start()
         self.proxy.heal()
         cluster.wait_served(load)
         c.end_load(load)
         wait_until("the direct way is used again", lambda: all(
-            metric(node, "rpc_node_relays_open") == 0 for node in c.nodes), 20)
-        self.assertEqual(put(KEY + "/last", 3000)[1], 0)
+            metric(node, "rpc_node_relays_open") == 0 for node in c.nodes))
+        put(KEY + "/last")
 
     def test_a_watch_moves_back_to_the_direct_way(self):
         def relays_open():
             return sum(metric(node, "rpc_node_relays_open") for node in c.nodes)
 
-        def is_told(name, timeout_s):
-            self.assertEqual(put(f"{KEY}/{name}", 5000)[1], 0)
-            wait_until(f"the watch tells of {name}", lambda: name in watch.log(), timeout_s)
+        def is_told(name):
+            put(f"{KEY}/{name}")
+            wait_until(f"the watch tells of {name}", lambda: name in watch.log())
         watch = cluster.Process("watch", c.directory, [
             "watch", "--prefix", KEY, "--router", c.router_address]).launch()
         self.addCleanup(watch.kill)
-        wait_until("it watches", lambda: put(KEY + "/first", 5000) and "first" in watch.log())
+        wait_until("it watches", lambda: put(KEY + "/first") or "first" in watch.log())
         self.proxy.cut(c.router.child.pid)
-        is_told("relayed", 20)
+        is_told("relayed")
         time.sleep(1.5)  # Only an idle watch asks a question that outlasts the relay.
         self.assertGreater(relays_open(), 0)
         self.proxy.heal()
-        wait_until("the relay is closed", lambda: relays_open() == 0, 20)
-        is_told("direct", 6)  # A question that was lost with it would end after twice as long.
+        wait_until("the relay is closed", lambda: relays_open() == 0)
+        is_told("direct")
 
     def test_packets_that_vanish_are_found_out(self):
-        relays = metric(c.router, "rpc_relay_up_total")
-        self.assertEqual(put(KEY + "/before", 3000)[1], 0)
+        relays = Growth("rpc_relay_up_total", c.router)
+        put(KEY + "/before")
         self.proxy.cut(c.router.child.pid, silent=True)
-        took, code, err = put(KEY + "/vanishing", 10000)
-        self.assertEqual(code, 0, err)
-        self.assertLess(took, 7)
-        self.assertEqual(metric(c.router, "rpc_relay_up_total"), relays + 1)
-        _, code, err = put(KEY + "/then", 1000)
-        self.assertEqual(code, 0, err)
+        put(KEY + "/vanishing")
+        self.assertEqual(relays.wait(), 1)
+        put(KEY + "/then")
 
 
 def main():

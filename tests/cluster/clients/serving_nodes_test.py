@@ -12,7 +12,7 @@ import unittest
 
 import cluster
 from cluster import Cluster, expect_clean, wait_until
-from metrics import metric
+from metrics import Growth
 
 kv = services = grpc = c = None
 KEYS = [f"issuer/MUNI-{i}/key".encode() for i in range(0, 256, 8)]
@@ -25,11 +25,6 @@ def stub(node):
 
 def addresses():
     return ",".join(f"127.0.0.1:{node.port}" for node in c.nodes)
-
-
-def stale_reads(node):
-    """That the node's replicas have answered."""
-    return metric(node, "range_reads_stale_total")
 
 
 def lead_everywhere():
@@ -70,11 +65,11 @@ class ServingNodes(unittest.TestCase):
         for key in KEYS:
             stub(c.nodes[0]).Put(kv.PutRequest(key=key, value=b"s"), timeout=10)
         for node in c.nodes:
-            before = [stale_reads(other) for other in c.nodes]
+            reads = [Growth("range_reads_stale_total", other) for other in c.nodes]
             for key in KEYS:
                 answer = stub(node).Get(kv.GetRequest(key=key, mode=kv.READ_MODE_STALE), timeout=10)
                 self.assertLessEqual(answer.version, answer.as_of)
-            more = [stale_reads(other) - count for other, count in zip(c.nodes, before)]
+            more = [growth.so_far() for growth in reads]
             self.assertEqual(more, [len(KEYS) if other is node else 0 for other in c.nodes])
         for key in KEYS:
             stub(c.nodes[0]).Delete(kv.DeleteRequest(key=key), timeout=10)
@@ -111,7 +106,7 @@ class ServingNodes(unittest.TestCase):
         c.nodes[0].child.send_signal(signal.SIGTERM)
         self.assertEqual(c.nodes[0].wait(20), 0, c.nodes[0].tail())
         S = grpc.StatusCode
-        self.assertIn(call.exception(timeout=5).code(), (S.UNAVAILABLE, S.UNKNOWN, S.CANCELLED))
+        self.assertIn(call.exception().code(), (S.UNAVAILABLE, S.UNKNOWN, S.CANCELLED))
 
     def test_called_before_its_registration_is_answered(self):
         """A node that comes back at another address waits until placement has noticed that the old process is gone;
@@ -126,7 +121,7 @@ class ServingNodes(unittest.TestCase):
             self.assertTrue(moved.running(), moved.tail())
             self.assertLess(time.monotonic(), patience, moved.tail())
             try:
-                stub(moved).Get(kv.GetRequest(key=KEYS[0]), timeout=5)
+                stub(moved).Get(kv.GetRequest(key=KEYS[0]), timeout=30)
             except grpc.RpcError as error:
                 self.assertEqual(error.code(), grpc.StatusCode.UNAVAILABLE, error.details())
                 refused += "is starting" in error.details()
@@ -141,7 +136,7 @@ class ServingNodes(unittest.TestCase):
         node = c.make_node(4, ["--no-serve-clients"])
         node.start()
         with self.assertRaises(grpc.RpcError) as caught:
-            stub(node).Get(kv.GetRequest(key=b"k"), timeout=5)
+            stub(node).Get(kv.GetRequest(key=b"k"), timeout=30)
         self.assertEqual(caught.exception.code(), grpc.StatusCode.UNIMPLEMENTED)
         node.kill()
 

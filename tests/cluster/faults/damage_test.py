@@ -4,12 +4,11 @@
 # Takes about 30 s.
 
 import json
-import pathlib
 import sys
 
 import cluster
 from cluster import Cluster, expect_clean, run, wait_until
-from stopped_engine import plant_row, settle_tables
+from stopped_engine import flip_bit, stopped
 
 QUICK = ["--node-heartbeat-ms", 200, "--node-silence-ms", 1500]
 OFTEN = ["--compare-period-s", 1]
@@ -37,8 +36,7 @@ def test_a_difference_is_an_alert_and_a_copy_is_no_witness():
     with Cluster(ranges=1, placement_options=QUICK, node_options=OFTEN) as c:
         assert wait_compared(c)["ranges_damaged"] == 0
         odd, gone, whole = (c.node_id(i) for i in range(3))
-        assert c.nodes[0].stop() == 0
-        plant_row(c.path("node1/engine"), b"zzz")
+        stopped(c.nodes[0]).plant_row(b"zzz")
         c.nodes[0].start()
         status = wait_damaged(c)
         assert not status["healthy"] and status["damaged"][0]["unreadable_node"] == 0, status
@@ -73,20 +71,13 @@ def test_a_flipped_bit_is_found_behind_the_cache():
         for i in range(5):
             assert run(["put", f"key{i}", f"value{i}", *router])[0] == 0
         wait_until("all replicas have the rows", lambda: admin(c, "check")[0] == 0)
-        assert c.nodes[0].stop() == 0  # writes its tables
-        settle_tables(c.path("node1/engine"))
-        # Only those stay: a node that runs replaces the tables of the other families.
-        tables = [table for table in pathlib.Path(c.path("node1/engine")).glob("*.sst")
-                  if b"namedata" in table.read_bytes()]  # the property with its family's name
+        tables = stopped(c.nodes[0]).settled_tables()
         assert tables
         c.nodes[0].start()
         transfer(c, c.node_id(0))
         assert run(["scan", "--prefix", "key", *router])[0] == 0  # fills its cache
         for table in tables:
-            with table.open("r+b") as file:
-                first = file.read(1)
-                file.seek(0)
-                file.write(bytes([first[0] ^ 1]))
+            flip_bit(table, 0)
         status = wait_damaged(c)
         assert status["damaged"][0]["unreadable_node"] == c.node_id(0), status
         assert f"node {c.node_id(0)} cannot read its replica of range 1" in admin(c, "status")[1]

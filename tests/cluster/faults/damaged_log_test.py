@@ -2,7 +2,6 @@
 """A node whose write-ahead log has a hole refuses to start and says what to do; what it says works,
 and nothing that was acknowledged is missing."""
 
-import glob
 import os
 import shutil
 import struct
@@ -11,6 +10,7 @@ import unittest
 
 import cluster
 from cluster import Cluster, run, wait_until
+from stopped_engine import frozen, stopped
 
 kv = services = grpc = stub = c = None
 rows = 0
@@ -33,8 +33,12 @@ def missing():
     return count
 
 
-def logs(node):
-    return sorted(glob.glob(c.path(node) + "/engine/*.log"))
+def crash_with_four_logs(node):
+    while True:
+        load(20)
+        with frozen(node) as engine:
+            if len(engine.logs()) >= 4 and engine.logs()[-1].stat().st_size >= 100000:
+                return stopped(node, crash=True)
 
 
 def records(path):
@@ -79,14 +83,12 @@ def newest_cut(logs_):
 class DamagedLog(unittest.TestCase):
     def test_hole_is_refused_and_the_way_out_works(self):
         node = c.nodes[2]
-        while len(logs("node3")) < 4 or os.path.getsize(logs("node3")[-1]) < 100000:
-            load(20)
-        node.kill()
+        engine = crash_with_four_logs(node)
         kept = c.path("kept")
         shutil.copytree(c.path("node3"), kept)
         for damage in (cut_between, middle_removed, middle_emptied, newest_removed, newest_cut):
             with self.subTest(damage.__name__):
-                damage(logs("node3"))
+                damage(engine.logs())
                 self.assertEqual(node.launch().wait(20), 1, node.tail())
                 last = node.log().strip().splitlines()[-1]
                 for words in ("write-ahead log", "move-replica", "empty", "docs/troubleshooting.md"):

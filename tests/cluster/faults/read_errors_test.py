@@ -2,22 +2,12 @@
 """A flipped bit at the start of any table of a node gives a scan all rows, or stops the node."""
 # Takes about 15 s.
 
-import contextlib
-import pathlib
-
 import cluster
+from stopped_engine import flip_bit, stopped
 
 ROWS = 9000
 TABLE_BYTES_MIN = 256 << 10
-
-
-def flip_bit(table):
-    """A table that a compaction has replaced meanwhile is left out."""
-    with contextlib.suppress(FileNotFoundError), table.open("r+b") as file:
-        file.seek(100)
-        byte = file.read(1)[0]
-        file.seek(100)
-        file.write(bytes([byte ^ 1]))
+OFFSET = 100
 
 
 def scans_all(c):
@@ -42,20 +32,21 @@ def main():
         c.finish_bench(c.bench("put", "--keys", ROWS, "--count", ROWS, "--duration-s", 0,
                                "--distribution", "sequential", "--value-bytes", 1000,
                                "--random-values", "--clients", 1, "--in-flight", 64))
-        assert c.nodes[0].stop() == 0
+        engine = stopped(c.nodes[0])
         assert scans_all(c)
         tried, stops = set(), 0
         while len(tried) < 8 or stops < 3:  # the oldest may all be of the log, which no scan reads
             # Listed anew, because the node compacts whenever it runs.
-            table = min((path for path in pathlib.Path(c.path("node1")).rglob("*.sst")
+            table = min((path for path in engine.tables()
                          if path not in tried and path.stat().st_size > TABLE_BYTES_MIN),
                         default=None)
             if table is None:
                 break
             tried.add(table)
-            flip_bit(table)
+            flip_bit(table, OFFSET)
             stops += not scans_all(c)
-            flip_bit(table)
+            if table in engine.tables():
+                flip_bit(table, OFFSET)
         assert stops >= 3, f"only {stops} of {len(tried)} tables were met"
         assert scans_all(c)
 

@@ -11,7 +11,7 @@ import sys
 
 import cluster
 from cluster import Cluster, expect_clean, run, wait_until
-from stopped_engine import plant_row
+from stopped_engine import stopped
 
 QUICK = ["--node-heartbeat-ms", 200, "--node-silence-ms", 1500]
 
@@ -239,9 +239,9 @@ def test_check():
         wait_until("the load ends", checked_to_the_end, 120)
         expect_clean(c.finish_bench(bench))
         assert "no range 99" in admin(c, "check", "--range", 99, code=1)
-        assert c.nodes[0].stop() == 0
+        engine = stopped(c.nodes[0])
         assert admin(c, "check", "--range", 2, "--json", code=1)["incomplete"] == 1
-        plant_row(c.path("node1/engine"), b"zzz")
+        engine.plant_row(b"zzz")
         c.nodes[0].start()
         wait_applied(c)
         result = admin(c, "check", "--json", code=1)

@@ -5,16 +5,18 @@ that was acknowledged is lost. And birth: ranges are born on nodes that live."""
 
 # Takes about 25 s.
 
-import glob
 import os
 import re
 import shutil
+import signal
 import sys
 import time
 import unittest
 
 import cluster
 from cluster import Cluster, expect_clean, wait_until
+from metrics import Growth
+from stopped_engine import frozen, stopped
 
 
 def refusal(node):
@@ -37,31 +39,34 @@ class Disk:
     """What a node's disk holds at an instant, to be put back later: a disk that forgets all behind
     it, the engine's own note of what was synced included."""
 
-    def __init__(self, engine):
-        self.engine = engine
-        with open(os.path.join(engine, "SYNCED"), "rb") as file:
-            self.synced = file.read()  # before the log is measured, so that the log has it all
-        self.log = max(self.logs(), key=os.path.basename)
-        self.bytes = os.path.getsize(self.log)
+    def __init__(self, node):
+        self.node = node
+        with frozen(node) as engine:
+            self.synced = (engine.directory() / "SYNCED").read_bytes()
+            self.log = engine.logs()[-1]
+            self.bytes = self.log.stat().st_size
 
-    def logs(self):
-        return glob.glob(os.path.join(self.engine, "*.log"))
-
-    def put_back(self):
-        for log in self.logs():
-            if os.path.basename(log) > os.path.basename(self.log):
-                os.unlink(log)
-        assert os.path.getsize(self.log) > self.bytes, "nothing was written behind it"
+    def crash_and_put_back(self):
+        engine = stopped(self.node, crash=True)
+        for log in engine.logs():
+            if log > self.log:
+                log.unlink()
+        assert self.log.stat().st_size > self.bytes, "nothing was written behind it"
         os.truncate(self.log, self.bytes)
-        with open(os.path.join(self.engine, "SYNCED"), "wb") as file:
-            file.write(self.synced)
+        (engine.directory() / "SYNCED").write_bytes(self.synced)
 
-    @classmethod
-    def remember_under_load(cls, engine, load_bytes):
-        """When so much was written."""
-        began = cls(engine)
-        wait_until("the log grows", lambda: sum(map(os.path.getsize, began.logs())) > began.bytes + load_bytes)
-        return cls(engine)
+
+def disk_amid_a_load(c, node):
+    def wait_written():
+        enough = node.written_bytes() + 200_000
+        wait_until("the log grows", lambda: node.written_bytes() > enough, 60)
+    bench = begin_load(c, "load", 600)
+    wait_written()
+    disk = Disk(node)
+    wait_written()
+    bench.child.send_signal(signal.SIGINT)
+    expect_clean(c.finish_bench(bench))
+    return disk
 
 
 class SetBack(unittest.TestCase):
@@ -105,13 +110,12 @@ class SetBack(unittest.TestCase):
     def test_a_log_that_lost_its_tail_is_refused(self):
         """A disk that said it had what it lost: the engine ends before what heartbeats said was synced."""
         with Cluster(nodes=3, ranges=2, placement_options=("--node-heartbeat-ms", 100)) as c:
-            bench = begin_load(c, "first", 2)
-            disk = Disk.remember_under_load(c.path("node3/engine"), 200_000)
-            expect_clean(c.finish_bench(bench))
-            # Long enough for a heartbeat: what was written since the last one is not known yet.
-            time.sleep(0.5)
-            c.nodes[2].kill()
-            disk.put_back()
+            disk = disk_amid_a_load(c, c.nodes[2])
+            for other in c.nodes[:2]:
+                other.kill()
+            # Each node may have an older heartbeat under way. The next one tells of all writes.
+            Growth("placement_heartbeats_total", c.placement).wait(len(c.nodes) + 1)
+            disk.crash_and_put_back()
             c.nodes[2].launch()
             line = refusal(c.nodes[2])
             self.assertIn("had synced", line)
@@ -121,8 +125,7 @@ class SetBack(unittest.TestCase):
         """Only the log lost its tail: the engine misses it by itself, whatever placement knows."""
         with Cluster(nodes=3, ranges=2) as c:
             expect_clean(load(c, "noted", 1))
-            c.nodes[2].kill()
-            log = max(glob.glob(c.path("node3/engine/*.log")), key=os.path.getsize)
+            log = max(stopped(c.nodes[2], crash=True).logs(), key=os.path.getsize)
             os.truncate(log, os.path.getsize(log) * 3 // 4)
             c.nodes[2].launch()
             line = refusal(c.nodes[2])
@@ -135,11 +138,7 @@ class SetBack(unittest.TestCase):
         with Cluster(nodes=3, ranges=2, placement_options=("--node-heartbeat-ms", 60000,
                                                            "--node-silence-ms", 200000)) as c:
             time.sleep(1)  # the heartbeats of the birth are over
-            bench = begin_load(c, "unnoticed", 2)
-            disk = Disk.remember_under_load(c.path("node3/engine"), 200_000)
-            expect_clean(c.finish_bench(bench))
-            c.nodes[2].kill()
-            disk.put_back()
+            disk_amid_a_load(c, c.nodes[2]).crash_and_put_back()
             c.nodes[2].launch()
             self.assertNotEqual(c.nodes[2].wait(20), 0)
             text = c.nodes[2].log()

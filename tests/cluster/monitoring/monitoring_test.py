@@ -21,7 +21,7 @@ import cluster
 from cluster import Cluster, Process, run, wait_until
 from http_port import EVERYWHERE, get, scrape
 from placement_control import ACQUIRE, CONTINUOUS_BACKUP, FEED, control
-from stopped_engine import plant_row
+from stopped_engine import stopped
 
 DOCS = pathlib.Path(cluster.ROOT, "docs", "monitoring")
 RULES = (DOCS / "alerts.yml").read_text()
@@ -66,6 +66,16 @@ def lasting(before, during):
         growth = value - before.get(series, 0) if name_of(series).endswith(("_total", "_bucket")) else 0
         return f"{value:f}+{growth:f}x{MINUTES}"
     return [{"series": series, "values": values(series, value)} for series, value in during.items()]
+
+
+def slow_writes(before, during):
+    """How many writes the routers have counted meanwhile in their buckets above one second."""
+    gains = {}
+    for series, count in during.items():
+        if name_of(series) == "flotilla_router_stage_total_seconds_bucket":
+            bound_s = float(re.search(r'le="(.*?)"', series)[1])
+            gains[bound_s] = gains.get(bound_s, 0) + count - before.get(series, 0)
+    return gains[max(gains)] - gains[max(bound_s for bound_s in gains if bound_s <= 1)]
 
 
 def expect_firing(before, during, alerts, among):
@@ -125,11 +135,12 @@ class Incidents(unittest.TestCase):
     def test_0_a_healthy_cluster_is_silent(self):
         def calm():
             """A busy machine may well be unhealthy for a moment."""
-            self.before, began_s = scrape_all(), time.monotonic()
-            quick = run(put())[0] == 0 and time.monotonic() - began_s < 0.5
+            self.before = scrape_all()
+            written = run(put())[0] == 0
             status, during = c.status(), scrape_all()
-            return quick and all(s and s["healthy"] for s in (status, c.status())) and during
-        during = wait_until("the cluster is calm", calm)
+            healthy = all(s and s["healthy"] for s in (status, c.status()))
+            return written and healthy and not slow_writes(self.before, during) and during
+        during = wait_until("the cluster is calm", calm, 120)
         if not own_disk:
             during = {series: value for series, value in during.items() if "_disk_" not in series}
         expect_firing(self.before, during, [], ".*")
@@ -182,8 +193,7 @@ class Incidents(unittest.TestCase):
         self.expect("AuditRecordsLost")
 
     def test_3_then_a_replica_differs(self):
-        self.assertEqual(c.nodes[0].stop(), 0)
-        plant_row(c.path("node1/engine"), b"zzz")
+        stopped(c.nodes[0]).plant_row(b"zzz")
         c.nodes[0].start()
 
         def found():

@@ -5,13 +5,10 @@ not for longer than it takes to see that nobody stays."""
 import re
 import signal
 import sys
-import time
 import unittest
 
 import cluster
-from cluster import Cluster, wait_until
-
-DRAIN_MS = 20000
+from cluster import Cluster
 
 
 class Drain(unittest.TestCase):
@@ -23,17 +20,14 @@ class Drain(unittest.TestCase):
         c.wait_led()
 
     def stop_together(self, nodes):
-        """Returns how long it took."""
-        began = time.monotonic()
+        """They end by themselves: the wait is far shorter than their time to drain."""
         for node in nodes:
             node.child.send_signal(signal.SIGTERM)
         for node in nodes:
-            self.assertEqual(node.wait(DRAIN_MS / 1000 + 10), 0, node.tail())
-        return time.monotonic() - began
+            self.assertEqual(node.wait(60), 0, node.tail())
 
     def test_all_at_once_end_early(self):
-        took = self.stop_together(c.nodes)
-        self.assertLess(took, DRAIN_MS / 1000 / 2)
+        self.stop_together(c.nodes)
         for node in c.nodes:
             self.assertNotIn("drain_incomplete", node.log(), node.name)
 
@@ -55,7 +49,7 @@ RANGES = 8
 
 def main():
     global c
-    with Cluster(nodes=3, ranges=RANGES, node_options=["--drain-ms", DRAIN_MS]) as c:
+    with Cluster(nodes=3, ranges=RANGES, node_options=["--drain-ms", cluster.FAR_DEADLINE_MS]) as c:
         assert unittest.main(verbosity=2, exit=False).result.wasSuccessful()
 
 

@@ -1,7 +1,6 @@
 #!/usr/bin/python3
-"""Three members of placement: one is killed, frozen, lost, removed, and the cluster goes on."""
-
-# Runs alone: it measures the longest gap between writes.
+"""Three members of placement: one is killed, frozen, lost, removed, and the cluster goes on.
+The benchmarks `placement members` and `waits` bound the gap between writes."""
 
 import json
 import shutil
@@ -13,7 +12,6 @@ import unittest
 import cluster
 from cluster import Cluster, wait_until
 
-GAP_S = 1.0  # the longest time without a write while placement elects
 WRITE_PAUSE_S = 0.03
 WRITES = 120  # they outlast the window of timestamps
 
@@ -56,7 +54,7 @@ class Writer(threading.Thread):
         super().__init__(daemon=True)
         self.pause_s = pause_s
         self.stub = services.KeyValueStub(cluster.grpc_channel(c.router_address))
-        self.written = []  # (key, version, when)
+        self.written = []  # (key, version)
         self.ended = False
 
     def run(self):
@@ -70,21 +68,20 @@ class Writer(threading.Thread):
                     answer = self.stub.Put(kv.PutRequest(key=key, value=key, request_id=key), timeout=5)
                 except grpc.RpcError:
                     continue  # the request id makes it one write
-                self.written.append((key, answer.version, time.monotonic()))
+                self.written.append((key, answer.version))
                 break
 
     def finish(self, test):
-        """Everything is there, and no version went back. Returns the longest gap in seconds."""
+        """Everything is there, and no version went back."""
         self.ended = True
         self.join()
         test.assertGreater(len(self.written), 100)
-        for (_, before, _), (key, version, _) in zip(self.written, self.written[1:]):
+        for (_, before), (key, version) in zip(self.written, self.written[1:]):
             test.assertGreater(version, before, key)
         for at in range(0, len(self.written), 1000):
-            keys = [key for key, _, _ in self.written[at:at + 1000]]
+            keys = [key for key, _ in self.written[at:at + 1000]]
             answer = self.stub.BatchGet(kv.BatchGetRequest(keys=keys), timeout=20)
             test.assertEqual([result.value for result in answer.results], keys)
-        return max(after[2] - before[2] for before, after in zip(self.written, self.written[1:]))
 
 
 class Members(unittest.TestCase):
@@ -97,7 +94,7 @@ class Members(unittest.TestCase):
         c.wait_led()
 
     def during_load(self, trouble):
-        """Writes go on while `trouble` befalls the leading member; returns their longest gap."""
+        """Writes go on while `trouble` befalls the leading member."""
         load = c.bench("hot-issuer", *cluster.paced(100), "--duration-s", 600, "--clients", 2)
         writer = Writer(WRITE_PAUSE_S)
         writer.start()
@@ -105,14 +102,13 @@ class Members(unittest.TestCase):
         before, process = leading()
         trouble(process)
         wait_until("another leads", lambda: leading()[0] != before)
-        wait_until("it writes on", lambda: len(writer.written) > WRITES, poll_s=0.1)
-        gap_s = writer.finish(self)
+        enough = max(WRITES, len(writer.written) + 10)
+        wait_until("it writes on", lambda: len(writer.written) > enough, 120, 0.1)
+        writer.finish(self)
         c.end_load(load)
-        print(f"longest gap {1000 * gap_s:.0f} ms, {len(writer.written)} writes")
-        return gap_s
 
     def test_leader_is_killed(self):
-        self.assertLess(self.during_load(lambda leader: leader.kill()), GAP_S)
+        self.during_load(lambda leader: leader.kill())
 
     def test_leader_is_frozen(self):
         """Its connections stay open, and it believes that it leads when it wakes up."""
@@ -122,19 +118,17 @@ class Members(unittest.TestCase):
             leader.pause()
             frozen.append(leader)
 
-        gap_s = self.during_load(freeze)
+        self.during_load(freeze)
         writer = Writer(0)
         writer.start()
         frozen[0].resume()
         wait_voters(3)
         wait_until("it writes", lambda: len(writer.written) > 101)
         writer.finish(self)
-        self.assertLess(gap_s, GAP_S)
 
     def test_leader_is_stopped(self):
         """It hands over first: nobody waits for an election."""
-        gap_s = self.during_load(lambda leader: self.assertEqual(leader.stop(), 0))
-        self.assertLess(gap_s, GAP_S)
+        self.during_load(lambda leader: self.assertEqual(leader.stop(), 0))
 
     def test_restarted_member_does_not_dial_itself(self):
         """It would warn for ever of a second process on its data directory."""

@@ -16,6 +16,7 @@ import unittest
 import cluster
 from cluster import Cluster, wait_until
 from http_port import tls_context
+from metrics import Growth
 
 HTTP2_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
@@ -158,12 +159,13 @@ class Hardening(unittest.TestCase):
         with contextlib.closing(Cluster(nodes=1, ranges=1, secure=True)) as c:
             audit = pathlib.Path(c.path("audit/log"))
             c.router.launch(["--audit-log", audit]).wait_ready()
+            failed = Growth("rpc_tls_handshakes_failed_total", c.router)
             began = time.monotonic()
             for _ in range(20):
                 with socket.create_connection(("127.0.0.1", c.router.port), timeout=30) as stranger:
                     stranger.sendall(HTTP2_PREFACE)
                     stranger.recv(100)
-            self.assertEqual(metric(c.router, "rpc_tls_handshakes_failed_total"), 20)
+            self.assertEqual(failed.wait(20), 20)
             lines = c.router.log().count("tls_handshake_failed")
             self.assertTrue(1 <= lines <= 1 + (time.monotonic() - began) / 10, lines)
             for name in ("tls.crt", "tls.key"):

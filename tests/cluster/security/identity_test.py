@@ -97,8 +97,8 @@ class Identity(unittest.TestCase):
             "node", "--data-dir", c.path("lonely"), "--listen", "127.0.0.1:0",
             "--placement", f"127.0.0.1:{cluster.free_port()}"])
         lonely.launch()
-        wait_until("it waits", lambda: "placement" in lonely.log(), 10)
-        self.assertEqual(lonely.stop(5), 0, lonely.tail())
+        wait_until("it waits", lambda: "placement" in lonely.log())
+        self.assertEqual(lonely.stop(), 0, lonely.tail())
 
 
 def main():

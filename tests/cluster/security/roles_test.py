@@ -17,6 +17,7 @@ import unittest
 
 import cluster
 from cluster import Cluster, wait_until
+from metrics import Growth
 
 try:
     import grpc
@@ -127,7 +128,7 @@ class Roles(unittest.TestCase):
         for process in (c.placement, c.nodes[1], c.router):
             channels = {caller: self.channel(process, caller) for caller in EVERYONE}
             wait_until("the users are known", lambda: code_of(channels["watcher"], METRICS, [b""]) == "OK")
-            before, refusals = self.metric(process, "rpc_access_denied_total"), 0
+            denied, refusals = Growth("rpc_access_denied_total", process), 0
             for path, allowed in methods():
                 codes = {caller: code_of(channel, path) for caller, channel in channels.items()}
                 admitted = {caller for caller, code in codes.items() if code not in REFUSALS}
@@ -137,7 +138,7 @@ class Roles(unittest.TestCase):
                 else:
                     served.add(path)
                 self.assertEqual(admitted, allowed, (process.name, path, codes))
-            self.assertEqual(self.metric(process, "rpc_access_denied_total") - before, refusals)
+            self.assertEqual(denied.wait(refusals), refusals)
             self.assertIn(process.log().count("rpc_access_denied"), range(1, refusals // 4))
         self.assertEqual(served, {path for path, _ in methods()})
 
@@ -204,11 +205,12 @@ class Roles(unittest.TestCase):
 
     def test_a_stranger_that_sends_much_is_cut_off(self):
         placement = self.c.placement
+        closed = Growth("rpc_unauthenticated_closed_total", placement)
         of_unknown_type = (16000).to_bytes(3, "big") + b"\xee" + bytes(5 + 16000)  # HTTP/2 skips it
         with self.assertRaises(OSError):
             self.connect(placement).sendall(1000 * of_unknown_type)
         wait_until("it is closed", lambda: "has sent too much" in placement.log(), 15)
-        self.assertEqual(self.metric(placement, "rpc_unauthenticated_closed_total"), 1)
+        self.assertEqual(closed.wait(), 1)
 
     def test_strangers_leave_descriptors_to_users(self):
         router = self.c.router

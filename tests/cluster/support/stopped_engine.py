@@ -1,9 +1,11 @@
-"""Changes the engine of a stopped node, as damage would."""
+"""Lists and damages the files of a node's engine. RocksDB replaces them whenever it runs, so they
+are listed only while the node stands still."""
 
 import contextlib
 import ctypes
 import ctypes.util
 import os
+import pathlib
 
 FORCE_BOTTOMMOST = 2  # of RocksDB's BottommostLevelCompaction
 
@@ -45,18 +47,70 @@ def data_family(directory):
     call("close", db)
 
 
-def plant_row(directory, key):
-    """Puts a version into the engine (storage/mvcc.h), behind the back of Raft."""
-    row, size = key + b"\0\1" + b"\xff" * 7 + b"\xfe", ctypes.c_size_t
-    with data_family(directory) as (call, error, db, family):
-        call("put_cf", db, call("writeoptions_create"), family, row, size(len(row)), b"\1x",
-             size(2), error)
+def flip_bit(path, offset):
+    with path.open("r+b") as file:
+        file.seek(offset)
+        byte = file.read(1)[0]
+        file.seek(offset)
+        file.write(bytes([byte ^ 1]))
 
 
-def settle_tables(directory):
-    """Leaves tables of data that RocksDB has no reason to read again by itself. It rewrites a fresh
-    table of the last level when a snapshot is released, and damage that it meets stops the node."""
-    with data_family(directory) as (call, _, db, family):
-        options, no_bound = call("compactoptions_create"), (None, ctypes.c_size_t(0))
-        call("compactoptions_set_bottommost_level_compaction", options, FORCE_BOTTOMMOST)
-        call("compact_range_cf_opt", db, family, options, *no_bound, *no_bound)
+class Engine:
+    """Comes from stopped() or frozen(), and refuses to work while its node runs."""
+
+    def __init__(self, node):
+        self.node, self.is_frozen = node, False
+
+    def directory(self):
+        assert self.is_frozen or not self.node.running(), f"{self.node.name} runs"
+        arguments = self.node.arguments
+        return pathlib.Path(arguments[arguments.index("--data-dir") + 1], "engine")
+
+    def tables(self):
+        """The oldest first."""
+        return sorted(self.directory().glob("*.sst"))
+
+    def logs(self):
+        """The write-ahead logs, the oldest first."""
+        return sorted(self.directory().glob("*.log"))
+
+    def plant_row(self, key):
+        """Puts a version into the engine (storage/mvcc.h), behind the back of Raft."""
+        row, size = key + b"\0\1" + b"\xff" * 7 + b"\xfe", ctypes.c_size_t
+        with data_family(str(self.directory())) as (call, error, db, family):
+            call("put_cf", db, call("writeoptions_create"), family, row, size(len(row)), b"\1x",
+                 size(2), error)
+
+    def settled_tables(self):
+        """Compacts the data into tables that outlast the node's next start, and returns them.
+        RocksDB would rewrite a fresh table of the last level when a snapshot is released."""
+        with data_family(str(self.directory())) as (call, _, db, family):
+            options, no_bound = call("compactoptions_create"), (None, ctypes.c_size_t(0))
+            call("compactoptions_set_bottommost_level_compaction", options, FORCE_BOTTOMMOST)
+            call("compact_range_cf_opt", db, family, options, *no_bound, *no_bound)
+        family_property = b"namedata"
+        return [table for table in self.tables() if family_property in table.read_bytes()]
+
+
+def stopped(node, crash=False):
+    """Ends the node if it runs. A clean stop writes its tables, and a crash leaves its logs."""
+    if node.child and crash:
+        node.kill()
+    elif node.child:
+        assert node.stop() == 0, node.tail()
+    return Engine(node)
+
+
+@contextlib.contextmanager
+def frozen(node):
+    """For a look at the files of a node that goes on afterwards, unless the block kills it."""
+    engine = Engine(node)
+    node.pause()
+    os.waitid(os.P_PID, node.child.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+    engine.is_frozen = True
+    try:
+        yield engine
+    finally:
+        engine.is_frozen = False
+        if node.running():
+            node.resume()

@@ -6,7 +6,7 @@ import sys
 
 import cluster
 from cluster import Cluster, wait_until
-from metrics import metric
+from metrics import Growth, metric
 
 
 def flotilla(*arguments):
@@ -22,14 +22,14 @@ def main():
 
         def resolves_orphans():
             """False: the router happened to leave none."""
-            before = total("router_transactions_recovered_total")
+            recovered = Growth("router_transactions_recovered_total", *c.nodes)
             bench = c.bench("bank", "--duration-s", 600, "--clients", 4, "--in-flight", 4)
             wait_until("transactions are open", lambda: total("range_locks") > 0)
             c.router.kill()
             bench.kill()
             wait_until("no lock is left", lambda: total("range_locks") == 0, poll_s=0.2)
             c.router.start()
-            return total("router_transactions_recovered_total") > before
+            return recovered.so_far() > 0
 
         wait_until("the nodes have resolved orphans", resolves_orphans, 120)
         rows = flotilla("scan", "--router", c.router_address, "--prefix", "issuer/", "--limit", 0)

@@ -10,7 +10,7 @@ import unittest
 
 import cluster
 from cluster import Cluster, wait_until
-from metrics import metric
+from metrics import Growth, metric
 
 HEALTHY, NEIGHBOUR, STALLED = b"a/hot", b"b/other", b"z/far"
 LONG_S = 120
@@ -27,6 +27,7 @@ class StalledRange(unittest.TestCase):
         self.assertIsNot(self.healthy, self.stalled)
         self.store.Write(self.add(b"first", HEALTHY, STALLED), timeout=LONG_S)
         self.assertEqual(self.values(), [b"1", b"1"])
+        self.given_up = Growth("router_transactions_stalled_total", self.cluster.router)
         self.stalled.pause()
 
     def add(self, request_id, *keys):
@@ -39,8 +40,7 @@ class StalledRange(unittest.TestCase):
                 for key in (HEALTHY, STALLED)]
 
     def wait_rolled_back(self):
-        wait_until("the router gives the attempt up",
-                   lambda: metric(self.cluster.router, "router_transactions_stalled_total"))
+        self.given_up.wait()
         self.assertEqual(self.store.Get(self.kv.GetRequest(key=HEALTHY), timeout=30).value, b"1")
 
     def test_write_whose_client_has_left_frees_the_healthy_key(self):
