@@ -5,7 +5,8 @@
 #include "cmd/console/collector.h"
 #include "placement/report/inspect.h"
 
-/* Adds total, waiting, nodes_missing and waits (docs/console.md), the longest wait first. */
+/* Adds total, waiting, nodes_missing and waits (docs/reference/console-api.md), the longest wait
+ * first. */
 void console_add_contention(const struct console_collector *collector,
                             const struct rpc_viewer *viewer, struct placement_page page,
                             cJSON *object);

@@ -81,8 +81,8 @@ struct console_heat_query {
     uint64_t wall_offset_ms; /* makes Unix time of the history's */
 };
 
-/* Adds restricted, operations, rows, hottest and columns (docs/console.md). Sorts the keys of all
- * columns: 41,000 at most. */
+/* Adds restricted, operations, rows, hottest and columns (docs/reference/console-api.md). Sorts the
+ * keys of all columns: 41,000 at most. */
 void console_heat_map(const struct console_selection *selection,
                       const struct console_heat_query *query, cJSON *object);
 

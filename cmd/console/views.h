@@ -1,5 +1,5 @@
-/* The table of the API (docs/console.md): each view reads its parameters, and adds what this member
- * knows to a JSON object. Threads: the loop thread. */
+/* The table of the API (docs/reference/console-api.md): each view reads its parameters, and adds
+ * what this member knows to a JSON object. Threads: the loop thread. */
 #ifndef FLOTILLA_CMD_CONSOLE_VIEWS_H
 #define FLOTILLA_CMD_CONSOLE_VIEWS_H
 

@@ -1,7 +1,7 @@
 /* `flotilla top`: the console's figures in a terminal. It asks the same views, over gRPC.
  *
- * In JSON: {overview, nodes, ranges, heat_map}, each as docs/console.md has it. Only the first is
- * there while no member of placement leads. */
+ * In JSON: {overview, nodes, ranges, heat_map}, each as docs/reference/console-api.md has it. Only
+ * the first is there while no member of placement leads. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>

@@ -42,8 +42,8 @@ struct top_style {
     uint32_t nodes_max; /* that are listed */
 };
 
-/* `figures` has answers of the console (docs/console.md) as overview, nodes, ranges and heat_map.
- * All but the first may be missing. */
+/* `figures` has answers of the console (docs/reference/console-api.md) as overview, nodes, ranges
+ * and heat_map. All but the first may be missing. */
 void top_print_frame(const cJSON *figures, struct top_style style, struct buf *out);
 
 #endif
