@@ -6,11 +6,15 @@ command_help() {
 ./dev bench hot-issuer|hot-pair|counterparties|bank|put|get|mixed|scan [OPTIONS]
 ./dev bench limits [--seconds 3] [--directory DIR] [--json FILE]
 ./dev bench raft [--duration-ms 1000] [--batches 1,8,64,512]
+./dev bench waits [--rounds N]
 
 Builds Flotilla and runs its load generator against a running router. Two commands need no cluster:
 `limits` measures this machine's limits (disk, engine, gRPC, sockets) in less than a minute, `raft`
 the Raft core alone (entries and steps per second, bytes allocated per entry, memory of an idle
 core).
+
+`waits` times what users wait for after a fault, such as an error message or a drain, and compares
+each with its bound. It starts its own clusters, and needs an idle machine.
 
 Every option of the load generator:
 
@@ -171,7 +175,7 @@ and draws rate, p99, processor time, memory, disk and ranges into build/benchmar
 code 1 when data is wrong, or one of those figures drifts by a fifth in the second half. A feed and
 a continuous backup run throughout. The backup is pruned, and at the end restored and compared.
 TEXT
-    if [[ ${1:-} == compare ]] || is_experiment "${1:-}"; then return; fi
+    if [[ ${1:-} == compare || ${1:-} == waits ]] || is_experiment "${1:-}"; then return; fi
     help_of_program "$flotilla" bench "$@"
 }
 
@@ -246,5 +250,9 @@ command_run() {
         run_experiment "$@"
     fi
     build_release cmd/flotilla
+    if [[ ${1:-} == waits ]]; then
+        need "$packages_split iproute2"
+        FLOTILLA_BIN=$root/$flotilla exec tests/cluster/waits.py "${@:2}"
+    fi
     exec "$flotilla" bench "$@"
 }

@@ -4,6 +4,7 @@ write that is guarded by an interval. Nobody else on the node is held up by them
 and who scans gets to the end, whatever its deadlines."""
 
 # Takes about 15 s.
+# Only in CI: nothing else may run beside it.
 # Runs alone: no leader may be lost while scans take all processors.
 
 import sys

@@ -3,6 +3,7 @@
 again when there is room."""
 
 # Takes about 55 s.
+# Only in CI: it keeps a processor busy for long.
 # Loads the machine: it fills disks.
 
 import os

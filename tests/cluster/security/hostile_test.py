@@ -2,6 +2,7 @@
 """Strangers, and users without permissions, who write their HTTP/2 frames by hand."""
 
 # Takes about 35 s.
+# Only in CI: it keeps a processor busy for long.
 
 import concurrent.futures
 import contextlib

@@ -3,6 +3,7 @@
 off. It goes on after every fault, and verifies the data in the end."""
 
 # Takes about 75 s.
+# Only in CI: it takes over a minute.
 
 import signal
 import sys
