@@ -52,8 +52,8 @@ library_rules() {
 ^librdkafka/ backup/io tests
 ^zstd\.h$ backup
 ^google/ rpc tests
-^microhttpd\.h$ rpc etcd/json
-^gnutls/ rpc etcd/json
+^microhttpd\.h$ rpc
+^gnutls/ rpc
 ^rocksdb/ storage tests
 ^xxhash\.h$ base
 ^yaml\.h$ base

@@ -15,7 +15,7 @@
 #include "base/telemetry/trace_file.h"
 #include "cmd/server/startup.h"
 #include "cmd/signals.h"
-#include "etcd/json/server.h"
+#include "etcd/json/api.h"
 #include "etcd/server/gateway.h"
 #include "rpc/grpc/resolver.h"
 #include "rpc/http/metrics.h"
@@ -214,13 +214,13 @@ static enum status check_etcd_json(const struct daemon *daemon, struct buf *erro
 }
 
 static enum status serve_etcd_json(struct daemon *daemon, struct buf *error) {
-    const struct etcd_json_config config = {
-        .listen = daemon->options->etcd_http_listen,
-        .grpc_address = gateway_address(daemon->gateway),
-        .member_id = gateway_own_member_id(daemon->gateway),
-        .tls = security_accepts_plaintext() ? NULL : rpc_loop_tls(daemon->loop)};
+    const struct etcd_json_config config = {.listen = daemon->options->etcd_http_listen,
+                                            .loop = daemon->loop,
+                                            .gateway = gateway_server(daemon->gateway),
+                                            .member_id = gateway_own_member_id(daemon->gateway)};
     if (!config.listen[0]) return STATUS_OK;
-    enum status status = etcd_json_server_new(&config, error, &daemon->etcd_json);
+    daemon->etcd_json = etcd_json_new(&config);
+    enum status status = etcd_json_start(daemon->etcd_json, error);
     if (status != STATUS_OK) buf_printf(error, " (--etcd-http-listen)");
     return status;
 }
@@ -351,7 +351,7 @@ static void close_all(struct daemon *daemon) {
     if (daemon->role->end) daemon->role->end(daemon);
     signals_free(daemon->signals);
     http_server_free(daemon->http);
-    etcd_json_server_free(daemon->etcd_json);
+    etcd_json_free(daemon->etcd_json);
     gateway_close(daemon->gateway);
     daemon->role->close(daemon);
     /* This ends the calls, and runs turns of the loop in which the role's services still work. */

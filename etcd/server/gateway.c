@@ -65,8 +65,8 @@ enum status gateway_start(struct gateway *gateway, struct buf *error) {
     return STATUS_OK;
 }
 
-const char *gateway_address(const struct gateway *gateway) {
-    return (const char *)gateway->address.data;
+struct rpc_server *gateway_server(const struct gateway *gateway) {
+    return gateway->backend.server;
 }
 
 uint64_t gateway_own_member_id(const struct gateway *gateway) {

@@ -27,9 +27,8 @@ struct gateway_config {
 struct gateway *gateway_new(const struct gateway_config *config);
 /* Once the router may be asked. Fails as rpc_server_start does. */
 enum status gateway_start(struct gateway *gateway, struct buf *error) MUST_CHECK;
-/* Both after the start: the bound address, which lives as long as the gateway, and its member id.
- */
-const char *gateway_address(const struct gateway *gateway);
+/* Both after the start: the server of its methods, until gateway_close, and its member id. */
+struct rpc_server *gateway_server(const struct gateway *gateway);
 uint64_t gateway_own_member_id(const struct gateway *gateway);
 /* As rpc_server_drain. */
 void gateway_drain(struct gateway *gateway, void (*done)(void *ctx), void *ctx);

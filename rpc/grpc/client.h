@@ -54,8 +54,6 @@ typedef void rpc_response_fn(void *ctx, const struct rpc_status *status, struct 
 void rpc_client_call(struct rpc_client *client, const char *method, struct slice request,
                      const struct rpc_call_options *options, rpc_response_fn *done, void *ctx);
 
-struct rpc_proxy;
-
 struct rpc_open_options {
     struct rpc_stream_options stream;
     bool wait_for_ready;
@@ -63,9 +61,8 @@ struct rpc_open_options {
     /* Set on internal streams: sent to the server, whose answer is checked against it before
      * on_open; a mismatch closes the stream with FAILED_PRECONDITION. */
     const struct rpc_identity *identity;
-    uint64_t to_node;              /* node expected to answer; 0: any */
-    bool successor;                /* see rpc_stream_is_successor */
-    const struct rpc_proxy *proxy; /* the client that the call speaks for; NULL: none */
+    uint64_t to_node; /* node expected to answer; 0: any */
+    bool successor;   /* see rpc_stream_is_successor */
 };
 
 /* Opens a stream; on_open, on_message … on_close follow, none before this returns. `events` must

@@ -2,7 +2,6 @@
 #include "base/assert.h"
 #include "rpc/grpc/client_internal.h"
 #include "rpc/security/login/login.h"
-#include "rpc/security/proxy.h"
 #include "rpc/security/tls/tls.h"
 
 static void stream_over(struct rpc_stream *stream) {
@@ -20,7 +19,7 @@ static void close_done(struct rpc_tag *tag, bool ok) {
 }
 
 static void read_certificate(struct rpc_stream *stream) {
-    const struct rpc_tls_session *session = rpc_tls_session_of(stream->loop, stream->call);
+    const struct rpc_tls_session *session = rpc_tls_session_of(stream->loop, stream->call.core);
     if (session)
         stream->credentials.certificate = session->certificate;
     else if (rpc_tls_dials_plaintext(rpc_loop_tls(stream->loop)))
@@ -85,7 +84,6 @@ static void start(struct rpc_stream *stream, const struct rpc_open_options *opti
     rpc_handshake_write_renewal(&metadata, stream->channel->tls && stream->events->on_outdated,
                                 options->successor);
     rpc_login_write(rpc_loop_login(stream->loop), &metadata);
-    rpc_proxy_write(options->proxy, &metadata);
     grpc_op ops[2] = {{.op = GRPC_OP_SEND_INITIAL_METADATA}, {.op = GRPC_OP_RECV_STATUS_ON_CLIENT}};
     if (options->wait_for_ready)
         ops[0].flags = GRPC_INITIAL_METADATA_WAIT_FOR_READY |
@@ -112,7 +110,8 @@ struct rpc_stream *rpc_client_open(struct rpc_client *client, const char *method
     grpc_call *call = grpc_channel_create_call(
         channel->core, NULL, GRPC_PROPAGATE_DEFAULTS, rpc_loop_queue(client->loop),
         grpc_slice_from_static_string(method), NULL, deadline, NULL);
-    struct rpc_stream *stream = rpc_stream_new(client->loop, false, call, &options->stream);
+    struct rpc_stream *stream =
+        rpc_stream_new(client->loop, false, (struct rpc_carrier){.core = call}, &options->stream);
     stream->events = events;
     stream->ctx = ctx;
     stream->channel = channel;

@@ -65,7 +65,7 @@ void rpc_stream_unref(struct rpc_stream *stream) {
     ASSERT_CMP(before, >, 0);
     if (before > 1) return;
     /* The core's reference goes last of the loop's, so nothing of the core is left here. */
-    ASSERT(stream->call == NULL);
+    ASSERT(!rpc_carrier_is_set(stream->call));
     ASSERT_CMP(stream->queue.count, ==, 0);
     account_unref(stream->account);
     gpr_free(stream->peer);
@@ -79,7 +79,7 @@ static void message_done(struct rpc_tag *tag, bool ok);
 static void send_done(struct rpc_tag *tag, bool ok);
 static void finish_done(struct rpc_tag *tag, bool ok);
 
-struct rpc_stream *rpc_stream_new(struct rpc_loop *loop, bool is_server, grpc_call *call,
+struct rpc_stream *rpc_stream_new(struct rpc_loop *loop, bool is_server, struct rpc_carrier call,
                                   const struct rpc_stream_options *options) {
     struct rpc_stream *stream = MEMORY_NEW(struct rpc_stream);
     atomic_init(&stream->refs, 1);
@@ -103,9 +103,9 @@ struct rpc_stream *rpc_stream_new(struct rpc_loop *loop, bool is_server, grpc_ca
 
 void rpc_stream_start_locked(struct rpc_stream *stream, const grpc_op *ops, size_t count,
                              struct rpc_tag *tag) {
-    ASSERT(stream->call != NULL);
+    ASSERT(rpc_carrier_is_set(stream->call));
     stream->pending++;
-    rpc_start_batch(stream->call, ops, count, tag);
+    rpc_carrier_start_batch(stream->call, ops, count, tag);
 }
 
 void rpc_stream_start(struct rpc_stream *stream, const grpc_op *ops, size_t count,
@@ -377,7 +377,7 @@ static void message_done(struct rpc_tag *tag, bool ok) {
 static void close_with(struct rpc_stream *stream, enum rpc_code code, const char *text,
                        bool flushes) {
     mutex_lock(&stream->lock);
-    if (stream->closing || !stream->call) {
+    if (stream->closing || !rpc_carrier_is_set(stream->call)) {
         mutex_unlock(&stream->lock);
         return;
     }
@@ -395,10 +395,8 @@ static void close_with(struct rpc_stream *stream, enum rpc_code code, const char
         start_status_locked(stream);
     } else {
         stop_sending_locked(stream);
-        /* Cannot fail for a call that is not over. */
-        (void)grpc_call_cancel_with_status(
-            stream->call, code == RPC_OK ? GRPC_STATUS_CANCELLED : (grpc_status_code)code, text,
-            NULL);
+        rpc_carrier_cancel(stream->call,
+                           code == RPC_OK ? GRPC_STATUS_CANCELLED : (grpc_status_code)code, text);
     }
     mutex_unlock(&stream->lock);
 }
@@ -411,8 +409,8 @@ void rpc_stream_cut(struct rpc_stream *stream, enum rpc_code code, const char *t
         buf_assign(&stream->local_text, slice_from_text(text));
     }
     stop_sending_locked(stream);
-    if (stream->call) /* Then it cannot fail. */
-        (void)grpc_call_cancel_with_status(stream->call, (grpc_status_code)code, text, NULL);
+    if (rpc_carrier_is_set(stream->call))
+        rpc_carrier_cancel(stream->call, (grpc_status_code)code, text);
     mutex_unlock(&stream->lock);
 }
 
@@ -481,8 +479,8 @@ void rpc_stream_settled(struct rpc_stream *stream) {
     mutex_lock(&stream->lock);
     ASSERT_CMP(stream->pending, >, 0);
     bool over = --stream->pending == 0;
-    grpc_call *call = stream->call;
-    if (over) stream->call = NULL;
+    struct rpc_carrier call = stream->call;
+    if (over) stream->call = (struct rpc_carrier){0};
     mutex_unlock(&stream->lock);
     if (!over) return;
     ASSERT(stream->finished);
@@ -492,7 +490,7 @@ void rpc_stream_settled(struct rpc_stream *stream) {
     grpc_slice_unref(stream->status_text);
     grpc_metadata_array_destroy(&stream->initial);
     grpc_metadata_array_destroy(&stream->trailing);
-    grpc_call_unref(call);
+    rpc_carrier_unref(call);
     if (stream->on_over) stream->on_over(stream);
     rpc_loop_release(stream->loop);
     rpc_stream_unref(stream);
@@ -502,12 +500,12 @@ void rpc_stream_abandon(struct rpc_stream *stream, const char *why) {
     rpc_stream_ref(stream);
     struct rpc_status status = {.code = RPC_CANCELLED, .text = slice_from_text(why)};
     mutex_lock(&stream->lock);
-    if (stream->call) {
+    if (rpc_carrier_is_set(stream->call)) {
         stream->closing = true;
         stop_sending_locked(stream);
         /* To a client, CANCELLED means that it has given the call up itself. */
         grpc_status_code told = stream->is_server ? GRPC_STATUS_UNAVAILABLE : GRPC_STATUS_CANCELLED;
-        (void)grpc_call_cancel_with_status(stream->call, told, why, NULL);
+        rpc_carrier_cancel(stream->call, told, why);
     }
     mutex_unlock(&stream->lock);
     report_close(stream, &status);

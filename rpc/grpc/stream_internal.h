@@ -6,7 +6,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "rpc/grpc/core.h"
+#include "rpc/grpc/server/carrier.h"
 #include "rpc/grpc/stream.h"
 #include "rpc/security/authenticate.h"
 
@@ -39,8 +39,8 @@ struct rpc_stream {
 
     pthread_mutex_t lock;
     /* ---- guarded by lock ---- */
-    grpc_call *call;  /* NULL once the call is over */
-    uint32_t pending; /* batches under way; 0 after the start means that the call is over */
+    struct rpc_carrier call; /* unset once the call is over */
+    uint32_t pending;        /* batches under way; 0 after the start means that the call is over */
     enum rpc_send_state send_state;
     bool sending;   /* a SEND_MESSAGE is under way */
     bool closing;   /* rpc_stream_close was called */
@@ -80,7 +80,7 @@ struct rpc_stream {
 };
 
 /* Refs 1: the core's. `call` is taken over. */
-struct rpc_stream *rpc_stream_new(struct rpc_loop *loop, bool is_server, grpc_call *call,
+struct rpc_stream *rpc_stream_new(struct rpc_loop *loop, bool is_server, struct rpc_carrier call,
                                   const struct rpc_stream_options *options);
 /* Counts and starts a batch under the lock. */
 void rpc_stream_start(struct rpc_stream *stream, const grpc_op *ops, size_t count,

@@ -41,7 +41,7 @@ static void audit_refusal(const struct http_admission *admission, const struct h
     buf_printf(&action, "GET %s", route->path);
     const struct audit_event event = {
         .kind = AUDIT_REFUSAL, .address = (const char *)address.data, .detail = reason};
-    rpc_audit(admission->authorizer, NULL, credentials, (const char *)action.data, &event);
+    rpc_audit(admission->authorizer, credentials, (const char *)action.data, &event);
     buf_done(&address);
     buf_done(&action);
 }

@@ -1,11 +1,13 @@
 #include "rpc/http/connections.h"
 
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "base/resources/descriptors.h"
 #include "rpc/http/metrics.h"
 
@@ -33,20 +35,38 @@ static void attach_tls(struct http_connections *connections, struct http_connect
     connection->transport =
         (struct http_transport){.fd = fd_of(connection->mhd),
                                 .readable_bytes = HTTP_TLS_BYTES_PER_REQUEST_MAX,
-                                .moved_bytes = &connections->tls_bytes};
+                                .moved_bytes = &connections->moved_bytes};
     http_transport_attach(&connection->transport, session);
 }
 
-void http_connections_init(struct http_connections *connections, struct http_tls *tls) {
+static void attach_api(struct http_connection *connection, uint64_t now_us) {
+    connection->admitted = !connection->credentials;
+    connection->deadline_us = now_us + HTTP_API_IDLE_US;
+    connection->account = account_open(connection->owner->api->share, SLICE_EMPTY);
+    account_charge(connection->account, ACCOUNT_REQUESTS, (size_t)HTTP_CONNECTION_BYTES);
+    /* A quiet stream would otherwise never learn that its client's machine is gone. */
+    const int on = 1;
+    if (setsockopt(fd_of(connection->mhd), SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on)) != 0)
+        http_connection_cut(connection);
+}
+
+void http_connections_init(struct http_connections *connections, struct http_tls *tls,
+                           const struct http_api *api) {
     uint32_t share = descriptors_connection_end() / HTTP_DESCRIPTORS_DIVISOR;
+    uint64_t wanted = HTTP_CONNECTIONS_MAX;
+    if (api) {
+        uint64_t bytes = client_share_view(api->share).bytes / HTTP_API_MEMORY_DIVISOR;
+        wanted = min_u64(HTTP_API_CONNECTIONS_MAX, bytes / (size_t)HTTP_CONNECTION_BYTES);
+    }
     *connections = (struct http_connections){
-        .tls = tls, .count_max = share < HTTP_CONNECTIONS_MAX ? share : HTTP_CONNECTIONS_MAX};
+        .tls = tls, .api = api, .count_max = (uint32_t)min_u64(share, wanted)};
     list_init(&connections->all);
 }
 
 struct http_connection *http_connections_add(struct http_connections *connections,
                                              struct MHD_Connection *mhd, uint64_t now_us) {
     struct http_connection *connection = MEMORY_NEW(struct http_connection);
+    connection->owner = connections;
     connection->mhd = mhd;
     connection->deadline_us = now_us + HTTP_FIRST_REQUEST_US;
     http_peer_locate(&connection->peer,
@@ -56,6 +76,7 @@ struct http_connection *http_connections_add(struct http_connections *connection
         attach_tls(connections, connection);
     else
         connection->peer.certificate.principal.kind = PRINCIPAL_INSECURE;
+    if (connections->api) attach_api(connection, now_us);
     list_push_back(&connections->all, &connection->node);
     metric_add(&metric_http_connections_open, 1);
     return connection;
@@ -77,6 +98,7 @@ void http_connections_remove(struct http_connections *connections,
     metric_add(&metric_http_connections_open, -1);
     if (!connection->used) note_unused(connections, connection, now_us);
     if (connection->response) MHD_destroy_response(connection->response);
+    account_unref(connection->account);
     http_tls_release(connection->credentials);
     list_remove(&connection->node);
     memory_free(connection);
@@ -102,10 +124,15 @@ void http_connections_admit(struct http_connections *connections,
 
 /* ---- bounds ---- */
 
-static void cut(struct http_connection *connection) {
-    ASSERT(connection->state != HTTP_WAITING);
+void http_connection_cut(struct http_connection *connection) {
+    ASSERT(connection->state != HTTP_WAITING || connection->call);
+    if (connection->state == HTTP_WAITING) MHD_resume_connection(connection->mhd);
     (void)shutdown(fd_of(connection->mhd), SHUT_RDWR); /* Or it has just ended. */
     connection->state = HTTP_CUT;
+}
+
+static void cut(struct http_connection *connection) {
+    http_connection_cut(connection);
     metric_add(&metric_http_connections_cut_total, 1);
 }
 
@@ -126,7 +153,7 @@ static uint32_t expendability(struct http_connections *connections,
                  strcmp(each->peer.host, connection->peer.host) == 0;
     }
     if (connection->admitted) return alike;
-    return HTTP_CONNECTIONS_MAX + alike * (connection->known_host ? 1 : HTTP_UNKNOWN_HOST_WEIGHT);
+    return connections->count_max + alike * (connection->known_host ? 1 : HTTP_UNKNOWN_HOST_WEIGHT);
 }
 
 /* Of a full port. */
@@ -145,16 +172,33 @@ static struct http_connection *next_to_end(struct http_connections *connections)
 }
 
 bool http_connections_can_make_room(struct http_connections *connections) {
-    return !is_full(connections) || next_to_end(connections)->state != HTTP_WAITING;
+    return connections->api || !is_full(connections) ||
+           next_to_end(connections)->state != HTTP_WAITING;
 }
 
-void http_connections_make_room(struct http_connections *connections) {
-    if (is_full(connections)) cut(next_to_end(connections));
+bool http_connections_make_room(struct http_connections *connections) {
+    if (!is_full(connections)) return true;
+    struct http_connection *victim = next_to_end(connections);
+    if (connections->api && victim->admitted) return false;
+    cut(victim);
+    return true;
+}
+
+/* libmicrohttpd does not watch the socket of a suspended connection. */
+static void probe(struct http_connection *connection, uint64_t now_us) {
+    struct pollfd client = {.fd = fd_of(connection->mhd), .events = POLLRDHUP};
+    connection->deadline_us = now_us + HTTP_API_PROBE_US;
+    if (poll(&client, 1, 0) > 0) http_connection_cut(connection);
 }
 
 void http_connections_cut_overdue(struct http_connections *connections, uint64_t now_us) {
     LIST_FOR_EACH (at, &connections->all) {
         struct http_connection *connection = connection_of(at);
-        if (connection->state == HTTP_READING && connection->deadline_us <= now_us) cut(connection);
+        bool due = connection->deadline_us <= now_us;
+        bool calls = connection->call && connection->state != HTTP_CUT;
+        if ((due && connection->state == HTTP_READING) || (calls && connection->call->aborted))
+            cut(connection);
+        else if (due && calls)
+            probe(connection, now_us);
     }
 }

@@ -6,6 +6,9 @@
  * so its handshakes also outlast strangers with many addresses. A connection that waits for the
  * loop cannot be ended. While it is the next to end, those who arrive wait in the listen queue.
  *
+ * A port with an API ends only strangers' connections, waiting or not, and otherwise turns the
+ * arrival away. Without TLS it has no strangers.
+ *
  * Threads: the HTTP thread. */
 #ifndef FLOTILLA_RPC_HTTP_CONNECTIONS_H
 #define FLOTILLA_RPC_HTTP_CONNECTIONS_H
@@ -14,6 +17,7 @@
 
 #include "base/containers/list.h"
 #include "rpc/grpc/log_throttle.h"
+#include "rpc/http/api.h"
 #include "rpc/http/limits.h"
 #include "rpc/http/tls.h"
 #include "rpc/http/transport.h"
@@ -27,7 +31,10 @@ enum http_connection_state {
 
 struct http_connection {
     struct list_node node; /* in order of arrival */
+    struct http_connections *owner;
     struct MHD_Connection *mhd;
+    struct account *account;                  /* with an API: pays for the connection itself */
+    struct http_call *call;                   /* with an API: the present one, or NULL */
     struct http_tls_credentials *credentials; /* NULL: plaintext */
     struct http_transport transport;          /* with `credentials` */
     struct http_peer peer;                    /* its certificate: once it is `used` */
@@ -43,14 +50,16 @@ struct http_connection {
 struct http_connections {
     struct list_node all;
     struct http_tls *tls;
+    const struct http_api *api; /* or NULL */
     uint32_t count_max;
-    uint64_t tls_bytes;                                      /* read and written, ever */
+    uint64_t moved_bytes;                                    /* grows when TLS or a call moves on */
     char known_hosts[HTTP_KNOWN_HOSTS_MAX][HTTP_HOST_BYTES]; /* a ring */
     uint32_t known_hosts_next;                               /* the entry to be replaced */
     struct rpc_log_throttle unused;
 };
 
-void http_connections_init(struct http_connections *connections, struct http_tls *tls);
+void http_connections_init(struct http_connections *connections, struct http_tls *tls,
+                           const struct http_api *api);
 struct http_connection *http_connections_add(struct http_connections *connections,
                                              struct MHD_Connection *mhd, uint64_t now_us);
 /* It has ended, and is freed. */
@@ -63,8 +72,9 @@ void http_connections_admit(struct http_connections *connections,
                             struct http_connection *connection, uint64_t now_us);
 
 bool http_connections_can_make_room(struct http_connections *connections);
-/* Ends one if the port is full. Only if it can. */
-void http_connections_make_room(struct http_connections *connections);
+/* Ends one if the port is full. Only if it can. False: the arrival must be turned away. */
+bool http_connections_make_room(struct http_connections *connections);
+void http_connection_cut(struct http_connection *connection);
 void http_connections_cut_overdue(struct http_connections *connections, uint64_t now_us);
 
 #endif

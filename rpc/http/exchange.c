@@ -73,8 +73,26 @@ struct http_request *http_exchange_take(struct http_exchange *exchange) {
 
 void http_exchange_answer(struct http_exchange *exchange, struct http_request *request) {
     mutex_lock(&exchange->lock);
-    list_remove(&request->node);
-    list_push_back(&exchange->answered, &request->node);
+    if (!request->abandoned) {
+        list_remove(&request->node);
+        list_push_back(&exchange->answered, &request->node);
+    }
     mutex_unlock(&exchange->lock);
     http_exchange_wake(exchange);
+}
+
+void http_exchange_abandon(struct http_request *request) {
+    struct http_exchange *exchange = request->exchange;
+    mutex_lock(&exchange->lock);
+    request->abandoned = true;
+    list_remove(&request->node);
+    list_push_back(&exchange->waiting, &request->node);
+    mutex_unlock(&exchange->lock);
+    rpc_loop_post(exchange->loop, exchange->task);
+}
+
+void http_exchange_remove(struct http_exchange *exchange, struct http_request *request) {
+    mutex_lock(&exchange->lock);
+    list_remove(&request->node);
+    mutex_unlock(&exchange->lock);
 }

@@ -29,10 +29,14 @@ void http_exchange_wake(struct http_exchange *exchange); /* the HTTP thread; fro
 void http_exchange_submit(struct http_exchange *exchange, struct http_request *request);
 /* One that is answered, or one without an answer whose deadline has passed. NULL: none. */
 struct http_request *http_exchange_collect(struct http_exchange *exchange, uint64_t now_us);
+/* Makes the request wait for the loop a last time, wherever it is. Its answers are dropped. */
+void http_exchange_abandon(struct http_request *request);
 
 /* ---- the loop ---- */
 /* The oldest; NULL: none. If more wait, the task runs again in the next turn. */
 struct http_request *http_exchange_take(struct http_exchange *exchange);
 void http_exchange_answer(struct http_exchange *exchange, struct http_request *request);
+/* Takes an abandoned request out, so that it can be freed. */
+void http_exchange_remove(struct http_exchange *exchange, struct http_request *request);
 
 #endif

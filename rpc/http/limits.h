@@ -43,4 +43,16 @@
 /* After each so many turns in a row in which nothing happened, the thread waits 1 ms longer. */
 #define HTTP_IDLE_TURNS_PER_MS 4u
 
+/* ---- a port with an API (api.h) ---- */
+#define HTTP_API_CONNECTIONS_MAX 128U
+/* Its connections take at most one in so many bytes of the clients' memory. */
+#define HTTP_API_MEMORY_DIVISOR 16U
+/* Of a body, before the handler has checked who sends it. */
+#define HTTP_API_UNVETTED_BYTES_MAX 8192U
+#define HTTP_API_WRITE_BYTES 65536U
+/* A connection that waits so long for its client is closed. */
+#define HTTP_API_IDLE_US 60000000U
+/* How often a connection that waits for the loop checks that its client is still there. */
+#define HTTP_API_PROBE_US 200000U
+
 #endif

@@ -1,7 +1,6 @@
 #include "rpc/http/message.h"
 
 #include "base/assert.h"
-#include "base/memory.h"
 
 /* A page loads only what this port serves, and no other site may frame or embed an answer,
  * or keep hold of a window that shows one. */
@@ -58,15 +57,13 @@ bool http_message_has_body(struct MHD_Connection *mhd) {
            (length && strcmp(length, "0") != 0);
 }
 
-struct http_request *http_message_read(struct MHD_Connection *mhd, const char *path) {
-    struct http_request *request = MEMORY_NEW(struct http_request);
+void http_message_read(struct MHD_Connection *mhd, const char *path, struct http_request *request) {
     append_with_nul(&request->path, path);
     (void)MHD_get_connection_values(mhd, MHD_GET_ARGUMENT_KIND, add_parameter,
                                     &request->parameters); /* It tells their number. */
     read_header(mhd, MHD_HTTP_HEADER_HOST, &request->host);
     read_header(mhd, MHD_HTTP_HEADER_AUTHORIZATION, &request->authorization);
     request->embedded_elsewhere = is_embedded_elsewhere(mhd);
-    return request;
 }
 
 /* ---- responses ---- */

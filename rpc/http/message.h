@@ -8,8 +8,8 @@
 
 /* Whether the headers announce one. */
 bool http_message_has_body(struct MHD_Connection *mhd);
-/* A new request with the path, the parameters and the headers that we look at. */
-struct http_request *http_message_read(struct MHD_Connection *mhd, const char *path);
+/* Fills in the path, the parameters and the headers that we look at. */
+void http_message_read(struct MHD_Connection *mhd, const char *path, struct http_request *request);
 
 /* Both have the headers that every answer has. The caller destroys the result. */
 struct MHD_Response *http_message_from_answer(struct http_request *request);

@@ -13,6 +13,7 @@ struct http_request {
     struct http_exchange *exchange;     /* NULL: the server is gone, the answer goes nowhere */
     struct http_connection *connection; /* only the HTTP thread follows it */
     uint64_t deadline_us;               /* for the loop to take it; monotonic */
+    _Atomic bool abandoned;             /* by http_exchange_abandon */
     /* ---- the request: texts end with a NUL ---- */
     struct http_peer peer;
     struct buf path;

@@ -18,6 +18,7 @@ struct http_server {
     struct http_admission admission;
     struct bound_route *routes;
     size_t route_count;
+    const struct http_api *api;    /* NULL: it serves the routes */
     struct rpc_task task;          /* serves the next request */
     struct http_thread *thread;    /* NULL: not started, or stopped */
     struct http_exchange exchange; /* while there is a thread */
@@ -40,10 +41,27 @@ static struct bound_route find_route(struct http_server *server, const char *pat
     return (struct bound_route){&unknown, server};
 }
 
+static void serve_call(struct http_server *server, struct http_request *request) {
+    struct http_call *call = CONTAINER_OF(request, struct http_call, request);
+    if (!request->abandoned) {
+        call->api->steps[call->step](call);
+        return;
+    }
+    http_exchange_remove(&server->exchange, request);
+    call->api->closed(call);
+    account_unref(call->account);
+    buf_done(&call->upload);
+    http_request_free(request);
+}
+
 static void serve_next(struct rpc_task *task) {
     struct http_server *server = CONTAINER_OF(task, struct http_server, task);
     struct http_request *request = server->thread ? http_exchange_take(&server->exchange) : NULL;
     if (!request) return;
+    if (server->api) {
+        serve_call(server, request);
+        return;
+    }
     struct bound_route found = find_route(server, http_request_path(request));
     if (http_admit(&server->admission, found.route, request))
         found.route->handle(found.ctx, request);
@@ -69,11 +87,17 @@ void http_server_add(struct http_server *server, const struct http_route *routes
     }
 }
 
+void http_server_set_api(struct http_server *server, const struct http_api *api) {
+    ASSERT(!server->thread && server->route_count == 0);
+    server->api = api;
+}
+
 enum status http_server_start(struct http_server *server, const char *listen, struct buf *error) {
     ASSERT(!server->thread && rpc_loop_on_thread(server->loop));
     server->admission.loopback_hosts_only = rpc_all_loopback(listen);
     http_exchange_init(&server->exchange, server->loop, &server->task);
-    enum status status = http_thread_start(&server->exchange, listen, error, &server->thread);
+    enum status status =
+        http_thread_start(&server->exchange, server->api, listen, error, &server->thread);
     if (status != STATUS_OK) http_exchange_done(&server->exchange);
     return status;
 }
@@ -86,6 +110,8 @@ void http_server_free(struct http_server *server) {
     if (!server) return;
     if (server->thread) {
         http_thread_stop(server->thread);
+        while (server->api && !list_empty(&server->exchange.waiting)) /* All are abandoned. */
+            serve_next(&server->task);
         http_exchange_done(&server->exchange);
         server->thread = NULL;
     }

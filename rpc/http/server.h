@@ -1,7 +1,7 @@
 /* The HTTP side of a server process: metrics, health, and the console of placement.
  *
  * libmicrohttpd reads and writes on a thread of its own, so a slow or hostile client never holds
- * the loop. Only GET and HEAD are served. The port follows the process's gRPC port: it speaks TLS
+ * the loop. Routes serve GET and HEAD; api.h has more. Like the gRPC port, this one speaks TLS
  * with the same certificates, knows the same users, and checks a route's role in the same place
  * (rpc/security/authorize.h).
  *

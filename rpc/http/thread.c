@@ -5,17 +5,25 @@
 #include <errno.h>
 #include <poll.h>
 #include <sys/eventfd.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/telemetry/process.h"
-#include "rpc/http/connections.h"
-#include "rpc/http/daemon_flags.h"
+#include "rpc/http/call.h"
 #include "rpc/http/limits.h"
 #include "rpc/http/listener.h"
 #include "rpc/http/message.h"
 #include "rpc/http/metrics.h"
 #include "rpc/security/tls/tls.h"
+
+/* Callers count on a connection being there when MHD_add_connection returns. Version 1 only queues
+ * it for the next turn, unless it knows that there is a single thread. */
+#if MHD_VERSION >= 0x01000000
+#define HTTP_DAEMON_FLAGS (MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_USE_NO_THREAD_SAFETY)
+#else
+#define HTTP_DAEMON_FLAGS (MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET)
+#endif
 
 METRICS_DEFINE(http, HTTP_METRICS)
 
@@ -24,7 +32,7 @@ struct http_thread {
     struct http_tls tls;
     struct http_listener listener;
     bool accepts_paused; /* for one wait: there was no descriptor */
-    uint32_t idle_turns; /* in a row, without an event and without a byte through TLS */
+    uint32_t idle_turns; /* in a row, without an event and without a moved byte */
     struct http_connections connections;
     struct MHD_Daemon *daemon;
     pthread_t id;
@@ -40,10 +48,17 @@ static uint64_t now_us(const struct http_thread *thread) {
 static void connection_changed(void *ctx, struct MHD_Connection *mhd, void **slot,
                                enum MHD_ConnectionNotificationCode change) {
     struct http_thread *thread = ctx;
-    if (change == MHD_CONNECTION_NOTIFY_STARTED)
+    if (change == MHD_CONNECTION_NOTIFY_STARTED) {
         *slot = http_connections_add(&thread->connections, mhd, now_us(thread));
-    else
+    } else {
+        http_call_end(*slot);
         http_connections_remove(&thread->connections, *slot, now_us(thread));
+    }
+}
+
+static void request_ended(void *ctx, struct MHD_Connection *mhd, void **connection,
+                          enum MHD_RequestTerminationCode why) {
+    if (*connection) http_call_end(*connection);
 }
 
 static enum MHD_Result queue_take(struct MHD_Connection *mhd, unsigned code,
@@ -66,7 +81,8 @@ static enum MHD_Result refuse(struct MHD_Connection *mhd, unsigned code, const c
 
 static void submit(struct http_thread *thread, struct http_connection *connection,
                    const char *path) {
-    struct http_request *request = http_message_read(connection->mhd, path);
+    struct http_request *request = MEMORY_NEW(struct http_request);
+    http_message_read(connection->mhd, path, request);
     request->connection = connection;
     request->peer = *http_connection_peer(connection);
     request->deadline_us = now_us(thread) + HTTP_LOOP_DEADLINE_US;
@@ -76,11 +92,10 @@ static void submit(struct http_thread *thread, struct http_connection *connectio
     http_exchange_submit(thread->exchange, request);
 }
 
-/* Called when the headers have come, at the request's end, and again when the connection is
- * resumed. MHD_NO ends the connection. */
+/* Called when the headers have come, for each piece of a body, at the request's end, and again when
+ * the connection is resumed. MHD_NO ends the connection. */
 static enum MHD_Result request_advanced(void *ctx, struct MHD_Connection *mhd, const char *path,
                                         const char *method, const char *version, const char *body,
-                                        /* NOLINTNEXTLINE(readability-non-const-parameter) */
                                         size_t *body_len, void **has_headers) {
     struct http_thread *thread = ctx;
     struct http_connection *connection =
@@ -88,6 +103,12 @@ static enum MHD_Result request_advanced(void *ctx, struct MHD_Connection *mhd, c
     if (connection->state == HTTP_ANSWERED) return queue_answer(connection);
     if (connection->state == HTTP_WAITING) return MHD_YES;
     if (connection->state == HTTP_CUT || thread->stopping) return MHD_NO;
+    if (connection->call) return http_call_receive(connection, body, body_len);
+    if (thread->connections.api) {
+        http_call_begin(connection, thread->exchange, path, strcmp(method, "POST") == 0);
+        *has_headers = connection;
+        return MHD_YES;
+    }
     if (strcmp(method, MHD_HTTP_METHOD_GET) != 0 && strcmp(method, MHD_HTTP_METHOD_HEAD) != 0)
         return refuse(mhd, MHD_HTTP_METHOD_NOT_ALLOWED, "use GET or HEAD\n");
     if (http_message_has_body(mhd)) return refuse(mhd, MHD_HTTP_BAD_REQUEST, "send no body\n");
@@ -116,6 +137,10 @@ static void collect_answers(struct http_thread *thread) {
     for (struct http_request *request;
          (request = http_exchange_collect(thread->exchange, began_us));) {
         struct http_connection *connection = request->connection;
+        if (connection->call) {
+            http_call_resume(connection);
+            continue;
+        }
         if (request->admitted)
             http_connections_admit(&thread->connections, connection, began_us);
         else
@@ -133,6 +158,15 @@ static void collect_answers(struct http_thread *thread) {
 
 /* ---- turns ---- */
 
+static void turn_away(const struct http_thread *thread, int fd) {
+    static const char answer[] = "HTTP/1.1 503 Too many connections\r\nConnection: close\r\n"
+                                 "Content-Length: 0\r\n\r\n";
+    if (!thread->tls.source)
+        (void)send(fd, answer, sizeof(answer) - 1, MSG_NOSIGNAL); /* The close says as much. */
+    (void)close(fd);
+    metric_add(&metric_http_connections_cut_total, 1);
+}
+
 static void accept_some(struct http_thread *thread) {
     for (uint32_t i = 0; i < HTTP_ACCEPTS_PER_TURN; i++) {
         if (!http_connections_can_make_room(&thread->connections)) return;
@@ -140,7 +174,10 @@ static void accept_some(struct http_thread *thread) {
         enum status status = http_listener_accept(&thread->listener, &arrival);
         thread->accepts_paused = status == STATUS_BUSY;
         if (status != STATUS_OK) return;
-        http_connections_make_room(&thread->connections);
+        if (!http_connections_make_room(&thread->connections)) {
+            turn_away(thread, arrival.fd);
+            continue;
+        }
         /* It closes what it does not take. */
         if (MHD_add_connection(thread->daemon, arrival.fd,
                                (const struct sockaddr *)&arrival.address,
@@ -175,17 +212,18 @@ static void wait_for_work(struct http_thread *thread) {
 }
 
 static void serve(struct http_thread *thread) {
-    uint64_t tls_bytes = thread->connections.tls_bytes;
+    uint64_t moved_bytes = thread->connections.moved_bytes;
     collect_answers(thread);
     ASSERT(MHD_run(thread->daemon) == MHD_YES);
-    if (thread->connections.tls_bytes != tls_bytes) thread->idle_turns = 0;
+    if (thread->connections.moved_bytes != moved_bytes) thread->idle_turns = 0;
 }
 
 /* libmicrohttpd cannot stop while a connection is suspended. */
 static void dismiss_waiting(struct http_thread *thread) {
-    collect_answers(thread);
+    serve(thread);
     LIST_FOR_EACH (at, &thread->connections.all) {
         struct http_connection *connection = CONTAINER_OF(at, struct http_connection, node);
+        if (connection->call) http_connection_cut(connection);
         if (connection->state == HTTP_WAITING) resume_unavailable(connection, "stopping\n");
     }
     ASSERT(MHD_run(thread->daemon) == MHD_YES);
@@ -211,11 +249,12 @@ static void *run(void *ctx) {
 static struct MHD_Daemon *start_daemon(struct http_thread *thread) {
     struct http_tls_options tls = http_tls_options(&thread->tls);
     unsigned flags = HTTP_DAEMON_FLAGS | MHD_ALLOW_SUSPEND_RESUME | tls.flags;
-    return MHD_start_daemon(flags, 0, NULL, NULL, request_advanced, thread,
-                            MHD_OPTION_NOTIFY_CONNECTION, connection_changed, thread,
-                            MHD_OPTION_CONNECTION_LIMIT, 2 * HTTP_CONNECTIONS_MAX,
-                            MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_CONNECTION_BYTES,
-                            MHD_OPTION_ARRAY, tls.items, MHD_OPTION_END);
+    return MHD_start_daemon(
+        flags, 0, NULL, NULL, request_advanced, thread, MHD_OPTION_NOTIFY_CONNECTION,
+        connection_changed, thread, MHD_OPTION_NOTIFY_COMPLETED, request_ended, thread,
+        MHD_OPTION_CONNECTION_LIMIT, thread->connections.count_max + HTTP_CONNECTIONS_MAX,
+        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_CONNECTION_BYTES, MHD_OPTION_ARRAY,
+        tls.items, MHD_OPTION_END);
 }
 
 static enum status open_port(struct http_thread *thread, const char *listen, struct buf *error) {
@@ -228,12 +267,14 @@ static enum status open_port(struct http_thread *thread, const char *listen, str
     return STATUS_IO;
 }
 
-enum status http_thread_start(struct http_exchange *exchange, const char *listen, struct buf *error,
+enum status http_thread_start(struct http_exchange *exchange, const struct http_api *api,
+                              const char *listen, struct buf *error,
                               struct http_thread **ret_thread) {
     struct http_thread *thread = MEMORY_NEW(struct http_thread);
     thread->exchange = exchange;
-    http_connections_init(&thread->connections, &thread->tls);
-    enum status status = http_tls_init(&thread->tls, rpc_loop_tls(exchange->loop), error);
+    http_connections_init(&thread->connections, &thread->tls, api);
+    enum status status =
+        http_tls_init(&thread->tls, api ? api->tls : rpc_loop_tls(exchange->loop), error);
     if (status == STATUS_OK) status = open_port(thread, listen, error);
     if (status != STATUS_OK) {
         http_tls_done(&thread->tls);

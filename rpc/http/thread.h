@@ -5,12 +5,14 @@
 #ifndef FLOTILLA_RPC_HTTP_THREAD_H
 #define FLOTILLA_RPC_HTTP_THREAD_H
 
+#include "rpc/http/api.h"
 #include "rpc/http/exchange.h"
 
 struct http_thread;
 
-/* With the TLS of the exchange's loop. Errors as of http_server_start. */
-enum status http_thread_start(struct http_exchange *exchange, const char *listen, struct buf *error,
+/* If `api` is NULL, it has the TLS of the exchange's loop. Errors as of http_server_start. */
+enum status http_thread_start(struct http_exchange *exchange, const struct http_api *api,
+                              const char *listen, struct buf *error,
                               struct http_thread **ret_thread) MUST_CHECK;
 uint16_t http_thread_port(const struct http_thread *thread);
 /* Whoever still waits is answered 503. Returns when the thread has ended. NULL is fine. */

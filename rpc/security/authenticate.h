@@ -13,13 +13,10 @@
 
 struct grpc_call;
 
-#define RPC_PROXIED_ADDRESS_BYTES 64U
-
 /* What the other end of a call has shown. Zeroed: nothing, it is anonymous. */
 struct rpc_credentials {
     struct certificate certificate; /* of plaintext: only its principal, PRINCIPAL_INSECURE */
     struct rpc_token_claims token;  /* its principal is anonymous when there is none */
-    char proxied_address[RPC_PROXIED_ADDRESS_BYTES]; /* of the client behind a proxy; else empty */
 };
 
 /* What is remembered of a TLS connection, so that its calls parse no certificate. */

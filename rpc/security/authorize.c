@@ -1,7 +1,5 @@
 #include "rpc/security/authorize.h"
 
-#include <grpc/grpc.h>
-#include <grpc/support/alloc.h>
 #include <inttypes.h>
 #include <strings.h>
 
@@ -140,14 +138,10 @@ static void log_refusal(struct rpc_authorizer *authorizer, const struct audit_ev
     authorizer->suppressed = 0;
 }
 
-void rpc_audit(struct rpc_authorizer *authorizer, struct grpc_call *call,
-               const struct rpc_credentials *credentials, const char *path,
-               const struct audit_event *event) {
+void rpc_audit(struct rpc_authorizer *authorizer, const struct rpc_credentials *credentials,
+               const char *path, const struct audit_event *event) {
     char text[PRINCIPAL_TEXT_BYTES];
-    char *address = call ? grpc_call_get_peer(call) : NULL;
     struct audit_event whole = *event;
-    if (call) whole.address = address;
-    if (credentials->proxied_address[0]) whole.address = credentials->proxied_address;
     if (!whole.principal)
         whole.principal = principal_format(rpc_credentials_principal(credentials), text);
     if (!whole.action) whole.action = path;
@@ -156,5 +150,4 @@ void rpc_audit(struct rpc_authorizer *authorizer, struct grpc_call *call,
         metric_add(&metric_rpc_access_denied_total, 1);
         if (authorizer) log_refusal(authorizer, &whole);
     }
-    gpr_free(address);
 }

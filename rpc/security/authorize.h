@@ -29,10 +29,8 @@ enum rpc_code rpc_authorize(const struct rpc_authorizer *authorizer,
                             const struct rpc_credentials *credentials, enum rpc_role role,
                             struct buf *error) MUST_CHECK;
 
-/* As rpc_call_audit. `authorizer` and `call` are NULL when they are gone; without a call,
- * the event's own address is recorded. */
-void rpc_audit(struct rpc_authorizer *authorizer, struct grpc_call *call,
-               const struct rpc_credentials *credentials, const char *path,
-               const struct audit_event *event);
+/* As rpc_call_audit, with the event's own address. `authorizer` is NULL when it is gone. */
+void rpc_audit(struct rpc_authorizer *authorizer, const struct rpc_credentials *credentials,
+               const char *path, const struct audit_event *event);
 
 #endif

@@ -178,17 +178,18 @@ static void post(struct rpc_accept *accept) {
     struct rpc_server *server = entry->server;
     grpc_completion_queue *queue = rpc_loop_queue(server->loop);
     grpc_call_error error;
-    accept->call = NULL;
+    accept->call.core = NULL;
     accept->payload = NULL;
     grpc_metadata_array_init(&accept->metadata);
     if (entry->method) {
         error = grpc_server_request_registered_call(
-            server->core, entry->registered, &accept->call, &accept->deadline, &accept->metadata,
+            server->core, entry->registered, &accept->call.core, &accept->deadline,
+            &accept->metadata,
             arrives_with_request(server, entry->method) ? &accept->payload : NULL, queue, queue,
             &accept->tag);
     } else {
         grpc_call_details_init(&accept->details);
-        error = grpc_server_request_call(server->core, &accept->call, &accept->details,
+        error = grpc_server_request_call(server->core, &accept->call.core, &accept->details,
                                          &accept->metadata, queue, queue, &accept->tag);
     }
     if (error != GRPC_CALL_OK)

@@ -44,8 +44,8 @@ static inline const char *rpc_method_path(const struct rpc_method *method) {
 }
 #pragma GCC poison path_by_rpc_method
 
-/* How the clients of another product's API show a token, and expect to be refused. Only a server
- * with a dialect takes proxied calls (rpc/security/proxy.h). */
+/* How the clients of another product's API show a token, and expect to be refused. It holds for
+ * local calls too (local.h). */
 struct rpc_dialect {
     const char *token_key; /* metadata, besides `authorization`; neither needs "Bearer" */
     const char *no_method; /* why a method is missing, and the way out */

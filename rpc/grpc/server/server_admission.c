@@ -10,7 +10,6 @@
 #include "base/resources/reached.h"
 #include "rpc/grpc/server/server_internal.h"
 #include "rpc/link/other_protocol.h"
-#include "rpc/security/proxy.h"
 #include "rpc/security/tls/tls.h"
 
 struct rpc_authorizer *rpc_server_authorizer(struct rpc_server *server) {
@@ -42,6 +41,16 @@ struct access_policy *rpc_server_policy(const struct rpc_server *server) {
 void rpc_server_set_token_verifier(struct rpc_server *server,
                                    const struct rpc_token_verifier *verifier) {
     server->authorizer.tokens = verifier ? *verifier : (struct rpc_token_verifier){0};
+}
+
+void rpc_server_audit(struct rpc_authorizer *authorizer, struct rpc_carrier call,
+                      const struct rpc_credentials *credentials, const char *path,
+                      const struct audit_event *event) {
+    char *address = rpc_carrier_is_set(call) ? rpc_carrier_get_peer(call) : NULL;
+    struct audit_event located = *event;
+    if (address) located.address = address;
+    rpc_audit(authorizer, credentials, path, &located);
+    gpr_free(address);
 }
 
 /* ---- at arrival ---- */
@@ -77,10 +86,10 @@ static enum rpc_code read_token(const struct rpc_server *server, struct rpc_acce
 }
 
 static void note_authenticated(struct rpc_server *server, struct rpc_tls_session *session,
-                               grpc_call *call) {
+                               struct rpc_carrier call) {
     if (session->authenticated || !server->unauthenticated) return;
     session->authenticated = true;
-    char *peer = grpc_call_get_peer(call);
+    char *peer = rpc_carrier_get_peer(call);
     rpc_unauthenticated_remove(server->unauthenticated, peer);
     gpr_free(peer);
 }
@@ -88,15 +97,15 @@ static void note_authenticated(struct rpc_server *server, struct rpc_tls_session
 static enum rpc_code check_caller(struct rpc_server *server, struct rpc_accept *accept,
                                   struct buf *error) {
     struct rpc_credentials *credentials = &accept->credentials;
-    struct rpc_tls_session *session = rpc_tls_session_of(server->loop, accept->call);
-    *credentials = (struct rpc_credentials){0};
+    grpc_call *core = accept->call.core; /* A local call comes with its certificate. */
+    struct rpc_tls_session *session = core ? rpc_tls_session_of(server->loop, core) : NULL;
+    if (core) *credentials = (struct rpc_credentials){0};
     accept->has_token = false;
     if (!session && rpc_tls_accepts_plaintext(rpc_loop_tls(server->loop))) {
         credentials->certificate.principal.kind = PRINCIPAL_INSECURE;
         return RPC_OK;
     }
     if (session) credentials->certificate = session->certificate;
-    if (server->config.dialect) rpc_proxy_read(&accept->metadata, credentials);
     enum rpc_code code = read_token(server, accept, error);
     if (code != RPC_OK) return code;
     code =
@@ -108,7 +117,7 @@ static enum rpc_code check_caller(struct rpc_server *server, struct rpc_accept *
 
 /* Not each one: any user could fill the disk. */
 static void note_protocol(struct rpc_server *server, const struct rpc_accept *accept) {
-    char *peer = grpc_call_get_peer(accept->call);
+    char *peer = rpc_carrier_get_peer(accept->call);
     struct rpc_loop *first = server->first->loop; /* It is the one that is asked for a status. */
     rpc_protocol_note(first, &rpc_loop_other_protocols(first)->caller, accept->handshake.protocol,
                       peer);
@@ -119,7 +128,7 @@ static void log_refused_handshake(struct rpc_server *server, const struct rpc_ac
                                   const struct buf *error) {
     if (!rpc_log_throttle_admits(&server->refused_handshakes, rpc_loop_now_us(server->loop)))
         return;
-    char *peer = grpc_call_get_peer(accept->call);
+    char *peer = rpc_carrier_get_peer(accept->call);
     log_warn("rpc_handshake_refused", "method=%s peer=%s reason=\"%.*s\"",
              rpc_method_path(rpc_server_method_of(accept)), peer, (int)error->len,
              (const char *)error->data);
@@ -162,9 +171,10 @@ static enum rpc_code check_room(const struct rpc_server *server, const struct rp
 static bool conclude(struct rpc_server *server, struct rpc_accept *accept, enum rpc_code code,
                      struct buf *error) {
     if (code == RPC_UNAUTHENTICATED || code == RPC_PERMISSION_DENIED)
-        rpc_audit(&server->authorizer, accept->call, &accept->credentials,
-                  rpc_method_path(rpc_server_method_of(accept)),
-                  &(struct audit_event){.kind = AUDIT_REFUSAL, .detail = slice_from_buf(error)});
+        rpc_server_audit(
+            &server->authorizer, accept->call, &accept->credentials,
+            rpc_method_path(rpc_server_method_of(accept)),
+            &(struct audit_event){.kind = AUDIT_REFUSAL, .detail = slice_from_buf(error)});
     if (code != RPC_OK && server->config.dialect)
         code = server->config.dialect->reword(code, accept->has_token,
                                               rpc_server_is_anonymous(accept), error);
@@ -208,9 +218,8 @@ static void list_anonymous(struct rpc_server *server, struct awaited_request *aw
         CONTAINER_OF(server->anonymous.next, struct awaited_request, in_anonymous);
     unlist(server, oldest);
     limit_reached(LIMIT_CALLS);
-    /* Cannot fail for a call that is not over. */
-    (void)grpc_call_cancel_with_status(oldest->accept.call, GRPC_STATUS_RESOURCE_EXHAUSTED,
-                                       "busy: too many anonymous calls; retry after a pause", NULL);
+    rpc_carrier_cancel(oldest->accept.call, GRPC_STATUS_RESOURCE_EXHAUSTED,
+                       "busy: too many anonymous calls; retry after a pause");
 }
 
 static void request_done(struct rpc_tag *tag, bool ok) {
@@ -228,7 +237,7 @@ static void request_done(struct rpc_tag *tag, bool ok) {
     } else if (ok) {
         rpc_server_refuse_late(server, accept);
     } else {
-        grpc_call_unref(accept->call);
+        rpc_carrier_unref(accept->call);
     }
     if (accept->payload) grpc_byte_buffer_destroy(accept->payload);
     memory_free(awaited);
@@ -241,13 +250,13 @@ void rpc_server_await_request(struct rpc_server *server, struct rpc_accept *acce
     awaited->accept = *accept;
     awaited->accept.tag.done = request_done;
     grpc_metadata_array_init(&awaited->accept.metadata);
-    accept->call = NULL;
+    accept->call = (struct rpc_carrier){0};
     list_init(&awaited->in_anonymous);
     if (rpc_server_is_anonymous(accept)) list_anonymous(server, awaited);
     server->accepts_open++;
     grpc_op op = {.op = GRPC_OP_RECV_MESSAGE};
     op.data.recv_message.recv_message = &awaited->accept.payload;
-    rpc_start_batch(awaited->accept.call, &op, 1, &awaited->accept.tag);
+    rpc_carrier_start_batch(awaited->accept.call, &op, 1, &awaited->accept.tag);
 }
 
 /* ---- while calls last ---- */

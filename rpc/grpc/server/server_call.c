@@ -18,7 +18,7 @@ struct rpc_call {
     struct rpc_server *server; /* NULL: the server is gone, the answer goes nowhere */
     struct rpc_loop *loop;
     struct list_node node; /* in the server's `calls`, then in its `answered` */
-    grpc_call *call;
+    struct rpc_carrier call;
     gpr_timespec deadline;
     struct rpc_credentials credentials;
     const char *path;   /* the method's */
@@ -80,7 +80,7 @@ void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept)
     call->role = accept->method->method->role;
     call->request_bytes = bytes;
     call->account = rpc_server_open_account(server, accept);
-    accept->call = NULL;
+    accept->call = (struct rpc_carrier){0};
     list_push_back(&server->calls, &call->node);
     atomic_fetch_add(&server->first->call_count, 1);
     atomic_fetch_add(&server->first->request_bytes, bytes);
@@ -111,11 +111,9 @@ void rpc_server_abandon_calls(struct rpc_server *server) {
     while (!list_empty(&server->calls)) {
         struct rpc_call *call = CONTAINER_OF(server->calls.next, struct rpc_call, node);
         unlink_call(call);
-        /* Cannot fail for a call that is not over. */
-        (void)grpc_call_cancel_with_status(call->call, GRPC_STATUS_UNAVAILABLE, RPC_SERVER_CUT_OFF,
-                                           NULL);
-        grpc_call_unref(call->call);
-        call->call = NULL;
+        rpc_carrier_cancel(call->call, GRPC_STATUS_UNAVAILABLE, RPC_SERVER_CUT_OFF);
+        rpc_carrier_unref(call->call);
+        call->call = (struct rpc_carrier){0};
         rpc_loop_release(call->loop);
     }
 }
@@ -136,7 +134,7 @@ static void answered(struct rpc_tag *tag, bool ok) {
     list_remove(&call->unread.node);
     gpr_free(call->unread.peer);
     grpc_byte_buffer_destroy(call->response);
-    grpc_call_unref(call->call);
+    rpc_carrier_unref(call->call);
     rpc_loop_release(call->loop);
     account_unref(call->account);
     memory_free(call);
@@ -147,7 +145,7 @@ static void list_unread(struct rpc_call *call, grpc_byte_buffer *response) {
     if (!call->account) return;
     size_t bytes = response ? grpc_byte_buffer_length(response) : 0;
     account_charge(call->account, ACCOUNT_ANSWERS, RPC_UNREAD_CALL_BYTES + bytes);
-    if (bytes > ACCOUNT_SMALL_BYTES) call->unread.peer = grpc_call_get_peer(call->call);
+    if (bytes > ACCOUNT_SMALL_BYTES) call->unread.peer = rpc_carrier_get_peer(call->call);
     call->unread.call = call->call;
     call->unread.account = call->account;
     call->unread.since_us = rpc_loop_now_us(call->loop);
@@ -176,7 +174,10 @@ static void answer(struct rpc_call *call, grpc_byte_buffer *response,
                       {.op = GRPC_OP_SEND_MESSAGE}};
     ops[1].data.recv_close_on_server.cancelled = &call->cancelled;
     ops[3].data.send_message.send_message = response;
-    rpc_cork_start_batch(&server->cork, call->call, ops, response ? 4 : 3, &call->tag);
+    if (call->call.core)
+        rpc_cork_start_batch(&server->cork, call->call.core, ops, response ? 4 : 3, &call->tag);
+    else
+        rpc_carrier_start_batch(call->call, ops, response ? 4 : 3, &call->tag);
     rpc_trailers_done(&trailers);
 }
 
@@ -247,16 +248,15 @@ bool rpc_call_is_cut_off(const struct rpc_call *call) {
 }
 
 void rpc_call_address(const struct rpc_call *call, struct buf *out) {
-    if (!call->call) return;
-    char *peer = grpc_call_get_peer(call->call);
-    const char *proxied = call->credentials.proxied_address;
-    buf_append(out, slice_from_text(proxied[0] ? proxied : peer));
+    if (!rpc_carrier_is_set(call->call)) return;
+    char *peer = rpc_carrier_get_peer(call->call);
+    buf_append(out, slice_from_text(peer));
     gpr_free(peer);
 }
 
 void rpc_call_audit(const struct rpc_call *call, const struct audit_event *event) {
-    rpc_audit(call->server ? &call->server->authorizer : NULL, call->call, &call->credentials,
-              call->path, event);
+    rpc_server_audit(call->server ? &call->server->authorizer : NULL, call->call,
+                     &call->credentials, call->path, event);
 }
 
 void rpc_server_reauthorize_calls(struct rpc_server *server) {
@@ -269,8 +269,8 @@ void rpc_server_reauthorize_calls(struct rpc_server *server) {
         call->unauthorized = true;
         rpc_call_audit(
             call, &(struct audit_event){.kind = AUDIT_REFUSAL, .detail = slice_from_buf(&why)});
-        /* Not with the code of a refusal: the handler may still do it. This cannot fail. */
-        (void)grpc_call_cancel_with_status(call->call, GRPC_STATUS_CANCELLED, buf_text(&why), NULL);
+        /* Not with the code of a refusal: the handler may still do it. */
+        rpc_carrier_cancel(call->call, GRPC_STATUS_CANCELLED, buf_text(&why));
         buf_done(&why);
     }
 }

@@ -42,7 +42,7 @@ struct rpc_server_method {
 struct rpc_accept {
     struct rpc_tag tag;
     struct rpc_server_method *method;
-    grpc_call *call;
+    struct rpc_carrier call;
     gpr_timespec deadline;
     grpc_metadata_array metadata;
     grpc_byte_buffer *payload;          /* unary: the request; NULL when the client sent none */
@@ -55,7 +55,7 @@ struct rpc_accept {
 /* A unary answer to a client, until the core has sent it. */
 struct rpc_unread_answer {
     struct list_node node;
-    grpc_call *call;
+    struct rpc_carrier call;
     struct account *account;
     char *peer; /* owned, since a cancelled call forgets it; NULL: not asked for yet */
     uint64_t since_us;
@@ -123,6 +123,11 @@ void rpc_server_refuse_late(struct rpc_server *server, struct rpc_accept *accept
 bool rpc_server_admit(struct rpc_server *server, struct rpc_accept *accept);
 /* Reads the request of a unary call; rpc_server_take_unary follows. */
 void rpc_server_await_request(struct rpc_server *server, struct rpc_accept *accept);
+
+/* As rpc_audit, with the address of the call if it is set. */
+void rpc_server_audit(struct rpc_authorizer *authorizer, struct rpc_carrier call,
+                      const struct rpc_credentials *credentials, const char *path,
+                      const struct audit_event *event);
 
 /* Never NULL: unknown methods have one that stands for them all. */
 const struct rpc_method *rpc_server_method_of(const struct rpc_accept *accept);

@@ -24,19 +24,19 @@ bool rpc_stream_needs_leader(const struct rpc_stream *stream) {
 struct refusal {
     struct rpc_tag tag;
     struct rpc_loop *loop;
-    grpc_call *call;
+    struct rpc_carrier call;
     int cancelled; /* written by the core */
 };
 
 static void refusal_done(struct rpc_tag *tag, bool ok) {
     /* A refusal that does not arrive is a call that failed: the same to the client. */
     struct refusal *refusal = CONTAINER_OF(tag, struct refusal, tag);
-    grpc_call_unref(refusal->call);
+    rpc_carrier_unref(refusal->call);
     rpc_loop_release(refusal->loop);
     memory_free(refusal);
 }
 
-static void refuse_call(struct rpc_loop *loop, grpc_call *call, struct rpc_status status) {
+static void refuse_call(struct rpc_loop *loop, struct rpc_carrier call, struct rpc_status status) {
     struct refusal *refusal = MEMORY_NEW(struct refusal);
     refusal->tag.done = refusal_done;
     refusal->loop = loop;
@@ -49,7 +49,7 @@ static void refuse_call(struct rpc_loop *loop, grpc_call *call, struct rpc_statu
                       {.op = GRPC_OP_RECV_CLOSE_ON_SERVER},
                       rpc_trailers_init(&trailers, &status)};
     ops[1].data.recv_close_on_server.cancelled = &refusal->cancelled;
-    rpc_start_batch(call, ops, 3, &refusal->tag);
+    rpc_carrier_start_batch(call, ops, 3, &refusal->tag);
     rpc_trailers_done(&trailers);
 }
 
@@ -61,7 +61,7 @@ void rpc_server_refuse(struct rpc_server *server, struct rpc_accept *accept, enu
 void rpc_server_refuse_status(struct rpc_server *server, struct rpc_accept *accept,
                               const struct rpc_status *status) {
     refuse_call(server->loop, accept->call, *status);
-    accept->call = NULL;
+    accept->call = (struct rpc_carrier){0};
 }
 
 /* ---- open streams ---- */
@@ -108,9 +108,9 @@ void rpc_server_take_stream(struct rpc_server *server, struct rpc_accept *accept
         return;
     }
     struct rpc_stream *stream = rpc_stream_new(server->loop, true, accept->call, &method->stream);
-    accept->call = NULL;
+    accept->call = (struct rpc_carrier){0};
     stream->account = account;
-    if (account) stream->peer = grpc_call_get_peer(stream->call);
+    if (account) stream->peer = rpc_carrier_get_peer(stream->call);
     stream->handshake = accept->handshake;
     stream->needs_leader = asks_for_leader(&accept->metadata);
     stream->credentials = accept->credentials;
@@ -145,7 +145,7 @@ void rpc_server_announce_renewal(struct rpc_server *server) {
 void rpc_stream_accept(struct rpc_stream *stream, const struct rpc_stream_events *events,
                        void *ctx) {
     struct rpc_server *server = stream->owner;
-    ASSERT(stream->is_server && stream->pending == 0 && stream->call);
+    ASSERT(stream->is_server && stream->pending == 0 && rpc_carrier_is_set(stream->call));
     stream->events = events;
     stream->ctx = ctx;
     stream->on_over = stream_over;
@@ -179,9 +179,9 @@ void rpc_stream_refuse(struct rpc_stream *stream, enum rpc_code code, const char
 }
 
 void rpc_stream_refuse_status(struct rpc_stream *stream, const struct rpc_status *status) {
-    ASSERT(stream->is_server && stream->pending == 0 && stream->call);
+    ASSERT(stream->is_server && stream->pending == 0 && rpc_carrier_is_set(stream->call));
     refuse_call(stream->loop, stream->call, *status);
-    stream->call = NULL;
+    stream->call = (struct rpc_carrier){0};
     rpc_loop_release(stream->loop);
     rpc_stream_unref(stream); /* the core's reference, which it has no use for */
 }
@@ -192,16 +192,16 @@ void rpc_stream_audit(const struct rpc_stream *stream, const struct audit_event 
     ASSERT(stream->is_server && rpc_loop_on_thread(stream->loop));
     /* A stream that is not open may have outlived its server. */
     struct rpc_server *server = stream->events ? stream->owner : NULL;
-    rpc_audit(server ? &server->authorizer : NULL, stream->call, &stream->credentials, stream->path,
-              event);
+    rpc_server_audit(server ? &server->authorizer : NULL, stream->call, &stream->credentials,
+                     stream->path, event);
 }
 
 void rpc_server_reauthorize_streams(struct rpc_server *server) {
     LIST_FOR_EACH (at, &server->streams) {
         struct rpc_stream *stream = CONTAINER_OF(at, struct rpc_stream, owner_node);
         if (stream->unauthorized) {
-            /* Its status waits behind what the peer does not read. This cannot fail. */
-            (void)grpc_call_cancel(stream->call, NULL);
+            /* Its status waits behind what the peer does not read. */
+            rpc_carrier_cancel(stream->call, GRPC_STATUS_CANCELLED, "Cancelled");
             continue;
         }
         struct buf why = {0};

@@ -35,11 +35,10 @@ static void visit_answer(struct sweep *sweep, struct rpc_unread_answer *answer) 
         account_room(answer->account, ACCOUNT_ANSWERS) > 0)
         return;
     answer->ended_us = sweep->now_us;
-    if (!answer->peer) answer->peer = grpc_call_get_peer(answer->call);
+    if (!answer->peer) answer->peer = rpc_carrier_get_peer(answer->call);
     limit_reached(LIMIT_UNREAD);
-    /* Not with the code of a refusal: a write has been done. This cannot fail. */
-    (void)grpc_call_cancel_with_status(answer->call, GRPC_STATUS_CANCELLED,
-                                       UNREAD "; ask for less at once", NULL);
+    /* Not with the code of a refusal: a write has been done. */
+    rpc_carrier_cancel(answer->call, GRPC_STATUS_CANCELLED, UNREAD "; ask for less at once");
 }
 
 /* Only the client knows how far it has read: its library drops what it has buffered. */

@@ -25,7 +25,6 @@ struct rpc_tls {
     struct tls_files *files; /* counted */
     struct rpc_loop *loop;   /* NULL until one has taken it */
     struct rpc_login *login; /* borrowed; NULL: none */
-    struct rpc_tls *source;  /* of an anonymous copy; else NULL */
     struct list_node followers;
     struct list_node in_followers; /* of its leader; alone without one */
     struct rpc_timer timer;
@@ -69,13 +68,6 @@ struct rpc_tls *rpc_tls_follow(struct rpc_tls *leader) {
     struct rpc_tls *follower = rpc_tls_copy(leader);
     if (follower) list_push_back(&leader->followers, &follower->in_followers);
     return follower;
-}
-
-struct rpc_tls *rpc_tls_anonymous(struct rpc_tls *source) {
-    if (!source) return NULL;
-    struct rpc_tls *copy = new_take(&source->config, rpc_tls_files(source));
-    copy->source = source;
-    return copy;
 }
 
 void rpc_tls_set_login(struct rpc_tls *tls, struct rpc_login *login) {
@@ -123,7 +115,7 @@ const struct revocation_list *rpc_tls_revocations(const struct rpc_tls *tls) {
 }
 
 const struct certificate *rpc_tls_certificate(const struct rpc_tls *tls) {
-    return tls->files->chain.len > 0 && !tls->source ? &tls->files->own : NULL;
+    return tls->files->chain.len > 0 ? &tls->files->own : NULL;
 }
 
 bool rpc_tls_uses(const struct rpc_tls *tls, const struct tls_files *files) {
@@ -182,12 +174,6 @@ static void reload(struct rpc_tls *tls) {
     tls->problem = problem;
 }
 
-static void follow_source(struct rpc_tls *tls) {
-    struct tls_files *files = rpc_tls_files(tls->source);
-    renew(&(struct renewal){tls, files});
-    tls_files_unref(files);
-}
-
 static void report_expiry(struct rpc_tls *tls) {
     if (!rpc_tls_certificate(tls)) return;
     metric_set(&metric_rpc_tls_certificate_expiry_s, tls->files->expiry_s);
@@ -210,10 +196,7 @@ static void start_timer(struct rpc_tls *tls) {
 
 static void timer_fired(struct rpc_timer *timer) {
     struct rpc_tls *tls = CONTAINER_OF(timer, struct rpc_tls, timer);
-    if (tls->source)
-        follow_source(tls);
-    else
-        reload(tls);
+    reload(tls);
     report_expiry(tls);
     start_timer(tls);
 }

@@ -41,9 +41,6 @@ struct rpc_tls *rpc_tls_copy(const struct rpc_tls *tls); /* for another loop; NU
  * `leader` has read before the listener is. On the leader's thread, as is freeing it, which comes
  * before the leader is freed. NULL gives NULL. */
 struct rpc_tls *rpc_tls_follow(struct rpc_tls *leader);
-/* A copy for a loop that only dials, and shows no certificate. It takes over what `source` has
- * read, and must be freed first. Any thread. NULL gives NULL. */
-struct rpc_tls *rpc_tls_anonymous(struct rpc_tls *source);
 void rpc_tls_free(struct rpc_tls *tls); /* NULL is fine */
 
 /* Once, before the loop has servers or clients. The loop frees it. NULL: plaintext. */

@@ -82,11 +82,9 @@ static void destruct(void *ctx) {
     memory_free(client);
 }
 
-static void set_certificates(grpc_tls_credentials_options *options,
-                             const struct tls_client *client) {
-    const struct tls_files *files = client->files;
+static void set_certificates(grpc_tls_credentials_options *options, const struct tls_files *files) {
     grpc_tls_identity_pairs *pairs = NULL;
-    if (rpc_tls_certificate(client->tls)) {
+    if (files->chain.len > 0) {
         pairs = grpc_tls_identity_pairs_create();
         grpc_tls_identity_pairs_add_pair(pairs, (const char *)files->key.data,
                                          (const char *)files->chain.data);
@@ -107,7 +105,7 @@ struct tls_client *tls_client_new(struct rpc_tls *tls, const char *method) {
     client->kinds = kinds_that_serve(method);
     atomic_init(&client->server_expiry_s, INT64_MAX);
     grpc_tls_credentials_options *options = grpc_tls_credentials_options_create();
-    set_certificates(options, client);
+    set_certificates(options, client->files);
     grpc_tls_certificate_verifier *verifier =
         grpc_tls_certificate_verifier_external_create(&client->verifier);
     grpc_tls_credentials_options_set_certificate_verifier(options, verifier);

@@ -11,6 +11,7 @@ import unittest
 
 import cluster
 import http_port
+from metrics import metric
 
 CONNECTIONS_MAX = 128
 
@@ -33,7 +34,8 @@ class Json(unittest.TestCase):
     def setUpClass(cls):
         cls.port = cluster.free_port()
         cls.c = cls.enterClassContext(cluster.Cluster(
-            nodes=1, ranges=1, secure=False, router_options=listen_options(cls.port)))
+            nodes=1, ranges=1, secure=False,
+            router_options=[*listen_options(cls.port), "--memory", str(128 << 20)]))
 
     def setUp(self):
         self.connection = self.connect()
@@ -74,6 +76,69 @@ class Json(unittest.TestCase):
             self.assertIn(text, self.post("kv/put", status, key=key, **request)["error"])
         self.assertEqual(self.post("auth/enable", 501)["code"], 12)
         self.assertNotIn("kvs", self.post("kv/range", key=key))
+
+    def wait_for(self, name, holds):
+        cluster.wait_until(name, lambda: holds(metric(self.c.router, name)))
+
+    def test_unfinished_bodies_fill_the_budget_until_their_clients_leave(self):
+        large = {"key": b64(b"budget"), "value": b64(bytes(1 << 20))}
+        body = json.dumps(large).encode()
+        slow = [self.connect() for _ in range(24)]
+        before = metric(self.c.router, "limit_request_memory_reached_total")
+        for client in slow:
+            client.request("POST", "/v3/kv/put", body, {"Content-Length": len(body) + 1})
+        self.wait_for("limit_request_memory_reached_total", lambda count: count > before)
+        self.wait_for("rpc_client_memory_bytes", lambda used: 8 << 20 < used < 20 << 20)
+        self.post("kv/put", key=b64(b"small"))
+        statuses = set()
+        for client in slow[4:]:
+            client.send(b" ")
+            statuses.add(client.getresponse().status)
+        self.assertEqual(statuses - {200}, {429})
+        for client in slow:
+            client.close()
+        self.wait_for("rpc_client_memory_bytes", lambda used: used < 1 << 20)
+        self.post("kv/put", **large)
+
+    def test_a_client_that_leaves_a_large_answer_unread_is_cut_off(self):
+        for i in range(12):
+            self.post("kv/put", key=b64(b"unread/%d" % i), value=b64(bytes(1 << 20)))
+        before = metric(self.c.router, "limit_unread_reached_total")
+        answer = post(self.connect(), "kv/range", key=b64(b"unread/"), range_end=b64(b"unread0"))
+        self.assertEqual(answer.status, 200)
+        self.wait_for("limit_unread_reached_total", lambda count: count > before)
+        self.wait_for("rpc_client_memory_bytes", lambda used: used < 1 << 20)
+        self.assertRaises((http.client.IncompleteRead, ConnectionError), answer.read)
+
+    def test_a_watch_that_is_read_late_misses_nothing_and_ends_with_its_client(self):
+        key, values = b64(b"late"), [b64(os.urandom(1 << 18)) for _ in range(20)]
+        watch = self.watch(key)
+        for value in values:
+            self.post("kv/put", key=key, value=value)
+        events = []
+        while len(events) < len(values):
+            events += json.loads(watch.readline())["result"]["events"]
+        self.assertEqual([event["kv"]["value"] for event in events], values)
+        self.doCleanups()
+        self.wait_for("rpc_client_memory_bytes", lambda used: used == 0)
+
+    def test_a_body_may_come_in_chunks(self):
+        key, value = b64(b"chunks"), b64(os.urandom(20000))
+        body = json.dumps({"key": key, "value": value}).encode()
+        self.connection.request("POST", "/v3/kv/put",
+                                (body[at:at + 999] for at in range(0, len(body), 999)))
+        self.assertIn("header", json.load(self.connection.getresponse()))
+        self.assertEqual(self.post("kv/range", key=key)["kvs"][0]["value"], value)
+
+    def test_a_full_port_turns_arrivals_away_and_keeps_its_clients(self):
+        self.wait_for("http_connections_open", lambda count: count == 0)
+        self.post("maintenance/status")
+        for _ in range(CONNECTIONS_MAX):
+            last = self.enterContext(socket.create_connection(("127.0.0.1", self.port), 30))
+        self.assertIn(b" 503 ", last.recv(100))
+        self.post("maintenance/status")
+        self.doCleanups()
+        self.wait_for("http_connections_open", lambda count: count == 0)
 
     def test_discovery_leads_to_this_port(self):
         self.connection.request("GET", "/version")

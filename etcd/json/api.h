@@ -1,0 +1,23 @@
+/* etcd's JSON API, as handlers of an HTTP server. Threads: the loop thread. */
+#ifndef FLOTILLA_ETCD_JSON_API_H
+#define FLOTILLA_ETCD_JSON_API_H
+
+#include "rpc/http/server.h"
+
+struct etcd_json_server;
+
+/* All of it is borrowed until etcd_json_free. */
+struct etcd_json_config {
+    const char *listen; /* HOST:PORT */
+    struct rpc_loop *loop;
+    struct rpc_server *gateway; /* started; it has etcd's methods */
+    uint64_t member_id;         /* the gateway's */
+};
+
+struct etcd_json_server *etcd_json_new(const struct etcd_json_config *config);
+/* Fails as http_server_start does. */
+enum status etcd_json_start(struct etcd_json_server *json, struct buf *error) MUST_CHECK;
+/* Closes the port and its connections. NULL is fine. */
+void etcd_json_free(struct etcd_json_server *json);
+
+#endif
