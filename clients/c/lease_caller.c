@@ -3,7 +3,6 @@
 #include "base/numbers.h"
 #include "base/prng.h"
 #include "rpc/grpc/client.h"
-#include "rpc/grpc/wrong_port.h"
 
 #include "rpc/security/login/login.h"
 
@@ -15,6 +14,8 @@ struct attempt {
     bool ended;
     uint64_t login; /* the generation of its token */
     enum router_code code;
+    bool not_written; /* for certain */
+    uint32_t retry_after_us;
 };
 
 static bool is_interrupted(const struct library_lease_caller *caller,
@@ -43,8 +44,10 @@ static void on_answer(void *ctx, const struct rpc_status *status, struct slice b
     struct library_lease_caller *caller = attempt->caller;
     attempt->ended = true;
     attempt->code = code_of(attempt, status->code);
+    attempt->not_written = status->reason == REASON_NOT_WRITTEN;
+    attempt->retry_after_us = status->retry_after_us;
     buf_assign(&caller->text, status->text);
-    if (status->code == RPC_UNIMPLEMENTED && !rpc_is_wrong_port(status->text))
+    if (status->code == RPC_UNIMPLEMENTED && status->reason != REASON_WRONG_PORT)
         buf_printf(&caller->text, "; upgrade the cluster to use leases");
     if (status->code != RPC_OK) return;
     caller->answer = kv_lease_unpack(&caller->arena, bytes, &caller->text);
@@ -117,6 +120,8 @@ static void on_reply(void *ctx, const struct lease_reply *reply) {
     attempt->ended = true;
     attempt->code = is_final ? reply->code : ROUTER_UNAVAILABLE;
     if (reply->code != ROUTER_OK) {
+        attempt->not_written = reply->code != ROUTER_UNKNOWN;
+        attempt->retry_after_us = reply->retry_after_us;
         buf_assign(&caller->text, reply->text);
         return;
     }
@@ -141,8 +146,8 @@ static void try_itself(struct attempt *attempt, struct lease_request request, ui
 
 /* ---- the call ---- */
 
-static enum router_code try_once(struct library_lease_caller *caller,
-                                 const struct library_lease_call *call, uint64_t timeout_us) {
+static struct attempt try_once(struct library_lease_caller *caller,
+                               const struct library_lease_call *call, uint64_t timeout_us) {
     struct attempt attempt = {.caller = caller};
     struct library_route *route = library_client_route(caller->client);
     arena_reset(&caller->arena);
@@ -150,7 +155,7 @@ static enum router_code try_once(struct library_lease_caller *caller,
         try_itself(&attempt, call->request, timeout_us);
     else
         try_router(&attempt, call, timeout_us);
-    return attempt.code;
+    return attempt;
 }
 
 /* A lease that was granted in vain just expires, and a renewal harms nobody. */
@@ -167,10 +172,12 @@ enum router_code library_lease_call(struct library_lease_caller *caller,
     caller->in_doubt = false;
     buf_assign(&caller->text, SLICE_LITERAL("interrupted"));
     while (!is_interrupted(caller, call)) {
-        enum router_code code = try_once(caller, call, min_u64(share_us, left_us));
-        if (code != ROUTER_UNAVAILABLE) return code;
-        caller->in_doubt = changes(call->request.op);
-        (void)rpc_loop_run_until(caller->loop, &never, RETRY_PAUSE_US); /* the time passes */
+        const struct attempt attempt = try_once(caller, call, min_u64(share_us, left_us));
+        if (attempt.code != ROUTER_UNAVAILABLE) return attempt.code;
+        caller->in_doubt |= changes(call->request.op) && !attempt.not_written;
+        uint64_t pause_us = max_u64(RETRY_PAUSE_US, attempt.retry_after_us);
+        if (now_us(caller->client) + attempt.retry_after_us >= deadline_us) break;
+        (void)rpc_loop_run_until(caller->loop, &never, pause_us); /* the time passes */
         uint64_t at_us = now_us(caller->client);
         if (at_us + RETRY_PAUSE_US >= deadline_us) break;
         left_us = deadline_us - at_us;

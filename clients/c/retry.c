@@ -157,8 +157,9 @@ struct attempts {
     uint64_t deadline_us;
     uint64_t pause_us;
     bool answered;
-    bool unknown;    /* one of them may have been done */
-    struct buf text; /* of the last that may, if any: the others have changed nothing */
+    bool unknown;           /* one of them may have been done */
+    struct buf text;        /* of the last that may, if any: the others have changed nothing */
+    uint32_t advice_offset; /* in that text */
     /* ---- of the last one ---- */
     enum router_code code;
     uint32_t retry_after_us;
@@ -174,8 +175,9 @@ static void on_written(void *ctx, const struct router_reply *reply) {
     }
     if (reply->code == ROUTER_UNKNOWN) attempts->unknown = true;
     attempts->retry_after_us = reply->retry_after_us;
-    if (reply->code == ROUTER_UNKNOWN || !attempts->unknown)
-        buf_assign(&attempts->text, reply->text);
+    if (reply->code != ROUTER_UNKNOWN && attempts->unknown) return;
+    buf_assign(&attempts->text, reply->text);
+    attempts->advice_offset = reply->advice_offset;
 }
 
 static void attempt(struct attempts *attempts) {
@@ -226,7 +228,10 @@ static bool back_off(struct attempts *attempts) {
 static void give_up(const struct attempts *attempts) {
     struct router_reply reply = {.code = attempts->unknown ? ROUTER_UNKNOWN : attempts->code,
                                  .text = slice_from_buf(&attempts->text)};
-    if (library_client_interrupted(attempts->client)) reply.text = SLICE_LITERAL("interrupted");
+    if (library_client_interrupted(attempts->client))
+        reply.text = SLICE_LITERAL("interrupted");
+    else
+        reply.advice_offset = attempts->advice_offset;
     attempts->write->done(attempts->write->ctx, &reply);
 }
 

@@ -58,7 +58,9 @@ bool lease_write_prepare(struct txn_command *command, int64_t id, struct arena *
 
 struct lease_reply lease_write_reply(const struct router_reply *written, uint32_t own_guard_count) {
     if (written->code != ROUTER_OK)
-        return (struct lease_reply){.code = written->code, .text = written->text};
+        return (struct lease_reply){.code = written->code,
+                                    .text = written->text,
+                                    .retry_after_us = written->retry_after_us};
     const struct txn_outcome *outcome = written->outcome;
     if (outcome->result == TXN_REFUSED_GUARD && outcome->index >= own_guard_count)
         return (struct lease_reply){.result = LEASE_NOT_FOUND};

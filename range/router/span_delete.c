@@ -86,13 +86,11 @@ static bool take_outcome(struct router_span_delete *deletion, enum txn_result re
     return result == TXN_REFUSED_GUARD;
 }
 
-/* The text of a failed write ends with a colon or semicolon, and advice about its request id. A
- * deletion's caller never sees those ids. */
+/* A deletion's caller never sees the request ids, so advice about them would mislead. */
 static struct router_reply without_advice(struct router_reply failure) {
-    const struct slice advice = SLICE_LITERAL(" retry with the same request id");
-    if (failure.text.len == 0) return failure;
-    const uint8_t *at = memmem(failure.text.data, failure.text.len, advice.data, advice.len);
-    if (at && at > failure.text.data) failure.text.len = (size_t)(at - failure.text.data) - 1;
+    if (failure.advice_offset > 0 && failure.advice_offset < failure.text.len)
+        failure.text.len = failure.advice_offset;
+    failure.advice_offset = 0;
     return failure;
 }
 

@@ -1,6 +1,6 @@
 #include "rpc/grpc/wrong_port.h"
 
-#define WRONG_PORT "wrong port: "
+#include "base/reason.h"
 
 /* A port is named after the first of these that it serves. */
 enum api { API_ETCD, API_PLACEMENT, API_NODE, API_KEY_VALUE, API_COUNT };
@@ -57,10 +57,10 @@ static const char *way_out(unsigned served, struct slice service) {
 bool rpc_explain_wrong_port(struct buf *out, unsigned served, struct slice path) {
     if (served == 0 || path.len == 0) return false;
     const char *advice = way_out(served, slice_make(path.data + 1, path.len - 1));
-    if (advice) buf_printf(out, WRONG_PORT "this is %s; %s", apis[first_of(served)].port, advice);
+    if (advice) buf_printf(out, "wrong port: this is %s; %s", apis[first_of(served)].port, advice);
     return advice != NULL;
 }
 
 bool rpc_is_wrong_port(struct slice status_text) {
-    return slice_has_prefix(status_text, SLICE_LITERAL(WRONG_PORT));
+    return reason_of_released_text(status_text) == REASON_WRONG_PORT;
 }

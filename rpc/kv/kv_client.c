@@ -402,6 +402,8 @@ static void on_unary_done(void *ctx, const struct rpc_status *status, struct sli
     ProtobufCMessage *message = NULL;
     arena_reset(&client->reply_arena);
     reply.code = status->code;
+    reply.reason = (Flotilla__V1__Reason)status->reason;
+    reply.retry_after_us = status->retry_after_us;
     if (status->code == RPC_OK &&
         rpc_message_unpack_response(&client->reply_arena, method->response, bytes, &text,
                                     &message) != STATUS_OK)

@@ -228,11 +228,12 @@ static void read_outcome(struct arena *arena, const Flotilla__V1__WriteResponse 
     reply->released = write->released;
 }
 
-/* gRPC's core gives RESOURCE_EXHAUSTED too, but only a router adds one of these phrases. */
-static bool is_routers_refusal(const Flotilla__V1__PipeReply *reply) {
-    return reply->code == RPC_RESOURCE_EXHAUSTED &&
-           (strstr(reply->text, "this attempt changed nothing") ||
-            strstr(reply->text, "nothing was changed"));
+static void read_reason(const Flotilla__V1__PipeReply *failure, struct router_reply *reply) {
+    reply->reason = (enum reason)failure->reason;
+    reply->advice_offset = failure->advice_offset;
+    if (reply->reason != REASON_NONE) return;
+    reply->reason = reason_of_released_text(reply->text);
+    reply->advice_offset = reason_advice_of_released_text(reply->text);
 }
 
 void kv_reply_from_proto(struct arena *arena, kv_request_case request_case, bool write_unclear,
@@ -242,9 +243,10 @@ void kv_reply_from_proto(struct arena *arena, kv_request_case request_case, bool
                                        .retry_after_us = (uint32_t)reply->retry_after_us};
     if (reply->code != RPC_OK) {
         enum rpc_code code = (enum rpc_code)reply->code;
+        read_reason(reply, ret_reply);
         bool unclear =
-            write && (write_unclear || code == RPC_UNKNOWN) && !is_routers_refusal(reply);
-        ret_reply->code = kv_code_to_router(code, unclear);
+            code == RPC_UNKNOWN || (write_unclear && ret_reply->reason != REASON_NOT_WRITTEN);
+        ret_reply->code = kv_code_to_router(code, write && unclear);
         return;
     }
     if ((int)reply->response_case != (int)request_case + 2) {

@@ -51,8 +51,12 @@ static void fail(struct span_call *call, const struct router_reply *reply) {
     const char *advice = reply->code == ROUTER_UNKNOWN
                              ? ": one portion may be gone, and repeating the call is safe"
                              : "";
-    rpc_call_fail(call->caller.call, kv_code_from_router(reply->code), "%s%s",
-                  kv_printable(&arena, reply->text), advice);
+    struct buf text = {0};
+    buf_printf(&text, "%s%s", kv_printable(&arena, reply->text), advice);
+    const struct rpc_status status = {kv_code_from_router(reply->code), slice_from_buf(&text),
+                                      kv_reason_of(reply), reply->retry_after_us};
+    rpc_call_fail_status(call->caller.call, &status);
+    buf_done(&text);
     arena_done(&arena);
     span_call_free(call);
 }

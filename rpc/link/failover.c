@@ -108,18 +108,13 @@ static enum rpc_failover_verdict judge(const struct rpc_failover *failover,
     return rpc_is_unreachable(status->text) ? RPC_FAILOVER_UNREACHABLE : RPC_FAILOVER_REFUSED;
 }
 
-/* A refusal that ends by itself once placement answers. */
-static bool awaits_placement(struct slice text) {
-    return slice_has_prefix(text, SLICE_LITERAL(RPC_NO_RANGE_MAP)) ||
-           slice_equal(text, SLICE_LITERAL(TOKEN_OVERDUE));
-}
-
 static void note_failure(struct rpc_failover *failover, enum rpc_failover_verdict verdict,
-                         struct slice text) {
+                         const struct rpc_status *status) {
+    const struct slice text = status->text;
     struct round *round = &failover->round;
     round->failed++;
     round->connecting |= verdict == RPC_FAILOVER_CONNECTING;
-    round->connecting |= is_patient(failover) && awaits_placement(text);
+    round->connecting |= is_patient(failover) && status->reason == REASON_NO_PLACEMENT;
     if (verdict < round->verdict) return;
     bool hinted = rpc_unreachable_hint(text) != NULL;
     if (verdict == round->verdict && round->hinted && !hinted) return;
@@ -228,13 +223,14 @@ enum rpc_failover_verdict rpc_failover_end(struct rpc_failover *failover,
     if (failover->stalled) return excuse(failover);
     if (status->code == RPC_UNAUTHENTICATED)
         rpc_login_rejected(rpc_loop_login(failover->loop), failover->login);
-    const struct rpc_status overdue = {RPC_UNAVAILABLE, SLICE_LITERAL(TOKEN_OVERDUE)};
+    const struct rpc_status overdue = {RPC_UNAVAILABLE, SLICE_LITERAL(TOKEN_OVERDUE),
+                                       REASON_NO_PLACEMENT};
     if (status->code == RPC_UNAUTHENTICATED && rpc_login_overdue(rpc_loop_login(failover->loop)))
         status = &overdue;
     enum rpc_failover_verdict verdict = judge(failover, status);
     if (verdict == RPC_FAILOVER_DENIED && has_newer_credentials(failover))
         return RPC_FAILOVER_NEXT; /* the same server, with those */
-    note_failure(failover, verdict, status->text);
+    note_failure(failover, verdict, status);
     move_on(failover);
     bool over = verdict == RPC_FAILOVER_DENIED || failover->round.failed == failover->count;
     return over ? end_round(failover) : RPC_FAILOVER_NEXT;

@@ -4,7 +4,6 @@
 #include "base/address.h"
 #include "base/memory.h"
 #include "rpc/grpc/unreachable.h"
-#include "rpc/grpc/wrong_port.h"
 #include "rpc/link/other_protocol.h"
 #include "rpc/placement/placement_client_internal.h"
 #include "rpc/security/tls/tls.h"
@@ -76,6 +75,10 @@ void placement_client_free(struct placement_client *client) {
 
 /* ---- calls that find the leader ---- */
 
+#define NO_CONTROL                                                                \
+    "the server is no placement, or is too old for backups, restores and feeds: " \
+    "upgrade all servers, then run `flotilla admin upgrade finalize`"
+
 struct placement_call {
     struct placement_client *client;
     const char *method;
@@ -112,8 +115,10 @@ static enum placement_verdict hear(struct placement_call *call, const struct rpc
     enum status outcome = status_of(call->client, status->code);
     if (outcome != STATUS_OK && outcome != STATUS_MISMATCH && last && call->told.len > 0)
         return call->answer(call->ctx, STATUS_OK, SLICE_EMPTY, slice_from_buf(&call->told), true);
-    if (status->code != RPC_UNIMPLEMENTED || rpc_is_wrong_port(status->text))
+    if (status->code != RPC_UNIMPLEMENTED || status->reason == REASON_WRONG_PORT)
         return call->answer(call->ctx, outcome, status->text, response, last);
+    if (strcmp(call->method, PLACEMENT_METHOD("Control")) == 0)
+        return call->answer(call->ctx, outcome, SLICE_LITERAL(NO_CONTROL), response, last);
     struct buf text = buf_from_slice(status->text);
     buf_printf(&text,
                "; if that is placement, it speaks internal protocol version %u (release "

@@ -1,6 +1,5 @@
 /* Asking placement on behalf of backups, feeds and restores. */
 #include "base/memory.h"
-#include "rpc/grpc/wrong_port.h"
 #include "rpc/placement/placement_client_internal.h"
 
 struct control_query {
@@ -21,10 +20,6 @@ static void on_freed(void *ctx) {
 /* A failed call must not read as one of the verdicts on a hold, such as MISMATCH. */
 static struct control_reply failure_of(enum status status, struct slice text) {
     const bool denied = status == STATUS_MISMATCH;
-    if (status == STATUS_UNSUPPORTED && !rpc_is_wrong_port(text))
-        text =
-            SLICE_LITERAL("the server is no placement, or is too old for backups, restores and "
-                          "feeds: upgrade all servers, then run `flotilla admin upgrade finalize`");
     if (status != STATUS_UNSUPPORTED && status != STATUS_NOT_LEADER)
         status = placement_ask_elsewhere(status) ? STATUS_UNAVAILABLE : STATUS_INVALID;
     return (struct control_reply){.status = status, .denied = denied, .text = text};

@@ -2,6 +2,7 @@
  * read by hand: whatever is yielded lies inside the input, the walk ends, and a message that was
  * accepted reads the same after its frames have been written again. */
 #include "base/assert.h"
+#include "rpc/grpc/trailers.h"
 #include "rpc/grpc/wire.h"
 #include "rpc/link/frame.h"
 #include "rpc/link/other_protocol.h"
@@ -53,7 +54,20 @@ static void name_target(const uint8_t *data, size_t size) {
     buf_done(&message);
 }
 
+static void read_trailers(const uint8_t *data, size_t size) {
+    const grpc_slice bytes = grpc_slice_from_static_buffer(data, size);
+    grpc_metadata items[] = {
+        {.key = grpc_slice_from_static_string("flotilla-retry-after-us"), .value = bytes},
+        {.key = grpc_slice_from_static_string("flotilla-reason"), .value = bytes}};
+    grpc_metadata_array trailers = {.count = 2, .metadata = items};
+    ASSERT(rpc_trailers_read(GRPC_STATUS_UNKNOWN, &bytes, &trailers).reason != REASON_NONE);
+    trailers.count = 1;
+    ASSERT(rpc_trailers_read(GRPC_STATUS_UNKNOWN, &bytes, &trailers).reason != REASON_OTHER);
+    ASSERT_CMP(reason_advice_of_released_text(slice_make(data, size)), <=, size);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    read_trailers(data, size);
     name_target(data, size);
     walk_fields(data, size);
     ASSERT_CMP(rpc_protocol_of_refusal(

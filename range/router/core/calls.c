@@ -116,8 +116,7 @@ void router_call_answer(struct router_call *call, const struct txn_outcome *outc
 static const char *verdict_of(const struct router_call *call, enum router_code code) {
     bool unchanged = code == ROUTER_BUSY || code == ROUTER_TIMEOUT || code == ROUTER_UNAVAILABLE;
     if (!unchanged || call->op != ROUTER_WRITE || call->service != CALL_CLIENT) return NULL;
-    return call->has_request_id ? "this attempt changed nothing; retry with the same request id"
-                                : "nothing was changed";
+    return call->has_request_id ? "this attempt changed nothing" : "nothing was changed";
 }
 
 void router_call_fail(struct router_call *call, enum router_code code, struct slice text) {
@@ -127,6 +126,10 @@ void router_call_fail(struct router_call *call, enum router_code code, struct sl
     if (verdict) {
         buf_append(&told, text);
         buf_printf(&told, "; %s", verdict);
+        if (call->has_request_id) {
+            reply.advice_offset = (uint32_t)told.len;
+            buf_printf(&told, "; retry with the same request id");
+        }
         reply.text = slice_from_buf(&told);
     }
     if (code == ROUTER_BUSY)
@@ -288,15 +291,22 @@ static const char *uncertain_advice(const struct router_call *call) {
         return "; the outcome is unknown: check the range's replicas";
     if (call->op == ROUTER_SPLIT || call->op == ROUTER_MERGE)
         return "; the outcome is unknown: try again, or check the ranges";
-    return call->has_request_id ? "; the outcome is unknown: retry with the same request id"
+    return call->has_request_id ? "; the outcome is unknown"
                                 : "; the outcome is unknown: it may or may not have been written "
                                   "(a request id would make a retry safe)";
 }
 
-static void advise(struct buf *text, const struct router_call *call) {
+/* Ends the call as UNKNOWN, and adds the way out to `text`. */
+static void fail_uncertain(struct router_call *call, struct buf *text) {
+    struct router_reply reply = {.code = ROUTER_UNKNOWN};
     buf_printf(text, "%s", uncertain_advice(call));
-    if (call->op == ROUTER_WRITE && call->has_request_id)
-        buf_printf(text, ", or ask Status with the anchor %s", log_bytes(call->anchor));
+    if (call->op == ROUTER_WRITE && call->has_request_id) {
+        reply.advice_offset = (uint32_t)text->len;
+        buf_printf(text, ": retry with the same request id, or ask Status with the anchor %s",
+                   log_bytes(call->anchor));
+    }
+    reply.text = slice_from_buf(text);
+    router_call_finish(call, &reply);
 }
 
 void router_call_expire(struct router_call *call, const struct router_part *part) {
@@ -309,21 +319,22 @@ void router_call_expire(struct router_call *call, const struct router_part *part
     if (!blamed && (part->locks_met > 0 || call->holder.anchor_range_id != 0))
         buf_printf(&text, "; a key was locked (`flotilla admin contention` says by whom)");
     if (is_uncertain(call)) {
-        code = ROUTER_UNKNOWN;
-        advise(&text, call);
-    } else if (router_call_changes(call) && call->op != ROUTER_WRITE) {
-        buf_printf(&text, "; nothing was changed");
+        fail_uncertain(call, &text);
+    } else {
+        if (router_call_changes(call) && call->op != ROUTER_WRITE)
+            buf_printf(&text, "; nothing was changed");
+        router_call_fail(call, code, slice_from_buf(&text));
     }
-    router_call_fail(call, code, slice_from_buf(&text));
     buf_done(&text);
 }
 
 void router_call_abandon(struct router_call *call, struct slice why) {
     struct buf text = {0};
     buf_append(&text, why);
-    bool uncertain = is_uncertain(call);
-    if (uncertain) advise(&text, call);
-    router_call_fail(call, uncertain ? ROUTER_UNKNOWN : ROUTER_UNAVAILABLE, slice_from_buf(&text));
+    if (is_uncertain(call))
+        fail_uncertain(call, &text);
+    else
+        router_call_fail(call, ROUTER_UNAVAILABLE, slice_from_buf(&text));
     buf_done(&text);
 }
 

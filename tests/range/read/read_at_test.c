@@ -61,9 +61,11 @@ static uint64_t expect_at(struct cluster *cluster, uint64_t at, const char *valu
     return as_of;
 }
 
-static void expect_refused(struct cluster *cluster, uint64_t at, const char *why) {
+static void expect_refused(struct cluster *cluster, uint64_t at, const char *why,
+                           enum reason reason) {
     struct cluster_call *call = get(cluster, 1, at);
     cr_assert_eq(call->reply.code, RANGE_REPLY_INVALID);
+    cr_expect_eq(call->reply.reason, reason);
     cr_expect(memmem(call->reply.text.data, call->reply.text.len, why, strlen(why)), "%.*s",
               (int)call->reply.text.len, (const char *)call->reply.text.data);
     cluster_call_free(cluster, call);
@@ -86,17 +88,28 @@ Test(range_read_at, shows_what_was_there_then) {
 }
 
 /* What may be gone is not guessed at; nor is what may still come. */
-Test(range_read_at, neither_too_old_nor_from_the_future) {
+static void refuses_too_old_and_future(bool reads_reasons) {
     struct cluster_config config = cluster_config_default(2);
+    config.reads_reasons = reads_reasons;
     config.retention_ms = 1000;
     struct cluster *cluster = new_cluster(config);
     uint64_t first = put(cluster, 1, "one");
     (void)put(cluster, 1, "two");
     cluster_run_us(cluster, 4 * SECOND);
-    expect_refused(cluster, first, "keeps its history from");
+    expect_refused(cluster, first, "keeps its history from",
+                   reads_reasons ? REASON_COMPACTED : REASON_NONE);
     uint64_t now = expect_at(cluster, RANGE_AT_NOW, "two");
-    expect_refused(cluster, now + ((uint64_t)SECOND << 18), "has not been issued yet");
+    expect_refused(cluster, now + ((uint64_t)SECOND << 18), "has not been issued yet",
+                   reads_reasons ? REASON_FUTURE : REASON_NONE);
     cluster_free(cluster);
+}
+
+Test(range_read_at, neither_too_old_nor_from_the_future) {
+    refuses_too_old_and_future(true);
+}
+
+Test(range_read_at, a_released_router_gets_no_reason) {
+    refuses_too_old_and_future(false);
 }
 
 static int64_t number_of(const struct cluster_call *call) {

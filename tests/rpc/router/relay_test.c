@@ -353,6 +353,29 @@ static void assert_closed(struct echo_answer *answer, enum rpc_code code, const 
     echo_answer_done(answer);
 }
 
+/* A released router cannot decode a reason, even if the node between can. */
+Test(rpc_relay, the_target_learns_whether_the_router_reads_reasons) {
+    struct rpc_client *caller = rpc_client_new(loop, one.address);
+    struct late_answer present = {0}, released = {0};
+    struct echo_answer answer;
+    lose_two();
+    two.store.on_requests = keep_first;
+    two.store.on_requests_ctx = &present;
+    ECHO_WAIT(loop, sent_to_two(SLICE_LITERAL("ahoy")));
+    ECHO_WAIT(loop, present.session);
+    two.store.on_requests_ctx = &released;
+    struct rpc_stream *stream = dial_relay(caller, 2, &answer);
+    ECHO_WAIT(loop, answer.messages == 1);
+    cr_assert_eq(rpc_frame_send(stream, SLICE_LITERAL("ahoy")), STATUS_OK);
+    ECHO_WAIT(loop, released.session);
+    cr_expect(present.session->reads_reasons);
+    cr_expect_not(released.session->reads_reasons);
+    present.session->release(present.session);
+    released.session->release(released.session);
+    rpc_client_free(caller);
+    echo_answer_done(&answer);
+}
+
 /* Who asks for what cannot be is told, at once. */
 Test(rpc_relay, wrong_requests_are_refused) {
     struct rpc_client *caller = rpc_client_new(loop, one.address);

@@ -1,4 +1,5 @@
 /* A call's life in the router: admission, frames, refusals, and what its client hears. */
+#include "range/router/span_delete.h"
 #include "tests/range/harness/router_wire.h"
 #include "txn/locks/locks.h"
 
@@ -98,6 +99,43 @@ Test(router_calls, a_timeout_of_the_node_means_that_nothing_changed) {
     wire_pass(900 * MS);
     NOTHING_SENT();
     ENDED(put, TIMEOUT, "this attempt changed nothing");
+}
+
+Test(router_calls, the_text_of_a_node_counts_only_without_a_reason) {
+    const struct {
+        const char *text;
+        enum reason sent, told;
+    } cases[] = {
+        {"reworded", REASON_COMPACTED, REASON_COMPACTED},
+        {"reworded", REASON_FUTURE, REASON_FUTURE},
+        {"the read is too old: it asks", REASON_NONE, REASON_COMPACTED},
+        {"the timestamp 9 has not been issued yet", REASON_NONE, REASON_FUTURE},
+        {"the read is too old: it asks", REASON_OTHER, REASON_NONE},
+        {"the read is too old: it asks", (enum reason)200, REASON_NONE},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        wire_start();
+        struct result *get = wire_get("a");
+        REPLY(TAKE(1), INVALID, .text = S(cases[i].text), .reason = cases[i].sent);
+        ENDED(get, INVALID, cases[i].text);
+        cr_expect_eq(get->reply.reason, cases[i].told, "case %zu", i);
+    }
+}
+
+Test(router_calls, a_span_deletion_drops_the_advice_on_request_ids) {
+    for (int sent = 0; sent <= 1; sent++) {
+        wire_start();
+        wire.timeout_us = 100 * MS;
+        struct result *put = wire_put("a", "id");
+        if (!sent) REPLY(TAKE(1), TIMEOUT);
+        wire_pass(100 * MS);
+        put->reply.text = S(put->text);
+        struct router_span_delete deletion = {0};
+        size_t kept = router_span_delete_take(&deletion, &put->reply).text.len;
+        cr_expect_str_eq(put->text + kept,
+                         sent ? ": retry with the same request id, or ask Status with the anchor a"
+                              : "; retry with the same request id");
+    }
 }
 
 Test(router_calls, a_refusal_after_a_lost_attempt_is_unknown_only_if_that_could_have_an_effect) {
