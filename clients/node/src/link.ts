@@ -65,6 +65,11 @@ export async function within<T>(timeoutMs: number, work: Promise<T>, address: st
   }
 }
 
+/** Releases up to 0.2.0 send no reason. Nothing else may read a server's text. */
+function reasonOfReleasedText(text: string): string {
+  return /this attempt changed nothing|nothing was changed/.test(text) ? "NOT_WRITTEN" : "OTHER";
+}
+
 function asIs(message: Buffer): Buffer {
   return message;
 }
@@ -100,10 +105,12 @@ export class Link {
       && this.#client.getChannel().getConnectivityState(false) === grpc.connectivityState.READY;
   }
 
-  failure(code: Code, text: string): Failure {
+  failure(code: Code, text: string, trailers?: grpc.Metadata): Failure {
     this.rejected ||= code === Code.UNAUTHENTICATED;
-    const inDoubt = !text.includes("this attempt changed nothing");
-    return new Failure(code, `${this.address}: ${text}`, inDoubt);
+    const reason = trailers?.get("flotilla-reason")[0] ?? reasonOfReleasedText(text);
+    const pauseUs = String(trailers?.get("flotilla-retry-after-us")[0]);
+    const pauseMs = /^\d+$/.test(pauseUs) ? Number(pauseUs) / 1000 : 0;
+    return new Failure(code, `${this.address}: ${text}`, reason !== "NOT_WRITTEN", pauseMs);
   }
 
   call<Request, Answer>(
@@ -114,7 +121,7 @@ export class Link {
         method.path, asIs, method.responseDeserialize, encode(method, request), this.metadata(),
         { deadline: Date.now() + timeoutMs },
         (error, answer) => {
-          if (error) reject(this.failure(error.code, error.details));
+          if (error) reject(this.failure(error.code, error.details, error.metadata));
           else resolve(promised(answer));
         },
       ));
@@ -154,8 +161,9 @@ export class Stream<Answer> {
 
   constructor(readonly link: Link, call: grpc.ClientDuplexStream<Buffer, Answer>) {
     this.#call = call;
-    const end = ({ code, details }: grpc.StatusObject): void => {
-      this.ended ??= link.failure(code || Code.UNAVAILABLE, details || "the stream has ended");
+    const end = ({ code, details, metadata }: grpc.StatusObject): void => {
+      this.ended ??= link.failure(
+        code || Code.UNAVAILABLE, details || "the stream has ended", metadata);
       this.wake?.();
     };
     call.on("readable", () => this.wake?.()).on("status", end);

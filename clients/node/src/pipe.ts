@@ -16,8 +16,9 @@ interface Waiter {
   timer: NodeJS.Timeout;
 }
 
-export function failureOf({ code, text, retryAfterUs }: PipeReply): Failure {
-  return new Failure(code, text, !CHANGED_NOTHING.includes(code), Number(retryAfterUs) / 1000);
+export function failureOf({ code, text, reason, retryAfterUs }: PipeReply): Failure {
+  const unchanged = reason === "REASON_NOT_WRITTEN" || CHANGED_NOTHING.includes(code);
+  return new Failure(code, text, !unchanged, Number(retryAfterUs) / 1000);
 }
 
 function encodeCall(call: PipeCall): Buffer {

@@ -45,6 +45,12 @@ def check_size(message: bytes) -> bytes:
     return message
 
 
+def reason_of_released_text(text: str) -> str:
+    """Releases up to 0.2.0 send no reason. Nothing else may read a server's text."""
+    unchanged = "this attempt changed nothing" in text or "nothing was changed" in text
+    return "NOT_WRITTEN" if unchanged else "OTHER"
+
+
 class Link:
     def __init__(self, address: str, tls: grpc.ChannelCredentials | None, token: str) -> None:
         self.address, self.token = address, token
@@ -61,8 +67,16 @@ class Link:
         return (("authorization", f"Bearer {self.token}"),) if self.token else ()
 
     def failure(self, code: Code, text: str) -> Failure:
+        return Failure(code, f"{self.address}: {text}", in_doubt=True)
+
+    def failure_of(self, error: grpc.aio.AioRpcError) -> Failure:
+        code, text = error.code(), error.details() or error.code().name
         self.rejected |= code is Code.UNAUTHENTICATED
-        return Failure(code, f"{self.address}: {text}", "this attempt changed nothing" not in text)
+        trailers = dict(iter(error.trailing_metadata() or ()))
+        reason = trailers.get("flotilla-reason") or reason_of_released_text(text)
+        pause_us = trailers.get("flotilla-retry-after-us", "")
+        return Failure(code, f"{self.address}: {text}", reason != "NOT_WRITTEN",
+                       float(pause_us) / 1e6 if pause_us.isdecimal() else 0)
 
     def check_open(self) -> None:
         if self.closed:
@@ -91,7 +105,7 @@ class Link:
         except TimeoutError:
             raise self.failure(Code.DEADLINE_EXCEEDED, "no answer came in time") from None
         except grpc.aio.AioRpcError as error:
-            raise self.failure(error.code(), error.details() or error.code().name) from None
+            raise self.failure_of(error) from None
 
     async def call(self, method: str, request: bytes, timeout_s: float) -> bytes:
         self.check_open()

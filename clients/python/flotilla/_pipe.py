@@ -18,7 +18,8 @@ def check_reply(reply: kv.PipeReply) -> kv.PipeReply:
     if reply.code == 0:
         return reply
     code = CODES.get(reply.code, Code.UNKNOWN)
-    raise Failure(code, reply.text, code not in CHANGED_NOTHING, reply.retry_after_us / 1e6)
+    unchanged = reply.reason == kv.REASON_NOT_WRITTEN or code in CHANGED_NOTHING
+    raise Failure(code, reply.text, not unchanged, reply.retry_after_us / 1e6)
 
 
 def encode_call(call: kv.PipeCall) -> bytes:
