@@ -13,6 +13,7 @@ static uint64_t now_us(const struct http_connection *connection) {
 /* A client that sends or reads gets time and bytes for more. */
 static void note_progress(struct http_connection *connection, size_t bytes) {
     connection->deadline_us = now_us(connection) + HTTP_API_IDLE_US;
+    connection->probe_us = now_us(connection) + HTTP_API_PROBE_US;
     connection->transport.readable_bytes = HTTP_TLS_BYTES_PER_REQUEST_MAX;
     connection->owner->moved_bytes += bytes;
 }
@@ -21,7 +22,7 @@ static void hand_over(struct http_connection *connection, enum http_step step) {
     struct http_call *call = connection->call;
     call->step = step;
     connection->state = HTTP_WAITING;
-    connection->deadline_us = now_us(connection) + HTTP_API_PROBE_US;
+    connection->probe_us = now_us(connection) + HTTP_API_PROBE_US;
     MHD_suspend_connection(connection->mhd);
     http_exchange_submit(call->request.exchange, &call->request);
 }

@@ -184,21 +184,26 @@ bool http_connections_make_room(struct http_connections *connections) {
     return true;
 }
 
-/* libmicrohttpd does not watch the socket of a suspended connection. */
-static void probe(struct http_connection *connection, uint64_t now_us) {
+/* libmicrohttpd does not watch the socket of a suspended connection, and misses an end that arrives
+ * with the last bytes. A client that has only stopped sending may still read its answer. */
+static bool client_has_left(const struct http_connection *connection) {
     struct pollfd client = {.fd = fd_of(connection->mhd), .events = POLLRDHUP};
-    connection->deadline_us = now_us + HTTP_API_PROBE_US;
-    if (poll(&client, 1, 0) > 0) http_connection_cut(connection);
+    if (connection->state == HTTP_WAITING) return poll(&client, 1, 0) > 0;
+    if (connection->call && connection->call->request.code) return false;
+    char byte;
+    return recv(client.fd, &byte, 1, MSG_PEEK) == 0;
 }
 
 void http_connections_cut_overdue(struct http_connections *connections, uint64_t now_us) {
     LIST_FOR_EACH (at, &connections->all) {
         struct http_connection *connection = connection_of(at);
-        bool due = connection->deadline_us <= now_us;
-        bool calls = connection->call && connection->state != HTTP_CUT;
-        if ((due && connection->state == HTTP_READING) || (calls && connection->call->aborted))
+        if (connection->state == HTTP_CUT) continue;
+        if ((connection->state == HTTP_READING && connection->deadline_us <= now_us) ||
+            (connection->call && connection->call->aborted)) {
             cut(connection);
-        else if (due && calls)
-            probe(connection, now_us);
+        } else if (connections->api && connection->probe_us <= now_us) {
+            connection->probe_us = now_us + HTTP_API_PROBE_US;
+            if (client_has_left(connection)) http_connection_cut(connection);
+        }
     }
 }

@@ -43,6 +43,7 @@ struct http_connection {
     bool used;            /* a request has come */
     bool admitted;        /* and was let in */
     uint64_t deadline_us; /* for its next request; monotonic */
+    uint64_t probe_us;    /* with an API: when to check that its client is still there */
     struct MHD_Response *response;
     unsigned code;
 };

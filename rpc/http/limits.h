@@ -52,7 +52,7 @@
 #define HTTP_API_WRITE_BYTES 65536U
 /* A connection that waits so long for its client is closed. */
 #define HTTP_API_IDLE_US 60000000U
-/* How often a connection that waits for the loop checks that its client is still there. */
+/* How often a quiet connection checks that its client is still there. */
 #define HTTP_API_PROBE_US 200000U
 
 #endif

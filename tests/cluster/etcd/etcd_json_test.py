@@ -140,6 +140,12 @@ class Json(unittest.TestCase):
         self.doCleanups()
         self.wait_for("http_connections_open", lambda count: count == 0)
 
+    def test_a_client_that_leaves_within_a_request_frees_its_connection(self):
+        with socket.create_connection(("127.0.0.1", self.port), 30) as client:
+            client.send(b"POST /v3/kv/put HTTP/1.1\r\nHo", socket.MSG_MORE)
+            client.shutdown(socket.SHUT_WR)  # The end arrives with the bytes.
+            self.assertEqual(client.recv(1), b"")
+
     def test_discovery_leads_to_this_port(self):
         self.connection.request("GET", "/version")
         self.assertRegex(json.load(self.connection.getresponse())["etcdcluster"], r"^3\.\d+\.\d+$")
