@@ -7,7 +7,6 @@
 #include "cmd/admin/print.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
-#include "rpc/grpc/wrong_port.h"
 #include "rpc/standard/services.h"
 
 struct admin_options {
@@ -58,7 +57,7 @@ static void metrics_came(void *ctx, const struct rpc_status *status, struct slic
         print_line(text);
         return;
     }
-    bool older = status->code == RPC_UNIMPLEMENTED && !rpc_is_wrong_port(status->text);
+    bool older = status->code == RPC_UNIMPLEMENTED && status->reason != REASON_WRONG_PORT;
     common_complain_text(metrics_table.command, "%.*s%s", (int)status->text.len,
                          (const char *)status->text.data,
                          older ? "; is it a flotilla server of this version?" : "");

@@ -14,7 +14,6 @@
 #include "cmd/common.h"
 #include "cmd/signals.h"
 #include "cmd/top/top.h"
-#include "rpc/grpc/wrong_port.h"
 #include "rpc/placement/console_service.h"
 
 #define KEY_POLL_US 50000u
@@ -99,7 +98,8 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice js
         top->answer = cJSON_ParseWithLength((const char *)json.data, json.len);
         if (top->answer) return;
     }
-    if (status->code == RPC_OK || (status->code == RPC_UNIMPLEMENTED && !rpc_is_wrong_port(why)))
+    if (status->code == RPC_OK ||
+        (status->code == RPC_UNIMPLEMENTED && status->reason != REASON_WRONG_PORT))
         why = SLICE_LITERAL(
             "this program cannot read its console API; check that their versions match");
     bool away = status->code == RPC_UNAVAILABLE || status->code == RPC_DEADLINE_EXCEEDED;

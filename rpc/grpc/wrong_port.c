@@ -1,7 +1,5 @@
 #include "rpc/grpc/wrong_port.h"
 
-#include "base/reason.h"
-
 /* A port is named after the first of these that it serves. */
 enum api { API_ETCD, API_PLACEMENT, API_NODE, API_KEY_VALUE, API_COUNT };
 
@@ -59,8 +57,4 @@ bool rpc_explain_wrong_port(struct buf *out, unsigned served, struct slice path)
     const char *advice = way_out(served, slice_make(path.data + 1, path.len - 1));
     if (advice) buf_printf(out, "wrong port: this is %s; %s", apis[first_of(served)].port, advice);
     return advice != NULL;
-}
-
-bool rpc_is_wrong_port(struct slice status_text) {
-    return reason_of_released_text(status_text) == REASON_WRONG_PORT;
 }

@@ -10,7 +10,5 @@ unsigned rpc_api_of_service(struct slice service);
 /* Appends whose port this is, and which address the caller of `path` needs. `served` has the bits
  * of the port's services. False: the port may be the right one, and nothing was appended. */
 bool rpc_explain_wrong_port(struct buf *out, unsigned served, struct slice path);
-/* The text has such an explanation, so the server's version is not the cause. */
-bool rpc_is_wrong_port(struct slice status_text);
 
 #endif

@@ -75,8 +75,7 @@ static void poll_placement(struct rpc_timer *timer) {
 /* ---- logins ---- */
 
 static void on_login(void *attempt, const struct rpc_status *status, struct slice response) {
-    bool wrong = status->code == RPC_UNAUTHENTICATED &&
-                 slice_equal(status->text, SLICE_LITERAL(LOGIN_WRONG));
+    bool wrong = status->code == RPC_UNAUTHENTICATED && status->reason == REASON_WRONG_LOGIN;
     if (status->code == RPC_OK)
         login_accept(attempt, response);
     else if (wrong || status->code == RPC_RESOURCE_EXHAUSTED)

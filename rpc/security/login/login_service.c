@@ -35,7 +35,8 @@ struct login_tokens {
 /* ---- answers ---- */
 
 static void answer_wrong(struct rpc_call *call) {
-    rpc_call_fail(call, RPC_UNAUTHENTICATED, LOGIN_WRONG);
+    rpc_call_fail_status(call, &(struct rpc_status){RPC_UNAUTHENTICATED, SLICE_LITERAL(LOGIN_WRONG),
+                                                    REASON_WRONG_LOGIN});
 }
 
 static const struct login_answers own_answers = {.accept = rpc_call_reply, .wrong = answer_wrong};
