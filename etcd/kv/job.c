@@ -24,6 +24,7 @@ struct etcd_job *etcd_job_new(const struct etcd_kv_call *call) {
 }
 
 void etcd_job_reset(struct etcd_job *job) {
+    ASSERT_CMP(job->attempt.commit_ts, ==, 0); /* A call commits once at most. */
     arena_done(&job->attempt.arena);
     job->attempt = (struct etcd_attempt){.snapshot = RANGE_AT_NOW};
 }
@@ -40,6 +41,7 @@ static bool charge(struct etcd_job *job, size_t bytes) {
 }
 
 static void job_free(struct etcd_job *job) {
+    ASSERT_CMP(job->charged_bytes, ==, 0);
     arena_done(&job->attempt.arena);
     memory_free((void *)job->compares);
     memory_free(job);
@@ -164,6 +166,9 @@ static void read_within(struct etcd_job *job, struct slice start, struct slice e
 }
 
 void etcd_job_read(struct etcd_job *job, struct etcd_read *read, uint64_t ts, etcd_job_fn *then) {
+    ASSERT(!read->begun && !etcd_span_is_empty(read->span));
+    ASSERT(ts != RANGE_AT_NOW || job->attempt.snapshot == RANGE_AT_NOW); /* one snapshot */
+    ASSERT(job->attempt.commit_ts == 0 || ts == job->attempt.commit_ts - 1);
     read->begun = true;
     job->read = read;
     job->read_ts = ts;
@@ -218,6 +223,8 @@ static void on_written(void *ctx, const struct router_reply *reply) {
 }
 
 void etcd_job_write(struct etcd_job *job, struct txn_command command, etcd_job_fn *then) {
+    ASSERT(job->attempt.commit_ts == 0 && job->attempt.refused_ts == 0);  /* one for each attempt */
+    ASSERT(!job->attempt.hopes || job->attempt.snapshot == RANGE_AT_NOW); /* before any read */
     struct prng *prng = job->call.caller.prng;
     uint64_t id[2] = {prng_next(prng)};
     id[1] = prng_next(prng);

@@ -33,6 +33,7 @@ static void reply(struct etcd_job *job) {
 
 static void answer(struct etcd_job *job) {
     struct etcd_attempt *attempt = &job->attempt;
+    ASSERT(!attempt->hopes || attempt->commit_ts > 0); /* Only a commit proves unread compares. */
     uint64_t ts = attempt->commit_ts > 0 ? attempt->commit_ts : attempt->snapshot;
     for (uint32_t i = 0; i < attempt->step_count; i++) {
         if (!lacks_rows(&attempt->steps[i])) continue;
@@ -115,6 +116,7 @@ static void commit(struct etcd_job *job) {
     }
     for (uint32_t i = 0; !refusal && i < attempt->step_count; i++) {
         struct etcd_step *step = &attempt->steps[i];
+        ASSERT(!etcd_step_writes_what_it_reads(step) || !lacks_rows(step));
         if (!step->range) guard_read(&command, &step->read, attempt->snapshot);
         if (step->put) refusal = add_put(&command, step);
         if (step->deletion) add_deletion(&command, &step->read);
@@ -195,6 +197,7 @@ static Etcdserverpb__TxnResponse *choose(struct etcd_job *job, const Etcdserverp
             slot->response_txn = choose(job, op->request_txn, has_written);
             continue;
         }
+        ASSERT_CMP(job->attempt.step_count, <, job->op_count);
         struct etcd_step *step = &job->attempt.steps[job->attempt.step_count++];
         *step = etcd_step_of(op, *has_written);
         step->response = slot;

@@ -26,13 +26,19 @@ static void answer_header(struct etcd_lock_call *call) {
     answer(call, &response.base);
 }
 
+/* Invariants 1 and 3: a holder's key is at the head, and will not be withdrawn. */
+static ProtobufCBinaryData held_key(const struct etcd_lock_call *call) {
+    ASSERT(call->own.version > 0 && call->found.version == 0 && call->entered_ts == 0);
+    return etcd_bytes(slice_from_buf(&call->own.key));
+}
+
 /* ---- locks ---- */
 
 static void locked(struct etcd_lock_call *call) {
     Etcdserverpb__ResponseHeader header = header_of(call);
     Etcdserverpb__LockResponse response = ETCDSERVERPB__LOCK_RESPONSE__INIT;
     response.header = &header;
-    response.key = etcd_bytes(slice_from_buf(&call->own.key));
+    response.key = held_key(call);
     answer(call, &response.base);
 }
 
@@ -53,7 +59,7 @@ static void elected(struct etcd_lock_call *call) {
     const Etcdserverpb__CampaignRequest *request = call->request;
     Etcdserverpb__LeaderKey key = ETCDSERVERPB__LEADER_KEY__INIT;
     key.name = request->name;
-    key.key = etcd_bytes(slice_from_buf(&call->own.key));
+    key.key = held_key(call);
     key.rev = etcd_revision_from_ts(call->own.meta.create_ts);
     key.lease = request->lease;
     Etcdserverpb__ResponseHeader header = header_of(call);

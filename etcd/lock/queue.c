@@ -58,6 +58,7 @@ static void withdraw(struct etcd_lock_call *call) {
 }
 
 static void call_free(struct etcd_lock_call *call) {
+    ASSERT(call->state == QUEUE_CLOSED && !call->on_reply && !call->watch);
     if (call->entered_ts) withdraw(call);
     buf_done(&call->own.key);
     buf_done(&call->own.value);
@@ -176,7 +177,8 @@ static void own_read(struct etcd_lock_call *call, const struct router_reply *rep
     call->ts = reply->as_of;
     call->own.version = reply->rows[0].version;
     call->own.meta = reply->rows[0].meta;
-    if (call->own.version)
+    /* A key that was created after this call's put is another call's, which may withdraw it. */
+    if (call->own.version && call->own.meta.create_ts <= call->entered_ts)
         scan(call, call->span.start);
     else
         queue_end(call, ETCD_UNKNOWN, "mutex: session is expired");
@@ -271,9 +273,10 @@ static void on_progress(void *ctx, uint64_t version) {
 }
 
 static void on_over(void *ctx, uint64_t compacted, struct slice why) {
+    const struct etcd_lock_call *call = ctx;
     if (compacted)
         end_wait(ctx, RANGE_AT_NOW);
-    else
+    else if (call->state == QUEUE_RUNNING)
         fail(ctx, ROUTER_UNAVAILABLE, why);
 }
 
@@ -295,6 +298,7 @@ void etcd_lock_turn(struct etcd_lock_call *call) {
 void queue_wait(struct etcd_lock_call *call) {
     static const struct router_watch_events events = {
         .changed = on_changed, .progress = on_progress, .over = on_over, .wake_at = wake_at};
+    ASSERT(call->state == QUEUE_RUNNING && !call->on_reply && !call->watch);
     const char *problem = router_interval_problem(&call->span);
     if (problem) {
         fail(call, ROUTER_INVALID, slice_from_text(problem));

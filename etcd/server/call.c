@@ -1,5 +1,6 @@
 #include "etcd/server/call.h"
 
+#include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "rpc/grpc/message_limits.h"
@@ -28,6 +29,7 @@ static void call_free(struct gateway_call *call) {
 
 struct gateway_call *gateway_call_new(struct gateway *gateway, struct rpc_call *rpc,
                                       const ProtobufCMessageDescriptor *type, struct slice bytes) {
+    ASSERT(gateway->backend.server); /* A call may outlive the server, but not begin without it. */
     if (is_too_large(type, bytes)) {
         rpc_call_fail(rpc, RPC_INVALID_ARGUMENT, "etcdserver: request is too large");
         return NULL;

@@ -13,7 +13,7 @@
 #define GATEWAY_METHOD(name) RPC_METHOD("/etcdserverpb." name, RPC_ROLE_USER)
 
 #define GATEWAY_TIMEOUT_US_DEFAULT 7000000U
-/* Far below the life of a short-lived request record. */
+/* What a short-lived request record has left after the oracle's largest step: an attempt's life. */
 #define GATEWAY_TIMEOUT_US_MAX 60000000U
 #define GATEWAY_REQUEST_BYTES_MAX ETCD_REQUEST_BYTES_MAX
 #define GATEWAY_ANSWER_BYTES_MAX ETCD_ANSWER_BYTES_MAX

@@ -2,6 +2,7 @@
 #ifndef FLOTILLA_ETCD_WATCH_INTERNAL_H
 #define FLOTILLA_ETCD_WATCH_INTERNAL_H
 
+#include "base/assert.h"
 #include "base/containers/hashmap.h"
 #include "base/containers/heap.h"
 #include "etcd/watch/watch.h"
@@ -25,6 +26,7 @@ struct etcd_watcher {
     int64_t compact_revision;
     int64_t after;   /* the revision before its first */
     int64_t through; /* all its events up to this revision are sent */
+    int64_t sent;    /* the revision of its last events or notification */
     int64_t notify;  /* it is told its progress once that reaches this revision; 0: not */
     uint32_t silent_ticks, stalled_ticks; /* since its last response, and its last advance */
     size_t state_bytes, backlog_bytes;    /* its shares of the stream's sums */
@@ -68,6 +70,7 @@ static inline void etcd_watch_wake_at(struct etcd_watch_stream *stream, uint64_t
 
 static inline void etcd_watch_send(struct etcd_watch_stream *stream,
                                    const struct etcd_watch_response *response) {
+    ASSERT(stream->barrier == 0 || response->revision <= stream->barrier); /* promise 5 */
     if (response->revision > stream->newest) stream->newest = response->revision;
     if (!stream->ended) stream->io->send(stream->ctx, response);
 }

@@ -202,6 +202,7 @@ static void finish_probe(struct etcd_watch_stream *stream, uint64_t now_us) {
             end(stream, ETCD_WATCH_NO_LEADER, SLICE_EMPTY);
         return;
     }
+    ASSERT(probe.creations <= stream->creating_count && stream->barrier == 0); /* promise 3 */
     for (uint32_t i = 0; i < probe.creations; i++)
         answer_creation(stream, &probe);
     if (probe.progress) raise_barrier(stream, probe.now, now_us);
@@ -274,6 +275,7 @@ void etcd_watch_stream_free(struct etcd_watch_stream *stream) {
         etcd_watcher_free(watcher_of(link));
     LIST_FOR_EACH_SAFE (link, &stream->running)
         etcd_watcher_free(watcher_of(link));
+    ASSERT(stream->watcher_count == 0 && stream->state_bytes == 0 && stream->held_bytes == 0);
     if (stream->probe && !stream->probe->answered)
         stream->probe->stream = NULL;
     else

@@ -81,7 +81,13 @@ static bool wants(const struct etcd_watcher *watcher, const struct range_event *
     return !watcher->request.no_delete && mvcc_meta_is_set(&event->previous_meta);
 }
 
+static bool follows(const struct range_event *event, const struct range_event *last) {
+    if (event->version != last->version) return event->version > last->version;
+    return slice_compare(event->key, last->key) > 0;
+}
+
 static void gather(struct etcd_watcher *watcher, struct range_event event, bool copy) {
+    ASSERT(watcher->part_count == 0 || follows(&event, &watcher->parts[watcher->part_count - 1]));
     if (copy) {
         event.key = arena_copy(&watcher->arena, event.key);
         event.value = arena_copy(&watcher->arena, event.value);
@@ -115,6 +121,17 @@ static uint32_t count_fitting(const struct range_event *events, uint32_t count, 
     return count;
 }
 
+/* Sends events or progress, and checks promises 1, 2 and 4. */
+static void send_in_order(struct etcd_watcher *watcher,
+                          const struct etcd_watch_response *response) {
+    int64_t first = response->event_count > 0 ? revision_of(response->events) : response->revision;
+    ASSERT(first > watcher->after && first >= watcher->sent);
+    ASSERT(!response->fragment || watcher->request.fragment);
+    watcher->sent = response->revision;
+    watcher->silent_ticks = 0;
+    etcd_watch_send(watcher->stream, response);
+}
+
 static void send_gathered(struct etcd_watcher *watcher) {
     const struct range_event *events = watcher->parts;
     for (uint32_t left = watcher->part_count; left > 0;) {
@@ -126,8 +143,7 @@ static void send_gathered(struct etcd_watcher *watcher) {
             .prev_kv = watcher->request.prev_kv,
             .event_count = count,
             .events = events};
-        etcd_watch_send(watcher->stream, &response);
-        watcher->silent_ticks = 0;
+        send_in_order(watcher, &response);
         events += count;
         left -= count;
     }
@@ -140,9 +156,8 @@ static void notify_if_due(struct etcd_watcher *watcher) {
     if (watcher->through == watcher->after || watcher->canceled) return;
     if (stream->barrier > 0 || stream->io->is_behind(stream->ctx)) return;
     watcher->notify = 0;
-    watcher->silent_ticks = 0;
-    etcd_watch_send(stream, &(struct etcd_watch_response){.watch_id = watcher->request.watch_id,
-                                                          .revision = watcher->through});
+    send_in_order(watcher, &(struct etcd_watch_response){.watch_id = watcher->request.watch_id,
+                                                         .revision = watcher->through});
 }
 
 static void advance(struct etcd_watcher *watcher, int64_t revision) {
