@@ -161,7 +161,7 @@ static const struct scenario scenarios[] = {
      .faults = EVERYTHING,
      .programs = SIM_PROGRAMS_BACKUP},
     {.name = "etcd",
-     .what = "etcd's watches, leases and holds; ranges split, merge, move, forget; any fault",
+     .what = "etcd's API, leases and holds; ranges split, merge, move, forget; any fault",
      .faults = EVERYTHING,
      .programs = SIM_PROGRAMS_ETCD},
     {"oracle", "trouble at placement and with its clocks",

@@ -3,7 +3,9 @@
 #include "base/numbers.h"
 #include "range/leases/reaper.h"
 #include "range/router/record_gc.h"
+#include "tests/sim/etcd/contest.h"
 #include "tests/sim/etcd/follower.h"
+#include "tests/sim/etcd/kv_clients.h"
 #include "tests/sim/etcd/outage.h"
 #include "tests/sim/etcd/tenant.h"
 #include "tests/sim/rules/rules.h"
@@ -27,6 +29,8 @@ struct run {
     struct ledger ledger;
     struct gateway gateways[SIM_ROUTERS];
     struct tenant *tenants[TENANTS];
+    struct kv_clients *kv;
+    struct contest *lock, *election;
     uint64_t last_ts; /* no write is newer */
 };
 
@@ -93,6 +97,8 @@ static uint64_t turn(struct sim_guest *guest, uint64_t host_us) {
 static void stop(struct sim_guest *guest) {
     struct gateway *gateway = CONTAINER_OF(guest, struct gateway, guest);
     if (gateway->follower) follower_stop(gateway->follower);
+    contest_stop(gateway->run->lock, gateway->router);
+    contest_stop(gateway->run->election, gateway->router);
     gateway->reap_us = gateway->collect_us = 0;
     for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
         lease_reaper_free(gateway->reapers[i]);
@@ -116,11 +122,18 @@ static void hurt(struct sim *sim, struct run *run) {
     ledger_start(&run->ledger, sim);
     for (uint32_t i = 0; i < TENANTS; i++)
         run->tenants[i] = tenant_new(sim, i);
+    run->kv = kv_clients_new(sim);
+    run->lock = contest_new(sim, false);
+    run->election = contest_new(sim, true);
     sim_run_us(sim, sim->options.hurt_us);
 }
 
 static bool all_are_decided(struct sim *sim) {
-    return ledger_is_idle(&run_of(sim)->ledger);
+    return ledger_is_idle(&run_of(sim)->ledger) && kv_clients_are_done(run_of(sim)->kv);
+}
+
+static bool all_had_their_turn(struct sim *sim) {
+    return contest_is_done(run_of(sim)->lock) && contest_is_done(run_of(sim)->election);
 }
 
 static bool all_have_heard(struct sim *sim) {
@@ -143,6 +156,7 @@ static void heal(struct sim *sim, struct run *run) {
     run->last_ts = sim->rules->last_timestamp;
     sim_run_until(sim, all_have_heard, "requested etcd progress comes");
     sim_run_until(sim, all_have_ended, "leases and holds end");
+    sim_run_until(sim, all_had_their_turn, "etcd locks and leadership are handed over");
 }
 
 static void judge_followers(struct sim *sim, struct run *run) {
@@ -162,6 +176,7 @@ uint64_t sim_etcd_run(struct sim *sim) {
     struct run *run = MEMORY_NEW(struct run);
     hurt(sim, run);
     heal(sim, run);
+    uint64_t requests = run->ledger.count + kv_clients_judge(run->kv);
     judge_followers(sim, run);
     sim_outage_run(sim);
     for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
@@ -171,7 +186,9 @@ uint64_t sim_etcd_run(struct sim *sim) {
     }
     for (uint32_t i = 0; i < TENANTS; i++)
         tenant_free(run->tenants[i]);
-    uint64_t requests = run->ledger.count;
+    kv_clients_free(run->kv);
+    contest_free(run->lock);
+    contest_free(run->election);
     ledger_done(&run->ledger);
     memory_free(run);
     return requests;
