@@ -7,8 +7,6 @@
 #include "etcd/revision.h"
 #include "range/leases/leases.h"
 
-/* How a range's refusal of a read below its safe point begins (range/read/read.c). */
-#define TOO_OLD "the read is too old"
 /* A write that is done gets so much for its answer, whatever the room: two of the largest values.
  */
 #define ASSURED_BYTES ((size_t)2 * ETCD_REQUEST_BYTES_MAX)
@@ -84,8 +82,7 @@ static void submit(struct etcd_job *job, struct router_request request, router_d
 
 /* False: the job has failed. */
 static bool accept_read(struct etcd_job *job, const struct router_reply *reply) {
-    if (reply->code == ROUTER_INVALID &&
-        memmem(reply->text.data, reply->text.len, TOO_OLD, strlen(TOO_OLD))) {
+    if (reply->code == ROUTER_INVALID && reply->reason == REASON_COMPACTED) {
         etcd_job_fail(job, ETCD_OUT_OF_RANGE, ETCD_COMPACTED);
         return false;
     }

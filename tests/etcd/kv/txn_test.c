@@ -90,3 +90,11 @@ Test(etcd_kv, refuses_an_unknown_target) {
     mock_serve(&mock, &txn.base);
     cr_assert_eq(mock.code, ETCD_INVALID_ARGUMENT);
 }
+
+Test(etcd_kv, knows_a_compacted_read_by_its_reason) {
+    put.ignore_value = true;
+    mock_serve(&mock, &put.base);
+    mock_answer(&mock, (struct router_reply){.code = ROUTER_INVALID, .reason = REASON_COMPACTED});
+    cr_assert_str_eq(buf_text(&mock.text),
+                     "etcdserver: mvcc: required revision has been compacted");
+}
