@@ -9,7 +9,7 @@
 
 #define CONTENDERS 3U
 #define PAUSE_US 60000U
-#define ROUND_US 4000000U /* turns are costly, so they are rare and begin together */
+#define ROUND_US 6000000U /* turns are costly, so they are rare and begin together */
 
 #define RULE_EXCLUSIVE "an etcd lock has one holder"
 #define RULE_ORDER "etcd locks are granted in order"
@@ -23,6 +23,7 @@ struct client {
     struct contest *contest;
     struct sim_timer timer; /* its next step; during a call, when it gives up */
     enum step step;
+    uint64_t rest_until_us;
     struct call *call;
     Etcdserverpb__LeaderKey key;
     uint32_t attempts;             /* to acquire, in this turn */
@@ -55,10 +56,10 @@ struct contest {
 static void go(struct client *client, enum step step) {
     struct sim *sim = client->contest->sim;
     client->call = NULL;
-    bool rests = step == GRANT && client->step != GRANT;
-    uint64_t from_us = rests ? (sim->now_us / ROUND_US + 1) * ROUND_US : sim->now_us;
+    if (step == GRANT && client->step != GRANT)
+        client->rest_until_us = (sim->now_us / ROUND_US + 1) * ROUND_US;
     client->step = step;
-    sim_timer_start(sim, &client->timer, from_us + sim_around(sim, PAUSE_US));
+    sim_timer_start(sim, &client->timer, sim->now_us + sim_around(sim, PAUSE_US));
 }
 
 /* ---- answers ---- */
@@ -290,7 +291,8 @@ static void act(struct sim *sim, struct sim_timer *timer) {
     if (client->call) /* It gives up, and the gateway learns that later. */
         sim_timer_start(sim, &client->call->close,
                         sim->now_us + 4 * prng_below(&sim->prng, PAUSE_US));
-    if (!router->host.up || router->host.paused || awaits_observer(client)) {
+    if (!router->host.up || router->host.paused || sim->now_us < client->rest_until_us ||
+        awaits_observer(client)) {
         go(client, client->step);
         return;
     }
