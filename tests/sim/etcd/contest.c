@@ -4,6 +4,7 @@
 
 #include "base/containers/list.h"
 #include "etcd/lock/lock.h"
+#include "tests/sim/etcd/kv_clients.h"
 #include "tests/sim/etcd/tenant.h"
 #include "tests/sim/rules/rules.h"
 
@@ -189,7 +190,7 @@ static void submit(void *ctx, const struct router_request *request, router_done_
         done = on_entered;
         done_ctx = call;
     }
-    router_submit_narrowed(call->router->router, &paged, now_us(call), done, done_ctx);
+    kv_submit(call->router, paged, done, done_ctx);
 }
 
 static void wake_at(void *ctx, uint64_t at_us) {
@@ -218,7 +219,7 @@ static void fire(struct sim *sim, struct call *call, struct sim_timer *timer) {
     }
     if (timer == &call->close)
         close_call(sim, call);
-    else
+    else if (call->client->call == call) /* A call that was given up is stuck until its close. */
         etcd_lock_turn(call->served);
     sim_router_settle(call->router);
 }
@@ -266,7 +267,7 @@ static void open_call(struct client *client, struct sim_router *router) {
         .client = client, .router = router, .wake.fire = on_wake, .close.fire = on_close};
     list_push_back(&client->contest->calls, &call->link);
     client->attempts += client->step == ACQUIRE;
-    if (client->step == ACQUIRE && sim->hurting && sim_chance(sim, 400))
+    if (client->step == ACQUIRE && sim->hurting && sim_chance(sim, 500))
         sim_timer_start(sim, &client->timer, sim->now_us + prng_below(&sim->prng, PAUSE_US));
     const struct etcd_caller caller = {&io, call, router->router, &sim->prng,
                                        ETCDSERVERPB__RESPONSE_HEADER__INIT};

@@ -66,6 +66,17 @@ static void finish(struct client *client) {
 
 /* ---- the gateway around a call ---- */
 
+void kv_submit(struct sim_router *router, struct router_request request, router_done_fn *done,
+               void *ctx) {
+    struct txn_command command;
+    if (request.command && router->host.sim->config.attempt_life_ms < TXN_ATTEMPT_LIFE_MS) {
+        command = *request.command;
+        command.short_lived = false;
+        request.command = &command;
+    }
+    router_submit_narrowed(router->router, &request, sim_host_now_us(&router->host), done, ctx);
+}
+
 static uint64_t now_us(void *ctx) {
     const struct client *client = ctx;
     return sim_host_now_us(&client->router->host);
@@ -117,7 +128,7 @@ static void submit(void *ctx, const struct router_request *request, router_done_
         done = on_written;
         done_ctx = client;
     }
-    router_submit_narrowed(client->router->router, request, now_us(client), done, done_ctx);
+    kv_submit(client->router, *request, done, done_ctx);
 }
 
 static void check_compacted(struct sim *sim, const struct record *record, int64_t revision) {
@@ -218,7 +229,7 @@ static void resend(struct client *client) {
     const struct router_request request = {.op = ROUTER_WRITE,
                                            .command = &client->write,
                                            .deadline_us = now_us(client) + 2 * SIM_SECOND_US};
-    router_submit_narrowed(client->router->router, &request, now_us(client), on_resent, client);
+    kv_submit(client->router, request, on_resent, client);
 }
 
 static void on_reshaped(void *ctx, const struct router_reply *reply) {

@@ -6,6 +6,11 @@
 
 struct kv_clients;
 
+/* As router_submit_narrowed. A short-lived request record outlasts a step of the oracle's clock
+ * only by the life of attempts, so seeds that cut that life to a second get ordinary records. */
+void kv_submit(struct sim_router *router, struct router_request request, router_done_fn *done,
+               void *ctx);
+
 struct kv_clients *kv_clients_new(struct sim *sim);
 /* The faults are over, every write is decided, and each client has read all keys once more. */
 bool kv_clients_are_done(const struct kv_clients *clients);
