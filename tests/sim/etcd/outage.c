@@ -10,7 +10,7 @@
 
 #define BUYERS 12U
 #define TTL_MS 5000U
-#define SALE_US 100000U /* buyers arrive within this time */
+#define SALE_US 100000U /* buyers arrive within this time, unless the sale is slow */
 #define HOUR_MS UINT64_C(3600000)
 
 #define RULE_OUTAGE "a confirmed hold outlasts any outage"
@@ -82,13 +82,15 @@ static void reserve(struct sim *sim, struct sim_timer *timer) {
 static void sell(struct sale *sale) {
     struct sim *sim = sale->sim;
     sale->confirmations_left = (uint32_t)prng_between(&sim->prng, 1, BUYERS / 2);
+    /* In a slow sale, no other buyer's lock on a seat holds up the collectors afterwards. */
+    uint64_t sale_us = sale->confirmations_left % 2 ? 20 * SALE_US : SALE_US;
     for (uint32_t i = 0; i < BUYERS; i++) {
         struct buyer *buyer = &sale->buyers[i];
         *buyer = (struct buyer){
             .timer.fire = reserve, .sale = sale, .router = &sim->routers[i % SIM_ROUTERS]};
         (void)snprintf(buyer->seat_key, sizeof(buyer->seat_key), "!seat%u", i); /* both fit */
         (void)snprintf(buyer->ticket_key, sizeof(buyer->ticket_key), "!ticket%u", i);
-        sim_timer_start(sim, &buyer->timer, sim->now_us + prng_below(&sim->prng, SALE_US));
+        sim_timer_start(sim, &buyer->timer, sim->now_us + prng_below(&sim->prng, sale_us));
     }
     for (uint32_t ms = 0; ms < TTL_MS && sale->confirmations_left > 0; ms++)
         sim_run_us(sim, 1000);
