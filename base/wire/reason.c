@@ -1,6 +1,9 @@
 #include "base/reason.h"
 
+#include <ctype.h>
 #include <string.h>
+
+#define DIGITS_MAX 9u /* so many always fit into 32 bits */
 
 static const char *const names[] = {
     [REASON_OTHER] = "OTHER",
@@ -45,4 +48,26 @@ enum reason reason_of_released_text(struct slice text) {
 uint32_t reason_advice_of_released_text(struct slice text) {
     const uint8_t *at = find(text, " retry with the same request id");
     return at && at > text.data ? (uint32_t)(at - text.data) - 1 : 0; /* at the (semi)colon */
+}
+
+/* Takes `prefix` and the number behind it off the text. 0: the text does not begin so. */
+static uint32_t take_number(struct slice *text, struct slice prefix) {
+    if (!slice_has_prefix(*text, prefix)) return 0;
+    uint32_t number = 0;
+    size_t at = prefix.len;
+    for (; at < text->len && at - prefix.len < DIGITS_MAX && isdigit(text->data[at]); at++)
+        number = number * 10 + (uint32_t)(text->data[at] - '0');
+    *text = slice_make(text->data + at, text->len - at);
+    return number;
+}
+
+uint32_t reason_protocol_of_released_text(struct slice text) {
+    if (take_number(&text, SLICE_LITERAL("the caller speaks internal protocol ")))
+        return take_number(&text, SLICE_LITERAL(", this process "));
+    return take_number(&text, SLICE_LITERAL("the server speaks internal protocol "));
+}
+
+bool reason_is_released_unknown_request(struct slice text) {
+    return slice_equal(text,
+                       SLICE_LITERAL("this version of flotilla does not know what is asked for"));
 }

@@ -10,8 +10,6 @@
 #include "placement/report/upgrade.h"
 
 #define RETRY_PAUSE_US 100000u
-/* The exact words in which release 747247ff refuses an admin request that it does not know. */
-#define UNKNOWN_REQUEST "this version of flotilla does not know what is asked for"
 
 struct upgrade_options {
     struct common_options common;
@@ -122,7 +120,7 @@ static int ask(struct admin_asker *asker, enum placement_admin_what what, bool j
     while (!admin_ask(asker, &request) && asker->status == STATUS_BUSY &&
            rpc_loop_now_us(asker->loop) < deadline_us)
         rpc_loop_pause(asker->loop, RETRY_PAUSE_US);
-    if (slice_equal(slice_from_buf(&asker->text), SLICE_LITERAL(UNKNOWN_REQUEST)))
+    if (reason_is_released_unknown_request(slice_from_buf(&asker->text)))
         ask_old_leader(asker, what == PLACEMENT_ADMIN_UPGRADE_FINALIZE);
     if (asker->status != STATUS_OK) {
         common_complain(asker->command, &asker->text);

@@ -1,7 +1,6 @@
 /* Recognizing, remembering and naming peers of another internal protocol. */
 #include "rpc/link/other_protocol.h"
 
-#include <ctype.h>
 #include <stdio.h>
 
 #include "base/mutex.h"
@@ -9,29 +8,14 @@
 
 /* A link that is refused dials again every two seconds, so a peer that stays is met again. */
 #define RECENT_US 10000000u
-#define DIGITS_MAX 9u /* so many always fit into 32 bits */
 
 /* Over the meetings of all loops, which are rare. */
 static pthread_mutex_t meetings_lock = PTHREAD_MUTEX_INITIALIZER;
 
-/* Takes `prefix` and the number behind it off the text. 0: the text does not begin so. */
-static uint32_t take_number(struct slice *text, struct slice prefix) {
-    if (!slice_has_prefix(*text, prefix)) return 0;
-    uint32_t number = 0;
-    size_t at = prefix.len;
-    for (; at < text->len && at - prefix.len < DIGITS_MAX && isdigit(text->data[at]); at++)
-        number = number * 10 + (uint32_t)(text->data[at] - '0');
-    *text = slice_make(text->data + at, text->len - at);
-    return number;
-}
-
 /* A refusal has no metadata, but every release words it as rpc/link/handshake.c does. */
 uint32_t rpc_protocol_of_refusal(const struct rpc_status *status) {
-    struct slice text = status->text;
     if (status->code != RPC_FAILED_PRECONDITION) return 0;
-    if (take_number(&text, SLICE_LITERAL("the caller speaks internal protocol ")))
-        return take_number(&text, SLICE_LITERAL(", this process "));
-    return take_number(&text, SLICE_LITERAL("the server speaks internal protocol "));
+    return reason_protocol_of_released_text(status->text);
 }
 
 void rpc_protocol_note(struct rpc_loop *loop, struct rpc_protocol_meeting *meeting,
