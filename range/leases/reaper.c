@@ -23,6 +23,7 @@
 #define PULSE_US UINT64_C(500000)    /* between two proofs that renewals can be served */
 #define OUTAGE_US UINT64_C(2000000)  /* a pulse may take so long, and counts for so long */
 #define FINISH_US UINT64_C(1000000)  /* left to the call that has closed a lease */
+#define SPREAD_US UINT64_C(1000000)  /* over which failed expiries are tried again */
 #define LINGER_US UINT64_C(60000000) /* of the watch, behind the last timer */
 #define TIDY_TTLS 10U /* after so many, a renewed lease sheds the attachments of lost keys */
 /* So many expiries are kept under way. Those that wait for an unavailable range must not hold up
@@ -306,8 +307,11 @@ static void reap(struct lease_reaper *reaper, uint32_t room) {
         ASSERT(!entry->refused); /* such a hold waits for its operator */
         uint64_t grace_us = reaper->outage_us + min_u64(entry->ttl_ms, LEASE_GRACE_MS) * 1000;
         bool spared = reaper->outage_us > 0 && grace_us > now;
-        /* Only the watch removes an entry, so whatever fails is tried again. */
-        heap_push(&reaper->due, &entry->by_time, spared ? grace_us : now + LEASE_TIMEOUT_US);
+        /* Only the watch removes an entry, so whatever fails is tried again. Expiries that a busy
+         * range has refused together must not come back together. */
+        uint64_t retry_us =
+            now + LEASE_TIMEOUT_US + reaper->env.random(reaper->env.ctx) % SPREAD_US;
+        heap_push(&reaper->due, &entry->by_time, spared ? grace_us : retry_us);
         if (spared) continue;
         room--;
         reaper->expiries++;
