@@ -152,7 +152,7 @@ static void tidy_if_open(struct lease_call *call) {
     if (call->version != 0 && !call->timer.closed)
         lease_attachments_walk(call);
     else
-        lease_call_answer(call, LEASE_NOT_FOUND);
+        lease_call_answer(call, LEASE_DONE); /* the end of a lease drops all its attachments */
 }
 
 void lease_tidy(const struct lease_env *env, int64_t id, lease_done_fn *done, void *ctx) {

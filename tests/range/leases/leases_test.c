@@ -121,6 +121,25 @@ Test(leases, not_found_means_that_the_keys_are_gone) {
     cr_assert_eq(rig_rows(), 0);
 }
 
+/* The closing of the timer is the first change after the tidying has become due. */
+Test(leases, a_lease_may_be_half_revoked_when_its_tidying_is_due) {
+    lease_a(4000);
+    for (int i = 0; i < 13; i++) {
+        rig_run_ms(3000);
+        EXPECT(DONE, KEEP_ALIVE, .id = 7);
+    }
+    rig_run_ms(3000);
+    rig.client.writes = 0;
+    struct answer *revocation = SUBMIT(REVOKE, .id = 7);
+    for (int i = 0; i < 5000 && rig.client.writes == 0; i++)
+        rig_run_ms(1);
+    delay_next_write(&rig.client);
+    rig_run_ms(500);
+    rig.client.delays_writes = false;
+    cr_assert_eq(rig_result(revocation), LEASE_DONE);
+    cr_assert_eq(rig_rows(), 0);
+}
+
 Test(leases, many_keys_and_large_values_go_in_portions) {
     enum { KEYS = LEASE_PORTION_KEYS + 20, LARGE = 4 };
     static char large[TXN_VALUE_BYTES_MAX], names[KEYS][TXN_KEY_BYTES_MAX];
