@@ -60,4 +60,10 @@ static inline ProtobufCBinaryData etcd_bytes(struct slice bytes) {
     return (ProtobufCBinaryData){bytes.len, (uint8_t *)bytes.data};
 }
 
+/* The text of a router's failure without its advice on request ids, which etcd's clients lack. */
+static inline struct slice etcd_failure_text(const struct router_reply *reply) {
+    bool advises = reply->advice_offset > 0 && reply->advice_offset < reply->text.len;
+    return advises ? slice_make(reply->text.data, reply->advice_offset) : reply->text;
+}
+
 #endif

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/printable.h"
 #include "etcd/json/codec.h"
 #include "etcd/json/limits.h"
 #include "etcd/kv.pb-c.h"
@@ -120,16 +121,19 @@ static unsigned http_code_of(enum rpc_code code) {
 }
 
 static void fail(struct call *call, enum rpc_code code, struct slice text) {
+    struct buf shown = {0};
+    printable_append(&shown, text);
     cJSON *line = json_object();
     if (call->route && call->route->shape != UNARY) {
         cJSON *error = json_add_object(line, "error");
         json_add_u64(error, "grpc_code", code);
-        json_add_escaped(error, "message", text);
+        json_add_text(error, "message", buf_text(&shown));
     } else {
-        json_add_escaped(line, "error", text);
-        json_add_escaped(line, "message", text);
+        json_add_text(line, "error", buf_text(&shown));
+        json_add_text(line, "message", buf_text(&shown));
         json_add_u64(line, "code", code);
     }
+    buf_done(&shown);
     rpc_local_free(call->local);
     call->local = NULL;
     call->http.more = false;

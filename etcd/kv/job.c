@@ -199,7 +199,7 @@ void etcd_job_read_compacted(struct etcd_job *job, etcd_job_fn *then) {
 static void on_written(void *ctx, const struct router_reply *reply) {
     struct etcd_job *job = ctx;
     if (reply->code != ROUTER_OK) {
-        etcd_job_fail_router(job, reply->code, reply->text);
+        etcd_job_fail_router(job, reply->code, etcd_failure_text(reply));
         return;
     }
     enum txn_result result = reply->outcome->result;

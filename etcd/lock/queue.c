@@ -81,7 +81,7 @@ static void replied(void *ctx, const struct router_reply *reply) {
     if (call->state == QUEUE_CLOSED)
         call_free(call);
     else if (reply->code != ROUTER_OK)
-        fail(call, reply->code, reply->text);
+        fail(call, reply->code, etcd_failure_text(reply));
     else
         on_reply(call, reply);
 }

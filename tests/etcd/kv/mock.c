@@ -40,6 +40,7 @@ static void on_failure(void *ctx, enum router_code code, struct slice text) {
     struct mock *mock = ctx;
     mock->ends++;
     mock->failure = code;
+    buf_assign(&mock->text, text);
 }
 
 static enum router_code check_read(void *ctx, const struct router_interval *interval,

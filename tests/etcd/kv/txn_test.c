@@ -98,3 +98,11 @@ Test(etcd_kv, knows_a_compacted_read_by_its_reason) {
     cr_assert_str_eq(buf_text(&mock.text),
                      "etcdserver: mvcc: required revision has been compacted");
 }
+
+Test(etcd_kv, gives_no_advice_on_request_ids) {
+    mock_serve(&mock, &put.base);
+    mock_answer(&mock, (struct router_reply){.code = ROUTER_UNAVAILABLE,
+                                             .text = SLICE_LITERAL("no leader; use the same id"),
+                                             .advice_offset = 9});
+    cr_assert_str_eq(buf_text(&mock.text), "no leader");
+}
