@@ -65,6 +65,7 @@ rpc_sources = files(
   'grpc/server/local.c',
   'grpc/server/server_admission.c',
   'grpc/server/server_branch.c',
+  'grpc/server/server_audit.c',
   'grpc/server/server_call.c',
   'grpc/server/server_disconnect.c',
   'grpc/server/server_drain.c',

@@ -25,8 +25,6 @@
 #define HTTP_DAEMON_FLAGS (MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET)
 #endif
 
-METRICS_DEFINE(http, HTTP_METRICS)
-
 struct http_thread {
     struct http_exchange *exchange;
     struct http_tls tls;

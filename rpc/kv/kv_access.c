@@ -1,5 +1,6 @@
 #include "base/assert.h"
 #include "range/permissions.h"
+#include "rpc/kv/kv_messages.h"
 #include "rpc/kv/service_internal.h"
 
 /* ---- callers ---- */
@@ -21,6 +22,14 @@ struct kv_caller kv_caller_of_call(const struct kv_backend *backend, struct rpc_
 struct kv_caller kv_caller_of_stream(const struct kv_backend *backend, struct rpc_stream *stream) {
     return (struct kv_caller){
         .backend = backend, .stream = stream, .user = user_of(rpc_stream_principal(stream))};
+}
+
+void kv_call_fail(struct rpc_call *call, const Flotilla__V1__PipeReply *reply) {
+    const struct rpc_status status = {.code = (enum rpc_code)reply->code,
+                                      .text = slice_from_text(reply->text),
+                                      .reason = (enum reason)reply->reason,
+                                      .retry_after_us = (uint32_t)reply->retry_after_us};
+    rpc_call_fail_status(call, &status);
 }
 
 /* ---- permissions ---- */

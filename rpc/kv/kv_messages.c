@@ -441,14 +441,6 @@ enum reason kv_reason_of(const struct router_reply *failure) {
     return failure->code == ROUTER_UNKNOWN ? REASON_OTHER : REASON_NOT_WRITTEN;
 }
 
-void kv_call_fail(struct rpc_call *call, const Flotilla__V1__PipeReply *reply) {
-    const struct rpc_status status = {.code = (enum rpc_code)reply->code,
-                                      .text = slice_from_text(reply->text),
-                                      .reason = (enum reason)reply->reason,
-                                      .retry_after_us = (uint32_t)reply->retry_after_us};
-    rpc_call_fail_status(call, &status);
-}
-
 static void write_failure(struct arena *arena, const struct router_reply *reply,
                           Flotilla__V1__PipeReply *ret_reply) {
     struct buf text = {0};

@@ -41,8 +41,6 @@ enum status kv_request_from_proto(struct arena *arena, const Flotilla__V1__PipeC
 void kv_reply_to_proto(struct arena *arena, kv_request_case request_case,
                        const struct router_reply *reply, Flotilla__V1__PipeReply *ret_reply);
 enum reason kv_reason_of(const struct router_reply *failure);
-/* Fails a unary call as a reply of a Pipe would. */
-void kv_call_fail(struct rpc_call *call, const Flotilla__V1__PipeReply *reply);
 /* A protobuf string: ends with NUL, and is UTF-8 whatever a text that came from afar holds. */
 char *kv_printable(struct arena *arena, struct slice text);
 

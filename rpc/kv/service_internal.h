@@ -54,6 +54,9 @@ extern const struct rpc_status kv_not_ready; /* for unary calls while the server
 
 /* The router's time for a unary call, a little less than the caller's. 0: it has no deadline. */
 uint64_t kv_call_timeout_us(const struct rpc_call *call);
+struct Flotilla__V1__PipeReply;
+/* Fails a unary call as a reply of a Pipe would. */
+void kv_call_fail(struct rpc_call *call, const struct Flotilla__V1__PipeReply *reply);
 
 /* Of methods with RPC_ROLE_USER. */
 struct kv_caller kv_caller_of_call(const struct kv_backend *backend, struct rpc_call *call);

@@ -7,7 +7,7 @@ import tempfile
 import unittest
 
 CHECK = pathlib.Path(__file__).resolve().parents[1] / "layering.sh"
-TOP = "base raft storage txn range placement rpc clients bench cmd tests".split()
+TOP = "base raft storage txn range placement rpc backup etcd clients bench cmd tests".split()
 
 
 def check(files):
@@ -37,6 +37,8 @@ class Layering(unittest.TestCase):
                 ("range/router/coordinator/a.c", "range/router/core/core.h", True),
                 ("range/router/core/a.c", "range/router/coordinator/coordinator.h", False),
                 ("placement/state/a.c", "placement/view/view.h", False),
+                ("rpc/a.c", "backup/objects.h", False),
+                ("etcd/kv/a.c", "rpc/grpc/loop.h", False),
                 ("txn/a.c", "range/store.h", False)):
             with self.subTest(name=name, included=included):
                 done = check({name: included})

@@ -43,16 +43,6 @@ void rpc_server_set_token_verifier(struct rpc_server *server,
     server->authorizer.tokens = verifier ? *verifier : (struct rpc_token_verifier){0};
 }
 
-void rpc_server_audit(struct rpc_authorizer *authorizer, struct rpc_carrier call,
-                      const struct rpc_credentials *credentials, const char *path,
-                      const struct audit_event *event) {
-    char *address = rpc_carrier_is_set(call) ? rpc_carrier_get_peer(call) : NULL;
-    struct audit_event located = *event;
-    if (address) located.address = address;
-    rpc_audit(authorizer, credentials, path, &located);
-    gpr_free(address);
-}
-
 /* ---- at arrival ---- */
 
 static enum rpc_code verify_token(const struct rpc_server *server, struct rpc_accept *accept,

@@ -124,6 +124,8 @@ bool rpc_server_admit(struct rpc_server *server, struct rpc_accept *accept);
 /* Reads the request of a unary call; rpc_server_take_unary follows. */
 void rpc_server_await_request(struct rpc_server *server, struct rpc_accept *accept);
 
+/* ---- server_audit.c ---- */
+
 /* As rpc_audit, with the address of the call if it is set. */
 void rpc_server_audit(struct rpc_authorizer *authorizer, struct rpc_carrier call,
                       const struct rpc_credentials *credentials, const char *path,

@@ -1,0 +1,3 @@
+#include "rpc/http/metrics.h"
+
+METRICS_DEFINE(http, HTTP_METRICS)
