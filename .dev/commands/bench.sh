@@ -22,7 +22,7 @@ Every option of the load generator:
     ./dev bench raft --help
 
 ./dev bench compare [--quick] [--rows LIST] [--systems LIST] [--rounds N] [--neighbours] [--tls]
-                    [--workloads LIST] [--out DIR] [--resume]
+                    [--workloads LIST] [--out DIR] [--resume] [--regressions] [--publish]
 
 Measures the build that is shipped: the first run compiles its libraries (./dev libraries). With
 DEV_LIBRARIES=system it measures the demo's build; so do the experiments below. Values do not
@@ -32,13 +32,20 @@ Gives Flotilla, PostgreSQL and etcd the same loads in turns, each with three cop
 fsync on. Prints Markdown tables of medians and ratios, then one line of JSON, and writes the
 details to build/benchmarks/. Exit code 1 when a floor is missed. --rows takes rows or whole tables:
 
-    main   transactions, puts and a hot issuer, with floors and goals against PostgreSQL
-    ycsb   YCSB A, B, C and F
-    own    snapshot scans against the last release, which is built once; 1,024 ranges against one;
-           a hot issuer that is cut against one that is not
-    etcd   gets, pipelined puts, memory, failover and restart, with goals against etcd
+    wide       transfers among 100,000 accounts, and reservations among 100,000 issuers
+    wide-slow  the same with every sync 1 ms slower, and with floors against PostgreSQL
+    main       transactions, puts and a hot issuer, with goals against PostgreSQL
+    main-slow  the same with the slower syncs
+    ycsb       YCSB A, B, C and F
+    own        snapshot scans against release 0.1.0, which is built once; 1,024 ranges against one;
+               a hot issuer that is cut against one that is not
+    etcd       gets, pipelined puts, memory, failover and restart, with goals against etcd
 
---quick is one short round, about five minutes. Results are saved as they come, and --resume adds
+--rows wide-slow --rounds 1 takes about two minutes. --publish rewrites the tables of
+docs/performance.md. --regressions compares this tree with the last release instead of the peers.
+Both are built as for the tests; exit code 1 when a row has lost more than a tenth.
+
+--quick is one short round, about ten minutes. Results are saved as they come, and --resume adds
 the missing ones. --workloads put,hot,read tries more numbers of clients, and draws charts.
 --neighbours measures everything a second time beside one nice-15 compute loop per processor; exit
 code 1 when a row falls below half of its quiet ratio. --tls measures Flotilla and etcd with mutual
@@ -46,6 +53,20 @@ TLS too; exit code 1 when a row falls below 0.8 of its plaintext ratio. With --n
 hold beside the loops too. FLOTILLA_BIN names a binary to measure instead. Every option:
 
     ./dev bench compare --options
+
+./dev bench scale-out [--groups LIST] [--kinds LIST] [--rounds N] [--seconds S] [--publish]
+
+Measures each figure against its floor and goal, in under ten minutes. The groups are:
+
+    nodes     the rate of 3, 6 and 12 nodes under equal processor quotas, against four separate
+              clusters of three, and the messages per operation. Draws the curve into
+              build/benchmarks/scale-out.svg. The quotas are new cgroups, which usually need root.
+    overload  each kind of request with 30 times the calls that saturate it, against its peak
+    aged      the processor time of a reservation in a used store, against a new one
+
+Ends with one line of JSON. Exit code 1 when a floor is missed, 2 when a group cannot be measured.
+--publish rewrites the figures of docs/performance.md. FLOTILLA_BIN names a binary to measure
+instead. Every option: ./dev bench scale-out --help
 
 ./dev bench scale [--groups LIST] [--rounds N] [--minutes M] [--resume] [--out DIR]
 
@@ -200,14 +221,14 @@ run_experiment() { # the name of one in bench/experiments/, options...
         build_node_client
         need_node_etcd3
     fi
-    build_for_comparison
-    FLOTILLA_BIN=$root/$flotilla exec "$program" "$@"
+    [[ -n ${FLOTILLA_BIN:-} ]] || build_for_comparison
+    FLOTILLA_BIN=${FLOTILLA_BIN:-$root/$flotilla} exec "$program" "$@"
 }
 
-last_released_binary() (
+binary_of_release() ( # commit
     # shellcheck source=/dev/null
     source .dev/commands/upgrade-test.sh
-    released_binary 747247ff
+    released_binary "$1"
 )
 
 compares_with_release() { # options...
@@ -225,7 +246,7 @@ run_comparison() { # options...
     fi
     if compares_with_release "$@"; then
         need "$packages_build git lld"
-        release=$(last_released_binary) || exit 1
+        release=$(binary_of_release 747247ff) || exit 1
         scan=(--release "$release")
     fi
     if [[ -z ${FLOTILLA_BIN:-} ]]; then
@@ -239,11 +260,26 @@ run_comparison() { # options...
     FLOTILLA_BIN=${FLOTILLA_BIN:-$root/$flotilla} exec bench/compare/compare.py "${scan[@]}" "$@"
 }
 
+run_regressions() { # options...
+    local previous
+    need "$packages_build git lld $packages_scale"
+    previous=$(binary_of_release 019a49df) || exit 1
+    configure_debug >&2 || die "configuring failed; see above"
+    ninja -C build/debug cmd/flotilla >&2 || die "the build failed; see above"
+    FLOTILLA_BIN=$root/build/debug/cmd/flotilla exec bench/compare/compare.py \
+        --previous "$previous" --systems flotilla --rows main,ycsb,own,etcd "$@"
+}
+
 command_run() {
+    local word others=()
     if [[ ${1:-} == compare ]]; then
         shift
         [[ ${1:-} != --transactions ]] || run_experiment transactions "${@:2}"
         [[ ${1:-} != --options ]] || exec bench/compare/compare.py --help
+        for word in "$@"; do
+            [[ $word == --regressions ]] || others+=("$word")
+        done
+        [[ ${#others[@]} -eq $# ]] || run_regressions "${others[@]}"
         run_comparison "$@"
     fi
     if is_experiment "${1:-}"; then

@@ -21,6 +21,7 @@ os.environ.setdefault("FLOTILLA_BIN", os.path.join(ROOT, "build", "release", "cm
 sys.path.insert(0, os.path.join(ROOT, "bench", "harness"))
 
 import cluster  # noqa: E402
+import control_groups  # noqa: E402
 import memory_limit  # noqa: E402
 from slow_reads import SlowReads  # noqa: E402
 from targets import Row, report  # noqa: E402
@@ -205,7 +206,7 @@ def beyond_memory(store: Store, options: argparse.Namespace) -> Row:
         try:
             wrappers = [stack.enter_context(memory_limit.limited(node.name, limit))
                         for node in store.cluster.nodes]
-        except memory_limit.Refused as refusal:
+        except control_groups.Refused as refusal:
             print(f"SKIPPED: {what}: {refusal}", file=sys.stderr)
             return Row("beyond_memory", what, f"not measured: {refusal}", {}, "no election", None)
         stack.enter_context(store.restarted(wrappers))

@@ -16,6 +16,7 @@ endif
 if not sanitized
   test('compare', find_program('compare_test.py'), suite: 'program')
   test('experiments', find_program('experiments_test.py'), suite: 'program')
+  test('scale_out', find_program('scale_out_test.py'), suite: 'program')
   test('soak', find_program('soak_test.py'), suite: 'program')
   test('disaster_verdict', find_program('verdict_test.py'), suite: 'program')
   test('bench_imports', find_program('imports_test.py'), suite: 'program')

@@ -1,0 +1,104 @@
+#!/usr/bin/python3
+"""Do more nodes give more throughput, and does more load never give less? Prints each figure
+against its floor and goal. Exit code 1 when a floor is missed, 2 when a group cannot be measured.
+Called by ./dev bench scale-out."""
+
+import argparse
+import os
+import pathlib
+import shlex
+import signal
+import sys
+from collections.abc import Callable, Collection
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+os.environ.setdefault("FLOTILLA_BIN", str(ROOT / "build/release/cmd/flotilla"))
+# This folder comes last, or its queue.py would hide Python's module of that name.
+sys.path[0] = str(ROOT / "bench/harness")
+sys.path += [str(ROOT / "bench/experiments")]
+
+import control_groups  # noqa: E402
+import fleet  # noqa: E402
+import floors  # noqa: E402
+import manual  # noqa: E402
+import scale_out_aged  # noqa: E402
+import scale_out_nodes  # noqa: E402
+import scale_out_overload  # noqa: E402
+from quiet import say  # noqa: E402
+
+GROUPS: dict[str, Callable[[argparse.Namespace], floors.Findings]] = {
+    "nodes": scale_out_nodes.measure,
+    "overload": scale_out_overload.measure,
+    "aged": scale_out_aged.measure,
+}
+
+
+def names_among(known: Collection[str]) -> Callable[[str], list[str]]:
+    def names(text: str) -> list[str]:
+        unknown = [name for name in text.split(",") if name not in known]
+        if unknown:
+            raise argparse.ArgumentTypeError(
+                f"there is no '{unknown[0]}'; choose from {', '.join(known)}")
+        return text.split(",")
+    return names
+
+
+def parse_options(words: list[str]) -> argparse.Namespace:
+    kinds = scale_out_overload.KINDS
+    parser = argparse.ArgumentParser(prog="./dev bench scale-out", description=__doc__)
+    add = parser.add_argument
+    add("--groups", type=names_among(GROUPS), default=list(GROUPS), metavar="LIST",
+        help=f"comma-separated, of {', '.join(GROUPS)}; default all")
+    add("--kinds", type=names_among(kinds), default=kinds, metavar="LIST",
+        help=f"of requests, comma-separated, of {', '.join(kinds)}; default all. The group nodes "
+        f"has only {', '.join(scale_out_nodes.BOUNDS)}")
+    add("--rounds", type=int, default=3, help="of the groups nodes and aged; default 3")
+    add("--seconds", type=int, default=3, help="of a load, whose second half counts; default 3")
+    add("--overload-seconds", type=int, default=8, help="likewise, under overload; default 8")
+    add("--quota", type=float, default=0.12,
+        help="processors for each node in the group nodes; default 0.12, which suits two cores")
+    add("--scatter", action="store_true",
+        help="move followers to random nodes, so that all nodes are Raft peers of each other")
+    add("--thin-clients", action="store_true",
+        help="each client has pipes of its own to all nodes, as separate programs do")
+    add("--age", type=int, default=400_000, help="reservations in the used store; default 400000")
+    add("--out", default=ROOT / "build/benchmarks", metavar="DIR",
+        help="for the picture; default build/benchmarks")
+    add("--publish", action="store_true", help="write the tables and the picture into docs/")
+    options = parser.parse_args(words)
+    if options.rounds < 1 or min(options.seconds, options.overload_seconds) < 2:
+        parser.error("give at least one round, and at least two seconds")
+    if not 0.05 <= options.quota <= 1:
+        parser.error("--quota must lie between 0.05 and 1")
+    if options.age <= scale_out_aged.NEW_COUNT:
+        parser.error(f"--age must be above {scale_out_aged.NEW_COUNT}")
+    if options.publish:
+        options.out = manual.PAGE.parent
+    return options
+
+
+def main() -> int:
+    options = parse_options(sys.argv[1:])
+    command = shlex.join(["./dev", "bench", "scale-out", *sys.argv[1:]]).replace(" --publish", "")
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    figures, failed = [], []
+    for name in options.groups:
+        try:
+            found = GROUPS[name](options)
+        except (control_groups.Refused, fleet.Failed) as error:
+            say(f"scale-out: cannot measure the group {name}: {error}\n"
+                "scale-out: --groups can leave it out")
+            failed.append(name)
+            continue
+        figures += found.figures
+        if found.details:
+            print(f"{found.details}\n", flush=True)
+        if found.details and options.publish:
+            manual.publish(f"scale-out {name}", command, found.details)
+    print(floors.floors_table(figures))
+    print(floors.json_line(figures, failed))
+    return 2 if failed else 1 if floors.missed(figures) else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

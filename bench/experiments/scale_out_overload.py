@@ -1,0 +1,90 @@
+"""What is left of the peak rate of each kind of request with 30 times the calls that saturate it.
+
+Three nodes have default settings and no quota. The calls in flight rise by steps. The first step
+that comes near the best of them saturates the cluster.
+"""
+import argparse
+import dataclasses
+import json
+from collections.abc import Callable, Sequence
+
+import fleet
+from floors import Figure, Findings, markdown_table, shown
+from quiet import say
+
+RANGES = 192
+FACTOR = 30
+NEAR_PEAK = 0.9
+STEPS = (32, 128, 512, 2048)  # `flotilla bench` can make FACTOR times the last
+INTERACTIVE_STEPS = (2, 8)  # likewise
+CLIENTS_MIN = 6
+CLIENT_CALLS_MAX = 2048  # that the libraries allow
+DEADLINE_MS = 5000  # the default of a call
+KINDS = [*fleet.KINDS, "interactive"]
+
+Rate = Callable[[int, int], float]  # per second, with so many calls in flight for so many seconds
+
+
+@dataclasses.dataclass
+class Sweep:
+    rates: dict[int, float]  # by calls in flight
+    saturating: int
+
+    def peak(self) -> float:
+        return max(self.rates.values())
+
+    def overloaded(self) -> float:
+        return self.rates[FACTOR * self.saturating]
+
+
+def sweep(rate: Rate, steps: Sequence[int], seconds: int, overload_seconds: int) -> Sweep:
+    rates = {calls: rate(calls, seconds) for calls in steps}
+    best = max(rates.values())
+    if best == 0:
+        raise fleet.Failed("the cluster served nothing, with any number of calls")
+    saturating = next(calls for calls in steps if rates[calls] >= NEAR_PEAK * best)
+    rates[FACTOR * saturating] = rate(FACTOR * saturating, overload_seconds)
+    return Sweep(rates, saturating)
+
+
+def clients_for(calls: int) -> int:
+    return max(CLIENTS_MIN, -(-calls // CLIENT_CALLS_MAX))
+
+
+def sweep_requests(kind: fleet.Kind, options: argparse.Namespace) -> Sweep:
+    cuts = fleet.split_keys(kind.space, RANGES)
+    with fleet.started(3, cuts, preload=kind.reads) as nodes:
+        def rate(calls: int, seconds: int) -> float:
+            clients = clients_for(calls)
+            result = nodes.run_for(seconds, kind, "--clients", clients,
+                                   "--in-flight", -(-calls // clients),
+                                   "--timeout-ms", DEADLINE_MS, "--settle-s", 0)
+            say(f"{kind.title}, {calls:,} in flight: {result.rates}")
+            return result.late_rate()
+        return sweep(rate, STEPS, options.seconds, options.overload_seconds)
+
+
+def sweep_transactions(options: argparse.Namespace) -> Sweep:
+    """Each locks the same two keys, which lie in two ranges, and increments them."""
+    with fleet.started(3, "increment/1") as nodes:
+        def rate(clients: int, seconds: int) -> float:
+            out, _ = fleet.flotilla("bench", "increment", "--router", nodes.addresses, "--clients",
+                                    clients, "--duration-s", seconds, timeout_s=seconds + 120)
+            per_s = float(json.loads(out)["committed_per_s"])
+            say(f"interactive transactions, {clients} open: {per_s:,.0f}/s")
+            return per_s
+        return sweep(rate, INTERACTIVE_STEPS, options.seconds, options.overload_seconds)
+
+
+def measure(options: argparse.Namespace) -> Findings:
+    figures, rows = [], []
+    for name in options.kinds:
+        kind = fleet.KINDS.get(name)
+        title = kind.title if kind else "interactive transactions on a locked pair"
+        found = sweep_requests(kind, options) if kind else sweep_transactions(options)
+        figures.append(Figure(f"overload_{name}", f"Overload against the peak: {title}",
+                              found.overloaded() / found.peak(), floor=0.7, goal=0.95))
+        rows.append([title.capitalize(), f"{found.saturating:,}", f"{shown(found.peak())}/s",
+                     f"{shown(found.overloaded())}/s", shown(figures[-1].value)])
+    header = ["Requests", "Calls that saturate", "Peak", f"With {FACTOR} times the calls", "Share"]
+    return Findings(figures, markdown_table(header, rows))

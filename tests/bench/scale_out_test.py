@@ -1,0 +1,85 @@
+#!/usr/bin/python3
+"""The pure parts of ./dev bench scale-out: the sweep, ratios, verdicts and the manual's marks."""
+
+import contextlib
+import io
+import json
+import pathlib
+import sys
+import unittest
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.dont_write_bytecode = True
+sys.path += [str(ROOT / "bench/harness"), str(ROOT / "bench/experiments")]
+
+import fleet  # noqa: E402
+import floors  # noqa: E402
+import manual  # noqa: E402
+import scale_out  # noqa: E402
+import scale_out_nodes as nodes  # noqa: E402
+import scale_out_overload as overload  # noqa: E402
+
+
+class Overload(unittest.TestCase):
+    def test_the_first_step_near_the_peak_is_multiplied(self):
+        rates = {32: 500, 128: 950, 512: 1000, 2048: 20, 3840: 10}
+        found = overload.sweep(lambda calls, _: rates[calls], overload.STEPS, 2, 2)
+        self.assertEqual((found.saturating, found.peak(), found.overloaded()), (128, 1000, 10))
+
+    def test_a_cluster_that_serves_nothing_has_no_ratio(self):
+        with self.assertRaises(fleet.Failed):
+            overload.sweep(lambda *_: 0, overload.STEPS, 2, 2)
+
+    def test_no_client_has_more_calls_than_a_library_allows(self):
+        for calls in (32, 960, 15_360, 61_440):
+            self.assertLessEqual(calls / overload.clients_for(calls), overload.CLIENT_CALLS_MAX)
+
+    def test_a_collapse_in_the_second_half_counts(self):
+        progress = "measuring\n" + "".join(f"{second:4} s {rate:8} puts/s   p50 1.00 ms\n"
+                                           for second, rate in enumerate((900, 800, 4, 0), 1))
+        self.assertEqual(fleet.Result(1704, fleet.rates_of(progress)).late_rate(), 2)
+
+
+class Nodes(unittest.TestCase):
+    def test_ratios_are_made_within_rounds(self):
+        rounds = [{nodes.LARGEST: nodes.Point(ours, 0.2, 1), nodes.CONTROL: nodes.Point(its, 0, 1)}
+                  for ours, its in ((50, 100), (200, 100), (150, 300))]
+        figures = nodes.figures_of({"get": rounds})
+        self.assertEqual([figure.value for figure in figures], [0.5, 0.2])
+        self.assertEqual(floors.missed(figures), ["scaling_get", "messages_get"])
+
+    def test_the_ranges_of_a_ring_are_led_evenly(self):
+        leaders = fleet.even_leaders([sorted((i + step) % 6 for step in range(3))
+                                      for i in range(24)])
+        self.assertEqual([leaders.count(node) for node in range(6)], [4] * 6)
+
+
+class Verdicts(unittest.TestCase):
+    def test_the_goal_says_which_side_is_better(self):
+        for floor, goal, values in ((0.7, 0.95, (0.69, 0.7, 0.95)), (2, 1.2, (2.01, 2, 1.2))):
+            self.assertEqual([floors.Figure("", "", v, floor, goal).verdict() for v in values],
+                             ["**floor missed**", "floor met", "goal met"])
+
+    def test_what_was_not_measured_is_not_met(self):
+        self.assertIs(json.loads(floors.json_line([], ["nodes"]))["met"], False)
+
+    def test_an_unknown_group_is_refused_with_the_choices(self):
+        with self.assertRaises(SystemExit), contextlib.redirect_stderr(io.StringIO()) as said:
+            scale_out.parse_options(["--groups", "aged,x"])
+        self.assertIn("there is no 'x'; choose from nodes, overload", said.getvalue())
+
+
+class Manual(unittest.TestCase):
+    def test_only_the_named_section_changes(self):
+        page = "<!-- a -->\n1\n<!-- end -->\n<!-- b -->\n2\n<!-- end -->\n"
+        self.assertEqual(manual.with_section(page, "a", "3"), page.replace("1", "\n3\n"))
+        with self.assertRaises(ValueError):
+            manual.with_section(page, "c", "3")
+
+    def test_every_group_has_its_section(self):
+        for name in scale_out.GROUPS:
+            self.assertIn(f"<!-- scale-out {name} -->", manual.PAGE.read_text())
+
+
+if __name__ == "__main__":
+    unittest.main()
