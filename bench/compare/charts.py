@@ -34,12 +34,12 @@ BOTH_GETS = {system: over_clients("get-{}", CLIENTS) for system in SYSTEM_NAMES}
 HOT = {"etcd": over_clients("hot-one-{}-known", CLIENTS), "flotilla": over_clients("hot-one-{}", CLIENTS)}
 
 CHARTS = (
-    Chart("put-throughput.svg", "Puts of 256 bytes, one request per call", "puts/s", BOTH_PUTS, "per_s"),
-    Chart("put-latency.svg", "Median latency of a put, one request per call", "ms", BOTH_PUTS, "p50_ms", True),
-    Chart("put-latency-p99.svg", "99th percentile of a put, one request per call", "ms", BOTH_PUTS, "p99_ms", True),
+    Chart("put-throughput.svg", "Puts of 256 bytes, one at a time per client", "puts/s", BOTH_PUTS, "per_s"),
+    Chart("put-latency.svg", "Median latency of a put, one at a time per client", "ms", BOTH_PUTS, "p50_ms", True),
+    Chart("put-latency-p99.svg", "99th percentile of a put, one at a time per client", "ms", BOTH_PUTS, "p99_ms", True),
     Chart("put-processor.svg", "Processor time of all servers per put", "µs", BOTH_PUTS, "server_cpu_us", True),
-    Chart("get-throughput.svg", "Linearizable gets, one request per call", "gets/s", BOTH_GETS, "per_s"),
-    Chart("hot-issuer-throughput.svg", "Reservations on one issuer, one request per call", "reservations/s", HOT,
+    Chart("get-throughput.svg", "Linearizable gets, one at a time per client", "gets/s", BOTH_GETS, "per_s"),
+    Chart("hot-issuer-throughput.svg", "Reservations on one issuer, one at a time per client", "reservations/s", HOT,
           "per_s", True),
 )
 

@@ -9,6 +9,7 @@ import json
 import os
 import platform
 import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -23,24 +24,28 @@ import background  # noqa: E402
 import charts  # noqa: E402
 import cluster  # noqa: E402
 import etcd_api  # noqa: E402
+import manual  # noqa: E402
 import measure  # noqa: E402
 import postgresql  # noqa: E402
 import report  # noqa: E402
 import rows  # noqa: E402
+import slow_syncs  # noqa: E402
 import systems  # noqa: E402
 import workloads  # noqa: E402
 
 QUICK = workloads.Settings(rounds=1, seconds=2, warm_up_s=1, keys=20_000, restart_entries=50_000,
                            memory_keys=100_000, large_keys=100_000)
-SYSTEMS = (systems.Etcd, systems.Flotilla, postgresql.Postgresql, systems.Baseline)
+SYSTEMS = (systems.Etcd, systems.Flotilla, postgresql.Postgresql, systems.Baseline,
+           systems.FlotillaWithSlowSyncs, postgresql.PostgresqlWithSlowSyncs)
+PUBLISHED_SECONDS_MIN = 10
 
 
 def parse_arguments(words=None):
     parser = argparse.ArgumentParser(prog="./dev bench compare", description=__doc__)
     parser.add_argument("--quick", action="store_true",
                         help="one round, two seconds per measurement, and less data")
-    parser.add_argument("--rounds", type=int, help="default 5")
-    parser.add_argument("--seconds", type=int, help="of each measurement, after the warm-up; default 5")
+    parser.add_argument("--rounds", type=int, help="default 3")
+    parser.add_argument("--seconds", type=int, help="of each measurement, after the warm-up; default 10")
     parser.add_argument("--rows", help="comma-separated tables or rows; default all but gateway. " + "; ".join(
         f"{name}: {', '.join(row.name for row in table)}" for name, table in rows.TABLES.items()))
     parser.add_argument("--systems", help="comma-separated, of flotilla, postgresql and etcd; default all "
@@ -49,6 +54,11 @@ def parse_arguments(words=None):
                         help="the flotilla of release 747247ff, which the snapshot scan is compared with")
     parser.add_argument("--like-release", type=os.path.abspath, metavar="BINARY",
                         help="for that scan: this version, built with the options and libraries of --release")
+    parser.add_argument("--previous", type=os.path.abspath, metavar="BINARY",
+                        help="the flotilla of the last release, built as the measured one is; it gets the rows "
+                        f"of {rows.PREVIOUS_TABLES} too, and the exit code is 1 when one has lost more than a tenth")
+    parser.add_argument("--publish", action="store_true",
+                        help="write the tables that were measured whole into docs/performance.md")
     parser.add_argument("--large-keys", type=int,
                         help="of YCSB and the snapshot scan; default 1000000, with --quick 100000")
     parser.add_argument("--workloads", help="every load of these comma-separated groups, also those that no "
@@ -73,7 +83,10 @@ def parse_arguments(words=None):
     parser.add_argument("--attempts", type=int, default=3,
                         help="of a measurement during which a virtual machine's host takes processors away; default 3")
     parser.add_argument("--keep-going", action="store_true", help="after a measurement that failed")
-    return parser.parse_args(words)
+    arguments = parser.parse_args(words)
+    if arguments.publish and settings_of(arguments).seconds < PUBLISHED_SECONDS_MIN:
+        parser.error(f"--publish needs rounds of at least --seconds {PUBLISHED_SECONDS_MIN}")
+    return arguments
 
 
 def settings_of(arguments):
@@ -93,7 +106,7 @@ def pick(kind, names, known):
 
 
 def chosen_loads(arguments, groups):
-    """{(system, load)}, by their names."""
+    """{(system, load)}, by their names; that of a system ends with its disk."""
     chosen = set()
     if arguments.workloads:
         known = {load.name: [load] for group in groups for load in group.loads}
@@ -102,8 +115,9 @@ def chosen_loads(arguments, groups):
                   for system in load.systems}
     if arguments.rows or not arguments.workloads:
         known = rows.TABLES | {name: [row] for name, row in rows.ROWS.items()}
-        chosen |= {(system, name) for row in pick("row", arguments.rows or rows.DEFAULT_TABLES, known)
-                   for system, names in row.loads.items() for name in names}
+        for row in pick("row", arguments.rows or rows.DEFAULT_TABLES, known):
+            chosen |= {(system + row.disk, name) for system, names in row.loads.items() for name in names
+                       if system != "previous" or (arguments.previous and row in rows.PREVIOUS_ROWS)}
     return chosen
 
 
@@ -111,7 +125,8 @@ def chosen_systems(arguments):
     default = "etcd,flotilla,postgresql" if postgresql.available() else "etcd,flotilla"
     names = arguments.others + pick("system", arguments.systems or default, {
         "flotilla": workloads.OWN, "postgresql": ["postgresql"], "etcd": ["etcd"]})
-    return [system for system in SYSTEMS + (systems.WITH_TLS if arguments.tls else ()) if system.name in names]
+    kinds = [system for system in SYSTEMS + (systems.WITH_TLS if arguments.tls else ()) if system.name in names]
+    return kinds + ([systems.previous(arguments.previous)] if arguments.previous else [])
 
 
 # ---- pieces: what one system did in one round of one load ---------------------------------------------
@@ -172,7 +187,7 @@ def say(text):
 
 
 def label(system_class, beside=False):
-    return (system_class.name + (systems.TLS_SUFFIX if system_class.tls else "")
+    return (system_class.name + system_class.disk + (systems.TLS_SUFFIX if system_class.tls else "")
             + (background.SUFFIX if beside else ""))
 
 
@@ -187,6 +202,8 @@ def attempt(system, load, settings, beside):
         figures = load.run(system, settings) | extra
         seconds = time.monotonic() - began
         figures["neighbour_cores"] = sum(measure.account(loop.pid)["cpu_s"] for loop in loops) / seconds
+    if system.disk and figures.get("p50_ms", slow_syncs.DELAY_MS) < slow_syncs.DELAY_MS:
+        raise measure.Failed(f"{system.name} answered faster than a slow sync; were its syncs delayed?")
     stolen = (measure.stolen_s() - stolen_s) / seconds
     say(f"    {load.name}{' beside load' if beside else ''}: {workloads.describe(figures)}; {stolen:.0%} stolen")
     return figures | {"stolen_share": stolen}
@@ -212,8 +229,9 @@ class Run:
         """(round, system, [(load, beside other load)]) of what is still to be measured."""
         for number in range(1, self.settings.rounds + 1):
             for kind in self.systems:
-                steps = [(load, beside) for beside in sorted({False, self.neighbours}) for load in group.loads
-                         if kind.name in load.systems and (kind.name, load.name) in self.loads
+                steps = [(load, beside) for beside in sorted({False, self.neighbours and not kind.disk})
+                         for load in group.loads
+                         if kind.role in load.systems and (kind.name + kind.disk, load.name) in self.loads
                          and not self.pieces.has(load.name, number, label(kind, beside))]
                 if group.spoils:
                     yield from ((number, kind, [step]) for step in steps)
@@ -310,13 +328,21 @@ def write_results(out, pieces, settings):
     with open(os.path.join(out, "compare.md"), "w", encoding="utf-8") as file:
         file.write(report.text(rounds, about, plain, drawn))
     beside = [report.beside_table(rounds, plain)] if report.pairs(rounds, plain) else []
-    for part in report.row_tables(rounds, plain) + beside + report.tls_parts(rounds, plain):
+    for part in report.row_tables(rounds, plain) + report.previous_parts(rounds, plain) + beside + report.tls_parts(rounds, plain):
         print(f"{part}\n")
     fallen = report.fallen_rows(rounds, plain)
     for row in fallen:
         say(f"beside the load less than half of its quiet ratio: {row}")
     print(json.dumps({**report.summary(rounds, plain), "out": os.path.relpath(out, ROOT)}))
-    return fallen + report.fallen_with_tls(rounds, plain) + report.missed_floors(rounds, plain)
+    return (fallen + report.fallen_with_tls(rounds, plain) + report.missed_floors(rounds, plain)
+            + report.fallen_behind_previous(rounds, plain))
+
+
+def publish(pieces, settings):
+    command = shlex.join(["./dev", "bench", "compare", *sys.argv[1:]])
+    command = re.sub(r" --publish| --(like-release|release|previous) \S+", "", command)
+    for name, text in report.manual_tables(pieces.rounds(), dataclasses.asdict(settings)).items():
+        manual.publish(f"compare {name}", command, text)
 
 
 def main():
@@ -346,6 +372,8 @@ def main():
     finally:
         shutil.rmtree(data, ignore_errors=True)
     fallen = write_results(os.path.abspath(out), pieces, settings)
+    if arguments.publish and not run.failures:
+        publish(pieces, settings)
     return 1 if run.failures or fallen else 0
 
 

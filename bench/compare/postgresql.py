@@ -16,8 +16,10 @@ import subprocess
 import time
 
 import measure
+import slow_syncs
 import sql
 from cluster import ROOT, Process, free_port, wait_until
+from rows import SLOW
 
 PROGRAMS = "/usr/lib/postgresql/15/bin"
 USER = "postgres"  # the server refuses to run as root
@@ -51,7 +53,8 @@ def as_user(command):
 
 
 class Postgresql:
-    name = "postgresql"
+    name = role = "postgresql"
+    disk = ""
     tls = False
 
     def __init__(self, directory, cuts=""):
@@ -201,6 +204,16 @@ class Postgresql:
         families = [wait_until("no backend ends while it is accounted", lambda m=member: family_account(m.child.pid))
                     for member in self.members]
         return sum(cpu_s for cpu_s, _ in families), sum(written for _, written in families)
+
+
+class PostgresqlWithSlowSyncs(Postgresql):
+    disk = SLOW
+
+    def start(self):
+        wrapper = slow_syncs.wrapper(self.directory)
+        for member in self.members:
+            member.wrapper = wrapper
+        return super().start()
 
 
 def family_account(main):

@@ -5,10 +5,11 @@ from statistics import median
 
 import background
 from measure import STOLEN_SHARE_MAX
-from rows import ROWS, TABLES
+from rows import PREVIOUS_ROWS, PREVIOUS_SHARE_MIN, ROWS, SLOW, TABLES
 from systems import TLS_SUFFIX
 
-SYSTEM_NAMES = {"flotilla": "Flotilla", "postgresql": "PostgreSQL", "etcd": "etcd", "baseline": "Baseline"}
+SYSTEM_NAMES = {"flotilla": "Flotilla", "postgresql": "PostgreSQL", "etcd": "etcd", "baseline": "Baseline",
+                "previous": "Last release"}
 UNITS = {"per_s": "/s", "p50_ms": "ms", "gap_ms": "ms", "server_cpu_us": "µs", "leader_mib": "MiB", "ready_s": "s"}
 # Beside other load a row must keep this share of its quiet ratio (where less is better: not more than its inverse).
 BESIDE_SHARE_MIN = 0.5
@@ -52,7 +53,7 @@ def figure(one_round, system, names, what, more_is_better=True):
 
 def figures(row, rounds, system):
     """A system's figure in each round."""
-    return [figure(r, system, row.loads.get(system, ()), row.what, row.at_least) for r in rounds]
+    return [figure(r, system + row.disk, row.loads.get(system, ()), row.what, row.at_least) for r in rounds]
 
 
 def ratios(row, rounds, peer=None):
@@ -91,6 +92,10 @@ def number(value):
     return f"{value:.2f}"
 
 
+def middle(values):
+    return number(values and values.median)
+
+
 def with_range(values):
     if values is None:
         return "–"
@@ -122,9 +127,6 @@ def verdict(row, ratio):
 
 def cells(row, peers, rounds, settings):
     """[(title, text)] of a row. The bounds follow the ratio that they apply to."""
-    def middle(values):
-        return number(values and values.median)
-
     def of(system):
         return SYSTEM_NAMES[system], middle(spread(figures(row, rounds, system)))
 
@@ -164,6 +166,43 @@ def row_tables(rounds, settings):
     return found and [*found, *sorted(builds), *disturbances(rounds),
                       "† The peers run with their best number of clients. "
                       "For times and sizes, a lower ratio is better."]
+
+
+def manual_tables(rounds, settings):
+    """{name: Markdown} of the tables that have every row, with medians and the first peer's ratio."""
+    found = {}
+    for name, rows in TABLES.items():
+        if not all(ratios(row, rounds) for row in rows):
+            continue
+        shown = [system for system in ("flotilla", *rows[0].peers) if spread(figures(rows[0], rounds, system))]
+        lines = [[row.text.format(**settings),
+                  *(middle(spread(figures(row, rounds, system))) for system in shown),
+                  with_range(ratios(row, rounds))] for row in rows]
+        found[name] = table(["Workload", *(SYSTEM_NAMES[system] for system in shown),
+                             f"Ratio to {SYSTEM_NAMES[next(iter(rows[0].peers))]}"], lines)
+    return found
+
+
+# ---- against the last release -------------------------------------------------------------------------
+
+
+def against_previous(rounds):
+    """[(row, its ratio to the last release, whether it has kept its speed)]"""
+    found = [(row, ratios(row, rounds, "previous")) for row in PREVIOUS_ROWS]
+    return [(row, ratio, (ratio.median if row.at_least else 1 / ratio.median) >= PREVIOUS_SHARE_MIN)
+            for row, ratio in found if ratio]
+
+
+def fallen_behind_previous(rounds, settings):
+    return [row.text.format(**settings) for row, _, kept in against_previous(rounds) if not kept]
+
+
+def previous_parts(rounds, settings):
+    """Nothing unless it was measured."""
+    lines = [[row.text.format(**settings),
+              *(middle(spread(figures(row, rounds, system))) for system in ("flotilla", "previous")),
+              with_range(ratio), "kept" if kept else "**fallen**"] for row, ratio, kept in against_previous(rounds)]
+    return lines and [table(["Workload", "Flotilla", SYSTEM_NAMES["previous"], "Ratio", ""], lines)]
 
 
 # ---- beside other load --------------------------------------------------------------------------------
@@ -337,10 +376,12 @@ def text(rounds, machine, settings, charts=()):
         table(["", ""], [[key, str(value)] for key, value in {**machine, **shown}.items()]),
         "## Targets",
         *row_tables(rounds, settings),
+        *previous_parts(rounds, settings),
         *[f"![{title}]({name})" for name, title in charts],
         *beside_parts(rounds, settings),
         *tls_parts(rounds, settings),
         "## Every load", detail_table(rounds),
+        "## Every load, with slower syncs", detail_table(variant(rounds, SLOW)),
         "## Fail-over, restart, memory", single_table(rounds),
     ]
     if any("put-256" in r.get(system, {}) for r in rounds for system in SYSTEM_NAMES):
@@ -363,4 +404,5 @@ def summary(rounds, settings):
             "targets_measured": sum(row["met"] is not None for row in rows.values()),
             "targets": sum(bool(row.floor or row.goal) for row in ROWS.values()),
             "missed_floors": missed_floors(rounds, settings), "fallen_beside": fallen_rows(rounds, settings),
-            "fallen_with_tls": fallen_with_tls(rounds, settings), "rows": rows}
+            "fallen_with_tls": fallen_with_tls(rounds, settings),
+            "fallen_behind_previous": fallen_behind_previous(rounds, settings), "rows": rows}

@@ -2,6 +2,9 @@
 
 import dataclasses
 
+SLOW = "+slow"  # of a system's name, in pieces and figures that were made with slower syncs
+PREVIOUS_SHARE_MIN = 0.9  # of a row's speed in the last release
+
 Loads = tuple[str, ...]  # of one system; the best in each round counts
 
 
@@ -14,10 +17,12 @@ class Row:
     goal: float | None = None
     what: str = "per_s"  # the figure; of all others, less is better
     ours: Loads = ()
+    disk: str = ""  # or SLOW
 
     @property
     def loads(self) -> dict[str, Loads]:
-        return {"flotilla": self.ours or (self.name,), **self.peers}
+        ours = self.ours or (self.name,)
+        return {"flotilla": ours, "previous": ours, **self.peers}
 
     @property
     def at_least(self) -> bool:
@@ -31,28 +36,46 @@ def same(load: str, *systems: str) -> dict[str, Loads]:
     return {system: (load,) for system in systems or ("postgresql", "etcd")}
 
 
+def with_slow_syncs(row: Row, floor: float | None = None, goal: float | None = None) -> Row:
+    """etcd is left out: a preloaded library cannot delay the syncs of a Go program."""
+    return Row(f"{row.name}-slow", f"Slower syncs: {row.text[0].lower()}{row.text[1:]}",
+               {"postgresql": row.peers["postgresql"]}, floor, goal, row.what,
+               row.loads["flotilla"], SLOW)
+
+
+def wide(name: str, text: str) -> Row:
+    return Row(name, f"{text} in 64 ranges, 64 clients, per s †",
+               {"postgresql": tuple(f"{name}-{clients}" for clients in BEST_WIDE_CLIENTS)},
+               ours=(f"{name}-64",))
+
+
 # The numbers of clients at which the peers are fastest. `--workloads bank,pair,hot` tries them all.
 BEST_BANK = {"postgresql": ("bank-16", "bank-32", "bank-64"), "etcd": ("bank-64-known",)}
 BEST_PAIR = {"postgresql": ("pair-1", "pair-2", "pair-4"), "etcd": ("pair-1-known",)}
 BEST_HOT = {"postgresql": ("hot-one-1", "hot-one-2", "hot-one-4"), "etcd": ("hot-one-1-known",)}
+BEST_WIDE_CLIENTS = (32, 64, 128)
+
+WIDE_BANK = wide("wide-bank", "Transfers among 100,000 accounts")
+WIDE_RESERVE = wide("wide-reserve", "Reservations among 100,000 issuers")
 
 TABLES = {
+    "wide": [WIDE_BANK, WIDE_RESERVE],
+    "wide-slow": [with_slow_syncs(WIDE_BANK, 1.1, 2), with_slow_syncs(WIDE_RESERVE, 1.8, 3)],
     "main": [
         Row("bank-64", "Transfers among 256 accounts in 16 ranges, 64 clients, per s †",
-            BEST_BANK, 1.25, 2),
-        Row("bank-spread", "The same through all three nodes, per s †", BEST_BANK),
-        Row("pair-64", "Hot pair in two ranges, 64 clients, per s †", BEST_PAIR, 7, 12),
-        Row("pair-1024", "Hot pair, 1,024 in flight, per s †", BEST_PAIR, 11, 25),
+            BEST_BANK, goal=2),
+        Row("pair-64", "Hot pair in two ranges, 64 clients, per s †", BEST_PAIR, goal=12),
+        Row("pair-1024", "Hot pair, 1,024 in flight, per s †", BEST_PAIR, goal=25),
         Row("pair-1", "Hot pair, one client, median ms",
-            {"postgresql": ("pair-1",), "etcd": ("pair-1-known",)}, 1.5, 1, "p50_ms"),
+            {"postgresql": ("pair-1",), "etcd": ("pair-1-known",)}, goal=1, what="p50_ms"),
         Row("locked-64", "Read-modify-write of a locked pair, 64 clients, per s",
-            same("locked-64", "postgresql"), 1, 2),
+            same("locked-64", "postgresql"), goal=2),
         Row("locked-1", "Read-modify-write of a locked pair, one client, per s",
-            same("locked-1", "postgresql"), 0.4, 0.8),
-        Row("put-1", "Put, one client, median ms", same("put-1"), 1.1, 0.8, "p50_ms"),
-        Row("put-64", "Puts, 64 clients, per s", same("put-64"), 2.3, 3.5),
-        Row("hot-one-64", "One hot issuer, 64 clients, per s †", BEST_HOT, 12, 25),
-        Row("hot-one-1024", "One hot issuer, 1,024 in flight, per s †", BEST_HOT, 40, 60),
+            same("locked-1", "postgresql"), goal=0.8),
+        Row("put-1", "Put, one client, median ms", same("put-1"), goal=0.8, what="p50_ms"),
+        Row("put-64", "Puts, 64 clients, per s", same("put-64"), goal=3.5),
+        Row("hot-one-64", "One hot issuer, 64 clients, per s †", BEST_HOT, goal=25),
+        Row("hot-one-1024", "One hot issuer, 1,024 in flight, per s †", BEST_HOT, goal=60),
     ],
     "ycsb": [
         Row(f"ycsb-{letter}", f"YCSB {letter.upper()} ({mix}), {{large_keys:,}} keys, per s",
@@ -62,13 +85,11 @@ TABLES = {
     ],
     "own": [
         Row("snapshot-scan", "Snapshot scan of {large_keys:,} keys against the release, rows per s",
-            same("snapshot-scan", "baseline"), 2),
+            same("snapshot-scan", "baseline"), goal=2),
         Row("many-ranges", "Puts over 1,024 ranges against one range, per s",
             same("many-ranges", "baseline"), 0.5),
         Row("cut-issuer", "A hot issuer cut in two against an uncut one, 64 clients, per s",
             same("cut-issuer", "baseline"), 0.5),
-        Row("cut-spread", "The same, both through all three nodes, per s",
-            same("cut-spread", "baseline"), 0.5),
     ],
     "etcd": [
         Row("hot-zipf-64", "Reservations on 256 issuers (Zipf), 64 clients, per s",
@@ -103,5 +124,8 @@ TABLES = {
              "leader_mib"))
     ],
 }
-DEFAULT_TABLES = "main,ycsb,own,etcd"  # the table gateway needs Go and Kubernetes
+TABLES["main-slow"] = [with_slow_syncs(row) for row in TABLES["main"]]
+DEFAULT_TABLES = "wide,wide-slow,main,main-slow,ycsb,own,etcd"  # gateway needs Go and Kubernetes
+PREVIOUS_TABLES = "main,ycsb,own,etcd"  # that the last release was published with
+PREVIOUS_ROWS = [row for name in PREVIOUS_TABLES.split(",") for row in TABLES[name]]
 ROWS = {row.name: row for table in TABLES.values() for row in table}

@@ -13,7 +13,9 @@ import ssl
 import urllib.request
 
 import cluster
+import slow_syncs
 from cluster import Cluster, Process, free_port, wait_until
+from rows import SLOW
 
 MEMBERS = 3
 TLS_SUFFIX = "+tls"  # of a system's name, in pieces and figures that were made with TLS
@@ -22,7 +24,8 @@ TLS_SUFFIX = "+tls"  # of a system's name, in pieces and figures that were made 
 class Etcd:
     """Debian's etcd with its own defaults, but for the quota of its data, which a long run reaches."""
 
-    name = "etcd"
+    name = role = "etcd"  # loads and setups name a system by its role
+    disk = ""
     program = "/usr/bin/etcd"
     quota_bytes = 8 << 30
     tls = False
@@ -126,7 +129,9 @@ class Etcd:
 class Flotilla:
     """Placement, three nodes and a router, with their defaults."""
 
-    name = "flotilla"
+    name = role = "flotilla"
+    disk = ""
+    program = None  # by default that of the load generator
     tls = False
 
     def __init__(self, directory, cuts="", node_options=(), gathers=False, program=None):
@@ -137,7 +142,7 @@ class Flotilla:
                                secure=self.tls, placement_options=["--paused", "merge"] if gathers else [])
         self.members = self.cluster.nodes
         self.gathers = gathers
-        self.program = program or cluster.BIN
+        self.program = type(self).program or program or cluster.BIN
         for process in self.cluster.processes():
             process.program = self.program
 
@@ -189,7 +194,22 @@ class Flotilla:
 class Baseline(Flotilla):
     """What Flotilla is compared with in a row without a peer: itself, set up in another way."""
 
-    name = "baseline"
+    name = role = "baseline"
+
+
+def previous(binary):
+    """The class of the last release, which gets the same loads and setups as this one."""
+    return type("Previous", (Flotilla,), {"name": "previous", "program": binary})
+
+
+class FlotillaWithSlowSyncs(Flotilla):
+    disk = SLOW
+
+    def start(self):
+        wrapper = slow_syncs.wrapper(self.directory)
+        for process in self.cluster.processes():
+            process.wrapper = wrapper
+        return super().start()
 
 
 class EtcdWithTls(Etcd):

@@ -1,9 +1,10 @@
 """What is measured. A group is a set of loads that share a cluster of each system.
 
 docs/performance.md has the method. Clients share three connections, because etcd and Flotilla are
-both fastest with few (at 256 clients by 70% and 40%, against one connection per client). They go to
-the leader, which was better for etcd than its members in turn (puts of 64 clients by a third). The
-exceptions are etcd's updates of hot rows, stale reads, and clients that must survive the leader.
+both fastest with few (at 256 clients by 70% and 40%, against one connection per client). Flotilla's
+clients use pipes, know all nodes and write with request ids, as its libraries do. etcd's go to the leader,
+which was better than its members in turn (puts of 64 clients by a third). The exceptions are its
+updates of hot rows, stale reads, and clients that must survive the leader.
 """
 
 import json
@@ -22,6 +23,8 @@ import systems
 VALUE_BYTES = 256
 CONNECTIONS = 3
 ISSUERS = 256
+WIDE_ISSUERS = 100_000
+WIDE_RANGES = 64
 SCAN_ROWS = 100
 CLIENTS = (1, 2, 4, 8, 16, 32, 64)
 GATHER_S_MAX = 8
@@ -40,8 +43,8 @@ OWN = ("flotilla", "baseline")
 class Settings:
     """What the command line decides."""
 
-    rounds: int = 5
-    seconds: int = 5
+    rounds: int = 3
+    seconds: int = 10
     warm_up_s: int = 2
     ranges: int = 1
     keys: int = 100_000
@@ -72,13 +75,14 @@ class Load:
         """Options of the generator, without the time."""
         options = ["--clients", self.clients, "--in-flight", self.in_flight,
                    "--connections", min(self.clients, settings.connections), *self.options]
-        spread = self.everywhere or (self.spread if system_name == "etcd" else settings.ranges > 1)
+        # The last release gives no leader hints, so it keeps the clients at the leader.
+        spread = self.everywhere or {"etcd": self.spread, "previous": settings.ranges > 1}.get(system_name, True)
+        if system_name != "etcd" and self.workload in ("put", "mixed") and "--preload" not in options:
+            options.append("--request-ids")
         if self.random_values and self.workload in ("put", "get", "mixed", "scan"):
             options.append("--random-values")
         if not spread:
             options.append("--no-spread")
-        if system_name != "etcd" and self.in_flight == 1:
-            options.append("--unary")
         return options
 
     def run(self, system, settings):
@@ -95,10 +99,11 @@ class Load:
             system, self.workload, self.arguments(system.name, settings) + timed, limit_s)
 
     def _increment(self, system, settings):
-        """Its clients are threads that use libflotilla, each with a connection to the leader."""
+        """Its clients are threads that use libflotilla, each with its own connections."""
+        addresses = system.options()[1]
         for seconds in filter(None, (settings.warm_up_s, settings.seconds)):
             code, out, error = cluster.run(
-                ["bench", "increment", "--router", f"127.0.0.1:{system.leader().port}",
+                ["bench", "increment", "--router", addresses,
                  "--clients", self.clients, "--duration-s", seconds], 90 + seconds)
             if code != 0:
                 raise measure.Failed(f"bench increment ended with {code}: {out}{error}")
@@ -179,7 +184,7 @@ class Group:
 
     def new_system(self, system_class, directory):
         """Not started yet."""
-        setup = dict(self.setups.get(system_class.name, {}))
+        setup = dict(self.setups.get(system_class.role, {}))
         if callable(setup.get("cuts")):
             setup["cuts"] = setup["cuts"]()
         return system_class(directory, **setup)
@@ -227,12 +232,19 @@ def hot_group(settings):
 
 def transaction_groups():
     locked = [Load(f"locked-{n}", "increment", [], n, systems=NO_ETCD) for n in (1, 4, 16, 64)]
-    bank = [*reservations("bank", "bank", ISSUERS, {}),
-            Load("bank-spread", "bank", roomy(ISSUERS), 64, systems=FLOTILLA, everywhere=True)]
+    bank = reservations("bank", "bank", ISSUERS, {})
     return [Group(name, loads, {"flotilla": {**setup, "gathers": True}}) for name, loads, setup in (
         ("bank", bank, cut("hot-issuer", 16, issuers=ISSUERS)),
         ("pair", reservations("pair", "hot-pair", 2, {"1024": 1024}), cut("hot-issuer", 2, issuers=2)),
         ("locked", locked, {"cuts": "increment/1"}))]
+
+
+def wide_groups():
+    """Two groups, because a verification of transfers allows no other reservations."""
+    setup = {"flotilla": cut("hot-issuer", WIDE_RANGES, issuers=WIDE_ISSUERS)}
+    return [Group(name, [Load(f"{name}-{n}", workload, roomy(WIDE_ISSUERS), n, systems=NO_ETCD)
+                         for n in (8, 16, 32, 64, 128, 256)], setup)
+            for name, workload in (("wide-bank", "bank"), ("wide-reserve", "hot-issuer"))]
 
 
 def read_group(settings):
@@ -271,8 +283,7 @@ def own_groups(settings, release, like_release):
               settings.large_keys, random_values=False),  # or it would time the escaping of bytes
         Group("many-ranges", [Procedure("many-ranges", many_ranges, OWN)],
               {"flotilla": {**cut("put", MANY_RANGES, keys=settings.keys), **unsplit}, "baseline": unsplit}),
-        Group("cut-issuer", [Load("cut-issuer", "hot-issuer", roomy(1), 64, systems=OWN),
-                             Load("cut-spread", "hot-issuer", roomy(1), 64, systems=OWN, everywhere=True)],
+        Group("cut-issuer", [Load("cut-issuer", "hot-issuer", roomy(1), 64, systems=OWN)],
               {"flotilla": {"cuts": "issuer/MUNI-77/bench/reservation/", "gathers": True},
                "baseline": unsplit})]
 
@@ -393,7 +404,7 @@ def disk_bytes(directory):
 
 def groups(settings, release=None, like_release=None):
     """Every group, by name, in the order of a full run."""
-    made = [*transaction_groups(), put_group(settings), hot_group(settings), read_group(settings),
+    made = [*wide_groups(), *transaction_groups(), put_group(settings), hot_group(settings), read_group(settings),
             ycsb_group(settings), *own_groups(settings, release, like_release),
             *(Group(run.__name__, [Procedure(run.__name__, run)], spoils=True)
               for run in (failover, restart, memory))]

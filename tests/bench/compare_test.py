@@ -19,6 +19,7 @@ import background  # noqa: E402
 import charts  # noqa: E402
 import cluster  # noqa: E402
 import compare  # noqa: E402
+import manual  # noqa: E402
 import measure  # noqa: E402
 import postgresql  # noqa: E402
 import report  # noqa: E402
@@ -79,13 +80,29 @@ class Statistics(unittest.TestCase):
         self.assertIs(row["met"], False)
 
     def test_floor_and_goal_are_held_against_the_best_of_postgresql(self):
-        for per_s, verdict, missed in ((1199, "floor missed", ["hot-one-64"]), (1200, "floor met", []),
-                                       (2500, "goal met", [])):
-            rounds = [{"postgresql": {"hot-one-2": load_figures(100), "hot-one-4": load_figures(50)},
-                       "etcd": {"hot-one-1-known": load_figures(1)},
-                       "flotilla": {"hot-one-64": load_figures(per_s)}}]
-            self.assertIn(verdict, report.row_tables(rounds, SETTINGS)[0])
+        for per_s, verdict, missed in ((179, "floor missed", ["wide-reserve-slow"]), (180, "floor met", []),
+                                       (300, "goal met", [])):
+            rounds = [{"postgresql+slow": {"wide-reserve-32": load_figures(100), "wide-reserve-64": load_figures(50)},
+                       "flotilla+slow": {"wide-reserve-64": load_figures(per_s)},
+                       "postgresql": {"wide-reserve-64": load_figures(1000)},
+                       "flotilla": {"wide-reserve-64": load_figures(1)}}]
+            self.assertIn(verdict, report.row_tables(rounds, SETTINGS)[1])
             self.assertEqual(report.missed_floors(rounds, SETTINGS), missed)
+
+    def test_no_row_may_lose_more_than_a_tenth_against_the_last_release(self):
+        for per_s, p50_ms, fallen in ((90, 1.11, 0), (89, 1.11, 1), (89, 1.12, 2)):
+            rounds = [{"previous": {"put-64": load_figures(100), "put-1": load_figures(1)},
+                       "flotilla": {"put-64": load_figures(per_s), "put-1": {"p50_ms": p50_ms}}}]
+            self.assertEqual(len(report.fallen_behind_previous(rounds, SETTINGS)), fallen)
+
+    def test_only_whole_tables_are_published_and_each_has_its_place(self):
+        rounds = [{system: {"wide-bank-64": load_figures(2)} for system in ("flotilla", "postgresql")}]
+        self.assertEqual(report.manual_tables(rounds, SETTINGS), {})
+        for figures in rounds[0].values():
+            figures["wide-reserve-64"] = load_figures(3)
+        self.assertEqual(list(report.manual_tables(rounds, SETTINGS)), ["wide"])
+        for name in rows.TABLES:
+            self.assertIn(f"<!-- compare {name} -->", manual.PAGE.read_text())
 
     def test_less_is_better_where_the_target_says_so(self):
         rounds = [{"etcd": {"failover": {"gap_ms": 1000}}, "flotilla": {"failover": {"gap_ms": 250}}}]
@@ -100,7 +117,8 @@ class Statistics(unittest.TestCase):
 
     def test_every_row_names_loads_that_exist(self):
         groups = workloads.groups(workloads.Settings(), "release").values()
-        made = {(system, load.name) for group in groups for load in group.loads for system in load.systems}
+        made = {(system + disk, load.name) for group in groups for load in group.loads for system in load.systems
+                for disk in ("", rows.SLOW)}
         self.assertEqual(compare.chosen_loads(compare.parse_arguments([]), groups) - made, set())
 
     @staticmethod
@@ -177,7 +195,7 @@ class Turns(unittest.TestCase):
             pieces.put(*piece, {})
         run = compare.Run(settings, pieces, "", compare.chosen_systems(arguments),
                           compare.chosen_loads(arguments, groups), arguments.neighbours)
-        return [" ".join([str(number), kind.name, *(load.name + "+" * beside for load, beside in steps)])
+        return [" ".join([str(number), compare.label(kind), *(load.name + "+" * beside for load, beside in steps)])
                 for group in groups for number, kind, steps in run.turns(group)]
 
     def test_systems_alternate_and_finished_loads_are_skipped(self):
@@ -186,6 +204,15 @@ class Turns(unittest.TestCase):
                        [("put-1", 1, "flotilla")]),
             ["1 flotilla put-1+", "1 postgresql put-1 put-1+",
              "2 flotilla put-1 put-1+", "2 postgresql put-1 put-1+"])
+
+    def test_slower_syncs_and_the_last_release_take_turns_with_the_others(self):
+        self.assertEqual(self.turns("--rows put-1,put-1-slow --systems flotilla,postgresql --previous old"),
+                         [f"1 {name} put-1" for name in ("flotilla", "postgresql", "flotilla+slow",
+                                                         "postgresql+slow", "previous")])
+
+    def test_short_rounds_are_not_published(self):
+        with self.assertRaises(SystemExit), contextlib.redirect_stderr(io.StringIO()):
+            self.turns("--publish")
 
     def test_a_cluster_that_lost_its_leader_is_not_used_again(self):
         self.assertEqual(self.turns("--workloads failover --systems etcd --neighbours"),
@@ -304,9 +331,8 @@ class Loads(unittest.TestCase):
         settings = workloads.Settings()
         load = next(load for load in workloads.put_group(settings).loads if load.name == "put-256")
         etcd, flotilla = (load.arguments(name, settings) for name in ("etcd", "flotilla"))
-        self.assertEqual(etcd, [o for o in flotilla if o != "--unary"])
-        self.assertIn("--unary", flotilla)
-        self.assertIn("--no-spread", flotilla)
+        self.assertEqual([o for o in etcd if o not in flotilla], ["--no-spread"])
+        self.assertEqual([o for o in flotilla if o not in etcd], ["--request-ids"])
         self.assertIn("--random-values", etcd)
 
     def test_memory_is_no_disk(self):

@@ -1,0 +1,26 @@
+/* A cloud's disk for LD_PRELOAD (slow_syncs.py): each sync takes DELAY_NS longer. */
+#include <errno.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+
+#define DELAY_NS 1000000L
+
+static int sync_slowly(long call, int file) {
+    struct timespec left = {.tv_nsec = DELAY_NS};
+    while (nanosleep(&left, &left) != 0 && errno == EINTR) {
+    }
+    return (int)syscall(call, file);
+}
+
+/* The names are given to the assembler, because the headers declare them with other parameters. */
+int slow_fsync(int file) __asm__("fsync");
+int slow_fdatasync(int file) __asm__("fdatasync");
+
+int slow_fsync(int file) {
+    return sync_slowly(SYS_fsync, file);
+}
+
+int slow_fdatasync(int file) {
+    return sync_slowly(SYS_fdatasync, file);
+}
