@@ -36,7 +36,8 @@ enum range_version {
     RANGE_VERSION_TRANSACTIONS = 3, /* over several ranges */
     RANGE_VERSION_MAINTENANCE = 4,  /* consistency checks, unsafe recovery */
     RANGE_VERSION_FINALIZED = 5,    /* the first one that waits for `admin upgrade finalize` */
-    RANGE_VERSION_NEWEST = RANGE_VERSION_FINALIZED,
+    RANGE_VERSION_SCALE_OUT = 6,    /* what keeps the cost of a node flat as nodes are added */
+    RANGE_VERSION_NEWEST = RANGE_VERSION_SCALE_OUT,
 };
 
 /* Where replies go: one per router→node stream. Implemented by rpc/ (and the simulator). */

@@ -24,7 +24,7 @@ def main():
 
     with c:
         status = c.admin("upgrade", "status")
-        assert status["finalized"] and status["cluster_version"] >= 5, status
+        assert status["finalized"] and status["cluster_version"] >= 6, status
         assert [node["newest_version"] for node in status["nodes"]] == [status["cluster_version"]]
         assert c.status()["nodes"][0]["version"] == run(["version"])[1].split()[1]
 

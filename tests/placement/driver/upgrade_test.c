@@ -174,6 +174,26 @@ Test(placement_upgrade, finalizing_survives_restarts_and_is_done_once) {
     cr_assert(result.answered && result.status == STATUS_OK && last_index() == before);
 }
 
+/* Release 0.2.0 has finalized its own version, and may come back until the next one is. */
+Test(placement_upgrade, a_finalized_cluster_is_finalized_again_for_the_next_version) {
+    const uint32_t released = PLACEMENT_CLUSTER_VERSION_HISTORY;
+    struct result result;
+    bear(released);
+    commit_command(
+        (struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = released});
+    announce_founders(PLACEMENT_COMMAND_VERSION);
+    expect_refusal("node 1 at 10.0.0.1:7101 runs an old binary");
+    cr_assert_eq(start(1, NEW), STATUS_OK);
+    cr_assert_eq(version_told_to(1), released);
+    cr_assert_eq(driver->state.command_version, PLACEMENT_COMMAND_VERSION_OF(released));
+    cr_assert_eq(start(1, released), STATUS_OK);
+    cr_assert_eq(start(1, NEW), STATUS_OK);
+    begin_finalize(&result);
+    cr_assert_eq(settled(&result), STATUS_OK);
+    cr_assert_eq(version_told_to(1), NEW);
+    cr_assert_eq(start(1, released), STATUS_MISMATCH);
+}
+
 Test(placement_upgrade, a_node_of_a_later_release_waits_for_placement) {
     bear(NEW);
     announce_founders(PLACEMENT_COMMAND_VERSION);
