@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "bench/etcd_client/client.h"
 #include "bench/limits.h"
-#include "rpc/kv/kv_client.h"
+#include "rpc/kv/leaders.h"
 
 /* Longer than any run: run_until is given it where only an event ends the wait. */
 #define FOREVER_US (1000ull * 365 * 24 * 3600 * 1000000)
@@ -15,6 +15,8 @@
 struct connection {
     struct kv_client *flotilla; /* one of the two */
     struct etcd_client *etcd;
+    struct kv_leaders *leaders; /* that has `flotilla` as a home; NULL: none */
+    bool owns_leaders;
 };
 
 struct bench_session {
@@ -47,6 +49,8 @@ static void submit(void *ctx, uint32_t client, const struct router_request *requ
         &session->connections[client % session->config.connections];
     if (connection->etcd)
         etcd_client_submit(connection->etcd, client, request, done, done_ctx);
+    else if (connection->leaders)
+        kv_leaders_submit(connection->leaders, connection->flotilla, request, done, done_ctx);
     else
         kv_client_submit(connection->flotilla, request, done, done_ctx);
 }
@@ -99,8 +103,31 @@ static void append_rotated(struct buf *out, const char *addresses, uint32_t firs
     buf_append_byte(out, '\0');
 }
 
-static struct connection connect_to(struct rpc_loop *loop,
-                                    const struct bench_session_config *config, uint32_t number) {
+/* So many connections in a row share their pipes. They begin at one address each. */
+static uint32_t set_size(const struct bench_session_config *config) {
+    uint32_t size = 1;
+    for (const char *at = config->addresses; config->leaders == BENCH_LEADERS_SHARED && *at; at++)
+        size += *at == ',';
+    return size;
+}
+
+static void connect_to_flotilla(const struct bench_session *session, uint32_t number,
+                                const struct kv_client_config *client,
+                                struct connection *connection) {
+    const struct bench_session_config *config = &session->config;
+    if (config->leaders == BENCH_LEADERS_OFF || config->unary || !config->spreads) {
+        connection->flotilla = kv_client_new(session->loop, client);
+        return;
+    }
+    connection->owns_leaders = number % set_size(config) == 0;
+    connection->leaders = connection->owns_leaders
+                              ? kv_leaders_new(session->loop, config->addresses, false)
+                              : session->connections[number - 1].leaders;
+    connection->flotilla = kv_leaders_add_home(connection->leaders, client);
+}
+
+static struct connection connect_to(const struct bench_session *session, uint32_t number) {
+    const struct bench_session_config *config = &session->config;
     uint32_t sharers = (config->clients + config->connections - 1) / config->connections;
     uint32_t outstanding_max = config->in_flight * sharers + 1;
     struct connection connection = {0};
@@ -110,12 +137,12 @@ static struct connection connect_to(struct rpc_loop *loop,
         struct kv_client_config flotilla = {.address = (const char *)addresses.data,
                                             .unary = config->unary,
                                             .outstanding_max = outstanding_max};
-        connection.flotilla = kv_client_new(loop, &flotilla);
+        connect_to_flotilla(session, number, &flotilla, &connection);
     } else {
         struct etcd_client_config etcd = {.addresses = (const char *)addresses.data,
                                           .remembers = config->etcd_remembers,
                                           .outstanding_max = outstanding_max};
-        connection.etcd = etcd_client_new(loop, &etcd);
+        connection.etcd = etcd_client_new(session->loop, &etcd);
     }
     buf_done(&addresses);
     return connection;
@@ -137,7 +164,7 @@ struct bench_session *bench_session_new(struct rpc_loop *loop,
     rpc_loop_add_hook(loop, &session->hook);
     session->connections = memory_zalloc(sizeof(struct connection) * config->connections);
     for (uint32_t i = 0; i < config->connections; i++)
-        session->connections[i] = connect_to(loop, config, i);
+        session->connections[i] = connect_to(session, i);
     return session;
 }
 
@@ -161,8 +188,10 @@ void bench_session_free(struct bench_session *session) {
     rpc_timer_stop(session->loop, &session->step_timer);
     rpc_timer_stop(session->loop, &session->progress_timer);
     for (uint32_t i = 0; i < session->config.connections; i++) {
-        kv_client_free(session->connections[i].flotilla);
-        etcd_client_free(session->connections[i].etcd);
+        const struct connection *connection = &session->connections[i];
+        if (connection->owns_leaders) kv_leaders_free(connection->leaders);
+        if (!connection->leaders) kv_client_free(connection->flotilla);
+        etcd_client_free(connection->etcd);
     }
     rpc_loop_remove_hook(session->loop, &session->hook);
     memory_free(session->connections);

@@ -14,6 +14,14 @@ struct bench_session;
 /* Whom the load is for. Everything up to the packing of messages is the same. */
 enum bench_server { BENCH_SERVER_FLOTILLA, BENCH_SERVER_ETCD };
 
+/* How requests get to their leaders (rpc/kv/leaders.h). Without `spreads`, and with `unary`: OFF.
+ */
+enum bench_leaders {
+    BENCH_LEADERS_OFF,    /* the server at the connection's address forwards them */
+    BENCH_LEADERS_SHARED, /* by the connection that is at that node already, as in one program */
+    BENCH_LEADERS_OWN,    /* each connection opens pipes of its own, as a program of its own does */
+};
+
 struct bench_session_config {
     enum bench_server server;
     const char *addresses; /* host:port of routers or nodes, or etcd's members, with commas */
@@ -22,7 +30,8 @@ struct bench_session_config {
     bool etcd_remembers; /* updates begin with what the client knows (bench/etcd_client/client.h) */
     bool stale_scans;    /* scans read what a replica has, at a node its own */
     bool spreads;        /* connections begin at the addresses in turn; else all with the first */
-    uint32_t in_flight;  /* per client, at most */
+    enum bench_leaders leaders;
+    uint32_t in_flight;                                   /* per client, at most */
     uint64_t interval_us;                                 /* between calls of `progress` */
     void (*progress)(void *ctx, struct bench_load *load); /* NULL: none */
     void *ctx;                                            /* of progress */

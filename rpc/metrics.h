@@ -28,6 +28,9 @@
     X(rpc_client_calls_total, COUNTER, "calls", "unary calls made")                               \
     X(rpc_client_retries_total, COUNTER, "calls", "unary calls retried because no answer came")   \
     X(rpc_stream_messages_sent_total, COUNTER, "messages", "stream messages sent")                \
+    X(rpc_client_messages_sent_total, COUNTER, "messages",                                        \
+      "stream messages sent to clients; the others go to servers")                                \
+    X(rpc_hints_total, COUNTER, "hints", "replies that told a client which node leads a range")   \
     X(rpc_stream_merged_total, COUNTER, "messages", "stream messages coalesced into another one") \
     X(rpc_stream_bytes_sent_total, COUNTER, "bytes", "bytes of stream messages sent")             \
     X(rpc_stream_messages_received_total, COUNTER, "messages", "stream messages received")        \

@@ -208,6 +208,14 @@ bool access_allows_some_key(const struct access_policy *policy, struct slice use
     return is_root(user) || find_grant(policy, user, permission, NULL);
 }
 
+bool access_granted_prefix(const struct access_policy *policy, struct slice user,
+                           enum access_permission permission, struct slice key,
+                           struct slice *ret_prefix) {
+    const struct access_row *grant = find_grant(policy, user, permission, &key);
+    if (grant) *ret_prefix = grant->item;
+    return grant != NULL;
+}
+
 /* Grants that adjoin cover a span together. */
 bool access_allows_span(const struct access_policy *policy, struct slice user,
                         enum access_permission permission, struct slice start, struct slice end) {

@@ -40,6 +40,11 @@ bool access_allows_span(const struct access_policy *policy, struct slice user,
                         enum access_permission permission, struct slice start, struct slice end);
 bool access_allows_some_key(const struct access_policy *policy, struct slice user,
                             enum access_permission permission);
+/* The prefix of one grant by which the user has the permission on the key; borrowed from the
+ * policy. False: there is no such grant. */
+bool access_granted_prefix(const struct access_policy *policy, struct slice user,
+                           enum access_permission permission, struct slice key,
+                           struct slice *ret_prefix);
 bool access_has_user(const struct access_policy *policy, struct slice user);
 
 const char *access_permission_name(enum access_permission permission); /* "read" */

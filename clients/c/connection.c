@@ -99,7 +99,8 @@ static enum status open_with(struct flotilla *db, const struct flotilla_config *
     buf_printf(&db->addresses, "%s", addresses_of(config));
     db->route = (struct library_route_config){.addresses = (const char *)db->addresses.data,
                                               .own_router = is_set(config->placement),
-                                              .fail_fast = config->fail_fast};
+                                              .fail_fast = config->fail_fast,
+                                              .insecure = config->insecure};
     db->reports.last.text = "";
     prng_init(&db->prng, prng_seed_from_system());
     db->loop = loop_new_without_signals();

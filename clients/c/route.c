@@ -2,13 +2,14 @@
 
 #include "base/memory.h"
 #include "base/prng.h"
-#include "rpc/kv/kv_client.h"
+#include "rpc/kv/leaders.h"
 #include "rpc/router/router_runtime.h"
 
 struct library_route {
     struct rpc_loop *loop;
     struct kv_client *routers;  /* this one, */
     struct router_runtime *own; /* or this one */
+    struct kv_leaders *leaders; /* with `routers`, which is its home */
     struct rpc_timer turn_timer;
 };
 
@@ -31,7 +32,8 @@ enum status library_route_new(struct rpc_loop *loop, const struct library_route_
     } else {
         const struct kv_client_config routers = {.address = config->addresses,
                                                  .fail_fast = config->fail_fast};
-        route.routers = kv_client_new(loop, &routers);
+        route.leaders = kv_leaders_new(loop, config->addresses, config->insecure);
+        route.routers = kv_leaders_add_home(route.leaders, &routers);
     }
     *ret_route = MEMORY_NEW(struct library_route);
     **ret_route = route;
@@ -40,7 +42,7 @@ enum status library_route_new(struct rpc_loop *loop, const struct library_route_
 
 void library_route_free(struct library_route *route) {
     if (!route) return;
-    kv_client_free(route->routers);
+    kv_leaders_free(route->leaders);
     router_runtime_free(route->own);
     rpc_timer_stop(route->loop, &route->turn_timer); /* last: a callback may have submitted */
     memory_free(route);
@@ -58,7 +60,7 @@ static void submit(void *ctx, const struct router_request *request, router_done_
         router_submit_narrowed(router_runtime_router(route->own), request, now_us(route), done,
                                done_ctx);
     else
-        kv_client_submit(route->routers, request, done, done_ctx);
+        kv_leaders_submit(route->leaders, route->routers, request, done, done_ctx);
     want_turn(route);
 }
 
@@ -85,7 +87,7 @@ enum router_code library_route_failure(const struct library_route *route, struct
 }
 
 void library_route_flush(struct library_route *route) {
-    if (route->routers) kv_client_flush(route->routers);
+    if (route->leaders) kv_leaders_flush(route->leaders);
 }
 
 bool library_route_drain(struct library_route *route) {

@@ -14,6 +14,7 @@ struct library_route_config {
     const char *addresses; /* comma-separated; they outlive the route */
     bool own_router;       /* they are placement's; else those of routers or nodes */
     bool fail_fast;        /* while nobody takes the connection, requests fail instead of waiting */
+    bool insecure;         /* as for kv_leaders_new */
 };
 
 /* INVALID with a sentence: an address is unreadable. */

@@ -62,6 +62,11 @@ static enum status check_options(const struct load_options *options, struct buf 
     return check_target(options, error);
 }
 
+static enum bench_leaders leaders_of(const struct load_options *options) {
+    if (strcmp(options->leaders, "shared") == 0) return BENCH_LEADERS_SHARED;
+    return strcmp(options->leaders, "own") == 0 ? BENCH_LEADERS_OWN : BENCH_LEADERS_OFF;
+}
+
 static struct bench_session *open_session(struct load_run *run) {
     const struct load_options *options = run->options;
     bool etcd = strcmp(options->target, "etcd") == 0;
@@ -76,6 +81,7 @@ static struct bench_session *open_session(struct load_run *run) {
         .unary = options->unary,
         .etcd_remembers = options->etcd_remembers,
         .spreads = options->spreads,
+        .leaders = leaders_of(options),
         .in_flight = in_flight,
         .interval_us = PROGRESS_INTERVAL_US,
         .progress = options->progress ? print_progress : NULL,

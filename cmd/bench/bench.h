@@ -11,7 +11,7 @@
 #include "rpc/grpc/loop.h"
 
 struct load_options {
-    char *target, *router, *endpoints;
+    char *target, *router, *endpoints, *leaders;
     uint64_t clients, connections, in_flight, count, duration_s, warm_up_s, rate, burst, timeout_ms,
         settle_s, seed;
     bool unary, etcd_remembers, spreads, progress, verify, stages;
@@ -31,6 +31,11 @@ struct load_options {
         LOAD_ENTRY(                                                                                \
             type, "spread", CONFIG_BOOL, spreads, "true", "", 0, 0,                                \
             "spread the connections over all addresses, instead of using the first that answers"), \
+        LOAD_ENTRY(                                                                                \
+            type, "leaders", CONFIG_CHOICE, leaders, "shared", "shared|own|off", 0, 0,             \
+            "send each request to its leader. shared: over the connections that are spread "       \
+            "already; own: each connection adds its own to every node; off, as with "              \
+            "--unary and --no-spread: the servers forward"),                                       \
         LOAD_ENTRY(type, "etcd-remember", CONFIG_BOOL, etcd_remembers, "false", "", 0, 0,          \
                    "etcd: start each reservation from the revision that the client wrote last, "   \
                    "without reading it"),                                                          \

@@ -229,8 +229,9 @@ static int run_verify(const struct verify_options *options) {
     struct buf error = {0};
     struct verifier verifier = {0};
     int exit_code = CMD_FAILED;
-    char target[] = "flotilla", no_file[] = "";
+    char target[] = "flotilla", leaders[] = "off", no_file[] = "";
     struct load_options load = {.target = target,
+                                .leaders = leaders,
                                 .router = options->router,
                                 .json = no_file,
                                 .clients = 1,

@@ -27,3 +27,19 @@ enum status advertise_check(const char *listen, const char *advertise, const cha
                given ? "--advertise" : "--listen", told, who, given ? "give" : "add");
     return STATUS_INVALID;
 }
+
+enum status advertise_check_client(const char *advertise, bool serves_clients, struct buf *error) {
+    if (advertise[0] == 0) return STATUS_OK;
+    if (!serves_clients) {
+        buf_printf(error,
+                   "--advertise-client invites clients that --no-serve-clients would refuse; "
+                   "leave out one of the two");
+        return STATUS_INVALID;
+    }
+    if (!advertise_is_wildcard(advertise)) return STATUS_OK;
+    buf_printf(error,
+               "--advertise-client %s: clients cannot reach this node at a wildcard; give an "
+               "address that they can reach",
+               advertise);
+    return STATUS_INVALID;
+}

@@ -49,7 +49,7 @@
 struct node_options {
     struct common_options common;
     struct daemon_options daemon;
-    char *data_dir, *advertise, *placement, *name, *labels, *join_token;
+    char *data_dir, *advertise, *advertise_client, *placement, *name, *labels, *join_token;
     uint64_t disk_threads;
     uint64_t workers, slow_ms, tick_ms, heartbeat_ms, election_timeout_ms, quiesce_ms, drain_ms;
     uint64_t loop_threads;
@@ -72,6 +72,9 @@ static const struct config_option node_option_table[] = {
     NODE_KIND("advertise", CONFIG_ADDRESS, advertise, "",
               "address at which others reach this node; if empty, the bound address, unless that "
               "is a wildcard such as 0.0.0.0"),
+    NODE_KIND("advertise-client", CONFIG_ADDRESS, advertise_client, "",
+              "address at which clients reach this node, so that they send to it what it leads; if "
+              "empty, only clients that were given its address do"),
     NODE_KIND("placement", CONFIG_ADDRESSES, placement, "127.0.0.1:7001",
               "addresses of placement's members, comma-separated"),
     NODE_KIND(
@@ -387,6 +390,7 @@ static void registered(void *ctx, enum status status, struct slice text,
         .cluster_id = identity->cluster_id,
         .node_id = identity->node_id,
         .incarnation = placement_client_incarnation(process->placement),
+        .client_address = process->options.advertise_client,
     };
     rpc_node_start(process->node, process->store, &rpc_identity);
     placement_client_start_node(process->placement, &(struct placement_client_node){
@@ -478,6 +482,7 @@ static enum status open_router(struct node_process *process, struct buf *error) 
     if (process->options.serve_clients) {
         process->service = kv_service_new(process->daemon.loop, process->daemon.server,
                                           router_runtime_router(process->router));
+        kv_service_give_hints(process->service, router_runtime_nodes(process->router));
         /* The port is open while placement is asked who this is; the router is not asked before
          * that is known, nor before the store is there. */
         kv_service_set_ready(process->service, false);
@@ -586,6 +591,9 @@ static enum status check_options(const struct node_options *options, struct buf 
             buf_printf(error, ", or a request that is still under way may be applied twice");
         return STATUS_INVALID;
     }
+    enum status status =
+        advertise_check_client(options->advertise_client, options->serve_clients, error);
+    if (status != STATUS_OK) return status;
     return advertise_check(options->daemon.listen, options->advertise, "this node", error);
 }
 

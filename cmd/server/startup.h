@@ -21,6 +21,9 @@ bool advertise_is_wildcard(const char *address);
 /* INVALID: nobody could reach `who` ("this node") at what they would be told; `error` says so. */
 enum status advertise_check(const char *listen, const char *advertise, const char *who,
                             struct buf *error) MUST_CHECK;
+/* The same for a node's --advertise-client, which may be empty. */
+enum status advertise_check_client(const char *advertise, bool serves_clients,
+                                   struct buf *error) MUST_CHECK;
 
 /* plaintext.c: whether a server may start with plaintext, by its options, its address and its past.
  * docs/security.md has the table.

@@ -217,5 +217,10 @@ void router_view(const struct router *router, struct router_view *ret_view);
 /* The range of a key as cached, and its leader's node (0: unknown). false: not known. */
 bool router_locate(const struct router *router, struct slice key, uint64_t *ret_range_id,
                    uint64_t *ret_leader_node);
+/* The same with the whole descriptor, which is borrowed until the next entry point. NULL: not
+ * known.
+ */
+const struct range_descriptor *router_range_of(const struct router *router, struct slice key,
+                                               uint64_t *ret_leader_node);
 
 #endif

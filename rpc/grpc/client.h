@@ -61,8 +61,9 @@ struct rpc_open_options {
     /* Set on internal streams: sent to the server, whose answer is checked against it before
      * on_open; a mismatch closes the stream with FAILED_PRECONDITION. */
     const struct rpc_identity *identity;
-    uint64_t to_node; /* node expected to answer; 0: any */
-    bool successor;   /* see rpc_stream_is_successor */
+    uint64_t to_node;     /* node expected to answer; 0: any */
+    bool successor;       /* see rpc_stream_is_successor */
+    enum rpc_hints hints; /* of a Pipe; not with `identity` */
 };
 
 /* Opens a stream; on_open, on_message … on_close follow, none before this returns. `events` must
@@ -107,6 +108,8 @@ enum status rpc_link_send(struct rpc_link *link, struct slice message) MUST_CHEC
 bool rpc_link_up(const struct rpc_link *link); /* any thread */
 /* Of the process that took the present stream; 0: none is up. */
 uint64_t rpc_link_peer_incarnation(const struct rpc_link *link);
+/* During on_up, and valid until that returns: what the peer advertises for clients. */
+struct slice rpc_link_peer_client_address(const struct rpc_link *link);
 /* Drops the present stream, if any (on_down follows, later), and dials again after the back-off:
  * for a peer that breaks protocol. */
 void rpc_link_reset(struct rpc_link *link, const char *why);

@@ -177,6 +177,7 @@ static void start_send_locked(struct rpc_stream *stream) {
     op.data.send_message.send_message = stream->send_buffer;
     rpc_stream_start_locked(stream, &op, 1, &stream->send_tag);
     metric_add(&metric_rpc_stream_messages_sent_total, 1);
+    if (stream->role == RPC_ROLE_USER) metric_add(&metric_rpc_client_messages_sent_total, 1);
     metric_add(&metric_rpc_stream_merged_total, (int64_t)count - 1);
     metric_add(&metric_rpc_stream_bytes_sent_total, (int64_t)bytes);
 }
@@ -534,6 +535,10 @@ bool rpc_stream_peer_reads_reasons(const struct rpc_stream *stream) {
 
 uint64_t rpc_stream_peer_node(const struct rpc_stream *stream) {
     return stream->handshake.node_id;
+}
+
+const struct rpc_handshake *rpc_stream_peer(const struct rpc_stream *stream) {
+    return &stream->handshake;
 }
 
 uint64_t rpc_stream_peer_incarnation(const struct rpc_stream *stream) {

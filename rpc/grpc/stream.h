@@ -20,6 +20,7 @@
 #include "rpc/limits.h"
 #include "rpc/security/principal.h"
 
+struct rpc_handshake;
 struct rpc_stream;
 
 struct rpc_stream_events {
@@ -100,6 +101,7 @@ const struct principal *rpc_stream_principal(const struct rpc_stream *stream);
 /* Who the peer said it is (rpc/link/handshake.h): valid on streams that demand the handshake; on a
  * client's from on_open on. 0 when it said nothing. */
 uint64_t rpc_stream_peer_node(const struct rpc_stream *stream);
+const struct rpc_handshake *rpc_stream_peer(const struct rpc_stream *stream); /* all that it said */
 uint64_t rpc_stream_peer_incarnation(const struct rpc_stream *stream);
 bool rpc_stream_peer_reads_reasons(const struct rpc_stream *stream);
 /* Server: it replaces a stream that the peer will half-close. */

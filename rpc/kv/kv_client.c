@@ -10,13 +10,17 @@
  *
  * What is unsent is a queue like every other: one that is longer than its requests are patient
  * would hand over nothing but what has no time left. So who would wait for half of his time here is
- * refused at once (base/pace.h), which costs the connection nothing. */
+ * refused at once (base/pace.h), which costs the connection nothing.
+ *
+ * A guest is in the lists of the client whose pipe it takes, and counts as outstanding at its home.
+ * From either list it can return to the `unsent` of its home, once. */
 #include "rpc/kv/kv_client.h"
 
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/containers/hashmap.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "base/pace.h"
 #include "base/prng.h"
 #include "rpc/kv/kv_messages.h"
@@ -36,7 +40,7 @@
 #define SPARE_BYTES_MAX 4096u
 /* One message to the router; larger batches take several. */
 #define MESSAGE_BYTES (256u * 1024u)
-/* A call fits into any message that is not full yet, with its tag, length and timeout. */
+/* A call fits into any message that is not full yet, with its tag, length, id and timeout. */
 #define CALL_BYTES_MAX (RPC_MESSAGE_BYTES_MAX - MESSAGE_BYTES - 64u)
 /* The pipe is given no more than this ahead of what the connection takes: what waits here is
  * certain not to have been sent when its deadline passes, and leaves with the time that it still
@@ -44,16 +48,24 @@
 #define PIPE_AHEAD_BYTES (1024u * 1024u)
 /* What a request counts in the pipe's work beyond its own bytes. */
 #define KV_WORK_PER_CALL 256u
+/* With less time, a second attempt would only replace the real error by a time-out. */
+#define RETURN_US_MIN 50000u
+/* A pipe with more than this unsent takes no guests, so that many pipes hold little more than one.
+ */
+#define GUEST_BYTES_MAX (4u * 1024u * 1024u)
 
 struct pending {
-    struct kv_client *client;
+    struct kv_client *client;  /* that carries it */
+    struct kv_client *home;    /* another one, if it is a guest */
     struct list_node link;     /* client.unsent, client.sent, or client.unary */
     struct idmap_node by_id;   /* client.sent_by_id, while sent */
     struct heap_node deadline; /* client.deadlines; not for unary */
     kv_request_case request_case;
     bool is_write;
-    uint64_t id;
-    struct buf packed; /* PipeCall, but for its timeout_us, which is known when it leaves */
+    bool repeatable; /* a read, or a write with a request id */
+    bool in_doubt;   /* a write that may have been done as a guest */
+    uint64_t id, deadline_us;
+    struct buf packed; /* PipeCall, but for its id and timeout_us, which are known when it leaves */
     router_done_fn *done;
     void *ctx;
 };
@@ -62,7 +74,11 @@ struct kv_client {
     struct rpc_loop *loop;
     struct rpc_client *channel;   /* for unary calls, */
     struct rpc_failover *routers; /* or for the pipe */
-    bool unary, fail_fast;
+    bool unary, fail_fast, once;
+    enum rpc_hints hints;
+    const struct kv_client_events *events;
+    void *events_ctx;
+    struct buf address; /* of the last attempt to open the pipe */
     enum router_code
         failure; /* of the last round of attempts to open the pipe; OK: none is known */
     uint64_t default_timeout_us;
@@ -84,13 +100,17 @@ struct kv_client {
     struct heap deadlines;
     struct arena request_arena, reply_arena;
     struct buf out;
+    uint32_t guests_sent;
+    uint64_t silent_at_us; /* unless the pipe serves a request before; 0: no guest waits for that */
+    bool silent;           /* and nothing has come since */
+    struct rpc_timer silence_timer;
 };
 
 static void pipe_dial(struct kv_client *client);
 
 /* ---- pending ---- */
 
-static struct pending *pending_new(struct kv_client *client, uint64_t id) {
+static struct pending *pending_new(struct kv_client *client) {
     struct list_node *link = list_pop_front(&client->spare);
     struct pending *pending;
     struct buf packed = {0};
@@ -102,7 +122,7 @@ static struct pending *pending_new(struct kv_client *client, uint64_t id) {
         pending = memory_alloc(sizeof(*pending));
     }
     buf_clear(&packed);
-    *pending = (struct pending){.client = client, .id = id, .packed = packed};
+    *pending = (struct pending){.client = client, .home = client, .packed = packed};
     list_init(&pending->link);
     client->outstanding++;
     return pending;
@@ -112,15 +132,42 @@ static uint64_t work_of(const struct pending *pending) {
     return pending->packed.len + KV_WORK_PER_CALL;
 }
 
-/* Takes it out of every structure and answers it; the callback may submit. */
-static void finish(struct pending *pending, const struct router_reply *reply) {
+static bool is_guest(const struct pending *pending) {
+    return pending->client != pending->home;
+}
+
+static void enqueue(struct kv_client *client, struct pending *pending, uint64_t now_us) {
+    pending->client = client;
+    pending->id = client->next_id++;
+    pace_enter(&client->pace, work_of(pending), now_us);
+    heap_push(&client->deadlines, &pending->deadline, pending->deadline_us);
+    list_push_back(&client->unsent, &pending->link);
+}
+
+/* Takes it out of every structure of the client that carries it. */
+static void withdraw(struct pending *pending) {
     struct kv_client *client = pending->client;
     bool was_sent = idmap_remove(&client->sent_by_id, pending->id) != NULL;
     if (!was_sent && !client->unary) pace_withdraw(&client->pace, work_of(pending));
+    if (was_sent && is_guest(pending)) client->guests_sent--;
     heap_remove(&client->deadlines, &pending->deadline);
     list_remove(&pending->link);
+}
+
+/* The callback may submit. */
+static void finish(struct pending *pending, const struct router_reply *reply) {
+    static const char doubt[] = "the node that had the write did not say what became of it, and a "
+                                "second attempt has failed";
+    struct kv_client *client = pending->home;
+    withdraw(pending);
     client->outstanding--;
-    pending->done(pending->ctx, reply);
+    if (pending->in_doubt && reply->code != ROUTER_OK && reply->code != ROUTER_UNKNOWN)
+        pending->done(pending->ctx,
+                      &(struct router_reply){.code = ROUTER_UNKNOWN,
+                                             .text = slice_from_text(doubt),
+                                             .retry_after_us = reply->retry_after_us});
+    else
+        pending->done(pending->ctx, reply);
     if (client->spare_count >= SPARE_MAX || pending->packed.cap > SPARE_BYTES_MAX) {
         buf_done(&pending->packed);
         memory_free(pending);
@@ -138,6 +185,58 @@ static void finish_code(struct pending *pending, enum router_code code, const ch
 /* The pipe had it and is gone or silent. */
 static void finish_unheard(struct pending *pending, enum router_code read_code, const char *text) {
     finish_code(pending, pending->is_write ? ROUTER_UNKNOWN : read_code, text);
+}
+
+/* ---- guests ---- */
+
+/* `may_have_run`: its server has it, or had it. False: it is no guest, or cannot return. */
+static bool return_home(struct pending *pending, bool may_have_run) {
+    if (!is_guest(pending) || pending->home->closing) return false;
+    uint64_t now_us = rpc_loop_now_us(pending->home->loop);
+    if (may_have_run && !pending->repeatable) return false;
+    if (pending->deadline_us < now_us + RETURN_US_MIN) return false;
+    withdraw(pending);
+    pending->in_doubt = may_have_run && pending->is_write;
+    enqueue(pending->home, pending, now_us);
+    return true;
+}
+
+static void return_guests(struct list_node *pendings, bool were_sent) {
+    for (struct list_node *at = pendings->next, *next; at != pendings; at = next) {
+        next = at->next;
+        (void)return_home(CONTAINER_OF(at, struct pending, link), were_sent); /* or it stays */
+    }
+}
+
+static void note_guest_sent(struct kv_client *client, const struct pending *pending,
+                            uint64_t now_us) {
+    uint64_t half_us = pending->deadline_us > now_us ? (pending->deadline_us - now_us) / 2 : 0;
+    uint64_t at_us = now_us + min_u64(max_u64(half_us, RETURN_US_MIN), KV_CLIENT_SILENCE_US);
+    if (client->silent_at_us == 0 || at_us < client->silent_at_us) client->silent_at_us = at_us;
+    client->guests_sent++;
+}
+
+static void note_served(struct kv_client *client) {
+    client->silent_at_us =
+        client->guests_sent > 0 ? rpc_loop_now_us(client->loop) + KV_CLIENT_SILENCE_US : 0;
+}
+
+/* The timer is moved only to make it earlier, since every reply would move it. */
+static void arm_silence(struct kv_client *client) {
+    const struct heap_node *timer = &client->silence_timer.node;
+    if (client->silent_at_us > 0 && (timer->slot == 0 || timer->key > client->silent_at_us))
+        rpc_timer_start(client->loop, &client->silence_timer, client->silent_at_us);
+}
+
+/* The pipe stays open: a write that cannot return may still get its answer. */
+static void on_silence(struct rpc_timer *timer) {
+    struct kv_client *client = CONTAINER_OF(timer, struct kv_client, silence_timer);
+    if (client->silent_at_us == 0 || client->silent_at_us > rpc_loop_now_us(client->loop)) return;
+    client->silent_at_us = 0;
+    client->silent = client->guests_sent > 0;
+    client->events->on_silent(client->events_ctx);
+    return_guests(&client->sent, true);
+    return_guests(&client->unsent, false);
 }
 
 /* ---- deadlines ---- */
@@ -195,7 +294,9 @@ static bool send_out(struct kv_client *client, struct list_node *batch) {
     while ((link = list_pop_front(batch))) {
         struct pending *pending = CONTAINER_OF(link, struct pending, link);
         list_push_back(&client->sent, link);
-        pace_serve(&client->pace, work_of(pending), rpc_loop_now_us(client->loop));
+        uint64_t now_us = rpc_loop_now_us(client->loop);
+        pace_serve(&client->pace, work_of(pending), now_us);
+        if (is_guest(pending)) note_guest_sent(client, pending, now_us);
         idmap_put(&client->sent_by_id, &pending->by_id, pending->id);
         /* From now on the router speaks for the deadline. */
         uint64_t deadline_us = pending->deadline.key + DEADLINE_GRACE_US;
@@ -216,11 +317,13 @@ static size_t varint_bytes(uint64_t value) {
 static void append_call(struct kv_client *client, const struct pending *pending) {
     uint64_t now_us = rpc_loop_now_us(client->loop), deadline_us = pending->deadline.key;
     uint64_t timeout_us = deadline_us > now_us ? deadline_us - now_us : 1;
-    size_t len = pending->packed.len + 1 + varint_bytes(timeout_us);
+    size_t len = pending->packed.len + 1 + varint_bytes(pending->id) + 1 + varint_bytes(timeout_us);
     encode_u8(&client->out, (1 << 3) | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED); /* calls = 1 */
     encode_varint(&client->out, len);
     size_t before = client->out.len;
     buf_append(&client->out, slice_from_buf(&pending->packed));
+    encode_u8(&client->out, (1 << 3) | PROTOBUF_C_WIRE_TYPE_VARINT); /* id = 1 */
+    encode_varint(&client->out, pending->id);
     encode_u8(&client->out, (2 << 3) | PROTOBUF_C_WIRE_TYPE_VARINT); /* timeout_us = 2 */
     encode_varint(&client->out, timeout_us);
     ASSERT_CMP(client->out.len - before, ==, len);
@@ -245,19 +348,21 @@ static void flush(struct kv_client *client) {
     }
 }
 
-static bool has_newest_token(const struct kv_client *client) {
-    return client->pipe_login == rpc_login_generation(rpc_loop_login(client->loop));
+static bool has_newest_credentials(const struct kv_client *client) {
+    return !client->pipe_outdated &&
+           client->pipe_login == rpc_login_generation(rpc_loop_login(client->loop));
 }
 
 void kv_client_flush(struct kv_client *client) {
-    if (client->pipe_open && !list_empty(&client->unsent)) {
+    if (client->pipe_open && (client->once || !list_empty(&client->unsent))) {
         /* A pipe ends with its credentials, so it is drained and replaced while they hold. */
-        if (has_newest_token(client) && !client->pipe_outdated)
+        if (has_newest_credentials(client))
             flush(client);
         else if (list_empty(&client->sent))
             rpc_stream_close(client->pipe, RPC_CANCELLED, "there are newer credentials");
     }
     arm_deadlines(client);
+    arm_silence(client);
 }
 
 static void end_of_turn(struct rpc_turn_hook *hook) {
@@ -275,6 +380,7 @@ static void on_pipe_up(void *ctx, struct rpc_stream *stream) {
     pace_clear(&client->pace);
     if (waiting > 0) pace_enter(&client->pace, waiting, rpc_loop_now_us(client->loop));
     client->failure = ROUTER_OK;
+    if (client->events) client->events->on_open(client->events_ctx, rpc_stream_peer(stream));
 }
 
 static void on_pipe_outdated(void *ctx, struct rpc_stream *stream) {
@@ -282,13 +388,31 @@ static void on_pipe_outdated(void *ctx, struct rpc_stream *stream) {
     client->pipe_outdated = true;
 }
 
-static void on_reply(struct kv_client *client, const Flotilla__V1__PipeReply *reply) {
+static void pass_on_hint(const struct kv_client *client, const Flotilla__V1__Hint *message) {
+    const struct kv_hint hint = {.start = rpc_slice_from_bytes(message->start),
+                                 .end = rpc_slice_from_bytes(message->end),
+                                 .cluster_id = message->cluster_id,
+                                 .node_id = message->node_id,
+                                 .address = slice_from_text(message->address)};
+    client->events->on_hint(client->events_ctx, &hint);
+}
+
+/* These are the answers of a server that is cut off from the others. */
+static bool is_unserved(enum router_code code) {
+    return code == ROUTER_UNAVAILABLE || code == ROUTER_TIMEOUT || code == ROUTER_UNKNOWN;
+}
+
+/* False: it shows no sign that the server can serve. */
+static bool on_reply(struct kv_client *client, const Flotilla__V1__PipeReply *reply) {
+    if (reply->hint && client->events) pass_on_hint(client, reply->hint);
     struct idmap_node *node = idmap_get(&client->sent_by_id, reply->id);
-    if (!node) return; /* answered by its deadline meanwhile */
+    if (!node) return reply->code == RPC_OK; /* it is answered, or has returned to its home */
     struct pending *pending = CONTAINER_OF(node, struct pending, by_id);
     struct router_reply answer;
     kv_reply_from_proto(&client->reply_arena, pending->request_case, false, reply, &answer);
-    finish(pending, &answer);
+    bool served = !is_unserved(answer.code);
+    if (served || !return_home(pending, answer.code == ROUTER_UNKNOWN)) finish(pending, &answer);
+    return served;
 }
 
 static void on_pipe_message(void *ctx, struct rpc_stream *stream, struct slice bytes) {
@@ -304,8 +428,11 @@ static void on_pipe_message(void *ctx, struct rpc_stream *stream, struct slice b
     }
     const Flotilla__V1__PipeResponse *response =
         (const Flotilla__V1__PipeResponse *)(void *)message;
+    bool served = false;
+    client->silent = false;
     for (size_t i = 0; i < response->n_replies; i++)
-        on_reply(client, response->replies[i]);
+        served |= on_reply(client, response->replies[i]);
+    if (served) note_served(client);
 }
 
 /* What waits for the connection is told why there is none. */
@@ -359,9 +486,13 @@ static void reopen_later(struct kv_client *client, uint64_t most_us) {
 static void on_pipe_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
     struct kv_client *client = ctx;
     client->pipe = NULL;
-    client->pipe_open = false;
+    client->pipe_open = client->silent = false;
+    client->silent_at_us = 0;
+    if (client->events && !client->closing) client->events->on_close(client->events_ctx);
+    return_guests(&client->sent, true);
+    return_guests(&client->unsent, false);
     fail_sent(client, status->text);
-    if (client->closing) return;
+    if (client->closing || client->once) return;
     enum rpc_failover_verdict verdict = rpc_failover_end(client->routers, status);
     if (verdict == RPC_FAILOVER_NEXT) {
         pipe_dial(client);
@@ -383,10 +514,11 @@ static void pipe_dial(struct kv_client *client) {
                                                     .on_outdated = on_pipe_outdated,
                                                     .on_close = on_pipe_close};
     /* Not wait_for_ready: then the core would never say why there is no connection. */
-    struct rpc_open_options options = {.stream = {.merge = true}};
+    struct rpc_open_options options = {.stream = {.merge = true}, .hints = client->hints};
+    struct rpc_client *server = rpc_failover_begin(client->routers);
+    buf_assign(&client->address, slice_from_text(rpc_client_address(server)));
     client->pipe_login = rpc_login_generation(rpc_loop_login(client->loop));
-    client->pipe =
-        rpc_client_open(rpc_failover_begin(client->routers), KV_PIPE, &options, &events, client);
+    client->pipe = rpc_client_open(server, KV_PIPE, &options, &events, client);
     if (!rpc_failover_failed(client->routers)) client->failure = ROUTER_OK;
 }
 
@@ -439,6 +571,10 @@ struct kv_client *kv_client_new(struct rpc_loop *loop, const struct kv_client_co
     client->loop = loop;
     client->unary = config->unary;
     client->fail_fast = config->fail_fast;
+    client->once = config->once;
+    client->hints = config->hints;
+    client->events = config->events;
+    client->events_ctx = config->ctx;
     client->default_timeout_us =
         config->default_timeout_us > 0 ? config->default_timeout_us : TIMEOUT_US_DEFAULT;
     client->outstanding_max =
@@ -447,6 +583,7 @@ struct kv_client *kv_client_new(struct rpc_loop *loop, const struct kv_client_co
     prng_init(&client->prng, prng_seed_from_system());
     client->reopen_timer.fire = on_reopen;
     client->deadline_timer.fire = on_deadline;
+    client->silence_timer.fire = on_silence;
     client->hook.end_of_turn = end_of_turn;
     list_init(&client->unsent);
     list_init(&client->sent);
@@ -465,15 +602,21 @@ struct kv_client *kv_client_new(struct rpc_loop *loop, const struct kv_client_co
     return client;
 }
 
-void kv_client_free(struct kv_client *client) {
-    if (!client) return;
+void kv_client_stop(struct kv_client *client) {
+    if (!client || client->closing) return;
     client->closing = true;
     rpc_client_free(client->channel);   /* ends the unary calls, with their callbacks */
     rpc_failover_free(client->routers); /* and the pipe */
     while (!list_empty(&client->unsent))
         finish_code(CONTAINER_OF(client->unsent.next, struct pending, link), ROUTER_UNAVAILABLE,
                     "the client is shutting down; this attempt changed nothing");
+}
+
+void kv_client_free(struct kv_client *client) {
+    if (!client) return;
+    kv_client_stop(client);
     ASSERT_CMP(client->outstanding, ==, 0);
+    rpc_timer_stop(client->loop, &client->silence_timer);
     rpc_timer_stop(client->loop, &client->reopen_timer);
     rpc_timer_stop(client->loop, &client->deadline_timer);
     rpc_loop_remove_hook(client->loop, &client->hook);
@@ -488,6 +631,7 @@ void kv_client_free(struct kv_client *client) {
     arena_done(&client->request_arena);
     arena_done(&client->reply_arena);
     buf_done(&client->out);
+    buf_done(&client->address);
     memory_free(client);
 }
 
@@ -532,52 +676,58 @@ static void refuse_busy(struct kv_client *client, uint64_t now_us, router_done_f
 
 void kv_client_submit(struct kv_client *client, const struct router_request *request,
                       router_done_fn *done, void *ctx) {
+    kv_client_submit_via(client, client, request, done, ctx);
+}
+
+void kv_client_submit_via(struct kv_client *home, struct kv_client *via,
+                          const struct router_request *request, router_done_fn *done, void *ctx) {
     if (request->op >= ROUTER_TRANSFER) {
         refuse(ROUTER_INVALID, "leaders and replicas are moved by `flotilla admin`", done, ctx);
         return;
     }
-    if (client->closing) {
+    if (home->closing) {
         refuse(ROUTER_UNAVAILABLE, "the client is shutting down; this attempt changed nothing",
                done, ctx);
         return;
     }
-    if (client->outstanding >= client->outstanding_max) {
+    if (home->outstanding >= home->outstanding_max) {
         refuse(ROUTER_BUSY, "too many requests are under way in the client", done, ctx);
         return;
     }
-    uint64_t now_us = rpc_loop_now_us(client->loop);
+    uint64_t now_us = rpc_loop_now_us(home->loop);
     uint64_t deadline_us =
-        request->deadline_us > 0 ? request->deadline_us : now_us + client->default_timeout_us;
+        request->deadline_us > 0 ? request->deadline_us : now_us + home->default_timeout_us;
     if (deadline_us <= now_us) {
         refuse(ROUTER_TIMEOUT, "the deadline passed; this attempt changed nothing", done, ctx);
         return;
     }
-    if (queue_is_too_long(client, now_us, deadline_us - now_us)) {
-        refuse_busy(client, now_us, done, ctx);
+    if (via->pace.queued >= GUEST_BYTES_MAX || queue_is_too_long(via, now_us, deadline_us - now_us))
+        via = home;
+    if (via == home && queue_is_too_long(home, now_us, deadline_us - now_us)) {
+        refuse_busy(home, now_us, done, ctx);
         return;
     }
     Flotilla__V1__PipeCall call;
-    arena_reset(&client->request_arena);
-    kv_request_to_proto(&client->request_arena, request, &call);
-    call.id = client->next_id++;
+    arena_reset(&home->request_arena);
+    kv_request_to_proto(&home->request_arena, request, &call);
     size_t len = protobuf_c_message_get_packed_size(&call.base);
     if (len > CALL_BYTES_MAX) {
         refuse_large(len, done, ctx);
         return;
     }
-    struct pending *pending = pending_new(client, call.id);
+    struct pending *pending = pending_new(home);
     pending->request_case = call.request_case;
     pending->is_write = request->op == ROUTER_WRITE;
+    pending->repeatable = !pending->is_write || request->command->request_id.len > 0;
+    pending->deadline_us = deadline_us;
     pending->done = done;
     pending->ctx = ctx;
-    if (client->unary) {
+    if (home->unary) {
         submit_unary(pending, &call, deadline_us - now_us);
         return;
     }
     pack(pending, &call, len);
-    pace_enter(&client->pace, work_of(pending), now_us);
-    heap_push(&client->deadlines, &pending->deadline, deadline_us);
-    list_push_back(&client->unsent, &pending->link);
+    enqueue(via, pending, now_us);
 }
 
 bool kv_client_connected(const struct kv_client *client) {
@@ -593,4 +743,13 @@ enum router_code kv_client_failure(const struct kv_client *client, struct buf *w
 
 uint32_t kv_client_outstanding(const struct kv_client *client) {
     return client->outstanding;
+}
+
+bool kv_client_takes_guests(const struct kv_client *client) {
+    return client->pipe_open && !client->closing && !client->silent &&
+           has_newest_credentials(client);
+}
+
+struct slice kv_client_address(const struct kv_client *client) {
+    return slice_from_buf(&client->address);
 }

@@ -18,8 +18,17 @@
 
 #include "range/router/router.h"
 #include "rpc/grpc/client.h"
+#include "rpc/kv/hint.h"
 
 struct kv_client;
+
+/* What a pipe tells rpc/kv/leaders.h. None of these may submit, or free the client. */
+struct kv_client_events {
+    void (*on_open)(void *ctx, const struct rpc_handshake *server);
+    void (*on_hint)(void *ctx, const struct kv_hint *hint);
+    void (*on_silent)(void *ctx); /* see kv_client_submit_via */
+    void (*on_close)(void *ctx);  /* also of a pipe that never opened */
+};
 
 struct kv_client_config {
     const char *address; /* of a router or node: "127.0.0.1:7000". Several, with commas: the first
@@ -28,6 +37,11 @@ struct kv_client_config {
     bool fail_fast;
     uint64_t default_timeout_us; /* 0: 5 s */
     uint32_t outstanding_max;    /* beyond: BUSY, at once; 0: KV_CLIENT_OUTSTANDING_DEFAULT */
+    /* ---- for rpc/kv/leaders.h ---- */
+    bool once; /* it carries only guests, and does not open a second pipe */
+    enum rpc_hints hints;
+    const struct kv_client_events *events; /* static; NULL: none */
+    void *ctx;
 };
 
 #define KV_CLIENT_OUTSTANDING_DEFAULT 65536u
@@ -55,5 +69,27 @@ bool kv_client_connected(const struct kv_client *client); /* unary: true */
  * sentence is appended to `why`, unless that is NULL. Otherwise OK. */
 enum router_code kv_client_failure(const struct kv_client *client, struct buf *why);
 uint32_t kv_client_outstanding(const struct kv_client *client);
+
+/* ---- guests: requests that travel by the pipe of another client ---- */
+
+/* A pipe is silent when it has served nothing for so long, or for half the time of a guest,
+ * although a guest was sent. A router has the same patience with a node. */
+#define KV_CLIENT_SILENCE_US 500000u
+
+/* As kv_client_submit at `home`, but by the pipe of `via`, unless that is backed up. `via` is
+ * `home`, or takes guests.
+ *
+ * A guest returns to its home when that pipe breaks or is silent, or when its server fails it
+ * early. A write that may have been done returns only if it has a request id. It then ends decided
+ * or UNKNOWN, whatever the second attempt is told. */
+void kv_client_submit_via(struct kv_client *home, struct kv_client *via,
+                          const struct router_request *request, router_done_fn *done, void *ctx);
+/* Its pipe is open, has the newest credentials, and has answered since it was last silent. */
+bool kv_client_takes_guests(const struct kv_client *client);
+/* Where its pipe is, or was dialled last. Borrowed until the loop turns. */
+struct slice kv_client_address(const struct kv_client *client);
+/* The first half of kv_client_free: it answers what it carries, and takes nothing more. A home may
+ * be freed only when no other client carries its requests. NULL is fine. */
+void kv_client_stop(struct kv_client *client);
 
 #endif

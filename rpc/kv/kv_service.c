@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/memory.h"
+#include "rpc/kv/hinter.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/service_internal.h"
 #include "rpc/link/other_protocol.h"
@@ -31,10 +32,11 @@ struct kv_pipe {
     struct kv_service *service;
     struct rpc_stream *stream; /* NULL once closed */
     struct kv_caller caller;
-    uint32_t outstanding; /* requests that the router has */
-    bool half_closed;     /* the client sends nothing more */
-    bool stopping;        /* the server drains: nothing more is read */
-    struct buf out;       /* packed PipeResponse fields; dirty when not empty */
+    struct kv_hinter *hinter; /* NULL: it gets no hints */
+    uint32_t outstanding;     /* requests that the router has */
+    bool half_closed;         /* the client sends nothing more */
+    bool stopping;            /* the server drains: nothing more is read */
+    struct buf out;           /* packed PipeResponse fields; dirty when not empty */
     struct list_node in_service;
     struct list_node in_dirty;
 };
@@ -45,6 +47,8 @@ struct pending {
     struct kv_pipe *pipe;
     uint64_t id;
     kv_request_case request_case;
+    bool expects_hint;
+    struct buf hint_key; /* if so */
     struct pending *next_spare;
 };
 
@@ -55,9 +59,10 @@ struct unary_method {
 
 struct kv_service {
     struct kv_backend backend;
-    bool ready;                       /* else every call is refused here */
-    struct buf unmapped;              /* why the router has no range map */
-    struct rpc_status stream_refusal; /* of new pipes and watches; OK: none */
+    const struct rpc_node_client *nodes; /* NULL: it gives no hints */
+    bool ready;                          /* else every call is refused here */
+    struct buf unmapped;                 /* why the router has no range map */
+    struct rpc_status stream_refusal;    /* of new pipes and watches; OK: none */
     struct rpc_turn_hook hook;
     struct arena request_arena, reply_arena; /* a reply may come while its request is submitted */
     struct unary_method unary[KV_METHOD_COUNT];
@@ -90,6 +95,7 @@ static struct pending *pending_new(struct kv_service *service) {
 static void pending_free(struct pending *pending) {
     struct kv_service *service = pending->service;
     service->pending_count--;
+    if (pending->expects_hint) buf_done(&pending->hint_key);
     if (service->spare_count >= SPARE_MAX) {
         memory_free(pending);
         return;
@@ -114,6 +120,7 @@ static void pipe_release(struct kv_pipe *pipe) {
     list_remove(&pipe->in_service);
     list_remove(&pipe->in_dirty);
     buf_done(&pipe->out);
+    memory_free(pipe->hinter);
     memory_free(pipe);
 }
 
@@ -164,6 +171,19 @@ static void add_other_protocol(struct kv_service *service, Flotilla__V1__PipeRep
     buf_done(&text);
 }
 
+static void add_hint(const struct pending *pending, Flotilla__V1__PipeReply *message) {
+    struct arena *arena = &pending->service->reply_arena;
+    struct kv_hint hint;
+    if (!kv_hinter_take(pending->pipe->hinter, slice_from_buf(&pending->hint_key), arena, &hint))
+        return;
+    message->hint = KV_NEW(arena, Flotilla__V1__Hint, flotilla__v1__hint);
+    message->hint->start = rpc_bytes_from_slice(hint.start);
+    message->hint->end = rpc_bytes_from_slice(hint.end);
+    message->hint->cluster_id = hint.cluster_id;
+    message->hint->node_id = hint.node_id;
+    message->hint->address = arena_copy_text(arena, hint.address);
+}
+
 static void on_done(void *ctx, const struct router_reply *reply) {
     struct pending *pending = ctx;
     struct kv_service *service = pending->service;
@@ -174,6 +194,7 @@ static void on_done(void *ctx, const struct router_reply *reply) {
         kv_reply_to_proto(&service->reply_arena, pending->request_case, reply, &message);
         if (message.code == RPC_UNAVAILABLE || message.code == RPC_DEADLINE_EXCEEDED)
             add_other_protocol(service, &message);
+        if (message.code == RPC_OK && pending->expects_hint) add_hint(pending, &message);
         message.id = pending->id;
         if (pending->call) {
             answer_unary(pending->call, &message);
@@ -257,6 +278,14 @@ static void pipe_refuse(struct kv_pipe *pipe, uint64_t id, enum router_code code
     pipe_append(pipe, &message);
 }
 
+/* The hint is made with the answer, when the router has found the leader. */
+static void expect_hint(struct pending *pending, const struct router_request *request) {
+    struct slice key;
+    if (!kv_hint_key(request, &key) || key.len > TXN_KEY_BYTES_MAX) return;
+    pending->expects_hint = kv_hinter_expects(pending->pipe->hinter, key);
+    if (pending->expects_hint) buf_assign(&pending->hint_key, key);
+}
+
 static void pipe_request(struct kv_pipe *pipe, const Flotilla__V1__PipeCall *call) {
     struct kv_service *service = pipe->service;
     struct router_request request;
@@ -266,6 +295,7 @@ static void pipe_request(struct kv_pipe *pipe, const Flotilla__V1__PipeCall *cal
         pending->pipe = pipe;
         pending->id = call->id;
         pending->request_case = call->request_case;
+        if (pipe->hinter) expect_hint(pending, &request);
         pipe->outstanding++;
         submit(&pipe->caller, &request, call->timeout_us, pending);
     } else {
@@ -336,6 +366,7 @@ static void on_pipe_open(void *ctx, struct rpc_stream *stream) {
     pipe->service = service;
     pipe->stream = stream;
     pipe->caller = kv_caller_of_stream(&service->backend, stream);
+    pipe->hinter = kv_hinter_new(&pipe->caller, service->nodes);
     list_init(&pipe->in_dirty);
     list_push_back(&service->pipes, &pipe->in_service);
     rpc_stream_accept(stream, &pipe_events, pipe);
@@ -371,6 +402,10 @@ struct kv_service *kv_service_new(struct rpc_loop *loop, struct rpc_server *serv
     service->watches = watch_service_new(loop, server, router);
     rpc_loop_add_hook(loop, &service->hook);
     return service;
+}
+
+void kv_service_give_hints(struct kv_service *service, const struct rpc_node_client *nodes) {
+    service->nodes = nodes;
 }
 
 void kv_service_set_ready(struct kv_service *service, bool ready) {

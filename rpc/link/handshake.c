@@ -15,14 +15,22 @@
 #define KEY_REASONS "flotilla-reasons"
 #define KEY_SUCCESSOR "flotilla-successor"
 #define KEY_CERTIFICATE "flotilla-certificate"
+#define KEY_HINTS "flotilla-hints"
+#define KEY_FOR_CLIENTS "flotilla-for-clients"
+#define HINTS_ADVERTISED "advertised"
+#define HINTS_ALL "all"
 
-static void add(struct rpc_handshake_metadata *metadata, const char *key, uint64_t value) {
-    char text[24];
-    int len = snprintf(text, sizeof(text), "%" PRIu64, value);
+static void add_text(struct rpc_handshake_metadata *metadata, const char *key, const char *text) {
     grpc_metadata *item = &metadata->items[metadata->count++];
     *item = (grpc_metadata){0};
     item->key = grpc_slice_from_static_string(key);
-    item->value = grpc_slice_from_copied_buffer(text, (size_t)len);
+    item->value = grpc_slice_from_copied_string(text);
+}
+
+static void add(struct rpc_handshake_metadata *metadata, const char *key, uint64_t value) {
+    char text[24];
+    (void)snprintf(text, sizeof(text), "%" PRIu64, value); /* it fits */
+    add_text(metadata, key, text);
 }
 
 void rpc_handshake_write(struct rpc_handshake_metadata *metadata,
@@ -35,6 +43,13 @@ void rpc_handshake_write(struct rpc_handshake_metadata *metadata,
     if (identity->member) add(metadata, KEY_MEMBER, 1);
     if (identity->reads_reasons) add(metadata, KEY_REASONS, 1);
     if (to_node) add(metadata, KEY_TO_NODE, *to_node);
+    if (!to_node && identity->client_address && identity->client_address[0])
+        add_text(metadata, KEY_FOR_CLIENTS, identity->client_address);
+}
+
+void rpc_handshake_write_hints(struct rpc_handshake_metadata *metadata, enum rpc_hints hints) {
+    if (hints != RPC_HINTS_NONE)
+        add_text(metadata, KEY_HINTS, hints == RPC_HINTS_ALL ? HINTS_ALL : HINTS_ADVERTISED);
 }
 
 void rpc_handshake_write_renewal(struct rpc_handshake_metadata *metadata, uint64_t certificate,
@@ -62,6 +77,12 @@ bool rpc_metadata_number(struct slice text, uint64_t *ret_value) {
     return true;
 }
 
+static enum rpc_hints read_hints(struct slice value) {
+    if (slice_equal(value, SLICE_LITERAL(HINTS_ALL))) return RPC_HINTS_ALL;
+    if (slice_equal(value, SLICE_LITERAL(HINTS_ADVERTISED))) return RPC_HINTS_ADVERTISED;
+    return RPC_HINTS_NONE;
+}
+
 void rpc_handshake_read(const grpc_metadata_array *metadata, struct rpc_handshake *ret_handshake) {
     uint64_t protocol = 0, member = 0, successor = 0, reasons = 0;
     *ret_handshake = (struct rpc_handshake){0};
@@ -87,6 +108,10 @@ void rpc_handshake_read(const grpc_metadata_array *metadata, struct rpc_handshak
             (void)rpc_metadata_number(value, &reasons);
         else if (slice_equal(key, SLICE_LITERAL(KEY_CERTIFICATE)))
             (void)rpc_metadata_number(value, &ret_handshake->certificate);
+        else if (slice_equal(key, SLICE_LITERAL(KEY_HINTS)))
+            ret_handshake->hints = read_hints(value);
+        else if (slice_equal(key, SLICE_LITERAL(KEY_FOR_CLIENTS)))
+            ret_handshake->client_address = value;
     }
     ret_handshake->successor = successor != 0;
     ret_handshake->member = member != 0;

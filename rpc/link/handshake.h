@@ -11,7 +11,12 @@
  *   flotilla-to-node       request only: the node id that is expected to answer; 0: any
  *   flotilla-reasons       request only; 1: the router can decode replies that carry a reason
  *   flotilla-successor     request only; 1: it replaces a stream that the caller will half-close
- *   flotilla-certificate   request: 1, to hear of renewals; answer: the server's present digest */
+ *   flotilla-certificate   request: 1, to hear of renewals; answer: the server's present digest
+ *
+ * Two more are words, and serve hints (`Hint` in kv.proto):
+ *
+ *   flotilla-hints         request of a Pipe only: "advertised" or "all"
+ *   flotilla-for-clients   answer only: the node's --advertise-client */
 #ifndef FLOTILLA_RPC_HANDSHAKE_H
 #define FLOTILLA_RPC_HANDSHAKE_H
 
@@ -26,15 +31,20 @@ struct rpc_identity {
     uint64_t cluster_id; /* 0: not known yet; internal streams are refused until it is */
     uint64_t node_id;    /* 0: not a node */
     uint64_t incarnation;
-    bool member;        /* node_id is that of a member of placement */
-    bool reads_reasons; /* of a router, or of the one that a relay speaks for */
+    bool member;                /* node_id is that of a member of placement */
+    bool reads_reasons;         /* of a router, or of the one that a relay speaks for */
+    const char *client_address; /* of a node; it outlives the server. NULL or empty: none */
 };
+
+enum rpc_hints { RPC_HINTS_NONE, RPC_HINTS_ADVERTISED, RPC_HINTS_ALL };
 
 /* What the other side said; `protocol` 0 when it said nothing. */
 struct rpc_handshake {
     uint32_t protocol;
     uint64_t cluster_id, node_id, to_node, incarnation, certificate;
     bool member, successor, reads_reasons;
+    enum rpc_hints hints;
+    struct slice client_address; /* borrowed from the call; not checked */
 };
 
 /* The server's view of a caller, and the caller's view of the server that answered. MISMATCH:

@@ -314,6 +314,11 @@ uint64_t rpc_link_peer_incarnation(const struct rpc_link *link) {
     return link->state == LINK_UP ? rpc_stream_peer_incarnation(link->stream) : 0;
 }
 
+struct slice rpc_link_peer_client_address(const struct rpc_link *link) {
+    ASSERT(link->state == LINK_UP);
+    return rpc_stream_peer(link->stream)->client_address;
+}
+
 void rpc_link_reset(struct rpc_link *link, const char *why) {
     ASSERT(rpc_loop_on_thread(link->loop));
     if (link->stream) rpc_stream_close(link->stream, RPC_ABORTED, "%s", why);

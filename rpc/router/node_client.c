@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/address.h"
 #include "base/assert.h"
 #include "base/containers/hashmap.h"
 #include "base/log.h"
@@ -16,6 +17,7 @@ struct node_entry {
     struct idmap_node map_node; /* by node id */
     struct rpc_node_client *client;
     char *address;           /* owned */
+    struct buf advertised;   /* for clients, as the node said when its link last came up */
     struct rpc_link *link;   /* NULL until dialled */
     bool up;                 /* the link is, as the router was told */
     uint64_t down_us;        /* unless up: since when the link has been down */
@@ -64,6 +66,7 @@ void rpc_node_client_free(struct rpc_node_client *client) {
         rpc_link_free(entry->link);
         rpc_relay_free(entry->relay);
         memory_free(entry->address);
+        buf_done(&entry->advertised);
         memory_free(entry);
     }
     idmap_done(&client->nodes);
@@ -108,6 +111,9 @@ static bool take_replies(struct node_entry *entry, struct slice message) {
 
 static void node_up(void *ctx) {
     struct node_entry *entry = ctx;
+    struct slice advertised = rpc_link_peer_client_address(entry->link);
+    if (address_parse(advertised, ADDRESS_TO_DIAL, NULL)) advertised = SLICE_EMPTY;
+    buf_assign(&entry->advertised, advertised);
     entry->up = true;
     if (entry->relay) rpc_relay_retire(entry->relay);
     tell_up(entry);
@@ -234,6 +240,16 @@ void rpc_node_client_set_address(struct rpc_node_client *client, uint64_t node_i
     memory_free(entry->address);
     entry->address = memory_copy_text(address);
     if (client->local_node == 0 || entry->link) dial(entry);
+}
+
+uint64_t rpc_node_client_cluster(const struct rpc_node_client *client) {
+    return client->identity.cluster_id;
+}
+
+struct slice rpc_node_client_advertised(const struct rpc_node_client *client, uint64_t node_id) {
+    struct idmap_node *found = idmap_get(&client->nodes, node_id);
+    if (!found) return SLICE_EMPTY;
+    return slice_from_buf(&CONTAINER_OF(found, struct node_entry, map_node)->advertised);
 }
 
 /* ---- sending ---- */

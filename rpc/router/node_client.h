@@ -28,6 +28,10 @@ enum status rpc_node_client_set_cluster(struct rpc_node_client *client,
 /* The address book, as placement tells it. Unchanged entries cost nothing. */
 void rpc_node_client_set_address(struct rpc_node_client *client, uint64_t node_id,
                                  const char *address);
+uint64_t rpc_node_client_cluster(const struct rpc_node_client *client); /* 0: not told yet */
+/* The address that a node advertises for clients; borrowed until the loop turns. Empty: it has
+ * none, or there has been no direct link to it yet. */
+struct slice rpc_node_client_advertised(const struct rpc_node_client *client, uint64_t node_id);
 
 /* For a router that lives beside a store (a node's own): requests for `node_id` go to the store
  * without a stream, and other nodes are dialled when there is something to send them. Call it

@@ -226,6 +226,10 @@ struct router *router_runtime_router(struct router_runtime *runtime) {
     return runtime->router;
 }
 
+const struct rpc_node_client *router_runtime_nodes(const struct router_runtime *runtime) {
+    return runtime->nodes;
+}
+
 struct placement_client *router_runtime_placement(struct router_runtime *runtime) {
     return runtime->placement;
 }

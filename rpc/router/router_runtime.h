@@ -10,6 +10,7 @@
 #include "rpc/placement/placement_client.h"
 
 struct router_runtime;
+struct rpc_node_client;
 
 struct router_runtime_config {
     const char *placement; /* addresses of the members, comma-separated */
@@ -41,6 +42,7 @@ void router_runtime_unset_store(struct router_runtime *runtime);
 /* Every outstanding request is answered first (see router_free). NULL is fine. */
 void router_runtime_free(struct router_runtime *runtime);
 struct router *router_runtime_router(struct router_runtime *runtime);
+const struct rpc_node_client *router_runtime_nodes(const struct router_runtime *runtime);
 struct placement_client *router_runtime_placement(struct router_runtime *runtime);
 /* Appends why no range map has ever come; nothing when one has. */
 void router_runtime_explain_unmapped(const struct router_runtime *runtime, struct buf *reason);

@@ -196,11 +196,17 @@ void router_view(const struct router *router, struct router_view *ret_view) {
                                      .refreshes_total = router->refreshes_total};
 }
 
+const struct range_descriptor *router_range_of(const struct router *router, struct slice key,
+                                               uint64_t *ret_leader_node) {
+    const struct route *route = route_cache_find(&router->cache, key);
+    if (!route) return NULL;
+    *ret_leader_node = route->leader_node;
+    return &route->descriptor;
+}
+
 bool router_locate(const struct router *router, struct slice key, uint64_t *ret_range_id,
                    uint64_t *ret_leader_node) {
-    const struct route *route = route_cache_find(&router->cache, key);
-    if (!route) return false;
-    *ret_range_id = route->descriptor.range_id;
-    *ret_leader_node = route->leader_node;
-    return true;
+    const struct range_descriptor *range = router_range_of(router, key, ret_leader_node);
+    if (range) *ret_range_id = range->range_id;
+    return range != NULL;
 }

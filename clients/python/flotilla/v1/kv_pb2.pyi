@@ -223,6 +223,20 @@ class Guard(_message.Message):
     version: int
     def __init__(self, key: _Optional[bytes] = ..., exists: bool = ..., equals: _Optional[bytes] = ..., version: _Optional[int] = ..., unchanged: _Optional[_Union[Unchanged, _Mapping]] = ..., anchor: _Optional[int] = ...) -> None: ...
 
+class Hint(_message.Message):
+    __slots__ = ["address", "cluster_id", "end", "node_id", "start"]
+    ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    END_FIELD_NUMBER: _ClassVar[int]
+    NODE_ID_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    address: str
+    cluster_id: int
+    end: bytes
+    node_id: int
+    start: bytes
+    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., cluster_id: _Optional[int] = ..., node_id: _Optional[int] = ..., address: _Optional[str] = ...) -> None: ...
+
 class Interval(_message.Message):
     __slots__ = ["end", "start"]
     END_FIELD_NUMBER: _ClassVar[int]
@@ -351,13 +365,14 @@ class PipeCall(_message.Message):
     def __init__(self, id: _Optional[int] = ..., timeout_us: _Optional[int] = ..., get: _Optional[_Union[GetRequest, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetRequest, _Mapping]] = ..., scan: _Optional[_Union[ScanRequest, _Mapping]] = ..., put: _Optional[_Union[PutRequest, _Mapping]] = ..., delete: _Optional[_Union[DeleteRequest, _Mapping]] = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ...) -> None: ...
 
 class PipeReply(_message.Message):
-    __slots__ = ["advice_offset", "anchor", "batch_get", "code", "delete", "get", "id", "put", "reason", "retry_after_us", "scan", "text", "write"]
+    __slots__ = ["advice_offset", "anchor", "batch_get", "code", "delete", "get", "hint", "id", "put", "reason", "retry_after_us", "scan", "text", "write"]
     ADVICE_OFFSET_FIELD_NUMBER: _ClassVar[int]
     ANCHOR_FIELD_NUMBER: _ClassVar[int]
     BATCH_GET_FIELD_NUMBER: _ClassVar[int]
     CODE_FIELD_NUMBER: _ClassVar[int]
     DELETE_FIELD_NUMBER: _ClassVar[int]
     GET_FIELD_NUMBER: _ClassVar[int]
+    HINT_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     PUT_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
@@ -371,6 +386,7 @@ class PipeReply(_message.Message):
     code: int
     delete: DeleteResponse
     get: GetResponse
+    hint: Hint
     id: int
     put: PutResponse
     reason: Reason
@@ -378,7 +394,7 @@ class PipeReply(_message.Message):
     scan: ScanResponse
     text: str
     write: WriteResponse
-    def __init__(self, id: _Optional[int] = ..., code: _Optional[int] = ..., text: _Optional[str] = ..., retry_after_us: _Optional[int] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetResponse, _Mapping]] = ..., scan: _Optional[_Union[ScanResponse, _Mapping]] = ..., put: _Optional[_Union[PutResponse, _Mapping]] = ..., delete: _Optional[_Union[DeleteResponse, _Mapping]] = ..., write: _Optional[_Union[WriteResponse, _Mapping]] = ..., anchor: _Optional[bytes] = ..., reason: _Optional[_Union[Reason, str]] = ..., advice_offset: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., code: _Optional[int] = ..., text: _Optional[str] = ..., retry_after_us: _Optional[int] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetResponse, _Mapping]] = ..., scan: _Optional[_Union[ScanResponse, _Mapping]] = ..., put: _Optional[_Union[PutResponse, _Mapping]] = ..., delete: _Optional[_Union[DeleteResponse, _Mapping]] = ..., write: _Optional[_Union[WriteResponse, _Mapping]] = ..., anchor: _Optional[bytes] = ..., reason: _Optional[_Union[Reason, str]] = ..., advice_offset: _Optional[int] = ..., hint: _Optional[_Union[Hint, _Mapping]] = ...) -> None: ...
 
 class PipeRequest(_message.Message):
     __slots__ = ["calls"]
