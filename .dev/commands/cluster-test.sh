@@ -21,7 +21,7 @@ command_run() {
     configure_debug >&2 || die "configuring failed; see above"
     ninja -C build/debug cmd/flotilla clients/c/libflotilla.so.1.0.0 tests/clients/c/{calls,driver} \
         examples/transfer examples/reserve >&2 || die "the build failed; see above"
-    ! grep -q clients/node "${tests[0]}" || build_node_client
+    ! grep -q -e clients/node -e '^from drivers' "${tests[0]}" || build_node_client
     cluster_test_environment
     exec "${tests[0]}" "${@:2}"
 }

@@ -1,5 +1,6 @@
 // The calls of a client.
 import { Invalid, Refused, Unknown } from "./errors";
+import { Leaders } from "./leaders";
 import { ask, askToWrite, Lease, withLock, type Lock } from "./leases";
 import { getAll, rowOf, Scan, toKeys, type ScanOptions } from "./reads";
 import { Runs, type Committed, type TransactOptions } from "./runs";
@@ -74,7 +75,10 @@ function identityOf(options: ClientOptions): Identity {
 export class Client {
   private readonly session: Session;
 
-  /** Routers or nodes are tried in turn. The default is $FLOTILLA_ROUTER, or 127.0.0.1:7000. */
+  /**
+   * Routers or nodes are tried in turn. The default is $FLOTILLA_ROUTER, or 127.0.0.1:7000. Reads
+   * and writes go straight to their leaders among these and the advertised nodes.
+   */
   constructor(addresses?: string | readonly string[], options: ClientOptions = {}) {
     checkOptions(options, "certsDir", "user", "password", "insecure", "timeoutMs");
     if (typeof addresses === "object" && !Array.isArray(addresses)) {
@@ -82,9 +86,13 @@ export class Client {
     }
     const identity = identityOf(options);
     readTls(identity);
-    const servers = String(addresses ?? (process.env.FLOTILLA_ROUTER || "127.0.0.1:7000"))
-      .split(",").map((address) => new Server(address.trim(), identity, options.insecure === true));
-    this.session = new Session(servers, toMs(options.timeoutMs ?? 15_000));
+    const given = String(addresses ?? (process.env.FLOTILLA_ROUTER || "127.0.0.1:7000"))
+      .split(",").map((address) => address.trim());
+    const insecure = options.insecure === true;
+    const hints = given.length > 1 ? "all" : "advertised";
+    const servers = given.map((address) => new Server(address, identity, insecure, hints));
+    const leaders = new Leaders(given, (address) => new Server(address, identity, insecure, "all"));
+    this.session = new Session(servers, leaders, toMs(options.timeoutMs ?? 15_000));
   }
 
   /** Ends all calls and renewals. Leases are left to expire. */

@@ -128,9 +128,13 @@ export class Link {
     });
   }
 
-  open<Answer>(method: Method<never, Answer>): Stream<Answer> {
+  open<Answer>(
+    method: Method<never, Answer>, headers: Record<string, string> = {},
+  ): Stream<Answer> {
+    const metadata = this.metadata();
+    for (const [key, value] of Object.entries(headers)) metadata.set(key, value);
     const call = this.#client.makeBidiStreamRequest(
-      method.path, asIs, method.responseDeserialize, this.metadata());
+      method.path, asIs, method.responseDeserialize, metadata);
     this.track(call);
     return new Stream(this, call);
   }
@@ -168,6 +172,11 @@ export class Stream<Answer> {
     };
     call.on("readable", () => this.wake?.()).on("status", end);
     call.on("error", (error) => end(error as grpc.ServiceError));
+  }
+
+  /** The server's headers come before its first answer, or never. */
+  onHeaders(take: (headers: Partial<Record<string, string | Buffer>>) => void): void {
+    this.#call.once("metadata", (metadata: grpc.Metadata) => take(metadata.getMap()));
   }
 
   /** If the stream has ended, `receive` tells why, and `sent` may never be called. */

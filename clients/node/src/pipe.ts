@@ -9,6 +9,11 @@ const PARTS_MAX = 10_000; // keys or steps of one call
 /** For the server's own answer at the deadline, which says more than silence. */
 export const GRACE_MS = 500;
 const CHANGED_NOTHING = [Code.RESOURCE_EXHAUSTED, Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED];
+/** The node and the cluster of a router. */
+export const NOBODY = "0";
+
+/** Which a pipe asks for. */
+export type Hints = "all" | "advertised";
 
 interface Waiter {
   resolve: (reply: PipeReply) => void;
@@ -33,15 +38,30 @@ function encodeCall(call: PipeCall): Buffer {
 /** It holds a call only while its caller waits, so the callers bound its queue. */
 export class Pipe {
   broken = false;
+  /** As the server names itself. */
+  cluster = NOBODY;
+  node = NOBODY;
+  /** Received so far. */
+  messages = 0;
+  /** The server has named itself. It never does so if the pipe ends first. */
+  readonly taken: Promise<void>;
+  readonly ended: Promise<void>;
   private lastId = 0;
   private sending = false;
   private readonly stream: Stream<PipeResponse>;
   private readonly waiting = new Map<number, Waiter>();
   private readonly unsent = new Map<number, Buffer>();
 
-  constructor(readonly link: Link) {
-    this.stream = link.open(KEY_VALUE.Pipe);
-    void this.receive();
+  constructor(readonly link: Link, hints: Hints) {
+    this.stream = link.open(KEY_VALUE.Pipe, { "flotilla-hints": hints });
+    this.taken = new Promise((resolve) => {
+      this.stream.onHeaders(({ "flotilla-cluster": cluster, "flotilla-node": node }) => {
+        if (typeof cluster !== "string" || typeof node !== "string") return;
+        [this.cluster, this.node] = [cluster, node];
+        resolve();
+      });
+    });
+    this.ended = this.receive();
   }
 
   call(call: PipeCall, timeoutMs: number): Promise<PipeReply> {
@@ -56,6 +76,10 @@ export class Pipe {
       }, timeoutMs + GRACE_MS);
       this.waiting.set(id, { resolve, reject, timer });
     });
+  }
+
+  failAll(cause: Failure): void {
+    for (const id of this.waiting.keys()) this.fail(id, cause);
   }
 
   private take(id: number): Waiter | undefined {
@@ -88,7 +112,9 @@ export class Pipe {
   private async receive(): Promise<void> {
     try {
       for (;;) {
-        for (const reply of (await this.stream.receive()).replies) {
+        const { replies } = await this.stream.receive();
+        this.messages++;
+        for (const reply of replies) {
           const waiter = this.take(Number(reply.id));
           if (reply.code === 0) waiter?.resolve(reply);
           else waiter?.reject(failureOf(reply));
@@ -96,7 +122,7 @@ export class Pipe {
       }
     } catch (error) {
       this.broken = true;
-      for (const id of this.waiting.keys()) this.fail(id, asFailure(error));
+      this.failAll(asFailure(error));
     }
   }
 }

@@ -5,7 +5,7 @@ import { createSecureContext, type SecureContext } from "node:tls";
 
 import { Invalid } from "./errors";
 import { asFailure, Code, Failure, Link, within } from "./link";
-import { Pipe } from "./pipe";
+import { Pipe, type Hints } from "./pipe";
 import { AUTH, HEALTH } from "./wire";
 
 const CONNECT_MS = 3000;
@@ -82,7 +82,9 @@ export class Server {
   private connecting?: Promise<Link>;
   readonly #identity: Identity; // hidden from console.log
 
-  constructor(readonly address: string, identity: Identity, insecure: boolean) {
+  constructor(
+    readonly address: string, identity: Identity, insecure: boolean, private readonly hints: Hints,
+  ) {
     this.#identity = identity;
     const [, host, port] = /^([^/\s]+):(\d+)$/.exec(address) ?? [];
     if (!host || Number(port) < 1 || Number(port) > 65535) {
@@ -102,7 +104,7 @@ export class Server {
 
   pipe(link: Link): Pipe {
     if (this.currentPipe?.link !== link || this.currentPipe.broken) {
-      this.currentPipe = new Pipe(link);
+      this.currentPipe = new Pipe(link, this.hints);
     }
     return this.currentPipe;
   }

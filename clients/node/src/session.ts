@@ -1,7 +1,9 @@
-// Retries and fail-over. All calls go to one server until it fails them, and then to the next.
+// Retries and fail-over. Calls go to one server until it fails them, and then to the next. A piped
+// call first tries its leader, if a pipe to that is open.
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { Unavailable, unknown } from "./errors";
+import type { Leaders } from "./leaders";
 import { Line } from "./line";
 import { asFailure, Code, Failure, type Link } from "./link";
 import type { Server } from "./server";
@@ -59,7 +61,10 @@ export class Session {
   private closed = false;
   private readonly line = new Line();
 
-  constructor(private readonly servers: Server[], readonly timeoutMs: number) {}
+  constructor(
+    private readonly servers: Server[], private readonly leaders: Leaders,
+    readonly timeoutMs: number,
+  ) {}
 
   reading(timeoutMs = this.timeoutMs): Attempts {
     return new Attempts(toMs(timeoutMs));
@@ -96,20 +101,49 @@ export class Session {
   ): Promise<T> {
     if (!this.line.tryEnter(urgent)) await this.waitInLine(attempts);
     try {
-      for (;;) {
-        const server = this.servers[0];
-        try {
-          return await attempt(await this.link(attempts), server);
-        } catch (error) {
-          const failure = this.judge(asFailure(error), server.address, attempts);
-          attempts.note(failure);
-          if (failure.isFinal) throw attempts.error(failure);
-          if (failure.pauseMs === 0) this.passOver(server.address);
-          if (!await attempts.pause(failure.pauseMs)) throw attempts.error(failure);
-        }
-      }
+      return await this.atHome(attempts, attempt);
     } finally {
       this.line.leave();
+    }
+  }
+
+  private async atHome<T>(
+    attempts: Attempts, attempt: (link: Link, server: Server) => Promise<T>,
+  ): Promise<T> {
+    for (;;) {
+      const server = this.servers[0];
+      try {
+        return await attempt(await this.link(attempts), server);
+      } catch (error) {
+        const failure = this.judge(asFailure(error), server.address, attempts);
+        attempts.note(failure);
+        if (failure.isFinal) throw attempts.error(failure);
+        if (failure.pauseMs === 0) this.passOver(server.address);
+        if (!await attempts.pause(failure.pauseMs)) throw attempts.error(failure);
+      }
+    }
+  }
+
+  /**
+   * Without a reply the call goes home, at once. A busy leader is asked again, since the home would
+   * only forward the call to it.
+   */
+  private async atLeader(call: PipeCall, attempts: Attempts): Promise<PipeReply | undefined> {
+    for (;;) {
+      const way = this.leaders.wayFor(call, this.address());
+      if (!way) return undefined;
+      try {
+        const reply = await way.call(call, attempts.shareMs());
+        if (reply.hint) this.leaders.learn(reply.hint);
+        return reply;
+      } catch (error) {
+        const failure = asFailure(error);
+        attempts.note(failure);
+        const refused = way.takesCalls() && failure.isFinal;
+        if (refused || attempts.leftMs() < ATTEMPT_MS_MIN) throw attempts.error(failure);
+        if (failure.pauseMs === 0) return undefined;
+        if (!await attempts.pause(failure.pauseMs)) throw attempts.error(failure);
+      }
     }
   }
 
@@ -121,12 +155,24 @@ export class Session {
     throw new Unavailable("the call was not sent: its time ran out behind other calls");
   }
 
-  piped(call: PipeCall, attempts: Attempts): Promise<PipeReply> {
-    return this.retry(attempts, (link, server) => server.pipe(link).call(call, attempts.shareMs()));
+  async piped(call: PipeCall, attempts: Attempts): Promise<PipeReply> {
+    if (!this.line.tryEnter(false)) await this.waitInLine(attempts);
+    try {
+      return await this.atLeader(call, attempts) ?? await this.atHome(
+        attempts, async (link, server) => {
+          const pipe = server.pipe(link);
+          const reply = await pipe.call(call, attempts.shareMs());
+          this.leaders.heardAtHome(pipe, reply);
+          return reply;
+        });
+    } finally {
+      this.line.leave();
+    }
   }
 
   close(): void {
     this.closed = true;
+    this.leaders.close();
     for (const server of this.servers) server.disconnect();
   }
 }

@@ -6,6 +6,7 @@ import type { KeyValueDefinition } from "./generated/flotilla/v1/KeyValue";
 
 export type { GetResponse__Output as GetResponse } from "./generated/flotilla/v1/GetResponse";
 export type { Guard } from "./generated/flotilla/v1/Guard";
+export type { Hint__Output as Hint } from "./generated/flotilla/v1/Hint";
 export type { LeaseRequest } from "./generated/flotilla/v1/LeaseRequest";
 export type { LeaseResponse__Output as LeaseResponse } from "./generated/flotilla/v1/LeaseResponse";
 export type { Operation } from "./generated/flotilla/v1/Operation";

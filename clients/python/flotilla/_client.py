@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from . import _leases as leases
 from . import _writes as writes
 from ._errors import Invalid, Refused, Unknown
+from ._leaders import Leaders
 from ._reads import AsyncScan, Mode, get_all, row_of, to_mode
 from ._runs import Runs, finished
 from ._server import Identity, Server
@@ -21,7 +22,8 @@ class AsyncClient:
     """A client for asyncio, which all tasks of one event loop can share. It connects when needed.
 
     `addresses` of routers or nodes are tried in turn; the default is $FLOTILLA_ROUTER, or else
-    127.0.0.1:7000. `certs_dir` or $FLOTILLA_CERTS_DIR turns on TLS, and `user` logs in by password.
+    127.0.0.1:7000. Reads and writes go straight to their leaders among these and the advertised
+    nodes. `certs_dir` or $FLOTILLA_CERTS_DIR turns on TLS, and `user` logs in by password.
     `insecure` allows plaintext beyond loopback. A call retries for `timeout` seconds."""
 
     def __init__(self, addresses: str | Iterable[str] | None = None, *,
@@ -38,8 +40,11 @@ class AsyncClient:
         identity.read_tls()
         several = isinstance(addresses, Iterable) and not isinstance(addresses, str)
         listed = ",".join(map(str, addresses)) if several else str(addresses)
-        self._session = Session([Server(address.strip(), identity, insecure)
-                                 for address in listed.split(",")], timeout)
+        given = [address.strip() for address in listed.split(",")]
+        hints = "all" if len(given) > 1 else "advertised"
+        self._session = Session(
+            [Server(address, identity, insecure, hints) for address in given],
+            Leaders(given, lambda address: Server(address, identity, insecure, "all")), timeout)
 
     async def close(self) -> None:
         """Ends all calls and renewals. Leases are left to expire."""

@@ -124,15 +124,22 @@ class Link:
 class Stream:
     """Of a method of KeyValue. With `request`, that is the only message to the server."""
 
-    def __init__(self, link: Link, method: str, request: bytes | None = None) -> None:
+    def __init__(self, link: Link, method: str, request: bytes | None = None,
+                 headers: tuple[tuple[str, str], ...] = ()) -> None:
         link.check_open()
         self.link = link
         if request is None:
-            self.call = link.channel.stream_stream(KEY_VALUE + method)(metadata=link.metadata())
+            self.call = link.channel.stream_stream(KEY_VALUE + method)(
+                metadata=link.metadata() + headers)
         else:
             self.call = link.channel.unary_stream(KEY_VALUE + method)(
                 request, metadata=link.metadata())
         link.track(self.call)
+
+    async def headers(self) -> dict[str, str]:
+        """The server's. A stream that has ended without any has none."""
+        async with self.link.within(None):
+            return dict(iter(await self.call.initial_metadata() or ()))
 
     async def send(self, message: bytes, timeout_s: float | None = None) -> None:
         """If the stream has ended, `receive` tells why."""

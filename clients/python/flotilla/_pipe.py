@@ -34,11 +34,15 @@ def encode_call(call: kv.PipeCall) -> bytes:
 class Pipe:
     """It holds a call only while its caller waits, so the callers bound its queue."""
 
-    def __init__(self, link: Link) -> None:
+    def __init__(self, link: Link, hints: str) -> None:
         self.link = link
         self.broken = False
+        self.ended = asyncio.Event()
+        self.cluster = self.node = 0  # as the server names itself; a router has neither
+        self.messages = 0  # received so far
+        self._has_headers = asyncio.Event()
         self._loop = asyncio.get_running_loop()
-        self._stream = Stream(link, "Pipe")
+        self._stream = Stream(link, "Pipe", headers=(("flotilla-hints", hints),))
         self._ids = itertools.count(1)
         self._waiting: dict[int, asyncio.Future[kv.PipeReply]] = {}
         self._unsent: dict[int, bytes] = {}
@@ -59,6 +63,12 @@ class Pipe:
             del self._waiting[number]
             self._unsent.pop(number, None)
 
+    async def is_taken(self, timeout_s: float) -> bool:
+        """Waits until the server has named itself."""
+        async with self.link.within(timeout_s):
+            await self._has_headers.wait()
+        return not self.broken
+
     def _time_out(self, number: int) -> None:
         self._fail(number, self.link.failure(Code.DEADLINE_EXCEEDED, "no answer came in time"))
 
@@ -70,12 +80,16 @@ class Pipe:
         if not self._waiting[number].done():
             self._waiting[number].set_exception(failure)
 
-    def _break(self, cause: Failure) -> None:
-        self.broken = True
+    def fail_all(self, cause: Failure) -> None:
         for number in self._waiting:
             self._fail(number, cause)
+
+    def _break(self, cause: Failure) -> None:
+        self.broken = True
+        self.fail_all(cause)
         self._stream.close()
-        self._has_unsent.set()
+        for event in self._has_unsent, self._has_headers, self.ended:
+            event.set()
 
     def _take_batch(self) -> bytes:
         batch = bytearray()
@@ -95,18 +109,31 @@ class Pipe:
         except Failure as failure:
             self._break(failure)
 
+    async def _read_headers(self) -> None:
+        headers = await self._stream.headers()
+        cluster, node = headers.get("flotilla-cluster", ""), headers.get("flotilla-node", "")
+        if cluster.isdecimal() and node.isdecimal():
+            self.cluster, self.node = int(cluster), int(node)
+            self._has_headers.set()
+
     async def _receive(self) -> None:
         try:
+            await self._read_headers()
             while True:
-                for reply in kv.PipeResponse.FromString(await self._stream.receive()).replies:
+                message = await self._stream.receive()
+                self.messages += 1
+                for reply in kv.PipeResponse.FromString(message).replies:
                     waiter = self._waiting.get(reply.id)
                     if waiter and not waiter.done():
                         waiter.set_result(reply)
         except Failure as failure:
             self._break(failure)
 
-    async def close(self) -> None:
+    def end(self) -> None:
         self._break(Failure(Code.UNAVAILABLE, f"{self.link.address}: the connection was closed"))
+
+    async def close(self) -> None:
+        self.end()
         for task in self._tasks:
             task.cancel()
         await asyncio.wait(self._tasks)

@@ -55,13 +55,14 @@ def tls_hint(failure: str, uses_tls: bool) -> str:
 
 
 class Server:
-    def __init__(self, address: str, identity: Identity, insecure: bool) -> None:
+    def __init__(self, address: str, identity: Identity, insecure: bool, hints: str) -> None:
+        """`hints`: which its pipes ask for, "all" or "advertised"."""
         host, _, port = address.rpartition(":")
         if not host or "/" in host or not port.isdecimal() or not 0 < int(port) < 65536:
             raise Invalid(f"{address!r} is not an address of the form HOST:PORT")
         if not (identity.certs_dir or insecure or is_loopback(host)):
             raise Invalid(f"{address} is not on loopback: give certs_dir, or insecure=True")
-        self.address, self._identity = address, identity
+        self.address, self._identity, self._hints = address, identity, hints
         self._link: Link | None = None
         self._pipe: Pipe | None = None
         self._connecting: asyncio.Task[Link | Failure] | None = None
@@ -82,7 +83,7 @@ class Server:
 
     def pipe(self, link: Link) -> Pipe:
         if not self._pipe or self._pipe.broken or self._pipe.link is not link:
-            self._pipe = Pipe(link)
+            self._pipe = Pipe(link, self._hints)
         return self._pipe
 
     async def _connect(self) -> Link | Failure:

@@ -1,4 +1,5 @@
-"""Retries and fail-over. All calls go to one server until it fails them, and then to the next."""
+"""Retries and fail-over. Calls go to one server until it fails them, and then to the next. A piped
+call first tries its leader, if a pipe to that is open."""
 
 import asyncio
 import random
@@ -6,6 +7,7 @@ import time
 from collections.abc import Awaitable, Callable, Coroutine
 
 from ._errors import Error, Unavailable, unknown
+from ._leaders import Leaders
 from ._line import Line
 from ._link import KEY_VALUE, Code, Failure, Link
 from ._server import Server
@@ -57,7 +59,8 @@ class Attempts:
 
 
 class Session:
-    def __init__(self, servers: list[Server], timeout_s: float) -> None:
+    def __init__(self, servers: list[Server], leaders: Leaders, timeout_s: float) -> None:
+        self._leaders = leaders
         self._servers, self._timeout_s = servers, to_seconds(timeout_s)
         self._tasks: set[asyncio.Task[None]] = set()
         self._line = Line()
@@ -100,19 +103,44 @@ class Session:
         if not self._line.try_enter(urgent):
             await self._wait_in_line(attempts)
         try:
-            while True:
-                server = self._servers[0]
-                try:
-                    return await attempt(server, await self.link(attempts))
-                except Failure as error:
-                    failure = self.judge(error, server.address, attempts)
-                    attempts.note(failure)
-                    if not failure.is_final and not failure.pause_s:
-                        self.pass_over(server.address)
-                    if failure.is_final or not await attempts.pause(failure.pause_s):
-                        raise attempts.error(failure) from None
+            return await self._at_home(attempts, attempt)
         finally:
             self._line.leave()
+
+    async def _at_home(self, attempts: Attempts,
+                       attempt: Callable[[Server, Link], Awaitable[T]]) -> T:
+        while True:
+            server = self._servers[0]
+            try:
+                return await attempt(server, await self.link(attempts))
+            except Failure as error:
+                failure = self.judge(error, server.address, attempts)
+                attempts.note(failure)
+                if not failure.is_final and not failure.pause_s:
+                    self.pass_over(server.address)
+                if failure.is_final or not await attempts.pause(failure.pause_s):
+                    raise attempts.error(failure) from None
+
+    async def _at_leader(self, call: kv.PipeCall, attempts: Attempts) -> kv.PipeReply | None:
+        """None: the call goes home, at once. A busy leader is asked again, since the home would
+        only forward the call to it."""
+        while way := self._leaders.way_for(call, self.address()):
+            try:
+                reply = await way.call(call, attempts.share_s())
+            except Failure as failure:
+                attempts.note(failure)
+                refused = way.takes_calls() and failure.is_final
+                if refused or attempts.left_s() < ATTEMPT_S_MIN:
+                    raise attempts.error(failure) from None
+                if not failure.pause_s:
+                    return None
+                if not await attempts.pause(failure.pause_s):
+                    raise attempts.error(failure) from None
+            else:
+                if reply.HasField("hint"):
+                    self._leaders.learn(reply.hint)
+                return reply
+        return None
 
     async def _wait_in_line(self, attempts: Attempts) -> None:
         if await self._line.wait(attempts.left_s()):
@@ -121,9 +149,20 @@ class Session:
             self._line.leave()
         raise Unavailable("the call was not sent: its time ran out behind other calls")
 
-    def piped(self, call: kv.PipeCall, attempts: Attempts) -> Awaitable[kv.PipeReply]:
-        return self.retry(attempts,
-                          lambda server, link: server.pipe(link).call(call, attempts.share_s()))
+    async def piped(self, call: kv.PipeCall, attempts: Attempts) -> kv.PipeReply:
+        async def ask(server: Server, link: Link) -> kv.PipeReply:
+            pipe = server.pipe(link)
+            reply = await pipe.call(call, attempts.share_s())
+            self._leaders.heard_at_home(pipe, reply)
+            return reply
+
+        if not self._line.try_enter(False):
+            await self._wait_in_line(attempts)
+        try:
+            reply = await self._at_leader(call, attempts)
+            return await self._at_home(attempts, ask) if reply is None else reply
+        finally:
+            self._line.leave()
 
     def unary(self, method: str, request: bytes, attempts: Attempts,
               urgent: bool) -> Awaitable[bytes]:
@@ -144,5 +183,6 @@ class Session:
             task.cancel()
         if self._tasks:
             await asyncio.wait(self._tasks)
+        await self._leaders.close()
         for server in list(self._servers):
             await server.close()

@@ -7,6 +7,7 @@ import {
   add, Client, ifAbsent, ifEquals, ifExists, ifUnchanged, ifVersion, insert, Invalid, put, Refused,
   remove,
 } from "../../../clients/node/dist/index.js";
+import { Spans, SPANS_MAX } from "../../../clients/node/dist/spans.js";
 
 const range = (count) => [...Array(count).keys()];
 let tests = 0;
@@ -225,4 +226,32 @@ test("a crowd waits and what was never sent is not done", async (t) => {
 withClient("a crowd is served in order", async (db, key) => {
   const done = await Promise.all(range(6000).map(() => db.write([add(key, 1)])));
   assert.ok(done.every(({ numbers }, index) => index - Number(numbers[0]) < 2048));
+});
+
+test("the spans of hints agree with a plain list", () => {
+  const keys = [Buffer.alloc(0), ...range(32).map((at) => Buffer.from([8 * at]))];
+  const spans = new Spans();
+  let [plain, seed] = [[], 1];
+  const below = (count) => (seed = seed * 48271 % 2147483647) % count;
+  for (const step of range(2000)) {
+    const [first, node] = [below(keys.length), `${1 + below(5)}`];
+    const behind = Math.min(first + 1 + below(6), keys.length);
+    spans.put(keys[first], keys[behind % keys.length], node);
+    plain = plain.filter((old) => old.behind <= first || old.first >= behind);
+    plain.push({ first, behind, node });
+    if (step % 20 === 0) {
+      spans.forget(node);
+      plain = plain.filter((old) => old.node !== node);
+    }
+    assert.deepEqual(keys.map((key) => spans.find(key)),
+      keys.map((_, at) => plain.find((old) => old.first <= at && at < old.behind)?.node));
+  }
+});
+
+test("the spans of hints are bounded", () => {
+  for (const [width, most] of [[8, SPANS_MAX], [4096, 512]]) {
+    const [spans, key] = [new Spans(), (at) => Buffer.from(`${at}`.padStart(width, "0"))];
+    for (const at of range(most + 100)) spans.put(key(at), key(at + 1), "1");
+    assert.equal(spans.size, most);
+  }
 });

@@ -11,6 +11,7 @@ import unittest.mock
 
 import flotilla
 from flotilla import add, if_absent, if_equals, if_exists, if_unchanged, if_version, insert, put
+from flotilla._spans import BYTES_MAX, SPANS_MAX, Spans
 from flotilla._values import to_span
 
 
@@ -259,6 +260,30 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
             await asyncio.wait(calls)
         done = await asyncio.gather(*(self.db.write(add(self.key, 1)) for _ in range(6000)))
         self.assertLess(max(index - each.numbers[0] for index, each in enumerate(done)), 2048)
+
+
+class Hints(unittest.TestCase):
+    def test_the_spans_agree_with_a_plain_list(self):
+        keys = [b"", *(bytes([byte]) for byte in range(0, 256, 8))]
+        chance, spans, plain = random.Random(1), Spans(), []
+        for step in range(2000):
+            first, node = chance.randrange(len(keys)), chance.randint(1, 5)
+            covered = range(first, min(first + chance.randint(1, 6), len(keys)))
+            spans.put(keys[first], keys[covered.stop % len(keys)], node)
+            plain = [old for old in plain if not set(old[0]) & set(covered)] + [(covered, node)]
+            if step % 20 == 0:
+                spans.forget(node)
+                plain = [old for old in plain if old[1] != node]
+            nodes = {at: its_node for its_keys, its_node in plain for at in its_keys}
+            self.assertEqual(list(map(spans.find, keys)),
+                             [nodes.get(at, 0) for at in range(len(keys))])
+
+    def test_the_spans_are_bounded(self):
+        for width, most in (8, SPANS_MAX), (4096, BYTES_MAX // 8192):
+            spans = Spans()
+            for number in range(most + 100):
+                spans.put(b"%0*d" % (width, number), b"%0*d" % (width, number + 1), 1)
+            self.assertEqual(len(spans), most)
 
 
 if __name__ == "__main__":

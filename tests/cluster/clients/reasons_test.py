@@ -11,7 +11,7 @@ import unittest
 import grpc
 
 from cluster import Cluster, need_binary, wait_until
-from scenarios_test import DRIVERS, ROOT, Driver
+from drivers import DRIVERS, ROOT, Driver
 
 sys.path.insert(0, str(ROOT / "clients/python"))
 from flotilla.v1 import kv_pb2 as kv  # noqa: E402

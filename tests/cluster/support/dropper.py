@@ -18,6 +18,7 @@ class Dropper:
         self.address = "127.0.0.1:%d" % self.listener.getsockname()[1]
         self.lock = threading.Lock()
         self.passed = {"request": 0, "answer": 0}
+        self.swallows = False  # all messages vanish, while connections stay and answer pings
         self.drop(None, 0)
         threading.Thread(target=self._accept, daemon=True).start()
 
@@ -68,7 +69,8 @@ class Dropper:
                 body = frames.read(int.from_bytes(header[:3], "big"))
                 if header[3] == DATA and body and not self._passes(kind):
                     break
-                sink.sendall(header + body)
+                if not (header[3] == DATA and self.swallows):
+                    sink.sendall(header + body)
         for end in source, sink:
             with contextlib.suppress(OSError):
                 end.shutdown(socket.SHUT_RDWR)

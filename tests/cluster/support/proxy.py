@@ -49,6 +49,7 @@ class Proxy:
         self.cut_pid = None
         self.silent = False
         self.pairs = []  # (caller, target)
+        self.accepted = 0  # connections
         self.lock = threading.Lock()
         self.listener = socket.create_server(("127.0.0.1", port))
         self.port = self.listener.getsockname()[1]
@@ -92,6 +93,7 @@ class Proxy:
     def _accept(self):
         while True:
             caller, _ = self.listener.accept()
+            self.accepted += 1
             if self._is_cut(caller) and not self.silent:
                 caller.close()
                 continue

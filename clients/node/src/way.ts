@@ -1,0 +1,103 @@
+// A pipe to a node that leads ranges, beside that to the session's own server.
+import { asFailure, Code } from "./link";
+import type { Pipe } from "./pipe";
+import type { Server } from "./server";
+import type { PipeCall, PipeReply } from "./wire";
+
+const SILENCE_MS = 500; // a router has the same patience with a node
+const LATE_MS = 100;
+const REST_MS_MIN = 1000;
+const REST_MS_MAX = 32_000;
+
+/**
+ * It is silent when it has served nothing for SILENCE_MS, although a call was sent. Its calls then
+ * fail, and it takes no more until it has rested and its server has said something.
+ */
+export class Way {
+  /** The node whose hints have this address. */
+  advertisedFor?: string;
+  /** As its server said, unless it has failed since. */
+  node?: string;
+  /** It is being connected, or open. */
+  dialled = false;
+  pipe?: Pipe;
+  private restMs = 0;
+  private restUntil = 0;
+  private calls = 0;
+  private silentAt = 0; // unless it serves a call before; 0: none waits for that
+  private silentAfter = -1; // so many messages of the pipe
+  private timer?: NodeJS.Timeout;
+
+  constructor(
+    readonly server: Server, readonly given: boolean, private onSilent: (node: string) => void,
+  ) {}
+
+  mayLeadTo(node: string): boolean {
+    return this.advertisedFor === node || (this.given && (this.node ?? node) === node);
+  }
+
+  isResting(): boolean {
+    return performance.now() < this.restUntil;
+  }
+
+  rest(): void {
+    const now = performance.now();
+    const calm = this.restMs === 0 || now > this.restUntil + REST_MS_MAX;
+    this.restMs = calm ? REST_MS_MIN : Math.min(2 * this.restMs, REST_MS_MAX);
+    this.restUntil = now + this.restMs;
+  }
+
+  takesCalls(): boolean {
+    const { pipe } = this;
+    return pipe?.broken === false && pipe.messages > this.silentAfter && !this.isResting();
+  }
+
+  use(pipe?: Pipe): void {
+    clearTimeout(this.timer);
+    [this.pipe, this.timer, this.silentAt, this.silentAfter] = [pipe, undefined, 0, -1];
+  }
+
+  /** Only while it takes calls. */
+  async call(call: PipeCall, timeoutMs: number): Promise<PipeReply> {
+    if (!this.pipe) throw new Error("the way is not open");
+    this.calls++;
+    if (this.silentAt === 0) {
+      this.silentAt = performance.now() + Math.min(SILENCE_MS, timeoutMs);
+      this.watch();
+    }
+    try {
+      const reply = await this.pipe.call(call, timeoutMs);
+      this.served();
+      return reply;
+    } catch (error) {
+      const { isFinal, code } = asFailure(error);
+      if (isFinal || code === Code.RESOURCE_EXHAUSTED) this.served();
+      throw error;
+    } finally {
+      this.calls--;
+    }
+  }
+
+  private served(): void {
+    this.silentAt = this.calls > 1 && this.timer ? performance.now() + SILENCE_MS : 0;
+  }
+
+  /** The timer is not moved with every reply. When it fires, it looks again. */
+  private watch(): void {
+    this.timer ??= setTimeout(() => this.look(), this.silentAt - performance.now()).unref();
+  }
+
+  private look(): void {
+    this.timer = undefined;
+    if (this.silentAt === 0 || !this.pipe) return;
+    const now = performance.now();
+    // This program stood still, and replies may be waiting.
+    if (now > this.silentAt + LATE_MS) this.silentAt = now + LATE_MS;
+    if (now < this.silentAt) return this.watch();
+    this.silentAt = 0;
+    this.silentAfter = this.calls > 0 ? this.pipe.messages : -1;
+    this.rest();
+    this.onSilent(this.pipe.node);
+    this.pipe.failAll(this.pipe.link.failure(Code.UNAVAILABLE, "the node does not answer"));
+  }
+}
