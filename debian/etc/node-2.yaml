@@ -7,3 +7,5 @@ placement: 127.0.0.1:7001
 # For other machines to reach it:
 #listen: 0.0.0.0:7102
 #advertise: db2.example:7102
+# For clients that were given another address to send to it directly:
+#advertise-client: db2.example:7102

@@ -90,6 +90,7 @@ spec:
             - --data-dir=/var/lib/flotilla/data # the volume itself may hold lost+found
             - --listen=0.0.0.0:7101
             - --advertise=$(POD).node.$(NAMESPACE).svc:7101
+            - --advertise-client=$(POD).node.$(NAMESPACE).svc:7101
             - --drain-ms=30000
           env:
             - name: POD
