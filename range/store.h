@@ -84,10 +84,12 @@ struct range_oracle {
 
 struct range_store_config {
     uint64_t node_id;
-    uint32_t workers;          /* 1..RANGE_WORKERS_MAX */
-    uint32_t disk_threads;     /* that call range_store_run_disk; 0: RANGE_DISK_THREADS_MIN */
-    uint32_t processors;       /* that those threads share with the workers; 0: no limit */
-    uint64_t queue_bytes;      /* for the queues of all workers together; 0: each has its most */
+    uint32_t workers;      /* 1..RANGE_WORKERS_MAX */
+    uint32_t disk_threads; /* that call range_store_run_disk; 0: RANGE_DISK_THREADS_MIN */
+    uint32_t processors;   /* that those threads share with the workers; 0: no limit */
+    uint64_t queue_bytes;  /* for the queues of all workers together; 0: each has its most */
+    /* For the newest versions that all workers keep: 512 or more for each, or 0 for a default. */
+    uint64_t counter_cache_bytes;
     uint64_t tick_us;          /* 10,000 */
     uint32_t heartbeat_ticks;  /* 5: 50 ms */
     uint32_t election_ticks;   /* 15: time-out 150 to 300 ms */

@@ -28,6 +28,10 @@ struct txn_apply *txn_apply_new(struct storage_engine *engine, struct txn_locks 
     return apply;
 }
 
+void txn_apply_set_cache_bytes(struct txn_apply *apply, size_t bytes) {
+    apply->overlay.cache.bytes = bytes;
+}
+
 void txn_apply_set_steps_max(struct txn_apply *apply, uint64_t steps_max) {
     apply->steps_max = steps_max;
 }

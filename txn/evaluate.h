@@ -3,7 +3,7 @@
  *
  * A txn_apply collects the effects of one apply round of a worker (many commands, many ranges) into
  * one storage batch. Later commands of the round see the effects of earlier ones through an
- * overlay, and later rounds what a small cache keeps of it, so a thousand reservations against one
+ * overlay, and later rounds what a cache keeps of it, so a thousand reservations against one
  * key cost one engine read. Nobody else may change data of its ranges. Not thread-safe. */
 #ifndef FLOTILLA_TXN_EVALUATE_H
 #define FLOTILLA_TXN_EVALUATE_H
@@ -20,6 +20,9 @@ struct txn_locks;
 /* `locks` are those of the whole node (locks.h), shared by all that apply; NULL: none are made. */
 struct txn_apply *txn_apply_new(struct storage_engine *engine, struct txn_locks *locks);
 void txn_apply_free(struct txn_apply *apply);
+/* The memory of the cache of newest versions, before the first round: at least 512 bytes, or 0 for
+ * a small default. No outcome depends on it. */
+void txn_apply_set_cache_bytes(struct txn_apply *apply, size_t bytes);
 /* Instead of TXN_COMMAND_STEPS_MAX, for tests: smaller, and the same on all replicas for ever. */
 void txn_apply_set_steps_max(struct txn_apply *apply, uint64_t steps_max);
 /* Steps that commands took since the round began. This replica's own figure: another one with other

@@ -1,35 +1,137 @@
 #include "txn/newest_cache.h"
 
+#include "base/assert.h"
 #include "base/memory.h"
+#include "base/numbers.h"
+#include "txn/number.h"
+
+/* A slot of the index has the upper bits of a key's hash, and its entry's position. 0: free. */
+#define POSITION_MASK ((UINT64_C(1) << TXN_CACHE_POSITION_BITS) - 1)
+#define BUCKET_SLOTS 8U
+#define ENTRIES_PER_BUCKET 2U /* on average, while the index can grow */
+#define WORDS_PER_SLOT 8U     /* so the index is at most an eighth of the cache */
+#define WORD_BYTES sizeof(uint64_t)
+
+struct entry {
+    uint64_t commit_ts;
+    uint16_t key_len;
+    uint8_t value_len, value_room;
+    uint8_t bytes[]; /* the key, then the value */
+};
+
+_Static_assert(sizeof(struct entry) + TXN_CACHE_KEY_BYTES_MAX + TXN_CACHE_VALUE_BYTES_MAX <=
+                   TXN_CACHE_BYTES_MIN - TXN_CACHE_BYTES_MIN / WORDS_PER_SLOT,
+               "the smallest ring holds the largest entry");
 
 void txn_cache_clear(struct txn_cache *cache) {
-    for (uint32_t i = 0; cache->slots && i < TXN_CACHE_SLOTS; i++)
-        buf_done(&cache->slots[i].key);
+    cache->oldest = cache->next;
+    cache->added = 0;
 }
 
 void txn_cache_done(struct txn_cache *cache) {
-    txn_cache_clear(cache);
-    memory_free(cache->slots);
-    *cache = (struct txn_cache){0};
+    memory_free(cache->index);
+    memory_free(cache->ring);
+    *cache = (struct txn_cache){.bytes = cache->bytes};
 }
 
-static struct txn_cache_slot *slot_of(const struct txn_cache *cache, uint64_t hash) {
-    return &cache->slots[hash & (TXN_CACHE_SLOTS - 1)];
+static void allocate(struct txn_cache *cache) {
+    size_t bytes = cache->bytes > 0 ? cache->bytes : TXN_CACHE_BYTES_DEFAULT;
+    ASSERT_CMP(bytes, >=, TXN_CACHE_BYTES_MIN);
+    cache->buckets_max = bytes / WORD_BYTES / WORDS_PER_SLOT / BUCKET_SLOTS;
+    cache->ring_words = bytes / WORD_BYTES - cache->buckets_max * BUCKET_SLOTS;
+    cache->index = memory_alloc(cache->buckets_max * BUCKET_SLOTS * WORD_BYTES);
+    cache->ring = memory_alloc(cache->ring_words * WORD_BYTES);
+    memset(cache->index, 0, BUCKET_SLOTS * WORD_BYTES);
+    cache->bucket_count = cache->oldest = cache->next = 1;
 }
 
-static bool holds(const struct txn_cache_slot *slot, struct slice user_key) {
-    return slot->key.len > 0 && slice_equal(slice_from_buf(&slot->key), user_key);
+static size_t highest_bit(size_t number) {
+    return (size_t)1 << (63 - __builtin_clzll(number));
+}
+
+/* Linear hashing (Litwin 1980). A slot serves as well as the hash that it was made of. */
+static uint64_t *bucket_of(const struct txn_cache *cache, uint64_t hash) {
+    size_t half = highest_bit(cache->bucket_count);
+    size_t number = hash >> TXN_CACHE_POSITION_BITS & (2 * half - 1);
+    return &cache->index[(number < cache->bucket_count ? number : number - half) * BUCKET_SLOTS];
+}
+
+/* The new bucket takes its share of one older bucket's slots. */
+static void add_bucket(struct txn_cache *cache) {
+    uint64_t *added = &cache->index[cache->bucket_count * BUCKET_SLOTS];
+    uint64_t *older = added - highest_bit(cache->bucket_count) * BUCKET_SLOTS;
+    cache->bucket_count++;
+    for (size_t i = 0; i < BUCKET_SLOTS; i++) {
+        bool moves = bucket_of(cache, older[i]) == added;
+        added[i] = moves ? older[i] : 0;
+        if (moves) older[i] = 0;
+    }
+}
+
+static struct entry *entry_of(const struct txn_cache *cache, uint64_t slot) {
+    return (struct entry *)(void *)&cache->ring[(slot & POSITION_MASK) % cache->ring_words];
+}
+
+/* NULL: the key has no entry. */
+static uint64_t *slot_of(const struct txn_cache *cache, uint64_t hash, struct slice user_key) {
+    if (!cache->index) return NULL;
+    uint64_t *bucket = bucket_of(cache, hash);
+    for (uint64_t *slot = bucket; slot < bucket + BUCKET_SLOTS; slot++) {
+        if ((*slot ^ hash) > POSITION_MASK || (*slot & POSITION_MASK) < cache->oldest) continue;
+        const struct entry *entry = entry_of(cache, *slot);
+        if (slice_equal(slice_make(entry->bytes, entry->key_len), user_key)) return slot;
+    }
+    return NULL;
 }
 
 bool txn_cache_get(const struct txn_cache *cache, uint64_t hash, struct slice user_key,
                    struct mvcc_version *ret_version) {
-    if (!cache->slots) return false;
-    const struct txn_cache_slot *slot = slot_of(cache, hash);
-    if (!holds(slot, user_key)) return false;
-    *ret_version = (struct mvcc_version){.commit_ts = slot->commit_ts,
-                                         .kind = MVCC_PUT,
-                                         .value = slice_make(slot->value, slot->value_len)};
+    const uint64_t *slot = slot_of(cache, hash, user_key);
+    if (!slot) return false;
+    const struct entry *entry = entry_of(cache, *slot);
+    *ret_version =
+        (struct mvcc_version){.commit_ts = entry->commit_ts,
+                              .kind = MVCC_PUT,
+                              .value = slice_make(entry->bytes + entry->key_len, entry->value_len)};
     return true;
+}
+
+/* Returns the position of so many words in one piece. */
+static uint64_t take_words(struct txn_cache *cache, size_t words) {
+    size_t words_to_end = cache->ring_words - cache->next % cache->ring_words;
+    if (words > words_to_end) cache->next += words_to_end;
+    cache->next += words;
+    if (cache->next - cache->oldest > cache->ring_words)
+        cache->oldest = cache->next - cache->ring_words;
+    return cache->next - words;
+}
+
+/* A free slot counts as older than any entry. */
+static uint64_t *oldest_slot(uint64_t *bucket) {
+    uint64_t *oldest = bucket;
+    for (uint64_t *slot = bucket + 1; slot < bucket + BUCKET_SLOTS; slot++)
+        if ((*slot & POSITION_MASK) < (*oldest & POSITION_MASK)) oldest = slot;
+    return oldest;
+}
+
+/* The entry has room for any number, so a counter keeps it as it grows. */
+static uint64_t *add_entry(struct txn_cache *cache, uint64_t hash, struct slice user_key,
+                           size_t value_len) {
+    if (cache->next + cache->ring_words + TXN_CACHE_BYTES_MIN > POSITION_MASK)
+        txn_cache_done(cache);
+    if (!cache->index) allocate(cache);
+    if (++cache->added > cache->bucket_count * ENTRIES_PER_BUCKET &&
+        cache->bucket_count < cache->buckets_max)
+        add_bucket(cache);
+    size_t room = max_u64(value_len, TXN_NUMBER_TEXT_BYTES_MAX);
+    size_t bytes = offsetof(struct entry, bytes) + user_key.len + room;
+    uint64_t *slot = oldest_slot(bucket_of(cache, hash));
+    *slot = (hash & ~POSITION_MASK) | take_words(cache, (bytes + WORD_BYTES - 1) / WORD_BYTES);
+    struct entry *entry = entry_of(cache, *slot);
+    entry->key_len = (uint16_t)user_key.len;
+    entry->value_room = (uint8_t)room;
+    memcpy(entry->bytes, user_key.data, user_key.len);
+    return slot;
 }
 
 static bool fits(struct slice user_key, const struct mvcc_version *version) {
@@ -40,18 +142,16 @@ static bool fits(struct slice user_key, const struct mvcc_version *version) {
 void txn_cache_update(struct txn_cache *cache, uint64_t hash, struct slice user_key,
                       const struct mvcc_version *version, bool wanted) {
     bool keep = wanted && fits(user_key, version);
-    if (!cache->slots) {
-        if (!keep) return;
-        cache->slots = memory_zalloc(TXN_CACHE_SLOTS * sizeof(*cache->slots));
+    uint64_t *slot = slot_of(cache, hash, user_key);
+    if (slot && (!keep || version->value.len > entry_of(cache, *slot)->value_room)) {
+        *slot = 0;
+        slot = NULL;
     }
-    struct txn_cache_slot *slot = slot_of(cache, hash);
-    bool known = holds(slot, user_key);
-    if (!keep) {
-        if (known) buf_clear(&slot->key);
-        return;
-    }
-    if (!known) buf_assign(&slot->key, user_key);
-    slot->commit_ts = version->commit_ts;
-    slot->value_len = (uint8_t)version->value.len;
-    if (version->value.len > 0) memcpy(slot->value, version->value.data, version->value.len);
+    if (!keep) return;
+    if (!slot) slot = add_entry(cache, hash, user_key, version->value.len);
+    struct entry *entry = entry_of(cache, *slot);
+    entry->commit_ts = version->commit_ts;
+    entry->value_len = (uint8_t)version->value.len;
+    if (version->value.len > 0)
+        memcpy(entry->bytes + entry->key_len, version->value.data, version->value.len);
 }

@@ -6,27 +6,31 @@
  * were written otherwise clears it (txn_apply_forget). So an answer never depends on what happens
  * to be in it. Of keys that have gone elsewhere it may know something old.
  *
- * A table of fixed size without chains: a key has one place, and the last to come has it. */
+ * Entries are appended to a ring, where each overwrites the oldest, and an index finds them by the
+ * hash of their key. A key has at most one entry in the index. The index grows a bucket at a time,
+ * so a few keys touch little memory, and no call takes longer in a larger cache. */
 #ifndef FLOTILLA_TXN_NEWEST_CACHE_H
 #define FLOTILLA_TXN_NEWEST_CACHE_H
 
 #include "storage/mvcc.h"
 
-#define TXN_CACHE_SLOTS 4096u /* a power of two */
+#define TXN_CACHE_BYTES_MIN 512U
+#define TXN_CACHE_BYTES_DEFAULT (512U << 10)
 #define TXN_CACHE_KEY_BYTES_MAX 256u
 #define TXN_CACHE_VALUE_BYTES_MAX 64u
+#define TXN_CACHE_POSITION_BITS 36U
 
-struct txn_cache_slot {
-    struct buf key; /* empty: the slot is free */
-    uint64_t commit_ts;
-    uint8_t value_len;
-    uint8_t value[TXN_CACHE_VALUE_BYTES_MAX];
-};
-
+/* Zeroed, it is empty and has the default size. Positions count the words that were ever appended
+ * to the ring. */
 struct txn_cache {
-    struct txn_cache_slot *slots; /* NULL until something is put */
+    size_t bytes;           /* of index and ring together; 0: the default */
+    uint64_t *index, *ring; /* NULL until something is put */
+    size_t bucket_count, buckets_max, ring_words;
+    uint64_t added;        /* entries, since it was cleared */
+    uint64_t oldest, next; /* entries before `oldest` are overwritten or cleared */
 };
 
+/* Frees its memory; the cache can be used on. */
 void txn_cache_done(struct txn_cache *cache);
 void txn_cache_clear(struct txn_cache *cache);
 /* `hash` is that of the key, from whoever has it already. False: not known here. The value is

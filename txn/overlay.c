@@ -129,6 +129,7 @@ void txn_overlay_stage_note(struct txn_overlay_key *key, struct slice note) {
 
 void txn_overlay_stage_number(struct txn_overlay *overlay, struct txn_overlay_key *key,
                               int64_t number) {
+    key->replaces = true;
     size_t len = txn_number_format(number, key->staged_text);
     txn_overlay_stage(overlay, key, MVCC_PUT, slice_make(key->staged_text, len));
 }

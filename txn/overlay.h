@@ -24,7 +24,7 @@ struct txn_overlay_key {
     struct bytesmap_node node;  /* by user key */
     struct mvcc_version newest; /* valid when `known`; commit_ts 0: it never had a version */
     bool known;                 /* read from the engine, or written in this round */
-    bool replaces;              /* had a value in the engine: likely to change again */
+    bool replaces;              /* had a value, or is a sum: likely to change again */
     bool written;               /* in this round; then in the overlay's written chain */
     bool staged;                /* the command at hand wants to write it */
     enum mvcc_kind staged_kind;

@@ -5,8 +5,10 @@
  * | clients         | 1/4                             | 3/4           |
  * | workers' queues | 1/8, up to 320 MiB for a worker |               |
  * | write buffers   | 1/8, up to 128 MiB              |               |
+ * | counters' cache | 1/32, up to 256 MiB a worker    |               |
+ * | absent keys     | 1/128, up to 1 GiB              |               |
  * | rest            | 1/8                             | 1/4           |
- * | block cache     | what remains: 3/8 or more       |               |
+ * | block cache     | what remains: 1/3 or more       |               |
  *
  * These functions only calculate. Each part keeps to its own share. Threads: any. */
 #ifndef FLOTILLA_BASE_RESOURCES_BUDGET_H
@@ -31,6 +33,9 @@ struct budget {
     uint64_t client_bytes;       /* buffers of clients' calls, streams, scans and transactions */
     uint64_t queue_bytes;        /* mailboxes, waiting commands and Raft entries, of all workers */
     uint64_t rest_bytes;         /* code, stacks, replicas, locks, and the allocator's slack */
+    /* The workers' newest versions of keys that change often; the engine's filter of absent keys.
+     */
+    uint64_t counter_cache_bytes, key_filter_bytes;
     uint32_t processors;
     uint32_t workers;            /* threads that run ranges; 0 on a router */
     uint32_t compaction_threads; /* 0 on a router */

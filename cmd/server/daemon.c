@@ -44,10 +44,12 @@ static void log_budget(const struct budget *budget) {
     if (budget->memory_bytes == 0) return;
     log_info("budget",
              "memory_bytes=%" PRIu64 " block_cache_bytes=%" PRIu64 " write_buffer_bytes=%" PRIu64
-             " client_bytes=%" PRIu64 " queue_bytes=%" PRIu64
+             " client_bytes=%" PRIu64 " queue_bytes=%" PRIu64 " counter_cache_bytes=%" PRIu64
+             " key_filter_bytes=%" PRIu64
              " processors=%u workers=%u compaction_threads=%u loop_threads=%u",
              budget->memory_bytes, budget->block_cache_bytes, budget->write_buffer_bytes,
-             budget->client_bytes, budget->queue_bytes, budget->processors, budget->workers,
+             budget->client_bytes, budget->queue_bytes, budget->counter_cache_bytes,
+             budget->key_filter_bytes, budget->processors, budget->workers,
              budget->compaction_threads, budget->loop_threads);
 }
 

@@ -2,8 +2,8 @@
  *
  * An insert looks for its key and for its request record, and finds neither. RocksDB takes
  * microseconds to say so, because it asks every memtable and level. This is one Bloom filter for
- * all of them. It cannot hold a whole store, so it speaks only for the spans that were scanned into
- * it, and begins a new generation when it is full.
+ * all of them. It speaks only for the spans that were scanned into it. It grows by layers, so that
+ * a small store takes little memory, and begins a new generation when the last layer is full.
  *
  * Invariant: every key of a covered span that the engine holds, or is writing, is in the filter.
  * 1. A write enters its keys before they can be read.
@@ -32,13 +32,18 @@ struct slice storage_key_stem(enum storage_family family, struct slice key);
 void storage_key_hashes_add(struct storage_key_hashes *hashes, enum storage_family family,
                             struct slice stem);
 
-/* `keys_max`: of one generation; a power of two from 4 on. Takes two bytes for each. */
-struct storage_key_filter *storage_key_filter_new(size_t keys_max);
+/* Grows up to `bytes_max`, which is 8 or more. A key takes two bytes. */
+struct storage_key_filter *storage_key_filter_new(size_t bytes_max);
 void storage_key_filter_free(struct storage_key_filter *filter);
 
 /* True: the engine's latest state has no key with this stem. False says nothing. */
 bool storage_key_filter_excludes(struct storage_key_filter *filter, enum storage_family family,
                                  struct slice stem);
+
+/* The first key of the family from which on a scan is missing, which replaces `ret_key`. False: the
+ * whole family is covered. */
+bool storage_key_filter_first_gap(struct storage_key_filter *filter, enum storage_family family,
+                                  struct buf *ret_key);
 
 /* Around each write. NULL `keys`: they are not known. Returns the generation. */
 uint64_t storage_key_filter_begin_write(struct storage_key_filter *filter,

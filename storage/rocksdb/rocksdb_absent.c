@@ -2,7 +2,8 @@
  *
  * After every few such reads, a thread scans some rows from the last one's key onwards. Ascending
  * ids then fall into the gap behind that key for a whole generation. Scattered keys in a large
- * store seldom meet a covered span, so scans become rare while they save no reads. */
+ * store seldom meet such a span, so scans become rare while they save no reads. For those keys the
+ * thread also sweeps the family from its start, by a few rows for each read in vain. */
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -11,9 +12,11 @@
 #include "base/telemetry/process.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 
-#define FILTER_KEYS (1U << 20)
-#define SCAN_ROWS_MAX 128U
-#define SCAN_BYTES_MAX (64U << 10)
+#define FILTER_BYTES_DEFAULT (2U << 20)
+#define SCAN_ROWS 128U
+#define SCAN_BYTES_PER_ROW 512U /* a scan of larger rows stops earlier */
+#define SWEEP_ROWS_PER_MISS 8U
+#define SWEEP_ROWS_MAX 4096U
 #define SCAN_DELETED_ROWS_MAX 256U /* in a row */
 /* Between two scans lie at least so many reads in vain, and more for the scans that the filter's
  * answers have not paid for. */
@@ -28,7 +31,7 @@ static struct slice shortened(struct slice key) {
 
 /* Leaves in `end` how far all keys were seen; empty: to the family's end. False: nowhere. A failed
  * read only ends the scan: the reader that needs those rows meets the failure, and reports it. */
-static bool read_keys(rocksdb_iterator_t *rows, enum storage_family family,
+static bool read_keys(rocksdb_iterator_t *rows, enum storage_family family, size_t rows_max,
                       struct storage_key_hashes *keys, struct buf *end) {
     for (size_t bytes = 0; rocksdb_iter_valid(rows); rocksdb_iter_next(rows)) {
         struct slice key, value;
@@ -37,7 +40,7 @@ static bool read_keys(rocksdb_iterator_t *rows, enum storage_family family,
         storage_key_hashes_add(keys, family, storage_key_stem(family, key));
         buf_assign(end, shortened(key));
         bytes += key.len + value.len;
-        if (keys->count == SCAN_ROWS_MAX || bytes >= SCAN_BYTES_MAX) return end->len > 0;
+        if (keys->count == rows_max || bytes >= rows_max * SCAN_BYTES_PER_ROW) return end->len > 0;
     }
     char *error = NULL;
     rocksdb_iter_get_error(rows, &error);
@@ -49,8 +52,8 @@ static bool read_keys(rocksdb_iterator_t *rows, enum storage_family family,
     return true;
 }
 
-void storage_rocksdb_absent_scan(struct storage_rocksdb *engine, enum storage_family family,
-                                 struct slice from) {
+static void scan(struct storage_rocksdb *engine, enum storage_family family, struct slice from,
+                 size_t rows_max) {
     uint64_t generation = storage_key_filter_begin_scan(engine->absent.filter);
     if (generation == 0) return;
     struct storage_span span = {.family = family, .begin = shortened(from)};
@@ -62,8 +65,11 @@ void storage_rocksdb_absent_scan(struct storage_rocksdb *engine, enum storage_fa
     rocksdb_readoptions_set_max_skippable_internal_keys(options, SCAN_DELETED_ROWS_MAX);
     rocksdb_iterator_t *rows =
         rocksdb_create_iterator_cf(engine->db, options, engine->families[family]);
-    rocksdb_iter_seek(rows, (const char *)span.begin.data, span.begin.len);
-    if (read_keys(rows, family, &keys, &end)) {
+    if (span.begin.len > 0)
+        rocksdb_iter_seek(rows, (const char *)span.begin.data, span.begin.len);
+    else
+        rocksdb_iter_seek_to_first(rows);
+    if (read_keys(rows, family, rows_max, &keys, &end)) {
         span.end = slice_from_buf(&end);
         storage_key_filter_cover(engine->absent.filter, generation, &span, &keys);
     }
@@ -71,6 +77,19 @@ void storage_rocksdb_absent_scan(struct storage_rocksdb *engine, enum storage_fa
     rocksdb_readoptions_destroy(options);
     buf_done(&end);
     memory_free(keys.items);
+}
+
+void storage_rocksdb_absent_scan(struct storage_rocksdb *engine, enum storage_family family,
+                                 struct slice from) {
+    scan(engine, family, from, SCAN_ROWS);
+}
+
+void storage_rocksdb_absent_sweep(struct storage_rocksdb *engine, enum storage_family family,
+                                  size_t rows) {
+    struct buf from = {0};
+    if (storage_key_filter_first_gap(engine->absent.filter, family, &from))
+        scan(engine, family, slice_from_buf(&from), rows);
+    buf_done(&from);
 }
 
 /* ---- when ---- */
@@ -116,14 +135,18 @@ static void *run(void *ctx) {
         if (absent->stopping) break;
         absent->wanted = false;
         storage_rocksdb_absent_scan(engine, absent->family, slice_from_buf(&absent->from));
-        atomic_store(&absent->misses_left, misses_until_scan(absent));
+        int64_t misses = misses_until_scan(absent);
+        storage_rocksdb_absent_sweep(
+            engine, absent->family,
+            min_u64((uint64_t)misses * SWEEP_ROWS_PER_MISS, SWEEP_ROWS_MAX));
+        atomic_store(&absent->misses_left, misses);
     }
     mutex_unlock(&absent->mutex);
     return NULL;
 }
 
-void storage_rocksdb_absent_init(struct storage_rocksdb_absent *absent) {
-    absent->filter = storage_key_filter_new(FILTER_KEYS);
+void storage_rocksdb_absent_init(struct storage_rocksdb_absent *absent, uint64_t filter_bytes) {
+    absent->filter = storage_key_filter_new(filter_bytes > 0 ? filter_bytes : FILTER_BYTES_DEFAULT);
     atomic_init(&absent->misses_left, MISSES_MIN);
     ASSERT(pthread_cond_init(&absent->changed, NULL) == 0);
     ASSERT(pthread_mutex_init(&absent->mutex, NULL) == 0);

@@ -240,7 +240,7 @@ enum status storage_rocksdb_open_hooked(const struct storage_rocksdb_config *con
     storage_forget_map_init(&engine->forget_map);
     storage_rocksdb_reclaiming_init(&engine->reclaiming);
     storage_rocksdb_pace_init(&engine->pace);
-    storage_rocksdb_absent_init(&engine->absent);
+    storage_rocksdb_absent_init(&engine->absent, config->key_filter_bytes);
     if (hook) engine->ingest_hook = *hook;
     storage_rocksdb_make_options(engine, config);
     status = check_families(engine, config, error);

@@ -250,7 +250,7 @@ static inline bool storage_rocksdb_is_filtered(enum storage_family family) {
     return family != STORAGE_RAFT;
 }
 
-void storage_rocksdb_absent_init(struct storage_rocksdb_absent *absent);
+void storage_rocksdb_absent_init(struct storage_rocksdb_absent *absent, uint64_t filter_bytes);
 void storage_rocksdb_absent_start(struct storage_rocksdb *engine);       /* the database is open */
 void storage_rocksdb_absent_done(struct storage_rocksdb_absent *absent); /* before it is closed */
 /* True: the latest state has neither the key nor, in STORAGE_DATA, another version of it. */
@@ -262,6 +262,9 @@ void storage_rocksdb_absent_missed(struct storage_rocksdb_absent *absent,
 /* What the thread does then. */
 void storage_rocksdb_absent_scan(struct storage_rocksdb *engine, enum storage_family family,
                                  struct slice from);
+/* And after that: it scans so many rows more of the family, from its first key onwards. */
+void storage_rocksdb_absent_sweep(struct storage_rocksdb *engine, enum storage_family family,
+                                  size_t rows);
 
 /* ---- rocksdb_spans.c ---- */
 

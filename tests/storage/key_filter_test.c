@@ -85,7 +85,7 @@ static unsigned count_excluded(struct world *world) {
 
 Test(key_filter, denies_no_key_that_can_be_read) {
     for (uint64_t seed = 0; seed < seeds_of(20); seed++) {
-        struct world world = {.filter = storage_key_filter_new(32)};
+        struct world world = {.filter = storage_key_filter_new(64 + 16 * (seed % 8))};
         unsigned excluded = 0;
         prng_init(&world.prng, seed);
         for (unsigned step = 0; step < 2000; step++) {
@@ -117,16 +117,45 @@ Test(key_filter, a_scan_of_an_earlier_generation_covers_nothing) {
     storage_key_filter_free(filter);
 }
 
-Test(key_filter, too_many_spans_begin_a_new_generation) {
+Test(key_filter, too_many_spans_leave_the_swept_one_and_the_newest) {
     struct storage_key_filter *filter = storage_key_filter_new(32);
+    const struct storage_key_hashes none = {0};
     uint64_t generation = storage_key_filter_begin_scan(filter);
+    const struct storage_span swept = {.family = STORAGE_META, .end = TEXT("b")};
+    storage_key_filter_cover(filter, generation, &swept, &none);
+    uint8_t key[4] = {'c', 0, 0, 'z'};
     for (unsigned i = 0; i < STORAGE_KEY_FILTER_SPANS_MAX; i++) {
-        const uint8_t key[3] = {(uint8_t)(i >> 8), (uint8_t)i, 1};
-        const struct storage_span span = {STORAGE_META, slice_make(key, 2), slice_make(key, 3)};
-        if (storage_key_filter_begin_scan(filter) != generation) cr_assert_fail("at span %u", i);
-        storage_key_filter_cover(filter, generation, &span, &(struct storage_key_hashes){0});
+        key[1] = (uint8_t)(i >> 8);
+        key[2] = (uint8_t)i;
+        const struct storage_span span = {STORAGE_META, slice_make(key, 3), slice_make(key, 4)};
+        storage_key_filter_cover(filter, generation, &span, &none);
     }
+    key[3] = 'a';
+    cr_assert(storage_key_filter_excludes(filter, STORAGE_META, slice_make(key, 4)));
+    key[2]--;
+    cr_assert_not(storage_key_filter_excludes(filter, STORAGE_META, slice_make(key, 4)));
+    cr_assert(storage_key_filter_excludes(filter, STORAGE_META, TEXT("a")));
+    storage_key_filter_free(filter);
+}
+
+Test(key_filter, grows_to_a_key_for_every_two_bytes_and_then_begins_anew) {
+    const uint32_t count = 100000;
+    struct storage_key_filter *filter = storage_key_filter_new((size_t)2 * count);
+    struct storage_key_hashes keys = {0};
+    const struct storage_span all = {.family = STORAGE_META};
+    uint64_t generation = storage_key_filter_begin_scan(filter);
+    storage_key_filter_cover(filter, generation, &all, &keys);
+    uint32_t number = 0, excluded = 0;
+    const struct slice key = slice_make(&number, sizeof(number));
+    for (; number < count * 11 / 10; number++) {
+        excluded += storage_key_filter_excludes(filter, STORAGE_META, key);
+        keys.count = 0;
+        storage_key_hashes_add(&keys, STORAGE_META, key);
+        storage_key_filter_end_write(filter, storage_key_filter_begin_write(filter, &keys));
+    }
+    cr_assert_gt(excluded, count * 97 / 100);
     cr_assert_gt(storage_key_filter_begin_scan(filter), generation);
+    memory_free(keys.items);
     storage_key_filter_free(filter);
 }
 
@@ -180,6 +209,19 @@ Test(absent_keys, a_scan_that_stops_says_nothing_of_the_rest) {
     cr_assert(known_absent(STORAGE_META, "b") && known_absent(STORAGE_META, "k00491x"));
     for (unsigned i = 0; i < 1000; i++)
         cr_assert_eq(get(&harness, NULL, STORAGE_META, numbered(i)) != NULL, i < 500 || i == 999);
+}
+
+Test(absent_keys, sweeps_cover_a_family_and_deny_none_of_its_keys) {
+    struct storage_rocksdb *engine = storage_rocksdb_of(harness.engine);
+    for (unsigned i = 0; i < 1000; i += 2)
+        put(&harness, STORAGE_META, numbered(i), "v");
+    for (unsigned sweeps = 1; sweeps <= 10; sweeps++) {
+        storage_rocksdb_absent_sweep(engine, STORAGE_META, 52);
+        for (unsigned i = 0; i < 1000; i++)
+            if (known_absent(STORAGE_META, numbered(i)) != (i % 2 == 1 && i < sweeps * 102))
+                cr_assert_fail("key %u after %u sweeps", i, sweeps);
+    }
+    cr_assert(known_absent(STORAGE_META, "a") && known_absent(STORAGE_META, "z"));
 }
 
 Test(absent_keys, a_snapshot_still_sees_what_was_deleted) {

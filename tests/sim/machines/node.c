@@ -139,6 +139,7 @@ void sim_node_open(struct sim_node *node) {
         .heartbeat_ticks = 5,
         .election_ticks = 15,
         .gather_apply_bytes = config->delay_min_us % 3 == 0 ? 0 : RANGE_GATHER_APPLY_BYTES,
+        .counter_cache_bytes = config->delay_min_us % 5 < 2 ? 512 * config->workers : 0,
         .quiesce_ticks = config->quiesce_ticks,
         .lease_drift_ppm = SIM_LEASE_DRIFT_PPM,
         .lease_reads = config->lease_reads,
