@@ -63,6 +63,8 @@ Measures each figure against its floor and goal, in under ten minutes. The group
               build/benchmarks/scale-out.svg. The quotas are new cgroups, which usually need root.
     overload  each kind of request with 30 times the calls that saturate it, against its peak
     aged      the processor time of a reservation in a used store, against a new one
+    beats     the idle beats of a node among 100 simulated ones
+    oracle    the oracle's longest pause at 100,000 simulated ranges, against a planning round
 
 Ends with one line of JSON. Exit code 1 when a floor is missed, 2 when a group cannot be measured.
 --publish rewrites the figures of docs/performance.md. FLOTILLA_BIN names a binary to measure
@@ -204,6 +206,14 @@ is_experiment() { # name
     [[ $1 == soak || -x bench/experiments/${1//-/_}.py ]]
 }
 
+build_simulators() {
+    need "$packages_build"
+    configure_debug >&2 || die "configuring failed; see above"
+    ninja -C build/debug tests/sim/idle_beats \
+        tests/placement_sim/flotilla_{placement_sim,oracle_pauses} >&2 ||
+        die "the build failed; see above"
+}
+
 run_experiment() { # the name of one in bench/experiments/, options...
     local program=bench/experiments/${1/-/_}.py packages=$packages_scale
     [[ $1 != slow-follower ]] || packages=$packages_slow
@@ -220,6 +230,10 @@ run_experiment() { # the name of one in bench/experiments/, options...
     if [[ $program == */clients.py ]]; then
         build_node_client
         need_node_etcd3
+    fi
+    if [[ $program == */scale_out.py && ($* != *--groups* || $* =~ beats|oracle) ]]; then
+        build_simulators
+        set -- "$@" --simulators build/debug/tests
     fi
     [[ -n ${FLOTILLA_BIN:-} ]] || build_for_comparison
     FLOTILLA_BIN=${FLOTILLA_BIN:-$root/$flotilla} exec "$program" "$@"

@@ -6,6 +6,7 @@ Called by ./dev bench scale-out."""
 import argparse
 import os
 import pathlib
+import re
 import shlex
 import signal
 import sys
@@ -24,12 +25,15 @@ import manual  # noqa: E402
 import scale_out_aged  # noqa: E402
 import scale_out_nodes  # noqa: E402
 import scale_out_overload  # noqa: E402
+import scale_out_simulated  # noqa: E402
 from quiet import say  # noqa: E402
 
 GROUPS: dict[str, Callable[[argparse.Namespace], floors.Findings]] = {
     "nodes": scale_out_nodes.measure,
     "overload": scale_out_overload.measure,
     "aged": scale_out_aged.measure,
+    "beats": scale_out_simulated.measure_beats,
+    "oracle": scale_out_simulated.measure_oracle,
 }
 
 
@@ -62,6 +66,7 @@ def parse_options(words: list[str]) -> argparse.Namespace:
     add("--thin-clients", action="store_true",
         help="each client has pipes of its own to all nodes, as separate programs do")
     add("--age", type=int, default=400_000, help="reservations in the used store; default 400000")
+    add("--simulators", metavar="DIR", help="where they were built; ./dev gives it")
     add("--out", default=ROOT / "build/benchmarks", metavar="DIR",
         help="for the picture; default build/benchmarks")
     add("--publish", action="store_true", help="write the tables and the picture into docs/")
@@ -79,7 +84,8 @@ def parse_options(words: list[str]) -> argparse.Namespace:
 
 def main() -> int:
     options = parse_options(sys.argv[1:])
-    command = shlex.join(["./dev", "bench", "scale-out", *sys.argv[1:]]).replace(" --publish", "")
+    command = re.sub(r" --publish| --simulators \S+", "",
+                     shlex.join(["./dev", "bench", "scale-out", *sys.argv[1:]]))
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     figures, failed = [], []
     for name in options.groups:
