@@ -53,6 +53,9 @@ void range_look_ahead_end_round(struct range_replica *replica) {
 static bool add_want(void *ctx, const struct txn_want *want) {
     struct look_ahead *ahead = ctx;
     struct txn_want copy = *want;
+    /* Later commands are prepared again, so their rows may leave the cache meanwhile. */
+    if (ahead->bytes > 0 && txn_want_is_cached(ahead->replica->worker->apply.txn, want))
+        return true;
     if (ahead->bytes > 0) copy.judged_for = 0; /* commands before its own may change the interval */
     ahead->wants = range_fetch_add(ahead->fetch, &copy);
     return true;

@@ -2,6 +2,7 @@
  * The anchor is "c". */
 #include "tests/txn/harness.h"
 #include "txn/participant/phases.h"
+#include "txn/wants.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define MS (UINT64_C(1) << MVCC_TS_COUNTER_BITS)
@@ -665,6 +666,18 @@ Test(txn_phases, hot_keys_are_read_once_and_rounds_keep_no_memory) {
         range_end_round(&range);
         cr_assert_eq(range.apply->overlay.arena.used_bytes, 0);
     }
+}
+
+Test(txn_phases, a_sum_is_cached_from_its_first_write_until_the_caches_are_dropped) {
+    const struct txn_want sum = {.kind = TXN_WANT_NEWEST, .key = text("k")};
+    const struct txn_want note = {.kind = TXN_WANT_NOTE, .key = text("k")};
+    build_begin(&build, "");
+    build_add(&build, "k", 1, 0, 9);
+    cr_assert_eq(range_run(&range, &build).result, TXN_DONE);
+    range_end_round(&range);
+    cr_assert(txn_want_is_cached(range.apply, &sum) && !txn_want_is_cached(range.apply, &note));
+    txn_apply_forget(range.apply);
+    cr_assert_not(txn_want_is_cached(range.apply, &sum));
 }
 
 Test(txn_phases, empty_value_replaces_the_one_that_the_round_knew) {
