@@ -10,6 +10,7 @@
 
 #define WATCHERS 3U
 #define ACT_US 60000U
+#define FUTURE_PATIENCE_US (UINT64_C(3) * SIM_SECOND_US)
 
 #define RULE_EXACT "etcd watchers get exactly their events"
 #define RULE_ORDER "etcd watchers get whole revisions in order"
@@ -25,8 +26,9 @@ struct followed {
     struct etcd_watch_create request;
     enum { ABSENT, REQUESTED, RUNNING } state;
     int64_t requested_at;
-    int64_t seen;      /* it resumes behind this revision; 0: from now */
-    struct span *gaps; /* before its start, and compacted */
+    uint64_t chosen_us; /* when it chose its first start */
+    int64_t seen;       /* it resumes behind this revision; 0: from now */
+    struct span *gaps;  /* before its start, and compacted */
     uint32_t gap_count, gap_cap;
     struct range_event *events;
     uint32_t event_count, event_cap;
@@ -172,11 +174,21 @@ static void create(struct follower *follower, struct followed *watcher) {
     const int64_t second = INT64_C(1000) * ETCD_REVISIONS_PER_MS;
     watcher->state = REQUESTED;
     watcher->requested_at = current_revision(sim);
-    if (watcher->seen == 0 && watcher->requested_at > second && sim_chance(sim, 500))
+    if (watcher->seen == 0 && watcher->requested_at > second && sim_chance(sim, 500)) {
         skip_to(watcher, watcher->requested_at - second +
                              (int64_t)prng_below(&sim->prng, (uint64_t)(2 * second)));
+        watcher->chosen_us = sim->now_us;
+    }
     watcher->request.start_revision = watcher->seen > 0 ? watcher->seen + 1 : 0;
     etcd_watch_create(follower->stream, &watcher->request);
+}
+
+/* A watcher whose start lies in the future keeps requested progress from its stream, as in etcd.
+ * After the oracle's clock has stepped back, revisions only count, and that start may be minutes
+ * away. The client then does without that watcher. */
+static bool is_too_far_ahead(const struct sim *sim, const struct followed *watcher) {
+    return !sim->hurting && watcher->seen > current_revision(sim) &&
+           sim->now_us > watcher->chosen_us + FUTURE_PATIENCE_US;
 }
 
 static void act(struct follower *follower) {
@@ -187,7 +199,10 @@ static void act(struct follower *follower) {
     if (!follower->behind) etcd_watch_resume(follower->stream);
     for (uint32_t i = 0; i < WATCHERS; i++) {
         struct followed *watcher = &follower->watchers[i];
-        if (watcher->state == ABSENT && sim_chance(sim, 500)) create(follower, watcher);
+        if (is_too_far_ahead(sim, watcher))
+            etcd_watch_cancel(follower->stream, i + 1);
+        else if (watcher->state == ABSENT && sim_chance(sim, 500))
+            create(follower, watcher);
         if (sim->hurting && sim_chance(sim, 20)) etcd_watch_cancel(follower->stream, i + 1);
         if (sim_chance(sim, 100))
             etcd_watch_hub_note_read(&follower->hub, slice_make(watcher->request.key.data, 2),
