@@ -47,7 +47,7 @@ class Shutdown(unittest.TestCase):
         return self.kv.PipeRequest(calls=[call])
 
     def expect_stop(self, call, words="shutting down"):
-        self.assertEqual(call.code(), UNAVAILABLE)
+        self.assertEqual(call.code(), UNAVAILABLE, call.details())
         self.assertIn(words, call.details())
 
     def read_until_stop(self, stream, words="shutting down"):
