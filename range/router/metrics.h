@@ -13,6 +13,8 @@
     X(router_transactions_total, COUNTER, "transactions", "writes that span several ranges")    \
     X(router_groups_total, COUNTER, "groups", "transactions that multi-range writes shared")    \
     X(router_group_members_total, COUNTER, "writes", "writes that shared a transaction")        \
+    X(router_transactions_queued_total, COUNTER, "transactions",                                \
+      "attempts of multi-range writes that waited at the router for a busy node")               \
     X(router_transactions_retried_total, COUNTER, "transactions",                               \
       "multi-range writes that were retried")                                                   \
     X(router_transactions_stalled_total, COUNTER, "transactions",                               \

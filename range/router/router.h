@@ -48,6 +48,7 @@ struct router_config {
     uint64_t seed;
     uint64_t slow_us;         /* calls that take so long are logged with their stages; 0: none */
     uint32_t lone_writes_max; /* of a lane, before they form groups; 8, or 1 if they conflict */
+    uint32_t window_min;      /* prewrites that may be open at a node however slow it is; 128 */
 };
 
 enum router_code {

@@ -62,6 +62,7 @@ test_sources = files(
   'router/router_users_test.c',
   'router/router_watch_test.c',
   'router/span_delete_test.c',
+  'router/coordinator/admission_test.c',
   'router/coordinator/coordinator_conflicts_test.c',
   'router/coordinator/coordinator_stall_test.c',
   'router/coordinator/hand_over_test.c',

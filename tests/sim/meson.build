@@ -15,6 +15,7 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
   'clients/commands.c',
   'clients/fates.c',
   'clients/orphans.c',
+  'clients/overload.c',
   'clients/programs.c',
   'clients/transactions.c',
   'clients/watchers.c',

@@ -164,6 +164,9 @@ static const struct scenario scenarios[] = {
      .what = "etcd's API, leases and holds; ranges split, merge, move, forget; any fault",
      .faults = EVERYTHING,
      .programs = SIM_PROGRAMS_ETCD},
+    {.name = "overload",
+     .what = "30 times the transfers that saturate the nodes; in odd seeds under any fault",
+     .programs = SIM_PROGRAMS_OVERLOAD},
     {"oracle", "trouble at placement and with its clocks",
      BIT(PLACEMENT) | BIT(MOVE) | BIT(CLOCK) | BIT(PAUSE) | BIT(KILL) | BIT(SYNC_FAILURE) |
          BIT(DISK_FULL) | BIT(READ_ERROR),
@@ -419,6 +422,22 @@ static void choose_etcd(struct sim *sim) {
     if (sim_chance(sim, 700)) config->effects_bytes = 1000u << prng_below(&sim->prng, 8);
 }
 
+/* The nodes' time goes into applying commands. No queue is made tiny, since they are to fill up. */
+static void choose_overload(struct sim *sim) {
+    struct sim_config *config = &sim->config;
+    config->ranges = SERIAL_KEYS;
+    config->workers = 1;
+    config->command_us = (uint32_t)prng_between(&sim->prng, 300, 600);
+    config->apply_round_commands = 8;
+    config->append_bytes_max = config->catch_up_bytes = config->log_work_min = 0;
+    config->read_steps_max = 0;
+    config->finalized_us = 0;
+    config->request_window_ms = TXN_REQUEST_WINDOW_MS;
+    config->attempt_life_ms = TXN_ATTEMPT_LIFE_MS;
+    config->faultless = sim->options.seed % 2 == 0;
+    if (!config->faultless) choose_weights(sim, EVERYTHING);
+}
+
 void sim_config_make(struct sim *sim) {
     const struct scenario *scenario = find(sim->options.scenario);
     struct sim_config *config = &sim->config;
@@ -476,6 +495,7 @@ void sim_config_make(struct sim *sim) {
     if (!speed) choose_expiry(sim);
     if (scenario->programs == SIM_PROGRAMS_BACKUP) choose_backup(sim);
     if (scenario->programs == SIM_PROGRAMS_ETCD) choose_etcd(sim);
+    if (scenario->programs == SIM_PROGRAMS_OVERLOAD) choose_overload(sim);
     if (scenario->plans) choose_fates(sim);
     if (scenario->commands) choose_commands(sim);
     if (!scenario->members) return;

@@ -16,6 +16,7 @@
 
 #include "range/metrics.h"
 #include "tests/sim/backup/backup.h"
+#include "tests/sim/clients/overload.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/clients/transactions.h"
 #include "tests/sim/etcd/etcd.h"
@@ -398,6 +399,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
         ret_result->operations = sim_backup_run(sim);
     else if (sim->config.programs == SIM_PROGRAMS_ETCD)
         ret_result->operations = sim_etcd_run(sim);
+    else if (sim->config.programs == SIM_PROGRAMS_OVERLOAD)
+        ret_result->operations = sim_overload_run(sim);
     else
         run_phases(sim, ret_result);
     ret_result->trace_hash = sim->trace_hash;

@@ -356,8 +356,9 @@ enum sim_programs_kind {
     SIM_PROGRAMS_NONE,
     SIM_PROGRAMS_WORKLOADS,
     SIM_PROGRAMS_CRASH_POINTS,
-    SIM_PROGRAMS_BACKUP, /* their keys only, for the clients of backup/ */
-    SIM_PROGRAMS_ETCD,   /* likewise, of etcd/ */
+    SIM_PROGRAMS_BACKUP,   /* their keys only, for the clients of backup/ */
+    SIM_PROGRAMS_ETCD,     /* likewise, of etcd/ */
+    SIM_PROGRAMS_OVERLOAD, /* likewise, of overload.c; each key begins a range */
 };
 
 struct sim_config {
@@ -391,6 +392,7 @@ struct sim_config {
     uint32_t append_bytes_max;     /* 0: as in production */
     uint32_t catch_up_bytes;       /* 0: as in production */
     uint32_t apply_round_commands; /* 0: as in production */
+    uint32_t command_us;           /* that a worker takes to apply a command */
     uint32_t log_work_min;         /* 0: as in production */
     uint32_t read_steps_max;       /* 0: as in production */
     uint32_t command_steps_max;    /* 0: as in production */

@@ -9,6 +9,7 @@ static void on_end(void *ctx, const struct router_reply *reply) {
     struct coordinator_client *client = ctx;
     if (client->transaction) coordinator_client_detach(client->transaction);
     coordinator_member_leave(client);
+    router_admission_leave(&client->applicant);
     coordinator_client_stop_waiting(client);
     client->done(client->ctx, reply);
 }
@@ -21,8 +22,11 @@ struct coordinator_client *coordinator_client(struct router_coordinator *coordin
                                               struct router_call *call) {
     if (coordinator_client_of(call)) return coordinator_client_of(call);
     struct coordinator_client *client = arena_alloc(&call->arena, sizeof(*client));
-    *client = (struct coordinator_client){
-        .coordinator = coordinator, .call = call, .done = call->done, .ctx = call->ctx};
+    *client = (struct coordinator_client){.coordinator = coordinator,
+                                          .call = call,
+                                          .done = call->done,
+                                          .ctx = call->ctx,
+                                          .applicant.call = call};
     call->done = on_end;
     call->ctx = client;
     return client;
@@ -60,11 +64,28 @@ void coordinator_client_stop_waiting(struct coordinator_client *client) {
 
 /* ---- the end of an attempt ---- */
 
+void coordinator_client_prewritten(const struct participant *participant,
+                                   const struct router_call *prewrite,
+                                   const struct router_reply *reply) {
+    const struct router_transaction *transaction = participant->transaction;
+    if (reply->code == ROUTER_OK)
+        router_admission_hear(&transaction->coordinator->admission, prewrite,
+                              reply->outcome->result);
+    if (transaction->client)
+        router_admission_return(&transaction->client->applicant, prewrite->last_range_id);
+    for (uint32_t i = 0; i < participant->share_count; i++) {
+        struct coordinator_client *client =
+            transaction->group->clients[participant->shares[i].member];
+        if (client) router_admission_return(&client->applicant, prewrite->last_range_id);
+    }
+}
+
 void coordinator_client_detach(struct router_transaction *transaction) {
     coordinator_heartbeat_stop(transaction);
     if (transaction->group) coordinator_group_detach(transaction);
     if (!transaction->client) return;
     coordinator_member_leave(transaction->client);
+    router_admission_leave(&transaction->client->applicant);
     transaction->client->transaction = NULL;
     transaction->client = NULL;
 }

@@ -22,6 +22,7 @@ struct router_coordinator *router_coordinator_new(struct router *router) {
     struct router_coordinator *coordinator = MEMORY_NEW(struct router_coordinator);
     coordinator->router = router;
     router->blame = coordinator_blame;
+    coordinator->admission.router = router;
     coordinator->key_waits =
         (struct router_key_waits){.port = {coordinator, port_submit, port_now_us},
                                   .prng = &router->prng,
@@ -42,6 +43,7 @@ void router_coordinator_free(struct router_coordinator *coordinator) {
     idmap_done(&coordinator->heartbeats);
     bytesmap_done(&coordinator->shortcuts.reads);
     txn_wait_table_done(&coordinator->key_waits.table);
+    router_admission_done(&coordinator->admission);
     router_lanes_done(&coordinator->lanes);
     memory_free(coordinator);
 }
@@ -114,6 +116,7 @@ static void begin_transaction(struct coordinator_client *client) {
     if (!coordinator_cut(transaction, call->command, &call->missing)) {
         call->missing = arena_copy(&call->arena, call->missing);
         coordinator_member_leave(client);
+        router_admission_leave(&client->applicant);
         coordinator_end(transaction);
         router_part_await_map(part);
         return;
@@ -180,7 +183,18 @@ bool router_coordinator_hold(struct router_coordinator *coordinator, struct rout
 
 static void await_turn(struct coordinator_client *client) {
     coordinator_member_leave(client);
+    router_admission_leave(&client->applicant);
     router_part_pause(router_call_part(client->call), LOOK_AGAIN_US);
+}
+
+static void begin_attempt(struct coordinator_client *client, const struct txn_command *command) {
+    if (waits_in_lane(client, command))
+        router_call_part(client->call)->state = PART_HELD;
+    else if (router_key_wait_take_turn(&client->coordinator->key_waits, &client->key_wait,
+                                       client->call->age, command))
+        begin_transaction(client);
+    else
+        await_turn(client);
 }
 
 void router_coordinator_begin(struct router_coordinator *coordinator, struct router_call *call,
@@ -191,13 +205,8 @@ void router_coordinator_begin(struct router_coordinator *coordinator, struct rou
         refuse_too_many_pieces(call);
     else if (part->uncertain && !call->has_request_id)
         router_part_abandon(part, "the range was split while it was written to");
-    else if (waits_in_lane(client, command))
-        part->state = PART_HELD;
-    else if (router_key_wait_take_turn(&coordinator->key_waits, &client->key_wait, call->age,
-                                       command))
-        begin_transaction(client);
-    else
-        await_turn(client);
+    else if (router_admission_enter(&coordinator->admission, &client->applicant, command))
+        begin_attempt(client, command);
 }
 
 /* The leader has waited for a while. Behind the lock that was met it may name all that are old

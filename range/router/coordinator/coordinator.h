@@ -22,7 +22,8 @@ void router_coordinator_submit(struct router_coordinator *coordinator,
 /* Before each attempt of a write, whether it spans ranges or not. */
 void router_coordinator_on_attempt(const struct router_call *call);
 /* Begins a transaction for a client's write, `command`, that does not fit its range. The write may
- * have to wait for its turn or for the range map first; then it becomes ready again. */
+ * have to wait for admission, for its turn or for the range map first; then it becomes ready again.
+ */
 void router_coordinator_begin(struct router_coordinator *coordinator, struct router_call *call,
                               const struct txn_command *command);
 /* True: a client's write that fits its range waits for a group that is about to leave, to share its

@@ -604,6 +604,8 @@ static void on_released(struct participant *participant, const struct router_rep
 static void on_answer(void *ctx, const struct router_reply *reply) {
     struct participant *participant = ctx;
     struct router_transaction *transaction = participant->transaction;
+    if (participant->phase == TXN_PREWRITE && participant->question)
+        coordinator_client_prewritten(participant, participant->question, reply);
     participant->question = NULL;
     if (reply->code == ROUTER_OK) participant->unanswered_us = 0;
     if (!transaction->coordinator->router->closing) {

@@ -7,6 +7,7 @@
 #define FLOTILLA_RANGE_ROUTER_COORDINATOR_TRANSACTION_H
 
 #include "range/router/claims/shortcuts.h"
+#include "range/router/coordinator/admission.h"
 #include "range/router/coordinator/coordinator.h"
 #include "range/router/coordinator/key_wait.h"
 #include "range/router/coordinator/lane.h"
@@ -16,6 +17,7 @@
 struct router_coordinator {
     struct router *router;
     struct bytesmap transactions; /* by id */
+    struct router_admission admission;
     struct router_key_waits key_waits;
     struct router_lanes lanes;
     uint64_t stall_us;                /* after which an unanswered participant is stalled */
@@ -48,6 +50,7 @@ struct coordinator_client {
     router_done_fn *done; /* the client's own; the coordinator's stands in its place in the call */
     void *ctx;
     struct router_transaction *transaction; /* NULL: between two attempts */
+    struct router_applicant applicant;
     struct router_key_wait key_wait;
     struct coordinator_member member;
     bool was_uncertain; /* before that transaction began */
@@ -176,6 +179,10 @@ struct coordinator_client *coordinator_client(struct router_coordinator *coordin
 void coordinator_client_wake(struct router_key_wait *wait);
 void coordinator_client_claim_keys(struct coordinator_client *client);
 void coordinator_client_stop_waiting(struct coordinator_client *client);
+/* A prewrite is over: the clients that it was for give back their permits of its range. */
+void coordinator_client_prewritten(const struct participant *participant,
+                                   const struct router_call *prewrite,
+                                   const struct router_reply *reply);
 /* These three do nothing when the client is gone. */
 void coordinator_client_detach(struct router_transaction *transaction);
 /* Tells the outcome. Without one, of a commit, the client stays if its retry can find that. */

@@ -45,6 +45,7 @@ struct route *router_part_route(struct router_part *part);
 bool router_write_fits(struct router_part *part, const struct route *route,
                        struct txn_command *ret_command);
 void router_part_dispatch(struct router_part *part, struct route *route); /* a write must fit */
+void router_part_ready(struct router_part *part);
 void router_part_await_map(struct router_part *part);
 void router_part_pause(struct router_part *part, uint64_t pause_us);
 void router_part_back_off(struct router_part *part); /* each pause is longer than the last */

@@ -64,7 +64,9 @@ void sim_clients_split_keys(const struct sim *sim, struct buf *out) {
     uint32_t ranges = sim->config.ranges, groups = sim->config.groups;
     for (uint32_t i = 1; i < ranges; i++) {
         if (i > 1) buf_append_byte(out, ',');
-        if (sim->config.programs)
+        if (sim->config.programs == SIM_PROGRAMS_OVERLOAD)
+            buf_append(out, sim_program_key(i));
+        else if (sim->config.programs)
             buf_append(out, sim_program_key(i * SIM_PROGRAM_RANGE_KEYS));
         else
             sim_clients_cut(sim, i * groups / ranges, out);

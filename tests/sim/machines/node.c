@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "range/metrics.h"
 #include "range/worker/worker.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/rules/rules.h"
@@ -348,6 +349,7 @@ static void worker_turn(struct sim_node *node, uint32_t index) {
     uint64_t leaving = worker->migrations->wanted;
     bool may_leave = leaving != 0 && range_worker_find(worker, leaving);
     uint64_t row_reads = sim_disk_threads_row_reads(node);
+    int64_t applied = atomic_load(&metric_range_commands_applied_total.value);
     follow_settings(node);
     if (driver->syncing) {
         enum status status = sim_disk_sync(&node->host, range_worker_batch(worker));
@@ -365,7 +367,10 @@ static void worker_turn(struct sim_node *node, uint32_t index) {
     if (sim_disk_threads_row_reads(node) != row_reads)
         sim_broken(sim, "no worker waits for the disk", "node %u, worker %u", node->host.number,
                    index);
-    driver->rest_until_us = sim->now_us + TURN_US + sim_disk_stall_time(&node->host);
+    applied = atomic_load(&metric_range_commands_applied_total.value) - applied;
+    driver->rest_until_us = sim->now_us + TURN_US + (uint64_t)applied * sim->config.command_us +
+                            sim_disk_stall_time(&node->host);
+    if (driver->syncing) driver->sync_done_us += (uint64_t)applied * sim->config.command_us;
     if (driver->syncing)
         sim_rules_before_sync(sim, node, index);
     else

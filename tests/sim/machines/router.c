@@ -4,6 +4,8 @@
 #include "txn/reserved.h"
 
 #define MAP_TIMEOUT_US 300000u
+/* Where commands take time, nodes are about a tenth as fast as real ones. */
+#define SLOW_NODES_WINDOW_MIN 12u
 
 static enum status send_requests(void *ctx, uint64_t node_id, struct slice frame) {
     struct sim_router *router = ctx;
@@ -55,6 +57,8 @@ void sim_router_start(struct sim_router *router) {
     if (router->host.number == 1)
         config.default_timeout_us = router->host.sim->config.phase_timeout_us;
     config.lone_writes_max = config.seed % 4 > 0; /* a few clients must make a crowd */
+    config.window_min = config.seed % 3 == 0;     /* and fill a window */
+    if (router->host.sim->config.command_us > 0) config.window_min = SLOW_NODES_WINDOW_MIN;
     struct router_io io = {.ctx = router, .send = send_requests, .refresh = refresh};
     router->book = (struct sim_book){0};
     router->map_asked = false;

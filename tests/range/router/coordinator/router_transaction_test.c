@@ -292,7 +292,11 @@ Test(router_transaction, settles_all_orphans_that_are_named) {
     struct transfer *begun = memory_zalloc(5000 * sizeof(*begun));
     struct fake fake;
     struct answer answer;
-    fake_start_warm(&fake, 1);
+    fake_start(&fake, 1);
+    fake.config.window_min = 10000; /* all of them are to begin at once */
+    fake_new_router(&fake);
+    put(&fake, "a", "0");
+    put(&fake, "h", "0");
     for (unsigned i = 0; i < 5000; i++) {
         char from[16], to[16];
         (void)snprintf(from, sizeof(from), "a%u", i);
