@@ -12,6 +12,8 @@
 #include "base/numbers.h"
 
 #define LINGER_US 2000u
+/* The locks of a group last so much longer at most. Any request that meets one ends the wait. */
+#define DEFER_US 50000u
 
 /* A way, and the rounds that are on it. */
 struct way {
@@ -39,6 +41,15 @@ void range_gather_linger(struct range_replica *replica) {
     if (replica->commands->waiting_count != 1) return;
     replica->commands->linger_until_us = replica->worker->now_us + LINGER_US;
     replica->worker->commands->linger_until_us = replica->commands->linger_until_us;
+}
+
+/* The wait ends with the first tick behind it, so it needs no timer. */
+void range_gather_enqueued(const struct range_pending *pending) {
+    struct range_replica *replica = pending->replica;
+    if (!pending->may_defer)
+        range_gather_hurry(replica);
+    else if (replica->commands->waiting_count == 1)
+        replica->commands->linger_until_us = replica->worker->now_us + DEFER_US;
 }
 
 void range_gather_hurry(struct range_replica *replica) {

@@ -53,6 +53,8 @@ struct range_distance {
     struct round_trip trip;
 };
 
+/* A command has joined those that wait. Clean-up alone waits for the range's next entry. */
+void range_gather_enqueued(const struct range_pending *pending);
 /* Whether the replica's waiting commands go on waiting, for an entry that more of them share. */
 bool range_gather_for_entry(const struct range_replica *replica);
 /* Of a worker that has an ask under way: whether it may have one more; and if so, whether the
@@ -93,7 +95,7 @@ struct range_replica_commands {
     struct list_node proposed;   /* for their entries to be applied */
     uint32_t waiting_count, pending_count;
     size_t pending_bytes;
-    uint64_t linger_until_us;  /* the one that waits asks for no timestamp before then */
+    uint64_t linger_until_us;  /* those that wait ask for no timestamp before then */
     uint64_t last_proposed_ts; /* of the present leadership; 0: none */
 };
 

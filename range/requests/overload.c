@@ -33,12 +33,19 @@ bool range_overload_has_commands(const struct range_worker *worker) {
     return worker->load->pace.queued > 0;
 }
 
+static void enter_paces(struct range_replica *replica, uint64_t work) {
+    struct range_worker *worker = replica->worker;
+    pace_enter(&replica->load->pace, work, worker->now_us);
+    pace_enter(&worker->load->pace, work, worker->now_us);
+}
+
+/* A command that is deferred counts only once it is proposed: its wait says nothing of the pace. */
 void range_overload_enter(const struct range_pending *pending) {
     struct range_replica *replica = pending->replica;
     struct range_worker *worker = replica->worker;
     uint64_t work = work_of(pending->bytes.len);
-    pace_enter(&replica->load->pace, work, worker->now_us);
-    pace_enter(&worker->load->pace, work, worker->now_us);
+    if (pending->may_defer) return;
+    enter_paces(replica, work);
     replica->load->waiting_work += work;
     worker->load->waiting_work += work;
 }
@@ -51,13 +58,17 @@ static void stop_waiting(const struct range_pending *pending, uint64_t work) {
 
 void range_overload_withdraw(const struct range_pending *pending) {
     uint64_t work = work_of(pending->bytes.len);
+    if (pending->may_defer) return;
     stop_waiting(pending, work);
     pace_withdraw(&pending->replica->load->pace, work);
     pace_withdraw(&pending->replica->worker->load->pace, work);
 }
 
 void range_overload_propose(const struct range_pending *pending) {
-    stop_waiting(pending, work_of(pending->bytes.len));
+    if (pending->may_defer)
+        enter_paces(pending->replica, work_of(pending->bytes.len));
+    else
+        stop_waiting(pending, work_of(pending->bytes.len));
 }
 
 void range_overload_apply(struct range_replica *replica, const struct raft_entry *entry,

@@ -37,7 +37,7 @@ void range_propose_enqueue(struct range_pending *pending) {
     replica->commands->pending_bytes += pending->bytes.len;
     replica->worker->clients->pending_bytes += pending->bytes.len;
     range_overload_enter(pending);
-    range_gather_hurry(replica);
+    range_gather_enqueued(pending);
 }
 
 bool range_propose_oracle_late(const struct range_worker *worker, struct buf *why) {

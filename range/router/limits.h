@@ -143,9 +143,10 @@ _Static_assert(3 * ROUTER_PREWRITE_QUEUE_US < ROUTER_PERMIT_LIFE_US / 2, "locks 
 #define ROUTER_LANE_RETURN_US 4000u
 /* No group is formed for so long after a range has refused one as invalid. */
 #define ROUTER_LANES_CLOSED_US 5000000u
-/* A group takes no further member once it has so many ranges, and none for a range that has owed an
- * answer for so long. */
-#define ROUTER_GROUP_RANGES_MAX 32u
+/* All members of a group wait for its slowest node. So it takes no further one once it has so many
+ * nodes or ranges, and none for a range that has owed an answer for so long. */
+#define ROUTER_GROUP_NODES_MAX 16u
+#define ROUTER_GROUP_RANGES_MAX 240u
 #define ROUTER_GROUP_SILENCE_US 200000u
 /* A write goes alone when so many groups have not decided it. */
 #define ROUTER_GROUP_MISSES_MAX 8u

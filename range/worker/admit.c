@@ -231,6 +231,14 @@ static uint32_t version_needed(const struct txn_command *command) {
     return RANGE_VERSION_FIRST;
 }
 
+/* A group of many ranges would need an entry in each of them to release its locks. Watches and
+ * requests that wait for a lock are not kept waiting. */
+static bool may_defer(const struct range_replica *replica, const struct txn_part *part) {
+    return part && part->phase == TXN_RELEASE && txn_part_is_of_group(part) &&
+           replica->watches->by_call.count == 0 &&
+           list_empty(&replica->lock_waits->behind_locks.requests);
+}
+
 /* What reaches the log is evaluated by every replica, so it is decoded and checked in full here. */
 static void admit_write(struct admission *call) {
     if (!check_disk(call)) return;
@@ -272,6 +280,7 @@ static void admit_write(struct admission *call) {
     pending->has_request_id = command.request_id.len > 0;
     pending->settles = only_settles(command.part);
     pending->may_ride = command.part && range_ride_suits(command.part);
+    pending->may_defer = may_defer(call->replica, command.part);
     range_lock_room_reserve(pending, &command);
     if (call->replica->lock_waits->claims.queues.count > 0)
         range_update_locks_write(pending, &command);

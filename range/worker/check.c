@@ -92,7 +92,8 @@ static void check_inactive(const struct range_replica *replica) {
 static void check_work(const struct range_replica *replica) {
     uint64_t work = 0;
     LIST_FOR_EACH (node, &replica->commands->waiting)
-        work += range_pending_of(node)->bytes.len + RANGE_WORK_PER_COMMAND;
+        if (!range_pending_of(node)->may_defer)
+            work += range_pending_of(node)->bytes.len + RANGE_WORK_PER_COMMAND;
     ASSERT_CMP(replica->load->waiting_work, ==, work);
     ASSERT_CMP(replica->load->pace.queued, >=, work);
     if (!replica->leads) ASSERT_CMP(replica->load->pace.queued, ==, 0);

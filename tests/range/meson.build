@@ -51,6 +51,7 @@ test_sources = files(
   'replica/life_test.c',
   'replica/removal_test.c',
   'replica/restart_rules_test.c',
+  'requests/defer_test.c',
   'requests/gather_test.c',
   'requests/overload_test.c',
   'requests/proposal_test.c',

@@ -5,6 +5,7 @@
 
 #include <inttypes.h>
 
+#include "base/numbers.h"
 #include "base/resources/reached.h"
 #include "range/router/metrics.h"
 
@@ -161,6 +162,13 @@ void router_admission_hear(struct router_admission *admission, const struct rout
     review_soon(queue);
 }
 
+uint64_t router_admission_queue_us(const struct router_admission *admission, uint64_t node_id) {
+    const struct idmap_node *node = idmap_get(&admission->of_nodes, node_id);
+    if (!node) return 0;
+    const struct router_window *window = &CONTAINER_OF(node, struct admission_queue, by_id)->window;
+    return window->latency_us - min_u64(window->idle_us, window->latency_us);
+}
+
 /* ---- waiting ---- */
 
 /* Expires old permits, and sees to it that the next expiry lets somebody in. */
@@ -197,13 +205,13 @@ void router_admission_leave(struct router_applicant *applicant) {
     review_soon(queue);
 }
 
-/* Whether the write would have less than half of its time left after this wait. One that needs a
- * range without a leader waits until its deadline, and then hears which range that is. */
+/* Whether the write has less time left than it needs. One that wants a range without a leader waits
+ * until its deadline, and then hears which range that is. */
 static bool is_too_late(const struct admission_queue *queue,
-                        const struct router_applicant *applicant, uint64_t wait_us) {
+                        const struct router_applicant *applicant, uint64_t needed_us) {
     const struct router_call *call = applicant->call;
     return !applicant->begun && !queue->of_range &&
-           call->router->now_us + 2 * wait_us > call->deadline.node.key;
+           call->router->now_us + needed_us > call->deadline.node.key;
 }
 
 static void refuse(struct admission_queue *queue, struct router_applicant *applicant) {
@@ -255,7 +263,7 @@ bool router_admission_enter(struct router_admission *admission, struct router_ap
         take_permits(admission, applicant);
         return true;
     }
-    if (is_too_late(queue, applicant, expected_wait_us(queue, rank))) {
+    if (is_too_late(queue, applicant, 2 * expected_wait_us(queue, rank))) {
         refuse(queue, applicant);
         return false;
     }
@@ -276,10 +284,15 @@ static struct admission_queue *find_overdrawn(struct router_admission *admission
     return NULL;
 }
 
+/* A write that runs out of time in a group takes the whole group's work with it. */
+static uint64_t needed_us(const struct admission_queue *queue, const struct router_call *call) {
+    return max_u64((call->deadline.node.key - call->begun_us) / 4, 4 * queue->window.latency_us);
+}
+
 /* A write that has had its turn here goes to the front of the next queue. */
 static void let_in(struct admission_queue *queue, struct router_applicant *applicant) {
     struct router_admission *admission = queue->admission;
-    if (is_too_late(queue, applicant, queue->window.latency_us)) {
+    if (is_too_late(queue, applicant, needed_us(queue, applicant->call))) {
         refuse(queue, applicant); /* the end of its call takes it out of the queue */
         return;
     }

@@ -49,5 +49,7 @@ void router_admission_leave(struct router_applicant *applicant);
 /* A leader has answered the call, which is a prewrite, with this result. */
 void router_admission_hear(struct router_admission *admission, const struct router_call *prewrite,
                            enum txn_result result);
+/* How much longer the node's last prewrites took than those of an idle node. */
+uint64_t router_admission_queue_us(const struct router_admission *admission, uint64_t node_id);
 
 #endif

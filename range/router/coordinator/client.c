@@ -68,9 +68,12 @@ void coordinator_client_prewritten(const struct participant *participant,
                                    const struct router_call *prewrite,
                                    const struct router_reply *reply) {
     const struct router_transaction *transaction = participant->transaction;
-    if (reply->code == ROUTER_OK)
-        router_admission_hear(&transaction->coordinator->admission, prewrite,
-                              reply->outcome->result);
+    struct router_coordinator *coordinator = transaction->coordinator;
+    if (reply->code == ROUTER_OK) {
+        router_admission_hear(&coordinator->admission, prewrite, reply->outcome->result);
+        coordinator->lanes.queue_us =
+            router_admission_queue_us(&coordinator->admission, prewrite->last_node_id);
+    }
     if (transaction->client)
         router_admission_return(&transaction->client->applicant, prewrite->last_range_id);
     for (uint32_t i = 0; i < participant->share_count; i++) {

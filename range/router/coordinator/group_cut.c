@@ -9,20 +9,28 @@ struct member {
     uint8_t range_of[TXN_MEMBER_OPS_MAX]; /* each operation's, in struct cut */
 };
 
-/* The last member may bring ranges beyond the limit. */
+_Static_assert(ROUTER_GROUP_RANGES_MAX + TXN_MEMBER_OPS_MAX <= UINT8_MAX, "range_of has them all");
+
+/* The last member may bring ranges and nodes beyond the limits. */
 struct cut {
     struct router_transaction *transaction;
-    uint32_t member_count, range_count;
+    uint32_t member_count, range_count, node_count;
+    uint64_t nodes[ROUTER_GROUP_NODES_MAX + TXN_MEMBER_OPS_MAX];
     struct member members[TXN_GROUP_MEMBERS_MAX];
     const struct route *routes[ROUTER_GROUP_RANGES_MAX + TXN_MEMBER_OPS_MAX];
     uint32_t op_counts[ROUTER_GROUP_RANGES_MAX + TXN_MEMBER_OPS_MAX];
 };
 
-/* All members wait for the slowest range, so one that may be in trouble gets only lone writes. */
+/* All members wait for the slowest range, so one that may be in trouble gets only lone writes. A
+ * queue at its node is no trouble: lone writes would only make that longer. */
 static bool is_healthy(const struct router *router, const struct route *route) {
-    return route && route->leader_node != 0 && !route->searching &&
-           route->stalled_us <= route->heard_us &&
-           (route->unheard_us == 0 || router->now_us < route->unheard_us + ROUTER_GROUP_SILENCE_US);
+    if (!route || route->leader_node == 0 || route->searching ||
+        route->stalled_us > route->heard_us)
+        return false;
+    uint64_t due_us = route->unheard_us + ROUTER_GROUP_SILENCE_US;
+    if (route->unheard_us == 0 || router->now_us < due_us) return true;
+    const struct router_admission *admission = &router->coordinator->admission;
+    return router->now_us < due_us + 2 * router_admission_queue_us(admission, route->leader_node);
 }
 
 /* False: a range is not fit, or one has all keys of a write that `must_span`. */
@@ -37,11 +45,23 @@ static bool find_routes(const struct router *router, const struct txn_command *c
     return spans || !must_span;
 }
 
+static void add_range(struct cut *cut, const struct route *route) {
+    uint32_t at = 0;
+    while (at < cut->node_count && cut->nodes[at] != route->leader_node)
+        at++;
+    if (at == cut->node_count) cut->nodes[cut->node_count++] = route->leader_node;
+    cut->routes[cut->range_count++] = route;
+}
+
+static bool is_wide(const struct cut *cut) {
+    return cut->node_count >= ROUTER_GROUP_NODES_MAX || cut->range_count >= ROUTER_GROUP_RANGES_MAX;
+}
+
 static uint8_t place_of(struct cut *cut, const struct route *route) {
     uint32_t at = 0;
     while (at < cut->range_count && cut->routes[at] != route)
         at++;
-    if (at == cut->range_count) cut->routes[cut->range_count++] = route;
+    if (at == cut->range_count) add_range(cut, route);
     return (uint8_t)at;
 }
 
@@ -59,7 +79,7 @@ static bool take_member(struct cut *cut, struct coordinator_client *client, stru
     ASSERT_CMP(status, ==, STATUS_OK); /* it was encoded here */
     if (!find_routes(router, &member->command, lane_key.len == 0, routes)) return false;
     if (cut->range_count == 0 && lane_key.len > 0)
-        cut->routes[cut->range_count++] = route_cache_find(&router->cache, lane_key);
+        add_range(cut, route_cache_find(&router->cache, lane_key));
     for (uint32_t i = 0; i < member->command.op_count; i++) {
         member->range_of[i] = place_of(cut, routes[i]);
         cut->op_counts[member->range_of[i]]++;
@@ -70,9 +90,12 @@ static bool take_member(struct cut *cut, struct coordinator_client *client, stru
 }
 
 static void take_members(struct cut *cut, struct router_lane *lane) {
-    for (uint32_t left = lane->waiting; left > 0 && cut->member_count < TXN_GROUP_MEMBERS_MAX &&
-                                        cut->range_count < ROUTER_GROUP_RANGES_MAX;
+    for (uint32_t left = lane->waiting; left > 0 && cut->member_count < TXN_GROUP_MEMBERS_MAX;
          left--) {
+        if (is_wide(cut)) {
+            router_lane_depart_again(lane);
+            return;
+        }
         struct coordinator_client *client =
             CONTAINER_OF(router_lane_board(lane), struct coordinator_client, member.place);
         if (!take_member(cut, client, lane->key)) coordinator_member_go_alone(client);

@@ -15,11 +15,18 @@ static bool is_held(const struct router_lane *lane) {
     return lane->lanes->router->now_us < lane->held_until_us && lane->waiting < lane->expected;
 }
 
+/* A group that sets out while the last one stands in a queue would only stand there too. */
+static uint64_t patience_end_us(const struct router_lane *lane) {
+    return lane->departed_us + ROUTER_LANE_PATIENCE_US +
+           min_u64(2 * lane->lanes->queue_us, ROUTER_GROUP_SILENCE_US);
+}
+
 /* A second group that overwrites the same key would only wait at its leader. */
 static bool is_due(const struct router_lane *lane) {
     if (lane->waiting == 0 || is_held(lane)) return false;
-    return lane->under_way == 0 || (lane->key.len == 0 && lane->waiting >= TXN_GROUP_MEMBERS_MAX) ||
-           lane->lanes->router->now_us >= lane->departed_us + ROUTER_LANE_PATIENCE_US;
+    bool overflows = lane->left_behind || lane->waiting >= TXN_GROUP_MEMBERS_MAX;
+    return lane->under_way == 0 || (lane->key.len == 0 && overflows) ||
+           lane->lanes->router->now_us >= patience_end_us(lane);
 }
 
 static void set_alarm(struct router_lane *lane, uint64_t at_us) {
@@ -34,8 +41,7 @@ static void review(struct router_lane *lane) {
     if (is_due(lane))
         list_push_back(&lane->lanes->due, &lane->in_due);
     else if (lane->waiting > 0)
-        set_alarm(lane, is_held(lane) ? lane->held_until_us
-                                      : lane->departed_us + ROUTER_LANE_PATIENCE_US);
+        set_alarm(lane, is_held(lane) ? lane->held_until_us : patience_end_us(lane));
     else if (lane->writes == 0 && lane->lanes->router->now_us < lane->crowded_until_us)
         set_alarm(lane, lane->crowded_until_us);
     else if (lane->writes == 0)
@@ -233,7 +239,13 @@ struct router_lane *router_lanes_depart(struct router_lanes *lanes) {
     struct router_lane *lane = CONTAINER_OF(lanes->due.next, struct router_lane, in_due);
     lane->departure++;
     lane->under_way = lane->expected = 0;
+    lane->left_behind = false;
     return lane;
+}
+
+void router_lane_depart_again(struct router_lane *lane) {
+    lane->left_behind = true;
+    review(lane);
 }
 
 struct router_lane_place *router_lane_board(struct router_lane *lane) {

@@ -19,6 +19,7 @@ struct router_lanes {
     struct list_node due;      /* lanes whose next group begins at the next flush */
     uint64_t closed_until_us;  /* a range has shown that it knows no groups */
     uint64_t crowded_until_us; /* the latest of any lane */
+    uint64_t queue_us;         /* that prewrites have lately spent in a node's queue */
     uint32_t waiting;          /* in all lanes */
     struct buf name;           /* scratch */
 };
@@ -35,6 +36,7 @@ struct router_lane {
     /* Only the newest departure is waited for, so one that is stuck holds the lane up once. */
     uint64_t departure, departed_us;
     uint32_t under_way;
+    bool left_behind; /* it had no room for the ranges of the writes that wait */
     /* The next departure is put off until then, or until so many writes wait. */
     uint64_t held_until_us;
     uint32_t expected;
@@ -76,5 +78,7 @@ void router_lane_expect_return(const struct router_lane_place *place);
 struct router_lane *router_lanes_depart(struct router_lanes *lanes);
 /* The first write that waits joins it; NULL: none waits. */
 struct router_lane_place *router_lane_board(struct router_lane *lane);
+/* The departure is too wide for the writes that still wait. They would gain nothing by waiting. */
+void router_lane_depart_again(struct router_lane *lane);
 
 #endif
