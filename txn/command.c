@@ -51,6 +51,9 @@
  *
  * Likewise bit 6 marks an `early` FORGET, or FINISH or RELEASE of a commit that is no group's.
  *
+ * From cluster version 6 on, bit 5 marks an `unmarked` FORGET, or RELEASE of a commit, that is not
+ * early. The leader clears it before.
+ *
  * The leader sets bit 7 of the version from cluster version 5 on, and clears it before.
  *
  * The fingerprint covers everything from offset 9 on. A future format version must keep encoding
@@ -73,6 +76,7 @@
 #define FLAGS (FLAG_MARKS_PLAIN | FLAG_SHORT_LIVED | FLAG_RESERVED)
 #define PHASE_FLAG_GROUP 0x80u
 #define PHASE_FLAG_EARLY 0x40u
+#define PHASE_FLAG_UNMARKED 0x20u
 #define OP_ADD_ESCROW 5u
 #define OP_PUT_TRACKED 6u
 #define COMMIT_TS_OFFSET 1u
@@ -148,7 +152,8 @@ static void encode_group(struct buf *out, const struct txn_part *part) {
 }
 
 static void encode_part(struct buf *out, const struct txn_part *part) {
-    encode_u8(out, (uint8_t)(part->phase | (part->early ? PHASE_FLAG_EARLY : 0)));
+    encode_u8(out, (uint8_t)(part->phase | (part->early ? PHASE_FLAG_EARLY : 0) |
+                             (part->unmarked ? PHASE_FLAG_UNMARKED : 0)));
     if (txn_part_is_of_group(part)) encode_group(out, part);
     buf_append(out, slice_make(part->id.bytes, sizeof(part->id.bytes)));
     encode_varint(out, part->age);
@@ -361,7 +366,8 @@ static void decode_group(struct decoder *in, struct txn_part *part) {
 static void decode_part(struct decoder *in, struct txn_part *part) {
     *part = (struct txn_part){.phase = (enum txn_phase)decode_u8(in)};
     part->early = part->phase & PHASE_FLAG_EARLY;
-    part->phase &= ~PHASE_FLAG_EARLY;
+    part->unmarked = part->phase & PHASE_FLAG_UNMARKED;
+    part->phase &= ~(PHASE_FLAG_EARLY | PHASE_FLAG_UNMARKED);
     if (part->phase & PHASE_FLAG_GROUP) decode_group(in, part);
     struct slice id = decode_fixed(in, sizeof(part->id.bytes));
     if (id.len == sizeof(part->id.bytes)) memcpy(part->id.bytes, id.data, id.len);
@@ -401,6 +407,11 @@ static bool may_be_early(const struct txn_part *part) {
            is_at_anchor(part) == (part->phase == TXN_FINISH);
 }
 
+static bool may_be_unmarked(const struct txn_part *part) {
+    return !part->early &&
+           (part->phase == TXN_FORGET || (part->phase == TXN_RELEASE && part->commit_ts > 0));
+}
+
 static uint8_t version_in(uint8_t first_byte) {
     return first_byte & (uint8_t)~FLAGS;
 }
@@ -421,6 +432,7 @@ decode_head(struct decoder *in, struct txn_command *command, struct txn_part *pa
     if (__builtin_expect(version >= COMMAND_FORMAT_PART, false)) {
         decode_part(in, part);
         if (part->early && !may_be_early(part)) in->failed = true;
+        if (part->unmarked && !may_be_unmarked(part)) in->failed = true;
         part->budgeted = version == COMMAND_FORMAT_BUDGETED;
         command->part = part;
     }
@@ -491,6 +503,11 @@ void txn_command_set_budgeted(uint8_t *encoded) {
 
 void txn_command_set_marks_plain(uint8_t *encoded, bool marks_plain) {
     encoded[0] = (encoded[0] & (uint8_t)~FLAG_MARKS_PLAIN) | (marks_plain ? FLAG_MARKS_PLAIN : 0);
+}
+
+void txn_command_clear_unmarked(uint8_t *encoded) {
+    if (version_in(encoded[0]) >= COMMAND_FORMAT_PART)
+        encoded[CONTENT_OFFSET] &= (uint8_t)~PHASE_FLAG_UNMARKED;
 }
 
 uint64_t txn_command_commit_ts(struct slice encoded) {

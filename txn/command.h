@@ -127,6 +127,9 @@ struct txn_part {
     /* FINISH, RELEASE: the owner announces a commit that the anchor may not have recorded yet.
      * FORGET: it ends the record of a part that was released so. Since cluster version 5. */
     bool early;
+    /* RELEASE of a commit, FORGET: the owner has sent the part's prewrite once, and has its answer.
+     * No copy can come late, so the part ends without a mark. Since cluster version 6. */
+    bool unmarked;
     /* ---- of a group (group/group.h) ---- */
     uint8_t members; /* PREWRITE: of the whole group; 0: it is none */
     enum txn_patience patience;
@@ -212,6 +215,8 @@ void txn_command_stamp(uint8_t *encoded, size_t len, uint64_t commit_ts);
 void txn_command_set_budgeted(uint8_t *encoded);
 /* Sets or clears `marks_plain`. It may be set from cluster version 5 on. */
 void txn_command_set_marks_plain(uint8_t *encoded, bool marks_plain);
+/* Clears `unmarked` of a part, for a cluster before version 6; other commands stay as they are. */
+void txn_command_clear_unmarked(uint8_t *encoded);
 uint64_t txn_command_commit_ts(struct slice encoded); /* of one that can be decoded */
 /* How many timestamps such a command takes. It is stamped with the last. */
 uint32_t txn_command_timestamps(struct slice encoded);

@@ -178,6 +178,7 @@ static uint32_t propose_entry(struct range_replica *replica, uint32_t count, uin
     struct buf *entry = &worker->scratch;
     bool budgeted = range_store_version(worker->store) >= RANGE_VERSION_MAINTENANCE;
     bool marks_plain = range_store_version(worker->store) >= RANGE_VERSION_FINALIZED;
+    bool knows_unmarked = range_store_version(worker->store) >= RANGE_VERSION_SCALE_OUT;
     uint32_t used = 0;
     buf_clear(entry);
     range_entry_begin(entry, replica->descriptor.epoch.span_version, count);
@@ -189,6 +190,7 @@ static uint32_t propose_entry(struct range_replica *replica, uint32_t count, uin
         txn_command_stamp(entry->data + at, pending->bytes.len, first_ts + used - 1);
         if (budgeted) txn_command_set_budgeted(entry->data + at);
         txn_command_set_marks_plain(entry->data + at, marks_plain);
+        if (!knows_unmarked) txn_command_clear_unmarked(entry->data + at);
     }
     struct payload *payload = payload_copy(slice_from_buf(entry));
     struct raft_log_id id;

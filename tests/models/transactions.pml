@@ -20,6 +20,7 @@
  *                  from its locks, and range 1 releases them. That part's record may be collected
  *   EXPIRES        a range may let attempt 0 expire at any time, and drops its mark from then on;
  *                  the others are of a coordinator that gives them no date
+ *   UNMARKED       an owner that has sent a prewrite only once may release it without a mark
  *   STAMPS         timestamps that are given out, at most
  *   REPEATS        messages that come twice, or again because the answer was lost
  * Each other name is a broken variant: it takes one rule away, and spin must find what happens. */
@@ -77,6 +78,14 @@ bool gave_up[ATTEMPTS];        /* its owner has sent a roll-back to range 0 */
 bool announced[ATTEMPTS];      /* its owner has told the leaders that it is committed */
 bool released_early[ATTEMPTS]; /* range 1 has a record that says so */
 
+#ifdef UNMARKED
+bool copied[ATTEMPTS * 2]; /* its owner has sent the prewrite again; that copy may come any time */
+bool sealed[ATTEMPTS * 2]; /* it has had the only answer, and sends no copy any more */
+#define MAY_REPEAT(a, r) (copied[PART(a, r)] && repeats < REPEATS)
+#else
+#define MAY_REPEAT(a, r) (repeats < REPEATS)
+#endif
+
 #ifdef CROSSING
 #define WRITES(a, r) (a == r)
 #else
@@ -129,6 +138,9 @@ inline check() {
 #endif
 #ifdef SHOW_COMMITTED_THOUGH_EXPIRED
     assert(!(expired[1] && lock[1] == 1 && outcome[0] == COMMITTED));
+#endif
+#ifdef SHOW_CHECKED_WITHOUT_A_MARK
+    assert(!(sealed[PART(0, 0)] && sealed[PART(0, 1)] && found[PART(0, 1)] == ABSENT));
 #endif
 #ifdef SHOW_TOLD_BEFORE_ANYTHING_IS_DECIDED
     assert(!(told[0] == COMMITTED && outcome[0] == NOTHING));
@@ -260,9 +272,20 @@ inline apply_prewrite(a, r) {
 #define VERSION_STAMP(a, r) commit_stamp[a]
 #endif
 
+#ifdef UNMARKED_BESIDE_A_COPY
+#define NEEDS_NO_MARK(a, r) (answer[PART(a, r)] == LOCKED)
+#else
+#define NEEDS_NO_MARK(a, r) (answer[PART(a, r)] == LOCKED && !copied[PART(a, r)])
+#endif
+
 inline release(a, r) {
     lock[r] = 0;
-#ifndef RELEASE_LEAVES_NO_MARK
+#ifdef UNMARKED
+    if
+    :: outcome[a] == COMMITTED && NEEDS_NO_MARK(a, r) -> sealed[PART(a, r)] = true
+    :: true -> ended[r] = ended[r] | BIT(a)
+    fi;
+#elif !defined(RELEASE_LEAVES_NO_MARK)
     ended[r] = ended[r] | BIT(a);
 #endif
     if
@@ -376,8 +399,12 @@ inline part_steps(a, r) {
     :: atomic { message[PART(a, r)] == NOT_SENT ->
            message[PART(a, r)] = SENT;
            floor_[a] = (message[PART(a, 1 - r)] == NOT_SENT -> told_stamp : floor_[a]) }
-    :: atomic { message[PART(a, r)] == OVER && repeats < REPEATS -> /* an old one, or asked again */
+    :: atomic { message[PART(a, r)] == OVER && MAY_REPEAT(a, r) -> /* an old one, or asked again */
            message[PART(a, r)] = SENT; repeats++ }
+#ifdef UNMARKED
+    :: atomic { a == 0 && message[PART(a, r)] == OVER && !copied[PART(a, r)] &&
+                !sealed[PART(a, r)] -> copied[PART(a, r)] = true }
+#endif
     :: atomic { message[PART(a, r)] == SENT && MAY_STAMP ->
            take_stamp(stamp[PART(a, r)]); message[PART(a, r)] = STAMPED }
     :: atomic { message[PART(a, r)] == STAMPED && FIRST(r, stamp[PART(a, r)]) ->

@@ -72,6 +72,7 @@ test_sources = files(
   'router/coordinator/router_locks_test.c',
   'router/coordinator/router_transaction_test.c',
   'router/coordinator/state_test.c',
+  'router/coordinator/unmarked_test.c',
   'router/core/router_calls_test.c',
   'router/core/router_map_test.c',
   'router/core/router_overload_test.c',

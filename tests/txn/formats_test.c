@@ -118,6 +118,20 @@ Test(txn_formats, only_commits_and_forget_are_early) {
     }
 }
 
+Test(txn_formats, only_the_plain_end_of_a_commit_is_unmarked) {
+    for (unsigned i = 0; i < 4 * TXN_PUSH; i++) {
+        struct txn_part part = sound_part((enum txn_phase)(TXN_PREWRITE + i / 4));
+        part.unmarked = true;
+        part.early = i & 2;
+        part.commit_ts = i & 1;
+        bool sound = !part.early && (part.phase == TXN_FORGET ||
+                                     (part.commit_ts > 0 && part.phase == TXN_RELEASE));
+        cr_assert_eq(round_trip((struct txn_command){.part = &part}),
+                     sound ? STATUS_OK : STATUS_CORRUPTION, "%u", i);
+        if (sound) cr_assert(decoded.part->unmarked && decoded.part->phase == part.phase);
+    }
+}
+
 Test(txn_formats, heartbeats_name_an_id_and_an_anchor_each) {
     struct txn_part part = sound_part(TXN_HEARTBEATS);
     cr_assert_eq(round_trip((struct txn_command){.part = &part}), STATUS_CORRUPTION, "no ids");

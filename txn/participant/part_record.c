@@ -165,9 +165,14 @@ void txn_record_write(const struct txn_evaluation *eval, enum part_state state, 
     if (!in_row || state == ENDED) write_row(eval, txn_record_key(eval), record);
 }
 
-/* From now on the attempt locks nothing here, whatever is still on its way. */
+/* From now on the attempt locks nothing here, whatever is still on its way. A record in `meta` has
+ * to be overwritten, so it becomes a mark even if nothing is. */
 void txn_record_end(const struct txn_evaluation *eval) {
-    txn_record_write(eval, ENDED, eval->command->commit_ts, SLICE_EMPTY);
+    struct txn_part_row *row = txn_record_row(eval);
+    if (eval->command->part->unmarked && row->record.len > 0)
+        txn_part_row_set_record(eval->apply, row, SLICE_EMPTY);
+    else
+        txn_record_write(eval, ENDED, eval->command->commit_ts, SLICE_EMPTY);
 }
 
 void txn_answer(const struct txn_evaluation *eval, enum txn_result result, uint64_t commit_ts) {

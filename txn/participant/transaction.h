@@ -29,7 +29,7 @@
  *     COMMITTED   that of the commit: until FORGET, in the anchor's range alone
  *     RELEASED_EARLY  as PREWRITTEN, with the anchor (varint length, bytes) before that struct
  *     ENDED       that of the end: a message that is late finds that nothing is to be locked. This
- *                 mark expires (txn/expiry.h)
+ *                 mark expires (txn/expiry.h). An `unmarked` RELEASE or FORGET leaves none
  *
  * A prewrite that was logged from cluster version 5 on keeps the same value in the `lock` family
  * until it ends, and a small part has its locks in that row too (txn/locks/part_rows.h). FINISH

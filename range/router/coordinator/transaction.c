@@ -20,6 +20,8 @@
 #define FAILURES_MAX 8u
 /* A participant is sent again so often for locks that are on their way out. */
 #define RESENDS_MAX 3u
+/* After a node has refused an `unmarked` step, none is sent for so long. */
+#define MARKS_US 60000000u
 /* Enough for a transaction of two participants; thousands may be open. */
 #define ARENA_BLOCK_BYTES 4096u
 
@@ -79,6 +81,15 @@ static uint64_t deadline_of(const struct participant *participant, enum txn_phas
     return transaction->state == COORDINATOR_ABANDONING && outlasts_default ? client_us : 0;
 }
 
+static bool needs_no_mark(const struct participant *participant, const struct txn_part *header) {
+    const struct router_transaction *transaction = participant->transaction;
+    const struct router_coordinator *coordinator = transaction->coordinator;
+    bool ends_part =
+        header->phase == TXN_FORGET || (header->phase == TXN_RELEASE && !header->early);
+    return ends_part && participant->sent_once && transaction->commit_ts > 0 &&
+           coordinator->router->now_us >= coordinator->leaves_marks_until_us;
+}
+
 /* `header` and `command` have what the phase has of its own. */
 static void ask(struct participant *participant, enum txn_phase phase, struct txn_part *header,
                 struct txn_command *command) {
@@ -90,6 +101,7 @@ static void ask(struct participant *participant, enum txn_phase phase, struct tx
     header->age = transaction->age;
     header->anchor = transaction->anchor;
     header->key = participant->key;
+    header->unmarked = participant->unmarked = needs_no_mark(participant, header);
     if (transaction->group) coordinator_group_fill(participant, header);
     command->part = header;
     if (phase == TXN_PREWRITE) request.user = transaction->user;
@@ -601,15 +613,31 @@ static void on_released(struct participant *participant, const struct router_rep
         participant->first = SLICE_EMPTY;
 }
 
+/* A node of release 0.2.0 or before cannot read an `unmarked` step. */
+static void ask_again_with_mark(struct participant *participant) {
+    struct router_coordinator *coordinator = participant->transaction->coordinator;
+    coordinator->leaves_marks_until_us = coordinator->router->now_us + MARKS_US;
+    if (participant->phase == TXN_RELEASE)
+        release_from(participant, participant->first);
+    else
+        ask_plainly(participant, TXN_FORGET);
+}
+
 static void on_answer(void *ctx, const struct router_reply *reply) {
     struct participant *participant = ctx;
     struct router_transaction *transaction = participant->transaction;
-    if (participant->phase == TXN_PREWRITE && participant->question)
-        coordinator_client_prewritten(participant, participant->question, reply);
+    const struct router_call *question = participant->question;
+    if (participant->phase == TXN_PREWRITE && question) {
+        participant->sent_once =
+            reply->code == ROUTER_OK && question->attempts == 1 && participant->resends == 0;
+        coordinator_client_prewritten(participant, question, reply);
+    }
     participant->question = NULL;
     if (reply->code == ROUTER_OK) participant->unanswered_us = 0;
     if (!transaction->coordinator->router->closing) {
         enum txn_phase phase = participant->phase;
+        if (participant->unmarked && reply->code == ROUTER_INVALID)
+            ask_again_with_mark(participant);
         if (phase == TXN_PREWRITE) on_prewritten(participant, reply);
         if (phase == TXN_CHECK) coordinator_on_checked(participant, reply);
         if (phase == TXN_FINISH) on_finished(participant, reply);

@@ -30,6 +30,7 @@ struct router_coordinator {
     struct router_shortcuts shortcuts;
     struct idmap heartbeats;        /* struct router_heartbeat, by range */
     uint64_t beats_singly_until_us; /* a range has refused a batch of heartbeats */
+    uint64_t leaves_marks_until_us; /* a node has refused an `unmarked` step */
     uint64_t heard_ts, heard_us; /* the newest timestamp of a prewrite, and when it came; 0: none */
 };
 
@@ -73,6 +74,8 @@ struct participant {
     enum txn_phase phase;         /* of its last question */
     uint64_t unanswered_us;       /* since when its range owes an answer; 0: it owes none */
     uint32_t resends;
+    bool sent_once; /* its prewrite, which that attempt has answered: no copy is on its way */
+    bool unmarked;  /* its last question said so */
     /* ---- what its range has answered ---- */
     enum hold hold;
     bool untouched; /* its range has not even heard of it */
