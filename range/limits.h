@@ -80,8 +80,10 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
  * can be refused. A disk write that takes longer than a time-out costs leaders; and time-outs are a
  * few round trips long wherever nodes are, so the log never runs dry for it. */
 #define RANGE_LOG_ELECTIONS_DIVISOR 2u
-/* As much work a range's log is always given, and all of a worker together so many times that. */
-#define RANGE_LOG_WORK_MIN (1u << 20)
+/* As much work a range's log is always given, and all of a worker together so many times that.
+ * Until a queue has shown its rate, it is given more. */
+#define RANGE_LOG_WORK_MIN (256u << 10)
+#define RANGE_LOG_WORK_UNMEASURED (1u << 20)
 #define RANGE_WORKER_LOG_WORK_FACTOR 2u
 
 /* ---- log entries ---- */

@@ -237,6 +237,7 @@ static void go_on(struct range_pending *pending) {
         return;
     }
     pending->state = RANGE_PENDING_WAITING;
+    pending->is_step = false; /* those that have waited for a key keep their order */
     range_propose_enqueue(pending);
 }
 

@@ -79,7 +79,7 @@ void range_overload_propose(const struct range_pending *pending);
 
 /* Work that the log is to be given now, by a command at least; 0: none, commands wait outside,
  * where they can be refused. */
-uint64_t range_overload_log_room(const struct range_replica *replica);
+uint64_t range_overload_log_room(const struct range_replica *replica, bool for_step);
 uint64_t range_overload_work(const struct range_pending *pending);
 /* A waiting command would be answered UNKNOWN. */
 bool range_overload_late(const struct range_pending *pending);
@@ -90,7 +90,7 @@ void range_overload_refuse_pending(struct range_pending *pending); /* and frees 
 /* Of a replica. */
 struct range_replica_commands {
     struct range_replica *replica;
-    struct list_node waiting;    /* for a timestamp; in order of arrival */
+    struct list_node waiting;    /* for a timestamp; in the order of the log */
     struct list_node in_waiting; /* worker->commands->waiting */
     struct list_node proposed;   /* for their entries to be applied */
     uint32_t waiting_count, pending_count;

@@ -7,7 +7,9 @@
  *     has (the rest is for what the estimate does not know);
  *   - the log is given only what it does in half an election time-out: what waits for it can still
  * be refused for certain, what is in it ends as UNKNOWN when it is late;
- *   - a command that would be late in the log is refused before it gets there.
+ *   - a command that would be late in the log is refused before it gets there;
+ *   - the steps of transactions pass the commands that wait for room, and have as much room again.
+ *     They keep locks in other ranges, which would expire. Their routers bound their number.
  *
  * Estimates are made from the work that was applied of late (base/pace.h), by the range and by its
  * worker: the first knows a hot range, the second that many ranges share a disk. */
@@ -108,24 +110,25 @@ static uint64_t in_log(const struct pace *pace, uint64_t waiting_work) {
 }
 
 /* Without a rate the minimum is all that it gets: the first second must not be its longest. */
-static uint64_t room_of(const struct range_worker *worker, const struct pace *pace,
-                        uint64_t waiting_work, uint64_t minimum) {
+static uint64_t room_of(const struct range_worker *worker, const struct range_load *load,
+                        bool for_step) {
     const struct range_store_config *config = &worker->store->config;
+    bool measured = load->pace.rate_per_s > 0;
     uint64_t log_us =
         (uint64_t)config->election_ticks * config->tick_us / RANGE_LOG_ELECTIONS_DIVISOR;
-    uint64_t most = pace->rate_per_s > 0 ? pace_work_in(pace, log_us) : minimum;
-    uint64_t there = in_log(pace, waiting_work);
-    if (most < minimum) most = minimum;
+    uint64_t most = range_limit(config->log_work_min,
+                                measured ? RANGE_LOG_WORK_MIN : RANGE_LOG_WORK_UNMEASURED);
+    uint64_t there = in_log(&load->pace, load->waiting_work);
+    if (load == worker->load) most *= RANGE_WORKER_LOG_WORK_FACTOR;
+    if (measured) most = max_u64(most, pace_work_in(&load->pace, log_us));
+    if (for_step) most *= 2;
     return there < most ? most - there : 0;
 }
 
-uint64_t range_overload_log_room(const struct range_replica *replica) {
+uint64_t range_overload_log_room(const struct range_replica *replica, bool for_step) {
     const struct range_worker *worker = replica->worker;
-    uint64_t minimum = worker->store->config.log_work_min;
-    if (minimum == 0) minimum = RANGE_LOG_WORK_MIN;
-    uint64_t own = room_of(worker, &replica->load->pace, replica->load->waiting_work, minimum);
-    uint64_t common = room_of(worker, &worker->load->pace, worker->load->waiting_work,
-                              minimum * RANGE_WORKER_LOG_WORK_FACTOR);
+    uint64_t own = room_of(worker, replica->load, for_step);
+    uint64_t common = room_of(worker, worker->load, for_step);
     /* A range that has nothing in its log is always let in, or a busy neighbour would shut it out.
      */
     if (in_log(&replica->load->pace, replica->load->waiting_work) == 0 && common == 0) common = 1;

@@ -7,7 +7,8 @@
  *
  * Within a range, commit timestamps grow in log order:
  *   - one leadership: the answers to a worker's asks come and are used in order, commands take them
- *     in order of arrival, and the worker remembers the last timestamp that it used for the range;
+ *     in the order in which they wait, and the worker remembers the last timestamp that it used for
+ * the range;
  *   - over a change of leadership: a leader asks only after it has applied an entry of its own term
  *     (range_replica_may_propose). Every entry before that one was stamped from timestamps given
  *     out earlier, and the oracle only grows. Commands that waited under an earlier leadership of
@@ -24,12 +25,27 @@
 #include "range/formats/entry.h"
 #include "range/metrics.h"
 
+/* A step goes before the first write that stands in a queue: it has waited for long, and no
+ * timestamp is on its way for it. That write gets a later timestamp than the step. */
+static struct list_node *place_for(const struct range_pending *pending) {
+    const struct range_worker *worker = pending->replica->worker;
+    struct list_node *waiting = &pending->replica->commands->waiting;
+    if (!pending->is_step) return waiting;
+    LIST_FOR_EACH (link, waiting) {
+        const struct range_pending *ahead = range_pending_of(link);
+        if (ahead->is_step || ahead->last_ask > worker->oracle.answered) continue;
+        return worker->now_us > ahead->since_us + RANGE_GATHER_US_MAX ? link : waiting;
+    }
+    return waiting;
+}
+
 void range_propose_enqueue(struct range_pending *pending) {
     struct range_replica *replica = pending->replica;
     ASSERT(replica->leads);
     ASSERT(pending->state == RANGE_PENDING_WAITING);
     ASSERT_CMP(pending->first_ask, ==, 0);
-    list_push_back(&replica->commands->waiting, &pending->link);
+    pending->since_us = replica->worker->now_us;
+    list_insert_before(place_for(pending), &pending->link);
     if (replica->commands->waiting_count == 0)
         list_push_back(&replica->worker->commands->waiting, &replica->commands->in_waiting);
     replica->commands->waiting_count++;
@@ -71,11 +87,13 @@ static void refuse_when_late(struct range_worker *worker) {
  * by now: the others' turn comes with another ask. Unless `ask` is 0, it becomes their ask. */
 static uint32_t count_for_replica(struct range_replica *replica, uint64_t ask) {
     const struct range_worker *worker = replica->worker;
-    uint64_t work = 0, room = range_overload_log_room(replica);
+    const uint64_t rooms[] = {range_overload_log_room(replica, false),
+                              range_overload_log_room(replica, true)};
+    uint64_t work = 0;
     uint32_t count = 0;
     LIST_FOR_EACH (link, &replica->commands->waiting) {
         struct range_pending *pending = range_pending_of(link);
-        if (work >= room) break;
+        if (work >= rooms[pending->is_step]) break;
         work += range_overload_work(pending);
         if (pending->last_ask > worker->oracle.answered) continue;
         count += txn_command_timestamps(pending->bytes);
@@ -126,12 +144,14 @@ static bool is_covered(const struct range_pending *pending) {
 static uint32_t entry_share(struct range_replica *replica, uint32_t timestamps) {
     uint32_t count = 0;
     size_t bytes = 0;
-    uint64_t work = 0, room = range_overload_log_room(replica);
+    const uint64_t rooms[] = {range_overload_log_room(replica, false),
+                              range_overload_log_room(replica, true)};
+    uint64_t work = 0;
     LIST_FOR_EACH_SAFE (link, &replica->commands->waiting) {
         struct range_pending *pending = range_pending_of(link);
         uint32_t needed = txn_command_timestamps(pending->bytes);
         if (!is_covered(pending) || needed > timestamps || count == RANGE_ENTRY_COMMANDS_MAX) break;
-        if (work >= room) break;
+        if (work >= rooms[pending->is_step]) break;
         if (range_overload_late(pending)) {
             range_overload_refuse_pending(pending);
             continue;

@@ -55,6 +55,7 @@ struct range_pending {
     bool minds_read_locks; /* READ: it exports records, so locks for reading delay it too */
     bool holds_nothing;    /* CLAIM: of a transaction that has no lock for update yet */
     bool may_ride, rides;  /* WAITING: by its kind, and by its time of arrival too (ride.c) */
+    bool is_step;          /* WAITING: of a transaction; it has just come, and may pass a queue */
     bool may_defer;        /* WAITING: nobody waits for it, so it needs no entry of its own */
     uint32_t position;     /* PROPOSED: which command of its entry */
     bool changed; /* CHANGE: its entry is applied; the joint configuration may not be left */
@@ -64,7 +65,7 @@ struct range_pending {
     uint64_t first_ask;    /* WAITING: number of the first ask of the oracle for it; 0: none */
     uint64_t last_ask;     /* WAITING: of the last; an answer may leave commands over */
     uint64_t asked_us;     /* with an ask, PROPOSED: when its timestamp was asked for */
-    uint64_t since_us;     /* PROPOSED, LOCKED: when */
+    uint64_t since_us;     /* WAITING, PROPOSED, LOCKED: when */
     uint64_t turn;         /* PROPOSED: number of the turn (stages.c) */
     uint64_t index;        /* READ, in reads.indexed: what must be applied */
     uint64_t index_least;  /* READ: whatever the index that it gets says */

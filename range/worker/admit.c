@@ -139,14 +139,15 @@ static bool check_room(const struct admission *call, size_t bytes) {
     return !full;
 }
 
-static bool check_time(const struct admission *call) {
+/* A step of a transaction passes the queue, so its length does not count. */
+static bool check_time(const struct admission *call, bool is_step) {
     uint64_t deadline_us = deadline_of(call);
     if (deadline_us <= call->worker->now_us) {
         metric_add(&metric_range_expired_total, 1);
         refuse(call, RANGE_REPLY_TIMEOUT);
         return false;
     }
-    if (range_overload_admits(call->replica, deadline_us)) return true;
+    if (is_step || range_overload_admits(call->replica, deadline_us)) return true;
     metric_add(&metric_range_refused_late_total, 1);
     range_overload_refuse(call->replica, call->client, call->request.call_id);
     return false;
@@ -265,7 +266,8 @@ static void admit_write(struct admission *call) {
     }
     if (!check_open_for(call, &command) || !check_new_formats(call, &command)) return;
     if (command.part && !check_part(call, command.part)) return;
-    if (!check_command(call, &command) || !check_room(call, bytes.len) || !check_time(call)) return;
+    if (!check_command(call, &command) || !check_room(call, bytes.len)) return;
+    if (!check_time(call, command.part != NULL)) return;
     if (!range_lock_room_check(call->worker, call->client, call->request.call_id, &command)) return;
     struct slice lock;
     if (command.part && range_lock_wait_bars(call->replica, &command, &lock)) {
@@ -280,6 +282,7 @@ static void admit_write(struct admission *call) {
     pending->has_request_id = command.request_id.len > 0;
     pending->settles = only_settles(command.part);
     pending->may_ride = command.part && range_ride_suits(command.part);
+    pending->is_step = command.part != NULL;
     pending->may_defer = may_defer(call->replica, command.part);
     range_lock_room_reserve(pending, &command);
     if (call->replica->lock_waits->claims.queues.count > 0)

@@ -21,9 +21,14 @@ static struct route *route_of(const struct router_part *part) {
     return route && route->serial == part->route_serial ? route : NULL;
 }
 
+/* The steps of transactions pass a range's queue, and their coordinator bounds their number. */
+static bool is_paced(const struct router_call *call) {
+    return call->op == ROUTER_WRITE && call->service == CALL_CLIENT;
+}
+
 void router_overload_send(struct router_part *part, struct route *route) {
     struct router_call *call = part->call;
-    if (call->op != ROUTER_WRITE) return;
+    if (!is_paced(call)) return;
     part->route_serial = route->serial;
     part->work = call->command.len + ROUTER_WORK_PER_WRITE;
     pace_enter(&route->pace, part->work, call->router->now_us);
@@ -56,11 +61,19 @@ bool router_overload_persists(const struct router_part *part) {
     return part->uncertain || part->call->service == CALL_URGENT_STEP;
 }
 
+/* A step waits only for a range that stands still. */
+static uint64_t expected_wait_us(const struct router_call *call, const struct route *route) {
+    uint64_t now_us = call->router->now_us;
+    if (is_paced(call)) return pace_wait_us(&route->pace, now_us);
+    bool stands = route->unheard_us > 0 && now_us >= route->unheard_us + PACE_STALL_US;
+    return stands ? now_us - route->unheard_us : 0;
+}
+
 bool router_overload_refuses(struct router_part *part, struct route *route) {
     struct router_call *call = part->call;
     struct router *router = call->router;
     if (call->op != ROUTER_WRITE) return false;
-    if (pace_wait_us(&route->pace, router->now_us) <= left_us(call) / 2) return false;
+    if (expected_wait_us(call, route) <= left_us(call) / 2) return false;
     part->obstacle = OBSTACLE_BUSY;
     call->retry_after_us = retry_after_us(router, route);
     return true;

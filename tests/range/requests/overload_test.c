@@ -310,17 +310,19 @@ Test(range_overload, the_longer_of_two_queues_decides) {
  * range and 2,000 for all of a worker. What only waits for the log is not in it. */
 Test(range_overload, the_log_is_given_the_smaller_of_two_rooms) {
     struct shared *shared = shared_new();
-    cr_expect_eq(range_overload_log_room(&shared->replica), 1000, "a range without a rate");
+    cr_expect_eq(range_overload_log_room(&shared->replica, false), 1000, "a range without a rate");
     make_pace(&shared->replica.load->pace, 700);
     make_pace(&shared->worker.load->pace, 700);
-    cr_expect_eq(range_overload_log_room(&shared->replica), 300);
+    cr_expect_eq(range_overload_log_room(&shared->replica, false), 300);
     shared->replica.load->waiting_work = shared->worker.load->waiting_work = 100;
-    cr_expect_eq(range_overload_log_room(&shared->replica), 400);
+    cr_expect_eq(range_overload_log_room(&shared->replica, false), 400);
     make_pace(&shared->worker.load->pace, 1900);
-    cr_expect_eq(range_overload_log_room(&shared->replica), 200, "the neighbours' work counts");
+    cr_expect_eq(range_overload_log_room(&shared->replica, false), 200,
+                 "the neighbours' work counts");
     make_pace(&shared->worker.load->pace, 5000);
-    cr_expect_eq(range_overload_log_room(&shared->replica), 0, "the worker's is full");
-    cr_expect_eq(range_overload_log_room(&shared->neighbour), 1, "one is let in nevertheless");
+    cr_expect_eq(range_overload_log_room(&shared->replica, false), 0, "the worker's is full");
+    cr_expect_eq(range_overload_log_room(&shared->neighbour, false), 1,
+                 "one is let in nevertheless");
     shared->replica.load->pace.rate_per_s = shared->worker.load->pace.rate_per_s = 100000;
-    cr_expect_eq(range_overload_log_room(&shared->replica), 7500 - 5000 + 100);
+    cr_expect_eq(range_overload_log_room(&shared->replica, false), 7500 - 5000 + 100);
 }

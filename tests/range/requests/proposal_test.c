@@ -289,7 +289,7 @@ Test(range_proposal, the_log_is_given_the_work_of_half_an_election_time_out) {
     for (size_t i = 0; i < SOLO_COUNT(cases); i++) {
         solo_replica(SOLO_LEFT)->load->pace.rate_per_s = cases[i].own_per_s;
         solo.worker->load->pace.rate_per_s = cases[i].common_per_s;
-        cr_assert_eq(range_overload_log_room(solo_replica(SOLO_LEFT)), cases[i].room);
+        cr_assert_eq(range_overload_log_room(solo_replica(SOLO_LEFT), false), cases[i].room);
     }
 }
 
@@ -388,4 +388,22 @@ Test(range_proposal, a_split_that_was_lost_does_not_hold_up_the_next_leadership)
     cr_assert(waiting->leader_node == 2 && waiting->descriptor);
     solo_elect(SOLO_LEFT);
     solo_write(solo_put("a", "2"));
+}
+
+/* A transaction must not keep its other ranges locked while a queue of writes drains. */
+Test(range_proposal, a_step_of_a_transaction_passes_the_writes_that_wait_for_room) {
+    const struct range_reply *writes[8];
+    solo.config.log_work_min = 1;
+    solo_start();
+    solo.peers_held = true;
+    for (uint32_t i = 0; i < SOLO_COUNT(writes); i++)
+        writes[i] = solo_ask(solo_put(solo_key('b', i), "1"));
+    solo_run_us(3 * SOLO_TICK_US);
+    const struct range_reply *step = solo_ask(solo_lock("a"));
+    solo_resume();
+    SOLO_EXPECT(step, RANGE_REPLY_OK);
+    for (uint32_t i = 1; i < SOLO_COUNT(writes); i++) {
+        SOLO_EXPECT(writes[i], RANGE_REPLY_OK);
+        cr_assert_gt(writes[i]->outcome.commit_ts, step->outcome.commit_ts);
+    }
 }
