@@ -5,6 +5,7 @@ import type { Server } from "./server";
 import type { PipeCall, PipeReply } from "./wire";
 
 const SILENCE_MS = 500; // a router has the same patience with a node
+const SILENCE_MIN_MS = 50; // one impatient call must not condemn a healthy node
 const LATE_MS = 100;
 const REST_MS_MIN = 1000;
 const REST_MS_MAX = 32_000;
@@ -62,7 +63,7 @@ export class Way {
     if (!this.pipe) throw new Error("the way is not open");
     this.calls++;
     if (this.silentAt === 0) {
-      this.silentAt = performance.now() + Math.min(SILENCE_MS, timeoutMs);
+      this.silentAt = performance.now() + Math.min(SILENCE_MS, Math.max(timeoutMs, SILENCE_MIN_MS));
       this.watch();
     }
     try {

@@ -10,6 +10,7 @@ from ._server import Server
 from .v1 import kv_pb2 as kv
 
 SILENCE_S = 0.5  # a router has the same patience with a node
+SILENCE_MIN_S = 0.05  # one impatient call must not condemn a healthy node
 LATE_S = 0.1
 REST_S_MIN, REST_S_MAX = 1.0, 32.0
 
@@ -58,7 +59,7 @@ class Way:
         assert self.pipe
         self._calls += 1
         if not self._silent_at:
-            self._silent_at = time.monotonic() + min(SILENCE_S, timeout_s)
+            self._silent_at = time.monotonic() + min(SILENCE_S, max(timeout_s, SILENCE_MIN_S))
             self._watch()
         try:
             reply = await self.pipe.call(call, timeout_s)
