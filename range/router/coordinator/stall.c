@@ -83,8 +83,12 @@ bool coordinator_watch_for_stalls(struct router_transaction *transaction) {
     if (!any_stalled) return false;
     coordinator_client_stop_waiting(transaction->client);
     for (uint32_t i = 1; i < transaction->participant_count; i++) {
-        transaction->participants[i].hold = HOLD_NEVER;
-        transaction->participants[i].untouched = true;
+        struct participant *participant = &transaction->participants[i];
+        const struct route *route = coordinator_route(participant);
+        participant->hold = HOLD_NEVER;
+        participant->untouched = true;
+        if (route)
+            router_admission_return(&transaction->client->applicant, route->descriptor.range_id);
     }
     return true;
 }

@@ -147,6 +147,19 @@ Test(router_admission, range_without_a_leader_keeps_no_write_of_its_node_waiting
         expect_done(&writes[i]);
 }
 
+/* Such a write prewrites at its anchor alone, and so needs no permit of its other node. */
+Test(router_admission, writes_of_a_stalled_anchor_keep_no_other_write_waiting) {
+    fake_freeze(&fake, 1);
+    writes[0].request.deadline_us = fake.now_us + 3 * FAKE_SECOND;
+    fake_submit(&fake, &writes[0].request, &writes[0].answer);
+    run_us(4 * FAKE_SECOND);
+    aim(WRITES - 1, "hq");
+    for (uint32_t i = 1; i < WRITES; i++)
+        fake_submit(&fake, &writes[i].request, &writes[i].answer);
+    run_us(10000);
+    expect_done(&writes[WRITES - 1]);
+}
+
 /* ---- the size of a window ---- */
 
 #define PERMITS 4096U
