@@ -237,7 +237,7 @@ static void go_on(struct range_pending *pending) {
         return;
     }
     pending->state = RANGE_PENDING_WAITING;
-    pending->is_step = false; /* those that have waited for a key keep their order */
+    pending->passes = true; /* all of them, so that they keep their order */
     range_propose_enqueue(pending);
 }
 

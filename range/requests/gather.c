@@ -100,7 +100,7 @@ static uint64_t quorum_round_trip_us(const struct range_replica *replica) {
 bool range_gather_for_entry(const struct range_replica *replica) {
     const struct range_worker *worker = replica->worker;
     const struct range_replica_commands *commands = replica->commands;
-    if (range_overload_log_room(replica, range_pending_of(commands->waiting.next)->is_step) == 0)
+    if (range_overload_log_room(replica, range_pending_of(commands->waiting.next)->passes) == 0)
         return true;
     if (worker->now_us < commands->linger_until_us) return true;
     if (list_empty(&commands->proposed)) return false;

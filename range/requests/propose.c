@@ -25,15 +25,21 @@
 #include "range/formats/entry.h"
 #include "range/metrics.h"
 
+/* Nobody passes it any more, or a flood of steps would starve it. */
+static bool is_overdue(const struct range_pending *pending, uint64_t now_us) {
+    return now_us + (now_us - pending->since_us) / 3 >= pending->deadline.key;
+}
+
 /* A step goes before the first write that stands in a queue: it has waited for long, and no
  * timestamp is on its way for it. That write gets a later timestamp than the step. */
 static struct list_node *place_for(const struct range_pending *pending) {
     const struct range_worker *worker = pending->replica->worker;
     struct list_node *waiting = &pending->replica->commands->waiting;
-    if (!pending->is_step) return waiting;
+    if (!pending->passes) return waiting;
     LIST_FOR_EACH (link, waiting) {
         const struct range_pending *ahead = range_pending_of(link);
-        if (ahead->is_step || ahead->last_ask > worker->oracle.answered) continue;
+        if (ahead->passes || ahead->last_ask > worker->oracle.answered) continue;
+        if (is_overdue(ahead, worker->now_us)) continue;
         return worker->now_us > ahead->since_us + RANGE_GATHER_US_MAX ? link : waiting;
     }
     return waiting;
@@ -93,7 +99,7 @@ static uint32_t count_for_replica(struct range_replica *replica, uint64_t ask) {
     uint32_t count = 0;
     LIST_FOR_EACH (link, &replica->commands->waiting) {
         struct range_pending *pending = range_pending_of(link);
-        if (work >= rooms[pending->is_step]) break;
+        if (work >= rooms[pending->passes]) break;
         work += range_overload_work(pending);
         if (pending->last_ask > worker->oracle.answered) continue;
         count += txn_command_timestamps(pending->bytes);
@@ -151,7 +157,7 @@ static uint32_t entry_share(struct range_replica *replica, uint32_t timestamps) 
         struct range_pending *pending = range_pending_of(link);
         uint32_t needed = txn_command_timestamps(pending->bytes);
         if (!is_covered(pending) || needed > timestamps || count == RANGE_ENTRY_COMMANDS_MAX) break;
-        if (work >= rooms[pending->is_step]) break;
+        if (work >= rooms[pending->passes]) break;
         if (range_overload_late(pending)) {
             range_overload_refuse_pending(pending);
             continue;

@@ -55,7 +55,7 @@ struct range_pending {
     bool minds_read_locks; /* READ: it exports records, so locks for reading delay it too */
     bool holds_nothing;    /* CLAIM: of a transaction that has no lock for update yet */
     bool may_ride, rides;  /* WAITING: by its kind, and by its time of arrival too (ride.c) */
-    bool is_step;          /* WAITING: of a transaction; it has just come, and may pass a queue */
+    bool passes;           /* WAITING: a transaction's step, or it has waited for a key already */
     bool may_defer;        /* WAITING: nobody waits for it, so it needs no entry of its own */
     uint32_t position;     /* PROPOSED: which command of its entry */
     bool changed; /* CHANGE: its entry is applied; the joint configuration may not be left */

@@ -122,21 +122,31 @@ static bool check_open_for(const struct admission *call, const struct txn_comman
            refuse_as_restoring(call);
 }
 
-static bool check_room(const struct admission *call, size_t bytes) {
+/* The steps of transactions still find room in a queue that a flood of writes has filled. */
+static uint64_t bound_for(bool is_step, uint64_t most) {
+    return is_step ? most + most / 8 : most;
+}
+
+static bool check_room_for(const struct admission *call, size_t bytes, bool is_step) {
     const struct range_worker *worker = call->worker;
     const struct range_replica *replica = call->replica;
     uint32_t pending_max = range_limit(worker->store->config.pending_max, RANGE_PENDING_MAX);
-    bool full = worker->clients->pending_count >= RANGE_WORKER_PENDING_MAX ||
-                worker->clients->pending_bytes + bytes >
-                    range_worker_queue_bytes(worker, RANGE_WORKER_PENDING_BYTES_MAX) ||
-                worker->clients->held_bytes >=
-                    range_worker_queue_bytes(worker, RANGE_WORKER_HELD_BYTES_MAX) ||
-                replica->commands->pending_count >= pending_max ||
-                /* A command larger than the bound is let in when it is alone. */
-                (replica->commands->pending_bytes > 0 &&
-                 replica->commands->pending_bytes + bytes > RANGE_PENDING_BYTES_MAX);
+    bool full =
+        worker->clients->pending_count >= bound_for(is_step, RANGE_WORKER_PENDING_MAX) ||
+        worker->clients->pending_bytes + bytes >
+            range_worker_queue_bytes(worker, RANGE_WORKER_PENDING_BYTES_MAX) ||
+        worker->clients->held_bytes >=
+            range_worker_queue_bytes(worker, RANGE_WORKER_HELD_BYTES_MAX) ||
+        replica->commands->pending_count >= bound_for(is_step, pending_max) ||
+        /* A command larger than the bound is let in when it is alone. */
+        (replica->commands->pending_bytes > 0 &&
+         replica->commands->pending_bytes + bytes > bound_for(is_step, RANGE_PENDING_BYTES_MAX));
     if (full) range_overload_refuse(call->replica, call->client, call->request.call_id);
     return !full;
+}
+
+static bool check_room(const struct admission *call) {
+    return check_room_for(call, 0, false);
 }
 
 /* A step of a transaction passes the queue, so its length does not count. */
@@ -266,8 +276,9 @@ static void admit_write(struct admission *call) {
     }
     if (!check_open_for(call, &command) || !check_new_formats(call, &command)) return;
     if (command.part && !check_part(call, command.part)) return;
-    if (!check_command(call, &command) || !check_room(call, bytes.len)) return;
-    if (!check_time(call, command.part != NULL)) return;
+    bool is_step = command.part != NULL;
+    if (!check_command(call, &command) || !check_room_for(call, bytes.len, is_step)) return;
+    if (!check_time(call, is_step)) return;
     if (!range_lock_room_check(call->worker, call->client, call->request.call_id, &command)) return;
     struct slice lock;
     if (command.part && range_lock_wait_bars(call->replica, &command, &lock)) {
@@ -282,7 +293,7 @@ static void admit_write(struct admission *call) {
     pending->has_request_id = command.request_id.len > 0;
     pending->settles = only_settles(command.part);
     pending->may_ride = command.part && range_ride_suits(command.part);
-    pending->is_step = command.part != NULL;
+    pending->passes = is_step;
     pending->may_defer = may_defer(call->replica, command.part);
     range_lock_room_reserve(pending, &command);
     if (call->replica->lock_waits->claims.queues.count > 0)
@@ -340,11 +351,11 @@ static void admit_read(struct admission *call) {
     }
     if (call->request.read_mode == RANGE_READ_AT) {
         if (range_read_serve_at(call->replica, call->client, &call->request)) return;
-        if (check_room(call, 0)) range_read_at_enqueue(make_pending_read(call), call->request.at);
+        if (check_room(call)) range_read_at_enqueue(make_pending_read(call), call->request.at);
         return;
     }
     if (range_read_try_lease(call->replica, call->client, &call->request)) return;
-    if (check_room(call, 0)) range_read_enqueue(make_pending_read(call));
+    if (check_room(call)) range_read_enqueue(make_pending_read(call));
 }
 
 /* One that is to be fresher than this replica is is the leader's, like any other. */
@@ -359,7 +370,7 @@ static void admit_stale_read(struct admission *call) {
     call->request.max_age_ms = 0; /* that is settled */
     if (!check_span(call) || !check_read(call)) return;
     if (range_read_try_stale(call->replica, call->client, &call->request)) return;
-    if (!check_room(call, 0)) return;
+    if (!check_room(call)) return;
     metric_add(&metric_range_reads_stale_total, !call->request.reserved);
     range_read_enqueue_stale(make_pending_read(call));
 }
@@ -372,7 +383,7 @@ static void admit_follower_read(struct admission *call) {
     if (snapshot && range_read_serve_at(call->replica, call->client, &call->request)) return;
     if (snapshot || !range_read_follower_may_ask(call->replica))
         range_refuse_not_leader(call->replica, call->client, call->request.call_id);
-    else if (check_room(call, 0))
+    else if (check_room(call))
         range_read_enqueue(make_pending_read(call));
 }
 
@@ -391,7 +402,7 @@ static bool check_export(const struct admission *call) {
 }
 
 static void admit_export(const struct admission *call) {
-    if (check_export(call) && check_room(call, 0))
+    if (check_export(call) && check_room(call))
         range_export_enqueue(make_pending_read(call), call->request.export);
 }
 
@@ -444,7 +455,7 @@ static void admit_transfer(struct admission *call) {
         refuse_invalid(call, &text);
         return;
     }
-    if (!check_room(call, 0)) return;
+    if (!check_room(call)) return;
     struct range_pending *pending = make_pending(call, RANGE_PENDING_TRANSFER);
     pending->to_node = call->request.to_node;
     range_transfer_request(pending);
@@ -453,7 +464,7 @@ static void admit_transfer(struct admission *call) {
 static void admit_change(struct admission *call) {
     struct buf text = {0};
     struct raft_log_id id;
-    if (!check_room(call, 0)) return;
+    if (!check_room(call)) return;
     enum status status = range_change_propose(call->replica, &call->request, &text, &id);
     if (status == STATUS_INVALID) {
         refuse_invalid(call, &text);
@@ -484,7 +495,7 @@ static void admit_admin(const struct admission *call) {
     struct buf text = {0};
     struct raft_log_id id;
     if (call->request.kind == RANGE_IMPORT && !check_disk(call)) return;
-    if (!check_room(call, 0)) return;
+    if (!check_room(call)) return;
     enum status status = propose_admin(call, &text, &id);
     if (status == STATUS_INVALID) {
         refuse_invalid(call, &text);

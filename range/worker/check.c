@@ -17,10 +17,11 @@ static size_t check_commands(const struct range_replica *replica) {
     LIST_FOR_EACH (node, &replica->commands->waiting) {
         const struct range_pending *pending = range_pending_of(node);
         ASSERT(pending->state == RANGE_PENDING_WAITING && pending->replica == replica);
+        bytes += pending->bytes.len;
+        if (pending->passes) continue;
         uint64_t ask = pending->first_ask != 0 ? pending->first_ask : UINT64_MAX;
         ASSERT_CMP(ask, >=, ask_before); /* an answer serves those at the front */
         ask_before = ask;
-        bytes += pending->bytes.len;
     }
     const struct range_pending *before = NULL;
     LIST_FOR_EACH (node, &replica->commands->proposed) {

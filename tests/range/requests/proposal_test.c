@@ -407,3 +407,33 @@ Test(range_proposal, a_step_of_a_transaction_passes_the_writes_that_wait_for_roo
         cr_assert_gt(writes[i]->outcome.commit_ts, step->outcome.commit_ts);
     }
 }
+
+Test(range_proposal, a_step_does_not_pass_a_write_that_is_running_out_of_time) {
+    solo.config.log_work_min = 1;
+    solo_start();
+    solo.peers_held = true;
+    const struct range_reply *in_log = solo_ask(solo_put("b", "1"));
+    solo_run_us(SOLO_TICK_US);
+    struct range_request hasty = solo_put("c", "1");
+    hasty.timeout_us = 9 * SOLO_TICK_US;
+    const struct range_reply *overdue = solo_ask(hasty);
+    solo_run_us(7 * SOLO_TICK_US);
+    const struct range_reply *step = solo_ask(solo_lock("a"));
+    solo_resume();
+    SOLO_EXPECT(in_log, RANGE_REPLY_OK);
+    SOLO_EXPECT(overdue, RANGE_REPLY_OK);
+    SOLO_EXPECT(step, RANGE_REPLY_OK);
+    cr_assert_lt(overdue->outcome.commit_ts, step->outcome.commit_ts);
+}
+
+Test(range_proposal, a_step_finds_room_in_a_queue_that_writes_have_filled) {
+    solo.config.pending_max = 8;
+    solo_start();
+    solo.peers_held = true;
+    for (uint32_t i = 0; i < 8; i++)
+        solo_ask(solo_put(solo_key('b', i), "1"));
+    SOLO_EXPECT(solo_ask(solo_put("c", "1")), RANGE_REPLY_BUSY);
+    const struct range_reply *step = solo_ask(solo_lock("a"));
+    solo_resume();
+    SOLO_EXPECT(step, RANGE_REPLY_OK);
+}
