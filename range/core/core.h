@@ -73,6 +73,7 @@ struct range_store {
     struct range_spans *spans;
     struct range_ids *ids;
     struct range_fence *fence;
+    struct range_beats *beats;
     struct range_background *background;       /* inbox/ */
     struct range_disk_pool *disk;              /* disk/ */
     struct range_authorizer *authorizer;       /* requests/ */

@@ -9,6 +9,7 @@
 #define REMOVED_KIND 0u
 #define ANSWER_KIND 255u
 #define PROBE_MARK 0u /* where a beat has its incarnation, which is not 0 */
+#define ECHO_MARK 1u
 
 /* The length comes before what it measures, so it is written as a hole and filled afterwards. */
 static size_t message_begin(struct buf *frame, uint64_t range_id) {
@@ -40,12 +41,21 @@ void range_raft_frame_add(struct buf *frame, uint64_t range_id, uint64_t conf_ve
     message_end(frame, hole);
 }
 
-void range_raft_frame_add_beat(struct buf *frame, const struct range_beat *beat) {
+static void add_beat(struct buf *frame, const struct range_beat *beat, bool echo) {
     size_t hole = message_begin(frame, 0);
     encode_varint(frame, beat->incarnation);
     encode_varint(frame, beat->worker);
     encode_varint(frame, beat->workers);
+    if (echo) encode_u8(frame, ECHO_MARK);
     message_end(frame, hole);
+}
+
+void range_raft_frame_add_beat(struct buf *frame, const struct range_beat *beat) {
+    add_beat(frame, beat, false);
+}
+
+void range_raft_frame_add_echo(struct buf *frame, const struct range_beat *beat) {
+    add_beat(frame, beat, true);
 }
 
 void range_raft_frame_add_probe(struct buf *frame, const struct range_probe *probe) {
@@ -96,7 +106,7 @@ enum status range_raft_frame_decode_removed(struct slice message,
 
 void range_raft_frame_copy(struct buf *frame, const struct range_raft_envelope *envelope) {
     if (envelope->range_id == 0 && !envelope->probe) {
-        range_raft_frame_add_beat(frame, &envelope->beat);
+        add_beat(frame, &envelope->beat, envelope->echo);
         return;
     }
     size_t hole = message_begin(frame, envelope->range_id);
@@ -119,12 +129,14 @@ enum status range_raft_frame_open(struct slice frame, struct decoder *ret_messag
     return STATUS_OK;
 }
 
-static bool decode_beat(struct decoder *in, struct range_beat *ret_beat) {
+static bool decode_beat(struct decoder *in, struct range_raft_envelope *envelope) {
     uint64_t incarnation = decode_varint(in), worker = decode_varint(in);
     uint64_t workers = decode_varint(in);
+    envelope->echo = decoder_left(in) > 0;
+    if (envelope->echo && decode_u8(in) != ECHO_MARK) return false;
     if (!decoder_finished(in) || incarnation == 0) return false;
     if (workers > RANGE_WORKERS_MAX || worker >= workers) return false;
-    *ret_beat = (struct range_beat){incarnation, (uint32_t)worker, (uint32_t)workers};
+    envelope->beat = (struct range_beat){incarnation, (uint32_t)worker, (uint32_t)workers};
     return true;
 }
 
@@ -139,7 +151,7 @@ static bool decode_message(struct decoder *in, struct range_raft_envelope *envel
 
 static bool decode_beat_or_probe(struct decoder *in, struct range_raft_envelope *envelope) {
     struct decoder ahead = *in;
-    if (decode_u8(&ahead) != PROBE_MARK) return decode_beat(in, &envelope->beat);
+    if (decode_u8(&ahead) != PROBE_MARK) return decode_beat(in, envelope);
     envelope->probe = true;
     envelope->message = decode_fixed(&ahead, decoder_left(&ahead));
     struct range_probe probe;

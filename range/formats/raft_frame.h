@@ -8,10 +8,13 @@
  *            | length u32 (of what follows) ‖ 0 varint ‖ 0 u8 ‖ probe (range/formats/probe.h)
  *   removed := 0 u8 (no kind of Raft message) ‖ replica id varint ‖ committed index varint, term
  *              varint ‖ descriptor
- *   beat    := incarnation varint ‖ worker varint ‖ workers varint
+ *   beat    := incarnation varint ‖ worker varint ‖ workers varint ‖ [1 u8: an echo]
  *
- * A beat says for all ranges of a worker that their node is alive (range/peers/liveness.c). The
- * Raft message (raft/message_codec.h) names both replicas. "Removed" tells a replica that it is
+ * A beat says that a node is alive (range/peers/beating.c). It names worker 0 of 1 and speaks for
+ * all; up to release 0.2.0 each worker sends its own. An echo is a beat that wants no answer, from
+ * cluster version 6 on.
+ *
+ * The Raft message (raft/message_codec.h) names both replicas. "Removed" tells a replica that it is
  * none any more, by a descriptor that does not list it (range/replica/remove.c). conf_version is
  * the sender's: a receiver that is behind learns so. Snapshots never travel here
  * (range/formats/snapshot.h). An answer belongs to a comparison of replicas
@@ -40,6 +43,7 @@ struct range_raft_envelope {
     bool removed;         /* message is a range_removed_notice */
     bool answer;          /* message is a range_answer, behind its kind */
     bool probe;           /* message is a range_probe */
+    bool echo;            /* `beat` is one */
     struct range_beat beat;
 };
 
@@ -54,6 +58,7 @@ void range_raft_frame_begin(struct buf *frame);
 void range_raft_frame_add(struct buf *frame, uint64_t range_id, uint64_t conf_version,
                           const struct raft_message *message);
 void range_raft_frame_add_beat(struct buf *frame, const struct range_beat *beat);
+void range_raft_frame_add_echo(struct buf *frame, const struct range_beat *beat);
 void range_raft_frame_add_probe(struct buf *frame, const struct range_probe *probe);
 void range_raft_frame_add_removed(struct buf *frame, uint64_t range_id,
                                   const struct range_removed_notice *notice);

@@ -174,20 +174,35 @@ static void copy_envelope(struct buf *frame, const struct range_raft_envelope *e
     range_raft_frame_copy(frame, envelope);
 }
 
-enum status range_store_raft_frame(struct range_store *store, uint64_t from_node,
-                                   struct slice frame) {
-    struct decoder messages;
-    if (range_fence_has(store->fence, from_node)) return STATUS_OK;
-    enum status status = range_raft_frame_open(frame, &messages);
-    if (status != STATUS_OK) return STATUS_CORRUPTION;
-    if (store->worker_count == 1) return push_raft(store->workers[0], from_node, frame);
+static bool is_beat(const struct range_raft_envelope *envelope) {
+    return envelope->range_id == 0 && !envelope->probe;
+}
+
+/* Beats pass no mailbox. Returns whether the frame holds anything else. */
+static bool take_beats(struct range_store *store, uint64_t from_node, struct decoder messages) {
+    struct range_raft_envelope envelope;
+    bool more = false;
+    while (range_raft_frame_next(&messages, &envelope)) {
+        if (is_beat(&envelope))
+            range_beats_arrive(store->beats, &(struct range_arrived_beat){from_node, envelope.beat,
+                                                                          envelope.echo});
+        else
+            more = true;
+    }
+    return more;
+}
+
+static enum status split_raft(struct range_store *store, uint64_t from_node,
+                              struct decoder messages) {
+    enum status status = STATUS_OK;
     struct buf *frames = memory_zalloc(store->worker_count * sizeof(struct buf));
     struct range_raft_envelope envelope;
     range_owners_hold(store->owners);
     while (range_raft_frame_next(&messages, &envelope)) {
+        if (is_beat(&envelope)) continue;
         uint32_t owner = range_owners_route(store->owners, envelope.range_id);
-        bool beat = envelope.range_id == 0; /* concerns the ranges of every worker */
-        for (uint32_t i = beat ? 0 : owner; i < (beat ? store->worker_count : owner + 1); i++)
+        bool all = envelope.probe; /* concerns the ranges of every worker */
+        for (uint32_t i = all ? 0 : owner; i < (all ? store->worker_count : owner + 1); i++)
             copy_envelope(&frames[i], &envelope);
     }
     for (uint32_t i = 0; i < store->worker_count; i++) {
@@ -201,6 +216,16 @@ enum status range_store_raft_frame(struct range_store *store, uint64_t from_node
     range_owners_release(store->owners);
     memory_free(frames);
     return status;
+}
+
+enum status range_store_raft_frame(struct range_store *store, uint64_t from_node,
+                                   struct slice frame) {
+    struct decoder messages;
+    if (range_fence_has(store->fence, from_node)) return STATUS_OK;
+    if (range_raft_frame_open(frame, &messages) != STATUS_OK) return STATUS_CORRUPTION;
+    if (!take_beats(store, from_node, messages)) return STATUS_OK;
+    if (store->worker_count == 1) return push_raft(store->workers[0], from_node, frame);
+    return split_raft(store, from_node, messages);
 }
 
 /* What is said again if it is lost: snapshot frames, placement's orders, maintenance. */

@@ -4,6 +4,17 @@
 
 #include "range/node/node.h"
 
+/* ---- beats.c ---- */
+
+struct range_beats {
+    pthread_mutex_t lock;   /* of all below; `total` may be read without it */
+    _Atomic uint64_t total; /* of the beats that have arrived */
+    struct range_arrived_beat ring[RANGE_BEATS_KEPT];
+    uint64_t joined;                   /* the workers in the present round, one bit each */
+    uint64_t overdue_us;               /* when a worker that has not joined is named in the log */
+    struct range_beat_targets targets; /* of those that have joined */
+};
+
 /* ---- fence.c ---- */
 
 #define RANGE_FENCED_MAX 4096u

@@ -1,8 +1,45 @@
-/* Tables that all workers of a node share: owners of ranges, held spans, ids, promises, fences. */
+/* Tables that all workers of a node share: owners of ranges, held spans, ids, promises, fences,
+ * beats. */
 #ifndef FLOTILLA_RANGE_NODE_H
 #define FLOTILLA_RANGE_NODE_H
 
 #include "range/core/core.h"
+#include "range/formats/raft_frame.h"
+
+/* ---- beats.c ---- */
+
+#define RANGE_BEATS_READ_MAX 32u
+
+struct range_arrived_beat {
+    uint64_t from_node;
+    struct range_beat beat;
+    bool echo;
+};
+
+struct range_beat_target {
+    uint64_t node_id;
+    bool shares; /* ranges with this node; otherwise its beats are only answered */
+};
+
+struct range_beat_targets {
+    struct range_beat_target *items;
+    uint32_t count, cap;
+};
+
+void range_beats_init(struct range_beats *beats);
+void range_beats_done(struct range_beats *beats);
+
+/* Any thread. */
+void range_beats_arrive(struct range_beats *beats, const struct range_arrived_beat *beat);
+uint64_t range_beats_total(const struct range_beats *beats); /* that have arrived */
+/* Copies the next beats, and moves the reader's position, which is 0 at first. Returns how many. */
+uint32_t range_beats_read(struct range_beats *beats, uint64_t *position,
+                          struct range_arrived_beat ret_beats[RANGE_BEATS_READ_MAX]);
+
+void range_beat_targets_add(struct range_beat_targets *targets, struct range_beat_target target);
+/* The worker is alive, and owes these nodes a beat. True: it is the last of the round and must send
+ * the node's beats; `targets` then has those of all workers, one for each node. */
+bool range_beats_join(struct range_worker *worker, struct range_beat_targets *targets);
 
 /* ---- fence.c ---- */
 

@@ -2,6 +2,7 @@
 #ifndef FLOTILLA_RANGE_PEERS_INTERNAL_H
 #define FLOTILLA_RANGE_PEERS_INTERNAL_H
 
+#include "range/node/node.h"
 #include "range/peers/peers.h"
 
 /* ---- liveness.c ---- */
@@ -34,10 +35,14 @@ struct range_worker_liveness {
     struct list_node resting; /* replicas that went quiet, and still have their buffers */
     struct list_node waking;  /* quiet ranges that have to look after their leaders, in turn */
     uint32_t beat_elapsed;    /* ticks since the last beats */
-    struct range_heard_node *heard; /* of each peer; under published_lock */
+    struct range_beat_targets targets; /* room for those of the next beats */
+    uint64_t beats_read;               /* position among the beats that have arrived */
+    uint64_t review_us;                /* when it next looks which nodes it shares ranges with */
+    struct range_heard_node *heard;    /* of each shared peer; under published_lock */
     uint32_t heard_count, heard_cap;
 };
 
+void range_liveness_beat(struct range_worker *worker, const struct range_arrived_beat *arrived);
 /* Lets other threads know which nodes are heard (range_store_hears). */
 void range_liveness_publish(struct range_worker *worker);
 
@@ -51,6 +56,8 @@ struct range_peer {
     struct range_watch *watches; /* per worker of that node */
     uint32_t watch_count;        /* 0: it was never heard */
     uint32_t unheard_ticks;      /* while it was never heard */
+    uint32_t answer_ticks;       /* its beats are answered for so many more */
+    bool shared;                 /* a replica of this worker lists it, or did at the last review */
 };
 
 /* Of a worker. */
@@ -59,10 +66,11 @@ struct range_worker_outbox {
     struct list_node dirty;
 };
 
-void range_outbox_add_beat(struct range_worker *worker, struct range_peer *peer,
-                           const struct range_beat *beat);
-/* Known from now on: it gets beats. */
+void range_outbox_add_beat(struct range_worker *worker, uint64_t node_id,
+                           const struct range_beat *beat, bool echo);
+/* Made if it is not known. It stays while it is shared or heard (liveness.c). */
 struct range_peer *range_outbox_peer(struct range_worker *worker, uint64_t node_id);
+void range_outbox_drop_peer(struct range_worker *worker, struct range_peer *peer);
 
 /* ---- transfer.c ---- */
 

@@ -1,10 +1,9 @@
 /* Which other nodes are alive, for all ranges at once: what lets ranges go quiet (raft/quiesce.c).
  *
- * Once per heartbeat interval a worker sends one beat to each node with which it shares ranges,
- * however many those are, beside the messages that go there anyhow. It says which worker of which
- * run of the node is alive; a worker that hangs is silent although the others are not. The receiver
- * watches each worker of each node and counts its own ticks since it was heard. Which of them owns
- * a range there nobody here knows, so a node is as alive as its slowest worker:
+ * Each worker reads the beats of other nodes at its ticks (beating.c sends them), and counts its
+ * own ticks since a node was heard. A beat names the run of its node, and vouches for all workers
+ * there. In releases up to 0.2.0 each worker beats for itself, so the receiver keeps a watch for
+ * each. Which of them owns a range there nobody here knows, so a node is as alive as its slowest:
  *
  *   one is silent for an              followers of ranges led there suspect their leader; leaders
  *   election time-out                 go quiet without replicas there
@@ -14,7 +13,10 @@
  *                                     so that it learns who leads.
  *
  * Only ranges that relied on the node wake (tikv#19070), and not all in one tick: finding them is
- * one walk over the replicas, waking them is work for RANGE_WAKES_PER_TICK at a time. */
+ * one walk over the replicas, waking them is work for RANGE_WAKES_PER_TICK at a time.
+ *
+ * A peer is *shared* from the moment that a replica of the worker lists it, until a review finds
+ * none that does. Any other peer may fall silent, and is then forgotten. */
 #include "range/peers/internal.h"
 
 #include <inttypes.h>
@@ -66,9 +68,13 @@ void range_liveness_publish(struct range_worker *worker) {
     MEMORY_RESERVE(worker->liveness->heard, worker->liveness->heard_cap,
                    worker->outbox->peers.count);
     worker->liveness->heard_count = 0;
-    for (struct idmap_node *node = NULL; (node = idmap_next(&worker->outbox->peers, node)) != NULL;)
-        worker->liveness->heard[worker->liveness->heard_count++] = (struct range_heard_node){
-            node->id, all_heard(worker, CONTAINER_OF(node, struct range_peer, by_node))};
+    for (struct idmap_node *node = NULL;
+         (node = idmap_next(&worker->outbox->peers, node)) != NULL;) {
+        const struct range_peer *peer = CONTAINER_OF(node, struct range_peer, by_node);
+        if (!peer->shared) continue;
+        worker->liveness->heard[worker->liveness->heard_count++] =
+            (struct range_heard_node){node->id, all_heard(worker, peer)};
+    }
     mutex_unlock(&worker->published_lock);
 }
 
@@ -133,6 +139,7 @@ static void tell_ranges(struct range_worker *worker, const struct range_peer *pe
 
 static void lost(struct range_worker *worker, const struct range_peer *peer, uint32_t index,
                  enum change change) {
+    if (!peer->shared) return;
     metric_add(&metric_range_nodes_suspected_total, 1);
     log_info("range_node_lost",
              "node=%" PRIu64 " worker=%u lost_node=%" PRIu64 " lost_worker=%u reason=\"%s\"",
@@ -165,16 +172,44 @@ static void wake_some(struct range_worker *worker) {
     }
 }
 
-/* ---- beats ---- */
+/* ---- which nodes share ranges ---- */
 
 void range_liveness_watch(const struct range_replica *replica) {
     const struct range_descriptor *descriptor = &replica->descriptor;
     uint64_t own_node = replica->worker->store->config.node_id;
     for (uint32_t i = 0; i < descriptor->replica_count; i++) {
         uint64_t node_id = descriptor->replicas[i].node_id;
-        if (node_id != own_node) (void)range_outbox_peer(replica->worker, node_id); /* now it is */
+        if (node_id != own_node) range_outbox_peer(replica->worker, node_id)->shared = true;
     }
 }
+
+bool range_liveness_is_watched(const struct range_replica *replica) {
+    const struct range_descriptor *descriptor = &replica->descriptor;
+    for (uint32_t i = 0; i < descriptor->replica_count; i++) {
+        uint64_t node_id = descriptor->replicas[i].node_id;
+        const struct range_peer *peer = find_peer(replica->worker, node_id);
+        if (node_id != replica->worker->store->config.node_id && !(peer && peer->shared))
+            return false;
+    }
+    return true;
+}
+
+static void review_peers(struct range_worker *worker) {
+    worker->liveness->review_us = worker->now_us + RANGE_PEERS_REVIEW_US;
+    for (struct idmap_node *node = NULL; (node = idmap_next(&worker->outbox->peers, node)) != NULL;)
+        CONTAINER_OF(node, struct range_peer, by_node)->shared = false;
+    LIST_FOR_EACH (node, &worker->all) {
+        const struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_all);
+        if (replica->raft) range_liveness_watch(replica);
+    }
+}
+
+static bool may_be_forgotten(const struct range_worker *worker, const struct range_peer *peer) {
+    return !peer->shared && peer->answer_ticks == 0 && list_empty(&peer->in_dirty) &&
+           longest_silence(peer) >= patience_ticks(worker);
+}
+
+/* ---- beats ---- */
 
 /* A run with another number of workers: each of them is still known by the run before. */
 static void resize_watches(struct range_peer *peer, uint32_t count) {
@@ -193,9 +228,10 @@ static bool is_known(const struct range_peer *peer, uint64_t incarnation) {
     return false;
 }
 
-void range_liveness_beat(struct range_worker *worker, uint64_t from_node,
-                         const struct range_beat *beat) {
-    struct range_peer *peer = range_outbox_peer(worker, from_node);
+void range_liveness_beat(struct range_worker *worker, const struct range_arrived_beat *arrived) {
+    const struct range_beat *beat = &arrived->beat;
+    struct range_peer *peer = range_outbox_peer(worker, arrived->from_node);
+    if (!arrived->echo) peer->answer_ticks = patience_ticks(worker);
     ASSERT_CMP(beat->worker, <, beat->workers);
     if (peer->watch_count != beat->workers) resize_watches(peer, beat->workers);
     struct range_watch *watch = &peer->watches[beat->worker];
@@ -204,11 +240,24 @@ void range_liveness_beat(struct range_worker *worker, uint64_t from_node,
     *watch = (struct range_watch){.incarnation = beat->incarnation};
     if (!known)
         lost(worker, peer, beat->worker, RESTARTED);
-    else if (!heard && all_heard(worker, peer))
+    else if (peer->shared && !heard && all_heard(worker, peer))
         tell_ranges(worker, peer, HEARD_AGAIN);
 }
 
+/* What arrives meanwhile may wait for the next tick. */
+static void read_beats(struct range_worker *worker) {
+    struct range_beats *beats = worker->store->beats;
+    uint64_t *position = &worker->liveness->beats_read;
+    for (uint64_t total = range_beats_total(beats); *position < total;) {
+        struct range_arrived_beat arrived[RANGE_BEATS_READ_MAX];
+        uint32_t count = range_beats_read(beats, position, arrived);
+        for (uint32_t i = 0; i < count; i++)
+            range_liveness_beat(worker, &arrived[i]);
+    }
+}
+
 static void watch_peer(struct range_worker *worker, struct range_peer *peer) {
+    if (peer->answer_ticks > 0) peer->answer_ticks--;
     if (peer->watch_count == 0 && peer->unheard_ticks < patience_ticks(worker))
         peer->unheard_ticks++;
     for (uint32_t i = 0; i < peer->watch_count; i++) {
@@ -218,21 +267,22 @@ static void watch_peer(struct range_worker *worker, struct range_peer *peer) {
     }
 }
 
-void range_liveness_tick(struct range_worker *worker) {
-    const struct range_store_config *config = &worker->store->config;
-    if (config->quiesce_ticks == 0) return;
-    struct range_beat beat = {.incarnation = config->seed ? config->seed : 1,
-                              .worker = worker->index,
-                              .workers = worker->store->worker_count};
-    bool beats = ++worker->liveness->beat_elapsed >= config->heartbeat_ticks;
-    if (beats) worker->liveness->beat_elapsed = 0;
-    for (struct idmap_node *node = NULL;
-         (node = idmap_next(&worker->outbox->peers, node)) != NULL;) {
-        struct range_peer *peer = CONTAINER_OF(node, struct range_peer, by_node);
+/* Only a new entry changes the order of the map, so the walk may drop the one behind it. */
+static void watch_peers(struct range_worker *worker) {
+    struct idmap_node *next = idmap_next(&worker->outbox->peers, NULL);
+    while (next) {
+        struct range_peer *peer = CONTAINER_OF(next, struct range_peer, by_node);
+        next = idmap_next(&worker->outbox->peers, next);
         watch_peer(worker, peer);
-        if (beats) range_outbox_add_beat(worker, peer, &beat);
+        if (may_be_forgotten(worker, peer)) range_outbox_drop_peer(worker, peer);
     }
-    if (beats) range_liveness_publish(worker);
+}
+
+void range_liveness_tick(struct range_worker *worker) {
+    if (worker->store->config.quiesce_ticks == 0) return;
+    if (worker->now_us >= worker->liveness->review_us) review_peers(worker);
+    read_beats(worker);
+    watch_peers(worker);
     wake_some(worker);
 }
 

@@ -106,10 +106,14 @@ void range_outbox_add_probe(struct range_worker *worker, uint64_t node_id,
     if (peer->frame.len >= RANGE_FRAME_FLUSH_BYTES) send_frame(worker, peer);
 }
 
-void range_outbox_add_beat(struct range_worker *worker, struct range_peer *peer,
-                           const struct range_beat *beat) {
+void range_outbox_add_beat(struct range_worker *worker, uint64_t node_id,
+                           const struct range_beat *beat, bool echo) {
+    struct range_peer *peer = range_outbox_peer(worker, node_id);
     open_frame(worker, peer);
-    range_raft_frame_add_beat(&peer->frame, beat);
+    if (echo)
+        range_raft_frame_add_echo(&peer->frame, beat);
+    else
+        range_raft_frame_add_beat(&peer->frame, beat);
     metric_add(&metric_range_beats_sent_total, 1);
 }
 
@@ -119,14 +123,16 @@ void range_outbox_flush(struct range_worker *worker) {
         send_frame(worker, CONTAINER_OF(node, struct range_peer, in_dirty));
 }
 
+void range_outbox_drop_peer(struct range_worker *worker, struct range_peer *peer) {
+    idmap_remove(&worker->outbox->peers, peer->by_node.id);
+    buf_done(&peer->frame);
+    memory_free(peer->watches);
+    memory_free(peer);
+}
+
 void range_outbox_free(struct range_worker *worker) {
     struct idmap_node *node;
-    while ((node = idmap_next(&worker->outbox->peers, NULL)) != NULL) {
-        struct range_peer *peer = CONTAINER_OF(node, struct range_peer, by_node);
-        idmap_remove(&worker->outbox->peers, node->id);
-        buf_done(&peer->frame);
-        memory_free(peer->watches);
-        memory_free(peer);
-    }
+    while ((node = idmap_next(&worker->outbox->peers, NULL)) != NULL)
+        range_outbox_drop_peer(worker, CONTAINER_OF(node, struct range_peer, by_node));
     idmap_done(&worker->outbox->peers);
 }

@@ -5,20 +5,22 @@
 #include "range/core/core.h"
 
 struct range_answer;
-struct range_beat;
 struct range_pending;
 struct range_probe;
 struct range_removed_notice;
+
+/* ---- beating.c ---- */
+
+void range_beating_tick(struct range_worker *worker);
 
 /* ---- liveness.c ---- */
 
 /* Nodes of the replica's descriptor get beats from now on. */
 void range_liveness_watch(const struct range_replica *replica);
+bool range_liveness_is_watched(const struct range_replica *replica); /* they all do */
 /* The replica has come from another worker, which may have known another node as silent that this
  * one hears. */
 void range_liveness_look_again(struct range_replica *replica);
-void range_liveness_beat(struct range_worker *worker, uint64_t from_node,
-                         const struct range_beat *beat);
 void range_liveness_tick(struct range_worker *worker);
 /* Whether a worker of that node has been silent for an election time-out. */
 bool range_liveness_away(const struct range_worker *worker, uint64_t node_id);

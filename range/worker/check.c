@@ -66,6 +66,7 @@ static void check_membership(const struct range_replica *replica) {
         ASSERT(range_conf_equal(&conf, &view.conf));
     ASSERT(range_descriptor_replica(&replica->descriptor, replica->replica_id));
     ASSERT(!replica->apply.record_changed && !replica->apply.removed);
+    ASSERT(range_liveness_is_watched(replica));
 }
 
 /* What the core takes for being applied is on its way here: the rest would count against its bound

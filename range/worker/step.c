@@ -175,10 +175,7 @@ static uint32_t next_batch(const struct range_worker *worker, struct decoder *me
 
 static void step_for_all_ranges(struct range_worker *worker, uint64_t from_node,
                                 const struct range_raft_envelope *envelope) {
-    if (!envelope->probe) {
-        range_liveness_beat(worker, from_node, &envelope->beat);
-        return;
-    }
+    if (!envelope->probe) return; /* a beat was taken on arrival */
     struct range_probe probe;
     enum status status = range_probe_decode(envelope->message, &probe);
     ASSERT(status == STATUS_OK); /* checked on arrival */

@@ -33,6 +33,7 @@ static struct range_store *allocate(void) {
     store->spans = &whole->spans;
     store->ids = &whole->ids;
     store->fence = &whole->fence;
+    store->beats = &whole->beats;
     store->background = &whole->background;
     store->authorizer = &whole->authorizer;
     store->checksums = &whole->checksums;
@@ -60,6 +61,7 @@ enum status range_store_open(const struct range_store_config *config, struct sto
     atomic_init(&store->history_held, UINT64_MAX);
     range_authorizer_init(store->authorizer);
     range_ids_init(store->ids);
+    range_beats_init(store->beats);
     range_checksums_init(store->checksums, clock_monotonic_us(store->clock));
     range_orders_init(store->order_reports);
     range_background_init(store->background);
@@ -90,6 +92,7 @@ void range_store_free(struct range_store *store) {
     range_owners_done(store->owners);
     range_authorizer_done(store->authorizer);
     range_ids_done(store->ids);
+    range_beats_done(store->beats);
     range_orders_done(store->order_reports);
     range_background_done(store->background);
     txn_locks_free(store->locks);

@@ -93,6 +93,7 @@ void range_tick(struct range_worker *worker) {
     for (uint32_t i = 0; i < due; i++) {
         worker->ticks++;
         range_liveness_tick(worker);
+        range_beating_tick(worker);
         range_promise_tick(worker);
         tick_ranges(worker, i == 0 ? missed : 0);
     }

@@ -35,6 +35,7 @@ test_sources = files(
   'node/drain_test.c',
   'node/ids_test.c',
   'node/promise_test.c',
+  'peers/beats_test.c',
   'peers/peers_test.c',
   'peers/quiet_test.c',
   'read/deleted_keys_test.c',

@@ -65,6 +65,12 @@ flotilla_sim = executable('flotilla_sim', 'main.c', link_whole: sim_lib, depende
 test('simulated_clusters', flotilla_sim, timeout: 900, suite: 'program', priority: 3,
   args: ['--scenario', 'all', '--seconds', '6', '--jobs', '1', '--seeds', sanitized ? '24' : '200'])
 
+idle_beats = executable('idle_beats', 'idle_beats.c',
+  dependencies: [base_dep, memory_engine_dep, range_dep, single_threaded_dep],
+  implicit_include_directories: false, include_directories: root_inc)
+test('idle_beats', idle_beats, suite: 'program', timeout: 300,
+  args: ['--nodes', sanitized ? '16' : '100', '--seconds', '1', '--beats-max', '240'])
+
 if criterion_dep.found()
   test('sim', executable('test_sim', files('rules/history_test.c', 'rules/linearizability_test.c', 'rules/serial_test.c', 'sim_test.c'),
     link_whole: sim_lib, dependencies: [criterion_dep] + sim_deps, implicit_include_directories: false,

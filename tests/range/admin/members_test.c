@@ -142,6 +142,33 @@ Test(range_members, a_node_that_was_never_heard_joins_when_it_is) {
     cluster_free(cluster);
 }
 
+static int64_t beats_in_a_second(struct cluster *cluster) {
+    int64_t before = atomic_load(&metric_range_beats_sent_total.value);
+    cluster_run_us(cluster, SECOND);
+    return atomic_load(&metric_range_beats_sent_total.value) - before;
+}
+
+/* The nodes learn of the finalization one by one, and nobody is suspected meanwhile. */
+Test(range_members, former_peers_fall_silent_once_the_upgrade_is_finalized) {
+    enum { FORMER = 4, BEATS_PER_PAIR = 2 * 20 };
+    struct cluster_config config = cluster_config_default(32);
+    config.version = RANGE_VERSION_FINALIZED;
+    config.workers = 2;
+    struct cluster *cluster = five_nodes_as(config);
+    change(cluster, RANGE_ADD_LEARNER, FORMER);
+    cr_assert(cluster_converge(cluster, 2 * SECOND));
+    change(cluster, RANGE_REMOVE, FORMER);
+    cluster_run_us(cluster, RANGE_PEERS_REVIEW_US + SECOND);
+    cr_assert_eq(beats_in_a_second(cluster), 6 * BEATS_PER_PAIR);
+    for (uint64_t node = 1; node <= FORMER; node++) {
+        range_store_set_version(cluster_store(cluster, node), RANGE_VERSION_SCALE_OUT);
+        cluster_run_us(cluster, SECOND / 2);
+    }
+    cr_assert_eq(beats_in_a_second(cluster), 3 * BEATS_PER_PAIR);
+    cr_assert_eq(atomic_load(&metric_range_nodes_suspected_total.value), 0);
+    cluster_free(cluster);
+}
+
 /* A node that has nothing of a range gets all of it, first as a learner, then as a voter that the
  * range can live on. */
 Test(range_members, learner_joins_by_a_snapshot_and_is_promoted) {

@@ -105,6 +105,7 @@ static void take_raft(void *ctx, uint64_t node, struct slice frame) {
     while (range_raft_frame_next(&messages, &envelope)) {
         if (envelope.probe) peer->probe = arena_copy(&solo.arena, envelope.message);
         peer->beats += envelope.range_id == 0 && !envelope.probe;
+        peer->echoes += envelope.echo;
         if (envelope.range_id == 0) continue;
         if (envelope.removed) {
             take_notice(node, &envelope);

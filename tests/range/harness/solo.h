@@ -28,6 +28,7 @@ enum { SOLO_LEFT = 1, SOLO_MIDDLE, SOLO_RIGHT };
 struct solo_peer {
     unsigned ignores;     /* 1 << enum raft_message_kind: gets no answer */
     uint64_t incarnation; /* of the beat that it sends with every tick; 0: it sends none */
+    uint32_t echoes;      /* among the beats */
     uint32_t frames, beats, got[RAFT_MSG_FORGET_LEADER + 1]; /* so far */
     struct raft_message last;                                /* without its entries */
     struct buf answers;                                      /* a frame yet to be delivered */

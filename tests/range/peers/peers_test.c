@@ -48,21 +48,21 @@ Test(range_peers, a_node_is_as_alive_as_its_slowest_worker) {
     expect_liveness(9, false, false);
     solo_beat(2, (struct range_beat){7, 1, 2});
     solo_beat(3, (struct range_beat){8, 0, 1});
-    solo_settle();
+    solo_run_us(SOLO_TICK_US);
     expect_liveness(2, true, false);
     expect_liveness(3, true, false);
 }
 
-Test(range_peers, beats_go_by_time_from_every_worker_and_reach_every_worker) {
+Test(range_peers, one_beat_speaks_for_all_workers_and_reaches_every_worker) {
     solo.config.workers = 2;
     solo.config.seed = 0;
     start_quiet();
-    cr_assert_eq(solo.peers[2].beats, 2 * 4);
+    cr_assert_eq(solo.peers[2].beats, 4);
     cr_assert_eq(range_store_hears(solo.store, 2), RANGE_HEARS);
     cr_assert_eq(range_store_hears(solo.store, 9), RANGE_HEARING_UNKNOWN);
     solo.now_us += 5 * SOLO_TICK_US; /* one long turn */
     solo_settle();
-    cr_assert_eq(solo.peers[2].beats, 2 * 5);
+    cr_assert_eq(solo.peers[2].beats, 5);
     range_outbox_peer(solo.worker, 2)->watches[0].silent_ticks = solo.config.election_ticks;
     expect_liveness(2, false, true);
 }
@@ -109,8 +109,10 @@ Test(range_peers, a_restart_wakes_its_followers_and_all_leaders_once) {
 Test(range_peers, suspicion_is_of_the_leader_of_that_moment) {
     start_quiet();
     follow_quietly(SOLO_LEFT, 2);
-    solo_beat(2, (struct range_beat){++solo.peers[2].incarnation, 0, 1});
     solo_settle();
+    range_liveness_beat(
+        solo.worker,
+        &(struct range_arrived_beat){.from_node = 2, .beat = {++solo.peers[2].incarnation, 0, 1}});
     follow_quietly(SOLO_LEFT, 3);
     follow_quietly(SOLO_MIDDLE, 3);
     solo_run_us(SOLO_TICK_US);
@@ -412,7 +414,8 @@ Test(range_peers, a_leader_that_changes_its_worker_looks_for_whom_it_left_behind
     solo.peers[3].ignores = ~0u;
     solo_write(solo_put("a", "1"));
     solo_run_us(30 * SOLO_TICK_US);
-    range_liveness_beat(solo_replica(SOLO_MIDDLE)->worker, 3, &(struct range_beat){1, 0, 1});
+    range_liveness_beat(solo_replica(SOLO_MIDDLE)->worker,
+                        &(struct range_arrived_beat){.from_node = 3, .beat = {1, 0, 1}});
     cr_assert(is_quiet(SOLO_LEFT));
     solo_migrate(SOLO_LEFT);
     solo_run_us(SOLO_TICK_US);

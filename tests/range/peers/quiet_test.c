@@ -240,7 +240,7 @@ Test(range_quiet, a_dead_node_wakes_only_its_own_ranges) {
     kill_one(5, 150, 1);
 }
 
-/* The watch is per worker of the other node, and by each worker here. */
+/* Each worker here watches the other node. */
 Test(range_quiet, a_dead_node_with_several_workers) {
     kill_one(6, 60, 3);
 }

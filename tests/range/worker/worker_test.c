@@ -155,7 +155,9 @@ Test(range_worker, a_full_mailbox_drops_only_what_is_said_again) {
                      (struct raft_message){.kind = RAFT_MSG_HEARTBEAT_RESPONSE, .term = 1});
     cr_assert(!range_worker_pending(solo_replica(SOLO_LEFT)->worker));
     range_raft_frame_begin(&frame);
-    range_raft_frame_add_beat(&frame, &(struct range_beat){1, 0, 1});
+    range_raft_frame_add(
+        &frame, SOLO_MIDDLE, 1,
+        &(struct raft_message){.kind = RAFT_MSG_HEARTBEAT_RESPONSE, .from = 2, .to = 1, .term = 1});
     cr_assert_eq(range_store_raft_frame(solo.store, 2, solo_keep(&frame)), STATUS_BUSY);
     range_store_order(solo.store,
                       &(struct range_order){.range_id = SOLO_MIDDLE, .kind = RANGE_ORDER_SPLIT});
@@ -514,8 +516,9 @@ Test(range_worker, a_replica_that_leaves_is_in_no_list_and_its_promises_stay_uns
     solo_safe_point(SOLO_LEFT, 5);
     solo.peers_held = true;
     solo_ask(solo_put("a", "2"));
-    solo_beat(2, (struct range_beat){1, 0, 1});
-    solo_beat(2, (struct range_beat){2, 0, 1});
+    for (uint64_t run = 1; run <= 2; run++)
+        range_liveness_beat(solo.worker,
+                            &(struct range_arrived_beat){.from_node = 2, .beat = {run, 0, 1}});
     const struct range_reply *read = solo_ask(solo_get_at("a", RANGE_AT_NOW)),
                              *watch = solo_ask(solo_watch("b", "c", solo.next_ts));
     range_watch_changed(replica);
