@@ -393,6 +393,7 @@ static void registered(void *ctx, enum status status, struct slice text,
         .incarnation = placement_client_incarnation(process->placement),
         .client_address = process->options.advertise_client,
     };
+    if (process->options.quiesce_ms == 0) rpc_node_keep_streams(process->node);
     rpc_node_start(process->node, process->store, &rpc_identity);
     placement_client_start_node(process->placement, &(struct placement_client_node){
                                                         .store = process->store,

@@ -8,8 +8,17 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "rpc/link/frame.h"
+#include "rpc/metrics.h"
 
 #define DROP_REPORT_INTERVAL_US 100000u
+/* Nodes that share ranges beat to each other far more often. */
+#define UNUSED_US 30000000u
+
+/* It may still be posted when the peers are gone, and then frees itself. */
+struct rpc_peer_demand {
+    struct rpc_task task;
+    struct rpc_peers *peers; /* NULL: gone */
+};
 
 static uint64_t peer_id(const struct rpc_peer *peer) {
     return peer->map_node.id;
@@ -50,6 +59,11 @@ static struct rpc_peer *find_or_add_peer(struct rpc_peers *peers, uint64_t id) {
     return peer;
 }
 
+/* Many threads pass here, so the flag is written only when it changes. */
+static void note_use(struct rpc_peer *peer) {
+    if (!atomic_load_explicit(&peer->used, memory_order_relaxed)) atomic_store(&peer->used, true);
+}
+
 /* ---- incarnations ---- */
 
 static void close_old_streams(struct rpc_peer *peer) {
@@ -85,6 +99,7 @@ static enum status deliver(struct rpc_peer *peer, enum rpc_channel_kind kind,
     struct slice frame;
     if (!peer->peers->started) return STATUS_OK; /* Stopped; what still comes in is nobody's. */
     if (!rpc_frame_open(message, &in)) return STATUS_CORRUPTION;
+    note_use(peer);
     while (rpc_frame_next(&in, &frame)) {
         enum status status = config->frame(config->ctx, peer_id(peer), kind, frame);
         /* Anything else means that the frame was dropped, which it may be. */
@@ -134,12 +149,22 @@ static void link_message(void *ctx, struct slice message) {
 static const struct rpc_link_events link_events = {
     .on_up = link_up, .on_down = link_down, .on_message = link_message};
 
-/* Dials, where dialling is ours to do and possible. */
-static void dial(struct rpc_peer *peer) {
+static enum rpc_dialling dialling_of(const struct rpc_peers *peers) {
+    return peers->config.dialling ? peers->config.dialling(peers->config.ctx) : RPC_DIAL_ALL;
+}
+
+static bool is_dialled_for_good(const struct rpc_peer *peer) {
+    enum rpc_dialling dialling = dialling_of(peer->peers);
+    bool higher = peer_id(peer) > peer->peers->identity.node_id;
+    return dialling == RPC_DIAL_ALL || (dialling != RPC_DIAL_NEEDED && higher);
+}
+
+/* Dials, where dialling is ours to do and possible. All kinds are dialled together, so that a
+ * snapshot finds its stream ready. */
+static void dial(struct rpc_peer *peer, bool needed) {
     struct rpc_peers *peers = peer->peers;
     const struct rpc_peers_config *config = &peers->config;
     if (!peers->started || !peer->address) return;
-    if (peer_id(peer) <= peers->identity.node_id && !config->all_dial) return;
     for (int kind = 0; kind < RPC_CHANNEL_KINDS; kind++) {
         struct rpc_peer_channel *channel = &peer->channels[kind];
         if (!config->methods[kind]) continue;
@@ -147,6 +172,7 @@ static void dial(struct rpc_peer *peer) {
             rpc_link_set_address(channel->link, peer->address);
             continue;
         }
+        if (!is_dialled_for_good(peer) && (!needed || channel->inbound)) continue;
         struct rpc_link_config link_config = {.address = peer->address,
                                               .method = config->methods[kind],
                                               .identity = peers->identity,
@@ -168,7 +194,7 @@ void rpc_peers_set(struct rpc_peers *peers, uint64_t id, const char *address,
     if (peer->address && strcmp(peer->address, address) == 0) return;
     memory_free(peer->address);
     peer->address = memory_copy_text(address);
-    dial(peer);
+    dial(peer, false);
 }
 
 const char *rpc_peers_address(const struct rpc_peers *peers, uint64_t id) {
@@ -177,12 +203,61 @@ const char *rpc_peers_address(const struct rpc_peers *peers, uint64_t id) {
     return peer ? peer->address : NULL;
 }
 
+static void dial_needed(struct rpc_task *task) {
+    struct rpc_peer_demand *demand = CONTAINER_OF(task, struct rpc_peer_demand, task);
+    struct rpc_peers *peers = demand->peers;
+    if (!peers) {
+        memory_free(demand);
+        return;
+    }
+    for (struct idmap_node *at = NULL; (at = idmap_next(&peers->map, at)) != NULL;) {
+        struct rpc_peer *peer = CONTAINER_OF(at, struct rpc_peer, map_node);
+        if (atomic_exchange(&peer->needed, false) && peers->started)
+            dial(peer, dialling_of(peers) != RPC_DIAL_HIGHER);
+    }
+}
+
+static void close_link(struct rpc_peer_channel *channel) {
+    struct rpc_link *link = channel->link;
+    lock_for_writing(channel->peer->peers);
+    channel->link = NULL;
+    unlock(channel->peer->peers);
+    rpc_link_free(link);
+}
+
+void rpc_peers_close_unused(struct rpc_peers *peers) {
+    for (struct idmap_node *at = NULL; (at = idmap_next(&peers->map, at)) != NULL;) {
+        struct rpc_peer *peer = CONTAINER_OF(at, struct rpc_peer, map_node);
+        if (atomic_exchange(&peer->used, false) || is_dialled_for_good(peer)) continue;
+        for (int kind = 0; kind < RPC_CHANNEL_KINDS; kind++) {
+            struct rpc_peer_channel *channel = &peer->channels[kind];
+            if (!channel->link) continue;
+            log_info("rpc_node_peer_unused", "peer=%" PRIu64 " method=%s", at->id,
+                     method_of(peer, channel->kind));
+            if (rpc_link_up(channel->link)) metric_add(&metric_rpc_link_down_total, 1);
+            close_link(channel);
+        }
+    }
+}
+
+static void start_unused_timer(struct rpc_peers *peers) {
+    struct rpc_loop *loop = peers->config.loop;
+    rpc_timer_start(loop, &peers->unused_timer, rpc_loop_now_us(loop) + UNUSED_US);
+}
+
+static void on_unused_timer(struct rpc_timer *timer) {
+    struct rpc_peers *peers = CONTAINER_OF(timer, struct rpc_peers, unused_timer);
+    rpc_peers_close_unused(peers);
+    start_unused_timer(peers);
+}
+
 void rpc_peers_start(struct rpc_peers *peers, const struct rpc_identity *identity) {
     struct idmap_node *at = NULL;
     peers->identity = *identity;
     peers->started = true;
     while ((at = idmap_next(&peers->map, at)))
-        dial(CONTAINER_OF(at, struct rpc_peer, map_node));
+        dial(CONTAINER_OF(at, struct rpc_peer, map_node), false);
+    if (peers->config.dialling) start_unused_timer(peers);
 }
 
 /* ---- streams that a peer dials ---- */
@@ -228,13 +303,11 @@ static const struct rpc_stream_events inbound_events = {.on_message = inbound_me
 
 void rpc_peers_open(struct rpc_peers *peers, enum rpc_channel_kind kind,
                     struct rpc_stream *stream) {
-    uint64_t from = rpc_stream_peer_node(stream), self = peers->identity.node_id;
+    uint64_t from = rpc_stream_peer_node(stream);
     const char *noun = peers->config.noun;
-    if (from == 0 || (from > self && !peers->config.all_dial)) {
+    if (from == 0) {
         rpc_stream_refuse(stream, RPC_FAILED_PRECONDITION,
-                          "between two %ss the one with the lower id dials; the caller is %s "
-                          "%" PRIu64 " (0: not a %s), this is %s %" PRIu64,
-                          noun, noun, from, noun, noun, self);
+                          "the caller is not a %s, and only those may open this stream", noun);
         return;
     }
     if (peers->has_book && !rpc_peers_address(peers, from)) {
@@ -277,16 +350,31 @@ static void dropped(struct rpc_peers *peers, struct rpc_peer_channel *channel) {
         report_unreachable(channel->peer);
 }
 
+/* Under the lock. Members of placement each prefer their own link. */
+static enum status send_on(const struct rpc_peer_channel *channel, struct slice frame) {
+    const struct rpc_peers *peers = channel->peer->peers;
+    enum status status = STATUS_UNAVAILABLE;
+    bool inbound_first = channel->inbound && peers->config.dialling &&
+                         peer_id(channel->peer) < peers->identity.node_id;
+    if (inbound_first) status = rpc_frame_send(channel->inbound->stream, frame);
+    if (status == STATUS_UNAVAILABLE && channel->link)
+        status = rpc_frame_send_link(channel->link, frame);
+    if (status == STATUS_UNAVAILABLE && channel->inbound && !inbound_first)
+        status = rpc_frame_send(channel->inbound->stream, frame);
+    return status;
+}
+
 void rpc_peers_send(struct rpc_peers *peers, uint64_t to, enum rpc_channel_kind kind,
                     struct slice frame) {
-    enum status status = STATUS_UNAVAILABLE;
     lock_for_reading(peers);
     struct rpc_peer *peer = find_peer(peers, to);
     struct rpc_peer_channel *channel = peer ? &peer->channels[kind] : NULL;
-    if (channel && channel->link) status = rpc_frame_send_link(channel->link, frame);
-    if (status == STATUS_UNAVAILABLE && channel && channel->inbound)
-        status = rpc_frame_send(channel->inbound->stream, frame);
+    enum status status = channel ? send_on(channel, frame) : STATUS_UNAVAILABLE;
+    bool needed = channel && !channel->link && !channel->inbound;
     unlock(peers);
+    if (peer) note_use(peer);
+    if (needed && !atomic_exchange(&peer->needed, true))
+        rpc_loop_post(peers->config.loop, &peers->demand->task);
     if (status == STATUS_OK) return;
     metric_add(peers->config.dropped[kind], 1);
     if (status == STATUS_TOO_LARGE)
@@ -316,13 +404,9 @@ void rpc_peers_refuse(struct rpc_peers *peers, uint64_t from) {
 static void stop_peer(struct rpc_peer *peer, const char *why) {
     for (int kind = 0; kind < RPC_CHANNEL_KINDS; kind++) {
         struct rpc_peer_channel *channel = &peer->channels[kind];
-        struct rpc_link *link = channel->link;
         struct rpc_inbound *inbound = channel->inbound;
-        lock_for_writing(peer->peers);
-        channel->link = NULL;
-        channel->inbound = NULL;
-        unlock(peer->peers);
-        rpc_link_free(link);
+        set_inbound(channel, NULL);
+        close_link(channel);
         if (inbound) rpc_stream_close(inbound->stream, RPC_UNAVAILABLE, "%s", why);
     }
 }
@@ -352,12 +436,16 @@ void rpc_peers_end_book(struct rpc_peers *peers) {
 void rpc_peers_stop(struct rpc_peers *peers) {
     struct idmap_node *at = NULL;
     peers->started = false;
+    rpc_timer_stop(peers->config.loop, &peers->unused_timer);
     while ((at = idmap_next(&peers->map, at)))
         stop_peer(CONTAINER_OF(at, struct rpc_peer, map_node), "the process is shutting down");
 }
 
 void rpc_peers_init(struct rpc_peers *peers, const struct rpc_peers_config *config) {
-    *peers = (struct rpc_peers){.config = *config};
+    *peers = (struct rpc_peers){.config = *config, .unused_timer.fire = on_unused_timer};
+    peers->demand = MEMORY_NEW(struct rpc_peer_demand);
+    peers->demand->task.run = dial_needed;
+    peers->demand->peers = peers;
     (void)pthread_rwlock_init(&peers->lock, NULL); /* Cannot fail with default attributes. */
 }
 
@@ -370,5 +458,7 @@ void rpc_peers_done(struct rpc_peers *peers) {
         memory_free(peer);
     }
     idmap_done(&peers->map);
+    peers->demand->peers = NULL;
+    if (!atomic_load(&peers->demand->task.queued)) memory_free(peers->demand);
     (void)pthread_rwlock_destroy(&peers->lock); /* Nobody sends any more: cannot fail. */
 }

@@ -18,6 +18,17 @@ static void unreachable(void *ctx, uint64_t peer) {
     if (store) range_store_unreachable(store, peer);
 }
 
+static enum rpc_dialling dialling(void *ctx) {
+    struct rpc_node *node = ctx;
+    struct range_store *store = atomic_load(&node->store);
+    if (!store || range_store_version(store) < RANGE_VERSION_SCALE_OUT) return RPC_DIAL_HIGHER;
+    return node->keeps_streams ? RPC_DIAL_HIGHER_NEEDED : RPC_DIAL_NEEDED;
+}
+
+void rpc_node_keep_streams(struct rpc_node *node) {
+    node->keeps_streams = true;
+}
+
 void rpc_node_peers_init(struct rpc_node *node) {
     const struct rpc_peers_config config = {
         .loop = node->loop,
@@ -25,6 +36,7 @@ void rpc_node_peers_init(struct rpc_node *node) {
         .methods = {"/flotilla.v1.Node/Raft", "/flotilla.v1.Node/Snapshot"},
         .dropped = {&metric_rpc_node_raft_frames_dropped_total,
                     &metric_rpc_node_snapshot_frames_dropped_total},
+        .dialling = dialling,
         .frame = take_frame,
         .unreachable = unreachable,
         .ctx = node,

@@ -36,6 +36,9 @@ void rpc_node_serve_requests(struct rpc_node *node, struct rpc_loop *loop,
 /* Valid for the node's life. Sending before start, or to a node without an address, drops. */
 const struct range_transport *rpc_node_transport(struct rpc_node *node);
 
+/* For a store that sends no beats, before the start: unused streams to other nodes stay open.
+ * Otherwise two followers would have to dial each other before they could elect a leader. */
+void rpc_node_keep_streams(struct rpc_node *node);
 /* `identity` has both ids; it is given to the server as well. */
 void rpc_node_start(struct rpc_node *node, struct range_store *store,
                     const struct rpc_identity *identity);

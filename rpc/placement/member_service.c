@@ -177,7 +177,6 @@ struct member_service *member_service_new(struct rpc_loop *loop, struct rpc_serv
         .noun = "placement member",
         .methods = {[RPC_CHANNEL_RAFT] = "/flotilla.v1.Member/Raft"},
         .dropped = {[RPC_CHANNEL_RAFT] = &metric_rpc_member_frames_dropped_total},
-        .all_dial = true,
         .frame = take_frame,
         .unreachable = unreachable,
         .ctx = service,

@@ -352,9 +352,9 @@ static void follow_answer(struct placement_client *client,
     heartbeats->logged_us = 0;
     if (response->want_complete) heartbeats->want_complete = true;
     if (heartbeats->more && !heartbeats->left) heartbeats->again = true;
-    follow_addresses(client, response);
     follow_history(heartbeats->node.store, response);
     range_store_set_version(heartbeats->node.store, response->range_version);
+    follow_addresses(client, response); /* the version says which of them are dialled */
     client->distances.understood = response->range_version >= RANGE_VERSION_FINALIZED;
     if (response->all_current) range_store_all_current(heartbeats->node.store);
     range_store_give_ids(heartbeats->node.store, response->range_ids_first,

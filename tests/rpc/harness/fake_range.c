@@ -71,6 +71,10 @@ void range_store_status(struct range_store *store, range_status_fn *each, void *
     each(ctx, &status);
 }
 
+uint32_t range_store_version(const struct range_store *store) {
+    return store->version;
+}
+
 enum range_hearing range_store_hears(struct range_store *store, uint64_t node_id) {
     return node_id == 1 ? store->hears_one : RANGE_HEARING_UNKNOWN;
 }

@@ -18,6 +18,7 @@ struct range_store {
     enum status answer;            /* to everything */
     struct range_session *session; /* of the last request frame; retained when keep_session */
     bool keep_session;
+    uint32_t version;
     enum range_hearing hears_one; /* node 1 */
     bool echo_requests;           /* reply with the frame itself */
     /* Loop thread; NULL: none. */

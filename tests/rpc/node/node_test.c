@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "rpc/link/frame.h"
 #include "rpc/metrics.h"
+#include "rpc/node/node_internal.h"
 #include "rpc/node/node_status.h"
 #include "rpc/router/node_client.h"
 #include "rpc/security/authenticate.h"
@@ -58,6 +59,66 @@ Test(rpc_node, raft_frames_pass_both_ways) {
     cr_assert_eq(atomic_load(&two.store.last_from), 1);
     cr_assert_eq(atomic_load(&one.store.last_from), 2);
     cr_assert(slice_equal(slice_from_buf(&two.store.last_frame), SLICE_LITERAL("hi")));
+}
+
+static const struct rpc_peer *peer_of(struct node *from, const struct node *to) {
+    return CONTAINER_OF(idmap_get(&from->rpc->peers.map, to->id), struct rpc_peer, map_node);
+}
+
+static const struct rpc_link *link_of(struct node *from, const struct node *to) {
+    return peer_of(from, to)->channels[RPC_CHANNEL_RAFT].link;
+}
+
+static void send_until_heard(struct node *from, struct node *to) {
+    for (uint64_t before = to->store.raft_frames; to->store.raft_frames == before; turn(2000))
+        from->transport->send_raft(from->transport->ctx, to->id, SLICE_LITERAL("hi"));
+}
+
+/* Either node dials when it has a frame for the other, and the answers need no second stream. */
+Test(rpc_node, streams_are_dialled_when_needed_and_closed_when_unused) {
+    one.store.version = two.store.version = RANGE_VERSION_SCALE_OUT;
+    node_introduce(&one, &two);
+    for (int round = 0; round < 2; round++) {
+        struct node *from = round ? &one : &two, *to = round ? &two : &one;
+        cr_assert(!link_of(&one, &two) && !link_of(&two, &one));
+        send_until_heard(from, to);
+        ECHO_WAIT(loop, metric_rpc_server_streams_open.value == RPC_CHANNEL_KINDS);
+        rpc_peers_close_unused(&from->rpc->peers);
+        send_until_heard(to, from);
+        rpc_peers_close_unused(&from->rpc->peers);
+        cr_assert(link_of(from, to) && !link_of(to, from), "what it hears is use, too");
+        rpc_peers_close_unused(&from->rpc->peers);
+        cr_assert_null(link_of(from, to));
+        ECHO_WAIT(loop, metric_rpc_server_streams_open.value == 0);
+    }
+}
+
+/* Release 0.2.0 refuses a higher id, and waits for the streams of the lower ones. */
+Test(rpc_node, before_cluster_version_6_only_the_lower_id_dials_and_for_good) {
+    one.store.version = two.store.version = RANGE_VERSION_FINALIZED;
+    rpc_node_set_address(two.rpc, one.id, one.address, 0);
+    two.transport->send_raft(two.transport->ctx, one.id, SLICE_LITERAL("hi"));
+    ECHO_WAIT(loop, !peer_of(&two, &one)->needed);
+    cr_assert_null(link_of(&two, &one));
+    node_introduce(&one, &two);
+    for (int look = 0; look < 2; look++)
+        rpc_peers_close_unused(&one.rpc->peers);
+    cr_assert_not_null(link_of(&one, &two));
+    one.store.version = RANGE_VERSION_SCALE_OUT;
+    rpc_peers_close_unused(&one.rpc->peers);
+    cr_assert_null(link_of(&one, &two));
+}
+
+Test(rpc_node, a_node_without_beats_keeps_its_streams_and_still_dials_lower_ids) {
+    one.store.version = two.store.version = RANGE_VERSION_SCALE_OUT;
+    rpc_node_keep_streams(one.rpc);
+    rpc_node_keep_streams(two.rpc);
+    rpc_node_set_address(two.rpc, one.id, one.address, 0);
+    send_until_heard(&two, &one);
+    node_introduce(&one, &two);
+    for (int look = 0; look < 2; look++)
+        rpc_peers_close_unused(&one.rpc->peers);
+    cr_assert_not_null(link_of(&one, &two));
 }
 
 /* A forgotten node may still run. It loses its streams, whichever of the two dials. */
@@ -229,7 +290,6 @@ Test(rpc_node, wrong_callers_are_refused) {
     struct rpc_client *client = rpc_client_new(loop, two.address);
     static const char raft[] = "/flotilla.v1.Node/Raft";
     static const char requests[] = "/flotilla.v1.Node/Requests";
-    assert_refused(client, raft, NODE_CLUSTER, 3, RPC_FAILED_PRECONDITION, "lower id dials");
     rpc_bind_node_name(loop, 0, SLICE_LITERAL("any")); /* else TLS refuses it first */
     assert_refused(client, raft, NODE_CLUSTER, 0, RPC_FAILED_PRECONDITION, "not a node");
     assert_refused(client, raft, NODE_CLUSTER, 2, RPC_FAILED_PRECONDITION, "data directory");
