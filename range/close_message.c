@@ -1,5 +1,7 @@
 #include "range/close_message.h"
 
+#define ISSUED_MARK 1u
+
 void range_close_request_encode(struct buf *out, const struct range_close_request *request) {
     encode_varint(out, request->least);
     encode_varint(out, request->count);
@@ -7,6 +9,7 @@ void range_close_request_encode(struct buf *out, const struct range_close_reques
         encode_varint(out, request->questions[i].range_id);
         encode_varint(out, request->questions[i].call_id);
     }
+    if (request->issued) encode_u8(out, ISSUED_MARK);
 }
 
 void range_close_reply_encode(struct buf *out, const struct range_close_reply *reply) {
@@ -39,6 +42,8 @@ const struct range_close_request *range_close_request_decode(struct decoder *in,
         questions[i].call_id = decode_varint(in);
     }
     request->questions = questions;
+    request->issued = decoder_left(in) > 0;
+    if (request->issued && (decode_u8(in) != ISSUED_MARK || request->least == 0)) in->failed = true;
     return request;
 }
 

@@ -2,7 +2,7 @@
  * of its reply (request.h). One request speaks of all questions of a watch that wait at one worker
  * of a node, in whichever ranges. The questions go on waiting.
  *
- *   request  least varint ‖ count varint ‖ (range id varint ‖ call id varint)*
+ *   request  least varint ‖ count varint ‖ (range id varint ‖ call id varint)* ‖ [1 u8: issued]
  *   reply    count varint ‖ (worker varint ‖ elsewhere u8 ‖ closed varint)*, in the same order */
 #ifndef FLOTILLA_RANGE_CLOSE_MESSAGE_H
 #define FLOTILLA_RANGE_CLOSE_MESSAGE_H
@@ -21,6 +21,7 @@ struct range_close_request {
     uint64_t least; /* a timestamp that is recent enough; 0: only a new one is */
     uint32_t count; /* at least 1 */
     const struct range_close_question *questions;
+    bool issued; /* `least` is not 0, and the oracle has passed it; from cluster version 6 on */
 };
 
 struct range_close_result {

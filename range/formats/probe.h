@@ -11,7 +11,7 @@
 #include "base/codec.h"
 #include "base/status.h"
 
-/* The oracle gives a timestamp to one run of one worker, so no two probes to a node share an id. */
+/* No two probes to a node share an id: each run of a worker starts its numbers at random. */
 struct range_probe_id {
     uint64_t worker, number, ts;
 };

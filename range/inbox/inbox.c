@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "range/formats/probe.h"
 #include "range/formats/raft_frame.h"
 #include "range/formats/snapshot.h"
 #include "range/metrics.h"
@@ -192,6 +193,16 @@ static bool take_beats(struct range_store *store, uint64_t from_node, struct dec
     return more;
 }
 
+/* An answer is for the worker that asked. A probe concerns the ranges of every worker. */
+static void copy_probe(const struct range_store *store, struct buf *frames,
+                       const struct range_raft_envelope *envelope) {
+    struct range_probe probe;
+    enum status decoded = range_probe_decode(envelope->message, &probe);
+    ASSERT(decoded == STATUS_OK); /* the frame is checked */
+    for (uint32_t i = 0; i < store->worker_count; i++)
+        if (!probe.is_answer || probe.id.worker == i) copy_envelope(&frames[i], envelope);
+}
+
 static enum status split_raft(struct range_store *store, uint64_t from_node,
                               struct decoder messages) {
     enum status status = STATUS_OK;
@@ -200,10 +211,10 @@ static enum status split_raft(struct range_store *store, uint64_t from_node,
     range_owners_hold(store->owners);
     while (range_raft_frame_next(&messages, &envelope)) {
         if (is_beat(&envelope)) continue;
-        uint32_t owner = range_owners_route(store->owners, envelope.range_id);
-        bool all = envelope.probe; /* concerns the ranges of every worker */
-        for (uint32_t i = all ? 0 : owner; i < (all ? store->worker_count : owner + 1); i++)
-            copy_envelope(&frames[i], &envelope);
+        if (envelope.probe)
+            copy_probe(store, frames, &envelope);
+        else
+            copy_envelope(&frames[range_owners_route(store->owners, envelope.range_id)], &envelope);
     }
     for (uint32_t i = 0; i < store->worker_count; i++) {
         if (frames[i].len > 0) {

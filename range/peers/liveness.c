@@ -63,6 +63,10 @@ bool range_liveness_heard(const struct range_worker *worker, uint64_t node_id) {
     return peer && all_heard(worker, peer);
 }
 
+uint32_t range_liveness_peer_count(const struct range_worker *worker) {
+    return worker->liveness->heard_count;
+}
+
 void range_liveness_publish(struct range_worker *worker) {
     mutex_lock(&worker->published_lock);
     MEMORY_RESERVE(worker->liveness->heard, worker->liveness->heard_cap,

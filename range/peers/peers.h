@@ -27,6 +27,8 @@ bool range_liveness_away(const struct range_worker *worker, uint64_t node_id);
 /* Whether all were heard within that time: not quite the opposite, as they may not have had the
  * time. */
 bool range_liveness_heard(const struct range_worker *worker, uint64_t node_id);
+/* With how many nodes the worker shares ranges, as of its last beat; 0 if nobody beats. */
+uint32_t range_liveness_peer_count(const struct range_worker *worker);
 
 /* With the life and the role of the replica (replica.c). */
 void range_liveness_attach(struct range_replica *replica);

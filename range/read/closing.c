@@ -1,8 +1,10 @@
 /* Closes a timestamp for the watches of many ranges at once (close_message.h), without a log entry,
  * a lease or a clock, and without waking a range. tests/models/closing.pml checks these rules.
  *
- * The worker takes a timestamp T that the oracle has given to it. A watch that is asleep and not
- * behind a lock has been told every version that is applied. None at or below T can follow if:
+ * The worker takes a timestamp T that the oracle has given to it. Or the request brings one that
+ * was issued before it came, and the worker waits only for the answers that the oracle owed it
+ * then. A watch that is asleep and not behind a lock has been told every version that is applied.
+ * None at or below T can follow if:
  *
  *  C1  The leader has applied its whole log, with an entry of its own term. The commands that this
  *      worker has stamped are in that log, and later ones get timestamps above T (propose.c).
@@ -13,12 +15,15 @@
  *
  * For C3 the worker sends one probe to each other node, which lists the replicas there. Every
  * worker of that node compares the terms of its own, and vouches for them by one bit each. Neither
- * side steps a Raft core.
+ * side steps a Raft core. A worker with more than two peers begins with as few of them as give each
+ * range a majority, and probes the others only if it still waits a tick later.
  *
  * A range that fails C1 is being written to, so the timestamp of its last command serves instead. A
  * range without a majority in time may have another leader: its watch goes on as a read, which
  * wakes the range and finds that out. */
 #include "range/read/internal.h"
+
+#include <stdlib.h>
 
 #include "base/memory.h"
 #include "base/numbers.h"
@@ -29,6 +34,8 @@
 #include "range/requests/requests.h"
 
 #define VOUCHED UINT32_MAX
+/* So few are all probed at once, and the faster one counts. */
+#define FEW_PEERS 2u
 
 /* The probe to one node. */
 struct probe {
@@ -36,11 +43,13 @@ struct probe {
     struct buf items;
     uint32_t *questions; /* the index of each item's question; VOUCHED once it has counted */
     uint32_t count, cap;
+    bool sent;
 };
 
 struct question {
     struct range_close_question name;
     uint32_t missing; /* so many voters have yet to vouch */
+    uint32_t probed;  /* voters that the first probes go to */
 };
 
 /* One CLOSE request. */
@@ -50,7 +59,9 @@ struct closing {
     struct range_session *session; /* retained */
     uint64_t call_id, deadline_us;
     uint64_t answer; /* of the oracle, which it waits for; 0: none */
+    uint64_t issued; /* the timestamp that it has brought; 0: none */
     uint64_t ts;     /* 0 until its ranges are looked at */
+    uint64_t all_us; /* when the probes that were held back leave */
     uint32_t count, unproven;
     struct question *questions;
     struct range_close_result *results;
@@ -90,6 +101,22 @@ static void finish(struct range_worker *worker, struct closing *closing) {
     memory_free(closing);
 }
 
+static void wait_for_timestamp(struct range_worker *worker, struct closing *closing,
+                               const struct range_close_request *close) {
+    bool known = close->least > 0 && close->least <= worker->oracle.newest_ts;
+    if (!known && close->issued) {
+        closing->issued = close->least;
+        closing->answer = worker->oracle.asked;
+    } else if (!known) {
+        closing->answer = worker->oracle.asked + 1;
+        worker->oracle.time_wanted = true;
+    }
+    if (closing->answer <= worker->oracle.answered)
+        list_push_front(&closings_of(worker)->timed, &closing->link);
+    else
+        list_push_back(&closings_of(worker)->timed, &closing->link);
+}
+
 void range_closing_begin(struct range_worker *worker, struct range_client *client,
                          const struct range_request *request, uint64_t deadline_us) {
     struct range_closings *closings = closings_of(worker);
@@ -111,15 +138,9 @@ void range_closing_begin(struct range_worker *worker, struct range_client *clien
         closing->results[i].worker = worker->index;
     }
     closings->question_count += close->count;
-    idmap_put(&closings->by_number, &closing->by_number, ++closings->total);
+    idmap_put(&closings->by_number, &closing->by_number, ++closings->number);
     metric_add(&metric_range_closings_total, 1);
-    if (close->least > 0 && close->least <= worker->oracle.newest_ts) {
-        list_push_front(&closings->timed, &closing->link);
-        return;
-    }
-    closing->answer = worker->oracle.asked + 1;
-    worker->oracle.time_wanted = true;
-    list_push_back(&closings->timed, &closing->link);
+    wait_for_timestamp(worker, closing, close);
 }
 
 /* ---- the leader looks at its ranges ---- */
@@ -194,8 +215,52 @@ static void look_at(struct range_worker *worker, struct closing *closing, uint32
         result->closed = closing->ts;
 }
 
+static void send_probe(struct range_worker *worker, const struct closing *closing,
+                       struct probe *probe) {
+    probe->sent = true;
+    range_outbox_add_probe(
+        worker, probe->node_id,
+        &(struct range_probe){.id = {worker->index, closing->by_number.id, closing->ts},
+                              .count = probe->count,
+                              .items = slice_from_buf(&probe->items)});
+}
+
+static void send_all_probes(struct range_worker *worker, struct closing *closing) {
+    for (uint32_t i = 0; i < closing->probe_count; i++)
+        if (!closing->probes[i].sent) send_probe(worker, closing, &closing->probes[i]);
+}
+
+static bool is_needed(const struct closing *closing, const struct probe *probe) {
+    for (uint32_t i = 0; i < probe->count; i++) {
+        const struct question *question = &closing->questions[probe->questions[i]];
+        if (question->probed < question->missing) return true;
+    }
+    return false;
+}
+
+static int compare_probes(const void *a, const void *b) {
+    const struct probe *left = a, *right = b;
+    if (left->count != right->count) return left->count > right->count ? -1 : 1;
+    return (left->node_id > right->node_id) - (left->node_id < right->node_id);
+}
+
+/* To nodes that are heard, those with the most replicas first. False: they are not enough. */
+static bool send_needed_probes(struct range_worker *worker, struct closing *closing) {
+    qsort(closing->probes, closing->probe_count, sizeof(*closing->probes), compare_probes);
+    for (uint32_t i = 0; i < closing->probe_count; i++) {
+        struct probe *probe = &closing->probes[i];
+        if (!range_liveness_heard(worker, probe->node_id) || !is_needed(closing, probe)) continue;
+        send_probe(worker, closing, probe);
+        for (uint32_t j = 0; j < probe->count; j++)
+            closing->questions[probe->questions[j]].probed++;
+    }
+    for (uint32_t i = 0; i < closing->count; i++)
+        if (closing->questions[i].probed < closing->questions[i].missing) return false;
+    return true;
+}
+
 static void look_at_all(struct range_worker *worker, struct closing *closing) {
-    closing->ts = worker->oracle.newest_ts;
+    closing->ts = max_u64(worker->oracle.newest_ts, closing->issued);
     for (uint32_t i = 0; i < closing->count; i++)
         look_at(worker, closing, i);
     if (closing->unproven == 0) {
@@ -204,14 +269,9 @@ static void look_at_all(struct range_worker *worker, struct closing *closing) {
     }
     list_remove(&closing->link);
     list_push_back(&closings_of(worker)->probing, &closing->link);
-    for (uint32_t i = 0; i < closing->probe_count; i++) {
-        const struct probe *probe = &closing->probes[i];
-        range_outbox_add_probe(
-            worker, probe->node_id,
-            &(struct range_probe){.id = {worker->index, closing->by_number.id, closing->ts},
-                                  .count = probe->count,
-                                  .items = slice_from_buf(&probe->items)});
-    }
+    closing->all_us = worker->now_us + worker->store->config.tick_us;
+    if (range_liveness_peer_count(worker) <= FEW_PEERS || !send_needed_probes(worker, closing))
+        send_all_probes(worker, closing);
 }
 
 /* What a turn has no steps for is left to the next one, which a tick brings at the latest. */
@@ -299,13 +359,21 @@ void range_closing_tick(struct range_worker *worker) {
     struct range_closings *closings = closings_of(worker);
     LIST_FOR_EACH_SAFE (link, &closings->timed)
         if (closing_of(link)->deadline_us <= worker->now_us) finish(worker, closing_of(link));
-    LIST_FOR_EACH_SAFE (link, &closings->probing)
-        if (closing_of(link)->deadline_us <= worker->now_us) give_up(worker, closing_of(link));
+    LIST_FOR_EACH_SAFE (link, &closings->probing) {
+        struct closing *closing = closing_of(link);
+        if (closing->deadline_us <= worker->now_us)
+            give_up(worker, closing);
+        else if (closing->all_us <= worker->now_us)
+            send_all_probes(worker, closing);
+    }
 }
 
 /* ---- with the life of the worker ---- */
 
 void range_closing_init(struct range_worker *worker) {
+    struct prng prng;
+    prng_init(&prng, worker->store->config.seed);
+    closings_of(worker)->number = prng_next(&prng) >> 1;
     list_init(&closings_of(worker)->timed);
     list_init(&closings_of(worker)->probing);
 }

@@ -25,7 +25,7 @@ struct range_closings {
     struct list_node timed;   /* requests that wait for the oracle, or for their turn */
     struct list_node probing; /* requests that wait for other nodes */
     struct idmap by_number;   /* all of them */
-    uint64_t total;           /* requests so far */
+    uint64_t number;          /* of the last request; each run starts at random */
     uint32_t question_count;  /* in those that wait */
 };
 

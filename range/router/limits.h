@@ -80,6 +80,13 @@
 #define ROUTER_WATCH_PROGRESS_US 50000u /* how often it tells its progress, at most */
 /* Rounds (watching/rounds.c) that events wait for begin at least so far apart. */
 #define ROUTER_WATCH_ROUND_US_MIN 1000u
+/* A round that asks more nodes than this is wide. The next wide one waits so long for each further
+ * node. Other watches may join a round that has only just begun. */
+#define ROUTER_WATCH_NARROW_NODES 3u
+#define ROUTER_WATCH_NODE_COST_US 1000u
+#define ROUTER_WATCH_JOIN_US 500u
+/* After a cluster below version 6 has refused the timestamp of a round. */
+#define ROUTER_WATCH_BRING_RETRY_US 10000000u
 /* An idle watch has a round so often. If the costs of the router's watches and of their pieces add
  * up to more, that sum is the pause, up to the maximum. In a crowd a watch costs more (rounds.c).
  */

@@ -438,11 +438,14 @@ static void admit_watch(const struct admission *call) {
 
 /* It is the worker's business, not one range's. INVALID is what a node of an older program says. */
 static void admit_close(const struct admission *call) {
-    if (range_store_version(call->worker->store) >= RANGE_VERSION_FINALIZED)
+    bool issued = call->request.close->issued;
+    uint32_t needed = issued ? RANGE_VERSION_SCALE_OUT : RANGE_VERSION_FINALIZED;
+    if (range_store_version(call->worker->store) >= needed)
         range_closing_begin(call->worker, call->client, &call->request, deadline_of(call));
     else
         range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_INVALID,
-                          SLICE_LITERAL("closing a timestamp needs cluster version 5"));
+                          issued ? SLICE_LITERAL("bringing a timestamp needs cluster version 6")
+                                 : SLICE_LITERAL("closing a timestamp needs cluster version 5"));
 }
 
 static void admit_transfer(struct admission *call) {

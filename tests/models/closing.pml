@@ -11,6 +11,7 @@
  *   LOCKS     a write is a prewrite, and later a release that makes its version
  *   RESTARTS  any node may restart; answers to a probe of an earlier run are still on their way
  *   MEMBERS   node 3 is a learner, and may replace voter 1 or 2
+ *   BRINGS    the request brings T, which the oracle has issued to anybody, at any earlier time
  *   MOVES     the key may go to another range, by a split or by a freeze and a merge
  * Each other name is a broken variant: it takes one rule away, and spin must find what happens. */
 
@@ -61,6 +62,7 @@ byte waiting;           /* timestamp of a command of node 0 that is not in its l
 #define PROBING 2
 #define ANSWERED 3
 byte phase, ts, closed, probed_term, probed_voters, vouched;
+bool earlier;           /* a command was waiting for its timestamp when the request came */
 byte untold;            /* lowest version committed that node 0 had not applied when it looked */
 byte early;             /* nodes whose answers to an earlier probe are on their way */
 
@@ -150,6 +152,8 @@ inline elect(winner, quorum) {
 #endif
 #ifdef CLOSES_PAST_THE_STAMPED
 #define STAMPED_ARE_LOGGED true
+#elif defined(BRINGS)
+#define STAMPED_ARE_LOGGED (!earlier || waiting == 0)
 #else
 #define STAMPED_ARE_LOGGED (waiting == 0)
 #endif
@@ -226,7 +230,14 @@ end:
 #endif
 
     /* The request. */
-#ifndef PROBES_BEFORE_THE_TIMESTAMP
+#ifdef BRINGS
+    :: atomic { phase == IDLE && ts == 0 -> oracle++; ts = oracle }
+    :: atomic { phase == IDLE && oracle > ts -> ts = oracle }
+#ifdef BRINGS_A_FUTURE_TIMESTAMP
+    :: atomic { phase == IDLE -> ts = oracle + 1 }
+#endif
+    :: atomic { phase == IDLE && ts > 0 -> phase = STAMPED; earlier = waiting != 0 }
+#elif !defined(PROBES_BEFORE_THE_TIMESTAMP)
     :: atomic { phase == IDLE -> oracle++; ts = oracle; phase = STAMPED }
 #else
     :: atomic { phase == IDLE -> phase = STAMPED }

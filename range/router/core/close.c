@@ -8,7 +8,8 @@ bool router_close_begin(struct router_call *call, const struct router_request *r
         ARENA_NEW_ARRAY(&call->arena, struct range_close_question, close->count);
     memcpy(questions, close->questions, close->count * sizeof(*questions));
     call->close = arena_alloc(&call->arena, sizeof(*call->close));
-    *call->close = (struct range_close_request){close->least, close->count, questions};
+    *call->close = *close;
+    call->close->questions = questions;
     call->range_id = questions[0].range_id; /* it selects the worker */
     call->to_node = request->to_node;
     return true;

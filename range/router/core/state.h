@@ -302,6 +302,8 @@ struct router {
         uint64_t watch_count, piece_count;
         bool closes;       /* the last node that answered a CLOSE has taken it */
         uint64_t retry_us; /* one has not: no round begins before */
+        uint64_t bring_us; /* a node has refused a timestamp: no round brings one before */
+        uint64_t wide_us, next_wide_us; /* when the last wide round began, and the next one may */
     } watching;
     /* ---- of range/router/router.c; the core uses neither ---- */
     struct router_coordinator *coordinator;

@@ -197,6 +197,7 @@ static bool take_events(struct router_watch *watch, const struct range_watch_ans
         const struct range_event *event = &answer->events[i];
         if (event->version > watch->horizon) continue;
         if (event->version > watch->rounds.wanted) watch->rounds.wanted = event->version;
+        if (event->version > watch->rounds.issued) watch->rounds.issued = event->version;
         if (watch->ordered) router_held_add(&watch->backlog, event);
     }
     return true;

@@ -6,9 +6,14 @@
  * then begins it at once, since it holds events back; any other within ROUTER_WATCH_PROGRESS_US.
  * Idle watches share a budget of the router, so their rounds become rarer as their number grows.
  * They all begin theirs at multiples of ROUTER_WATCH_IDLE_US, and so share frames and timestamps.
- */
+ *
+ * A round for an event brings that event's version, so that no worker has to ask the oracle. If it
+ * is wide, it keeps to a pace that all watches of the router share, and that is slower the more
+ * nodes it asks. Their rounds then begin together: each node gets one message for all, and sends
+ * one to each peer that it probes. */
 #include <stdlib.h>
 
+#include "base/numbers.h"
 #include "range/router/watching/watching.h"
 
 /* Each round ends in a message to a client. So that a crowd of idle watches takes little from
@@ -23,11 +28,18 @@ struct member {
     struct range_close_question question;
 };
 
+struct round {
+    uint64_t least;
+    struct member *members;
+    uint32_t count, cap, nodes;
+};
+
 /* One CLOSE of a round. */
 struct round_call {
     struct list_node link; /* watch->rounds.calls */
     struct router_watch *watch;
     struct router_call *call;
+    bool issued; /* it brings its timestamp */
     uint32_t count;
     struct member members[];
 };
@@ -67,7 +79,9 @@ static void answered(void *ctx, const struct router_reply *reply) {
     list_remove(&call->link);
     if (reply->code == ROUTER_OK && !watch->over) on_results(call, reply->close);
     if (reply->code == ROUTER_TIMEOUT) on_silence(call);
-    if (reply->code == ROUTER_INVALID) { /* the cluster's version is too low */
+    if (reply->code == ROUTER_INVALID && call->issued) { /* the cluster's version is below 6 */
+        router->watching.bring_us = router->now_us + ROUTER_WATCH_BRING_RETRY_US;
+    } else if (reply->code == ROUTER_INVALID) { /* it is below 5 */
         router->watching.closes = false;
         router->watching.retry_us = router->now_us + ROUTER_WATCH_WAIT_US_MIN;
     }
@@ -88,7 +102,9 @@ static void send_close(struct router_watch *watch, const struct member *members,
     struct router *router = watch->router;
     struct round_call *call = memory_alloc(sizeof(*call) + count * sizeof(*members));
     struct range_close_question *questions = memory_alloc(count * sizeof(*questions));
-    *call = (struct round_call){.watch = watch, .count = count};
+    bool issued =
+        least > 0 && least <= watch->rounds.issued && router->watching.bring_us <= router->now_us;
+    *call = (struct round_call){.watch = watch, .issued = issued, .count = count};
     for (uint32_t i = 0; i < count; i++) {
         call->members[i] = members[i];
         questions[i] = members[i].question;
@@ -98,7 +114,7 @@ static void send_close(struct router_watch *watch, const struct member *members,
         .op = ROUTER_CLOSE,
         .deadline_us = router->now_us + 2 * router->config.attempt_timeout_us,
         .to_node = members[0].node_id,
-        .close = &(struct range_close_request){least, count, questions}};
+        .close = &(struct range_close_request){least, count, questions, issued}};
     struct router_call *started =
         router_call_start(router, &request, CALL_CLIENT, 0, answered, call);
     if (started) call->call = started; /* otherwise it is answered and freed */
@@ -118,26 +134,30 @@ static int compare_members(const void *a, const void *b) {
            (left->question.call_id < right->question.call_id);
 }
 
-/* For the pieces below `least`; if that is 0, for all. */
-static void begin_round(struct router_watch *watch, uint64_t least) {
-    struct member *members = NULL;
-    uint32_t count = 0, cap = 0;
+/* The pieces below `least`; if that is 0, all. They are sorted by node and worker. */
+static struct round plan_round(struct router_watch *watch, uint64_t least) {
+    struct round round = {.least = least};
     LIST_FOR_EACH (link, &watch->pieces) {
         struct watch_piece *piece = watch_piece_of(link);
         const struct router_part *part = router_piece_waiting_part(piece);
         if (!part || (least > 0 && piece->position.after >= least)) continue;
-        MEMORY_RESERVE(members, cap, count + 1);
-        members[count++] = (struct member){
+        MEMORY_RESERVE(round.members, round.cap, round.count + 1);
+        round.members[round.count++] = (struct member){
             piece, part->node_id, piece->worker, {part->range_id, part->attempt.id}};
     }
-    if (count > 1) qsort(members, count, sizeof(*members), compare_members);
-    for (uint32_t first = 0, end = 0; first < count; first = end) {
-        while (end < count && end - first < RANGE_CLOSE_QUESTIONS_MAX &&
-               compare_workers(&members[first], &members[end]) == 0)
+    if (round.count > 1) qsort(round.members, round.count, sizeof(*round.members), compare_members);
+    for (uint32_t i = 0; i < round.count; i++)
+        round.nodes += i == 0 || round.members[i].node_id != round.members[i - 1].node_id;
+    return round;
+}
+
+static void send_round(struct router_watch *watch, const struct round *round) {
+    for (uint32_t first = 0, end = 0; first < round->count; first = end) {
+        while (end < round->count && end - first < RANGE_CLOSE_QUESTIONS_MAX &&
+               compare_workers(&round->members[first], &round->members[end]) == 0)
             end++;
-        send_close(watch, members + first, end - first, least);
+        send_close(watch, round->members + first, end - first, round->least);
     }
-    memory_free(members);
 }
 
 /* ---- when ---- */
@@ -163,8 +183,42 @@ static uint64_t next_wanted_us(const struct router_watch *watch) {
 }
 
 static uint64_t due_us(const struct router_watch *watch, bool wanted) {
-    uint64_t at_us = wanted ? next_wanted_us(watch) : watch->rounds.idle_us;
+    uint64_t at_us =
+        wanted ? max_u64(next_wanted_us(watch), watch->rounds.shared_us) : watch->rounds.idle_us;
     return at_us > watch->router->watching.retry_us ? at_us : watch->router->watching.retry_us;
+}
+
+/* Whether a wanted round may begin now; if not, shared_us says when. It waits only once, so that
+ * other watches cannot keep it back for ever. */
+static bool keeps_pace(struct router_watch *watch, uint32_t nodes) {
+    struct router *router = watch->router;
+    if (nodes <= ROUTER_WATCH_NARROW_NODES) return true;
+    if (router->now_us >= router->watching.next_wide_us) {
+        uint64_t pause_us =
+            (uint64_t)(nodes - ROUTER_WATCH_NARROW_NODES) * ROUTER_WATCH_NODE_COST_US;
+        router->watching.wide_us = router->now_us;
+        router->watching.next_wide_us = router->now_us + min_u64(pause_us, ROUTER_WATCH_IDLE_US);
+        return true;
+    }
+    if (watch->rounds.shared_us > 0) return true;
+    if (router->now_us < router->watching.wide_us + ROUTER_WATCH_JOIN_US) return true;
+    watch->rounds.shared_us = router->watching.next_wide_us;
+    return false;
+}
+
+/* `least` is 0 for an idle round. */
+static void begin_round(struct router_watch *watch, uint64_t frontier, uint64_t least) {
+    struct watch_rounds *rounds = &watch->rounds;
+    struct round round = plan_round(watch, least);
+    if (least == 0 || keeps_pace(watch, round.nodes)) {
+        if (frontier == rounds->frontier) rounds->fruitless++;
+        rounds->frontier = frontier;
+        rounds->begun_us = watch->router->now_us;
+        rounds->idle_us = next_idle_us(watch->router);
+        rounds->shared_us = 0;
+        send_round(watch, &round);
+    }
+    memory_free(round.members);
 }
 
 void router_rounds_follow(struct router_watch *watch, uint64_t frontier) {
@@ -178,12 +232,6 @@ void router_rounds_follow(struct router_watch *watch, uint64_t frontier) {
     uint64_t least = rounds->wanted < watch->horizon ? rounds->wanted : watch->horizon;
     bool wanted = frontier < least;
     if (frontier > rounds->frontier) rounds->fruitless = 0;
-    if (due_us(watch, wanted) <= router->now_us) {
-        if (frontier == rounds->frontier) rounds->fruitless++;
-        rounds->frontier = frontier;
-        rounds->begun_us = router->now_us;
-        rounds->idle_us = next_idle_us(router);
-        begin_round(watch, wanted ? least : 0);
-    }
+    if (due_us(watch, wanted) <= router->now_us) begin_round(watch, frontier, wanted ? least : 0);
     if (list_empty(&rounds->calls)) watch_wake_at(watch, due_us(watch, wanted));
 }

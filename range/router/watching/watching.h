@@ -33,6 +33,8 @@ struct watch_piece {
 struct watch_rounds {
     struct list_node calls; /* of the round under way */
     uint64_t wanted;        /* the frontier should reach this version soon */
+    uint64_t issued;        /* the newest version of an event, which the oracle has passed */
+    uint64_t shared_us;     /* its next round waits for those of other watches until then; or 0 */
     uint64_t frontier;      /* when the last round began */
     uint64_t begun_us;      /* of the last round */
     uint64_t idle_us;       /* when the next one is due though nothing is wanted */

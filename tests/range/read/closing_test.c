@@ -19,11 +19,15 @@ static void start_watching(void) {
     question = (struct range_close_question){SOLO_LEFT, pending->call_id};
 }
 
-static const struct range_reply *ask_to_close(uint64_t least) {
-    const struct range_close_request close = {least, 1, &question};
+static const struct range_reply *ask(uint64_t least, bool issued) {
+    const struct range_close_request close = {least, 1, &question, issued};
     solo.peers[2].probe = solo.peers[3].probe = SLICE_EMPTY;
     return solo_ask(
         (struct range_request){.kind = RANGE_CLOSE, .range_id = SOLO_LEFT, .close = &close});
+}
+
+static const struct range_reply *ask_to_close(uint64_t least) {
+    return ask(least, false);
 }
 
 static struct range_probe probe_at(uint64_t node) {
@@ -114,6 +118,62 @@ Test(range_closing, a_timestamp_that_the_worker_knows_needs_no_oracle) {
     reply = ask_to_close(elsewhere_ts + 1);
     solo_run_us(RANGE_CLOSING_US_MAX + SOLO_TICK_US);
     cr_assert_eq(closed_of(reply), 0);
+}
+
+Test(range_closing, a_timestamp_that_the_request_brings_needs_no_oracle) {
+    start_watching();
+    uint64_t brought_ts = solo.next_ts++, asked = solo.worker->oracle.asked;
+    const struct range_reply *reply = ask(brought_ts, true);
+    vouch(2, probe_at(2).id, 1);
+    cr_assert_eq(closed_of(reply), brought_ts);
+    cr_assert_eq(solo.worker->oracle.asked, asked);
+}
+
+/* The command's timestamp is on its way, and lies below the one that is brought. */
+Test(range_closing, a_brought_timestamp_waits_for_the_commands_that_have_asked_before) {
+    start_watching();
+    solo.oracle_held = solo.peers_held = true;
+    SOLO_EXPECT(solo_ask(solo_put("b", "1")), SOLO_WAITS);
+    const struct range_reply *reply = ask(solo.next_ts + 100, true);
+    cr_assert_eq(solo.peers[2].probe.len, 0);
+    solo.oracle_held = false;
+    solo_settle();
+    cr_assert_eq(closed_of(reply), last_ts);
+}
+
+Test(range_closing, no_timestamp_is_brought_before_cluster_version_6_nor_one_of_0) {
+    start_watching();
+    SOLO_EXPECT(ask(0, true), RANGE_REPLY_INVALID);
+    atomic_store(&solo.store->version, RANGE_VERSION_FINALIZED);
+    SOLO_EXPECT(ask(last_ts, true), RANGE_REPLY_INVALID);
+    SOLO_EXPECT(ask(last_ts, false), RANGE_REPLY_OK);
+}
+
+/* A brought timestamp may come twice, so it does not tell the runs apart. */
+Test(range_closing, another_run_gives_its_probes_other_numbers) {
+    start_watching();
+    uint64_t number = solo.worker->watches->closings.number;
+    solo.config.seed++;
+    cr_assert_eq(solo_open(), STATUS_OK);
+    cr_assert_gt(solo.worker->watches->closings.number - number, UINT32_MAX);
+}
+
+Test(range_closing, among_many_peers_a_second_follower_is_probed_only_when_the_first_fails) {
+    solo.config.quiesce_ticks = 5;
+    solo.peers[2].incarnation = solo.peers[3].incarnation = 7;
+    start_watching();
+    solo_run_us(SOLO_TICK_US); /* the first review of its peers */
+    range_outbox_peer(solo.worker, 4)->shared = true;
+    solo_run_us(SOLO_SECOND_US / 2);
+    const struct range_reply *reply = ask_to_close(0);
+    cr_assert(solo.peers[2].probe.len > 0 && solo.peers[3].probe.len == 0);
+    solo_run_us(SOLO_TICK_US);
+    vouch(3, probe_at(3).id, 1);
+    cr_assert_gt(closed_of(reply), last_ts);
+    solo.peers[2].incarnation = 0;
+    solo_run_us(SOLO_SECOND_US / 2);
+    SOLO_EXPECT(ask_to_close(0), SOLO_WAITS);
+    cr_assert(solo.peers[2].probe.len == 0 && solo.peers[3].probe.len > 0);
 }
 
 Test(range_closing, nothing_is_known_of_a_question_that_was_answered) {

@@ -218,6 +218,74 @@ Test(router_ordered, an_older_cluster_gets_short_questions_instead_of_rounds) {
     cr_assert_eq(owner.progress, 20);
 }
 
+Test(router_ordered, a_round_brings_the_version_of_an_event_unless_the_cluster_refuses_it) {
+    begin("k");
+    struct sent *left = TAKE(1);
+    TAKE(1);
+    answer(left, "c5", 15, 1);
+    TAKE(1);
+    pass(ROUTER_WATCH_ROUND_US_MIN);
+    struct sent *close = TAKE(1);
+    cr_assert(close->request.close->issued && close->request.close->least == 15);
+    REPLY(close, INVALID);
+    pass(2 * (uint64_t)ROUTER_WATCH_ROUND_US_MIN);
+    close = TAKE(1);
+    cr_assert_not(close->request.close->issued);
+    close_all(close, (struct range_close_result){.closed = 15});
+    expect_told("c15 <15> ");
+}
+
+/* The owner may wait for a time that has yet to come. */
+Test(router_ordered, a_round_brings_no_version_that_the_owner_has_named) {
+    begin("c");
+    TAKE(1);
+    router_watch_hurry(owner.watch, 30);
+    pass(ROUTER_WATCH_ROUND_US_MIN);
+    const struct range_close_request *close = TAKE(1)->request.close;
+    cr_assert(close->least == 30 && !close->issued);
+}
+
+static void ignore_progress(void *ctx, uint64_t version) {}
+static void ignore_wake(void *ctx, uint64_t at_us) {}
+
+/* Returns how many requests the watch sends in a turn. */
+static uint32_t turn_of(struct router_watch *watch) {
+    uint32_t before = wire.sent_count;
+    router_watch_turn(watch, wire.now_us);
+    wire_step();
+    return wire.sent_count - before;
+}
+
+Test(router_ordered, wide_rounds_of_all_watches_keep_one_pace_and_narrow_ones_do_not_wait) {
+    static const struct router_watch_events mute = {.progress = ignore_progress,
+                                                    .wake_at = ignore_wake};
+    static const char *const bounds[] = {"a", "b", "c", "d", "e"};
+    enum { FIRST, JOINS, WAITS, WAITS_TOO, NARROW, WATCHES };
+    struct router_watch *watches[WATCHES];
+    for (uint64_t node = 1; node <= WIRE_NODES; node++) {
+        struct range_descriptor *range = wire_range(10 + node, bounds[node - 1], bounds[node], 9);
+        range->replicas[0].node_id = node == WIRE_NODES ? node : 1;
+        wire_map(range, node);
+    }
+    for (uint32_t i = 0; i < WATCHES; i++) {
+        const struct router_interval interval = {S("a"), S(i == NARROW ? "d" : "e")};
+        watches[i] = router_watch_new(wire.router, &interval, 1, 10, false, &mute, NULL);
+        cr_assert_eq(turn_of(watches[i]), i == NARROW ? 3 : 4);
+        router_watch_hurry(watches[i], 30);
+    }
+    wire_pass(ROUTER_WATCH_ROUND_US_MIN);
+    cr_assert(turn_of(watches[FIRST]) == 4 && turn_of(watches[JOINS]) == 4);
+    wire_pass(ROUTER_WATCH_JOIN_US);
+    cr_assert(turn_of(watches[WAITS]) == 0 && turn_of(watches[WAITS_TOO]) == 0);
+    cr_assert_eq(turn_of(watches[NARROW]), 3);
+    wire_pass(ROUTER_WATCH_NODE_COST_US - ROUTER_WATCH_JOIN_US);
+    cr_assert_eq(turn_of(watches[WAITS]), 4);
+    wire_pass(ROUTER_WATCH_JOIN_US);
+    cr_assert_eq(turn_of(watches[WAITS_TOO]), 4, "a watch that comes late does not wait twice");
+    for (uint32_t i = 0; i < WATCHES; i++)
+        router_watch_free(watches[i]);
+}
+
 Test(router_ordered, only_an_idle_watch_leaves_a_long_question_at_its_node) {
     begin("c");
     struct sent *question = TAKE(1);
