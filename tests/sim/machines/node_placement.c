@@ -35,6 +35,13 @@ static uint32_t range_version(const struct sim_node *node) {
     return is_old(node) ? RANGE_VERSION_FIRST : RANGE_VERSION_NEWEST;
 }
 
+/* Until the upgrade is finalized, nodes keep to the version of one of the releases. */
+static uint32_t version_in_force(const struct sim *sim, uint32_t told) {
+    uint32_t released =
+        sim->options.seed / 5 % 2 ? RANGE_VERSION_FINALIZED : RANGE_VERSION_MAINTENANCE;
+    return told > released && sim->now_us < sim->config.finalized_us ? released : told;
+}
+
 bool sim_nodes_upgrade(struct sim *sim) {
     struct sim_host *host = &sim->nodes[0].host;
     if (sim->nodes[0].fate == SIM_GONE) return false; /* forgetting it raises the version */
@@ -211,9 +218,7 @@ static void heartbeat_answered(struct sim_node *node, const struct sim_message *
     for (uint32_t i = 0; i < body->create_count; i++)
         range_store_create(node->store, &body->lists->creates[i].descriptor,
                            body->lists->creates[i].campaign);
-    bool early = body->range_version > RANGE_VERSION_MAINTENANCE &&
-                 node->host.sim->now_us < node->host.sim->config.finalized_us;
-    range_store_set_version(node->store, early ? RANGE_VERSION_MAINTENANCE : body->range_version);
+    range_store_set_version(node->store, version_in_force(node->host.sim, body->range_version));
     follow_history(node, body);
     if (body->all_current) range_store_all_current(node->store);
     range_store_give_ids(node->store, body->range_ids_first, body->range_ids_count);
