@@ -99,6 +99,8 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
  * is room for one more round under way, to a quorum or to the oracle (gather.c). */
 #define RANGE_OVERLAP_STEP_US 500u
 #define RANGE_OVERLAP_MAX 8u
+/* A worker whose syncs take longer waits more than it works, and saves turns rather than work. */
+#define RANGE_SLOW_SYNC_US 500u
 #define RANGE_DISTANCES 256u /* nodes whose round trips a worker knows */
 #define RANGE_ENTRY_COMMANDS_MAX 512u
 /* Commands are packed together up to here; a larger one has an entry of its own. */

@@ -39,6 +39,7 @@ void range_apply_add(struct range_replica *replica, const struct raft_entry *ent
  * `gather_apply_bytes` are reached: a large round costs each command half as much as a small one.
  */
 bool range_apply_is_due(const struct range_worker *worker);
+bool range_apply_has_only_commands(const struct range_worker *worker); /* among what waits */
 /* Somebody waits for what has gathered. */
 void range_apply_hurry(struct range_worker *worker);
 /* What waits of the replica is not applied any more. */

@@ -43,6 +43,15 @@ bool range_apply_is_due(const struct range_worker *worker) {
             apply->gathered_bytes >= worker->store->config.gather_apply_bytes);
 }
 
+bool range_apply_has_only_commands(const struct range_worker *worker) {
+    const struct range_worker_applying *apply = worker->applying;
+    for (const struct range_apply_job *job = apply->jobs; job < apply->jobs + apply->job_count;
+         job++)
+        for (uint32_t i = 0; i < job->count; i++)
+            if (!holds_commands(&job->entries[i])) return false;
+    return true;
+}
+
 void range_apply_hurry(struct range_worker *worker) {
     worker->applying->urgent = true;
 }

@@ -102,6 +102,7 @@ struct range_worker {
     /* The work of a turn, without its disk write: how long it takes of late (a moving average over
      * about eight turns), how long this one has taken so far, and since when it works. */
     uint64_t turn_us, turn_worked_us, works_since_us;
+    uint64_t sync_began_us, sync_us; /* of the last one; how long they take of late */
     uint64_t next_tick_us;
     uint64_t ticks; /* delivered so far */
     struct prng prng;
@@ -266,6 +267,10 @@ struct range_replica {
 
 /* The replica whose state, a `struct type` with a pointer `replica`, has `node` as `member`. */
 #define RANGE_REPLICA_OF(node, type, member) (CONTAINER_OF(node, struct type, member)->replica)
+
+static inline bool range_worker_syncs_slowly(const struct range_worker *worker) {
+    return worker->sync_us > RANGE_SLOW_SYNC_US;
+}
 
 static inline uint64_t range_replica_id(const struct range_replica *replica) {
     return replica->descriptor.range_id;

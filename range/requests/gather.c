@@ -6,6 +6,8 @@
  * it saves nothing. So a way that is long has room for further rounds (`overlap`), and one begins
  * when it carries its share of the commands or the last one has had its share of the time.
  *
+ * A slow disk gathers commands by itself: those that come during a sync share the next entry.
+ *
  * The end of a round brings a turn. Only a command that lingers needs a timer. */
 #include "range/requests/internal.h"
 
@@ -103,7 +105,7 @@ bool range_gather_for_entry(const struct range_replica *replica) {
     if (range_overload_log_room(replica, range_pending_of(commands->waiting.next)->passes) == 0)
         return true;
     if (worker->now_us < commands->linger_until_us) return true;
-    if (list_empty(&commands->proposed)) return false;
+    if (list_empty(&commands->proposed) || range_worker_syncs_slowly(worker)) return false;
     if (commands->waiting_count >= RANGE_GATHER_COMMANDS_MAX) return false;
     uint64_t oldest_us = range_pending_of(commands->proposed.next)->since_us;
     uint64_t patience_us = RANGE_GATHER_TURNS * worker->turn_us;

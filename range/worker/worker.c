@@ -328,9 +328,11 @@ static void begin_work(struct range_worker *worker) {
     worker->works_since_us = clock_monotonic_us(worker->store->clock);
 }
 
-static void pause_work(struct range_worker *worker) {
+/* Returns the time. */
+static uint64_t pause_work(struct range_worker *worker) {
     uint64_t now_us = clock_monotonic_us(worker->store->clock);
     if (now_us > worker->works_since_us) worker->turn_worked_us += now_us - worker->works_since_us;
+    return now_us;
 }
 
 static void end_turn(struct range_worker *worker) {
@@ -338,6 +340,14 @@ static void end_turn(struct range_worker *worker) {
     worker->turn_us += worker->turn_worked_us / 8 - worker->turn_us / 8;
     metric_observe(&metric_range_turn_us, worker->turn_worked_us);
     worker->turn_worked_us = 0;
+}
+
+/* What is committed was durable before this turn, so its clients need not wait for this sync. An
+ * admin entry does: it may change replicas that have work in the batch. */
+static void apply_before_sync(struct range_worker *worker) {
+    if (!range_apply_is_due(worker) || !range_apply_has_only_commands(worker)) return;
+    (void)range_apply_round(worker); /* the rest is for `finish` */
+    range_propose_ask(worker);
 }
 
 bool range_worker_turn(struct range_worker *worker, uint64_t now_us) {
@@ -361,6 +371,7 @@ bool range_worker_turn(struct range_worker *worker, uint64_t now_us) {
         return false;
     }
     metric_add(&metric_range_synced_turns_total, 1);
+    if (range_worker_syncs_slowly(worker)) apply_before_sync(worker);
     /* Reads that need nothing of this turn do not wait for its disk write. */
     range_read_serve(worker);
     range_clients_flush(worker);
@@ -368,7 +379,7 @@ bool range_worker_turn(struct range_worker *worker, uint64_t now_us) {
     range_stages_sent(worker);
     shared_log_seal(worker->shared_log);
     worker->syncing = true;
-    pause_work(worker);
+    worker->sync_began_us = pause_work(worker);
     return true;
 }
 
@@ -380,6 +391,7 @@ void range_worker_synced(struct range_worker *worker, uint64_t now_us) {
     ASSERT(worker->syncing);
     begin_work(worker);
     worker->syncing = false;
+    worker->sync_us += (now_us - min_u64(worker->sync_began_us, now_us)) / 8 - worker->sync_us / 8;
     worker->log_needs_sync = false;
     storage_batch_clear(worker->log_batch);
     enum status status = shared_log_written(worker->shared_log);

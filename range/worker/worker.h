@@ -9,6 +9,7 @@
  *   propose.c   commands that have their timestamps become log entries
  *   read.c      reads get an index, or are served
  *   ready.c     ready work of every touched range: messages out, entries into the log batch
+ *   apply.c     on a slow disk: commands that are committed already
  *   ---- the driver syncs the log batch ----
  *   ready.c     promises out, self-addressed messages stepped
  *   apply.c     what is committed: effects of all ranges in one batch, buffered

@@ -103,6 +103,7 @@ test_sources = files(
   'worker/migration_test.c',
   'worker/room_test.c',
   'worker/serving_test.c',
+  'worker/slow_disk_test.c',
   'worker/worker_test.c',
 )
 if not threads_only
