@@ -139,6 +139,8 @@ struct placement_replica_report {
     bool hot_key;
     bool oversized;           /* from leaders: it has twice the size of a range, and is not cut */
     uint64_t merge_bytes_max; /* a larger merge would be undone by a split; 0: none would */
+    /* From leaders: what large requests cost on top of the two rates, in small requests. */
+    uint32_t extra_writes_per_s, extra_reads_per_s;
     /* From any replica: ids of the ranges that it often commits with, then zeros. */
     uint64_t partners[PLACEMENT_PARTNERS_MAX];
     struct placement_compared compared;

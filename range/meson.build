@@ -180,6 +180,7 @@ range_sources = files(
   'stats/rates.c',
   'stats/stages.c',
   'stats/status.c',
+  'stats/work.c',
   'worker/admit.c',
   'worker/apply.c',
   'worker/balance.c',

@@ -317,6 +317,8 @@ struct range_status {
     uint64_t log_bytes;                 /* approximate; written since the process started */
     bool hot_key;                       /* leads: nearly all that it has to do is on one key */
     bool oversized;                     /* leads: it has twice split_bytes, and is not cut */
+    /* Leads: what large requests cost on top of the two rates, in small ones (stats/work.c). */
+    uint32_t extra_writes_per_s, extra_reads_per_s;
     /* With a neighbour it may have so many bytes, or a split would undo the merge; 0: any number.
      */
     uint64_t merge_bytes_max;

@@ -28,11 +28,19 @@ double plan_heat_peak(const struct plan_heat *heat) {
     return heat->peak_now > heat->peak_before ? heat->peak_now : heat->peak_before;
 }
 
+static double writes_of(const struct plan_range *range) {
+    return (double)range->writes_per_s + range->extra_writes_per_s;
+}
+
+static double reads_of(const struct plan_range *range) {
+    return (double)range->reads_per_s + range->extra_reads_per_s;
+}
+
 static void follow(struct plan_heat *heat, const struct plan_range *range, double weight,
                    bool new_period) {
-    double load = (double)range->writes_per_s + range->reads_per_s;
-    heat->writes_per_s += weight * (range->writes_per_s - heat->writes_per_s);
-    heat->reads_per_s += weight * (range->reads_per_s - heat->reads_per_s);
+    double load = writes_of(range) + reads_of(range);
+    heat->writes_per_s += weight * (writes_of(range) - heat->writes_per_s);
+    heat->reads_per_s += weight * (reads_of(range) - heat->reads_per_s);
     if (new_period) {
         heat->peak_before = heat->peak_now;
         heat->peak_now = 0;
@@ -43,13 +51,13 @@ static void follow(struct plan_heat *heat, const struct plan_range *range, doubl
 static void follow_hot_key(struct plan_heat *heat, const struct plan_range *range,
                            uint64_t now_ms) {
     bool was_hot = heat->hot_key;
-    if (range->hot_key && (double)range->writes_per_s + range->reads_per_s >= HOT_KEY_PER_S_MIN)
+    if (range->hot_key && writes_of(range) + reads_of(range) >= HOT_KEY_PER_S_MIN)
         heat->hot_key_until_ms = now_ms + HOT_KEY_MS;
     heat->hot_key = now_ms < heat->hot_key_until_ms;
     if (was_hot || !heat->hot_key) return;
     /* Its node has watched it for long enough, and a range that was just split off has no past. */
-    heat->writes_per_s = range->writes_per_s;
-    heat->reads_per_s = range->reads_per_s;
+    heat->writes_per_s = writes_of(range);
+    heat->reads_per_s = reads_of(range);
 }
 
 /* Ranges keep their order from view to view: what is new was split off, what is gone was merged. So
@@ -73,9 +81,9 @@ void plan_heats_update(struct plan_heats *heats, const struct plan_view *view) {
             heats->spare[i] = (struct plan_heat){
                 .range_id = range->range_id,
                 .since_ms = view->now_ms,
-                .writes_per_s = range->writes_per_s,
-                .reads_per_s = range->reads_per_s,
-                .peak_now = (double)range->writes_per_s + range->reads_per_s,
+                .writes_per_s = writes_of(range),
+                .reads_per_s = reads_of(range),
+                .peak_now = writes_of(range) + reads_of(range),
             };
         }
         follow_hot_key(&heats->spare[i], range, view->now_ms);

@@ -1,6 +1,7 @@
 /* What load a range has had: smoothed for decisions that cost something, and its highest of the
  * last minutes for those that are hard to undo. A merge decided by the last second's load undoes
- * what splitting under load has done (cockroach#64201). Volatile: each planner learns anew. */
+ * what splitting under load has done (cockroach#64201). A large request counts as several small
+ * ones. Volatile: each planner learns anew. */
 #ifndef FLOTILLA_PLACEMENT_PLAN_HEAT_H
 #define FLOTILLA_PLACEMENT_PLAN_HEAT_H
 

@@ -76,6 +76,8 @@ struct plan_range {
     uint32_t replica_count;
     struct plan_replica replicas[PLAN_REPLICAS_MAX];
     uint64_t partners[PLAN_PARTNERS_MAX]; /* ids of ranges that it often commits with, then zeros */
+    /* What large requests cost on top of the two rates, in small requests. */
+    uint32_t extra_writes_per_s, extra_reads_per_s;
 };
 
 /* What a person wants of the ranges of a key span. */

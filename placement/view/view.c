@@ -160,6 +160,8 @@ static void merge_leadership(struct placement_view *view, struct placement_view_
     range->log_bytes = report->log_bytes;
     range->writes_per_s = report->writes_per_s;
     range->reads_per_s = report->reads_per_s;
+    range->extra_writes_per_s = report->extra_writes_per_s;
+    range->extra_reads_per_s = report->extra_reads_per_s;
     range->hot_key = report->hot_key;
     range->oversized = report->oversized;
     range->merge_bytes_max = report->merge_bytes_max;

@@ -29,7 +29,7 @@ struct placement_view_range {
     uint64_t surveyed;                   /* number of the survey that met it last (survey.h) */
     /* As its leader said last (struct placement_replica_report). */
     uint64_t data_bytes, log_bytes;
-    uint32_t writes_per_s, reads_per_s;
+    uint32_t writes_per_s, reads_per_s, extra_writes_per_s, extra_reads_per_s;
     bool hot_key, oversized;
     uint64_t merge_bytes_max;
     struct placement_partners partners;

@@ -156,6 +156,7 @@ struct range_scan {
     bool reverse, keys_only;
     bool is_snapshot; /* the next page will be read at the same timestamp */
     bool clipped;     /* a lock has ended the span early, so there is more behind it */
+    bool is_load;     /* it counts as work of its range */
 };
 
 /* These fill `reply` with rows and send it, in this turn or a later one. They return how many keys

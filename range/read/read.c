@@ -182,18 +182,18 @@ static void serve_scan(struct range_replica *replica, struct range_client *clien
         .reverse = request->reverse,
         .keys_only = request->keys_only,
         .is_snapshot = request->read_mode == RANGE_READ_AT,
+        /* A node's look for leases is no load, and must not show as a hot key. */
+        .is_load = !request->reserved || request->read_mode != RANGE_READ_STALE,
     };
     struct txn_lock lock;
-    /* A node's look for leases is no load, and must not show as a hot key. */
-    bool counts = !request->reserved || request->read_mode != RANGE_READ_STALE;
-    if (counts) count_read(replica, scan.start);
+    if (scan.is_load) count_read(replica, scan.start);
     if (clamp_span(&replica->descriptor, request->reserved, &scan.start, &scan.end)) {
         scan.clipped = clip_at_lock(replica, request, &scan.start, &scan.end, &lock);
         if (!range_rows_scan(replica, client, &reply, &scan)) return;
     } else {
         range_client_reply(replica->worker, client, &reply);
     }
-    if (counts) count_answer(replica);
+    if (scan.is_load) count_answer(replica);
 }
 
 /* What it would see may be gone, here or on the replica that is asked next. */

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "range/requests/requests.h"
+#include "range/stats/stats.h"
 #include "txn/intervals/dead_spans.h"
 
 /* Of a get, in one part of a disk read. */
@@ -102,9 +103,14 @@ static enum status scan_page(const struct mvcc_reader *reader, const struct rang
 }
 
 enum status range_rows_read_page(const struct mvcc_reader *reader, const struct range_scan *scan,
-                                 struct arena *arena, struct range_reply *reply) {
-    uint64_t steps;
-    return scan_page(reader, scan, NULL, arena, reply, &steps);
+                                 struct arena *arena, struct range_reply *reply,
+                                 uint64_t *ret_steps) {
+    return scan_page(reader, scan, NULL, arena, reply, ret_steps);
+}
+
+void range_rows_count_page(struct range_replica *replica, const struct range_scan *scan,
+                           const struct range_reply *page, uint64_t steps) {
+    if (replica && scan->is_load) range_work_scan(replica, scan->start, page, steps);
 }
 
 /* ---- in the disk pool ---- */
@@ -143,13 +149,17 @@ static void run_get(struct range_disk_read *base, uint32_t part) {
 static void send_get(struct range_disk_read *base, struct range_replica *replica) {
     struct slow_get *get = CONTAINER_OF(base, struct slow_get, read.base);
     struct range_reply *reply = &get->read.reply;
+    struct slice *keys = ARENA_NEW_ARRAY(&get->read.arena, struct slice, get->key_count);
     struct tally tally = {0};
     reply->rows = ARENA_NEW_ARRAY(&get->read.arena, struct range_row, get->key_count);
     for (uint32_t i = 0; i < get->key_count && get->keys[i].is_read; i++) {
         if (!has_room(&tally, range_read_steps_max(base->job.worker))) break;
+        keys[i] = get->keys[i].key;
         reply->rows[reply->row_count++] = get->keys[i].row;
         count_row(&tally, &get->keys[i].row);
     }
+    struct range_replica *served = range_worker_find(base->job.worker, base->range_id);
+    if (served) range_work_get(served, keys, reply->row_count, tally.steps);
     range_slow_read_reply(base, replica);
 }
 
@@ -200,19 +210,22 @@ static uint32_t get_from_disk(struct range_replica *replica, struct range_client
 struct slow_scan {
     struct range_slow_read read;
     struct range_scan scan;
+    uint64_t steps;
 };
 
 static void run_scan(struct range_disk_read *base, uint32_t part) {
     struct slow_scan *slow = CONTAINER_OF(base, struct slow_scan, read.base);
     struct range_slow_read *read = &slow->read;
     enum status status =
-        range_rows_read_page(&read->reader, &slow->scan, &read->arena, &read->reply);
+        range_rows_read_page(&read->reader, &slow->scan, &read->arena, &read->reply, &slow->steps);
     range_slow_read_require(read, "scan", status);
     atomic_store(&base->bytes, read->arena.used_bytes);
 }
 
 static void send_scan(struct range_disk_read *base, struct range_replica *replica) {
     const struct slow_scan *slow = CONTAINER_OF(base, struct slow_scan, read.base);
+    range_rows_count_page(range_worker_find(base->job.worker, base->range_id), &slow->scan,
+                          &slow->read.reply, slow->steps);
     range_scan_ahead_begin(base->job.worker, base->range_id, &slow->scan, &slow->read.reply);
     range_slow_read_reply(base, replica);
 }
@@ -270,6 +283,7 @@ uint32_t range_rows_get(struct range_replica *replica, struct range_client *clie
     charge_turn(worker, tally.steps, status);
     if (status == STATUS_BUSY) return get_from_disk(replica, client, reply, get);
     if (status != STATUS_OK) range_worker_fatal(worker, "read", range_replica_id(replica), status);
+    range_work_get(replica, get->keys, count, tally.steps);
     reply->rows = rows;
     reply->row_count = count;
     range_client_reply(worker, client, reply);
@@ -305,6 +319,7 @@ bool range_rows_scan(struct range_replica *replica, struct range_client *client,
     buf_done(&run.last);
     if (status == STATUS_BUSY) return scan_from_disk(replica, client, reply, &scan);
     if (status != STATUS_OK) range_worker_fatal(worker, "scan", range_replica_id(replica), status);
+    range_rows_count_page(replica, &scan, &filled, steps);
     range_scan_ahead_begin(worker, range_replica_id(replica), &scan, &filled);
     range_client_reply(worker, client, &filled);
     return true;

@@ -22,6 +22,7 @@ struct range_page_ahead {
     struct storage_snapshot *snapshot; /* NULL: the pool is done with it */
     struct arena arena;
     struct range_reply rows;
+    uint64_t steps;
     enum status status;
     struct range_session *session; /* of the request that it answers; NULL: none has come */
     struct range_reply reply;      /* to that request, without the rows */
@@ -53,6 +54,8 @@ static void answer(const struct range_page_ahead *page) {
     reply.row_count = page->rows.row_count;
     reply.more = page->rows.more;
     reply.resume = page->rows.resume;
+    range_rows_count_page(range_worker_find(worker, page->base.range_id), &page->scan, &reply,
+                          page->steps);
     range_scan_ahead_begin(worker, page->base.range_id, &page->scan, &reply);
     struct range_client *client = range_client_get(worker, page->session);
     range_client_reply(worker, client, &reply);
@@ -65,7 +68,8 @@ static void run(struct range_disk_read *base, uint32_t part) {
     struct range_page_ahead *page = page_of(base);
     const struct mvcc_reader reader = {.engine = base->job.worker->store->engine,
                                        .snapshot = page->snapshot};
-    page->status = range_rows_read_page(&reader, &page->scan, &page->arena, &page->rows);
+    page->status =
+        range_rows_read_page(&reader, &page->scan, &page->arena, &page->rows, &page->steps);
     atomic_store(&base->bytes, page->arena.used_bytes);
 }
 

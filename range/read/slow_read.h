@@ -37,7 +37,11 @@ void range_slow_read_done(struct range_slow_read *read);
 
 /* Fills the reply's rows, `more` and `resume`, from the arena. Any thread. */
 enum status range_rows_read_page(const struct mvcc_reader *reader, const struct range_scan *scan,
-                                 struct arena *arena, struct range_reply *reply) MUST_CHECK;
+                                 struct arena *arena, struct range_reply *reply,
+                                 uint64_t *ret_steps) MUST_CHECK;
+/* Counts a page that is sent as work of its range. `replica` NULL: it has left this worker. */
+void range_rows_count_page(struct range_replica *replica, const struct range_scan *scan,
+                           const struct range_reply *page, uint64_t steps);
 
 /* ---- scan_ahead.c ---- */
 

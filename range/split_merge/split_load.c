@@ -1,7 +1,8 @@
-/* Ranges that have too much to do. A leader looks once a second how much it did (rates.c); if that
- * stays above what its operator says (split_operations_per_s), samples of the keys tell where the
- * load is cut in two. A key that has most of it is cut off from the others. Then no split helps any
- * more: it is named in the log, and placement gives its leader room. */
+/* Ranges that have too much to do. A leader looks once a second how much it did (rates.c), and a
+ * large request counts as several (work.c). If that stays above what its operator says
+ * (split_operations_per_s), samples of the keys tell where the load is cut in two. A key that has
+ * most of it is cut off from the others. Then no split helps any more: it is named in the log, and
+ * placement gives its leader room. */
 #include "range/split_merge/internal.h"
 
 #include <inttypes.h>
@@ -41,8 +42,9 @@ static void cut(struct range_replica *replica, const struct range_heat_verdict *
     if (!key) {
         tell_no_cut(replica, verdict->hottest);
     } else if (range_split_propose(replica, slice_from_buf(key), &text, &id) == STATUS_OK) {
-        log_info("range_split_for_load", "%s operations_per_s=%" PRIu64, replica->log_prefix,
-                 range_rates_operations_per_s(replica));
+        log_info("range_split_for_load", "%s operations_per_s=%" PRIu64 " work_per_s=%" PRIu64,
+                 replica->log_prefix, range_rates_operations_per_s(replica),
+                 range_rates_work_per_s(replica));
         metric_add(&metric_range_splits_for_load_total, 1);
     } else {
         log_info("range_split_later", "%s", replica->log_prefix);
@@ -60,7 +62,7 @@ static void sample_writes(struct range_replica *replica) {
 
 void range_split_load_look(struct range_replica *replica) {
     uint64_t most = replica->worker->store->config.split_operations_per_s;
-    if (most == 0 || !replica->leads || range_rates_operations_per_s(replica) < most) {
+    if (most == 0 || !replica->leads || range_rates_work_per_s(replica) < most) {
         range_heat_forget(replica);
         replica->figures.hot_key = false;
         return;

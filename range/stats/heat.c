@@ -55,7 +55,7 @@ void range_heat_sample(struct range_replica *replica, struct slice key) {
 }
 
 void range_heat_read(struct range_replica *replica, struct slice key) {
-    if (replica->heat->hot && prng_below(&replica->worker->prng, 64) == 0)
+    if (replica->heat->hot && prng_below(&replica->worker->prng, RANGE_SAMPLE_OPERATIONS) == 0)
         range_heat_sample(replica, key);
 }
 

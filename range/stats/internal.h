@@ -45,6 +45,9 @@ static inline uint32_t range_activity_pick(const struct range_worker_activity *a
 
 /* ---- heat.c ---- */
 
+/* A busy range samples one key for so many operations. */
+#define RANGE_SAMPLE_OPERATIONS 64u
+
 /* Of a replica. */
 struct range_replica_heat {
     struct range_heat_log *hot; /* NULL: it has little to do */
@@ -72,6 +75,9 @@ struct range_replica_partners {
 
 /* ---- rates.c ---- */
 
+/* So many steps cost a node about as much as one small request. */
+#define RANGE_OPERATION_STEPS 16u
+
 /* Of a replica. */
 struct range_replica_rates {
     uint64_t writes, reads;      /* in all, at the last look */
@@ -81,6 +87,10 @@ struct range_replica_rates {
     uint64_t term, span_version; /* of the leadership and the span that they belong to */
     uint64_t writes_milli,
         reads_milli; /* thousandths per s, averages over RANGE_RATES_US at most */
+    /* The extra work of large requests (work.c), by kind. */
+    uint64_t extra_steps[RANGE_OPERATIONS]; /* since the last look */
+    uint64_t extra_milli[RANGE_OPERATIONS]; /* in operations, as the averages above */
+    uint64_t extra_per_s;                   /* both kinds, between the last two looks */
 };
 
 /* Of a worker. */

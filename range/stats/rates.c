@@ -36,6 +36,17 @@ static uint64_t average(uint64_t before, uint64_t count, uint64_t elapsed_us, ui
     return before - before * elapsed_us / window_us + milli * elapsed_us / window_us;
 }
 
+static void look_at_extra(struct range_replica_rates *rates, uint64_t elapsed_us,
+                          uint64_t window_us) {
+    rates->extra_per_s = 0;
+    for (int kind = 0; kind < RANGE_OPERATIONS; kind++) {
+        uint64_t operations = rates->extra_steps[kind] / RANGE_OPERATION_STEPS;
+        rates->extra_per_s += operations * 1000000 / elapsed_us;
+        rates->extra_milli[kind] =
+            average(rates->extra_milli[kind], operations, elapsed_us, window_us);
+    }
+}
+
 void range_rates_look(struct range_replica *replica) {
     struct range_replica_rates *rates = replica->rates;
     uint64_t now_us = replica->worker->now_us, elapsed_us = now_us - rates->looked_us;
@@ -49,10 +60,12 @@ void range_rates_look(struct range_replica *replica) {
         rates->operations_per_s = (wrote + read) * 1000000 / elapsed_us;
         rates->writes_milli = average(rates->writes_milli, wrote, elapsed_us, window_us);
         rates->reads_milli = average(rates->reads_milli, read, elapsed_us, window_us);
+        look_at_extra(rates, elapsed_us, window_us);
         if (wrote + read > 0 && replica->leads) range_status_stale(replica);
     }
     rates->writes = writes;
     rates->reads = reads;
+    rates->extra_steps[RANGE_WRITES] = rates->extra_steps[RANGE_READS] = 0;
     rates->looked_us = now_us;
 }
 
@@ -65,4 +78,14 @@ uint32_t range_rates_per_s(uint64_t milli, uint64_t looked_us, uint64_t now_us) 
 
 uint64_t range_rates_operations_per_s(const struct range_replica *replica) {
     return replica->rates->operations_per_s;
+}
+
+uint64_t range_rates_work_per_s(const struct range_replica *replica) {
+    return replica->rates->operations_per_s + replica->rates->extra_per_s;
+}
+
+uint64_t range_rates_work_milli(const struct range_replica *replica) {
+    const struct range_replica_rates *rates = replica->rates;
+    return rates->writes_milli + rates->reads_milli + rates->extra_milli[RANGE_WRITES] +
+           rates->extra_milli[RANGE_READS];
 }

@@ -50,6 +50,20 @@ bool range_rates_due(struct range_worker *worker);
 void range_rates_look(struct range_replica *replica);
 /* Between the last two looks. */
 uint64_t range_rates_operations_per_s(const struct range_replica *replica);
+/* The same, with the extra work of large requests (work.c). */
+uint64_t range_rates_work_per_s(const struct range_replica *replica);
+/* Work in thousandths of operations per s, as an average over about a minute. */
+uint64_t range_rates_work_milli(const struct range_replica *replica);
+
+/* ---- work.c ---- */
+
+/* Each counts what a request has cost beyond one operation. `bytes`: of the encoded command. */
+void range_work_write(struct range_replica *replica, const struct txn_command *command,
+                      size_t bytes);
+void range_work_get(struct range_replica *replica, const struct slice *keys, uint32_t key_count,
+                    uint64_t steps);
+void range_work_scan(struct range_replica *replica, struct slice start,
+                     const struct range_reply *page, uint64_t steps);
 
 /* ---- stages.c ---- */
 

@@ -141,6 +141,10 @@ static void copy_rates(const struct range_published *published, uint64_t now_us,
     if (!status->leads) return;
     status->writes_per_s = range_rates_per_s(rates->writes_milli, rates->looked_us, now_us);
     status->reads_per_s = range_rates_per_s(rates->reads_milli, rates->looked_us, now_us);
+    status->extra_writes_per_s =
+        range_rates_per_s(rates->extra_milli[RANGE_WRITES], rates->looked_us, now_us);
+    status->extra_reads_per_s =
+        range_rates_per_s(rates->extra_milli[RANGE_READS], rates->looked_us, now_us);
 }
 
 static void copy_more(struct range_worker *worker, struct range_published *cursor,

@@ -8,6 +8,7 @@
  * Ranges that commit together share a worker, and so a sync, while one thread is enough for them.
  */
 #include "base/numbers.h"
+#include "range/stats/stats.h"
 #include "range/worker/worker.h"
 
 /* Less than so much more than another worker has is no reason to do anything. */
@@ -24,7 +25,7 @@
 #define YIELD_LOOKS 3u
 
 static uint64_t load_of(const struct range_replica *replica) {
-    return replica->rates->writes_milli + replica->rates->reads_milli;
+    return range_rates_work_milli(replica);
 }
 
 /* Those that are quiet do nothing. */

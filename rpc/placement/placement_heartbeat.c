@@ -145,6 +145,10 @@ static void report_range(void *ctx, const struct range_status *status) {
         report->merge_bytes_max = status->merge_bytes_max;
         add_partners(&list->arena, status, report);
     }
+    if (range_store_version(heartbeats->node.store) >= RANGE_VERSION_SCALE_OUT) {
+        report->extra_writes_per_s = status->extra_writes_per_s;
+        report->extra_reads_per_s = status->extra_reads_per_s;
+    }
     report->compared_ms = status->compared.at_ms;
     report->damaged_ms = status->compared.damaged_ms;
     report->unreadable_node = status->compared.unreadable_node;

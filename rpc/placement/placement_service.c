@@ -149,6 +149,8 @@ static bool read_reports(struct arena *arena, const Flotilla__V1__HeartbeatReque
             .data_bytes = from->data_bytes,
             .writes_per_s = from->writes_per_s,
             .reads_per_s = from->reads_per_s,
+            .extra_writes_per_s = from->extra_writes_per_s,
+            .extra_reads_per_s = from->extra_reads_per_s,
             .hot_key = from->hot_key,
             .oversized = from->oversized,
             .merge_bytes_max = from->merge_bytes_max,

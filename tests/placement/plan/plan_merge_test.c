@@ -54,6 +54,17 @@ Test(plan_merge, a_persons_merge_aligns_the_replicas_first) {
     buf_done(&error);
 }
 
+/* A few large scans a second have split these ranges, and would do so again. */
+Test(plan_merge, large_requests_keep_ranges_apart) {
+    for (uint32_t i = 20; i < 30; i++) {
+        cluster.ranges[i].reads_per_s = 5;
+        *(i % 2 ? &cluster.ranges[i].extra_reads_per_s : &cluster.ranges[i].extra_writes_per_s) =
+            45;
+    }
+    run_for(900);
+    cr_assert_eq(cluster.merges, 0);
+}
+
 /* Clients pause for a minute; merging now would undo what splitting under load has done. */
 Test(plan_merge, load_has_a_memory) {
     for (uint32_t minute = 0; minute < 60; minute++) {

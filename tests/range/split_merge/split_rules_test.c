@@ -316,6 +316,66 @@ Test(range_split_rules, reads_of_its_own_keys_count_as_load) {
     cr_assert_eq(replica->descriptor.end.data[0], 'b');
 }
 
+/* Rows "k000" and so on, which no look has sampled. */
+static struct range_replica *with_rows(uint32_t count) {
+    struct range_replica *replica = loaded("");
+    char key[16];
+    for (uint32_t i = 0; i < count; i++) {
+        (void)snprintf(key, sizeof(key), "k%03u", i);
+        script_put(replica, key);
+    }
+    return replica;
+}
+
+/* Half as many requests as the threshold, all from the same key on. */
+static void scan_for(struct range_replica *replica, uint32_t seconds, uint32_t rows) {
+    struct range_request scan = {
+        .kind = RANGE_SCAN, .start = SLICE_LITERAL("k"), .row_limit = rows};
+    for (uint32_t i = 0; i < 50 * seconds && is_whole(replica); i++) {
+        cr_assert_eq(script_ask(replica, scan)->row_count, rows);
+        script_forget();
+        script_pass(20000);
+    }
+}
+
+Test(range_split_rules, large_scans_are_cut_through_their_rows) {
+    struct range_replica *replica = with_rows(400);
+    scan_for(replica, HOT_LOOKS + 3, 8);
+    cr_assert(is_whole(replica) && !replica->heat->hot, "a small scan is one operation");
+    solo.store->config.split_operations_per_s = 0;
+    scan_for(replica, HOT_LOOKS + 3, 300);
+    cr_assert(is_whole(replica));
+    cr_assert_lt(solo_status(2).reads_per_s, 60, "rates still count requests");
+    cr_assert_gt(solo_status(2).extra_reads_per_s, 300);
+    solo.store->config.split_operations_per_s = 100;
+    scan_for(replica, HOT_LOOKS + 3, 300);
+    struct slice end = slice_from_buf(&replica->descriptor.end);
+    cr_assert(slice_compare(end, SLICE_LITERAL("k080")) > 0 &&
+              slice_compare(end, SLICE_LITERAL("k399")) < 0);
+}
+
+/* One write a second, of `rows` rows and `bytes` bytes, to the letters in turn. */
+static struct range_replica *written_in_bulk(const char *letters, uint32_t rows, size_t bytes) {
+    static struct txn_op ops[1000];
+    struct range_replica *replica = loaded("");
+    for (uint32_t i = 0; i < rows; i++)
+        ops[i].key = slice_make(&letters[i % strlen(letters)], 1);
+    for (uint32_t i = 0; i < 2 * HOT_LOOKS + 3 && is_whole(replica); i++) {
+        range_work_write(replica, &(struct txn_command){.ops = ops, .op_count = rows}, bytes);
+        script_put(replica, "a");
+        script_pass(SOLO_SECOND_US);
+    }
+    return replica;
+}
+
+Test(range_split_rules, large_batches_and_values_count_by_their_work) {
+    cr_assert(is_whole(written_in_bulk("ab", 2, 1000)));
+    cr_assert_not(is_whole(written_in_bulk("ab", 1000, 20000)));
+    cr_assert_not(is_whole(written_in_bulk("ab", 2, 1 << 20)));
+    struct range_replica *replica = written_in_bulk("a", 1, 1 << 20);
+    cr_assert(is_whole(replica) && replica->figures.hot_key, "no cut divides one key's work");
+}
+
 /* The bound of a scan may be a byte longer than a key. */
 Test(range_split_rules, nobody_proposes_a_key_that_is_too_long) {
     static uint8_t bound[TXN_BOUND_BYTES_MAX];

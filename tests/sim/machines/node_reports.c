@@ -84,6 +84,8 @@ static void report_range(void *ctx, const struct range_status *status) {
         .data_bytes = status->approximate_bytes,
         .writes_per_s = status->writes_per_s,
         .reads_per_s = status->reads_per_s,
+        .extra_writes_per_s = status->extra_writes_per_s,
+        .extra_reads_per_s = status->extra_reads_per_s,
         .hot_key = status->hot_key,
         .oversized = status->oversized,
         .merge_bytes_max = status->merge_bytes_max,
