@@ -1,15 +1,15 @@
 # The planner is a library of its own: it knows nothing of placement but its view, and may include
 # base/ only.
 plan_sources = files(
-  'balance.c', 'balance_leaders.c', 'balance_replicas.c',
-  'colocate.c',
-  'drain.c',
-  'heat.c', 'hot.c',
-  'loss.c',
-  'memory.c', 'merge.c',
+  'balance.c',
+  'heat.c',
+  'memory.c',
   'operators.c',
   'planner.c', 'problems.c',
-  'repair.c', 'round.c', 'rules.c',
+  'round.c',
+  'schedulers/balance_leaders.c', 'schedulers/balance_replicas.c', 'schedulers/colocate.c',
+  'schedulers/drain.c', 'schedulers/hot.c', 'schedulers/loss.c',
+  'schedulers/merge.c', 'schedulers/repair.c', 'schedulers/rules.c',
   'sets.c', 'share.c',
   'step.c',
   'target.c',

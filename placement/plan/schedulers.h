@@ -1,4 +1,4 @@
-/* The schedulers, one file each, in the order in which planner.c asks them. */
+/* The schedulers, one file each in schedulers/, in the order in which planner.c asks them. */
 #ifndef FLOTILLA_PLACEMENT_PLAN_SCHEDULERS_H
 #define FLOTILLA_PLACEMENT_PLAN_SCHEDULERS_H
 
