@@ -9,6 +9,8 @@
 #ifndef FLOTILLA_PLACEMENT_DRIVER_H
 #define FLOTILLA_PLACEMENT_DRIVER_H
 
+#include <stdatomic.h>
+
 #include "base/containers/arena.h"
 #include "base/containers/list.h"
 #include "base/prng.h"
@@ -111,14 +113,59 @@ struct placement_admin_waits {
     uint32_t paused;
 };
 
-/* What the leading member plans (service/planning.c). */
+/* A person's operator that waits for a round, which shows the newest nodes and ranges. */
+struct placement_operator_wait {
+    uint64_t round;                         /* its number */
+    struct placement_admin_request request; /* its key and value are those below */
+    struct buf kind, split_key;
+    placement_admin_fn *done;
+    void *ctx;
+};
+
+struct placement_operator_waits {
+    uint32_t count;
+    struct placement_operator_wait items[PLACEMENT_ADMIN_WAITS_MAX]; /* the oldest first */
+};
+
+/* A round of planning. It may outlast the leadership that began it (service/rounds.c). */
+struct placement_round {
+    placement_round_fn *start; /* NULL: rounds run within a turn */
+    void *ctx;
+    struct planner *planner; /* NULL: no round is away. The runner's, until `over` */
+    struct plan_view view;
+    _Atomic bool over;
+    struct placement_survey abandoned; /* owns the view's arrays once that leadership has ended */
+};
+
+enum placement_phase { PLACEMENT_RESTING, PLACEMENT_SURVEYING, PLACEMENT_PLANNING };
+
+/* What the leading member plans (service/rounds.c, service/planning.c). */
 struct placement_planning {
-    struct planner *planner; /* NULL: this member does not serve */
-    struct placement_survey survey;
-    uint64_t next_us;                     /* of the next round */
-    uint64_t listened_us;                 /* the last turn in which heartbeats could be taken */
+    enum placement_phase phase;
+    struct planner *planner; /* or its stand-in; NULL: this member does not serve */
+    struct placement_survey survey, next_survey; /* the last whole one; the one being taken */
+    bool restoring;                              /* when the last survey began */
+    bool outdated; /* nodes, settings or rules have changed since the last survey began */
+    uint64_t begun, finished, wanted; /* numbers of rounds; the last is not to wait for its time */
+    uint64_t next_us;                 /* of the next round, or of the survey's next slice */
+    uint64_t heard_us;                /* no round begins before: nodes are yet to be heard */
+    uint64_t listened_us;             /* the last turn in which heartbeats could be taken */
     uint64_t logged_begun, logged_ended;  /* operator id, and number of the last that was logged */
     uint64_t alarms_us[PLACEMENT_ALARMS]; /* since when (alarms.c); 0: it does not hold */
+};
+
+/* What one walk over all ranges has counted. Of `status` and `nodes`, only numbers are valid. */
+struct placement_counts {
+    struct placement_status status;
+    struct placement_node_status *nodes; /* owned; NULL: the walk has not begun */
+    struct buf endangered;               /* ids, u64 each, of ranges that may lack a majority */
+};
+
+/* Of the leading member (service/census.c). */
+struct placement_census {
+    struct placement_counts last, next; /* whole; under way */
+    struct buf cursor;                  /* the key at which `next` goes on */
+    uint64_t next_us;                   /* of the next slice */
 };
 
 /* The member that the lead is about to go to (service/writers.c). */
@@ -166,6 +213,9 @@ struct placement_driver {
     struct placement_following following;
     struct placement_view view;
     struct placement_planning planning;
+    struct placement_round round;
+    struct placement_census census;
+    struct placement_operator_waits operator_waits;
     struct placement_events events;
     struct placement_admin_waits admin_waits;
     struct placement_range_ids range_ids;

@@ -357,6 +357,8 @@ struct placement_status {
     uint32_t ranges_under_replicated, ranges_with_learners, ranges_joint, ranges_oversized;
     uint32_t replicas_unconfirmed;              /* of ranges that are as they were born */
     const struct placement_range_entry *ranges; /* in key order */
+    uint32_t ranges_left_out; /* of `ranges`, by a summary; none of them has lost its majority */
+    uint64_t counted_ms;      /* in the time of timestamps; the ages in `damage` are as of then */
     struct placement_damage damage;
     bool restoring;
     uint32_t hold_count;

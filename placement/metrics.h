@@ -20,6 +20,8 @@
     X(placement_operators_finished_total, COUNTER, "operators", "operators that succeeded")        \
     X(placement_operators_given_up_total, COUNTER, "operators",                                    \
       "operators abandoned because they were refused, timed out or became unnecessary")            \
+    X(placement_operators_withdrawn_total, COUNTER, "operators",                                   \
+      "operators not started because the cluster changed while they were planned")                 \
     X(placement_clock_ahead_ms, GAUGE, "ms",                                                       \
       "how far the wall clock is ahead of the time that placement trusts")                         \
     X(placement_leading, GAUGE, "", "1 while this member leads and serves")

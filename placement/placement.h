@@ -52,6 +52,9 @@ struct placement_config {
     uint64_t silence_ms;          /* a node not heard from for so long counts as down; 3,000 */
     struct placement_setting_defaults settings; /* 600,000 ms; nothing is paused */
     uint64_t node_heartbeat_ms;                 /* what nodes are told; 1,000 */
+    /* A walk over all ranges takes so many in a turn, and then leaves the thread to others. */
+    uint32_t slice_ranges;     /* 512 */
+    uint64_t slice_pause_us;   /* 200 */
     uint32_t log_entries_kept; /* applied ones; 0: PLACEMENT_LOG_ENTRIES_KEPT. Tests keep few */
     bool trust_clock; /* a person says that this member's wall clock is right at its first lead */
     uint64_t seed;    /* of the cluster id and of election time-outs */
@@ -80,6 +83,16 @@ uint64_t placement_driver_next_us(const struct placement_driver *driver);
 /* Turns with synced writes until nothing is pending: what an owner without other work calls after
  * each batch of events. A failed write ends the process (fatal). */
 void placement_driver_run(struct placement_driver *driver, uint64_t now_us);
+
+/* Rounds of planning take time in proportion to the ranges. They run within a turn, unless the
+ * owner takes them: `start` is then called in a turn, and the owner calls placement_round_run once,
+ * later, on any thread. The driver notices the end by itself, and starts no other round before. It
+ * owns the round, and must not be freed while that runs. */
+struct placement_round;
+typedef void placement_round_fn(void *ctx, struct placement_round *round);
+void placement_driver_delegate_rounds(struct placement_driver *driver, placement_round_fn *start,
+                                      void *ctx);
+void placement_round_run(struct placement_round *round);
 
 /* ---- inputs ---- */
 /* A frame from another member. CORRUPTION: close its stream. */
@@ -116,10 +129,14 @@ enum status placement_driver_ranges(struct placement_driver *driver, uint64_t no
 struct access_policy *placement_driver_policy(const struct placement_driver *driver);
 /* This member leads and holds its lease: it has applied every change that was acknowledged. */
 bool placement_driver_is_current(struct placement_driver *driver, uint64_t now_us);
-/* Any member answers for what it knows. */
+/* Any member answers for what it knows. Walks all ranges. */
 void placement_driver_status(struct placement_driver *driver, uint64_t now_us,
                              struct placement_status *ret_status);
-/* The same as lines of text for the operator, and as one line of JSON for programs (layout in
+/* The same without that walk, for callers that come again and again. With thousands of ranges,
+ * the leader's counts over them are a second or two old, and it leaves most out of `ranges`. */
+void placement_driver_summary(struct placement_driver *driver, uint64_t now_us,
+                              struct placement_status *ret_status);
+/* Either as lines of text for the operator, and as one line of JSON for programs (layout in
  * status_print.c). */
 void placement_status_print(const struct placement_status *status, struct buf *out);
 void placement_status_print_json(const struct placement_status *status, struct buf *out);

@@ -122,6 +122,7 @@ rpc_sources = files(
   'placement/placement_queries.c',
   'placement/placement_roster.c',
   'placement/placement_service.c',
+  'placement/planner_thread.c',
   'placement/timestamp_probe.c',
   'replaced_functions/accept4.c',
   'replaced_functions/check.c',

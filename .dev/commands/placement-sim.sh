@@ -4,6 +4,7 @@
 command_help() {
     cat <<'TEXT'
 ./dev placement-sim [--scenario NAME] [--nodes N] [--seed S] [--ignore-time]
+./dev placement-sim --pauses
 
 Runs the production planner against virtual clusters. Prints for each scenario: operators, bytes
 moved against their lower bound, the spread of replicas, bytes, leaders and load, time to balance,
@@ -15,10 +16,16 @@ docs/internals/placement.md hold. A full run takes a few minutes on one processo
     --nodes N        30 to 1000 (default), with 100 times as many ranges
     --seed S         random seed for sizes, loads and the initial layout (default 1)
     --ignore-time    do not check the processor time of a round
+    --pauses         instead, time what placement's thread does at 100,000 ranges, and print its
+                     longest pause as a share of a planning round; exit code 0 up to 0.1
 TEXT
 }
 
 command_run() {
+    if [[ ${1-} == --pauses ]]; then
+        build_release tests/placement_sim/flotilla_oracle_pauses
+        exec build/release/tests/placement_sim/flotilla_oracle_pauses "${@:2}"
+    fi
     build_release tests/placement_sim/flotilla_placement_sim
     exec build/release/tests/placement_sim/flotilla_placement_sim "$@"
 }

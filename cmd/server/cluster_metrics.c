@@ -84,7 +84,7 @@ static void render_lifetimes(const struct placement_holds *holds, struct buf *ou
 void cluster_metrics_render(struct placement_driver *driver, uint64_t now_us, struct buf *out) {
     if (!placement_driver_is_current(driver, now_us)) return;
     struct placement_status status;
-    placement_driver_status(driver, now_us, &status);
+    placement_driver_summary(driver, now_us, &status);
     render_ranges(&status, out);
     render_nodes(&status, out);
     const struct placement_holds holds = placement_status_holds(&status);

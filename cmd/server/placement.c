@@ -21,6 +21,7 @@
 #include "placement/state/settings.h"
 #include "rpc/placement/member_service.h"
 #include "rpc/placement/placement_service.h"
+#include "rpc/placement/planner_thread.h"
 #include "rpc/security/login/join_service.h"
 #include "rpc/security/policy_source.h"
 #include "storage/metrics.h"
@@ -138,6 +139,7 @@ struct placement_process {
     struct member_service *members;
     struct placement_driver *driver;
     struct placement_service *service;
+    struct placement_planner_thread *planner_thread;
     struct join_service join;
     struct policy_source *policy;
     struct disk_watch disk;
@@ -279,6 +281,7 @@ static enum status open_member(void *ctx, struct buf *error) {
         member_service_new(process->daemon.loop, process->daemon.server, clock_system());
     status = open_driver(process, error);
     if (status) return status;
+    process->planner_thread = placement_planner_thread_new(process->driver);
     process->service = placement_service_new(process->daemon.loop, process->daemon.server,
                                              process->driver, clock_system());
     process->join = (struct join_service){.loop = process->daemon.loop,
@@ -357,6 +360,7 @@ static void close_member(void *ctx) {
 static void release(void *ctx) {
     struct placement_process *process = ctx;
     console_free(process->console);
+    placement_planner_thread_free(process->planner_thread);
     placement_driver_free(process->driver);
     placement_service_free(process->service);
     member_service_free(process->members);

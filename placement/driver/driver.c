@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "placement/driver/internal.h"
 #include "placement/metrics.h"
 #include "placement/service/service.h"
@@ -30,6 +31,8 @@ void placement_config_defaults(struct placement_config *config) {
         .silence_ms = 3000,
         .settings.replace_after_ms = 600000,
         .node_heartbeat_ms = 1000,
+        .slice_ranges = 512,
+        .slice_pause_us = 200,
         .seed = 1,
     };
 }
@@ -80,7 +83,7 @@ static enum status check_config(const struct placement_config *config, struct bu
     } else if (!config->tick_us || !config->heartbeat_ticks ||
                config->election_ticks <= config->heartbeat_ticks || !config->timestamp_window_ms ||
                !config->silence_ms || !config->settings.replace_after_ms ||
-               !config->node_heartbeat_ms) {
+               !config->node_heartbeat_ms || !config->slice_ranges) {
         buf_printf(error, "times must be positive, and election ticks above heartbeat ticks");
     } else {
         return STATUS_OK;
@@ -215,12 +218,15 @@ void placement_driver_free(struct placement_driver *driver) {
     placement_driver_fail_timestamps(driver, STATUS_SHUTDOWN);
     placement_driver_fail_joins(driver, STATUS_SHUTDOWN);
     placement_driver_fail_admin(driver, STATUS_SHUTDOWN);
+    placement_driver_fail_operators(driver, STATUS_SHUTDOWN);
     raft_free(driver->raft);
     storage_batch_free(driver->batch);
     storage_batch_free(driver->effects);
     placement_state_done(&driver->state);
     placement_view_done(&driver->view);
     placement_driver_end_planning(driver);
+    placement_driver_drop_round(driver);
+    placement_census_done(&driver->census);
     placement_events_done(&driver->events);
     buf_done(&driver->split_keys);
     buf_done(&driver->scratch);
@@ -257,6 +263,8 @@ static void end_serving(struct placement_driver *driver) {
              driver->config.member_id, raft_term(driver->raft), raft_leader(driver->raft));
     driver->serving_term = 0;
     placement_driver_end_planning(driver);
+    placement_census_done(&driver->census);
+    placement_driver_fail_operators(driver, STATUS_UNAVAILABLE);
     metric_set(&metric_placement_leading, 0);
 }
 
@@ -354,6 +362,8 @@ bool placement_driver_turn(struct placement_driver *driver, uint64_t now_us) {
         placement_driver_follow_writers(driver);
         placement_driver_follow_clock(driver);
         placement_driver_plan(driver);
+        placement_driver_add_operators(driver);
+        placement_driver_take_census(driver);
         placement_driver_serve_timestamps(driver);
         placement_driver_extend_bound(driver);
     }
@@ -380,7 +390,8 @@ bool placement_driver_pending(const struct placement_driver *driver) {
 }
 
 uint64_t placement_driver_next_us(const struct placement_driver *driver) {
-    return driver->next_tick_us;
+    return min_u64(driver->next_tick_us, min_u64(placement_driver_plan_next_us(driver),
+                                                 placement_driver_census_next_us(driver)));
 }
 
 void placement_driver_run(struct placement_driver *driver, uint64_t now_us) {

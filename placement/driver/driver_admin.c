@@ -508,14 +508,49 @@ static enum status begin_operator(struct placement_driver *driver,
 
 static void add_operator(const struct admin_call *call) {
     uint64_t operator_id = 0;
-    /* The node or the range may be newer than the last round. */
-    call->driver->planning.next_us = 0;
-    placement_driver_plan(call->driver);
     enum status status = begin_operator(call->driver, call->request, &operator_id);
     if (status)
         refuse(call, status);
     else
         tell(call->driver, call->request->what, SLICE_EMPTY, operator_id, call->done, call->ctx);
+}
+
+static struct placement_operator_wait take_operator(struct placement_operator_waits *waits) {
+    struct placement_operator_wait wait = waits->items[0];
+    waits->count--;
+    memmove(&waits->items[0], &waits->items[1], waits->count * sizeof(wait));
+    return wait;
+}
+
+static void operator_wait_done(struct placement_operator_wait *wait) {
+    buf_done(&wait->kind);
+    buf_done(&wait->split_key);
+}
+
+/* The node or the range may be newer than the last round. */
+static void await_round(const struct admin_call *call) {
+    struct placement_driver *driver = call->driver;
+    struct placement_operator_waits *waits = &driver->operator_waits;
+    const struct placement_admin_request *request = call->request;
+    if (waits->count == PLACEMENT_ADMIN_WAITS_MAX) {
+        refuse(call, STATUS_BUSY);
+        return;
+    }
+    struct placement_operator_wait *wait = &waits->items[waits->count++];
+    *wait = (struct placement_operator_wait){
+        .round = driver->state.born ? placement_driver_want_round(driver) : 0,
+        .request = {.what = request->what,
+                    .range_id = request->range_id,
+                    .to_node = request->to_node,
+                    .from_node = request->from_node,
+                    .force = request->force},
+        .kind = buf_from_slice(request->key),
+        .split_key = buf_from_slice(request->value),
+        .done = call->done,
+        .ctx = call->ctx};
+    wait->request.key = slice_from_buf(&wait->kind);
+    wait->request.value = slice_from_buf(&wait->split_key);
+    placement_driver_plan(driver);
 }
 
 /* False: this member cannot answer, and has said so. */
@@ -536,6 +571,17 @@ static bool begin(const struct admin_call *call, uint64_t now_us) {
     return true;
 }
 
+void placement_driver_add_operators(struct placement_driver *driver) {
+    struct placement_operator_waits *waits = &driver->operator_waits;
+    while (waits->count > 0 && waits->items[0].round <= driver->planning.finished &&
+           driver->planning.phase != PLACEMENT_PLANNING) {
+        struct placement_operator_wait wait = take_operator(waits);
+        const struct admin_call call = {driver, &wait.request, wait.done, wait.ctx};
+        if (begin(&call, driver->now_us)) add_operator(&call);
+        operator_wait_done(&wait);
+    }
+}
+
 void placement_driver_admin(struct placement_driver *driver,
                             const struct placement_admin_request *request, uint64_t now_us,
                             placement_admin_fn *done, void *ctx) {
@@ -549,7 +595,8 @@ void placement_driver_admin(struct placement_driver *driver,
         cancel_operator(&call);
         return;
     case PLACEMENT_ADMIN_OPERATOR_ADD:
-        add_operator(&call);
+        await_round(&call);
+        placement_driver_add_operators(driver);
         return;
     case PLACEMENT_ADMIN_SCHEDULER_SET:
         set_scheduler(&call);
@@ -641,12 +688,25 @@ void placement_driver_answer_admin(struct placement_driver *driver, struct raft_
     tell(driver, wait.what, only, 0, wait.done, wait.ctx);
 }
 
-void placement_driver_fail_admin(struct placement_driver *driver, enum status status) {
-    const struct placement_admin_reply reply = {
+static struct placement_admin_reply deposed(enum status status) {
+    return (struct placement_admin_reply){
         .status = status,
         .text = SLICE_LITERAL("this placement member no longer leads; ask again")};
+}
+
+void placement_driver_fail_admin(struct placement_driver *driver, enum status status) {
+    const struct placement_admin_reply reply = deposed(status);
     while (driver->admin_waits.count > 0) {
         struct placement_admin_wait wait = take_first(&driver->admin_waits);
         wait.done(wait.ctx, &reply);
+    }
+}
+
+void placement_driver_fail_operators(struct placement_driver *driver, enum status status) {
+    const struct placement_admin_reply reply = deposed(status);
+    while (driver->operator_waits.count > 0) {
+        struct placement_operator_wait wait = take_operator(&driver->operator_waits);
+        wait.done(wait.ctx, &reply);
+        operator_wait_done(&wait);
     }
 }

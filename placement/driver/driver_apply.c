@@ -104,13 +104,17 @@ static void follow_command(struct placement_driver *driver, const struct placeme
     case PLACEMENT_SYNCED:
     case PLACEMENT_MEMBER:
     case PLACEMENT_ACCESS:
-    case PLACEMENT_NODE_SET:
-    case PLACEMENT_SETTING_SET:
-    case PLACEMENT_RULE_SET:
     case PLACEMENT_JOIN_TOKEN:
     case PLACEMENT_PERMIT:
         return;
+    case PLACEMENT_NODE_SET:
+    case PLACEMENT_SETTING_SET:
+    case PLACEMENT_RULE_SET:
+        driver->planning.outdated = true;
+        return;
     case PLACEMENT_CONTROL:
+        if (driver->planning.restoring != placement_history_restoring(&state->history))
+            driver->planning.outdated = true;
         placement_driver_follow_control(driver, &command->control);
         return;
     case PLACEMENT_FINALIZE:

@@ -44,7 +44,10 @@ enum status placement_driver_read_apply_state(struct placement_driver *driver, s
 void placement_driver_answer_admin(struct placement_driver *driver, struct raft_log_id applied,
                                    const struct placement_command *command,
                                    const struct placement_outcome *outcome);
+/* Begins and answers the operators of people whose round has finished. */
+void placement_driver_add_operators(struct placement_driver *driver);
 void placement_driver_fail_admin(struct placement_driver *driver, enum status status);
+void placement_driver_fail_operators(struct placement_driver *driver, enum status status);
 
 /* driver_control.c: what a command that was applied means to the member that serves. */
 

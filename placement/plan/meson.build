@@ -11,7 +11,7 @@ plan_sources = files(
   'schedulers/drain.c', 'schedulers/hot.c', 'schedulers/loss.c',
   'schedulers/merge.c', 'schedulers/repair.c', 'schedulers/rules.c',
   'sets.c', 'share.c',
-  'step.c',
+  'stand_in.c', 'step.c',
   'target.c',
   'view.c',
 )

@@ -53,19 +53,25 @@ struct plan_entry *plan_operators_find(const struct planner *planner, uint64_t o
     return entry->operator_.operator_id == operator_id ? entry : NULL;
 }
 
-struct plan_entry *plan_operators_add(struct planner *planner,
-                                      const struct plan_operator *operator_) {
+struct plan_entry *plan_operators_keep(struct planner *planner,
+                                       const struct plan_operator *operator_) {
     ASSERT(!plan_operators_of(planner, operator_->range_id));
     ASSERT_CMP(operator_->step_count, >, 0);
     ASSERT_CMP(operator_->step_count, <=, PLAN_STEPS_MAX);
     struct plan_entry *entry = MEMORY_NEW(struct plan_entry);
     entry->operator_ = *operator_;
-    entry->operator_.operator_id = planner->next_operator_id++;
-    entry->operator_.began_ms = entry->operator_.step_began_ms = planner->now_ms;
     entry->range = PLAN_NOWHERE;
     idmap_put(&planner->by_range, &entry->by_range, operator_->range_id);
     MEMORY_RESERVE(planner->entries, planner->entry_cap, planner->entry_count + 1);
     planner->entries[planner->entry_count++] = entry;
+    return entry;
+}
+
+struct plan_entry *plan_operators_add(struct planner *planner,
+                                      const struct plan_operator *operator_) {
+    struct plan_entry *entry = plan_operators_keep(planner, operator_);
+    entry->operator_.operator_id = planner->next_operator_id++;
+    entry->operator_.began_ms = entry->operator_.step_began_ms = planner->now_ms;
     return entry;
 }
 
@@ -99,7 +105,10 @@ void plan_operators_end(struct planner *planner, struct plan_entry *entry, enum 
                                  .end = end,
                                  .ended_ms = planner->now_ms};
     (void)snprintf(ended->why, sizeof(ended->why), "%s", why);
+    plan_operators_remove(planner, entry);
+}
 
+void plan_operators_remove(struct planner *planner, struct plan_entry *entry) {
     uint32_t at = lower_bound(planner, entry->operator_.operator_id);
     ASSERT(planner->entries[at] == entry);
     planner->entry_count--;

@@ -159,6 +159,7 @@ struct plan_operator {
     uint32_t step_count, at; /* steps[at] is under way */
     struct plan_step steps[PLAN_STEPS_MAX];
     uint64_t span_version; /* when it began, and after its own splits and merges */
+    uint64_t conf_version; /* that a scheduler planned it on */
     uint64_t began_ms, step_began_ms;
     uint64_t bytes;              /* that it moves */
     uint64_t neighbour_range_id; /* that it is merged with, and that stays as it is meanwhile */
@@ -208,6 +209,17 @@ struct plan_ended {
     char why[PLAN_REASON_BYTES_MAX];
 };
 const struct plan_ended *planner_ended(const struct planner *planner, uint64_t *cursor);
+
+/* ---- a round on another thread ---- */
+
+/* A copy of the planner's operators and problems. It answers questions and takes planner_end while
+ * the planner is in a round. Its cost does not depend on the number of ranges. */
+struct planner *planner_stand_in(const struct planner *planner);
+typedef bool plan_may_start_fn(void *ctx, const struct plan_operator *planned);
+/* After that round: ends what has ended at the stand-in, and frees it. New operators that may not
+ * start are withdrawn without a trace; returns how many. */
+uint32_t planner_resume(struct planner *planner, struct planner *stand_in,
+                        plan_may_start_fn *may_start, void *ctx);
 
 /* ---- what stands in the way, for status and for `node drain` ---- */
 

@@ -51,6 +51,11 @@ struct planner {
 /* Takes over `operator_`, gives it an id and its times. The range has none. */
 struct plan_entry *plan_operators_add(struct planner *planner,
                                       const struct plan_operator *operator_);
+/* The same for one that has both; its id is the highest so far. */
+struct plan_entry *plan_operators_keep(struct planner *planner,
+                                       const struct plan_operator *operator_);
+/* Leaves no trace. The operator's key stays the caller's. */
+void plan_operators_remove(struct planner *planner, struct plan_entry *entry);
 void plan_operators_end(struct planner *planner, struct plan_entry *entry, enum plan_end end,
                         const char *why);
 struct plan_entry *plan_operators_of(const struct planner *planner, uint64_t range_id);

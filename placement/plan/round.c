@@ -335,6 +335,7 @@ void plan_begin(struct plan_round *round, uint32_t range, const struct plan_oper
     ASSERT(!round->busy[range]);
     struct plan_entry *entry = plan_operators_add(round->planner, operator_);
     entry->range = range;
+    entry->operator_.conf_version = round->view->ranges[range].conf_version;
     count_operator(round, entry);
     if (operator_->scheduler != PLAN_BALANCE_REPLICAS && operator_->scheduler != PLAN_HOT) return;
     uint32_t to = plan_node_index(round->view, operator_->steps[0].to);

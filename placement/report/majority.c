@@ -87,7 +87,7 @@ static bool lists(const struct placement_descriptor *descriptor, uint64_t node_i
 static uint32_t count_ranges(const struct placement_status *status, uint64_t node_id,
                              struct node_set *missing) {
     uint32_t count = 0;
-    for (uint32_t i = 0; i < status->range_count; i++) {
+    for (uint32_t i = 0; i < status->range_count - status->ranges_left_out; i++) {
         const struct placement_descriptor *descriptor = status->ranges[i].descriptor;
         if (node_id != 0 && !lists(descriptor, node_id)) continue;
         if (!has_lost_majority(status, &status->ranges[i])) continue;

@@ -7,16 +7,6 @@ static void follow(uint64_t *since_us, bool holds, uint64_t now_us) {
         *since_us = now_us;
 }
 
-static bool is_under_replicated(const struct plan_view *view, const struct plan_range *range) {
-    uint32_t live = 0;
-    for (uint32_t i = 0; i < range->replica_count; i++) {
-        const struct plan_replica *replica = &range->replicas[i];
-        live += replica->role != PLAN_LEARNER && replica->node != PLAN_NOWHERE &&
-                view->nodes[replica->node].alive;
-    }
-    return live < view->rules[range->rule].replicas;
-}
-
 static void follow_node(struct placement_driver *driver, const struct plan_node *node) {
     struct placement_view_node *seen = placement_view_node(&driver->view, node->node_id);
     uint64_t least_bytes = node->capacity_bytes / 100 * PLACEMENT_DISK_FREE_PERCENT_MIN;
@@ -29,14 +19,12 @@ void placement_alarms_follow(struct placement_driver *driver) {
     uint32_t told, problems;
     (void)planner_problems(driver->planning.planner, &told, &problems); /* only their number */
     bool holds[PLACEMENT_ALARMS] = {
+        [PLACEMENT_ALARM_NO_LEADER] = driver->planning.survey.found.unled,
+        [PLACEMENT_ALARM_UNDER_REPLICATED] = driver->planning.survey.found.under_replicated,
         [PLACEMENT_ALARM_PROBLEMS] = problems > 0,
         [PLACEMENT_ALARM_CLOCK] = driver->wall.refused_ms > 0,
         [PLACEMENT_ALARM_MEMBER] = placement_driver_misses_member(driver),
     };
-    for (uint32_t i = 0; i < view->range_count; i++) {
-        holds[PLACEMENT_ALARM_NO_LEADER] |= view->ranges[i].leader == PLAN_NOWHERE;
-        holds[PLACEMENT_ALARM_UNDER_REPLICATED] |= is_under_replicated(view, &view->ranges[i]);
-    }
     for (uint32_t i = 0; i < PLACEMENT_ALARMS; i++)
         follow(&driver->planning.alarms_us[i], holds[i], driver->now_us);
     for (uint32_t i = 0; i < view->node_count; i++)

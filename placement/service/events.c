@@ -159,10 +159,13 @@ static void follow_alarm(struct placement_driver *driver, enum placement_alarm a
     buf_printf(add(driver, event), "%s", texts[alarm][holds]);
 }
 
-void placement_events_of_round(struct placement_driver *driver) {
+void placement_events_of_nodes(struct placement_driver *driver) {
     const struct plan_view *view = &driver->planning.survey.view;
     for (uint32_t i = 0; i < view->node_count; i++)
         follow_node(driver, &view->nodes[i]);
+}
+
+void placement_events_of_alarms(struct placement_driver *driver) {
     for (int alarm = 0; alarm < PLACEMENT_ALARMS; alarm++)
         follow_alarm(driver, (enum placement_alarm)alarm);
 }

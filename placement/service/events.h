@@ -35,7 +35,8 @@ void placement_event_operator(struct placement_driver *driver,
 /* Splits and merges that the heartbeat tells of: before the view learns of them. */
 void placement_events_of_heartbeat(struct placement_driver *driver,
                                    const struct placement_heartbeat_request *request);
-/* Nodes and alarms that have changed: after each round of planning, behind alarms.c. */
-void placement_events_of_round(struct placement_driver *driver);
+/* What has changed: of nodes after each survey, of alarms after each round, behind alarms.c. */
+void placement_events_of_nodes(struct placement_driver *driver);
+void placement_events_of_alarms(struct placement_driver *driver);
 
 #endif

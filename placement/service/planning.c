@@ -1,32 +1,9 @@
 #include <inttypes.h>
 
-#include "base/assert.h"
 #include "placement/metrics.h"
 #include "placement/service/service.h"
 
-/* Rounds are close together while ranges are few, and cost little of the thread that also gives
- * out timestamps when they are many. */
-#define ROUND_US 200000u
-#define ROUND_US_PER_RANGE 100u
-#define ROUND_US_MAX 2000000u
-/* Ids of operators of one leadership: a newer leader's are higher, so that its orders win. */
-#define OPERATORS_PER_TERM 10000000u
-
-void placement_driver_begin_planning(struct placement_driver *driver) {
-    struct placement_planning *planning = &driver->planning;
-    ASSERT(!planning->planner);
-    planning->planner = planner_new(driver->serving_term * OPERATORS_PER_TERM + 1);
-    planning->next_us = driver->now_us + ROUND_US;
-    planning->listened_us = driver->now_us;
-}
-
-void placement_driver_end_planning(struct placement_driver *driver) {
-    planner_free(driver->planning.planner);
-    placement_survey_done(&driver->planning.survey);
-    driver->planning = (struct placement_planning){0};
-}
-
-/* ---- rounds ---- */
+/* ---- the log ---- */
 
 static void log_begun(struct placement_driver *driver) {
     struct placement_planning *planning = &driver->planning;
@@ -62,39 +39,10 @@ static void log_ended(struct placement_driver *driver) {
     planning->logged_ended = newest;
 }
 
-/* A leader that has no lease, or whose process is paused, takes no heartbeats. That silence is not
- * the nodes', so they get time to be heard again before a round judges them. */
-static bool is_round_due(struct placement_driver *driver) {
-    struct placement_planning *planning = &driver->planning;
-    if (!placement_driver_may_answer(driver)) return false;
-    uint64_t deaf_us = driver->now_us - planning->listened_us;
-    uint64_t silence_us = driver->config.silence_ms * 1000;
-    planning->listened_us = driver->now_us;
-    if (deaf_us > silence_us / 4) {
-        uint64_t heard_us = driver->now_us + (deaf_us < silence_us ? deaf_us : silence_us);
-        if (heard_us > planning->next_us) planning->next_us = heard_us;
-    }
-    return driver->now_us >= planning->next_us;
-}
-
-void placement_driver_plan(struct placement_driver *driver) {
-    struct placement_planning *planning = &driver->planning;
-    struct placement_settings settings;
-    if (!is_round_due(driver) || !driver->state.born) return;
-    placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
-    /* A restore splits first, and fills the empty ranges later. */
-    if (placement_history_restoring(&driver->state.history))
-        settings.plan.paused |= 1u << PLAN_MERGE;
-    placement_survey_take(&planning->survey, &driver->state, &driver->view, &settings,
-                          driver->now_us, driver->config.silence_ms * 1000);
-    planner_round(planning->planner, &planning->survey.view);
+void placement_driver_log_operators(struct placement_driver *driver) {
     log_ended(driver);
     log_begun(driver);
-    placement_alarms_follow(driver);
-    placement_events_of_round(driver);
-    metric_set(&metric_placement_operators, planner_operator_count(planning->planner));
-    uint64_t pause_us = ROUND_US + (uint64_t)planning->survey.view.range_count * ROUND_US_PER_RANGE;
-    planning->next_us = driver->now_us + (pause_us < ROUND_US_MAX ? pause_us : ROUND_US_MAX);
+    metric_set(&metric_placement_operators, planner_operator_count(driver->planning.planner));
 }
 
 /* ---- orders ---- */

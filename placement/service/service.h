@@ -77,20 +77,48 @@ void placement_driver_tell_history(struct placement_driver *driver,
 /* A live node that has not confirmed the restore's phase; 0: there is none. */
 uint64_t placement_driver_node_behind_restore(struct placement_driver *driver);
 
-/* planning.c: the leading member plans: rounds of the planner over a fresh survey, orders for the
- * leaders of ranges in the answers to heartbeats, and what comes of them.
+/* rounds.c: the leading member plans, in rounds of the planner over a fresh survey.
  *
  * Nothing of it is replicated. A new leader of placement plans anew from where the ranges stand. */
 
 void placement_driver_begin_planning(struct placement_driver *driver);
 void placement_driver_end_planning(struct placement_driver *driver);
-/* A round, when it is time for one. */
+/* Frees a round that has outlasted its leadership, and is not running. */
+void placement_driver_drop_round(struct placement_driver *driver);
+/* A bounded part of a round, when it is time for one. */
 void placement_driver_plan(struct placement_driver *driver);
+uint64_t placement_driver_plan_next_us(const struct placement_driver *driver);
+/* Has a round begin as soon as it can, and returns its number. */
+uint64_t placement_driver_want_round(struct placement_driver *driver);
+
+/* planning.c: orders for the leaders of ranges in the answers to heartbeats, and what comes of
+ * them. */
+
+/* Those that have begun or ended since the last call. */
+void placement_driver_log_operators(struct placement_driver *driver);
 /* What the node is to do with the ranges that it leads, in the memory of the answer under way. */
 void placement_driver_add_orders(struct placement_driver *driver, uint64_t node_id,
                                  struct placement_heartbeat_reply *reply);
 void placement_driver_take_refusals(struct placement_driver *driver,
                                     const struct placement_heartbeat_request *request);
+
+/* census.c: counts over all ranges, taken in slices while there are many. */
+
+void placement_driver_take_census(struct placement_driver *driver);
+uint64_t placement_driver_census_next_us(const struct placement_driver *driver);
+void placement_census_done(struct placement_census *census);
+
+/* status.c, for census.c. */
+
+/* All but what is counted over the ranges. Returns the status's nodes. */
+struct placement_node_status *placement_status_begin(struct placement_driver *driver,
+                                                     struct placement_status *ret_status);
+void placement_status_count(const struct placement_driver *driver,
+                            const struct placement_range_entry *entry,
+                            struct placement_status *status, struct placement_node_status *nodes);
+/* `nodes` ascend by id. NULL: it is gone, or none. */
+struct placement_node_status *placement_status_node(struct placement_node_status *nodes,
+                                                    uint32_t node_count, uint64_t node_id);
 
 /* alarms.c: since when something is wrong, for status. Volatile: a new leader counts from its own
  * beginning. */

@@ -93,9 +93,8 @@ static int compare_node_id(const void *id, const void *node) {
     return (wanted > found) - (wanted < found);
 }
 
-/* `nodes` ascend by id. NULL: it is gone, or none. */
-static struct placement_node_status *find_node(struct placement_node_status *nodes,
-                                               uint32_t node_count, uint64_t node_id) {
+struct placement_node_status *placement_status_node(struct placement_node_status *nodes,
+                                                    uint32_t node_count, uint64_t node_id) {
     if (node_count == 0) return NULL;
     return bsearch(&node_id, nodes, node_count, sizeof(nodes[0]), compare_node_id);
 }
@@ -105,14 +104,15 @@ static void count_replicas(struct placement_node_status *nodes, uint32_t node_co
                            const struct placement_range_entry *entry) {
     const struct placement_view_range *range =
         placement_view_range(view, entry->descriptor->range_id);
-    struct placement_node_status *leader = find_node(nodes, node_count, entry->leader_node);
+    struct placement_node_status *leader =
+        placement_status_node(nodes, node_count, entry->leader_node);
     if (leader) {
         leader->writes_per_s += range->writes_per_s;
         leader->reads_per_s += range->reads_per_s;
     }
     for (uint32_t i = 0; i < entry->descriptor->replica_count; i++) {
         struct placement_node_status *node =
-            find_node(nodes, node_count, entry->descriptor->replicas[i].node_id);
+            placement_status_node(nodes, node_count, entry->descriptor->replicas[i].node_id);
         if (node) count_replica(node, entry);
     }
 }
@@ -186,9 +186,9 @@ uint64_t placement_driver_timestamp_ms(const struct placement_driver *driver) {
     return wall_ms > given_ms ? wall_ms : given_ms;
 }
 
-void placement_driver_status(struct placement_driver *driver, uint64_t now_us,
-                             struct placement_status *ret_status) {
-    placement_driver_set_now(driver, now_us);
+struct placement_node_status *placement_status_begin(struct placement_driver *driver,
+                                                     struct placement_status *ret_status) {
+    uint64_t now_us = driver->now_us;
     arena_reset(&driver->answer);
     const struct placement_state *state = &driver->state;
     struct placement_status status = {
@@ -218,25 +218,14 @@ void placement_driver_status(struct placement_driver *driver, uint64_t now_us,
         if (state->nodes[i].state != PLACEMENT_NODE_GONE)
             node_status(driver, &state->nodes[i], &nodes[status.node_count++]);
     }
-    const struct placement_range_entry *ranges = placement_view_entries(
-        &driver->view, now_us, driver->config.silence_ms * 1000, &status.range_count);
-    uint64_t now_ms = placement_driver_timestamp_ms(driver);
-    for (uint32_t i = 0; i < status.range_count; i++) {
-        uint64_t range_id = ranges[i].descriptor->range_id;
-        placement_damage_count(&status.damage, range_id,
-                               &placement_view_range(&driver->view, range_id)->compared, now_ms);
-        status.ranges_oversized += placement_view_range(&driver->view, range_id)->oversized;
-        count_range(driver, &ranges[i], &status);
-        count_replicas(nodes, status.node_count, &driver->view, &ranges[i]);
-    }
+    status.counted_ms = placement_driver_timestamp_ms(driver);
     status.restoring = placement_history_restoring(&state->history);
     status.holds = state->history.holds;
     status.hold_count = state->history.hold_count;
     /* Only a member that serves knows how far its clock is to be believed. */
-    status.now_ts = (driver->serving_term ? now_ms : clock_wall_ms(driver->clock))
+    status.now_ts = (driver->serving_term ? status.counted_ms : clock_wall_ms(driver->clock))
                     << PLACEMENT_TIMESTAMP_COUNTER_BITS;
     status.nodes = nodes;
-    status.ranges = ranges;
     for (uint32_t i = 0; i < PLACEMENT_ALARMS; i++)
         status.alarms_ms[i] = placement_alarm_ms(driver, driver->planning.alarms_us[i]);
     if (driver->planning.planner) {
@@ -246,6 +235,30 @@ void placement_driver_status(struct placement_driver *driver, uint64_t now_us,
         status.unreported_node = driver->planning.survey.missing_node;
     }
     *ret_status = status;
+    return nodes;
+}
+
+void placement_status_count(const struct placement_driver *driver,
+                            const struct placement_range_entry *entry,
+                            struct placement_status *status, struct placement_node_status *nodes) {
+    uint64_t range_id = entry->descriptor->range_id;
+    const struct placement_view_range *range = placement_view_range(&driver->view, range_id);
+    status->range_count++;
+    status->ranges_oversized += range->oversized;
+    placement_damage_count(&status->damage, range_id, &range->compared, status->counted_ms);
+    count_range(driver, entry, status);
+    count_replicas(nodes, status->node_count, &driver->view, entry);
+}
+
+void placement_driver_status(struct placement_driver *driver, uint64_t now_us,
+                             struct placement_status *ret_status) {
+    uint32_t count;
+    placement_driver_set_now(driver, now_us);
+    struct placement_node_status *nodes = placement_status_begin(driver, ret_status);
+    ret_status->ranges =
+        placement_view_entries(&driver->view, now_us, driver->config.silence_ms * 1000, &count);
+    for (uint32_t i = 0; i < count; i++)
+        placement_status_count(driver, &ret_status->ranges[i], ret_status, nodes);
 }
 
 struct access_policy *placement_driver_policy(const struct placement_driver *driver) {

@@ -31,6 +31,7 @@ void placement_spans_done(struct placement_spans *spans) {
     for (uint32_t i = 0; i < spans->count; i++)
         piece_free(spans->pieces[i]);
     memory_free(spans->pieces);
+    buf_done(&spans->made);
     buf_done(&spans->lost);
     *spans = (struct placement_spans){0};
 }
@@ -47,6 +48,14 @@ uint32_t placement_spans_at(const struct placement_spans *spans, struct slice ke
     return low;
 }
 
+struct placement_slice placement_spans_slice(const struct placement_spans *spans,
+                                             struct buf *cursor, uint32_t count) {
+    uint32_t first = placement_spans_at(spans, slice_from_buf(cursor));
+    if (spans->count - first <= count) return (struct placement_slice){first, spans->count};
+    buf_assign(cursor, start_of(spans->pieces[first + count]));
+    return (struct placement_slice){first, first + count};
+}
+
 /* ---- learning ---- */
 
 /* What takes the place of the pieces that a new descriptor touches, in key order. */
@@ -55,6 +64,7 @@ struct fitting {
     uint64_t version;
     struct placement_piece **pieces;
     uint32_t count, placed;
+    struct buf *made;
 };
 
 static void add(struct fitting *fitting, const struct placement_descriptor *descriptor,
@@ -64,6 +74,7 @@ static void add(struct fitting *fitting, const struct placement_descriptor *desc
     buf_assign(&piece->descriptor.start, start);
     buf_assign(&piece->descriptor.end, end);
     piece->changed = version;
+    encode_u64(fitting->made, descriptor->range_id);
     fitting->pieces[fitting->count++] = piece;
 }
 
@@ -131,21 +142,16 @@ static void replace(struct placement_spans *spans, uint32_t first, uint32_t last
     spans->count = count;
 }
 
-bool placement_spans_has(const struct placement_spans *spans, uint64_t range_id) {
-    for (uint32_t i = 0; i < spans->count; i++)
-        if (spans->pieces[i]->descriptor.range_id == range_id) return true;
-    return false;
-}
-
 uint32_t placement_spans_learn(struct placement_spans *spans,
                                const struct placement_descriptor *descriptor, uint64_t version) {
     struct slice end = slice_from_buf(&descriptor->end);
     uint32_t first = placement_spans_at(spans, slice_from_buf(&descriptor->start)), last = first;
+    buf_clear(&spans->made);
     buf_clear(&spans->lost);
     while (last < spans->count &&
            (end.len == 0 || slice_compare(start_of(spans->pieces[last]), end) < 0))
         last++;
-    struct fitting fitting = {.descriptor = descriptor, .version = version};
+    struct fitting fitting = {.descriptor = descriptor, .version = version, .made = &spans->made};
     /* One in front of each piece that stays, and what two cut ones leave over. */
     fitting.pieces = memory_alloc((2 * (size_t)(last - first) + 3) * sizeof(fitting.pieces[0]));
     fit(spans, &fitting, first, last);

@@ -15,13 +15,13 @@
 
 struct placement_piece {
     struct placement_descriptor descriptor; /* its span cut to the piece */
-    uint64_t changed;                       /* version of the map that it came with */
+    uint64_t changed; /* version of the map in which it or its leader was new */
 };
 
 struct placement_spans {
     struct placement_piece **pieces; /* by start key */
     uint32_t count, cap;
-    struct buf lost; /* range ids, u64 each, of pieces that went away in the last call */
+    struct buf made, lost; /* range ids, u64 each, of pieces that came and went in the last call */
 };
 
 void placement_spans_done(struct placement_spans *spans);
@@ -29,9 +29,16 @@ void placement_spans_done(struct placement_spans *spans);
  * of date. A range in `lost` may have other pieces. */
 uint32_t placement_spans_learn(struct placement_spans *spans,
                                const struct placement_descriptor *descriptor, uint64_t version);
-bool placement_spans_has(const struct placement_spans *spans, uint64_t range_id);
 /* Index of the piece that has the key, else of the first one behind it; `count`: there is none. */
 uint32_t placement_spans_at(const struct placement_spans *spans, struct slice key);
+
+/* Indices of pieces, for one part of a walk during which the map may change. */
+struct placement_slice {
+    uint32_t first, end;
+};
+/* Up to `count` pieces from the key `cursor` on, which then moves behind them. */
+struct placement_slice placement_spans_slice(const struct placement_spans *spans,
+                                             struct buf *cursor, uint32_t count);
 void placement_spans_check(const struct placement_spans *spans);
 
 #endif

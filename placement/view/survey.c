@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/containers/list.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "placement/plan/view.h"
 
 /* A range that nobody has led for so long has lost its majority, or will not find its leader by
@@ -17,6 +18,8 @@ void placement_survey_done(struct placement_survey *survey) {
     memory_free(survey->nodes);
     memory_free(survey->ranges);
     memory_free(survey->rules);
+    arena_done(&survey->borders);
+    buf_done(&survey->cursor);
     *survey = (struct placement_survey){0};
 }
 
@@ -173,48 +176,51 @@ bool placement_survey_range(const struct placement_survey *survey,
     return known && leader != PLAN_NOWHERE;
 }
 
-/* A range whose right half was split off and is yet to be told of may have several pieces. */
-static bool take_ranges(struct placement_survey *survey, const struct placement_state *state,
-                        const struct placement_view *view) {
-    const struct placement_spans *spans = &view->spans;
-    bool all_known = true;
-    MEMORY_RESERVE(survey->ranges, survey->range_cap, spans->count);
-    survey->view.range_count = 0;
-    for (uint32_t i = 0; i < spans->count; i++) {
-        const struct placement_descriptor *descriptor = &spans->pieces[i]->descriptor;
-        struct placement_view_range *range = placement_view_range(view, descriptor->range_id);
-        ASSERT(range);
-        if (range->surveyed == survey->number) continue;
-        range->surveyed = survey->number;
-        struct plan_range *row = &survey->ranges[survey->view.range_count++];
-        if (!placement_survey_range(survey, state, range, descriptor, row)) all_known = false;
+static void note_replicas(struct placement_survey *survey, const struct placement_state *state,
+                          const struct plan_range *row) {
+    uint32_t live = 0;
+    for (uint32_t i = 0; i < row->replica_count; i++) {
+        uint32_t at = row->replicas[i].node;
+        /* After orphans were seen, the survey has all nodes of the state, in the same order. */
+        if (at == PLAN_NOWHERE ||
+            (survey->orphans && state->nodes[at].state == PLACEMENT_NODE_GONE))
+            survey->found.orphans = true;
+        else
+            live += row->replicas[i].role != PLAN_LEARNER && survey->nodes[at].alive;
     }
-    return all_known;
+    if (row->leader == PLAN_NOWHERE) survey->found.unled = true;
+    if (live < survey->rules[row->rule].replicas) survey->found.under_replicated = true;
 }
 
-static bool has_orphans(const struct placement_survey *survey,
-                        const struct placement_state *state) {
-    for (uint32_t i = 0; i < survey->view.range_count; i++)
-        for (uint32_t j = 0; j < survey->ranges[i].replica_count; j++) {
-            uint32_t at = survey->ranges[i].replicas[j].node;
-            /* After orphans were seen, the survey has all nodes of the state, in the same order. */
-            if (at == PLAN_NOWHERE ||
-                (survey->orphans && state->nodes[at].state == PLACEMENT_NODE_GONE))
-                return true;
-        }
-    return false;
+/* A range whose right half was split off and is yet to be told of may have several pieces. */
+static void take_range(struct placement_survey *survey, const struct placement_state *state,
+                       const struct placement_view *view,
+                       const struct placement_descriptor *descriptor) {
+    struct placement_view_range *range = placement_view_range(view, descriptor->range_id);
+    ASSERT(range);
+    if (range->surveyed == survey->number) return;
+    range->surveyed = survey->number;
+    MEMORY_RESERVE(survey->ranges, survey->range_cap, survey->view.range_count + 1);
+    struct plan_range *row = &survey->ranges[survey->view.range_count++];
+    if (!placement_survey_range(survey, state, range, descriptor, row))
+        survey->found.unknown = true;
+    if (row->border.len > 0) row->border = arena_copy(&survey->borders, row->border);
+    note_replicas(survey, state, row);
+    survey->found.current +=
+        placement_view_count_current(view, range, survey->began_us, survey->silence_us);
 }
 
-/* By counting: the view has forgotten who holds replicas of ranges that were merged away. */
-static bool are_all_current(const struct placement_survey *survey, struct placement_view *view,
-                            uint64_t now_us, uint64_t silence_us) {
+/* By counting: the view has forgotten who holds replicas of ranges that were merged away. Counts
+ * of different slices add up only if no replica has come, gone or changed in between. */
+static bool are_all_current(const struct placement_survey *survey, struct placement_view *view) {
     if (survey->orphans) return false; /* after a restore their node may still come back */
+    if (survey->epoch_changes != view->epoch_changes) return false;
     uint64_t replicas = 0;
     for (uint32_t i = 0; i < survey->view.node_count; i++) {
         if (!survey->nodes[i].alive) return false;
         replicas += placement_view_node(view, survey->nodes[i].node_id)->figures.replica_count;
     }
-    return replicas == placement_view_count_current(view, now_us, silence_us);
+    return replicas == survey->found.current;
 }
 
 void placement_survey_nodes(struct placement_survey *survey, const struct placement_state *state,
@@ -226,25 +232,58 @@ void placement_survey_nodes(struct placement_survey *survey, const struct placem
     survey->view.rules = survey->rules;
 }
 
-void placement_survey_take(struct placement_survey *survey, const struct placement_state *state,
-                           struct placement_view *view, const struct placement_settings *settings,
-                           uint64_t now_us, uint64_t silence_us) {
-    uint64_t elapsed_ms = now_us / 1000 - survey->view.now_ms;
-    survey->number++;
-    survey->view.now_ms = now_us / 1000;
-    survey->view.settings = settings->plan;
+/* Growing would copy the rows of the survey before, all at once. */
+static void make_room(struct placement_survey *survey, uint32_t range_count) {
+    if (range_count + range_count / 8 <= survey->range_cap) return;
+    memory_free(survey->ranges);
+    survey->range_cap = 2 * range_count;
+    survey->ranges = memory_alloc(survey->range_cap * sizeof(survey->ranges[0]));
+}
+
+void placement_survey_begin(struct placement_survey *survey, const struct placement_survey *last,
+                            const struct placement_state *state, struct placement_view *view,
+                            const struct placement_settings *settings, uint64_t now_us,
+                            uint64_t silence_us) {
+    /* The one that `survey` held may be newer than `last`: it was given up half-way. */
+    uint64_t elapsed_ms = now_us / 1000 - max_u64(survey->view.now_ms, last->view.now_ms);
+    survey->number = max_u64(survey->number, last->number) + 1;
+    survey->settled = last->settled;
+    survey->reported_us = last->reported_us;
+    survey->orphans = last->orphans;
+    survey->began_us = now_us;
+    survey->silence_us = silence_us;
+    survey->registered = state->node_count;
+    survey->epoch_changes = view->epoch_changes;
+    survey->found = (struct placement_findings){0};
+    survey->view = (struct plan_view){.now_ms = now_us / 1000, .settings = settings->plan};
+    buf_clear(&survey->cursor);
+    arena_reset(&survey->borders);
+    make_room(survey, view->spans.count);
     placement_survey_nodes(survey, state, view, settings, now_us, silence_us);
     placement_slow_judge(survey->nodes, survey->view.node_count, view, elapsed_ms);
-    bool all_known = take_ranges(survey, state, view);
-    bool reported = state->born && !survey->missing_node;
+}
+
+static void conclude(struct placement_survey *survey, const struct placement_state *state,
+                     struct placement_view *view) {
+    bool reported = state->born && !survey->missing_node, all_known = !survey->found.unknown;
     if (!reported)
         survey->reported_us = 0;
     else if (!survey->reported_us)
-        survey->reported_us = now_us;
-    if (reported && (all_known || now_us - survey->reported_us >= UNLED_US)) survey->settled = true;
+        survey->reported_us = survey->began_us;
+    if (reported && (all_known || survey->began_us - survey->reported_us >= UNLED_US))
+        survey->settled = true;
     survey->view.complete = reported && survey->settled;
-    survey->orphans = has_orphans(survey, state);
-    survey->all_current =
-        reported && all_known && are_all_current(survey, view, now_us, silence_us);
+    survey->orphans = survey->found.orphans;
+    survey->all_current = reported && all_known && are_all_current(survey, view);
     survey->view.ranges = survey->ranges;
+}
+
+bool placement_survey_more(struct placement_survey *survey, const struct placement_state *state,
+                           struct placement_view *view, uint32_t ranges_max) {
+    struct placement_slice slice = placement_spans_slice(&view->spans, &survey->cursor, ranges_max);
+    for (uint32_t at = slice.first; at < slice.end; at++)
+        take_range(survey, state, view, &view->spans.pieces[at]->descriptor);
+    if (slice.end < view->spans.count) return true;
+    conclude(survey, state, view);
+    return false;
 }

@@ -8,17 +8,31 @@
 #ifndef FLOTILLA_PLACEMENT_SURVEY_H
 #define FLOTILLA_PLACEMENT_SURVEY_H
 
+#include "base/containers/arena.h"
 #include "placement/plan/plan.h"
 #include "placement/state/settings.h"
 #include "placement/state/state.h"
 #include "placement/view/view.h"
+
+/* What the ranges of one survey have shown so far. */
+struct placement_findings {
+    bool unknown; /* the newest descriptor or the leader of a range */
+    bool unled, under_replicated, orphans;
+    uint64_t current; /* replicas on living nodes that have their range's newest epoch */
+};
 
 struct placement_survey {
     struct plan_view view;   /* its arrays are those below */
     struct plan_node *nodes; /* without those that are gone, but see `orphans` */
     struct plan_range *ranges;
     struct plan_rule *rules; /* [0]: where no rule is set */
+    struct arena borders;    /* copies: the view borrows nothing from the state */
     uint32_t node_cap, range_cap;
+    uint64_t began_us, silence_us;
+    uint32_t registered;    /* nodes of the state when it began */
+    uint64_t epoch_changes; /* of the view when it began */
+    struct buf cursor;      /* the key at which it goes on */
+    struct placement_findings found;
     uint64_t number;       /* of surveys taken */
     bool settled;          /* every range was known once */
     uint64_t reported_us;  /* since when all nodes have reported; 0: they have not */
@@ -31,11 +45,17 @@ struct placement_survey {
 
 /* Zeroes are an empty one. */
 void placement_survey_done(struct placement_survey *survey);
-/* `silence_us`: who was not heard for so long is away. */
-void placement_survey_take(struct placement_survey *survey, const struct placement_state *state,
-                           struct placement_view *view, const struct placement_settings *settings,
-                           uint64_t now_us, uint64_t silence_us);
-/* The same of nodes and rules only, for who looks at few ranges. */
+/* Takes the nodes and the rules. `last`: the last whole survey, which may be the same object.
+ * `silence_us`: who was not heard for so long is away. */
+void placement_survey_begin(struct placement_survey *survey, const struct placement_survey *last,
+                            const struct placement_state *state, struct placement_view *view,
+                            const struct placement_settings *settings, uint64_t now_us,
+                            uint64_t silence_us);
+/* Takes up to `ranges_max` more ranges. False: the survey is whole. The view may change between
+ * calls, and a range that exists throughout is taken once. The state's nodes and rules must not. */
+bool placement_survey_more(struct placement_survey *survey, const struct placement_state *state,
+                           struct placement_view *view, uint32_t ranges_max);
+/* Nodes and rules only, for who looks at few ranges. */
 void placement_survey_nodes(struct placement_survey *survey, const struct placement_state *state,
                             struct placement_view *view, const struct placement_settings *settings,
                             uint64_t now_us, uint64_t silence_us);

@@ -12,6 +12,9 @@
 #define RANGE_OF(node) CONTAINER_OF(node, struct placement_view_range, by_id)
 #define NODE_OF(node) CONTAINER_OF(node, struct placement_view_node, by_id)
 
+/* Pieces that one page of changes looks at. */
+#define PAGE_LOOKS_MAX 16384U
+
 void placement_view_init(struct placement_view *view, uint64_t now_us) {
     *view = (struct placement_view){.began_us = now_us};
 }
@@ -19,6 +22,7 @@ void placement_view_init(struct placement_view *view, uint64_t now_us) {
 void placement_view_done(struct placement_view *view) {
     for (struct idmap_node *at = idmap_next(&view->ranges, NULL), *next; at; at = next) {
         next = idmap_next(&view->ranges, at);
+        buf_done(&RANGE_OF(at)->start);
         memory_free(RANGE_OF(at));
     }
     for (struct idmap_node *at = idmap_next(&view->nodes, NULL), *next; at; at = next) {
@@ -53,6 +57,7 @@ struct placement_view_node *placement_view_node(struct placement_view *view, uin
     if (found) return NODE_OF(found);
     struct placement_view_node *node = MEMORY_NEW(struct placement_view_node);
     node->seen_us = view->began_us;
+    list_init(&node->replicas);
     idmap_put(&view->nodes, &node->by_id, node_id);
     return node;
 }
@@ -101,41 +106,69 @@ bool placement_view_alive(const struct placement_view *view, uint64_t node_id, u
     return now_us < seen_us + silence_us;
 }
 
-static void forget_range(struct placement_view *view, uint64_t range_id) {
-    struct placement_view_range *range = placement_view_range(view, range_id);
-    if (!range) return;
-    idmap_remove(&view->ranges, range_id);
-    memory_free(range);
+static bool same_epoch(struct placement_epoch a, struct placement_epoch b) {
+    return a.conf_version == b.conf_version && a.span_version == b.span_version;
 }
 
-static void forget_lost(struct placement_view *view) {
+static void forget_range(struct placement_view *view, struct placement_view_range *range) {
+    for (uint32_t i = 0; i < range->applied_count; i++)
+        list_remove(&range->replicas[i].in_node);
+    idmap_remove(&view->ranges, range->by_id.id);
+    buf_done(&range->start);
+    memory_free(range);
+    view->epoch_changes++;
+}
+
+static void count_pieces(struct placement_view *view) {
+    struct decoder made = decoder_make(slice_from_buf(&view->spans.made));
     struct decoder lost = decoder_make(slice_from_buf(&view->spans.lost));
+    while (decoder_left(&made) > 0)
+        placement_view_range(view, decode_u64(&made))->piece_count++;
     while (decoder_left(&lost) > 0) {
-        uint64_t range_id = decode_u64(&lost);
-        if (!placement_spans_has(&view->spans, range_id)) forget_range(view, range_id);
+        struct placement_view_range *range = placement_view_range(view, decode_u64(&lost));
+        if (--range->piece_count == 0) forget_range(view, range);
     }
 }
 
 void placement_view_learn(struct placement_view *view,
                           const struct placement_descriptor *descriptor) {
     struct placement_view_range *range = range_at(view, descriptor->range_id);
+    struct slice start = slice_from_buf(&descriptor->start);
     if (!range) return;
     if (placement_epoch_newer(descriptor->epoch, range->newest_epoch))
         range->newest_epoch = descriptor->epoch;
-    if (descriptor->epoch.conf_version == range->epoch.conf_version &&
-        descriptor->epoch.span_version == range->epoch.span_version)
-        return;
+    if (same_epoch(descriptor->epoch, range->epoch)) return;
     if (placement_epoch_newer(descriptor->epoch, range->epoch)) range->epoch = descriptor->epoch;
+    if (range->piece_count == 0 || slice_compare(start, slice_from_buf(&range->start)) < 0)
+        buf_assign(&range->start, start);
+    view->epoch_changes++;
     if (placement_spans_learn(&view->spans, descriptor, ++view->version) == 0 &&
-        !placement_spans_has(&view->spans, descriptor->range_id))
-        forget_range(view, descriptor->range_id); /* others have its keys */
-    forget_lost(view);
+        range->piece_count == 0)
+        forget_range(view, range); /* others have its keys */
+    count_pieces(view);
+}
+
+/* From the range's first piece to its last. Those of other ranges may lie between them. */
+static struct placement_slice pieces_of(const struct placement_view *view,
+                                        const struct placement_view_range *range) {
+    if (!range || range->piece_count == 0) return (struct placement_slice){0};
+    uint32_t first = placement_spans_at(&view->spans, slice_from_buf(&range->start));
+    uint32_t end = first;
+    for (uint32_t found = 0; found < range->piece_count; end++) {
+        ASSERT_CMP(end, <, view->spans.count);
+        found += view->spans.pieces[end]->descriptor.range_id == range->by_id.id;
+    }
+    return (struct placement_slice){first, end};
 }
 
 static void set_leader(struct placement_view *view, struct placement_view_range *range,
                        uint64_t node_id) {
+    struct placement_slice slice = pieces_of(view, range);
     range->leader_node = node_id;
-    range->changed = ++view->version;
+    view->version++;
+    for (uint32_t at = slice.first; at < slice.end; at++)
+        if (view->spans.pieces[at]->descriptor.range_id == range->by_id.id)
+            view->spans.pieces[at]->changed = view->version;
 }
 
 static void merge_leadership(struct placement_view *view, struct placement_view_range *range,
@@ -155,7 +188,6 @@ static void merge_leadership(struct placement_view *view, struct placement_view_
                   report->range_id, report->term, range->leader_node, node_id);
     }
     if (range->leader_node != node_id) return;
-    range->leader_beat = view->beats;
     range->data_bytes = report->data_bytes;
     range->log_bytes = report->log_bytes;
     range->writes_per_s = report->writes_per_s;
@@ -167,21 +199,53 @@ static void merge_leadership(struct placement_view *view, struct placement_view_
     range->merge_bytes_max = report->merge_bytes_max;
 }
 
-/* When there is no room, who was heard of longest ago makes it. */
-static void merge_applied(const struct placement_view *view, struct placement_view_range *range,
-                          uint64_t node_id, const struct placement_replica_report *report) {
+/* applied_count: the node has reported none. */
+static uint32_t replica_on(const struct placement_view_range *range, uint64_t node_id) {
     uint32_t at = 0;
     while (at < range->applied_count && range->applied[at].node_id != node_id)
         at++;
-    if (at == PLACEMENT_REPLICAS_MAX) {
-        at = 0;
+    return at;
+}
+
+static void forget_replica(struct placement_view *view, struct placement_view_range *range,
+                           uint32_t at) {
+    uint32_t last = --range->applied_count;
+    struct list_node *behind_last = range->replicas[last].in_node.next;
+    if (range->leader_node == range->applied[at].node_id) set_leader(view, range, 0);
+    view->epoch_changes++;
+    list_remove(&range->replicas[at].in_node);
+    if (at == last) return;
+    list_remove(&range->replicas[last].in_node);
+    range->applied[at] = range->applied[last];
+    range->replicas[at] = range->replicas[last];
+    list_insert_before(behind_last, &range->replicas[at].in_node);
+}
+
+/* When there is no room, the replica that was heard of longest ago makes it. */
+static uint32_t add_replica(struct placement_view *view, struct placement_view_range *range) {
+    if (range->applied_count == PLACEMENT_REPLICAS_MAX) {
+        uint32_t oldest = 0;
         for (uint32_t i = 1; i < PLACEMENT_REPLICAS_MAX; i++)
-            if (range->beats[i] < range->beats[at]) at = i;
+            if (range->replicas[i].beat < range->replicas[oldest].beat) oldest = i;
+        forget_replica(view, range, oldest);
     }
-    if (at == range->applied_count) range->applied_count++;
+    struct placement_view_replica *replica = &range->replicas[range->applied_count];
+    *replica = (struct placement_view_replica){.range = range};
+    list_init(&replica->in_node);
+    return range->applied_count++;
+}
+
+static void merge_applied(struct placement_view *view, struct placement_view_range *range,
+                          uint64_t node_id, const struct placement_replica_report *report) {
+    uint32_t at = replica_on(range, node_id);
+    if (at == range->applied_count) at = add_replica(view, range);
+    struct placement_view_replica *replica = &range->replicas[at];
     range->applied[at] = (struct placement_applied){node_id, report->applied_index};
-    range->epochs[at] = report->epoch;
-    range->beats[at] = view->beats;
+    view->epoch_changes += !same_epoch(replica->epoch, report->epoch);
+    replica->epoch = report->epoch;
+    replica->beat = view->beats;
+    list_remove(&replica->in_node);
+    list_push_back(&placement_view_node(view, node_id)->replicas, &replica->in_node);
 }
 
 /* Verdicts are replicated, so any replica may tell the newest. A merge may make it an older one. */
@@ -213,31 +277,21 @@ static void merge_report(struct placement_view *view, uint64_t node_id,
 /* What the node has not named since that heartbeat it has no more. */
 static void forget_unheard(struct placement_view *view, struct placement_view_range *range,
                            uint64_t node_id, uint64_t since_beat) {
-    if (range->leader_node == node_id && range->leader_beat < since_beat)
-        set_leader(view, range, 0);
-    for (uint32_t i = 0; i < range->applied_count; i++) {
-        if (range->applied[i].node_id != node_id || range->beats[i] >= since_beat) continue;
-        range->applied[i] = range->applied[--range->applied_count];
-        range->beats[i] = range->beats[range->applied_count];
-        range->epochs[i] = range->epochs[range->applied_count];
-        break;
-    }
+    uint32_t at = replica_on(range, node_id);
+    if (at == range->applied_count || range->replicas[at].beat >= since_beat) return;
+    forget_replica(view, range, at);
+    bool described = range->epoch.span_version > 0;
+    if (!described && range->applied_count == 0) forget_range(view, range);
 }
 
 /* A complete report says by silence which ranges the node has no more. */
-static void clear_unheard(struct placement_view *view, uint64_t node_id, uint64_t since_beat) {
-    struct buf gone = {0};
-    for (struct idmap_node *at = idmap_next(&view->ranges, NULL); at;
-         at = idmap_next(&view->ranges, at)) {
-        struct placement_view_range *range = RANGE_OF(at);
-        forget_unheard(view, range, node_id, since_beat);
-        bool described = range->epoch.span_version > 0;
-        if (!described && range->applied_count == 0) encode_u64(&gone, at->id);
+static void clear_unheard(struct placement_view *view, const struct placement_view_node *node) {
+    while (!list_empty(&node->replicas)) {
+        const struct placement_view_replica *oldest =
+            CONTAINER_OF(node->replicas.next, struct placement_view_replica, in_node);
+        if (oldest->beat >= node->round_beat) return;
+        forget_unheard(view, oldest->range, node->by_id.id, node->round_beat);
     }
-    struct decoder ids = decoder_make(slice_from_buf(&gone));
-    while (decoder_left(&ids) > 0)
-        forget_range(view, decode_u64(&ids));
-    buf_done(&gone);
 }
 
 /* A complete report comes in parts. One that does not follow the part before is of a round that
@@ -249,7 +303,7 @@ static void follow_round(struct placement_view *view, struct placement_view_node
     node->next_part = follows && request->more ? request->part + 1 : 0;
     if (!follows || request->more) return;
     node->complete = true;
-    clear_unheard(view, request->node_id, node->round_beat);
+    clear_unheard(view, node);
 }
 
 void placement_view_merge(struct placement_view *view,
@@ -275,21 +329,16 @@ void placement_view_merge(struct placement_view *view,
 
 bool placement_view_holds(const struct placement_view *view, uint64_t range_id, uint64_t node_id) {
     const struct placement_view_range *range = placement_view_range(view, range_id);
-    for (uint32_t i = 0; range && i < range->applied_count; i++)
-        if (range->applied[i].node_id == node_id) return true;
-    return false;
+    return range && replica_on(range, node_id) < range->applied_count;
 }
 
-uint64_t placement_view_count_current(const struct placement_view *view, uint64_t now_us,
+uint32_t placement_view_count_current(const struct placement_view *view,
+                                      const struct placement_view_range *range, uint64_t now_us,
                                       uint64_t silence_us) {
-    uint64_t count = 0;
-    for (struct idmap_node *at = NULL; (at = idmap_next(&view->ranges, at)) != NULL;) {
-        const struct placement_view_range *range = RANGE_OF(at);
-        for (uint32_t i = 0; i < range->applied_count; i++)
-            count += range->epochs[i].conf_version == range->epoch.conf_version &&
-                     range->epochs[i].span_version == range->epoch.span_version &&
-                     placement_view_alive(view, range->applied[i].node_id, now_us, silence_us);
-    }
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < range->applied_count; i++)
+        count += same_epoch(range->replicas[i].epoch, range->epoch) &&
+                 placement_view_alive(view, range->applied[i].node_id, now_us, silence_us);
     return count;
 }
 
@@ -308,8 +357,8 @@ bool placement_view_changed_since(const struct placement_view *view,
 
 /* ---- in key order ---- */
 
-static struct placement_range_entry entry_of(const struct placement_view *view, uint32_t at,
-                                             uint64_t now_us, uint64_t silence_us) {
+struct placement_range_entry placement_view_entry(const struct placement_view *view, uint32_t at,
+                                                  uint64_t now_us, uint64_t silence_us) {
     const struct placement_descriptor *descriptor = &view->spans.pieces[at]->descriptor;
     const struct placement_view_range *range = placement_view_range(view, descriptor->range_id);
     struct placement_range_entry entry = {.descriptor = descriptor};
@@ -327,7 +376,7 @@ const struct placement_range_entry *placement_view_entries(struct placement_view
                                                            uint32_t *ret_count) {
     MEMORY_RESERVE(view->entries, view->entry_cap, view->spans.count);
     for (uint32_t i = 0; i < view->spans.count; i++)
-        view->entries[i] = entry_of(view, i, now_us, silence_us);
+        view->entries[i] = placement_view_entry(view, i, now_us, silence_us);
     *ret_count = view->spans.count;
     return view->entries;
 }
@@ -336,10 +385,7 @@ static bool is_asked_for(const struct placement_view *view,
                          const struct placement_ranges_query *query, uint32_t at) {
     const struct placement_piece *piece = view->spans.pieces[at];
     if (query->range_id && piece->descriptor.range_id != query->range_id) return false;
-    if (piece->changed > query->since) return true;
-    const struct placement_view_range *range =
-        placement_view_range(view, piece->descriptor.range_id);
-    return range && range->changed > query->since;
+    return piece->changed > query->since;
 }
 
 /* The piece with the last keys before `end`; an empty one is the end of the key space. */
@@ -369,20 +415,25 @@ void placement_view_page(struct placement_view *view, const struct placement_ran
     const struct placement_spans *spans = &view->spans;
     uint32_t limit =
         query->limit && query->limit < PLACEMENT_PAGE_RANGES ? query->limit : PLACEMENT_PAGE_RANGES;
-    uint32_t at = query->range_id ? 0 : placement_spans_at(spans, query->start),
-             last = spans->count;
+    uint32_t at = placement_spans_at(spans, query->start), last = spans->count;
+    if (query->range_id) {
+        struct placement_slice slice = pieces_of(view, placement_view_range(view, query->range_id));
+        at = slice.first;
+        last = slice.end;
+    }
     if (query->before) {
         last = last_before(spans, query->start) + 1;
         if (last > spans->count) last = spans->count;
         at = first_that_fits(spans, last, limit);
     }
     uint32_t count = 0;
+    uint32_t end = !query->range_id && last - at > PAGE_LOOKS_MAX ? at + PAGE_LOOKS_MAX : last;
     size_t key_bytes = 0;
     MEMORY_RESERVE(view->entries, view->entry_cap, limit);
-    for (; at < last && count < limit && key_bytes < PLACEMENT_PAGE_KEY_BYTES; at++) {
+    for (; at < end && count < limit && key_bytes < PLACEMENT_PAGE_KEY_BYTES; at++) {
         if (!is_asked_for(view, query, at)) continue;
         const struct placement_descriptor *descriptor = &spans->pieces[at]->descriptor;
-        view->entries[count++] = entry_of(view, at, now_us, silence_us);
+        view->entries[count++] = placement_view_entry(view, at, now_us, silence_us);
         key_bytes += descriptor->start.len + descriptor->end.len;
     }
     ret_map->range_count = count;
@@ -396,11 +447,15 @@ void placement_view_check(const struct placement_view *view) {
     placement_spans_check(&view->spans);
     for (uint32_t i = 0; i < view->spans.count; i++)
         ASSERT(placement_view_range(view, view->spans.pieces[i]->descriptor.range_id));
+    uint64_t pieces = 0;
     for (struct idmap_node *at = idmap_next(&view->ranges, NULL); at;
          at = idmap_next(&view->ranges, at)) {
         const struct placement_view_range *range = RANGE_OF(at);
+        pieces += range->piece_count;
+        ASSERT(!range->leader_node || replica_on(range, range->leader_node) < range->applied_count);
         ASSERT(!range->leader_node || range->leader_term);
         ASSERT_CMP(range->applied_count, <=, PLACEMENT_REPLICAS_MAX);
         ASSERT(!placement_epoch_newer(range->epoch, range->newest_epoch));
     }
+    ASSERT_CMP(pieces, ==, view->spans.count);
 }

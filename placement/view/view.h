@@ -15,8 +15,17 @@
 #define FLOTILLA_PLACEMENT_VIEW_H
 
 #include "base/containers/hashmap.h"
+#include "base/containers/list.h"
 #include "placement/view/partners.h"
 #include "placement/view/spans.h"
+
+/* A replica that a node has reported. */
+struct placement_view_replica {
+    struct list_node in_node; /* placement_view_node.replicas */
+    struct placement_view_range *range;
+    uint64_t beat;                /* number of the heartbeat that named it last */
+    struct placement_epoch epoch; /* as it was reported then */
+};
 
 struct placement_view_range {
     struct idmap_node by_id;
@@ -24,8 +33,8 @@ struct placement_view_range {
     struct placement_epoch newest_epoch; /* seen in any report */
     uint64_t leader_node;                /* 0: unknown */
     uint64_t leader_term;                /* highest term that a leader was reported in */
-    uint64_t leader_beat;                /* number of the heartbeat that named the leader last */
-    uint64_t changed;                    /* version of the map in which its leader is new */
+    struct buf start;                    /* no piece of it begins before this key */
+    uint32_t piece_count;                /* in the view's spans */
     uint64_t surveyed;                   /* number of the survey that met it last (survey.h) */
     /* As its leader said last (struct placement_replica_report). */
     uint64_t data_bytes, log_bytes;
@@ -37,8 +46,7 @@ struct placement_view_range {
     uint64_t compared_span_version;     /* of that report */
     uint32_t applied_count;
     struct placement_applied applied[PLACEMENT_REPLICAS_MAX];
-    uint64_t beats[PLACEMENT_REPLICAS_MAX];                /* likewise, of `applied` */
-    struct placement_epoch epochs[PLACEMENT_REPLICAS_MAX]; /* that each of them has reported */
+    struct placement_view_replica replicas[PLACEMENT_REPLICAS_MAX]; /* of `applied` */
 };
 
 /* What another machine's wall clock showed. */
@@ -49,15 +57,16 @@ struct placement_heard_clock {
 
 struct placement_view_node {
     struct idmap_node by_id;
-    bool seen;           /* since this leadership began */
-    bool left;           /* said that it stops */
-    bool complete;       /* has reported all its replicas since then */
-    uint32_t next_part;  /* of its complete report; 0: none is under way */
-    uint64_t round_beat; /* number of the heartbeat with which that began */
-    uint64_t started_us; /* its process registered; 0: before this leadership */
-    uint64_t seen_us;    /* last heartbeat or registration; when not seen: when the view began */
-    uint64_t beat;       /* number of its last heartbeat; 0: none */
-    bool set_back;       /* a registration was refused: placement_state_is_set_back */
+    struct list_node replicas; /* those that it named longest ago come first */
+    bool seen;                 /* since this leadership began */
+    bool left;                 /* said that it stops */
+    bool complete;             /* has reported all its replicas since then */
+    uint32_t next_part;        /* of its complete report; 0: none is under way */
+    uint64_t round_beat;       /* number of the heartbeat with which that began */
+    uint64_t started_us;       /* its process registered; 0: before this leadership */
+    uint64_t seen_us; /* last heartbeat or registration; when not seen: when the view began */
+    uint64_t beat;    /* number of its last heartbeat; 0: none */
+    bool set_back;    /* a registration was refused: placement_state_is_set_back */
     uint64_t synced_sequence; /* newest of its heartbeats */
     uint64_t restore_phase;   /* as its last heartbeat had it */
     struct placement_heard_clock clock;
@@ -72,7 +81,8 @@ struct placement_view_node {
 struct placement_view {
     struct idmap ranges, nodes;
     struct placement_spans spans;
-    uint64_t version; /* of the map: grows with every change of a range or its leader */
+    uint64_t version;       /* of the map: grows with every change of a range or its leader */
+    uint64_t epoch_changes; /* grows when a range or a replica comes, goes or has a new epoch */
     uint64_t began_us;
     uint64_t beats, registered_beats;      /* heartbeats; of them, before the last registration */
     struct placement_range_entry *entries; /* of the last answer */
@@ -106,20 +116,24 @@ void placement_view_merge(struct placement_view *view,
                           const struct placement_heartbeat_request *request, uint64_t now_us);
 /* The node has reported a replica of the range. */
 bool placement_view_holds(const struct placement_view *view, uint64_t range_id, uint64_t node_id);
-/* How many replicas of living nodes have the newest epoch of a range that exists. Walks all. */
-uint64_t placement_view_count_current(const struct placement_view *view, uint64_t now_us,
+/* How many replicas of living nodes have the range's newest epoch. */
+uint32_t placement_view_count_current(const struct placement_view *view,
+                                      const struct placement_view_range *range, uint64_t now_us,
                                       uint64_t silence_us);
 /* Whether the leader's descriptor should be asked for: a newer epoch was seen than is known. */
 bool placement_view_wants(const struct placement_view *view, uint64_t range_id);
 /* Whether the range was reported with a newer epoch than this descriptor's. */
 bool placement_view_changed_since(const struct placement_view *view,
                                   const struct placement_descriptor *descriptor);
-/* All known ranges by start key; leaders on nodes that are not alive are left out. */
+/* Of the piece with that index; a leader on a node that is not alive is left out. */
+struct placement_range_entry placement_view_entry(const struct placement_view *view, uint32_t at,
+                                                  uint64_t now_us, uint64_t silence_us);
+/* Those of all known ranges, by start key. */
 const struct placement_range_entry *placement_view_entries(struct placement_view *view,
                                                            uint64_t now_us, uint64_t silence_us,
                                                            uint32_t *ret_count);
 /* A page of the same, in `ret_map`: ranges, next and more. query->since is a version of this view.
- */
+ * A page of changes may be short or empty, and still have more behind it. */
 void placement_view_page(struct placement_view *view, const struct placement_ranges_query *query,
                          uint64_t now_us, uint64_t silence_us, struct placement_range_map *ret_map);
 void placement_view_check(const struct placement_view *view);

@@ -322,7 +322,7 @@ static void serve_status(void *ctx, struct rpc_call *call, struct slice bytes) {
     struct buf text = {0}, json = {0};
     struct placement_status status;
     Flotilla__V1__PlacementStatusResponse response = FLOTILLA__V1__PLACEMENT_STATUS_RESPONSE__INIT;
-    placement_driver_status(service->driver, now_us(service), &status);
+    placement_driver_summary(service->driver, now_us(service), &status);
     placement_status_print(&status, &text);
     placement_status_print_json(&status, &json);
     response.outcome =

@@ -1,6 +1,7 @@
 test_sources = files(
   'driver/admin_requests_test.c',
   'driver/admin_test.c',
+  'driver/census_test.c',
   'driver/driver_plan_test.c',
   'driver/driver_test.c',
   'driver/durability_test.c',
@@ -13,6 +14,7 @@ test_sources = files(
   'driver/range_ids_test.c',
   'driver/recovery_test.c',
   'driver/registration_test.c',
+  'driver/rounds_test.c',
   'driver/upgrade_test.c',
   'driver/writers_test.c',
   'harness/calls.c',

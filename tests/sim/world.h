@@ -280,7 +280,9 @@ struct sim_member {
     /* The id of the empty directory that takes the place of its first one, and the first process
      * that runs with it; 0: none yet. */
     uint64_t successor_id, successor_incarnation;
-    bool dismissed; /* somebody has asked for the removal of its first id */
+    bool dismissed;                /* somebody has asked for the removal of its first id */
+    struct placement_round *round; /* of planning; it runs when `round_timer` fires */
+    struct sim_timer round_timer;
     struct sim_driver disk;
 };
 

@@ -297,10 +297,10 @@ struct group_member *group_join(struct group *group) {
 /* ---- a node's calls ---- */
 
 struct placement_register_request group_node(uint64_t number) {
-    static char addresses[64][32];
-    ASSERT_CMP(number, <, 64);
-    (void)snprintf(addresses[number], sizeof(addresses[number]), "10.0.0.%u:7101",
-                   (unsigned)number);
+    static char addresses[1024][32];
+    ASSERT_CMP(number, <, 1024);
+    (void)snprintf(addresses[number], sizeof(addresses[number]), "10.0.%u.%u:7101",
+                   (unsigned)(number / 256), (unsigned)(number % 256));
     struct placement_register_request request = {
         .incarnation = placement_incarnation(1, number),
         .address = slice_from_text(addresses[number]),
@@ -308,6 +308,7 @@ struct placement_register_request group_node(uint64_t number) {
         .range_version = 1,
     };
     memset(request.uuid.bytes, (int)number, sizeof(request.uuid.bytes));
+    request.uuid.bytes[1] += (uint8_t)(number / 256);
     return request;
 }
 

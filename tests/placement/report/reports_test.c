@@ -89,7 +89,8 @@ Test(placement_reports, a_holder_that_goes_leaves_the_reports_of_others_whole) {
     BEAT(.node_id = 1, .gone_count = 2, .gone = (uint64_t[]){9, 1});
     BEAT(.node_id = 2, .complete = true, .part = 1);
     cr_assert(!placement_view_holds(&view, 1, 1) && placement_view_holds(&view, 1, 2));
-    cr_assert_eq(placement_view_count_current(&view, 2, SILENCE_US), 1);
+    cr_assert_eq(placement_view_count_current(&view, placement_view_range(&view, 1), 2, SILENCE_US),
+                 1);
     BEAT(.node_id = 2, .complete = true);
     REPORT(2, .range_id = 1);
     cr_assert(placement_view_holds(&view, 1, 2));
@@ -99,8 +100,11 @@ Test(placement_reports, a_current_replica_has_both_versions_and_a_living_node) {
     REPORT(1, .range_id = 1, .epoch = {1, 2});
     REPORT(2, .range_id = 1, .epoch = {2, 2});
     REPORT(3, .range_id = 1, .epoch = {1, 1});
-    cr_assert_eq(placement_view_count_current(&view, 2, SILENCE_US), 1);
-    cr_assert_eq(placement_view_count_current(&view, 2 + SILENCE_US, SILENCE_US), 0);
+    cr_assert_eq(placement_view_count_current(&view, placement_view_range(&view, 1), 2, SILENCE_US),
+                 1);
+    cr_assert_eq(placement_view_count_current(&view, placement_view_range(&view, 1), 2 + SILENCE_US,
+                                              SILENCE_US),
+                 0);
 }
 
 Test(placement_reports, a_report_with_a_missing_part_is_not_complete) {

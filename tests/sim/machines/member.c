@@ -47,6 +47,23 @@ static void send_frame(void *ctx, uint64_t to_member, struct slice frame) {
     sim_send(sim, SIM_MEMBER_FRAME, member->host.index, to->index, frame, NULL, 0);
 }
 
+static void run_round(struct sim *sim, struct sim_timer *timer) {
+    struct sim_member *member = CONTAINER_OF(timer, struct sim_member, round_timer);
+    placement_round_run(member->round);
+}
+
+/* The planner's thread. Some rounds outlast an election, and a few the silence of a node. */
+static void start_round(void *ctx, struct placement_round *round) {
+    struct sim_member *member = ctx;
+    struct sim *sim = member->host.sim;
+    uint64_t longest_us = 5000;
+    if (sim->hurting && sim_chance(sim, 200))
+        longest_us = sim_chance(sim, 100) ? 4 * SIM_SECOND_US : SIM_SECOND_US / 2;
+    member->round = round;
+    member->round_timer.fire = run_round;
+    sim_timer_start(sim, &member->round_timer, sim->now_us + prng_below(&sim->prng, longest_us));
+}
+
 void sim_member_start(struct sim_member *member) {
     struct sim *sim = member->host.sim;
     struct placement_config config;
@@ -70,6 +87,10 @@ void sim_member_start(struct sim_member *member) {
     config.lease_drift_ppm = SIM_LEASE_DRIFT_PPM;
     config.log_entries_kept = sim->config.member_log_entries_kept;
     if (sim->config.commands) config.election_ticks = (uint32_t)prng_between(&sim->prng, 10, 40);
+    if (sim_chance(sim, 500)) {
+        config.slice_ranges = (uint32_t)prng_between(&sim->prng, 1, 4);
+        config.slice_pause_us = prng_between(&sim->prng, 1000, 10000);
+    }
     config.seed = prng_next(&sim->prng);
     struct placement_transport transport = {.ctx = member, .send = send_frame};
     member->disk = (struct sim_driver){0};
@@ -82,12 +103,14 @@ void sim_member_start(struct sim_member *member) {
     if (status != STATUS_OK)
         sim_broken(sim, "placement recovers from what it wrote", "member %u: %.*s",
                    member->host.number, (int)error.len, (const char *)error.data);
+    placement_driver_delegate_rounds(member->driver, start_round, member);
     buf_done(&split_keys);
     buf_done(&error);
     schedule(member);
 }
 
 void sim_member_stop(struct sim_member *member, enum sim_end end) {
+    sim_timer_stop(member->host.sim, &member->round_timer);
     /* Nobody keeps a stream to it that would have to be told. */
     if (end != SIM_END_FAILURE) {
         if (member->disk.syncing)

@@ -2,6 +2,7 @@
  *
  *   only placement's newest leader orders anything, and its operators have later ids than all of
  *   earlier leaders
+ *   an operator starts at the epoch that it was planned on, however late its round ends
  *   a node is replaced only after it was silent for as long as was set
  *   no range ever has fewer voters than it was asked to keep, and no vote goes to a silent node
  *   replicas share places no more than before, unless one of them was lost
@@ -59,6 +60,17 @@ static void check_target_lives(struct sim *sim, const struct sim_member *member,
                    silent_us / 1000);
 }
 
+static void check_epoch(struct sim *sim, const struct sim_member *member,
+                        const struct plan_operator *planned) {
+    const struct placement_view_range *range =
+        placement_view_range(&member->driver->view, planned->range_id);
+    if (range && range->newest_epoch.conf_version <= planned->conf_version &&
+        range->newest_epoch.span_version <= planned->span_version)
+        return;
+    sim_broken(sim, "an operator starts at the epoch that it was planned on",
+               "range %" PRIu64 " has changed since", planned->range_id);
+}
+
 static void check_new(struct sim *sim, const struct sim_member *member,
                       const struct plan_operator *operator_) {
     const struct plan_step *step = &operator_->steps[0];
@@ -67,6 +79,7 @@ static void check_new(struct sim *sim, const struct sim_member *member,
              plan_scheduler_name(operator_->scheduler), (unsigned)step->to, (unsigned)step->from,
              operator_->reason);
     sim->life.operators++;
+    if (operator_->scheduler != PLAN_BY_HAND) check_epoch(sim, member, operator_);
     if (step->to) check_target_lives(sim, member, step->to);
     if (operator_->scheduler != PLAN_REPAIR || !step->to || !step->from) return;
     const struct sim_node *from = sim_node_by_id(sim, step->from);
