@@ -305,7 +305,7 @@ def machine():
                 model = line.partition(":")[2].strip()
                 break
     memory_bytes = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
-    etcd = output_of([systems.Etcd.program, "--version"]).splitlines()
+    etcd = shutil.which(systems.Etcd.program) and output_of([systems.Etcd.program, "--version"]).splitlines()
     return {
         "processor": f"{os.cpu_count()} × {model}",
         "memory": f"{memory_bytes / 2**30:.0f} GiB",

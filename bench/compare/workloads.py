@@ -241,9 +241,10 @@ def transaction_groups():
 
 def wide_groups():
     """Two groups, because a verification of transfers allows no other reservations."""
-    setup = {"flotilla": cut("hot-issuer", WIDE_RANGES, issuers=WIDE_ISSUERS)}
+    ranges = cut("hot-issuer", WIDE_RANGES, issuers=WIDE_ISSUERS)
     return [Group(name, [Load(f"{name}-{n}", workload, roomy(WIDE_ISSUERS), n, systems=NO_ETCD)
-                         for n in (8, 16, 32, 64, 128, 256)], setup)
+                         for n in (8, 16, 32, 64, 128, 256)],
+                  {"flotilla": {**ranges, "gathers": workload == "bank"}})
             for name, workload in (("wide-bank", "bank"), ("wide-reserve", "hot-issuer"))]
 
 

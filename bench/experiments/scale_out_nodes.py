@@ -9,6 +9,7 @@ import dataclasses
 import pathlib
 import statistics
 import subprocess
+import textwrap
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -22,6 +23,7 @@ CALLS_PER_NODE = 64
 BOUNDS = {"get": (0.75, 0.95), "put": (0.75, 0.95), "reserve": (0.75, 0.95),
           "transfer": (0.55, 0.8)}  # floor and goal of the rate against the control's
 MESSAGE_BOUNDS = {"get": (0.1, 0.02), "put": (1.5, 0.8)}
+QUOTA_USED_MIN = 0.8
 COLORS = ("#1f77b4", "#d95f02", "#1b9e77", "#7570b3")
 PICTURE = "scale-out.svg"
 
@@ -133,6 +135,16 @@ def table_of(rounds: dict[str, list[Round]]) -> str:
     return markdown_table(header, (cells(name, its) for name, its in rounds.items()))
 
 
+def caveat_of(rounds: dict[str, list[Round]]) -> str:
+    """Empty if the quotas decided every rate."""
+    idle = [f"{fleet.KINDS[name].title} on {shape}" for name, its in rounds.items()
+            for shape in (*SIZES, CONTROL)
+            if median(its, shape, lambda point: point.quota_used) < QUOTA_USED_MIN]
+    text = (f"The nodes used less than {QUOTA_USED_MIN:.0%} of their quotas, so something else "
+            f"limited these rates: {'; '.join(idle)}.")
+    return f"\n\n{textwrap.fill(text, 100)}" if idle else ""
+
+
 def gnuplot_script(rounds: dict[str, list[Round]]) -> str:
     """A line for each kind of request, and a ring for its control."""
     lines = ["set terminal svg size 640,400 font 'sans-serif,12' background '#ffffff'",
@@ -160,4 +172,4 @@ def measure(options: argparse.Namespace) -> Findings:
     picture.parent.mkdir(parents=True, exist_ok=True)
     picture.write_text(subprocess.check_output("gnuplot", input=gnuplot_script(rounds), text=True))
     link = f"![The rate of {SMALLEST.nodes} to {LARGEST.nodes} nodes]({PICTURE})"
-    return Findings(figures_of(rounds), f"{link}\n\n{table_of(rounds)}")
+    return Findings(figures_of(rounds), f"{link}\n\n{table_of(rounds)}{caveat_of(rounds)}")
