@@ -3,7 +3,7 @@
  * After every few such reads, a thread scans some rows from the last one's key onwards. Ascending
  * ids then fall into the gap behind that key for a whole generation. Scattered keys in a large
  * store seldom meet such a span, so scans become rare while they save no reads. For those keys the
- * thread also sweeps the family from its start, by a few rows for each read in vain. */
+ * thread also sweeps the family from its start, by some rows for each read in vain. */
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -15,7 +15,7 @@
 #define FILTER_BYTES_DEFAULT (2U << 20)
 #define SCAN_ROWS 128U
 #define SCAN_BYTES_PER_ROW 512U /* a scan of larger rows stops earlier */
-#define SWEEP_ROWS_PER_MISS 8U
+#define SWEEP_ROWS_PER_MISS 32U /* they cost about as much as that read */
 #define SWEEP_ROWS_MAX 4096U
 #define SCAN_DELETED_ROWS_MAX 256U /* in a row */
 /* Between two scans lie at least so many reads in vain, and more for the scans that the filter's
