@@ -429,6 +429,8 @@ void sim_rules_before_sync(struct sim *sim, struct sim_node *node, uint32_t inde
     LIST_FOR_EACH (at, &worker->all) {
         const struct range_replica *replica = CONTAINER_OF(at, struct range_replica, in_all);
         if (has_log(replica)) check_progress(sim, node, replica, seen_of(sim, node, replica));
+        /* On a slow disk it has applied commands already, and reads have seen them. */
+        if (replica->raft && sim->auditor) sim_auditor_applied(sim, node, replica);
     }
 }
 
