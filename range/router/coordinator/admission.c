@@ -251,14 +251,14 @@ static uint64_t expected_wait_us(const struct admission_queue *queue, uint32_t r
 }
 
 bool router_admission_enter(struct router_admission *admission, struct router_applicant *applicant,
-                            const struct txn_command *command) {
+                            const struct txn_command *command, bool has_turn) {
     struct router_call *call = applicant->call;
     if (has_permit(applicant)) return true;
     router_admission_leave(applicant);
     want_ranges(applicant, command);
     applicant->begun |= router_call_part(call)->uncertain || call->holds_claims;
     uint32_t rank = applicant->begun ? RANK_BEGUN : 1 + (uint32_t)(call->age >> TXN_AGE_TS_BITS);
-    struct admission_queue *queue = find_obstacle(admission, applicant, rank);
+    struct admission_queue *queue = has_turn ? NULL : find_obstacle(admission, applicant, rank);
     if (!queue) {
         take_permits(admission, applicant);
         return true;

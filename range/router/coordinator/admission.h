@@ -39,9 +39,10 @@ struct router_applicant {
 void router_admission_done(struct router_admission *admission); /* every write has left */
 
 /* Before each attempt. True: it may begin. False: the write was refused and its call is gone, or it
- * waits and becomes ready again with its permits. */
+ * waits and becomes ready again with its permits. One that `has_turn` at a key never waits: those
+ * behind it could get its place here, and hand the turn back to it for ever. */
 bool router_admission_enter(struct router_admission *admission, struct router_applicant *applicant,
-                            const struct txn_command *command);
+                            const struct txn_command *command, bool has_turn);
 /* The write's prewrite in this range has been answered. */
 void router_admission_return(struct router_applicant *applicant, uint64_t range_id);
 /* Gives back all permits, or stops waiting for them. */

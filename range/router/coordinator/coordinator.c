@@ -205,7 +205,8 @@ void router_coordinator_begin(struct router_coordinator *coordinator, struct rou
         refuse_too_many_pieces(call);
     else if (part->uncertain && !call->has_request_id)
         router_part_abandon(part, "the range was split while it was written to");
-    else if (router_admission_enter(&coordinator->admission, &client->applicant, command))
+    else if (router_admission_enter(&coordinator->admission, &client->applicant, command,
+                                    txn_waiter_holds(&client->key_wait.waiter)))
         begin_attempt(client, command);
 }
 
