@@ -360,6 +360,7 @@ static void run_phases(struct sim *sim, struct sim_result *ret_result) {
         sim_rules_spread(sim);
     }
     sim_run_until(sim, sim_rules_removed_are_gone, "replicas that were removed are gone");
+    sim->config.pending_max = 0; /* a get of many ranges needs as many places at a node's disk */
     sim_clients_verify_begin(sim);
     sim_bank_verify_begin(sim);
     sim_transactions_verify_begin(sim);

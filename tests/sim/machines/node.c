@@ -335,6 +335,7 @@ static void migrate_sometimes(struct sim_node *node, uint32_t index) {
 static void follow_settings(struct sim_node *node) {
     struct sim *sim = node->host.sim;
     struct range_store_config *config = &node->store->config;
+    config->pending_max = sim->config.pending_max;
     if (sim->config.tight_window) config->request_window_ms = sim_programs_window_ms(sim);
     if (sim->range_count >= SIM_RANGES_ENOUGH)
         config->split_bytes = config->split_operations_per_s = 0;
