@@ -237,7 +237,7 @@ static void go_on(struct range_pending *pending) {
         return;
     }
     pending->state = RANGE_PENDING_WAITING;
-    pending->passes = true; /* all of them, so that they keep their order */
+    pending->passes = true; /* writes too, so that those that go on together keep their order */
     range_propose_enqueue(pending);
 }
 

@@ -10,7 +10,7 @@
  *   - a command that would be late in the log is refused before it gets there;
  *   - the steps of transactions pass the commands that wait for room, and have as much room again.
  *     They keep locks in other ranges, which would expire. Their routers bound their number, and
- *     a command that has waited for three quarters of its time is not passed.
+ *     the first command that waits is not passed after three quarters of its time.
  *
  * Estimates are made from the work that was applied of late (base/pace.h), by the range and by its
  * worker: the first knows a hot range, the second that many ranges share a disk. */
