@@ -7,12 +7,14 @@ command_help() {
 ./dev placement-sim --pauses
 
 Runs the production planner against virtual clusters. Prints for each scenario: operators, bytes
-moved against their lower bound, the spread of replicas, bytes, leaders and load, time to balance,
-flaps, and the longest round. Ends with one line of JSON; exit code 0 only if all bounds of
-docs/internals/placement.md hold. A full run takes a few minutes on one processor.
+moved against their lower bound, the spread of replicas, bytes, leaders and load, bytes moved
+for fewer peers, peers per node (fewest, mean, most), time to balance, flaps, and the longest round.
+Ends with one line of JSON; exit code 0 only if all bounds of docs/internals/placement.md hold. A
+full run with 100 nodes takes a few minutes on one processor, and with 1,000 much longer.
 
     --scenario NAME  scale-out, scale-in, rack-loss, zone-loss, hot-spots, unequal-disks,
-                     slow-node, mass-split, flapping-node, rolling-restart (default: all)
+                     slow-node, mass-split, flapping-node, rolling-restart, scattered, growth,
+                     repairs (default: all)
     --nodes N        30 to 1000 (default), with 100 times as many ranges
     --seed S         random seed for sizes, loads and the initial layout (default 1)
     --ignore-time    do not check the processor time of a round

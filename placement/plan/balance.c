@@ -24,6 +24,12 @@
 #define COST_OF_MOVE 0.02
 #define COST_OF_TRANSFER 0.01
 #define LEADER_DISCOUNT 0.5
+/* On exchanges of a node that is uneven. Among few peers its excess has to pass over several nodes,
+ * and each keeps as much as does not pay to pass on. */
+#define FAR_OFF_DISCOUNT 0.2
+#define PEER_DISCOUNT 2.0
+/* A node has so much more than its share of replicas only if many nodes were added. */
+#define MANY_ADDED 0.15
 /* A node helps while it is this near to the one that should help most: who has little too much does
  * not give in its place when that one is busy. */
 #define NEAR_MOST 0.3
@@ -142,6 +148,7 @@ static void search_exchanges(const struct plan_round *round, uint32_t node, stru
     const uint32_t *seats = round->seats;
     uint32_t begin = round->seat_starts[node], end = round->seat_starts[node + 1], pairs = 0;
     double cost = 2 * cost_of_transfer(round, node);
+    if (fabs(distance(round, PLAN_MEASURE_LOAD, node)) > UNEVEN) cost *= FAR_OFF_DISCOUNT;
     if (round->transfers + 2 > view->settings.transfers_max) return;
     for (uint32_t i = begin; i < end && pairs < PAIRS_MAX; i++) {
         const struct plan_range *out = &view->ranges[seats[i]];
@@ -226,6 +233,27 @@ static void search_new_leaders(const struct plan_round *round, uint32_t to, uint
     }
 }
 
+/* While many nodes are added, the busiest ranges would go to those with all their replicas. Old
+ * and new nodes would then share too few ranges to even out their load by transfers. */
+static bool leaves_old_nodes(const struct plan_round *round, const struct plan_range *range,
+                             uint32_t from) {
+    for (uint32_t i = 0; i < range->replica_count; i++) {
+        uint32_t other = range->replicas[i].node;
+        if (other != from && other != PLAN_NOWHERE &&
+            distance(round, PLAN_MEASURE_REPLICAS, other) > 0)
+            return false;
+    }
+    return distance(round, PLAN_MEASURE_REPLICAS, from) >= MANY_ADDED;
+}
+
+/* A move that is worth making stays so, but gives way to one that is better for the peers. */
+static double discount_for_peers(const struct plan_round *round, const struct plan_range *range,
+                                 uint32_t to, uint32_t from, double worth) {
+    uint32_t drawbacks = plan_unwelcome_peers(round, range, to, from);
+    if (leaves_old_nodes(round, range, from)) drawbacks += range->replica_count;
+    return 1 + (worth - 1) / (1 + PEER_DISCOUNT * drawbacks);
+}
+
 /* The best range to move from one node to another. Never its leader's replica, but where there is
  * no other: that would hand over the leadership, too. */
 static void search_moves(const struct plan_round *round, uint32_t to, uint32_t from,
@@ -236,6 +264,8 @@ static void search_moves(const struct plan_round *round, uint32_t to, uint32_t f
         const struct plan_range *row = &view->ranges[range];
         double worth = plan_gain_of_move(round, range, to, from) / cost_of_move(round, range, to);
         if (row->leader == from) worth *= LEADER_DISCOUNT;
+        if (worth <= best->worth) continue;
+        worth = discount_for_peers(round, row, to, from, worth);
         if (worth <= best->worth || !may_relocate(round, range, to, from)) continue;
         *best = (struct find){worth, range, to, from, false, PLAN_NOWHERE};
     }
@@ -439,6 +469,7 @@ static uint32_t even_out(struct plan_round *round, enum plan_scheduler scheduler
                          enum plan_measure measure, enum remedy_kind remedy) {
     uint32_t count = round->view->node_count, failures = 0, begun = 0;
     double even = measure == PLAN_MEASURE_LOAD && remedy == BY_MOVE ? UNEVEN_LOAD : EVEN;
+    if (remedy == BY_MOVE) plan_count_peers(round);
     struct need *needs = memory_alloc((count + 1) * sizeof(needs[0]));
     for (uint32_t i = 0; i < count; i++)
         needs[i] = (struct need){fabs(distance(round, measure, i)), i};

@@ -2,13 +2,14 @@
 # base/ only.
 plan_sources = files(
   'balance.c',
+  'follow.c',
   'heat.c',
   'memory.c',
   'operators.c',
-  'planner.c', 'problems.c',
+  'peers.c', 'planner.c', 'problems.c',
   'round.c',
   'schedulers/balance_leaders.c', 'schedulers/balance_replicas.c', 'schedulers/colocate.c',
-  'schedulers/drain.c', 'schedulers/hot.c', 'schedulers/loss.c',
+  'schedulers/drain.c', 'schedulers/few_peers.c', 'schedulers/hot.c', 'schedulers/loss.c',
   'schedulers/merge.c', 'schedulers/repair.c', 'schedulers/rules.c',
   'sets.c', 'share.c',
   'stand_in.c', 'step.c',

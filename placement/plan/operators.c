@@ -16,6 +16,7 @@ const char *plan_scheduler_name(enum plan_scheduler scheduler) {
         [PLAN_HOT] = "hot",
         [PLAN_MERGE] = "merge",
         [PLAN_COLOCATE] = "colocate",
+        [PLAN_PEERS] = "peers",
     };
     return scheduler < PLAN_SCHEDULERS ? names[scheduler] : "unknown";
 }

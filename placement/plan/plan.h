@@ -136,6 +136,7 @@ enum plan_scheduler {
     /* New ones come last: an older program reads the setting `paused` up to a name that it lacks.
      */
     PLAN_COLOCATE, /* ranges that commit together are led on one node */
+    PLAN_PEERS,    /* a node shares ranges with few others */
     PLAN_SCHEDULERS,
 };
 const char *plan_scheduler_name(enum plan_scheduler scheduler);

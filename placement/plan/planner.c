@@ -129,6 +129,7 @@ void planner_round(struct planner *planner, const struct plan_view *view) {
     plan_balance_leaders(&round);
     plan_hot(&round);
     plan_balance_replicas(&round);
+    plan_few_peers(&round);
     plan_round_end(&round);
 }
 

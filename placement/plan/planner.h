@@ -24,6 +24,16 @@ struct plan_unrest {
     uint64_t accepted_ms;    /* … some time to pass after this, until it is tried again */
 };
 
+/* What few_peers.c remembers. */
+struct plan_gathering {
+    bool on;                /* a node had too many peers, and not all have few enough yet */
+    uint32_t least_excess;  /* peers beyond that, over all nodes: the fewest since it began */
+    uint32_t moves_in_vain; /* since they were so few */
+    uint64_t members;       /* a hash of the nodes that stay */
+    uint64_t next_ms;       /* nothing is looked at before */
+    uint32_t node;          /* that had its turn last */
+};
+
 struct planner {
     uint64_t next_operator_id;
     uint64_t rounds, first_round_ms;
@@ -41,9 +51,10 @@ struct planner {
     struct plan_memory memory;
     struct plan_heats heats;
     struct plan_unrest unrest[4]; /* by enum plan_measure */
-    uint64_t eligibility;         /* a hash of which nodes and ranges the last round could use */
-    bool mass_loss;               /* loss.c */
-    uint64_t several_lost_ms;     /* when more than one node was missing last */
+    struct plan_gathering gathering;
+    uint64_t eligibility;     /* a hash of which nodes and ranges the last round could use */
+    bool mass_loss;           /* loss.c */
+    uint64_t several_lost_ms; /* when more than one node was missing last */
 };
 
 /* ---- operators.c ---- */

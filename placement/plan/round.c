@@ -285,7 +285,13 @@ void plan_seat(struct plan_round *round) {
     round->seat_starts = starts;
 }
 
+const struct plan_peers *plan_count_peers(struct plan_round *round) {
+    if (!round->peers.nodes) plan_peers_count(&round->peers, round->planner, round->view);
+    return &round->peers;
+}
+
 void plan_round_end(struct plan_round *round) {
+    plan_peers_done(&round->peers);
     memory_free(round->tallies);
     memory_free(round->busy);
     memory_free(round->held);
@@ -337,11 +343,16 @@ void plan_begin(struct plan_round *round, uint32_t range, const struct plan_oper
     entry->range = range;
     entry->operator_.conf_version = round->view->ranges[range].conf_version;
     count_operator(round, entry);
-    if (operator_->scheduler != PLAN_BALANCE_REPLICAS && operator_->scheduler != PLAN_HOT) return;
-    uint32_t to = plan_node_index(round->view, operator_->steps[0].to);
-    if (operator_->steps[0].kind != PLAN_STEP_MOVE || to == PLAN_NOWHERE) return;
-    plan_memory_receives(&round->planner->memory, &round->view->nodes[to], round->view->now_ms);
-    throttle(round, to);
+    plan_peers_follow(&round->peers, round->view, entry);
+    if (operator_->scheduler != PLAN_BALANCE_REPLICAS && operator_->scheduler != PLAN_HOT &&
+        operator_->scheduler != PLAN_PEERS)
+        return;
+    for (uint32_t i = 0; i < operator_->step_count; i++) {
+        uint32_t to = plan_node_index(round->view, operator_->steps[i].to);
+        if (operator_->steps[i].kind != PLAN_STEP_MOVE || to == PLAN_NOWHERE) continue;
+        plan_memory_receives(&round->planner->memory, &round->view->nodes[to], round->view->now_ms);
+        throttle(round, to);
+    }
 }
 
 bool plan_move(struct plan_round *round, enum plan_scheduler scheduler, uint32_t range, uint32_t to,

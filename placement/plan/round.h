@@ -4,6 +4,7 @@
 #ifndef FLOTILLA_PLACEMENT_PLAN_ROUND_H
 #define FLOTILLA_PLACEMENT_PLAN_ROUND_H
 
+#include "placement/plan/peers.h"
 #include "placement/plan/planner.h"
 #include "placement/plan/view.h"
 
@@ -46,6 +47,7 @@ struct plan_round {
     uint32_t lookahead_seats;  /* that searches for cascades have looked at; limited too */
     /* Ranges by the nodes that they are on: seats[seat_starts[n]] to seats[seat_starts[n + 1]]. */
     uint32_t *seat_starts, *seats;
+    struct plan_peers peers;
 };
 
 void plan_round_begin(struct plan_round *round, struct planner *planner,
@@ -90,6 +92,8 @@ void plan_suppose_transfer(struct plan_round *round, uint32_t range, uint32_t to
 
 /* Fills seat_starts and seats, once in a round. */
 void plan_seat(struct plan_round *round);
+/* Fills `peers`, once in a round. */
+const struct plan_peers *plan_count_peers(struct plan_round *round);
 
 /* share.c: what each node is due.
  *

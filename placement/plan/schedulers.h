@@ -15,6 +15,7 @@ void plan_colocate(struct plan_round *round);
 void plan_balance_leaders(struct plan_round *round);
 void plan_hot(struct plan_round *round);
 void plan_balance_replicas(struct plan_round *round);
+void plan_few_peers(struct plan_round *round);
 
 /* Before the only step of a person's merge, puts those that bring the range to the nodes of its
  * right neighbour. Returns why the two cannot be merged (static), or NULL. */

@@ -7,6 +7,8 @@
 
 /* A disk that is fuller gets nothing more. */
 #define FULL_FRACTION 0.85
+/* A node that would get an unwelcome peer counts as so much fuller. */
+#define NEW_PEER_FULLNESS 0.01
 
 uint32_t plan_isolation(const struct plan_round *round, uint32_t range, uint32_t to,
                         uint32_t from) {
@@ -20,6 +22,23 @@ uint32_t plan_isolation(const struct plan_round *round, uint32_t range, uint32_t
         cost += plan_shared_places(&view->nodes[to], &view->nodes[other->node], levels);
     }
     return cost;
+}
+
+uint32_t plan_unwelcome_peers(const struct plan_round *round, const struct plan_range *range,
+                              uint32_t to, uint32_t from) {
+    const struct plan_peers *peers = &round->peers;
+    uint32_t enough = PLAN_PEERS_PER_FOLLOWER * peers->followers, unwelcome = 0;
+    double shared_max = round->tallies[to].scale[PLAN_MEASURE_REPLICAS] / PLAN_PEERS_PER_FOLLOWER;
+    if (peers->node_count <= enough + 1) return 0;
+    for (uint32_t i = 0; i < range->replica_count; i++) {
+        uint32_t other = range->replicas[i].node;
+        if (other == from || other == to || other == PLAN_NOWHERE) continue;
+        uint32_t shared = plan_peers_shared(peers, to, other);
+        unwelcome += shared > 0
+                         ? shared > shared_max
+                         : peers->nodes[to].count >= enough || peers->nodes[other].count >= enough;
+    }
+    return unwelcome;
 }
 
 static bool has_room(const struct plan_round *round, uint32_t node, uint64_t bytes) {
@@ -72,6 +91,7 @@ uint32_t plan_target_for(struct plan_round *round, const struct plan_wish *wish,
     uint32_t range = wish->range, from = wish->from;
     uint32_t best = PLAN_NOWHERE, best_isolation = UINT32_MAX, busy = 0;
     double best_fullness = 0;
+    plan_count_peers(round);
     if (!wish->crowded && plan_node_answers(round, from))
         best_isolation = plan_isolation(round, range, from, from);
     for (uint32_t node = 0; node < round->view->node_count; node++) {
@@ -92,7 +112,9 @@ uint32_t plan_target_for(struct plan_round *round, const struct plan_wish *wish,
             busy++;
             continue;
         }
-        double full = fullness(round, range, node);
+        double full = fullness(round, range, node) +
+                      NEW_PEER_FULLNESS *
+                          plan_unwelcome_peers(round, &round->view->ranges[range], node, from);
         if (best != PLAN_NOWHERE && full >= best_fullness) continue;
         best = node;
         best_fullness = full;

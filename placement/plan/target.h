@@ -8,6 +8,12 @@
  * Sharing a wide place weighs more than all narrower ones together. */
 uint32_t plan_isolation(const struct plan_round *round, uint32_t range, uint32_t to, uint32_t from);
 
+/* How many of the range's other replicas would be unwelcome peers of `to`: new ones, where either
+ * has enough, or ones that share too much with it. Nodes that keep to themselves could not pass
+ * load on to others. The round's peers must be counted. */
+uint32_t plan_unwelcome_peers(const struct plan_round *round, const struct plan_range *range,
+                              uint32_t to, uint32_t from);
+
 /* Why no node may take a replica. */
 struct plan_obstacles {
     uint32_t away, full, elsewhere, crowded, busy; /* nodes, by the first obstacle of each */
@@ -16,8 +22,9 @@ struct plan_obstacles {
  * without an obstacle: it has one. */
 bool plan_may_take(const struct plan_round *round, uint32_t range, uint32_t node, uint32_t from,
                    struct plan_obstacles *obstacles);
-/* The node with most room, of those where the range is isolated best; PLAN_NOWHERE: there is none,
- * or each is busy. It never makes isolation worse than it is with `from`, when that one answers. */
+/* The node with most room, of those where the range is isolated best; peers of its other replicas
+ * get a start. PLAN_NOWHERE: there is none, or each is busy. It never makes isolation worse than it
+ * is with `from`, when that one answers. */
 uint32_t plan_target(struct plan_round *round, uint32_t range, uint32_t from,
                      struct plan_obstacles *ret_obstacles);
 /* The same with more to say. */

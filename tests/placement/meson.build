@@ -59,6 +59,7 @@ plan_test_sources = files(
   'plan/plan_levelling_test.c',
   'plan/plan_merge_test.c',
   'plan/plan_operators_test.c',
+  'plan/plan_peers_test.c',
   'plan/plan_repair_test.c',
   'plan/plan_rules_test.c',
 )

@@ -14,6 +14,7 @@
 #define REST_MS (35 * CLUSTER_MINUTE_MS)
 #define HOUR_MS (60 * CLUSTER_MINUTE_MS)
 #define SETTLE_MS_MAX (4 * HOUR_MS)
+#define PARTS 3u
 
 struct departure {
     uint64_t node_id, at_ms;
@@ -81,18 +82,50 @@ static void deal(struct cluster *cluster, uint32_t zone) {
     }
 }
 
-void cluster_fill(struct cluster *cluster, uint32_t range_count) {
+/* The ranges are in three parts. In each, the zone's nodes take runs of them in a random order, so
+ * a node meets one or two of each other zone there. */
+static void deal_in_runs(struct cluster *cluster, uint32_t zone) {
+    uint32_t count = (cluster->view.node_count - zone + CLUSTER_ZONES - 1) / CLUSTER_ZONES;
+    uint32_t order[CLUSTER_NODES_MAX] = {0}, last_run = UINT32_MAX;
+    for (uint32_t i = 0; i < cluster->view.range_count; i++) {
+        uint32_t run = (uint32_t)((uint64_t)i * PARTS * count / cluster->view.range_count);
+        for (uint32_t j = 0; run != last_run && run % count == 0 && j < count; j++) {
+            uint32_t other = (uint32_t)prng_below(&cluster->prng, j + 1);
+            order[j] = order[other];
+            order[other] = j;
+        }
+        last_run = run;
+        cluster->ranges[i].replicas[zone] =
+            (struct plan_replica){order[run % count] * CLUSTER_ZONES + zone, PLAN_VOTER};
+    }
+}
+
+static void make_ranges(struct cluster *cluster, uint32_t range_count,
+                        void (*deal_zone)(struct cluster *cluster, uint32_t zone)) {
     cluster->view.range_count = range_count;
     for (uint32_t zone = 0; zone < CLUSTER_ZONES; zone++)
-        deal(cluster, zone);
+        deal_zone(cluster, zone);
     for (uint32_t i = 0; i < range_count; i++) {
-        struct plan_range *range = &cluster->ranges[i];
-        range->range_id = i + 1;
-        range->replica_count = CLUSTER_ZONES;
-        range->leader = range->replicas[i % CLUSTER_ZONES].node;
-        cluster_draw_range(cluster, range);
+        struct plan_range range = cluster->ranges[i];
+        struct plan_range *other = &cluster->ranges[prng_below(&cluster->prng, i + 1)];
+        range.replica_count = CLUSTER_ZONES;
+        range.leader = range.replicas[i % CLUSTER_ZONES].node;
+        cluster_draw_range(cluster, &range);
+        cluster->ranges[i] = *other;
+        *other = range;
     }
+    for (uint32_t i = 0; i < range_count; i++)
+        cluster->ranges[i].range_id = i + 1;
+}
+
+void cluster_scatter(struct cluster *cluster, uint32_t range_count) {
+    make_ranges(cluster, range_count, deal);
+}
+
+void cluster_fill(struct cluster *cluster, uint32_t range_count) {
+    make_ranges(cluster, range_count, deal_in_runs);
     cluster_settle(cluster);
+    cluster_run(cluster, HOUR_MS - REST_MS); /* the planner forgets where replicas have left */
     cluster->figures = (struct cluster_figures){.failure = cluster->figures.failure};
 }
 
@@ -130,14 +163,18 @@ static void add_learner(struct cluster *cluster, struct plan_range *range, uint6
     range->replicas[range->replica_count++] =
         (struct plan_replica){(uint32_t)node_id - 1, PLAN_LEARNER};
     cluster->figures.moves++;
-    cluster->figures.moved_bytes += (double)range->bytes;
 }
 
 static void move(struct cluster *cluster, struct plan_range *range,
                  const struct plan_operator *operator_) {
     const struct plan_step *step = &operator_->steps[operator_->at];
     uint64_t now_ms = cluster->view.now_ms;
-    if (step->to && !replica_on(range, step->to)) add_learner(cluster, range, step->to);
+    if (step->to && !replica_on(range, step->to)) {
+        struct cluster_figures *figures = &cluster->figures;
+        add_learner(cluster, range, step->to);
+        *(operator_->scheduler == PLAN_PEERS ? &figures->gathered_bytes : &figures->moved_bytes) +=
+            (double)range->bytes;
+    }
     if (now_ms - operator_->step_began_ms < range->bytes * 1000 / COPY_BYTES_PER_S) return;
     struct plan_replica *comes = replica_on(range, step->to),
                         *leaves = replica_on(range, step->from);
@@ -228,4 +265,5 @@ void cluster_settle(struct cluster *cluster) {
     cluster_expect(cluster, took_ms < SETTLE_MS_MAX, "operators do not stop");
     if (took_ms > cluster->figures.balance_ms) cluster->figures.balance_ms = took_ms;
     cluster_note_spread(cluster);
+    cluster->figures.peers = cluster_count_peers(cluster);
 }

@@ -19,9 +19,17 @@ enum cluster_measure {
     CLUSTER_MEASURES
 };
 
+struct cluster_peers {
+    uint32_t fewest, most;
+    double mean;
+};
+
 struct cluster_figures {
     uint64_t operators, moves, flaps, isolation_losses;
     double moved_bytes, lower_bound_bytes;
+    double gathered_bytes;      /* moved for fewer peers; not among moved_bytes */
+    struct cluster_peers peers; /* at the last time of rest */
+    uint64_t repair_ms;         /* the longest for which a node's replicas were being replaced */
     double spread[CLUSTER_MEASURES]; /* the largest at any time of rest; 0.05 is 5% */
     uint64_t balance_ms;             /* the longest from an event to the last operator */
     double round_ms_max;             /* processor time of the planner */
@@ -46,7 +54,9 @@ struct cluster {
 struct cluster *cluster_new(uint32_t size, uint64_t seed);
 void cluster_free(struct cluster *cluster);
 void cluster_add_nodes(struct cluster *cluster, uint32_t count);
-/* Deals out ranges, lets the planner come to rest, and clears the figures. */
+/* Deals out ranges at random. */
+void cluster_scatter(struct cluster *cluster, uint32_t range_count);
+/* Deals them out among few peers, lets the planner come to rest, and clears the figures. */
 void cluster_fill(struct cluster *cluster, uint32_t range_count);
 void cluster_draw_range(struct cluster *cluster, struct plan_range *range); /* size and load */
 void cluster_set_alive(struct cluster *cluster, uint32_t node, bool alive);
@@ -65,6 +75,12 @@ void cluster_shares(const struct cluster *cluster, struct cluster_shares *ret_sh
 void cluster_note_spread(struct cluster *cluster);
 /* What nodes have above their shares: that has to be copied for all to be even. */
 double cluster_surplus_bytes(const struct cluster *cluster);
+double cluster_stored_bytes(const struct cluster *cluster); /* of all replicas */
+
+/* ---- peers.c ---- */
+
+/* Of the nodes that have replicas. */
+struct cluster_peers cluster_count_peers(const struct cluster *cluster);
 
 /* ---- scenarios.c ---- */
 

@@ -8,6 +8,11 @@
 
 #define MOVED_RATIO_MAX 1.1
 #define SPREAD_MAX 0.05
+/* A node sends each peer 20 beats a second, and should send at most 300. */
+#define PEERS_MAX 15u
+#define PEERS_MEAN_MAX 10.0
+#define PEERS_MIN 4u
+#define REPAIR_MS_MAX (5 * CLUSTER_MINUTE_MS)
 #define ROUND_MS_MAX 1000.0
 #define NODES_MIN 30u
 #define GIB 1073741824.0
@@ -53,6 +58,13 @@ static void judge(struct cluster *cluster, const struct options *options) {
                    "too many bytes moved");
     for (uint32_t i = 0; i < CLUSTER_MEASURES; i++)
         cluster_expect(cluster, figures->spread[i] <= SPREAD_MAX, "the spread is too wide");
+    cluster_expect(cluster,
+                   figures->peers.most <= PEERS_MAX && figures->peers.mean <= PEERS_MEAN_MAX,
+                   "a node has too many peers");
+    cluster_expect(cluster, figures->peers.fewest >= PEERS_MIN, "a node has too few peers");
+    cluster_expect(cluster, figures->gathered_bytes <= cluster_stored_bytes(cluster),
+                   "too many bytes moved for fewer peers");
+    cluster_expect(cluster, figures->repair_ms <= REPAIR_MS_MAX, "a repair takes too long");
     cluster_expect(cluster, options->ignore_time || figures->round_ms_max < ROUND_MS_MAX,
                    "a round takes too long");
 }
@@ -62,6 +74,8 @@ static void print_row(const char *name, const struct cluster_figures *figures) {
            figures->lower_bound_bytes / GIB);
     for (uint32_t i = 0; i < CLUSTER_MEASURES; i++)
         printf(" %7.1f%%", 100 * figures->spread[i]);
+    printf(" %12.1f %3" PRIu32 " %4.1f %3" PRIu32, figures->gathered_bytes / GIB,
+           figures->peers.fewest, figures->peers.mean, figures->peers.most);
     printf(" %9" PRIu64 " %5" PRIu64 " %8.0f  %s\n", figures->balance_ms / 1000, figures->flaps,
            figures->round_ms_max, figures->failure ? figures->failure : "ok");
     fflush(stdout);
@@ -76,6 +90,12 @@ static void add_row(cJSON *row, const struct cluster_figures *figures) {
     cJSON *spread = json_add_object(row, "spread_percent");
     for (uint32_t i = 0; i < CLUSTER_MEASURES; i++)
         json_add_decimal(spread, names[i], 100 * figures->spread[i], 2);
+    json_add_u64(row, "gathered_bytes", (uint64_t)figures->gathered_bytes);
+    cJSON *peers = json_add_object(row, "peers");
+    json_add_u64(peers, "fewest", figures->peers.fewest);
+    json_add_decimal(peers, "mean", figures->peers.mean, 1);
+    json_add_u64(peers, "most", figures->peers.most);
+    if (figures->repair_ms) json_add_u64(row, "repair_s", figures->repair_ms / 1000);
     json_add_u64(row, "balance_s", figures->balance_ms / 1000);
     json_add_u64(row, "flaps", figures->flaps);
     json_add_u64(row, "isolation_losses", figures->isolation_losses);
@@ -92,7 +112,7 @@ int main(int argc, char **argv) {
     cJSON *json = json_object(), *rows = json_add_object(json, "scenarios");
     uint32_t failed = 0;
     puts("scenario        operators moved GiB bound GiB replicas    bytes  leaders     load "
-         "balance s flaps round ms");
+         "gathered GiB        peers balance s flaps round ms");
     for (const struct cluster_scenario *scenario = cluster_scenarios; scenario->name; scenario++) {
         if (options.scenario && strcmp(options.scenario, scenario->name) != 0) continue;
         struct cluster *cluster = cluster_new((uint32_t)options.nodes, options.seed);

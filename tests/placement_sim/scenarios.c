@@ -142,6 +142,63 @@ static void rolling_restart(struct cluster *cluster) {
     cluster_settle(cluster);
 }
 
+static void scattered(struct cluster *cluster) {
+    cluster_add_nodes(cluster, cluster->size);
+    cluster_scatter(cluster, cluster->size * CLUSTER_RANGES_PER_NODE);
+    rebalance(cluster);
+}
+
+/* Each range splits in two, and both halves stay where it is, until there are so many. */
+static void split_into(struct cluster *cluster, uint32_t total) {
+    uint32_t parents = cluster->view.range_count, splits = total - parents;
+    for (uint32_t i = total; i-- > 0;) {
+        struct plan_range *range = &cluster->ranges[i];
+        *range = cluster->ranges[i < 2 * splits ? i / 2 : i - splits];
+        if (i >= 2 * splits || i % 2 == 0) continue;
+        range->range_id = parents + 1 + i / 2;
+        cluster_draw_range(cluster, range);
+    }
+    cluster->view.range_count = total;
+}
+
+/* From three nodes on, the data and the nodes double again and again. */
+static void growth(struct cluster *cluster) {
+    cluster_add_nodes(cluster, CLUSTER_ZONES);
+    cluster_fill(cluster, CLUSTER_ZONES * CLUSTER_RANGES_PER_NODE);
+    for (uint32_t nodes = CLUSTER_ZONES; nodes < cluster->size; nodes = cluster->view.node_count) {
+        cluster_add_nodes(cluster, 2 * nodes < cluster->size ? nodes : cluster->size - nodes);
+        split_into(cluster, cluster->view.node_count * CLUSTER_RANGES_PER_NODE);
+        cluster->figures.lower_bound_bytes += cluster_surplus_bytes(cluster);
+        cluster_settle(cluster);
+    }
+}
+
+static uint32_t count_replicas(const struct cluster *cluster, uint32_t node) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < cluster->view.range_count; i++)
+        for (uint32_t j = 0; j < cluster->ranges[i].replica_count; j++)
+            count += cluster->ranges[i].replicas[j].node == node;
+    return count;
+}
+
+/* Five nodes are lost for good, one after the other. */
+static void repairs(struct cluster *cluster) {
+    struct cluster_shares shares;
+    begin(cluster, cluster->size);
+    for (uint32_t node = 0; node < 5; node++) {
+        cluster_shares(cluster, &shares);
+        cluster->figures.lower_bound_bytes += shares.has[node][CLUSTER_BYTES];
+        cluster_set_alive(cluster, node, false);
+        cluster_run(cluster, cluster->view.settings.replace_after_ms);
+        uint64_t began_ms = cluster->view.now_ms, took_ms = 0;
+        for (; count_replicas(cluster, node) > 0 && took_ms < 60 * CLUSTER_MINUTE_MS;
+             took_ms = cluster->view.now_ms - began_ms)
+            cluster_run(cluster, 1);
+        if (took_ms > cluster->figures.repair_ms) cluster->figures.repair_ms = took_ms;
+        cluster_settle(cluster);
+    }
+}
+
 const struct cluster_scenario cluster_scenarios[] = {
     {"scale-out", scale_out},
     {"scale-in", scale_in},
@@ -153,5 +210,8 @@ const struct cluster_scenario cluster_scenarios[] = {
     {"mass-split", mass_split},
     {"flapping-node", flapping_node},
     {"rolling-restart", rolling_restart},
+    {"scattered", scattered},
+    {"growth", growth},
+    {"repairs", repairs},
     {NULL, NULL},
 };

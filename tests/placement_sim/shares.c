@@ -90,3 +90,10 @@ double cluster_surplus_bytes(const struct cluster *cluster) {
         sum += fmax(shares.has[i][CLUSTER_BYTES] - shares.due[i][CLUSTER_BYTES], 0);
     return sum;
 }
+
+double cluster_stored_bytes(const struct cluster *cluster) {
+    double sum = 0;
+    for (uint32_t i = 0; i < cluster->view.range_count; i++)
+        sum += (double)cluster->ranges[i].bytes * CLUSTER_ZONES;
+    return sum;
+}
