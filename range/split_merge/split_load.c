@@ -60,9 +60,16 @@ static void sample_writes(struct range_replica *replica) {
         range_heat_sample(replica, effects[i].key);
 }
 
+/* Until placement hears of extra work, it would merge again what that has split. */
+static uint64_t load_per_s(const struct range_replica *replica) {
+    return range_store_version(replica->worker->store) >= RANGE_VERSION_SCALE_OUT
+               ? range_rates_work_per_s(replica)
+               : range_rates_operations_per_s(replica);
+}
+
 void range_split_load_look(struct range_replica *replica) {
     uint64_t most = replica->worker->store->config.split_operations_per_s;
-    if (most == 0 || !replica->leads || range_rates_work_per_s(replica) < most) {
+    if (most == 0 || !replica->leads || load_per_s(replica) < most) {
         range_heat_forget(replica);
         replica->figures.hot_key = false;
         return;
