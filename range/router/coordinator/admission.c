@@ -10,6 +10,8 @@
 #include "range/router/metrics.h"
 
 #define OVERDRAFT 2U
+/* Enough to find the leader. An overloaded node loses many ranges at once, and each has these. */
+#define RANGE_PERMITS 2U
 /* Writes that have begun, then new ones by their priority (txn/locks/priority.h). */
 #define RANK_BEGUN 0U
 #define RANKS 4U
@@ -40,7 +42,7 @@ static void review_soon(struct admission_queue *queue) {
 static struct admission_queue *queue_new(struct router_admission *admission, bool of_range) {
     const struct router *router = admission->router;
     struct admission_queue *queue = MEMORY_NEW(struct admission_queue);
-    uint32_t size_min = router->config.window_min;
+    uint32_t size_min = of_range ? RANGE_PERMITS : router->config.window_min;
     queue->admission = admission;
     queue->of_range = of_range;
     queue->alarm.fire = on_alarm;

@@ -87,7 +87,7 @@ bool coordinator_watch_for_stalls(struct router_transaction *transaction) {
         const struct route *route = coordinator_route(participant);
         participant->hold = HOLD_NEVER;
         participant->untouched = true;
-        if (route)
+        if (route && !participant->stalled)
             router_admission_return(&transaction->client->applicant, route->descriptor.range_id);
     }
     return true;

@@ -147,6 +147,20 @@ Test(router_admission, range_without_a_leader_keeps_no_write_of_its_node_waiting
         expect_done(&writes[i]);
 }
 
+Test(router_admission, range_without_a_leader_lets_only_two_writes_lock_their_other_keys) {
+    struct answer answer;
+    fake_lead(&fake, "h", 0);
+    fake_put(&fake, "h", "v", NULL, &answer);
+    run_us(10000);
+    submit_all();
+    run_us(100000);
+    cr_assert_eq(txn_locks_count(fake.locks), 2);
+    fake_lead(&fake, "h", 2);
+    run_us(2 * FAKE_SECOND);
+    for (uint32_t i = 0; i < WRITES; i++)
+        expect_done(&writes[i]);
+}
+
 /* Such a write prewrites at its anchor alone, and so needs no permit of its other node. */
 Test(router_admission, writes_of_a_stalled_anchor_keep_no_other_write_waiting) {
     fake_freeze(&fake, 1);
