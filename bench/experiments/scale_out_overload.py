@@ -15,7 +15,7 @@ from quiet import say
 RANGES = 192
 FACTOR = 30
 NEAR_PEAK = 0.9
-STEPS = (32, 128, 512, 2048)  # `flotilla bench` can make FACTOR times the last
+STEPS = (128, 256, 512, 1024, 2048)  # `flotilla bench` can make FACTOR times the last
 INTERACTIVE_STEPS = (2, 8)  # likewise
 CLIENTS_MIN = 6
 CLIENT_CALLS_MAX = 2048  # that the libraries allow
