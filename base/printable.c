@@ -21,10 +21,18 @@ static size_t escape_for_json(struct buf *out, struct slice rest) {
     return len > 0 ? len : 1;
 }
 
+static size_t plain_ascii_len(struct slice bytes) {
+    size_t len = 0;
+    while (len < bytes.len && bytes.data[len] >= ' ' && bytes.data[len] <= '~')
+        len++;
+    return len;
+}
+
 static void append(struct buf *out, struct slice rest, bool keeps_layout, escape_fn *escape) {
     while (rest.len > 0) {
         bool is_layout = keeps_layout && (rest.data[0] == '\n' || rest.data[0] == '\t');
-        size_t len = is_layout ? 1 : printable_character_len(rest);
+        size_t len = is_layout ? 1 : plain_ascii_len(rest);
+        if (len == 0) len = printable_character_len(rest);
         if (len > 0)
             buf_append(out, slice_make(rest.data, len));
         else

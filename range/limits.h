@@ -38,7 +38,9 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
 #define RANGE_FRAME_FLUSH_BYTES (1u << 20)
 
 /* ---- commands and reads that wait for something, per range and per worker ---- */
-#define RANGE_PENDING_MAX 16384u
+/* Refusing a small write costs nearly as much as doing it, so a hot range may queue what it does in
+ * a second. Its neighbours keep a quarter of the worker's room. */
+#define RANGE_PENDING_MAX 49152u
 #define RANGE_PENDING_BYTES_MAX (32u << 20)
 #define RANGE_WORKER_PENDING_MAX 65536u
 #define RANGE_WORKER_PENDING_BYTES_MAX (128u << 20)
