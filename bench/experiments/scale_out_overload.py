@@ -1,7 +1,8 @@
 """What is left of the peak rate of each kind of request with 30 times the calls that saturate it.
 
 Three nodes have default settings and no quota. The calls in flight rise by steps. The first step
-that comes near the best of them saturates the cluster.
+that comes near the best of them saturates the cluster. The best step is repeated before and after
+the overload, and for as long: a new store would be faster whatever its load.
 """
 import argparse
 import dataclasses
@@ -27,24 +28,20 @@ Rate = Callable[[int, int], float]  # per second, with so many calls in flight f
 
 @dataclasses.dataclass
 class Sweep:
-    rates: dict[int, float]  # by calls in flight
-    saturating: int
-
-    def peak(self) -> float:
-        return max(self.rates.values())
-
-    def overloaded(self) -> float:
-        return self.rates[FACTOR * self.saturating]
+    saturating: int  # calls in flight
+    peak: float
+    overloaded: float
 
 
 def sweep(rate: Rate, steps: Sequence[int], seconds: int, overload_seconds: int) -> Sweep:
     rates = {calls: rate(calls, seconds) for calls in steps}
-    best = max(rates.values())
-    if best == 0:
-        raise fleet.Failed("the cluster served nothing, with any number of calls")
-    saturating = next(calls for calls in steps if rates[calls] >= NEAR_PEAK * best)
-    rates[FACTOR * saturating] = rate(FACTOR * saturating, overload_seconds)
-    return Sweep(rates, saturating)
+    best = max(steps, key=lambda calls: rates[calls])
+    saturating = next(calls for calls in steps if rates[calls] >= NEAR_PEAK * rates[best])
+    before, overloaded, after = (rate(calls, overload_seconds)
+                                 for calls in (best, FACTOR * saturating, best))
+    if before == 0 or after == 0:
+        raise fleet.Failed(f"the cluster served nothing with {best} calls in flight")
+    return Sweep(saturating, (before + after) / 2, overloaded)
 
 
 def clients_for(calls: int) -> int:
@@ -83,8 +80,8 @@ def measure(options: argparse.Namespace) -> Findings:
         title = kind.title if kind else "interactive transactions on a locked pair"
         found = sweep_requests(kind, options) if kind else sweep_transactions(options)
         figures.append(Figure(f"overload_{name}", f"Overload against the peak: {title}",
-                              found.overloaded() / found.peak(), floor=0.7, goal=0.95))
-        rows.append([title.capitalize(), f"{found.saturating:,}", f"{shown(found.peak())}/s",
-                     f"{shown(found.overloaded())}/s", shown(figures[-1].value)])
+                              found.overloaded / found.peak, floor=0.7, goal=0.95))
+        rows.append([title.capitalize(), f"{found.saturating:,}", f"{shown(found.peak)}/s",
+                     f"{shown(found.overloaded)}/s", shown(figures[-1].value)])
     header = ["Requests", "Calls that saturate", "Peak", f"With {FACTOR} times the calls", "Share"]
     return Findings(figures, markdown_table(header, rows))

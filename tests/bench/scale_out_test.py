@@ -24,7 +24,7 @@ class Overload(unittest.TestCase):
     def test_the_first_step_near_the_peak_is_multiplied(self):
         rates = {128: 500, 256: 950, 512: 1000, 1024: 900, 2048: 20, 7680: 10}
         found = overload.sweep(lambda calls, _: rates[calls], overload.STEPS, 2, 2)
-        self.assertEqual((found.saturating, found.peak(), found.overloaded()), (256, 1000, 10))
+        self.assertEqual((found.saturating, found.peak, found.overloaded), (256, 1000, 10))
 
     def test_a_cluster_that_serves_nothing_has_no_ratio(self):
         with self.assertRaises(fleet.Failed):
