@@ -2,6 +2,8 @@
 
 #include "base/assert.h"
 
+#define SERVED_PER_REFUSAL 8u
+
 static uint64_t rate_of(uint64_t work, uint64_t us) {
     return (uint64_t)((double)work * 1e6 / (double)us);
 }
@@ -77,15 +79,16 @@ uint64_t pace_work_in(const struct pace *pace, uint64_t us) {
     return (uint64_t)((double)pace->rate_per_s * (double)us / 1e6);
 }
 
-/* Those who come back are to be about as many as are served, so that refusing never becomes the
- * work: the time grows as they exceed that. */
+/* A refusal costs half as much as a small write. So those who come back are to be few against those
+ * who are served: the time grows as they exceed their share. */
 static void adapt_retry(struct pace *pace, uint64_t now_us) {
     uint64_t retry_us = pace->retry_us < PACE_RETRY_US_MIN ? PACE_RETRY_US_MIN : pace->retry_us;
-    uint64_t factor = pace->refused / (pace->served + 1);
+    uint64_t factor =
+        (uint64_t)pace->refused * SERVED_PER_REFUSAL / (pace->served + SERVED_PER_REFUSAL);
     if (factor > PACE_RETRY_FACTOR_MAX) factor = PACE_RETRY_FACTOR_MAX;
     if (factor > 1)
         retry_us *= factor;
-    else if (pace->refused < pace->served / 2)
+    else if (pace->refused < pace->served / (2 * SERVED_PER_REFUSAL))
         retry_us -= retry_us / 4;
     if (retry_us > PACE_RETRY_US_MAX) retry_us = PACE_RETRY_US_MAX;
     pace->retry_us = retry_us < PACE_RETRY_US_MIN ? PACE_RETRY_US_MIN : (uint32_t)retry_us;

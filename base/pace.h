@@ -20,7 +20,7 @@
 /* Nothing has left for so long although something waits: the server stands, and a rate that was
  * measured before says nothing. */
 #define PACE_STALL_US 200000u
-/* Who is refused is told to wait between these: longer, as long as more are refused than served. */
+/* Who is refused is told to wait between these: longer, while many are refused for each served. */
 #define PACE_RETRY_US_MIN 5000u
 #define PACE_RETRY_US_MAX 2000000u
 #define PACE_RETRY_FACTOR_MAX 8u

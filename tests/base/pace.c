@@ -125,7 +125,7 @@ Test(base_pace, a_server_that_stands_is_told_by_how_long) {
     cr_assert_eq(pace_wait_us(&pace, 2 * SECOND), 0);
 }
 
-/* Protects the server from those whom it refuses: they come back about as fast as it serves. */
+/* Protects the server from those whom it refuses: they come back much slower than it serves. */
 Test(base_pace, who_is_refused_comes_back_later_the_more_there_are) {
     struct pace pace = {0};
     uint64_t now_us = SECOND;
@@ -138,10 +138,15 @@ Test(base_pace, who_is_refused_comes_back_later_the_more_there_are) {
         now_us += 200;
     }
     cr_assert_eq(pace_refuse(&pace, now_us), PACE_RETRY_US_MAX);
+    for (int i = 0; i < 10000; i++, now_us += 1000) { /* half as many as are served */
+        pace_enter(&pace, 1, now_us);
+        pace_serve(&pace, 1, now_us);
+        if (i % 2 == 0) cr_assert_eq(pace_refuse(&pace, now_us), PACE_RETRY_US_MAX);
+    }
     for (int i = 0; i < 10000; i++, now_us += 1000) { /* few are left */
         pace_enter(&pace, 1, now_us);
         pace_serve(&pace, 1, now_us);
-        if (i % 10 == 0) (void)pace_refuse(&pace, now_us);
+        if (i % 40 == 0) (void)pace_refuse(&pace, now_us);
     }
     cr_assert_lt(pace_refuse(&pace, now_us), PACE_RETRY_US_MAX / 100);
     cr_assert_eq(pace_refuse(&pace, now_us + 60 * SECOND), PACE_RETRY_US_MIN);
