@@ -140,8 +140,9 @@ static void unanswered(struct router_part *part) {
     struct router *router = part->call->router;
     struct route *route = router_part_last_route(part);
     /* It answers others: this part stands in its queue, where another attempt would stand too. */
-    if (router_overload_heard(part, route, patience_us(part))) {
-        router_timer_set(router, &part->timer, route->heard_us + patience_us(part));
+    uint64_t heard_us = router_overload_heard_us(part, route);
+    if (heard_us > 0 && router->now_us < heard_us + patience_us(part)) {
+        router_timer_set(router, &part->timer, heard_us + patience_us(part));
         return;
     }
     part->silences++;

@@ -89,8 +89,7 @@ void router_overload_served(struct router_part *part);
 bool router_overload_refuses(struct router_part *part, struct route *route);
 bool router_overload_persists(const struct router_part *part); /* it waits rather than fails */
 bool router_overload_may_retry(struct router_part *part, struct route *route, uint64_t pause_us);
-bool router_overload_heard(const struct router_part *part, const struct route *route,
-                           uint64_t patience_us);
+uint64_t router_overload_heard_us(const struct router_part *part, const struct route *route);
 
 /* ---- stages.c ---- */
 void router_stages_sent(const struct router_part *part); /* its frame has left */

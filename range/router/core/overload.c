@@ -7,7 +7,9 @@
  *   - BUSY is waited out as long as the range answers others: what it has done pays for a
  *     tenth of an attempt more. So attempts exceed requests by a tenth at most, whatever happens.
  *   - A node that answers others of the range is not silent: who waits in its queue is not sent
- *     once more (router_part_timer). */
+ *     once more (router_part_timer). Nor is one that does writes of other ranges after a long
+ *     wait, since its ranges take turns. */
+#include "base/numbers.h"
 #include "range/router/core/routes.h"
 
 static uint64_t left_us(const struct router_call *call) {
@@ -48,6 +50,9 @@ void router_overload_served(struct router_part *part) {
     if (part->work == 0 || !route) return;
     pace_serve(&route->pace, part->work, part->call->router->now_us);
     part->work = 0;
+    struct router *router = part->call->router;
+    if (router->now_us > part->call->last_sent_us + router->config.attempt_timeout_us / 2)
+        router_node(router, part->node_id)->queues_us = router->now_us;
 }
 
 static uint32_t retry_after_us(struct router *router, struct route *route) {
@@ -91,9 +96,8 @@ bool router_overload_may_retry(struct router_part *part, struct route *route, ui
     return true;
 }
 
-/* The part's node has answered for the range since so long ago, though not this part. */
-bool router_overload_heard(const struct router_part *part, const struct route *route,
-                           uint64_t patience_us) {
-    return route && !route->searching && route->leader_node == part->node_id &&
-           route->heard_us > 0 && part->call->router->now_us < route->heard_us + patience_us;
+/* When the part's node last showed that the part only stands in its queue. 0: it has not. */
+uint64_t router_overload_heard_us(const struct router_part *part, const struct route *route) {
+    if (!route || route->searching || route->leader_node != part->node_id) return 0;
+    return max_u64(route->heard_us, router_node(part->call->router, part->node_id)->queues_us);
 }

@@ -133,3 +133,24 @@ Test(router, bounds_what_is_outstanding) {
         fake_done(&fake);
     }
 }
+
+/* The ranges of a busy node take turns, so one of them may be silent for long. */
+Test(router, does_not_resend_to_a_node_that_works_off_a_long_queue) {
+    enum { OTHERS = 30 };
+    struct answer *others = memory_zalloc(OTHERS * sizeof(*others));
+    struct answer unheard;
+    struct fake fake;
+    fake_start_warm(&fake, 1);
+    fake.delay_min_us = fake.delay_max_us = 150000;
+    for (int i = 0; i < OTHERS; i++) {
+        fake.faults.lose_request = i == 5 || i == 6 ? 100 : 0;
+        if (i == 5) fake_put(&fake, "h", "v", "id", &unheard);
+        fake_put(&fake, "a", "v", NULL, &others[i]);
+        fake_run(&fake, fake.now_us + 100000);
+    }
+    cr_assert_eq(unheard.times, 0);
+    fake_run(&fake, fake.now_us + 6 * FAKE_SECOND);
+    cr_assert(unheard.times == 1 && unheard.code == ROUTER_OK, "%s", unheard.text);
+    fake_done(&fake);
+    memory_free(others);
+}
