@@ -11,6 +11,7 @@
 #include "placement/metrics.h"
 #include "placement/plan/view.h"
 #include "placement/service/service.h"
+#include "placement/state/cluster_version.h"
 
 /* Rounds are close together while ranges are few, and cost little when they are many. */
 #define ROUND_US 200000U
@@ -86,6 +87,9 @@ static void begin_survey(struct placement_driver *driver) {
     /* A restore splits first, and fills the empty ranges later. */
     planning->restoring = placement_history_restoring(&driver->state.history);
     if (planning->restoring) settings.plan.paused |= 1U << PLAN_MERGE;
+    /* Much copying would be unwelcome during an upgrade, which may yet be rolled back. */
+    if (driver->state.range_version < PLACEMENT_CLUSTER_VERSION_SCALE_OUT)
+        settings.plan.paused |= 1U << PLAN_PEERS;
     placement_survey_begin(&planning->next_survey, &planning->survey, &driver->state, &driver->view,
                            &settings, driver->now_us, driver->config.silence_ms * 1000);
     planning->phase = PLACEMENT_SURVEYING;

@@ -223,7 +223,8 @@ static bool is_calm(struct plan_round *round) {
     struct planner *planner = round->planner;
     uint64_t members = 1;
     for (uint32_t i = 0; i < round->view->node_count; i++)
-        if (round->tallies[i].stays) members = members * 31 + round->view->nodes[i].node_id;
+        if (round->tallies[i].stays && round->view->nodes[i].alive)
+            members = members * 31 + round->view->nodes[i].node_id;
     if (members != planner->gathering.members)
         planner->gathering.next_ms = round->view->now_ms + CALM_MS;
     planner->gathering.members = members;
