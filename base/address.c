@@ -31,6 +31,7 @@ const char *address_parse(struct slice text, enum address_use use, struct addres
     if (!colon) return no_address;
     if (text.len > ADDRESS_BYTES_MAX) return "is longer than an address can be (256 bytes)";
     if (memmem(text.data, text.len, "://", 3)) return "is a URL, not an address";
+    if (memchr(text.data, ',', text.len)) return "is a list, but only one address is allowed here";
     struct slice host = slice_make(text.data, (size_t)(colon - text.data));
     struct slice digits = slice_make(colon + 1, text.len - host.len - 1);
     bool bracketed = host.len >= 2 && host.data[0] == '[' && host.data[host.len - 1] == ']';
