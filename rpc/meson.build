@@ -75,6 +75,7 @@ rpc_sources = files(
   'kv/hint.c',
   'kv/hint_map.c',
   'kv/hinter.c',
+  'kv/intake.c',
   'kv/kv_access.c',
   'kv/kv_client.c',
   'kv/kv_client_messages.c',

@@ -9,6 +9,7 @@
 #include "base/codec.h"
 #include "base/memory.h"
 #include "rpc/kv/hinter.h"
+#include "rpc/kv/intake.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/service_internal.h"
 #include "rpc/link/other_protocol.h"
@@ -22,6 +23,8 @@
 #define PIPE_FLUSH_BYTES (512u * 1024u)
 /* A pipe gives a larger buffer back after use, because no account is charged for it. */
 #define PIPE_KEPT_BYTES_MAX (64u * 1024u)
+/* Well below the time after which a client takes a pipe for silent (kv_client.h). */
+#define SERVING_PERIOD_US 150000u
 #define SPARE_MAX 4096u
 #define NOT_READY KV_NOT_READY "; this attempt changed nothing"
 
@@ -33,10 +36,11 @@ struct kv_pipe {
     struct rpc_stream *stream; /* NULL once closed */
     struct kv_caller caller;
     struct kv_hinter *hinter; /* NULL: it gets no hints */
-    uint32_t outstanding;     /* requests that the router has */
-    bool half_closed;         /* the client sends nothing more */
-    bool stopping;            /* the server drains: nothing more is read */
-    struct buf out;           /* packed PipeResponse fields; dirty when not empty */
+    uint32_t outstanding;     /* requests that the router has, and one for all that are parked */
+    struct kv_parked parked;
+    bool half_closed; /* the client sends nothing more */
+    bool stopping;    /* the server drains: nothing more is read */
+    struct buf out;   /* packed PipeResponse fields; dirty when not empty */
     struct list_node in_service;
     struct list_node in_dirty;
 };
@@ -73,6 +77,9 @@ struct kv_service {
     struct lease_service *leases;
     struct list_node pipes;
     struct list_node dirty;
+    struct kv_intake intake;
+    bool has_written;         /* in this turn */
+    uint64_t next_serving_us; /* see tell_serving */
     struct pending *spare;
     uint32_t spare_count, pending_count;
 };
@@ -155,8 +162,26 @@ static void pipe_append(struct kv_pipe *pipe, const Flotilla__V1__PipeReply *rep
     list_push_back(&pipe->service->dirty, &pipe->in_dirty);
 }
 
+/* Clients that follow hints resend the calls of a silent pipe. An empty message tells them that
+ * theirs only stand in a queue. */
+static void tell_serving(struct kv_service *service) {
+    uint64_t now_us = rpc_loop_now_us(service->backend.loop);
+    if (now_us < service->next_serving_us) return;
+    service->next_serving_us = now_us + SERVING_PERIOD_US;
+    LIST_FOR_EACH (node, &service->pipes) {
+        struct kv_pipe *pipe = CONTAINER_OF(node, struct kv_pipe, in_service);
+        if (!pipe->hinter || !pipe->stream || pipe->outstanding == 0 || pipe->out.len > 0 ||
+            rpc_stream_queued_bytes(pipe->stream) > 0)
+            continue;
+        enum status status = rpc_stream_send(pipe->stream, SLICE_EMPTY);
+        ASSERT(status == STATUS_OK || status == STATUS_UNAVAILABLE); /* it may be closing */
+    }
+}
+
 static void end_of_turn(struct rpc_turn_hook *hook) {
     struct kv_service *service = CONTAINER_OF(hook, struct kv_service, hook);
+    if (service->has_written) tell_serving(service);
+    service->has_written = false;
     while (!list_empty(&service->dirty))
         pipe_flush(CONTAINER_OF(service->dirty.next, struct kv_pipe, in_dirty));
 }
@@ -188,6 +213,7 @@ static void on_done(void *ctx, const struct router_reply *reply) {
     struct pending *pending = ctx;
     struct kv_service *service = pending->service;
     struct kv_pipe *pipe = pending->pipe;
+    service->has_written |= reply->code == ROUTER_OK && reply->outcome;
     if (pending->call || pipe->stream) {
         Flotilla__V1__PipeReply message;
         arena_reset(&service->reply_arena);
@@ -286,7 +312,14 @@ static void expect_hint(struct pending *pending, const struct router_request *re
     if (pending->expects_hint) buf_assign(&pending->hint_key, key);
 }
 
-static void pipe_request(struct kv_pipe *pipe, const Flotilla__V1__PipeCall *call) {
+/* 0 stands for the router's default. */
+static uint64_t time_left_us(uint64_t timeout_us, uint64_t waited_us) {
+    if (timeout_us == 0) return 0;
+    return timeout_us > waited_us ? timeout_us - waited_us : 1;
+}
+
+static void pipe_request(struct kv_pipe *pipe, const Flotilla__V1__PipeCall *call,
+                         uint64_t waited_us) {
     struct kv_service *service = pipe->service;
     struct router_request request;
     struct buf error = {0};
@@ -297,28 +330,39 @@ static void pipe_request(struct kv_pipe *pipe, const Flotilla__V1__PipeCall *cal
         pending->request_case = call->request_case;
         if (pipe->hinter) expect_hint(pending, &request);
         pipe->outstanding++;
-        submit(&pipe->caller, &request, call->timeout_us, pending);
+        submit(&pipe->caller, &request, time_left_us(call->timeout_us, waited_us), pending);
     } else {
         pipe_refuse(pipe, call->id, ROUTER_INVALID, slice_from_buf(&error));
     }
     buf_done(&error);
 }
 
-static void on_pipe_message(void *ctx, struct rpc_stream *stream, struct slice bytes) {
-    struct kv_pipe *pipe = ctx;
+static void take_calls(struct kv_parked *parked, struct slice bytes, uint64_t waited_us) {
+    struct kv_pipe *pipe = CONTAINER_OF(parked, struct kv_pipe, parked);
     struct kv_service *service = pipe->service;
     struct buf error = {0};
     ProtobufCMessage *message = NULL;
     arena_reset(&service->request_arena);
     if (rpc_message_unpack_request(&service->request_arena, &flotilla__v1__pipe_request__descriptor,
                                    bytes, &error, &message) != STATUS_OK) {
-        rpc_stream_close(stream, RPC_INVALID_ARGUMENT, "%s", buf_text(&error));
+        rpc_stream_close(pipe->stream, RPC_INVALID_ARGUMENT, "%s", buf_text(&error));
         buf_done(&error);
         return;
     }
     const Flotilla__V1__PipeRequest *request = (const Flotilla__V1__PipeRequest *)(void *)message;
     for (size_t i = 0; i < request->n_calls; i++)
-        pipe_request(pipe, request->calls[i]);
+        pipe_request(pipe, request->calls[i], waited_us);
+}
+
+static void hold_pipe(struct kv_parked *parked, bool held) {
+    struct kv_pipe *pipe = CONTAINER_OF(parked, struct kv_pipe, parked);
+    pipe->outstanding = held ? pipe->outstanding + 1 : pipe->outstanding - 1;
+    if (pipe->stream) rpc_stream_hold(pipe->stream, held || pipe->stopping);
+}
+
+static void on_pipe_message(void *ctx, struct rpc_stream *stream, struct slice bytes) {
+    struct kv_pipe *pipe = ctx;
+    kv_intake_add(&pipe->service->intake, &pipe->parked, bytes);
 }
 
 static void on_pipe_half_close(void *ctx, struct rpc_stream *stream) {
@@ -337,6 +381,7 @@ static void on_pipe_stopping(void *ctx, struct rpc_stream *stream) {
 static void on_pipe_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
     struct kv_pipe *pipe = ctx;
     pipe->stream = NULL;
+    kv_intake_drop(&pipe->service->intake, &pipe->parked);
     pipe_release(pipe);
 }
 
@@ -382,6 +427,7 @@ struct kv_service *kv_service_new(struct rpc_loop *loop, struct rpc_server *serv
     service->hook.end_of_turn = end_of_turn;
     list_init(&service->pipes);
     list_init(&service->dirty);
+    kv_intake_init(&service->intake, loop, take_calls, hold_pipe);
     arena_init(&service->request_arena, 0);
     arena_init(&service->reply_arena, 0);
     for (size_t i = 0; i < KV_METHOD_COUNT; i++) {
@@ -426,6 +472,7 @@ void kv_service_free(struct kv_service *service) {
     ASSERT_CMP(service->pending_count, ==, 0); /* the router was freed first */
     ASSERT(list_empty(&service->pipes));       /* and the server before it */
     rpc_loop_remove_hook(service->backend.loop, &service->hook);
+    kv_intake_done(&service->intake);
     txn_service_free(service->transactions);
     lease_service_free(service->leases);
     watch_service_free(service->watches);

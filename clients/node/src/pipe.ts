@@ -43,6 +43,8 @@ export class Pipe {
   node = NOBODY;
   /** Received so far. */
   messages = 0;
+  /** The server does other calls meanwhile. */
+  onServing?: () => void;
   /** The server has named itself. It never does so if the pipe ends first. */
   readonly taken: Promise<void>;
   readonly ended: Promise<void>;
@@ -114,6 +116,7 @@ export class Pipe {
       for (;;) {
         const { replies } = await this.stream.receive();
         this.messages++;
+        if (replies.length === 0) this.onServing?.();
         for (const reply of replies) {
           const waiter = this.take(Number(reply.id));
           if (reply.code === 0) waiter?.resolve(reply);

@@ -56,6 +56,7 @@ export class Way {
   use(pipe?: Pipe): void {
     clearTimeout(this.timer);
     [this.pipe, this.timer, this.silentAt, this.silentAfter] = [pipe, undefined, 0, -1];
+    if (pipe) pipe.onServing = () => this.waitOn();
   }
 
   /** Only while it takes calls. */
@@ -81,6 +82,10 @@ export class Way {
 
   private served(): void {
     this.silentAt = this.calls > 1 && this.timer ? performance.now() + SILENCE_MS : 0;
+  }
+
+  private waitOn(): void {
+    if (this.silentAt !== 0) this.silentAt = performance.now() + SILENCE_MS;
   }
 
   /** The timer is not moved with every reply. When it fires, it looks again. */

@@ -2,6 +2,7 @@
 
 import asyncio
 import itertools
+from collections.abc import Callable
 
 from ._link import CODES, Code, Failure, Link, Stream, check_size
 from .v1 import kv_pb2 as kv
@@ -40,6 +41,7 @@ class Pipe:
         self.ended = asyncio.Event()
         self.cluster = self.node = 0  # as the server names itself; a router has neither
         self.messages = 0  # received so far
+        self.on_serving: Callable[[], None] | None = None  # the server does other calls meanwhile
         self._has_headers = asyncio.Event()
         self._loop = asyncio.get_running_loop()
         self._stream = Stream(link, "Pipe", headers=(("flotilla-hints", hints),))
@@ -122,6 +124,8 @@ class Pipe:
             while True:
                 message = await self._stream.receive()
                 self.messages += 1
+                if not message and self.on_serving:
+                    self.on_serving()
                 for reply in kv.PipeResponse.FromString(message).replies:
                     waiter = self._waiting.get(reply.id)
                     if waiter and not waiter.done():

@@ -51,6 +51,8 @@ class Way:
 
     def use(self, pipe: Pipe | None) -> None:
         self.pipe, self._silent_at, self._silent_after = pipe, 0, -1
+        if pipe:
+            pipe.on_serving = self._wait_on
         if self._timer:
             self._timer.cancel()
             self._timer = None
@@ -75,6 +77,10 @@ class Way:
 
     def _served(self) -> None:
         self._silent_at = time.monotonic() + SILENCE_S if self._calls > 1 and self._timer else 0
+
+    def _wait_on(self) -> None:
+        if self._silent_at:
+            self._silent_at = time.monotonic() + SILENCE_S
 
     def _watch(self) -> None:
         """The timer is not moved with every reply. When it fires, it looks again."""

@@ -3,6 +3,7 @@
 
 # Takes about 6 s.
 
+import concurrent.futures
 import json
 import sys
 import time
@@ -92,6 +93,19 @@ class Hints(unittest.TestCase):
         replies, _ = pipe(c.nodes[0], [get(b"k")] * 500)
         most = 2 + (time.monotonic() - began) * HINTS_PER_S
         self.assertTrue(1 <= sum(reply.HasField("hint") for reply in replies) <= most)
+
+    def test_a_pipe_whose_calls_wait_hears_that_its_server_does_other_writes(self):
+        c.nodes[1].pause()
+        self.addCleanup(c.nodes[1].resume)
+        with cluster.grpc_channel(address(c.nodes[0]), certs=c.certs("root")) as channel:
+            stub = services.KeyValueStub(channel)
+            stream = stub.Pipe(iter([kv.PipeRequest(calls=[put(b"k")])]), timeout=30,
+                               metadata=[("flotilla-hints", "all")])
+            with concurrent.futures.ThreadPoolExecutor(1) as pool:
+                first = pool.submit(next, stream)
+                while not first.done():
+                    stub.Put(kv.PutRequest(key=b"a", value=b"1"), timeout=30)
+        self.assertEqual(first.result(), kv.PipeResponse())
 
     def test_a_user_sees_no_bound_beyond_the_readable_prefix(self):
         add_user("narrow", "read,write", "k/")
