@@ -371,7 +371,7 @@ static void run_phases(struct sim *sim, struct sim_result *ret_result) {
     sim_run_until(sim, sim_rules_converged, "replicas catch up");
     sim_rules_compare_content(sim);
     sim_ranges_check_spans(sim);
-    sim_run_until(sim, sim_watchers_heard_all, "watches tell everything");
+    sim_watchers_await_all(sim);
     sim_watchers_finish(sim);
     sim_orphans_start(sim);
     sim_run_until(sim, sim_rules_unlocked, "no lock is left");

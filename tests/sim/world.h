@@ -531,7 +531,7 @@ void sim_watcher_stop(struct sim_router *router);
 void sim_watcher_turn(struct sim_router *router, uint64_t host_us);
 uint64_t sim_watcher_next_us(const struct sim_router *router); /* by the host's clock */
 void sim_watcher_free(struct sim_router *router);
-bool sim_watchers_heard_all(struct sim *sim);
+void sim_watchers_await_all(struct sim *sim);
 void sim_watchers_finish(struct sim *sim); /* nobody watches any more */
 
 /* scenario.c */

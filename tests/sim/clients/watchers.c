@@ -46,7 +46,7 @@ struct sim_watcher {
     bool ordered;
     size_t room_bytes; /* for its backlog, as a router's memory budget gives it; 0: no end */
     bool was_hurt;
-    uint64_t events;
+    uint64_t events, events_counted;
 };
 
 /* ---- what is told ---- */
@@ -309,12 +309,31 @@ static bool heard_all(struct sim *sim, struct sim_watcher *watcher) {
     return true;
 }
 
-bool sim_watchers_heard_all(struct sim *sim) {
+static bool all_heard_all(struct sim *sim) {
     for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
         struct sim_watcher *watcher = sim->routers[i].watcher;
         if (watcher && !heard_all(sim, watcher)) return false;
     }
     return true;
+}
+
+static bool heard_more(struct sim *sim) {
+    for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
+        const struct sim_watcher *watcher = sim->routers[i].watcher;
+        if (watcher && watcher->events > watcher->events_counted) return true;
+    }
+    return all_heard_all(sim);
+}
+
+/* A watch with room for four events needs long for thousands. It must not stand still. */
+void sim_watchers_await_all(struct sim *sim) {
+    while (!all_heard_all(sim)) {
+        for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
+            struct sim_watcher *watcher = sim->routers[i].watcher;
+            if (watcher) watcher->events_counted = watcher->events;
+        }
+        sim_run_until(sim, heard_more, "watches tell everything");
+    }
 }
 
 /* The newest timestamp that a node has been given; 0 unless all nodes close by rounds. */
