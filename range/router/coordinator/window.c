@@ -46,9 +46,8 @@ void router_window_give_back(struct router_permit *permit) {
 }
 
 uint64_t router_window_expire(struct router_window *window, uint64_t now_us) {
-    while (!list_empty(&window->permits)) {
-        struct router_permit *oldest =
-            CONTAINER_OF(window->permits.next, struct router_permit, in_window);
+    LIST_FOR_EACH_SAFE (node, &window->permits) {
+        struct router_permit *oldest = CONTAINER_OF(node, struct router_permit, in_window);
         uint64_t end_us = oldest->taken_us + ROUTER_PERMIT_LIFE_US;
         if (end_us > now_us) return end_us;
         router_window_give_back(oldest);
