@@ -100,7 +100,8 @@ def main() -> int:
         if found.details:
             print(f"{found.details}\n", flush=True)
         if found.details and options.publish:
-            manual.publish(f"scale-out {name}", command, found.details)
+            manual.publish(f"scale-out {name}", command, found.details,
+                           simulated=name in ("beats", "oracle"))
     print(floors.floors_table(figures))
     print(floors.json_line(figures, failed))
     return 2 if failed else 1 if floors.missed(figures) else 0

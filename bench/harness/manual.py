@@ -9,10 +9,10 @@ import cluster
 PAGE = pathlib.Path(cluster.ROOT, "docs", "performance.md")
 
 
-def provenance(command: str) -> str:
+def provenance(command: str, simulated: bool) -> str:
     """A paragraph that says how the figures below it were made."""
     model = re.search(r"(?m)^model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text())
-    packaged = "/build/production/" in os.path.abspath(cluster.BIN)
+    packaged = not simulated and "/build/production/" in os.path.abspath(cluster.BIN)
     return textwrap.fill(
         f"Measured with `{command}`, on {os.cpu_count()} cores "
         f"({model[1] if model else os.uname().machine}), with "
@@ -28,5 +28,6 @@ def with_section(page: str, name: str, text: str) -> str:
     return f"{head}{begin}\n{text}\n\n{end}{tail}"
 
 
-def publish(name: str, command: str, text: str) -> None:
-    PAGE.write_text(with_section(PAGE.read_text(), name, f"{provenance(command)}\n\n{text}"))
+def publish(name: str, command: str, text: str, simulated: bool = False) -> None:
+    section = f"{provenance(command, simulated)}\n\n{text}"
+    PAGE.write_text(with_section(PAGE.read_text(), name, section))
