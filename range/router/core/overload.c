@@ -23,6 +23,13 @@ static struct route *route_of(const struct router_part *part) {
     return route && route->serial == part->route_serial ? route : NULL;
 }
 
+/* Of a part that was sent. */
+static struct router_node *node_of(const struct router_part *part) {
+    struct idmap_node *node = idmap_get(&part->call->router->nodes, part->node_id);
+    ASSERT(node != NULL);
+    return CONTAINER_OF(node, struct router_node, by_id);
+}
+
 /* The steps of transactions pass a range's queue, and their coordinator bounds their number. */
 static bool is_paced(const struct router_call *call) {
     return call->op == ROUTER_WRITE && call->service == CALL_CLIENT;
@@ -52,7 +59,7 @@ void router_overload_served(struct router_part *part) {
     part->work = 0;
     struct router *router = part->call->router;
     if (router->now_us > part->call->last_sent_us + router->config.attempt_timeout_us / 2)
-        router_node(router, part->node_id)->queues_us = router->now_us;
+        node_of(part)->queues_us = router->now_us;
 }
 
 static uint32_t retry_after_us(struct router *router, struct route *route) {
@@ -99,5 +106,5 @@ bool router_overload_may_retry(struct router_part *part, struct route *route, ui
 /* When the part's node last showed that the part only stands in its queue. 0: it has not. */
 uint64_t router_overload_heard_us(const struct router_part *part, const struct route *route) {
     if (!route || route->searching || route->leader_node != part->node_id) return 0;
-    return max_u64(route->heard_us, router_node(part->call->router, part->node_id)->queues_us);
+    return max_u64(route->heard_us, node_of(part)->queues_us);
 }
