@@ -132,14 +132,15 @@ Test(placement_restoring, a_backup_is_sent_again_only_when_the_configuration_has
 }
 
 Test(placement_restoring, placement_plans_no_merge_and_makes_no_backup_of_itself_meanwhile) {
+    const uint32_t below_version_6 = 1U << PLAN_PEERS;
     struct result result;
     set(TEXT("paused"), TEXT("none"));
     pass(CONTROL_RESTORE_BEGIN);
     beat_for_ms(300);
-    cr_assert_eq(driver->planning.survey.view.settings.paused, 1u << PLAN_MERGE);
+    cr_assert_eq(driver->planning.survey.view.settings.paused, below_version_6 | 1u << PLAN_MERGE);
     call_admin((struct placement_admin_request){.what = PLACEMENT_ADMIN_BACKUP}, &result);
     cr_assert_eq(settled(&result), STATUS_INVALID);
     pass(CONTROL_RESTORE_FINISH);
     beat_for_ms(300);
-    cr_assert_eq(driver->planning.survey.view.settings.paused, 0);
+    cr_assert_eq(driver->planning.survey.view.settings.paused, below_version_6);
 }
