@@ -37,16 +37,24 @@ static bool is_paced(const struct router_call *call) {
 
 void router_overload_send(struct router_part *part, struct route *route) {
     struct router_call *call = part->call;
-    if (!is_paced(call)) return;
+    if (call->op != ROUTER_WRITE) return;
     part->route_serial = route->serial;
+    if (route->writes_open++ == 0) route->writes_since_us = call->router->now_us;
+    part->is_open_write = true;
+    if (!is_paced(call)) return;
     part->work = call->command.len + ROUTER_WORK_PER_WRITE;
     pace_enter(&route->pace, part->work, call->router->now_us);
 }
 
 void router_overload_leave(struct router_part *part) {
-    if (part->work == 0) return;
+    if (!part->is_open_write) return;
     struct route *route = route_of(part);
-    if (route) pace_withdraw(&route->pace, part->work);
+    if (route) {
+        ASSERT_CMP(route->writes_open, >, 0);
+        route->writes_open--;
+        pace_withdraw(&route->pace, part->work);
+    }
+    part->is_open_write = false;
     part->work = 0;
 }
 
@@ -73,12 +81,14 @@ bool router_overload_persists(const struct router_part *part) {
     return part->uncertain || part->call->service == CALL_URGENT_STEP;
 }
 
-/* A step waits only for a range that stands still. */
+/* A step waits only for a range that stands still. If nothing is open there, it is sent whatever
+ * went unanswered before: nothing else might ever ask that range again. */
 static uint64_t expected_wait_us(const struct router_call *call, const struct route *route) {
     uint64_t now_us = call->router->now_us;
     if (is_paced(call)) return pace_wait_us(&route->pace, now_us);
-    bool stands = route->unheard_us > 0 && now_us >= route->unheard_us + PACE_STALL_US;
-    return stands ? now_us - route->unheard_us : 0;
+    if (route->unheard_us == 0 || route->writes_open == 0) return 0;
+    uint64_t stands_us = now_us - max_u64(route->unheard_us, route->writes_since_us);
+    return stands_us >= PACE_STALL_US ? stands_us : 0;
 }
 
 bool router_overload_refuses(struct router_part *part, struct route *route) {

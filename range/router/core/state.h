@@ -67,7 +67,9 @@ struct route {
     uint32_t retry_credit; /* a decided request pays one in, an attempt after BUSY costs several */
     uint64_t heard_us;     /* when its leader last answered a request; 0: never */
     uint64_t unheard_us;   /* when it was first sent one since then; 0: nothing waits */
-    uint64_t stalled_us;   /* when a layer above last found it silent; 0: never */
+    uint32_t writes_open;  /* attempts of writes and steps that wait for its answer, */
+    uint64_t writes_since_us; /* and since when there has been any */
+    uint64_t stalled_us;      /* when a layer above last found it silent; 0: never */
     /* ---- the search for the leader (search.c) ---- */
     bool searching;
     struct list_node in_searching;       /* router.searching */
@@ -146,6 +148,7 @@ struct router_part {
     bool at_follower;                /* the last attempt went to a nearby replica (nearby.c) */
     bool for_leader;                 /* such an attempt has failed */
     uint64_t route_serial, work; /* FRAMED, SENT: what it counts in which route's pace; 0: not */
+    bool is_open_write;          /* it counts in writes_open of that route */
     uint32_t first, last;        /* GET: positions [first, last) of call.order */
     struct list_node overdue;    /* earlier attempts whose rows it would take (overdue.c) */
     uint32_t overdue_count;

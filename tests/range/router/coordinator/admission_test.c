@@ -174,6 +174,16 @@ Test(router_admission, writes_of_a_stalled_anchor_keep_no_other_write_waiting) {
     expect_done(&writes[WRITES - 1]);
 }
 
+Test(router_admission, range_that_has_left_steps_unanswered_is_asked_again) {
+    fake.faults.lose_reply = 100;
+    fake_submit(&fake, &writes[0].request, &writes[0].answer);
+    run_us(120 * (uint64_t)FAKE_SECOND);
+    fake.faults.lose_reply = 0;
+    fake_submit(&fake, &writes[1].request, &writes[1].answer);
+    run_us(6 * (uint64_t)FAKE_SECOND);
+    expect_done(&writes[1]);
+}
+
 /* ---- the size of a window ---- */
 
 #define PERMITS 4096U
