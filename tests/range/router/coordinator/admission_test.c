@@ -175,13 +175,14 @@ Test(router_admission, writes_of_a_stalled_anchor_keep_no_other_write_waiting) {
 }
 
 Test(router_admission, range_that_has_left_steps_unanswered_is_asked_again) {
-    fake.faults.lose_reply = 100;
-    fake_submit(&fake, &writes[0].request, &writes[0].answer);
-    run_us(120 * (uint64_t)FAKE_SECOND);
-    fake.faults.lose_reply = 0;
-    fake_submit(&fake, &writes[1].request, &writes[1].answer);
-    run_us(6 * (uint64_t)FAKE_SECOND);
-    expect_done(&writes[1]);
+    fake.config.default_timeout_us = 100000; /* too short for a search for the leader */
+    fake_new_router(&fake);
+    for (uint32_t i = 0; i < 3; i++) {
+        fake.faults.lose_reply = i == 1 ? 100 : 0;
+        fake_submit(&fake, &writes[i].request, &writes[i].answer);
+        run_us(10 * (uint64_t)FAKE_SECOND);
+    }
+    expect_done(&writes[2]);
 }
 
 /* ---- the size of a window ---- */
