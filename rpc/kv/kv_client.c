@@ -428,7 +428,7 @@ static void on_pipe_message(void *ctx, struct rpc_stream *stream, struct slice b
     }
     const Flotilla__V1__PipeResponse *response =
         (const Flotilla__V1__PipeResponse *)(void *)message;
-    bool served = response->n_replies == 0; /* the node serves others */
+    bool served = response->serving;
     client->silent = false;
     for (size_t i = 0; i < response->n_replies; i++)
         served |= on_reply(client, response->replies[i]);

@@ -162,9 +162,11 @@ static void pipe_append(struct kv_pipe *pipe, const Flotilla__V1__PipeReply *rep
     list_push_back(&pipe->service->dirty, &pipe->in_dirty);
 }
 
-/* Clients that follow hints resend the calls of a silent pipe. An empty message tells them that
- * theirs only stand in a queue. */
+/* Clients that follow hints resend the calls of a silent pipe. This tells them that theirs only
+ * stand in a queue. An empty message would announce a new certificate (rpc/grpc/stream.h). */
 static void tell_serving(struct kv_service *service) {
+    Flotilla__V1__PipeResponse message = FLOTILLA__V1__PIPE_RESPONSE__INIT;
+    message.serving = true;
     uint64_t now_us = rpc_loop_now_us(service->backend.loop);
     if (now_us < service->next_serving_us) return;
     service->next_serving_us = now_us + SERVING_PERIOD_US;
@@ -173,7 +175,7 @@ static void tell_serving(struct kv_service *service) {
         if (!pipe->hinter || !pipe->stream || pipe->outstanding == 0 || pipe->out.len > 0 ||
             rpc_stream_queued_bytes(pipe->stream) > 0)
             continue;
-        enum status status = rpc_stream_send(pipe->stream, SLICE_EMPTY);
+        enum status status = rpc_stream_send_message(pipe->stream, &message.base);
         ASSERT(status == STATUS_OK || status == STATUS_UNAVAILABLE); /* it may be closing */
     }
 }

@@ -114,9 +114,9 @@ export class Pipe {
   private async receive(): Promise<void> {
     try {
       for (;;) {
-        const { replies } = await this.stream.receive();
+        const { replies, serving } = await this.stream.receive();
         this.messages++;
-        if (replies.length === 0) this.onServing?.();
+        if (serving) this.onServing?.();
         for (const reply of replies) {
           const waiter = this.take(Number(reply.id));
           if (reply.code === 0) waiter?.resolve(reply);

@@ -122,11 +122,11 @@ class Pipe:
         try:
             await self._read_headers()
             while True:
-                message = await self._stream.receive()
+                message = kv.PipeResponse.FromString(await self._stream.receive())
                 self.messages += 1
-                if not message and self.on_serving:
+                if message.serving and self.on_serving:
                     self.on_serving()
-                for reply in kv.PipeResponse.FromString(message).replies:
+                for reply in message.replies:
                     waiter = self._waiting.get(reply.id)
                     if waiter and not waiter.done():
                         waiter.set_result(reply)

@@ -105,7 +105,7 @@ class Hints(unittest.TestCase):
                 first = pool.submit(next, stream)
                 while not first.done():
                     stub.Put(kv.PutRequest(key=b"a", value=b"1"), timeout=30)
-        self.assertEqual(first.result(), kv.PipeResponse())
+        self.assertEqual(first.result(), kv.PipeResponse(serving=True))
 
     def test_a_user_sees_no_bound_beyond_the_readable_prefix(self):
         add_user("narrow", "read,write", "k/")

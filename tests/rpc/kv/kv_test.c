@@ -12,6 +12,7 @@
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/limits.h"
+#include "rpc/router/node_client.h"
 #include "tests/range/harness/router_fake.h"
 #include "tests/rpc/harness/certified.h"
 #include "tests/rpc/harness/slow_port.h"
@@ -814,6 +815,49 @@ Test(rpc_kv, a_pipe_of_garbage_is_closed) {
     cr_assert(raw.code == RPC_INVALID_ARGUMENT && strstr(raw.text, "field 100"), "%s", raw.text);
     buf_done(&raw.messages);
     rpc_client_free(channel);
+}
+
+static void ignore_open(void *ctx, const struct rpc_handshake *handshake) {}
+static void ignore_hint(void *ctx, const struct kv_hint *hint) {}
+static void ignore_close(void *ctx) {}
+
+static void note_silence(void *ctx) {
+    *(bool *)ctx = true;
+}
+
+/* With TLS, an empty message would tell the client that the server has a new certificate. */
+Test(rpc_kv, a_pipe_is_neither_silent_nor_outdated_while_its_server_does_other_writes) {
+    static const struct kv_client_events events = {.on_open = ignore_open,
+                                                   .on_hint = ignore_hint,
+                                                   .on_silent = note_silence,
+                                                   .on_close = ignore_close};
+    struct rpc_node_client *nodes = rpc_node_client_new(loop);
+    bool was_silent = false;
+    struct kv_client_config config = {
+        .address = address, .hints = RPC_HINTS_ALL, .events = &events, .ctx = &was_silent};
+    struct waiting other, guest = {.answer = {.fake = &fake}};
+    kv_service_give_hints(service, nodes);
+    fake_lead(&fake, "z", 3);
+    connect_client(false);
+    ask_put("z", "v", &other);
+    struct kv_client *via = kv_client_new(suite_user_loop(loop), &config);
+    while (!kv_client_takes_guests(via))
+        ask_put("a", "v", &other);
+
+    struct txn_op op = put_op("z", "w");
+    struct txn_command command = {.ops = &op, .op_count = 1};
+    struct router_request request = {
+        .op = ROUTER_WRITE, .command = &command, .deadline_us = rpc_loop_now_us(loop) + WAIT_US};
+    fake_freeze(&fake, 3);
+    kv_client_submit_via(client, via, &request, on_answer, &guest);
+    for (uint64_t end_us = rpc_loop_now_us(loop) + 3 * KV_CLIENT_SILENCE_US;
+         rpc_loop_now_us(loop) < end_us;)
+        ask_put("a", "v", &other);
+    cr_assert(!guest.done && !was_silent && kv_client_takes_guests(via));
+    fake_thaw(&fake, 3);
+    await(&guest);
+    kv_client_free(via);
+    rpc_node_client_free(nodes);
 }
 
 Test(rpc_kv_messages, priority_travels_with_a_write) {

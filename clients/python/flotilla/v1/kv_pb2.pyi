@@ -403,10 +403,12 @@ class PipeRequest(_message.Message):
     def __init__(self, calls: _Optional[_Iterable[_Union[PipeCall, _Mapping]]] = ...) -> None: ...
 
 class PipeResponse(_message.Message):
-    __slots__ = ["replies"]
+    __slots__ = ["replies", "serving"]
     REPLIES_FIELD_NUMBER: _ClassVar[int]
+    SERVING_FIELD_NUMBER: _ClassVar[int]
     replies: _containers.RepeatedCompositeFieldContainer[PipeReply]
-    def __init__(self, replies: _Optional[_Iterable[_Union[PipeReply, _Mapping]]] = ...) -> None: ...
+    serving: bool
+    def __init__(self, replies: _Optional[_Iterable[_Union[PipeReply, _Mapping]]] = ..., serving: bool = ...) -> None: ...
 
 class PutRequest(_message.Message):
     __slots__ = ["key", "request_id", "value"]
