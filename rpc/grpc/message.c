@@ -76,7 +76,7 @@ enum status rpc_message_unpack_request(struct arena *arena,
     uint32_t tag = unknown_field(message, &where);
     if (tag) {
         buf_printf(error,
-                   "%s has field %" PRIu32 ", which this version does not know; nothing was done "
+                   "%s has field %" PRIu32 ", which this version does not know, so it is refused "
                    "(is the server older than the client?)",
                    where, tag);
         return STATUS_INVALID;

@@ -347,7 +347,8 @@ static void take_calls(struct kv_parked *parked, struct slice bytes, uint64_t wa
     arena_reset(&service->request_arena);
     if (rpc_message_unpack_request(&service->request_arena, &flotilla__v1__pipe_request__descriptor,
                                    bytes, &error, &message) != STATUS_OK) {
-        rpc_stream_close(pipe->stream, RPC_INVALID_ARGUMENT, "%s", buf_text(&error));
+        rpc_stream_close(pipe->stream, RPC_INVALID_ARGUMENT,
+                         "%s; earlier calls of this pipe may have been done", buf_text(&error));
         buf_done(&error);
         return;
     }

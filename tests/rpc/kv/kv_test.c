@@ -8,6 +8,7 @@
 #include "base/pace.h"
 #include "base/resources/account.h"
 #include "flotilla/v1/kv.pb-c.h"
+#include "rpc/kv/intake.h"
 #include "rpc/kv/kv_client.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/kv_service.h"
@@ -813,6 +814,36 @@ Test(rpc_kv, a_pipe_of_garbage_is_closed) {
     cr_assert_eq(rpc_stream_send(stream, slice_make(unknown, sizeof(unknown))), STATUS_OK);
     cr_assert(rpc_loop_run_until(loop, &raw.done, WAIT_US));
     cr_assert(raw.code == RPC_INVALID_ARGUMENT && strstr(raw.text, "field 100"), "%s", raw.text);
+    buf_done(&raw.messages);
+    rpc_client_free(channel);
+}
+
+/* A long message is taken in slices, so the calls before the unreadable one may be done. */
+Test(rpc_kv, an_unreadable_call_does_not_deny_the_calls_before_it) {
+    static const uint8_t nothing[] = {0x0a, 0};
+    static const uint8_t unknown[] = {0x0a, 3, 0xa0, 0x06, 1};     /* field 100 */
+    static const uint8_t put[] = {0x0a, 5, 0x32, 3, 0x0a, 1, 'k'}; /* put k */
+    struct rpc_client *channel = rpc_client_new(suite_user_loop(loop), address);
+    struct rpc_open_options options = {.wait_for_ready = true};
+    struct raw raw = {0};
+    struct buf calls = {0};
+    struct waiting waiting;
+    buf_append(&calls, slice_make(put, sizeof(put)));
+    for (uint32_t i = 1; i < KV_INTAKE_SLICE_CALLS; i++)
+        buf_append(&calls, slice_make(nothing, sizeof(nothing)));
+    buf_append(&calls, slice_make(unknown, sizeof(unknown)));
+    struct rpc_stream *stream =
+        rpc_client_open(channel, "/flotilla.v1.KeyValue/Pipe", &options, &raw_events, &raw);
+    cr_assert_eq(rpc_stream_send(stream, slice_from_buf(&calls)), STATUS_OK);
+    cr_assert(rpc_loop_run_until(loop, &raw.done, WAIT_US));
+    cr_assert_eq(raw.code, RPC_INVALID_ARGUMENT, "%s", raw.text);
+    connect_client(false);
+    ask_put("l", "v", &waiting);
+    ask_keys((const char *const[]){"k"}, 1, &waiting);
+    cr_assert(waiting.answer.code == ROUTER_OK && waiting.answer.found == 1);
+    cr_assert(strstr(raw.text, "may have been done") && !strstr(raw.text, "nothing was done"), "%s",
+              raw.text);
+    buf_done(&calls);
     buf_done(&raw.messages);
     rpc_client_free(channel);
 }
