@@ -210,6 +210,13 @@ test("a watch outlasts a silent catch up", async (t) => {
   assert.equal(`${(await events[Symbol.asyncIterator]().next()).value?.key}`, "late");
 });
 
+test("a leader that serves others keeps the call", { timeout: 30_000 }, async (t) => {
+  const db = new Client(process.env.BUSY_ADDRESS, { certsDir: "" });
+  t.after(() => db.close());
+  while ((await db.put("k", "")).version !== 2n) await sleep(10);
+  assert.equal((await db.put("busy", "")).version, 2n);
+});
+
 test("a crowd waits and what was never sent is not done", async (t) => {
   const db = new Client(process.env.SLOW_ADDRESS, { certsDir: "" });
   t.after(() => db.close());

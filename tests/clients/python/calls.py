@@ -237,6 +237,13 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
                     db.watch("", after=1) as events, asyncio.timeout(10)):
             self.assertEqual((await anext(events)).key, b"late")
 
+    async def test_a_leader_that_serves_others_keeps_the_call(self):
+        async with (flotilla.AsyncClient(os.environ["BUSY_ADDRESS"], certs_dir="") as db,
+                    asyncio.timeout(30)):
+            while (await db.put("k", "")).version != 2:
+                await asyncio.sleep(0.01)
+            self.assertEqual((await db.put("busy", "")).version, 2)
+
     async def test_a_crowd_waits_and_what_was_never_sent_is_not_done(self):
         def start(count, timeout):
             return asyncio.gather(*(db.put("k", "", timeout=timeout) for _ in range(count)),

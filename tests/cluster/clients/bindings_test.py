@@ -56,12 +56,48 @@ def slow_server(directory):
         server.stop(0).wait()
 
 
+@contextlib.contextmanager
+def busy_leader(directory):
+    """Yields the address of a stand-in for a node. It answers every put with version 1, and with a
+    hint to a second one. That one answers with version 2. It lets a put of "busy" wait for three
+    times a client's patience, and says meanwhile that it serves others."""
+    kv, services = cluster.generated_client(directory, "kv")
+    import grpc
+
+    class Node(services.KeyValueServicer):
+        def __init__(self, number, hint=None):
+            self.number, self.hint = number, hint
+
+        def Pipe(self, requests, context):
+            context.send_initial_metadata(
+                (("flotilla-cluster", "1"), ("flotilla-node", str(self.number))))
+            for call in (call for request in requests for call in request.calls):
+                waits = call.write.operations[0].key == b"busy" and not self.hint
+                for _ in range(30 if waits else 0):
+                    yield kv.PipeResponse(serving=True)
+                    time.sleep(0.05)
+                yield kv.PipeResponse(replies=[kv.PipeReply(
+                    id=call.id, write=kv.WriteResponse(version=self.number), hint=self.hint)])
+
+    with contextlib.ExitStack() as stack:
+        def serve(node):
+            server = grpc.server(concurrent.futures.ThreadPoolExecutor(4))
+            services.add_KeyValueServicer_to_server(node, server)
+            port = server.add_insecure_port("127.0.0.1:0")
+            server.start()
+            stack.callback(lambda: server.stop(0).wait())
+            return f"127.0.0.1:{port}"
+
+        yield serve(Node(1, kv.Hint(cluster_id=1, node_id=2, address=serve(Node(2)))))
+
+
 class Bindings(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.c = cls.enterClassContext(cluster.Cluster(nodes=1, ranges=1))
         cls.directory = pathlib.Path(cls.c.directory)
         cls.slow_address = cls.enterClassContext(slow_server(cls.c.directory))
+        cls.busy_address = cls.enterClassContext(busy_leader(cls.c.directory))
         (cls.directory / "node_modules").mkdir()
         (cls.directory / "node_modules/flotilla-client").symlink_to(ROOT / "clients/node")
 
@@ -71,7 +107,7 @@ class Bindings(unittest.TestCase):
             command, cwd=self.directory, capture_output=True, text=True, timeout=240, check=False,
             env={**cluster.environment(), "FLOTILLA_ROUTER": self.c.router_address,
                  "PYTHONPATH": path, "PLACEMENT_ADDRESS": self.c.placement_address,
-                 "SLOW_ADDRESS": self.slow_address})
+                 "SLOW_ADDRESS": self.slow_address, "BUSY_ADDRESS": self.busy_address})
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertFalse(quiet and done.stderr, done.stderr)
         return done.stdout
