@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "range/router/coordinator/window.h"
+#include "range/router/metrics.h"
 #include "tests/range/harness/router_fake.h"
 
 #define WINDOW 4U
@@ -183,6 +184,33 @@ Test(router_admission, range_that_has_left_steps_unanswered_is_asked_again) {
         run_us(10 * (uint64_t)FAKE_SECOND);
     }
     expect_done(&writes[2]);
+}
+
+/* In the queue, it could lose its place to the next in line for the key, who hands the turn back.
+ */
+Test(router_admission, write_whose_turn_at_a_key_has_come_passes_a_full_window) {
+    struct transfer *holder = &writes[0], *next = &writes[1];
+    aim(0, "aq");
+    next->ops[0] = (struct txn_op){.kind = TXN_OP_PUT, .key = holder->ops[0].key};
+    next->command.request_id = next->ops[1].key;
+    next->command.guard_count = 0; /* only such writes take turns */
+    fake.delay_min_us = fake.delay_max_us = 2000;
+    fake_freeze(&fake, 3);
+    fake_submit(&fake, &holder->request, &holder->answer);
+    run_us(10000);
+    fake_submit(&fake, &next->request, &next->answer);
+    run_us(10000);
+    cr_assert_eq(next->answer.times, 0);
+    for (uint32_t i = 2; i < WRITES; i++)
+        fake_submit(&fake, &writes[i].request, &writes[i].answer);
+    fake_thaw(&fake, 3);
+    run_us(1);
+    int64_t queued = atomic_load(&metric_router_transactions_queued_total.value);
+    run_us(FAKE_SECOND);
+    for (uint32_t i = 0; i < WRITES; i++)
+        expect_done(&writes[i]);
+    cr_assert_lt(next->answer.at_us, writes[WRITES - 1].answer.at_us);
+    cr_assert_eq(atomic_load(&metric_router_transactions_queued_total.value), queued);
 }
 
 /* ---- the size of a window ---- */
