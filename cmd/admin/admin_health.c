@@ -106,11 +106,12 @@ static void judge_node(struct verdict *verdict, const cJSON *node) {
         find(verdict, node, "runs, but placement does not hear it", seen,
              "check its --placement and the network between them");
     else if (!alive)
-        find_lost(verdict, node, "is silent", seen, "start it");
+        find_lost(verdict, node, "is silent", seen,
+                  "start it if it has stopped; else check whether its machine is overloaded");
     else if (admin_item(node, "problem"))
         find(verdict, node, "does not serve clients", NULL,
-             "start it if it has stopped; else read its log, and check its --advertise and the "
-             "network to it");
+             "start it if it has stopped; else check whether its machine is overloaded, read its "
+             "log, and check its --advertise and the network to it");
     if (admin_number(node, "disk_free_bytes") <
         admin_number(node, "disk_bytes") / 100 * PLACEMENT_DISK_FREE_PERCENT_MIN)
         find(verdict, node, "has a disk that is nearly full", admin_item(node, "disk_full_ms"),

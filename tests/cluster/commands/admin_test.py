@@ -141,6 +141,8 @@ class Admin(unittest.TestCase):
                           lambda: next((n for n in c.status()["nodes"] if n["address"] == address), None))
         self.assertEqual((node["alive"], node["answers"], node["healthy"]), (True, False, False))
         self.assertRegex(admin("status")[1], rf"(?m)^node 4 at {address} DOES NOT SERVE: ")
+        self.assertIn("overloaded", next(finding["advice"] for finding in c.status()["findings"]
+                                         if finding["node"] == node["id"]))
         lost.kill()
 
     def test_metrics_of_every_process(self):
