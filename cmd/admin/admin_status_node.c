@@ -2,7 +2,7 @@
  *
  * JSON, beside what admin_status.c says of every node:
  *   id, cluster_id (16 hex digits), state, serves_clients, placement_answered_ms_ago (null: never),
- *   disk_free_bytes, disk_bytes (null: not known),
+ *   disk_free_bytes, disk_bytes (null: not known), advertise_client (null: none),
  *   budget:   {memory_bytes, block_cache_bytes, write_buffer_bytes, client_bytes, queue_bytes,
  *              processors, workers, compaction_threads, loop_threads} (null: not known)
  *   peers:    [{id, address, heard (null: not known)}]
@@ -61,6 +61,9 @@ void admin_print_node(const struct rpc_node_status *node, const char *address, s
                "node %" PRIu64 " at %s of cluster %016" PRIx64 ": %s%s, %u replicas, leads %u\n",
                node->node_id, address, node->cluster_id, admin_node_state(node),
                node->serves_clients ? "" : " no clients", node->replica_count, leads);
+    if (node->advertise_client.len > 0)
+        buf_printf(out, "  advertises %.*s to clients\n", (int)node->advertise_client.len,
+                   (const char *)node->advertise_client.data);
     if (node->placement_answered_ms == UINT64_MAX)
         buf_printf(out, "  placement has never answered it\n");
     else
@@ -129,6 +132,7 @@ void admin_add_node(cJSON *object, const struct rpc_node_status *node) {
     json_add_text(object, "cluster_id", cluster_id);
     json_add_text(object, "state", admin_node_state(node));
     json_add_bool(object, "serves_clients", node->serves_clients);
+    json_add_escaped_or_null(object, "advertise_client", node->advertise_client);
     add_known(object, "placement_answered_ms_ago", node->placement_answered_ms != UINT64_MAX,
               node->placement_answered_ms);
     add_known(object, "disk_free_bytes", node->disk_bytes != 0, node->disk_free_bytes);

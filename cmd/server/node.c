@@ -509,6 +509,7 @@ static void tell_facts(void *ctx, struct rpc_node_facts *ret_facts) {
         state = process->daemon.state == DAEMON_SERVING ? RPC_NODE_SERVING : RPC_NODE_STARTING;
     *ret_facts = (struct rpc_node_facts){.state = state,
                                          .serves_clients = process->options.serve_clients,
+                                         .advertise_client = process->options.advertise_client,
                                          .placement_answered_us =
                                              placement_client_answered_us(process->placement),
                                          .disk_bytes = space.total_bytes,

@@ -47,6 +47,7 @@ enum rpc_node_state { RPC_NODE_STARTING, RPC_NODE_SERVING, RPC_NODE_STOPPING };
 struct rpc_node_facts {
     enum rpc_node_state state;
     bool serves_clients;                  /* unless told not to */
+    const char *advertise_client;         /* borrowed; NULL or empty: none */
     uint64_t placement_answered_us;       /* a heartbeat, on the loop's clock; 0: never */
     uint64_t disk_bytes, disk_free_bytes; /* 0: not known */
     struct budget budget;

@@ -104,6 +104,9 @@ static void add_facts(const struct rpc_node *node, struct arena *arena,
     if (node->facts) node->facts(node->facts_ctx, &facts);
     response->state = (Flotilla__V1__NodeState)facts.state;
     response->serves_clients = facts.serves_clients;
+    if (facts.advertise_client)
+        response->advertise_client =
+            arena_copy_text(arena, slice_from_text(facts.advertise_client));
     response->placement_answered = facts.placement_answered_us != 0;
     if (response->placement_answered)
         response->placement_answered_ms =
@@ -275,6 +278,7 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice by
             .node_id = response->node_id,
             .state = (enum rpc_node_state)response->state,
             .serves_clients = response->serves_clients,
+            .advertise_client = slice_from_text(response->advertise_client),
             .placement_answered_ms =
                 response->placement_answered ? response->placement_answered_ms : UINT64_MAX,
             .other_protocol = slice_from_text(response->other_protocol),

@@ -28,6 +28,7 @@ struct rpc_node_status {
     uint64_t cluster_id, node_id;
     enum rpc_node_state state;
     bool serves_clients;
+    struct slice advertise_client;        /* empty: none */
     uint64_t placement_answered_ms;       /* ago; UINT64_MAX: never */
     uint64_t disk_bytes, disk_free_bytes; /* disk_bytes 0: not known */
     uint32_t peer_count, replica_count;   /* 0 when brief */

@@ -133,6 +133,15 @@ class Hints(unittest.TestCase):
         self.assertGreaterEqual(
             answered_by_the_first_node("--clients", 1, "--leaders", "off"), GETS)
 
+    def test_a_node_shows_the_address_that_it_advertises(self):
+        def status(node, *options):
+            return cluster.run(["admin", "status", "--node", address(node),
+                                "--certs-dir", c.certs("root"), *options])[1]
+        self.assertIn(f"advertises {address(c.nodes[2])} to clients", status(c.nodes[2]))
+        for node, expected in (c.nodes[0], None), (c.nodes[2], address(c.nodes[2])):
+            [shown] = json.loads(status(node, "--json"))["nodes"]
+            self.assertEqual(shown["advertise_client"], expected)
+
     def test_an_address_that_clients_cannot_use_is_refused(self):
         for options, why in ((["--advertise-client", "0.0.0.0:7101"], "wildcard"),
                              (["--advertise-client", "a:7101", "--no-serve-clients"], "leave out")):
