@@ -103,6 +103,9 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
 #define RANGE_OVERLAP_MAX 8u
 /* A worker whose syncs take longer waits more than it works, and saves turns rather than work. */
 #define RANGE_SLOW_SYNC_US 500u
+/* Syncs that take longer are worth a thread of their own, and so many interim turns each. */
+#define RANGE_DETACHED_SYNC_US 1000U
+#define RANGE_INTERIM_TURNS_MAX 4U
 #define RANGE_DISTANCES 256u /* nodes whose round trips a worker knows */
 #define RANGE_ENTRY_COMMANDS_MAX 512u
 /* Commands are packed together up to here; a larger one has an entry of its own. */

@@ -29,6 +29,7 @@ range_sources = files(
   'disk/fetch.c',
   'disk/log_read.c',
   'disk/pool.c',
+  'disk/syncer.c',
   'formats/entry.c',
   'formats/probe.c',
   'formats/raft_frame.c',

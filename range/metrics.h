@@ -8,6 +8,7 @@
 #define RANGE_METRICS(X)                                                                           \
     X(range_turns_total, COUNTER, "turns", "loop iterations of all workers")                       \
     X(range_synced_turns_total, COUNTER, "turns", "worker iterations that needed an fsync")        \
+    X(range_interim_turns_total, COUNTER, "turns", "iterations made during a slow fsync")          \
     X(range_inline_turns_total, COUNTER, "turns",                                                  \
       "iterations of idle workers that ran on the network thread")                                 \
     X(range_turn_us, HISTOGRAM, "us", "duration of a worker's iteration, without its disk write")  \

@@ -171,6 +171,18 @@ bool range_worker_pending(struct range_worker *worker); /* has work for a turn r
 void range_worker_run(struct range_worker *worker);
 void range_store_stop(struct range_store *store);
 
+/* ---- interim turns ----
+ * A worker need not stand still while a slow disk syncs. It can take requests and messages, send
+ * appends and answer what is committed. What it would write waits for the next sync. */
+/* After a turn that returned true. True: the batch is written, and any sync of the engine that
+ * begins from now on will do in place of its synced write. */
+bool range_worker_detach_sync(struct range_worker *worker);
+/* Between that and range_worker_synced. */
+bool range_worker_takes_interim_turn(const struct range_worker *worker);
+void range_worker_interim_turn(struct range_worker *worker, uint64_t now_us);
+/* The thread that makes these syncs for range_worker_run; returns after range_store_stop. */
+void range_store_run_syncs(struct range_store *store);
+
 /* ---- turns on the caller's thread ----
  * Waking an idle worker costs more than most of its turns. A thread that hands requests and frames
  * in, and then would only wait for what comes of them, may take them itself: what it hands in

@@ -66,7 +66,8 @@ void storage_batch_delete_range(struct storage_batch *batch, enum storage_family
                                 struct slice begin, struct slice end);
 size_t storage_batch_count(const struct storage_batch *batch);
 
-/* Leaves the batch as it was; clear it to reuse it. */
+/* Leaves the batch as it was; clear it to reuse it. A synced write of an empty batch is just a
+ * sync, which keeps no other write waiting. */
 enum status storage_write(struct storage_engine *engine, struct storage_batch *batch,
                           enum storage_durability durability) MUST_CHECK;
 

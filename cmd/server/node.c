@@ -193,6 +193,7 @@ struct node_process {
     pthread_t *workers;
     pthread_t disk_threads[RANGE_DISK_THREADS_MAX];
     pthread_t background; /* range_store_run_background */
+    pthread_t syncer;     /* range_store_run_syncs */
     uint32_t worker_count;
     struct disk_watch disk;
     struct rpc_timer drain_timer;
@@ -247,6 +248,12 @@ static void *run_worker(void *ctx) {
 static void *run_background(void *ctx) {
     process_name_thread("background");
     range_store_run_background(ctx);
+    return NULL;
+}
+
+static void *run_syncs(void *ctx) {
+    process_name_thread("sync");
+    range_store_run_syncs(ctx);
     return NULL;
 }
 
@@ -343,6 +350,8 @@ static void start_workers(struct node_process *process) {
             fatal("cannot start disk thread %u; raise the limit on threads (ulimit -u)", i);
     if (pthread_create(&process->background, NULL, run_background, process->store) != 0)
         fatal("cannot start the thread for snapshots; raise the limit on threads (ulimit -u)");
+    if (pthread_create(&process->syncer, NULL, run_syncs, process->store) != 0)
+        fatal("cannot start the thread for syncs; raise the limit on threads (ulimit -u)");
 }
 
 static void tell_ready(struct node_process *process) {
@@ -664,6 +673,7 @@ static void close_node(void *ctx) {
         for (uint32_t i = 0; process->worker_count > 0 && i < process->options.disk_threads; i++)
             ASSERT(pthread_join(process->disk_threads[i], NULL) == 0);
         if (process->worker_count > 0) ASSERT(pthread_join(process->background, NULL) == 0);
+        if (process->worker_count > 0) ASSERT(pthread_join(process->syncer, NULL) == 0);
     }
     policy_feed_free(process->policy);
 }

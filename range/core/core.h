@@ -74,8 +74,9 @@ struct range_store {
     struct range_ids *ids;
     struct range_fence *fence;
     struct range_beats *beats;
-    struct range_background *background;       /* inbox/ */
-    struct range_disk_pool *disk;              /* disk/ */
+    struct range_background *background; /* inbox/ */
+    struct range_disk_pool *disk;        /* disk/ */
+    struct range_syncer *syncer;
     struct range_authorizer *authorizer;       /* requests/ */
     struct range_checksums *checksums;         /* compare/ */
     struct range_order_reports *order_reports; /* admin/ */
@@ -88,6 +89,7 @@ struct range_worker {
     struct mailbox *mailbox;
     _Atomic uint64_t queued;       /* items in the mailbox, at least; for range_worker_pending */
     _Atomic uint64_t queued_bytes; /* the same, for worth_running_inline */
+    _Atomic bool listens;          /* to its mailbox, although it holds `turn_lock` */
     _Atomic uint32_t leader_count;
     _Atomic uint64_t sync_count, sync_total_us; /* for range_store_syncs */
     _Atomic bool decline_published; /* it declines, and the published statuses are not older */
@@ -108,7 +110,9 @@ struct range_worker {
     struct prng prng;
     struct arena arena; /* of one item or one apply round */
     struct buf scratch;
-    bool syncing; /* between a turn that returned true and range_worker_synced */
+    bool syncing;  /* between a turn that returned true and range_worker_synced */
+    bool detached; /* that sync is: its batch is written, and `log_batch` is the next one */
+    uint32_t interim_turns; /* during it */
     bool stopped;
     bool draining;
     bool declines; /* leaderships, before it stops */
@@ -121,6 +125,7 @@ struct range_worker {
     struct storage_batch *log_batch; /* entries, hard states, creations: synced */
     struct shared_log *shared_log;   /* writes into log_batch */
     bool log_needs_sync;
+    bool log_needs_pause; /* something other than a ready work waits for that sync */
 
     struct {
         enum range_room room; /* of the disk */
@@ -184,7 +189,7 @@ struct range_replica {
 
     struct raft_host host; /* log and hard state */
     uint64_t log_bytes;    /* of the entries in the log, roughly: those before a restart count 0 */
-    bool unsynced;         /* part of it is in worker->log_batch: later promises wait */
+    bool unsynced;         /* it has a work that waits for a sync: later promises wait */
 
     struct range_apply_state applied; /* what the engine holds */
     /* While it is in an apply round; written by the functions that apply entries. */
@@ -272,6 +277,11 @@ static inline bool range_worker_syncs_slowly(const struct range_worker *worker) 
     return worker->sync_us > RANGE_SLOW_SYNC_US;
 }
 
+/* For what is told of a sync by other means than a ready work: that sync is never detached. */
+static inline void range_worker_require_sync(struct range_worker *worker) {
+    worker->log_needs_sync = worker->log_needs_pause = true;
+}
+
 static inline uint64_t range_replica_id(const struct range_replica *replica) {
     return replica->descriptor.range_id;
 }
@@ -282,7 +292,8 @@ struct range_work {
     struct raft_append append;
     const struct raft_message *messages; /* after append; valid until after raft_append_done */
     uint32_t message_count;
-    bool install; /* a snapshot, staged in replica->snapshots->receive */
+    bool must_sync; /* it has written something; else it only keeps its place behind another */
+    bool install;   /* a snapshot, staged in replica->snapshots->receive */
 };
 
 /* ---- fatal.c ---- */

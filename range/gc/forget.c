@@ -304,7 +304,7 @@ void range_forget_tick(struct range_worker *worker) {
     if (!list_empty(&forgetting->synced)) tell_engine(worker);
     if (!list_empty(&forgetting->unsynced) &&
         worker->now_us >= forgetting->unsynced_since_us + SYNC_PATIENCE_US)
-        worker->log_needs_sync = true;                /* nothing else has come that is */
+        range_worker_require_sync(worker);            /* nothing else has come that is */
     if (range_store_restoring(worker->store)) return; /* rows with old versions are coming in */
     look_after_some(worker);
     range_expiry_tick(worker);

@@ -91,5 +91,5 @@ void range_promise_tick(struct range_worker *worker) {
         return;
     promise->lowers_at_us = 0;
     put(worker->log_batch, own_promise_us(worker->store));
-    worker->log_needs_sync = true;
+    range_worker_require_sync(worker);
 }

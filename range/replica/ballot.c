@@ -63,7 +63,7 @@ static void cast(struct range_worker *worker, const struct ballot *vote) {
     raft_encode_hard_state(&bytes, &vote->state);
     raft_log_put_state(&log, worker->log_batch, RAFT_LOG_BALLOT, slice_from_buf(&bytes));
     buf_done(&bytes);
-    worker->log_needs_sync = true;
+    range_worker_require_sync(worker);
     log_info("range_vote_unborn", "node=%" PRIu64 " range=%" PRIu64 " term=%" PRIu64,
              worker->store->config.node_id, vote->range_id, vote->state.term);
 }

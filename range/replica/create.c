@@ -33,7 +33,7 @@ static void remember_creation(struct range_worker *worker, const struct range_cr
     struct range_worker_creations *creations = worker->creations;
     MEMORY_RESERVE(creations->items, creations->cap, creations->count + 1);
     creations->items[creations->count++] = *creation;
-    worker->log_needs_sync = true;
+    range_worker_require_sync(worker);
 }
 
 /* ---- at cluster birth ---- */

@@ -94,6 +94,7 @@ struct range_tombstones {
 struct range_worker_ready {
     struct range_work *works;
     uint32_t work_count, work_cap;
+    uint32_t sealed_count; /* the first so many are in the batch that is being synced */
 };
 
 /* The replica's works promise nothing any more. */

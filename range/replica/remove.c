@@ -56,7 +56,7 @@ void range_remove_stage(struct range_worker *worker) {
         range_remove_put_rows_deletion(&replica->descriptor, worker->log_batch);
         range_life_enter(replica, RANGE_DELETING);
         range_replica_put_record(replica, worker->log_batch);
-        worker->log_needs_sync = true;
+        range_worker_require_sync(worker);
     }
 }
 

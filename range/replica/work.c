@@ -8,7 +8,8 @@ void range_work_wait_for_sync(struct range_worker *worker, const struct range_wo
     MEMORY_RESERVE(worker->ready->works, worker->ready->work_cap, worker->ready->work_count + 1);
     worker->ready->works[worker->ready->work_count++] = *work;
     work->replica->unsynced = true;
-    worker->log_needs_sync = true;
+    worker->log_needs_sync |= work->must_sync;
+    if (work->install) range_worker_require_sync(worker);
 }
 
 void range_work_release(const struct range_work *work) {

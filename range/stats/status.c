@@ -68,7 +68,7 @@ static void publish(struct range_replica *replica) {
     if (fresh || changed) range_descriptor_copy(&published->descriptor, &replica->descriptor);
     /* Others collect tombstones by the epoch that is reported (tombstone.c), so a crash must not
      * bring the one before back, however long the node rests. */
-    if (changed) worker->log_needs_sync = true;
+    if (changed) range_worker_require_sync(worker);
     if (fresh) list_push_back(&worker->report->published, &published->link);
 }
 

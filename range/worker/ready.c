@@ -51,6 +51,7 @@ static void take_work(struct range_replica *replica) {
                               .append = ready.append,
                               .messages = ready.messages_after_append,
                               .message_count = ready.message_after_append_count,
+                              .must_sync = ready.must_sync,
                               .install = ready.snapshot != NULL};
     struct storage_batch *batch =
         work.install ? range_snapshot_stage(replica, ready.snapshot) : worker->log_batch;
@@ -106,15 +107,26 @@ static void prefetch_works(const struct range_worker *worker, uint32_t at) {
         range_prefetch_lists(works[at + 2].replica);
 }
 
+/* A work that came after the batch was sealed goes on waiting if it has written something, and so
+ * do the later works of its range. */
 void range_ready_synced(struct range_worker *worker) {
-    for (uint32_t i = 0; i < worker->ready->work_count; i++)
-        if (worker->ready->works[i].replica) worker->ready->works[i].replica->unsynced = false;
+    struct range_worker_ready *ready = worker->ready;
     /* Releasing takes no new ready work, so nothing is added to the array meanwhile. */
-    uint32_t count = worker->ready->work_count;
+    uint32_t count = ready->work_count, kept = 0;
+    for (uint32_t i = 0; i < count; i++)
+        if (ready->works[i].replica) ready->works[i].replica->unsynced = false;
     for (uint32_t i = 0; i < count; i++) {
+        struct range_work work = ready->works[i];
         prefetch_works(worker, i);
-        release(&worker->ready->works[i]);
+        if (i >= ready->sealed_count && work.replica &&
+            (work.must_sync || work.install || work.replica->unsynced)) {
+            work.replica->unsynced = true;
+            ready->works[kept++] = work;
+        } else {
+            release(&work);
+        }
     }
-    ASSERT_CMP(worker->ready->work_count, ==, count);
-    worker->ready->work_count = 0;
+    ASSERT_CMP(ready->work_count, ==, count);
+    ready->work_count = kept;
+    ready->sealed_count = 0;
 }

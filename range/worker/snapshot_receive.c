@@ -347,7 +347,7 @@ static void give_birth(struct range_snapshot_receive *receive) {
     receive->batch = storage_batch_new(worker->store->engine);
     range_replica_put_birth(replica, receive->batch, &receive->hard_state);
     receive->waits_for_batch = true;
-    worker->log_needs_sync = true;
+    range_worker_require_sync(worker);
 }
 
 /* ---- taking chunks ---- */

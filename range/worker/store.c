@@ -53,6 +53,7 @@ enum status range_store_open(const struct range_store_config *config, struct sto
     store->engine = engine;
     store->cached = storage_cache_only_new(engine);
     store->disk = range_disk_pool_new(config);
+    store->syncer = range_syncer_new();
     store->locks = txn_locks_new();
     store->transport = *transport;
     store->oracle = *oracle;
@@ -85,6 +86,7 @@ enum status range_store_open(const struct range_store_config *config, struct sto
 void range_store_free(struct range_store *store) {
     if (!store) return;
     range_disk_pool_free(store->disk);
+    range_syncer_free(store->syncer);
     range_checksums_done(store->checksums); /* its jobs refer to the workers */
     for (uint32_t i = 0; i < store->worker_count; i++)
         range_worker_free(store->workers[i]);
@@ -103,6 +105,7 @@ void range_store_free(struct range_store *store) {
 
 void range_store_stop(struct range_store *store) {
     range_disk_pool_stop(store->disk);
+    range_syncer_stop(store->syncer);
     range_inbox_stop(store);
 }
 

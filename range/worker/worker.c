@@ -307,6 +307,7 @@ static void finish(struct range_worker *worker) {
     range_apply_resume(worker);
     if (worker->stopped || !list_empty(&worker->reads->reading)) range_apply_hurry(worker);
     for (uint32_t i = 0; i < RANGE_APPLY_ROUNDS_MAX && all && range_apply_is_due(worker); i++) {
+        if (worker->detached && !range_apply_has_only_commands(worker)) break;
         all = range_apply_round(worker);
         range_ready_take(worker);
     }
@@ -321,7 +322,7 @@ static void finish(struct range_worker *worker) {
     range_clients_flush(worker);
     range_stages_flush(worker);
     range_disk_flush(worker);
-    if (worker->store->worker_count > 1) range_migration_follow(worker);
+    if (worker->store->worker_count > 1 && !worker->detached) range_migration_follow(worker);
 }
 
 static void begin_work(struct range_worker *worker) {
@@ -350,34 +351,48 @@ static void apply_before_sync(struct range_worker *worker) {
     range_propose_ask(worker);
 }
 
-bool range_worker_turn(struct range_worker *worker, uint64_t now_us) {
-    ASSERT(!worker->syncing);
+static void begin_turn(struct range_worker *worker, uint64_t now_us) {
     begin_work(worker);
-    metric_add(&metric_range_turns_total, 1);
     worker->reads->steps = 0;
-    worker->visits->waited = false;
     drain(worker, now_us);
     renew_time(worker);
-    range_tick(worker);
-    range_remove_stage(worker);
+}
+
+static void take_ready(struct range_worker *worker) {
     range_read_ask(worker);
     range_read_at_refuse_late(worker);
     range_propose_ask(worker);
     range_ready_take(worker);
     range_outbox_flush(worker);
+}
+
+/* Reads that need nothing of this turn do not wait for its disk write. */
+static void answer_before_sync(struct range_worker *worker) {
+    if (range_worker_syncs_slowly(worker)) apply_before_sync(worker);
+    range_read_serve(worker);
+    range_clients_flush(worker);
+    range_stages_flush(worker);
+    range_disk_flush(worker);
+}
+
+bool range_worker_turn(struct range_worker *worker, uint64_t now_us) {
+    ASSERT(!worker->syncing);
+    metric_add(&metric_range_turns_total, 1);
+    worker->visits->waited = false;
+    begin_turn(worker, now_us);
+    range_tick(worker);
+    range_remove_stage(worker);
+    take_ready(worker);
     if (!worker->log_needs_sync) {
         finish(worker);
         end_turn(worker);
         return false;
     }
     metric_add(&metric_range_synced_turns_total, 1);
-    if (range_worker_syncs_slowly(worker)) apply_before_sync(worker);
-    /* Reads that need nothing of this turn do not wait for its disk write. */
-    range_read_serve(worker);
-    range_clients_flush(worker);
-    range_disk_flush(worker);
+    answer_before_sync(worker);
     range_stages_sent(worker);
     shared_log_seal(worker->shared_log);
+    worker->ready->sealed_count = worker->ready->work_count;
     worker->syncing = true;
     worker->sync_began_us = pause_work(worker);
     return true;
@@ -387,28 +402,75 @@ struct storage_batch *range_worker_batch(struct range_worker *worker) {
     return worker->log_batch;
 }
 
-void range_worker_synced(struct range_worker *worker, uint64_t now_us) {
-    ASSERT(worker->syncing);
-    begin_work(worker);
-    worker->syncing = false;
-    worker->sync_us += (now_us - min_u64(worker->sync_began_us, now_us)) / 8 - worker->sync_us / 8;
-    worker->log_needs_sync = false;
+static void start_next_batch(struct range_worker *worker) {
+    worker->log_needs_sync = worker->log_needs_pause = false;
     storage_batch_clear(worker->log_batch);
     enum status status = shared_log_written(worker->shared_log);
     if (status != STATUS_OK) range_worker_fatal(worker, "write of the log", 0, status);
-    if (worker->now_us < now_us) worker->now_us = now_us;
-    range_stages_synced(worker);
+}
+
+/* Only ready works may wait for a detached sync. Admin entries and migrations need a moment at
+ * which nothing is unsynced. */
+static bool may_detach(const struct range_worker *worker) {
+    return worker->sync_us > RANGE_DETACHED_SYNC_US && !worker->log_needs_pause &&
+           !worker->stopped && list_empty(&worker->forgetting->unsynced) &&
+           worker->migrations->wanted == 0 && worker->migrations->followed == 0 &&
+           range_apply_has_only_commands(worker);
+}
+
+bool range_worker_detach_sync(struct range_worker *worker) {
+    ASSERT(worker->syncing && !worker->detached);
+    if (!may_detach(worker)) return false;
+    enum status status = storage_write(worker->store->engine, worker->log_batch, STORAGE_BUFFERED);
+    if (status != STATUS_OK) range_worker_fatal(worker, "write of the log", 0, status);
+    start_next_batch(worker);
+    worker->detached = true;
+    worker->interim_turns = 0;
+    return true;
+}
+
+bool range_worker_takes_interim_turn(const struct range_worker *worker) {
+    return worker->detached && worker->interim_turns < RANGE_INTERIM_TURNS_MAX &&
+           !worker->log_needs_pause && !worker->stopped;
+}
+
+void range_worker_interim_turn(struct range_worker *worker, uint64_t now_us) {
+    ASSERT(range_worker_takes_interim_turn(worker));
+    worker->interim_turns++;
+    metric_add(&metric_range_interim_turns_total, 1);
+    begin_turn(worker, now_us);
+    take_ready(worker);
+    answer_before_sync(worker);
+    pause_work(worker);
+}
+
+static void release_all(struct range_worker *worker) {
     range_forget_synced(worker);
-    renew_time(worker);
     range_ballot_synced(worker);
     for (uint64_t range_id; (range_id = range_create_next_durable(worker)) != 0;)
         range_step_early(worker, range_id);
     range_ready_synced(worker);
     range_snapshot_synced(worker);
     range_remove_durable(worker);
+}
+
+void range_worker_synced(struct range_worker *worker, uint64_t now_us) {
+    ASSERT(worker->syncing);
+    begin_work(worker);
+    worker->syncing = false;
+    worker->sync_us += (now_us - min_u64(worker->sync_began_us, now_us)) / 8 - worker->sync_us / 8;
+    if (!worker->detached) start_next_batch(worker);
+    if (worker->now_us < now_us) worker->now_us = now_us;
+    range_stages_synced(worker);
+    renew_time(worker);
+    if (worker->detached)
+        range_ready_synced(worker);
+    else
+        release_all(worker);
     range_ready_take(worker);
     range_outbox_flush(worker);
     finish(worker);
+    worker->detached = false;
     end_turn(worker);
 }
 

@@ -10,7 +10,7 @@
  *   read.c      reads get an index, or are served
  *   ready.c     ready work of every touched range: messages out, entries into the log batch
  *   apply.c     on a slow disk: commands that are committed already
- *   ---- the driver syncs the log batch ----
+ *   ---- the driver syncs the log batch; interim turns repeat the above, without tick.c ----
  *   ready.c     promises out, self-addressed messages stepped
  *   apply.c     what is committed: effects of all ranges in one batch, buffered
  *   read.c      reads whose index is applied
@@ -22,6 +22,7 @@
 #include "range/apply/internal.h"
 #include "range/compare/internal.h"
 #include "range/disk/disk.h"
+#include "range/disk/syncer.h"
 #include "range/gc/internal.h"
 #include "range/inbox/internal.h"
 #include "range/locks/internal.h"

@@ -17,17 +17,39 @@
 /* Turns in a row for one worker before its own thread takes over. */
 #define INLINE_TURNS_MAX 4u
 
-static void turn(struct range_worker *worker) {
+/* The syncer's kick ends such a wait. */
+#define INTERIM_WAIT_US 1000000U
+
+/* Each returns when the sync ended. */
+static uint64_t sync_here(struct range_worker *worker) {
+    const struct range_store *store = worker->store;
+    enum status status = storage_write(store->engine, range_worker_batch(worker), STORAGE_SYNCED);
+    if (status != STATUS_OK) range_worker_fatal(worker, "synced write of the log", 0, status);
+    return clock_monotonic_us(store->clock);
+}
+
+static uint64_t turn_beside_sync(struct range_worker *worker) {
+    atomic_store(&worker->listens, true);
+    while (range_syncer_done_us(worker) == 0 && range_worker_takes_interim_turn(worker)) {
+        if (atomic_load(&worker->queued) > 0)
+            range_worker_interim_turn(worker, clock_monotonic_us(worker->store->clock));
+        else
+            mailbox_wait(worker->mailbox, INTERIM_WAIT_US);
+    }
+    atomic_store(&worker->listens, false);
+    return range_syncer_wait(worker);
+}
+
+static void turn(struct range_worker *worker, bool on_own_thread) {
     const struct range_store *store = worker->store;
     if (!range_worker_turn(worker, clock_monotonic_us(store->clock))) return;
     uint64_t began_us = clock_monotonic_us(store->clock);
-    enum status status = storage_write(store->engine, range_worker_batch(worker), STORAGE_SYNCED);
-    if (status != STATUS_OK) range_worker_fatal(worker, "synced write of the log", 0, status);
-    uint64_t now_us = clock_monotonic_us(store->clock);
-    worker->last_sync_us = now_us - began_us;
+    bool beside = on_own_thread && range_worker_detach_sync(worker) && range_syncer_ask(worker);
+    uint64_t ended_us = beside ? turn_beside_sync(worker) : sync_here(worker);
+    worker->last_sync_us = ended_us - began_us;
     atomic_fetch_add(&worker->sync_total_us, worker->last_sync_us);
     atomic_fetch_add(&worker->sync_count, 1);
-    range_worker_synced(worker, now_us);
+    range_worker_synced(worker, ended_us);
 }
 
 /* Turns until nothing waits, for ever under load. Returns how long there is to sleep; 0: stopped.
@@ -36,7 +58,7 @@ static uint64_t turn_until_idle(struct range_worker *worker) {
     uint64_t sleep_us = 0;
     mutex_lock(&worker->turn_lock);
     while (!worker->stopped && sleep_us == 0) {
-        turn(worker);
+        turn(worker, true);
         uint64_t now_us = clock_monotonic_us(worker->store->clock);
         uint64_t next_us = range_worker_next_us(worker);
         if (!range_worker_pending(worker) && next_us > now_us) sleep_us = next_us - now_us;
@@ -52,7 +74,7 @@ void range_worker_run(struct range_worker *worker) {
         mailbox_wait(worker->mailbox, sleep_us);
     /* The mailbox is closed: one more turn answers what came in before that. */
     mutex_lock(&worker->turn_lock);
-    turn(worker);
+    turn(worker, true);
     mutex_unlock(&worker->turn_lock);
 }
 
@@ -67,11 +89,14 @@ static bool worth_running_inline(const struct range_worker *worker) {
 
 static void run_inline(struct range_worker *worker) {
     /* Held by its own thread, which looks into the mailbox before it sleeps. */
-    if (pthread_mutex_trylock(&worker->turn_lock) != 0) return;
+    if (pthread_mutex_trylock(&worker->turn_lock) != 0) {
+        if (atomic_load(&worker->listens)) mailbox_kick(worker->mailbox);
+        return;
+    }
     uint32_t turns = 0;
     while (turns < INLINE_TURNS_MAX && range_worker_pending(worker) &&
            worth_running_inline(worker)) {
-        turn(worker);
+        turn(worker, false);
         turns++;
     }
     metric_add(&metric_range_inline_turns_total, turns);

@@ -185,8 +185,11 @@ enum status storage_rocksdb_write_native(struct storage_rocksdb *engine,
      * afterwards would cover buffered writes of others, which are not. */
     uint64_t before = rocksdb_get_latest_sequence_number(engine->db);
     char *error = NULL;
-    rocksdb_write(engine->db, durability == STORAGE_SYNCED ? engine->synced : engine->buffered,
-                  batch, &error);
+    if (durability == STORAGE_SYNCED && rocksdb_writebatch_count(batch) == 0)
+        rocksdb_flush_wal(engine->db, true, &error); /* unlike a write, it lets others write */
+    else
+        rocksdb_write(engine->db, durability == STORAGE_SYNCED ? engine->synced : engine->buffered,
+                      batch, &error);
     status = storage_rocksdb_take_write_error(engine, error);
     /* Asked after the write, so that what is acknowledged was acknowledged by a healthy disk. */
     if (status == STATUS_OK && durability == STORAGE_SYNCED) status = check_background(engine);

@@ -58,3 +58,71 @@ Test(range_slow_disk, a_write_does_not_wait_for_the_entry_before_it) {
     solo_resume();
     SOLO_EXPECT(second, RANGE_REPLY_OK);
 }
+
+/* ---- interim turns ---- */
+
+static void begin_detached_sync(void) {
+    solo_propose(SOLO_RIGHT, SLICE_EMPTY);
+    cr_assert(range_worker_turn(solo.worker, solo.now_us));
+    cr_assert(range_worker_detach_sync(solo.worker));
+}
+
+static void turn_meanwhile(void) {
+    cr_assert(range_worker_takes_interim_turn(solo.worker));
+    range_worker_interim_turn(solo.worker, solo.now_us);
+}
+
+static void end_detached_sync(void) {
+    struct storage_batch *empty = storage_batch_new(solo.engine);
+    cr_assert_eq(storage_write(solo.engine, empty, STORAGE_SYNCED), STATUS_OK);
+    storage_batch_free(empty);
+    range_worker_synced(solo.worker, solo.now_us + SLOW_US);
+}
+
+Test(range_slow_disk, a_read_is_served_during_a_sync) {
+    start_with_syncs_of(SLOW_US);
+    begin_detached_sync();
+    const struct range_reply *read = solo_send(solo_get("a", RANGE_READ_STALE));
+    turn_meanwhile();
+    SOLO_EXPECT(read, RANGE_REPLY_OK);
+    end_detached_sync();
+}
+
+Test(range_slow_disk, a_write_is_replicated_during_a_sync_and_waits_for_the_next) {
+    start_with_syncs_of(SLOW_US);
+    begin_detached_sync();
+    const struct range_reply *write = solo_send(solo_put("a", "1"));
+    turn_meanwhile();
+    solo_deliver(); /* its timestamp */
+    turn_meanwhile();
+    cr_assert_eq(solo.peers[2].last.kind, RAFT_MSG_APPEND);
+    solo_deliver(); /* both followers have it */
+    turn_meanwhile();
+    end_detached_sync();
+    cr_assert(solo_replica(SOLO_LEFT)->unsynced);
+    cr_assert_not(solo_replica(SOLO_RIGHT)->unsynced);
+    SOLO_EXPECT(write, SOLO_WAITS);
+    solo_settle();
+    SOLO_EXPECT(write, RANGE_REPLY_OK);
+}
+
+Test(range_slow_disk, interim_turns_are_bounded) {
+    start_with_syncs_of(SLOW_US);
+    begin_detached_sync();
+    for (uint32_t i = 0; i < RANGE_INTERIM_TURNS_MAX; i++)
+        turn_meanwhile();
+    cr_assert_not(range_worker_takes_interim_turn(solo.worker));
+    end_detached_sync();
+}
+
+Test(range_slow_disk, only_a_slow_sync_of_entries_is_detached) {
+    start_with_syncs_of(RANGE_DETACHED_SYNC_US);
+    solo_propose(SOLO_RIGHT, SLICE_EMPTY);
+    cr_assert(range_worker_turn(solo.worker, solo.now_us));
+    cr_assert_not(range_worker_detach_sync(solo.worker));
+    end_turn_after(UINT64_C(8) * SLOW_US);
+    range_worker_require_sync(solo.worker);
+    cr_assert(range_worker_turn(solo.worker, solo.now_us));
+    cr_assert_not(range_worker_detach_sync(solo.worker));
+    end_turn_after(SLOW_US);
+}

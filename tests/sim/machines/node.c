@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/numbers.h"
 #include "range/metrics.h"
 #include "range/worker/worker.h"
 #include "tests/sim/clients/programs.h"
@@ -213,7 +214,7 @@ void sim_node_stop(struct sim_node *node, enum sim_end end) {
     sim_disk_threads_stop(node);
     if (node->store && end != SIM_END_FAILURE) {
         for (uint32_t i = 0; i < sim->config.workers; i++)
-            if (node->drivers[i].syncing)
+            if (node->drivers[i].syncing && !range_store_worker(node->store, i)->detached)
                 sim_disk_interrupt_sync(&node->host,
                                         range_worker_batch(range_store_worker(node->store, i)));
         range_store_free(node->store);
@@ -296,7 +297,10 @@ static void schedule_background(struct sim_node *node) {
 static uint64_t worker_due_us(const struct sim_node *node, uint32_t index) {
     const struct sim_driver *driver = &node->drivers[index];
     struct range_worker *worker = range_store_worker(node->store, index);
-    if (driver->syncing) return driver->sync_done_us;
+    if (driver->syncing) {
+        bool interim = range_worker_takes_interim_turn(worker) && atomic_load(&worker->queued) > 0;
+        return max_u64(driver->rest_until_us, interim ? 0 : driver->sync_done_us);
+    }
     uint64_t due_us = range_worker_pending(worker)
                           ? node->host.sim->now_us
                           : sim_host_when(&node->host, range_worker_next_us(worker));
@@ -341,6 +345,18 @@ static void follow_settings(struct sim_node *node) {
         config->split_bytes = config->split_operations_per_s = 0;
 }
 
+static void end_sync(struct sim_node *node, struct range_worker *worker, uint64_t host_us) {
+    struct sim_driver *driver = &node->drivers[worker->index];
+    struct storage_batch *empty = worker->detached ? storage_batch_new(node->host.engine) : NULL;
+    enum status status = sim_disk_sync(&node->host, empty ? empty : range_worker_batch(worker));
+    if (empty) storage_batch_free(empty);
+    if (status != STATUS_OK) /* as range_worker_run does */
+        fatal("node %u: the sync of its log failed: %s", node->host.number, status_text(status));
+    driver->syncing = false;
+    sim_trace_sync(&node->host, driver->sync_began_us);
+    range_worker_synced(worker, host_us);
+}
+
 static void worker_turn(struct sim_node *node, uint32_t index) {
     struct sim *sim = node->host.sim;
     migrate_sometimes(node, index);
@@ -352,18 +368,16 @@ static void worker_turn(struct sim_node *node, uint32_t index) {
     uint64_t row_reads = sim_disk_threads_row_reads(node);
     int64_t applied = atomic_load(&metric_range_commands_applied_total.value);
     follow_settings(node);
-    if (driver->syncing) {
-        enum status status = sim_disk_sync(&node->host, range_worker_batch(worker));
-        if (status != STATUS_OK) /* as range_worker_run does */
-            fatal("node %u: the sync of its log failed: %s", node->host.number,
-                  status_text(status));
-        driver->syncing = false;
-        sim_trace_sync(&node->host, driver->sync_began_us);
-        range_worker_synced(worker, host_us);
+    bool interim = driver->syncing && sim->now_us < driver->sync_done_us;
+    if (interim) {
+        range_worker_interim_turn(worker, host_us);
+    } else if (driver->syncing) {
+        end_sync(node, worker, host_us);
     } else if (range_worker_turn(worker, host_us)) {
         driver->syncing = true;
         driver->sync_began_us = sim->now_us;
         driver->sync_done_us = sim->now_us + sim_disk_sync_time(&node->host);
+        (void)range_worker_detach_sync(worker); /* the worker remembers it */
     }
     if (sim_disk_threads_row_reads(node) != row_reads)
         sim_broken(sim, "no worker waits for the disk", "node %u, worker %u", node->host.number,
@@ -371,7 +385,8 @@ static void worker_turn(struct sim_node *node, uint32_t index) {
     applied = atomic_load(&metric_range_commands_applied_total.value) - applied;
     driver->rest_until_us = sim->now_us + TURN_US + (uint64_t)applied * sim->config.command_us +
                             sim_disk_stall_time(&node->host);
-    if (driver->syncing) driver->sync_done_us += (uint64_t)applied * sim->config.command_us;
+    if (driver->syncing && !interim)
+        driver->sync_done_us += (uint64_t)applied * sim->config.command_us;
     if (driver->syncing)
         sim_rules_before_sync(sim, node, index);
     else

@@ -411,7 +411,9 @@ static void check_replica(struct sim *sim, struct sim_node *node,
     check_progress(sim, node, replica, seen);
     check_growth(sim, node, replica, seen);
     check_followers(sim, node, replica);
-    if (replica->life != RANGE_INSTALLING) check_tail(sim, node, replica, seen);
+    /* What an interim turn has replaced is written with the next sync. */
+    if (replica->life != RANGE_INSTALLING && !replica->unsynced)
+        check_tail(sim, node, replica, seen);
     sim_rules_span(sim, node, replica, seen);
     if (replica->leads && replica->lead_term != seen->led_term) {
         seen->led_term = replica->lead_term;
