@@ -148,6 +148,10 @@ _Static_assert(3 * ROUTER_PREWRITE_QUEUE_US < ROUTER_PERMIT_LIFE_US / 2, "locks 
  * clients to write again. */
 #define ROUTER_GROUP_THIN_MEMBERS 8u
 #define ROUTER_LANE_RETURN_US 4000u
+/* After a group with more ranges than members, a lane's writes go in about so many groups at once,
+ * of at least so many members. */
+#define ROUTER_SPARSE_GROUPS 3U
+#define ROUTER_SPARSE_MEMBERS_MIN 6U
 /* No group is formed for so long after a range has refused one as invalid. */
 #define ROUTER_LANES_CLOSED_US 5000000u
 /* All members of a group wait for its slowest node. So it takes no further one once it has so many

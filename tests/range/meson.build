@@ -70,6 +70,7 @@ test_sources = files(
   'router/coordinator/hand_over_test.c',
   'router/coordinator/coordinator_test.c',
   'router/coordinator/group_test.c',
+  'router/coordinator/lane_test.c',
   'router/coordinator/router_locks_test.c',
   'router/coordinator/router_transaction_test.c',
   'router/coordinator/state_test.c',

@@ -108,13 +108,20 @@ static void leave_out(struct coordinator_client *client) {
 
 /* Each range costs a group an entry, however few members it has. Without this, clients that wait
  * for their answers would stay in two groups that take turns. At a key that groups overwrite, the
- * first client to return would use up a whole turn alone. */
+ * first client to return would use up a whole turn alone. Members that hardly share a range gain
+ * nothing by waiting. */
 static void expect_return(const struct router_transaction *transaction) {
     const struct router_group *group = transaction->group;
     bool thin = group->members < ROUTER_GROUP_THIN_MEMBERS * transaction->participant_count;
-    if (!thin && transaction->participants->patience == TXN_NEVER_WAITS) return;
-    for (uint32_t i = 0; i < group->members; i++)
-        if (group->clients[i]) router_lane_expect_return(&group->clients[i]->member.place);
+    bool shares_keys = transaction->participants->patience == TXN_NEVER_WAITS;
+    bool sparse = shares_keys && group->members >= ROUTER_SPARSE_MEMBERS_MIN &&
+                  group->members < transaction->participant_count;
+    for (uint32_t i = 0; i < group->members; i++) {
+        if (!group->clients[i]) continue;
+        const struct router_lane_place *place = &group->clients[i]->member.place;
+        place->lane->sparse = sparse;
+        if (!sparse && (thin || !shares_keys)) router_lane_expect_return(place);
+    }
 }
 
 void coordinator_group_answer(struct router_transaction *transaction) {

@@ -21,10 +21,16 @@ static uint64_t patience_end_us(const struct router_lane *lane) {
            min_u64(2 * lane->lanes->queue_us, ROUTER_GROUP_SILENCE_US);
 }
 
+static uint32_t full_group(const struct router_lane *lane) {
+    if (!lane->sparse) return TXN_GROUP_MEMBERS_MAX;
+    uint32_t share = lane->writes / ROUTER_SPARSE_GROUPS;
+    return (uint32_t)min_u64(max_u64(share, ROUTER_SPARSE_MEMBERS_MIN), TXN_GROUP_MEMBERS_MAX);
+}
+
 /* A second group that overwrites the same key would only wait at its leader. */
 static bool is_due(const struct router_lane *lane) {
     if (lane->waiting == 0 || is_held(lane)) return false;
-    bool overflows = lane->left_behind || lane->waiting >= TXN_GROUP_MEMBERS_MAX;
+    bool overflows = lane->left_behind || lane->waiting >= full_group(lane);
     return lane->under_way == 0 || (lane->key.len == 0 && overflows) ||
            lane->lanes->router->now_us >= patience_end_us(lane);
 }

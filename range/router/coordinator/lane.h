@@ -37,6 +37,7 @@ struct router_lane {
     uint64_t departure, departed_us;
     uint32_t under_way;
     bool left_behind; /* it had no room for the ranges of the writes that wait */
+    bool sparse;      /* its last group had more ranges than members; set by that group */
     /* The next departure is put off until then, or until so many writes wait. */
     uint64_t held_until_us;
     uint32_t expected;
