@@ -6,9 +6,9 @@
 #define TAG_OF_CALL 0x0aU /* field 1, with a length */
 
 /* What is not a call is left to the decoder of the whole, and so is all that follows it. */
-static struct slice first_slice(struct slice message) {
+static struct slice first_slice(struct slice message, uint32_t calls) {
     struct decoder in = decoder_make(message);
-    for (uint32_t i = 0; i < KV_INTAKE_SLICE_CALLS; i++) {
+    for (uint32_t i = 0; i < calls; i++) {
         if (decode_u8(&in) != TAG_OF_CALL) return message;
         (void)decode_bytes(&in); /* a failure leaves nothing */
     }
@@ -31,7 +31,8 @@ static void take_next(struct rpc_timer *timer) {
     list_push_back(&intake->parked, first);
     struct kv_parked *parked = CONTAINER_OF(first, struct kv_parked, in_intake);
     struct slice calls = first_slice(
-        slice_make(parked->bytes.data + parked->taken, parked->bytes.len - parked->taken));
+        slice_make(parked->bytes.data + parked->taken, parked->bytes.len - parked->taken),
+        KV_INTAKE_SLICE_CALLS);
     parked->taken += calls.len;
     intake->take(parked, calls, rpc_loop_now_us(intake->loop) - parked->since_us);
     if (parked->taken == parked->bytes.len) kv_intake_drop(intake, parked);
@@ -46,7 +47,7 @@ static void end_of_turn(struct rpc_turn_hook *hook) {
 void kv_intake_add(struct kv_intake *intake, struct kv_parked *parked, struct slice message) {
     if (parked->bytes.len == 0) {
         bool has_room = intake->bytes + message.len <= KV_INTAKE_BYTES_MAX;
-        struct slice calls = has_room ? first_slice(message) : message;
+        struct slice calls = has_room ? first_slice(message, KV_INTAKE_FIRST_SLICE_CALLS) : message;
         intake->take(parked, calls, 0);
         if (calls.len == message.len) return;
         message = slice_make(message.data + calls.len, message.len - calls.len);

@@ -12,6 +12,9 @@
 #include "rpc/grpc/loop.h"
 
 #define KV_INTAKE_SLICE_CALLS 256U
+/* The first is smaller, so that workers begin early. Callers that share a pipe and wait for their
+ * answers would else travel as one batch, which keeps only one thread busy at a time. */
+#define KV_INTAKE_FIRST_SLICE_CALLS 64U
 /* Of all pipes. Beyond that, a message is taken whole. */
 #define KV_INTAKE_BYTES_MAX (16U << 20)
 

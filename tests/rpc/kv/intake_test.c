@@ -68,7 +68,7 @@ static void expect_all_taken(const struct source *source) {
 
 Test(rpc_intake, a_burst_is_taken_in_slices_and_keeps_no_other_pipe_waiting) {
     send_calls(&sources[0], 100 * KV_INTAKE_SLICE_CALLS, NULL);
-    send_calls(&sources[1], KV_INTAKE_SLICE_CALLS, NULL);
+    send_calls(&sources[1], KV_INTAKE_FIRST_SLICE_CALLS, NULL);
     cr_assert(sources[0].held && !sources[1].held);
     send_calls(&sources[0], 1, NULL);
     expect_all_taken(&sources[1]);
@@ -77,7 +77,7 @@ Test(rpc_intake, a_burst_is_taken_in_slices_and_keeps_no_other_pipe_waiting) {
 }
 
 Test(rpc_intake, the_calls_of_a_closed_pipe_are_dropped) {
-    send_calls(&sources[0], 2 * KV_INTAKE_SLICE_CALLS, NULL);
+    send_calls(&sources[0], 2 * KV_INTAKE_FIRST_SLICE_CALLS, NULL);
     kv_intake_drop(&intake, &sources[0].parked);
     rpc_loop_pause(loop, 1);
     cr_assert(!sources[0].held && sources[0].taken.len == sources[0].sent.len / 2);

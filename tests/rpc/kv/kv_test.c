@@ -829,7 +829,7 @@ Test(rpc_kv, an_unreadable_call_does_not_deny_the_calls_before_it) {
     struct buf calls = {0};
     struct waiting waiting;
     buf_append(&calls, slice_make(put, sizeof(put)));
-    for (uint32_t i = 1; i < KV_INTAKE_SLICE_CALLS; i++)
+    for (uint32_t i = 1; i < KV_INTAKE_FIRST_SLICE_CALLS; i++)
         buf_append(&calls, slice_make(nothing, sizeof(nothing)));
     buf_append(&calls, slice_make(unknown, sizeof(unknown)));
     struct rpc_stream *stream =
