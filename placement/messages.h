@@ -282,6 +282,7 @@ struct placement_ranges_query {
 /* Borrowed from the driver until its next call. */
 struct placement_range_map {
     uint64_t cluster_id;
+    uint32_t cluster_version;
     uint64_t version;  /* for `since`. One that another member has told stands for 0 */
     struct slice next; /* where the next page begins, when there is `more` */
     bool more;

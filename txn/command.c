@@ -3,7 +3,7 @@
  *
  *   offset  bytes     field
  *   0       1         format version (1 to 4); bit 7: `marks_plain`, 6: `short_lived`,
- *                     5: `reserved`
+ *                     5: `reserved`, 4: a fingerprint u64 stands before the request id
  *   1       8         commit_ts, little-endian; 0 until the leader stamps it
  *   9       varint+n  request id: length, bytes; length 0: not idempotent
  *           varint    guard count
@@ -21,7 +21,8 @@
  *     PUT, INSERT      value (varint length, bytes)
  *     tracked PUT      lease zigzag ‖ value. Its kind is 6
  *     DELETE           nothing
- *     ADD              delta, minimum, maximum: zigzag varints. With `escrow` its kind is 5
+ *     ADD              delta, minimum, maximum: zigzag varints. With `escrow` its kind is 5.
+ *                      With `needs_key` it is 7, and with both 8
  *
  * Version 2 has the layout of version 1 and another meaning: a command that takes more than
  * TXN_COMMAND_STEPS_MAX is refused. Version 1 is still evaluated as it always was, where it lies in
@@ -73,12 +74,15 @@
 #define FLAG_MARKS_PLAIN 0x80u
 #define FLAG_SHORT_LIVED 0x40u
 #define FLAG_RESERVED 0x20u
-#define FLAGS (FLAG_MARKS_PLAIN | FLAG_SHORT_LIVED | FLAG_RESERVED)
+#define FLAG_FINGERPRINT 0x10U
+#define FLAGS (FLAG_MARKS_PLAIN | FLAG_SHORT_LIVED | FLAG_RESERVED | FLAG_FINGERPRINT)
 #define PHASE_FLAG_GROUP 0x80u
 #define PHASE_FLAG_EARLY 0x40u
 #define PHASE_FLAG_UNMARKED 0x20u
 #define OP_ADD_ESCROW 5u
 #define OP_PUT_TRACKED 6u
+#define OP_ADD_TO_KEY 7U
+#define OP_ADD_ESCROW_TO_KEY 8U
 #define COMMIT_TS_OFFSET 1u
 #define CONTENT_OFFSET 9u
 /* kind and key length: no guard or operation is shorter. */
@@ -115,6 +119,8 @@ static void encode_guard(struct buf *out, const struct txn_guard *guard) {
 
 static uint8_t encoded_kind(const struct txn_op *op) {
     if (op->kind == TXN_OP_PUT && op->tracked) return OP_PUT_TRACKED;
+    if (op->kind == TXN_OP_ADD && op->needs_key)
+        return op->escrow ? OP_ADD_ESCROW_TO_KEY : OP_ADD_TO_KEY;
     return (uint8_t)(op->kind == TXN_OP_ADD && op->escrow ? OP_ADD_ESCROW : op->kind);
 }
 
@@ -200,10 +206,13 @@ static uint8_t format_of(const struct txn_command *command) {
 }
 
 void txn_command_encode(struct buf *out, const struct txn_command *command) {
-    encode_u8(out, format_of(command) | (command->marks_plain ? FLAG_MARKS_PLAIN : 0) |
+    bool states_fingerprint = command->fingerprint != 0 && !command->part;
+    encode_u8(out, format_of(command) | (states_fingerprint ? FLAG_FINGERPRINT : 0) |
+                       (command->marks_plain ? FLAG_MARKS_PLAIN : 0) |
                        (command->short_lived ? FLAG_SHORT_LIVED : 0) |
                        (command->reserved ? FLAG_RESERVED : 0));
     encode_u64(out, command->commit_ts);
+    if (states_fingerprint) encode_u64(out, command->fingerprint);
     if (command->part) encode_part(out, command->part);
     encode_bytes(out, command->request_id);
     encode_varint(out, command->guard_count);
@@ -265,8 +274,11 @@ static void decode_op(struct decoder *in, struct txn_op *op) {
     case TXN_OP_DELETE:
         return;
     case OP_ADD_ESCROW:
+    case OP_ADD_TO_KEY:
+    case OP_ADD_ESCROW_TO_KEY:
+        op->escrow = (unsigned)op->kind != OP_ADD_TO_KEY;
+        op->needs_key = (unsigned)op->kind != OP_ADD_ESCROW;
         op->kind = TXN_OP_ADD;
-        op->escrow = true;
         __attribute__((fallthrough));
     case TXN_OP_ADD:
         op->delta = decode_zigzag(in);
@@ -429,6 +441,10 @@ decode_head(struct decoder *in, struct txn_command *command, struct txn_part *pa
                                     .marks_plain = first & FLAG_MARKS_PLAIN,
                                     .reserved = first & FLAG_RESERVED,
                                     .short_lived = first & FLAG_SHORT_LIVED};
+    if (first & FLAG_FINGERPRINT) {
+        command->fingerprint = decode_u64(in);
+        if (command->fingerprint == 0 || version != COMMAND_FORMAT_VERSION) in->failed = true;
+    }
     if (__builtin_expect(version >= COMMAND_FORMAT_PART, false)) {
         decode_part(in, part);
         if (part->early && !may_be_early(part)) in->failed = true;
@@ -525,7 +541,18 @@ uint32_t txn_command_timestamps(struct slice encoded) {
 
 uint64_t txn_command_fingerprint(struct slice encoded) {
     ASSERT_CMP(encoded.len, >, CONTENT_OFFSET);
-    return checksum64(slice_make(encoded.data + CONTENT_OFFSET, encoded.len - CONTENT_OFFSET));
+    struct slice content = slice_make(encoded.data + CONTENT_OFFSET, encoded.len - CONTENT_OFFSET);
+    if (!(encoded.data[0] & FLAG_FINGERPRINT)) return checksum64(content);
+    struct decoder in = decoder_make(content);
+    return decode_u64(&in);
+}
+
+uint64_t txn_command_fingerprint_of(const struct txn_command *command) {
+    struct buf bytes = {0};
+    txn_command_encode(&bytes, command);
+    uint64_t fingerprint = txn_command_fingerprint(slice_from_buf(&bytes));
+    buf_done(&bytes);
+    return fingerprint;
 }
 
 static void widen(struct slice key, struct slice *first, struct slice *last) {
@@ -576,6 +603,12 @@ bool txn_command_has_escrow(const struct txn_command *command) {
     for (uint32_t i = 0; i < command->op_count; i++)
         if (command->ops[i].escrow) return true;
     return false;
+}
+
+bool txn_command_needs_version_6(const struct txn_command *command) {
+    for (uint32_t i = 0; i < command->op_count; i++)
+        if (command->ops[i].needs_key) return true;
+    return command->fingerprint != 0;
 }
 
 bool txn_command_uses_meta(const struct txn_command *command) {

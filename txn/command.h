@@ -65,6 +65,8 @@ struct txn_op {
     /* PUT: it looks at the version before the command, and writes a row that has its create
      * timestamp, its count plus one, and `lease` (storage/row_meta.h). Since cluster version 5. */
     bool tracked;
+    /* ADD: an absent key is refused as NOT_A_NUMBER. Since cluster version 6. */
+    bool needs_key;
     struct slice key;
     struct slice value; /* PUT, INSERT */
     union {
@@ -151,6 +153,9 @@ struct txn_command {
     /* Since cluster version 5. The fingerprint covers neither. */
     bool reserved;    /* it may name reserved keys */
     bool short_lived; /* its request record is kept for minutes only */
+    /* Not 0: it stands for the fingerprint of the bytes, so that a retry matches although its steps
+     * are put differently. Never of a part, which has its own. Since cluster version 6. */
+    uint64_t fingerprint;
     uint32_t guard_count, op_count;
     struct txn_guard *guards;    /* in the arena when decoded; slices borrow from the input */
     struct txn_op *ops;          /* at least one, unless guards alone are asked for */
@@ -223,6 +228,8 @@ uint32_t txn_command_timestamps(struct slice encoded);
 /* Identity of what was asked, apart from commit_ts: detects a request id reused for something else.
  */
 uint64_t txn_command_fingerprint(struct slice encoded);
+/* The same of a command that is not encoded yet. */
+uint64_t txn_command_fingerprint_of(const struct txn_command *command);
 /* Smallest and largest key named. An interval counts with both its ends, although the upper one is
  * not part of it: whether a command fits a range is what txn_command_within answers. */
 void txn_command_span(const struct txn_command *command, struct slice *ret_first,
@@ -236,6 +243,7 @@ bool txn_command_within(const struct txn_command *command, struct slice start, s
 struct slice txn_command_anchor(const struct txn_command *command);
 bool txn_command_inserts(const struct txn_command *command); /* so its anchor is a key it inserts */
 bool txn_command_has_escrow(const struct txn_command *command);
+bool txn_command_needs_version_6(const struct txn_command *command);
 /* It has a tracked put or a COMPARE guard. */
 bool txn_command_uses_meta(const struct txn_command *command);
 

@@ -173,6 +173,7 @@ static uint64_t part_bytes(const struct txn_part *part) {
 
 uint64_t txn_command_encoded_bytes(const struct txn_command *command) {
     uint64_t bytes = (command->part ? part_bytes(command->part) : 0) + 9 +
+                     (command->fingerprint != 0 && !command->part ? 8 : 0) +
                      bytes_bytes(command->request_id) + varint_bytes(command->guard_count) +
                      varint_bytes(command->op_count);
     for (uint32_t i = 0; i < command->guard_count; i++) {

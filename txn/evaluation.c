@@ -168,7 +168,7 @@ static void add_number(struct txn_evaluation *eval, uint32_t index, struct txn_o
     struct txn_outcome *outcome = eval->outcome;
     struct slice text;
     int64_t present = 0, sum = 0;
-    if (txn_overlay_value(key, &text) && !txn_number_parse(text, &present)) {
+    if (txn_overlay_value(key, &text) ? !txn_number_parse(text, &present) : op->needs_key) {
         refuse(eval, TXN_REFUSED_NOT_A_NUMBER, index);
     } else if (eval->escrows && eval->escrows[index]) {
         add_in_escrow(eval, index, present);

@@ -50,6 +50,7 @@ enum status placement_driver_ranges(struct placement_driver *driver, uint64_t no
     arena_reset(&driver->answer);
     struct placement_range_map map = {
         .cluster_id = driver->state.cluster_id,
+        .cluster_version = driver->state.range_version,
         .version = first_version(driver) + driver->view.version,
         .born = driver->state.born,
     };

@@ -196,6 +196,10 @@ void router_node_down(struct router *router, uint64_t node_id, uint64_t now_us);
 void router_node_up(struct router *router, uint64_t node_id, uint64_t now_us);
 /* Stale reads go to this node's replicas, where it has one; 0, and at first: to all in turn. */
 void router_set_near_node(struct router *router, uint64_t node_id);
+/* The cluster version (range/store.h) never falls, so a lower one is ignored. A node may hear of a
+ * new one a moment later than a router: it then answers UNAVAILABLE, and the router tries again. */
+void router_set_cluster_version(struct router *router, uint32_t version);
+uint32_t router_cluster_version(const struct router *router); /* 0: none was heard of yet */
 struct router_range {
     struct range_descriptor descriptor;
     uint64_t leader_node; /* 0: unknown */

@@ -224,7 +224,15 @@ static bool check_part(const struct admission *call, const struct txn_part *part
 
 /* Older replicas could not decode such a command. */
 static bool check_new_formats(const struct admission *call, const struct txn_command *command) {
-    if (range_store_version(call->worker->store) >= RANGE_VERSION_FINALIZED) return true;
+    uint32_t version = range_store_version(call->worker->store);
+    if (version < RANGE_VERSION_SCALE_OUT && txn_command_needs_version_6(command)) {
+        range_refuse_text(call->worker, call->client, call->request.call_id,
+                          RANGE_REPLY_UNAVAILABLE,
+                          SLICE_LITERAL("this write needs cluster version 6; upgrade all nodes and "
+                                        "finalize the upgrade, or wait until placement is heard"));
+        return false;
+    }
+    if (version >= RANGE_VERSION_FINALIZED) return true;
     if (!command->reserved && !command->short_lived && !txn_command_uses_meta(command)) return true;
     range_refuse_text(
         call->worker, call->client, call->request.call_id, RANGE_REPLY_UNAVAILABLE,

@@ -137,10 +137,11 @@ struct range_oracle placement_client_oracle(struct placement_client *client);
  * of the map with the addresses of all nodes. */
 struct placement_client_map {
     uint64_t cluster_id, version;
-    bool born;            /* false: the cluster has no ranges yet */
-    bool more;            /* another page follows */
-    struct slice next;    /* from this key on */
-    uint64_t asked_range; /* as in the query */
+    uint32_t cluster_version; /* 0: placement does not say */
+    bool born;                /* false: the cluster has no ranges yet */
+    bool more;                /* another page follows */
+    struct slice next;        /* from this key on */
+    uint64_t asked_range;     /* as in the query */
     size_t range_count;
     const struct router_range *ranges;
     uint32_t node_count;

@@ -54,6 +54,7 @@ static enum status read_map(struct query *query, const Flotilla__V1__GetRangesRe
     *map = (struct placement_client_map){
         .cluster_id = response->cluster_id,
         .version = response->version,
+        .cluster_version = response->cluster_version,
         .asked_range = query->range_id,
         .born = response->born,
         .more = response->more,

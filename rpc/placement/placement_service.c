@@ -296,6 +296,7 @@ static void serve_ranges(void *ctx, struct rpc_call *call, struct slice bytes) {
     response.outcome = placement_outcome_of(arena, service->driver, status, text, 0);
     response.cluster_id = map.cluster_id;
     response.version = map.version;
+    response.cluster_version = map.cluster_version;
     response.born = map.born;
     response.more = map.more;
     response.next = rpc_bytes_from_slice(map.next);

@@ -70,10 +70,12 @@ static bool take_page(struct router_runtime *runtime, enum status status, struct
             log_info("range_map", "ranges=%zu more=%d nodes=%u", map->range_count, map->more,
                      map->node_count);
             runtime->mapped = true;
+            runtime->cluster_id = map->cluster_id;
             tell_unmapped(runtime);
         }
         if (!runtime->known_version) runtime->known_version = map->version;
         set_addresses(runtime, map);
+        router_set_cluster_version(runtime->router, map->cluster_version);
         router_set_ranges(runtime->router, map->ranges, map->range_count,
                           rpc_loop_now_us(runtime->loop));
     }
@@ -169,11 +171,15 @@ static void ask_members_later(struct router_runtime *runtime) {
 
 static void members_came(void *ctx, enum status status, struct slice text,
                          const struct placement_client_map *map) {
-    ask_members_later(ctx); /* the client has learned from the answer */
+    struct router_runtime *runtime = ctx;
+    if (status == STATUS_OK && map->cluster_id == runtime->cluster_id)
+        router_set_cluster_version(runtime->router, map->cluster_version);
+    ask_members_later(runtime); /* the client has learned from the answer */
 }
 
 /* A router whose map is good has no reason to talk to placement, and would miss that its members
- * change. So it asks for a range that does not exist, which any version of placement answers. */
+ * or the cluster version change. So it asks for a range that does not exist, which any version of
+ * placement answers. */
 static void members_timer_fired(struct rpc_timer *timer) {
     static const struct placement_ranges_query nothing = {.range_id = UINT64_MAX};
     struct router_runtime *runtime = CONTAINER_OF(timer, struct router_runtime, members_timer);
@@ -214,6 +220,7 @@ void router_runtime_free(struct router_runtime *runtime) {
     if (!runtime) return;
     rpc_timer_stop(runtime->loop, &runtime->first_timer);
     rpc_timer_stop(runtime->loop, &runtime->members_timer);
+    rpc_timer_stop(runtime->loop, &runtime->version_timer);
     rpc_node_client_free(runtime->nodes);
     router_free(runtime->router);
     router_record_gc_free(runtime->record_gc);

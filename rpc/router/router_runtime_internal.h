@@ -18,6 +18,7 @@ struct router_runtime {
     struct router *router;
     uint64_t complained_us;
     bool mapped;                  /* a map with ranges has been seen */
+    uint64_t cluster_id;          /* of that map */
     struct rpc_timer first_timer; /* asks for the first map again */
     uint64_t first_pause_us;
     struct rpc_timer members_timer; /* asks placement, only to hear who its members are */
@@ -29,6 +30,7 @@ struct router_runtime {
     uint64_t news_version; /* that the news under way lead to; 0: no page of them came yet */
     /* ---- beside a store ---- */
     struct range_store *store;
+    struct rpc_timer version_timer; /* until the store has the newest cluster version */
     struct range_orphan_sweep sweep;
     struct rpc_timer sweep_timer;
     struct lease_reaper *reaper;

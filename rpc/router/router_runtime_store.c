@@ -6,6 +6,8 @@
 #include "rpc/router/node_client.h"
 #include "rpc/router/router_runtime_internal.h"
 
+#define VERSION_PAUSE_US 200000U
+
 static void *read_records(void *record_gc) {
     process_name_thread("record-gc");
     router_record_gc_read(record_gc);
@@ -61,12 +63,21 @@ static void start_reaper(struct router_runtime *runtime) {
     turn_reaper(&runtime->reaper_timer);
 }
 
+static void follow_version(struct rpc_timer *timer) {
+    struct router_runtime *runtime = CONTAINER_OF(timer, struct router_runtime, version_timer);
+    router_set_cluster_version(runtime->router, range_store_version(runtime->store));
+    if (router_cluster_version(runtime->router) < RANGE_VERSION_NEWEST)
+        rpc_timer_start(runtime->loop, timer, rpc_loop_now_us(runtime->loop) + VERSION_PAUSE_US);
+}
+
 void router_runtime_use_store(struct router_runtime *runtime, uint64_t node_id,
                               struct range_store *store) {
     rpc_node_client_set_store(runtime->nodes, node_id, store);
     router_set_near_node(runtime->router, node_id);
     router_runtime_ask_first_map(runtime);
     runtime->store = store;
+    runtime->version_timer.fire = follow_version;
+    follow_version(&runtime->version_timer);
 }
 
 void router_runtime_set_store(struct router_runtime *runtime, uint64_t node_id,
@@ -80,6 +91,7 @@ void router_runtime_set_store(struct router_runtime *runtime, uint64_t node_id,
 
 void router_runtime_unset_store(struct router_runtime *runtime) {
     if (!runtime) return;
+    rpc_timer_stop(runtime->loop, &runtime->version_timer);
     rpc_timer_stop(runtime->loop, &runtime->sweep_timer);
     rpc_timer_stop(runtime->loop, &runtime->reaper_timer);
     lease_reaper_free(runtime->reaper);

@@ -71,14 +71,14 @@ Test(txn_command, refuses_bytes_that_are_not_a_command) {
     cr_assert_eq(txn_command_decode(slice_from_buf(&encoded), &arena, &decoded), STATUS_CORRUPTION);
     encoded.len--;
     for (unsigned byte = 0; byte < 256; byte++) {
-        unsigned version = byte & 0x1f;
+        unsigned version = byte & 0x0f;
         encoded.data[0] = (uint8_t)byte;
-        bool known = version == 1 || version == 2;
+        bool known =
+            (version == 1 || version == 2) && !(byte & 0x10); /* else a fingerprint follows */
         cr_assert_eq(txn_command_decode(slice_from_buf(&encoded), &arena, &decoded),
-                     known ? STATUS_OK
-                     : version == 3 || version == 4
-                         ? STATUS_CORRUPTION /* a part of a transaction */
-                         : STATUS_UNSUPPORTED);
+                     known                          ? STATUS_OK
+                     : version >= 1 && version <= 4 ? STATUS_CORRUPTION
+                                                    : STATUS_UNSUPPORTED);
         cr_assert(!known || decoded.unbounded == (version == 1));
         cr_assert(!known || decoded.marks_plain == (byte >= 0x80));
     }

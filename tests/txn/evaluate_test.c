@@ -615,3 +615,37 @@ Test(txn_evaluate, large_values_count_for_more) {
     cr_assert_null(range_value(&range, "new"));
     range_done(&range);
 }
+
+Test(txn_evaluate, an_add_that_needs_its_key_does_not_make_one) {
+    struct range_under_test range;
+    range_init(&range);
+    struct build build;
+    build_begin(&build, "");
+    build_add(&build, "seats", 2, INT64_MIN, INT64_MAX);
+    build.ops[0].needs_key = true;
+    cr_assert_eq(range_run(&range, &build).result, TXN_REFUSED_NOT_A_NUMBER);
+    build.ops[0].needs_key = false;
+    cr_assert_eq(range_run(&range, &build).result, TXN_DONE);
+    build.ops[0].needs_key = build.ops[0].escrow = true;
+    cr_assert_eq(range_run(&range, &build).result, TXN_DONE);
+    range_end_round(&range);
+    cr_assert_str_eq(range_value(&range, "seats"), "4");
+    range_done(&range);
+}
+
+Test(txn_evaluate, a_stated_fingerprint_matches_the_record_of_other_steps) {
+    struct range_under_test range;
+    range_init(&range);
+    struct build first;
+    struct build retry;
+    build_begin(&first, "id");
+    build_add(&first, "seats", 2, INT64_MIN, INT64_MAX);
+    build_begin(&retry, "id");
+    build_add(&retry, "seats", 2, INT64_MIN, INT64_MAX);
+    build_put(&retry, "more", "1");
+    cr_assert_eq(range_run(&range, &first).result, TXN_DONE);
+    cr_assert_eq(range_run(&range, &retry).result, TXN_REFUSED_REQUEST_ID_REUSED);
+    retry.command.fingerprint = txn_command_fingerprint_of(&first.command);
+    cr_assert(range_run(&range, &retry).replayed);
+    range_done(&range);
+}

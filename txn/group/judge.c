@@ -81,7 +81,7 @@ static enum txn_result judge_add(struct member *member, uint32_t index) {
     struct txn_adds open = key->own;
     struct slice text;
     int64_t number = 0;
-    if (value_of(member, key, &text) && !txn_number_parse(text, &number))
+    if (value_of(member, key, &text) ? !txn_number_parse(text, &number) : op->needs_key)
         return TXN_REFUSED_NOT_A_NUMBER;
     if (!key->exclusive) txn_adds_merge(&open, &key->others);
     enum txn_result result = txn_escrow_judge_beside(&open, op, &number);

@@ -263,7 +263,8 @@ struct router {
     uint64_t next_attempt_id;
     /* A Lamport clock for ages: it counts writes, and follows the timestamps in their answers. */
     uint64_t logical_ts;
-    uint64_t routes_made;  /* for their serials */
+    uint64_t routes_made; /* for their serials */
+    uint32_t cluster_version;
     uint64_t near_node;    /* 0: none */
     uint64_t stale_reads;  /* sent to no near node: whose turn it is */
     uint64_t nearby_reads; /* likewise, among the nearest replicas */

@@ -124,6 +124,14 @@ static void learn_addresses(struct sim_router *router, const struct sim_body *bo
     }
 }
 
+/* Some nodes may not have heard of it yet. */
+static void learn_version(struct sim_router *router) {
+    const struct sim *sim = router->host.sim;
+    for (uint32_t i = 0; i < sim->config.nodes; i++)
+        if (sim->nodes[i].store)
+            router_set_cluster_version(router->router, range_store_version(sim->nodes[i].store));
+}
+
 void sim_router_receive(struct sim_router *router, struct sim_message *message) {
     struct sim *sim = router->host.sim;
     const struct sim_host *from = sim->hosts[message->from];
@@ -151,6 +159,7 @@ void sim_router_receive(struct sim_router *router, struct sim_message *message) 
         sim_timer_stop(sim, &router->map_timeout);
         router->member = from->number - 1;
         learn_addresses(router, message->body, host_us);
+        learn_version(router);
         router_set_ranges(router->router, message->body->lists->ranges, message->body->range_count,
                           host_us);
         if (message->body->range_id && message->body->range_count == 0)
