@@ -54,12 +54,17 @@
  * first two behind its kind, which then has bit 6. With the first, each version above 0 is followed
  * by the row's meta (storage/row_meta.h). With the second, count varint comes before row_count.
  *
+ * From cluster version 6, bit 7 of a request's options and bit 7 of a reply's code say that the
+ * body is folded (txn/reserved/short_form.h). A node folds replies only to a session that has sent
+ * such a request, or a command with `short_keys`. Released routers send neither.
+ *
  * The length before a call is a fixed u32, because it is filled in after the call was written in
  * place. */
 #include "range/request.h"
 
 #include "base/access/access.h"
 #include "base/assert.h"
+#include "txn/reserved/short_form.h"
 
 #define LENGTH_BYTES 4u
 #define KIND_HAS_USER 0x80u
@@ -67,6 +72,8 @@
 #define OPTION_META 1u
 #define OPTION_COUNT_ONLY 2u
 #define OPTION_RESERVED 4u
+#define OPTION_SHORT_KEYS 0x80U
+#define CODE_SHORT_KEYS 0x80U
 #define SCAN_REVERSE 1u
 #define SCAN_KEYS_ONLY 2u
 #define MODE_MAX_AGE 0x80u
@@ -155,7 +162,7 @@ static uint8_t options_of(const struct range_request *request) {
 }
 
 static void encode_head(struct buf *frame, const struct range_request *request) {
-    uint8_t options = options_of(request);
+    uint8_t options = options_of(request) | (request->short_keys ? OPTION_SHORT_KEYS : 0);
     encode_varint(frame, request->call_id);
     encode_u8(frame, (uint8_t)(request->kind | (request->user.len > 0 ? KIND_HAS_USER : 0) |
                                (options ? KIND_HAS_OPTIONS : 0)));
@@ -170,6 +177,7 @@ static void encode_head(struct buf *frame, const struct range_request *request) 
 void range_request_encode(struct buf *frame, const struct range_request *request) {
     size_t length_at = call_begin(frame);
     encode_head(frame, request);
+    size_t body_at = frame->len;
     switch (request->kind) {
     case RANGE_GET:
         ASSERT_CMP(request->key_count, <=, RANGE_GET_KEYS_MAX);
@@ -221,6 +229,7 @@ void range_request_encode(struct buf *frame, const struct range_request *request
         buf_append(frame, request->import);
         break;
     }
+    if (request->short_keys) txn_fold_tail(frame, body_at);
     call_end(frame, length_at);
 }
 
@@ -316,10 +325,17 @@ static void encode_result(struct buf *frame, const struct range_reply *reply) {
     }
 }
 
+static void fold_reply(struct buf *frame, size_t body_at) {
+    if (!txn_fold_shortens(slice_make(frame->data + body_at, frame->len - body_at))) return;
+    frame->data[body_at - 1] |= CODE_SHORT_KEYS;
+    txn_fold_tail(frame, body_at);
+}
+
 void range_reply_encode(struct buf *frame, const struct range_reply *reply) {
     size_t length_at = call_begin(frame);
     encode_varint(frame, reply->call_id);
     encode_u8(frame, (uint8_t)reply->code);
+    size_t body_at = frame->len;
     switch (reply->code) {
     case RANGE_REPLY_OK:
         encode_result(frame, reply);
@@ -348,6 +364,7 @@ void range_reply_encode(struct buf *frame, const struct range_reply *reply) {
     case RANGE_REPLY_UNKNOWN:
         break;
     }
+    if (reply->short_keys) fold_reply(frame, body_at);
     call_end(frame, length_at);
 }
 
@@ -493,10 +510,16 @@ static void decode_request_options(struct decoder *in, struct range_request *req
     request->kind &= ~KIND_HAS_OPTIONS;
     uint8_t allowed = options_allowed(request->kind);
     if (allowed == 0) return; /* an unknown kind */
-    uint8_t options = decode_options(in, allowed);
+    uint8_t options = decode_options(in, allowed | OPTION_SHORT_KEYS);
+    request->short_keys = options & OPTION_SHORT_KEYS;
     request->with_meta = options & OPTION_META;
     request->count_only = options & OPTION_COUNT_ONLY;
     request->reserved = options & OPTION_RESERVED;
+}
+
+static void unfold_body(struct decoder *in, struct arena *arena) {
+    struct slice body = txn_unfold(in, arena);
+    if (!in->failed) *in = decoder_make(body);
 }
 
 enum status range_request_decode(struct slice call, struct arena *arena,
@@ -511,6 +534,8 @@ enum status range_request_decode(struct slice call, struct arena *arena,
     request->timeout_us = decode_varint(&in);
     if (kind & KIND_HAS_USER) request->user = decode_user(&in);
     if (kind & KIND_HAS_OPTIONS) decode_request_options(&in, request);
+    if (request->short_keys) unfold_body(&in, arena);
+    if (request->short_keys && request->kind == RANGE_WRITE) in.failed = true; /* it is borrowed */
     if (in.failed) return STATUS_CORRUPTION;
     switch (request->kind) {
     case RANGE_GET:
@@ -728,6 +753,15 @@ static enum status decode_reply_body(struct decoder *in, struct arena *arena,
     return STATUS_CORRUPTION;
 }
 
+static __attribute__((noinline)) void unfold_reply(struct decoder *in, struct arena *arena,
+                                                   struct range_reply *reply) {
+    size_t folded_bytes = decoder_left(in);
+    reply->code &= ~CODE_SHORT_KEYS;
+    reply->short_keys = true;
+    unfold_body(in, arena);
+    if (decoder_left(in) < folded_bytes) in->failed = true; /* nothing was left out */
+}
+
 /* Flattened: else it depends on the size of the program whether the readers of bytes are inlined.
  */
 __attribute__((flatten)) enum status range_reply_decode(struct slice call, struct arena *arena,
@@ -736,6 +770,7 @@ __attribute__((flatten)) enum status range_reply_decode(struct slice call, struc
     struct decoder in = decoder_make(call);
     *reply = (struct range_reply){.call_id = decode_varint(&in)};
     reply->code = (enum range_reply_code)decode_u8(&in);
+    if (reply->code & CODE_SHORT_KEYS) unfold_reply(&in, arena, reply);
     if (in.failed) return STATUS_CORRUPTION;
     enum status status = decode_reply_body(&in, arena, descriptor_storage, reply);
     if (status != STATUS_OK) return status;

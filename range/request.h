@@ -8,7 +8,8 @@
  *   reply    call_id varint ‖ code u8 ‖ body
  *
  * A node that knows no users or no options refuses a request with them, as of an unknown kind.
- * Bodies are laid out in request.c. Decoded slices borrow from the frame. */
+ * Bodies are laid out in request.c. Decoded slices borrow from the frame, or with
+ * `short_keys` from the arena. */
 #ifndef FLOTILLA_RANGE_REQUEST_H
 #define FLOTILLA_RANGE_REQUEST_H
 
@@ -85,7 +86,9 @@ struct range_request {
     uint64_t timeout_us;      /* left when sent; the receiver adds its own clock */
     struct slice user;        /* for whom a router asks; empty: for itself */
     enum range_read_mode read_mode;
-    bool follower;       /* READ_LINEARIZABLE, READ_AT: a replica that does not lead may serve it */
+    bool follower; /* READ_LINEARIZABLE, READ_AT: a replica that does not lead may serve it */
+    /* The body is folded, and the router takes folded replies. Since cluster version 6. */
+    bool short_keys;
     uint64_t at;         /* READ_AT: a commit timestamp, or RANGE_AT_NOW */
     uint64_t max_age_ms; /* READ_STALE: a follower that is further behind, as far as it knows,
                             refuses with NOT_LEADER, and the leader reads as it always does; 0: no
@@ -167,6 +170,7 @@ struct range_reply {
     uint64_t call_id;
     enum range_reply_code code;
     enum range_request_kind kind; /* OK: decides the body */
+    bool short_keys;              /* its body is folded, if that makes it shorter */
     uint64_t leader_node;         /* NOT_LEADER */
     const struct range_descriptor
         *descriptor; /* NOT_LEADER, STALE_EPOCH: may be NULL; CHANGE_REPLICAS, SPLIT, MERGE: the

@@ -1,9 +1,10 @@
-/* Commands as bytes. Every command has exactly one encoding, so equal commands have equal
- * fingerprints.
+/* Commands as bytes. Every command has exactly one encoding with long keys, so equal commands have
+ * equal fingerprints.
  *
  *   offset  bytes     field
  *   0       1         format version (1 to 4); bit 7: `marks_plain`, 6: `short_lived`,
- *                     5: `reserved`, 4: a fingerprint u64 stands before the request id
+ *                     5: `reserved`, 4: a fingerprint u64 stands before the request id,
+ *                     3: `short_keys`
  *   1       8         commit_ts, little-endian; 0 until the leader stamps it
  *   9       varint+n  request id: length, bytes; length 0: not idempotent
  *           varint    guard count
@@ -55,17 +56,20 @@
  * From cluster version 6 on, bit 5 marks an `unmarked` FORGET, or RELEASE of a commit, that is not
  * early. The leader clears it before.
  *
+ * With `short_keys`, from cluster version 6 on, each key, end, anchor and `from` is a short key,
+ * and the lists of other parts and transactions are folded (reserved/short_form.h).
+ *
  * The leader sets bit 7 of the version from cluster version 5 on, and clears it before.
  *
- * The fingerprint covers everything from offset 9 on. A future format version must keep encoding
- * what version 1 can say in such a way that the fingerprint of it stays the same, as version 2
- * does: a retry may come through a newer router. */
+ * The fingerprint covers everything from offset 9 on, as it would be with long keys. A future
+ * format version must keep encoding what version 1 can say in such a way that the fingerprint of it
+ * stays the same, as version 2 does: a retry may come through a newer router. */
 #include "txn/command.h"
 
 #include "base/assert.h"
 #include "txn/compare.h"
 #include "txn/group/group.h"
-#include "txn/reserved.h"
+#include "txn/reserved/short_form.h"
 
 #define COMMAND_FORMAT_UNBOUNDED 1u
 #define COMMAND_FORMAT_VERSION 2u
@@ -75,7 +79,9 @@
 #define FLAG_SHORT_LIVED 0x40u
 #define FLAG_RESERVED 0x20u
 #define FLAG_FINGERPRINT 0x10U
-#define FLAGS (FLAG_MARKS_PLAIN | FLAG_SHORT_LIVED | FLAG_RESERVED | FLAG_FINGERPRINT)
+#define FLAG_SHORT_KEYS 0x08U
+#define FLAGS \
+    (FLAG_MARKS_PLAIN | FLAG_SHORT_LIVED | FLAG_RESERVED | FLAG_FINGERPRINT | FLAG_SHORT_KEYS)
 #define PHASE_FLAG_GROUP 0x80u
 #define PHASE_FLAG_EARLY 0x40u
 #define PHASE_FLAG_UNMARKED 0x20u
@@ -88,9 +94,24 @@
 /* kind and key length: no guard or operation is shorter. */
 #define PART_BYTES_MIN 2u
 
-static void encode_guard(struct buf *out, const struct txn_guard *guard) {
+static void encode_key(struct buf *out, struct slice key, bool short_keys) {
+    if (short_keys)
+        txn_short_key_encode(out, txn_key_shorten(key));
+    else
+        encode_bytes(out, key);
+}
+
+static void encode_others(struct buf *out, const struct txn_part *part, bool short_keys) {
+    encode_varint(out, part->other_count);
+    if (short_keys)
+        txn_fold_field(out, part->others);
+    else
+        encode_bytes(out, part->others);
+}
+
+static void encode_guard(struct buf *out, const struct txn_guard *guard, bool short_keys) {
     encode_u8(out, (uint8_t)guard->kind);
-    encode_bytes(out, guard->key);
+    encode_key(out, guard->key, short_keys);
     switch (guard->kind) {
     case TXN_GUARD_EXISTS:
     case TXN_GUARD_ABSENT:
@@ -103,7 +124,7 @@ static void encode_guard(struct buf *out, const struct txn_guard *guard) {
         encode_varint(out, guard->version);
         break;
     case TXN_GUARD_UNCHANGED:
-        encode_bytes(out, guard->end);
+        encode_key(out, guard->end, short_keys);
         encode_varint(out, guard->version);
         break;
     case TXN_GUARD_COMPARE:
@@ -124,9 +145,9 @@ static uint8_t encoded_kind(const struct txn_op *op) {
     return (uint8_t)(op->kind == TXN_OP_ADD && op->escrow ? OP_ADD_ESCROW : op->kind);
 }
 
-static void encode_op(struct buf *out, const struct txn_op *op) {
+static void encode_op(struct buf *out, const struct txn_op *op, bool short_keys) {
     encode_u8(out, encoded_kind(op));
-    encode_bytes(out, op->key);
+    encode_key(out, op->key, short_keys);
     switch (op->kind) {
     case TXN_OP_PUT:
         if (op->tracked) encode_zigzag(out, op->lease);
@@ -157,20 +178,19 @@ static void encode_group(struct buf *out, const struct txn_part *part) {
     encode_bytes(out, part->phase == TXN_PREWRITE ? part->shares : part->decision);
 }
 
-static void encode_part(struct buf *out, const struct txn_part *part) {
+static void encode_part(struct buf *out, const struct txn_part *part, bool short_keys) {
     encode_u8(out, (uint8_t)(part->phase | (part->early ? PHASE_FLAG_EARLY : 0) |
                              (part->unmarked ? PHASE_FLAG_UNMARKED : 0)));
     if (txn_part_is_of_group(part)) encode_group(out, part);
     buf_append(out, slice_make(part->id.bytes, sizeof(part->id.bytes)));
     encode_varint(out, part->age);
-    encode_bytes(out, part->anchor);
-    encode_bytes(out, part->key);
+    encode_key(out, part->anchor, short_keys);
+    encode_key(out, part->key, short_keys);
     switch (part->phase) {
     case TXN_PREWRITE:
         if (!is_at_anchor(part)) return;
         encode_u64(out, part->fingerprint);
-        encode_varint(out, part->other_count);
-        encode_bytes(out, part->others);
+        encode_others(out, part, short_keys);
         encode_varint(out, part->number_count);
         encode_bytes(out, part->numbers);
         return;
@@ -179,8 +199,7 @@ static void encode_part(struct buf *out, const struct txn_part *part) {
     case TXN_HEARTBEAT:
         return;
     case TXN_HEARTBEATS:
-        encode_varint(out, part->other_count);
-        encode_bytes(out, part->others);
+        encode_others(out, part, short_keys);
         return;
     case TXN_PUSH:
         encode_varint(out, part->alive_ts);
@@ -194,7 +213,7 @@ static void encode_part(struct buf *out, const struct txn_part *part) {
         return;
     case TXN_RELEASE:
         encode_varint(out, part->commit_ts);
-        encode_bytes(out, part->from);
+        encode_key(out, part->from, short_keys);
         return;
     }
 }
@@ -210,17 +229,40 @@ void txn_command_encode(struct buf *out, const struct txn_command *command) {
     encode_u8(out, format_of(command) | (states_fingerprint ? FLAG_FINGERPRINT : 0) |
                        (command->marks_plain ? FLAG_MARKS_PLAIN : 0) |
                        (command->short_lived ? FLAG_SHORT_LIVED : 0) |
+                       (command->short_keys ? FLAG_SHORT_KEYS : 0) |
                        (command->reserved ? FLAG_RESERVED : 0));
     encode_u64(out, command->commit_ts);
     if (states_fingerprint) encode_u64(out, command->fingerprint);
-    if (command->part) encode_part(out, command->part);
+    if (command->part) encode_part(out, command->part, command->short_keys);
     encode_bytes(out, command->request_id);
     encode_varint(out, command->guard_count);
     encode_varint(out, command->op_count);
     for (uint32_t i = 0; i < command->guard_count; i++)
-        encode_guard(out, &command->guards[i]);
+        encode_guard(out, &command->guards[i], command->short_keys);
     for (uint32_t i = 0; i < command->op_count; i++)
-        encode_op(out, &command->ops[i]);
+        encode_op(out, &command->ops[i], command->short_keys);
+}
+
+/* How the keys of one command are read. */
+struct key_reader {
+    bool short_keys;
+    uint32_t prefixes;   /* that were left out so far */
+    struct arena *arena; /* for keys at their full length; NULL: nobody looks at the keys */
+};
+
+static struct slice decode_short_key(struct decoder *in, struct key_reader *keys) {
+    struct txn_short_key key = txn_short_key_decode(in);
+    if (key.prefixed && ++keys->prefixes > TXN_PREFIXES_MAX) in->failed = true;
+    bool lengthens = key.prefixed && keys->arena && !in->failed;
+    return lengthens ? txn_key_lengthen(keys->arena, key) : key.rest;
+}
+
+static inline struct slice decode_key(struct decoder *in, struct key_reader *keys) {
+    return keys->short_keys ? decode_short_key(in, keys) : decode_bytes(in);
+}
+
+static struct slice decode_others(struct decoder *in, const struct key_reader *keys) {
+    return keys->short_keys ? txn_unfold_field(in, keys->arena) : decode_bytes(in);
 }
 
 static void decode_compare(struct decoder *in, struct txn_guard *guard) {
@@ -233,9 +275,9 @@ static void decode_compare(struct decoder *in, struct txn_guard *guard) {
     if (!txn_compare_is_known(guard)) in->failed = true;
 }
 
-static void decode_guard(struct decoder *in, struct txn_guard *guard) {
+static void decode_guard(struct decoder *in, struct key_reader *keys, struct txn_guard *guard) {
     *guard = (struct txn_guard){.kind = (enum txn_guard_kind)decode_u8(in)};
-    guard->key = decode_bytes(in);
+    guard->key = decode_key(in, keys);
     switch (guard->kind) {
     case TXN_GUARD_EXISTS:
     case TXN_GUARD_ABSENT:
@@ -251,16 +293,16 @@ static void decode_guard(struct decoder *in, struct txn_guard *guard) {
         decode_compare(in, guard);
         return;
     case TXN_GUARD_UNCHANGED:
-        guard->end = decode_bytes(in);
+        guard->end = decode_key(in, keys);
         guard->version = decode_varint(in);
         return;
     }
     in->failed = true;
 }
 
-static void decode_op(struct decoder *in, struct txn_op *op) {
+static void decode_op(struct decoder *in, struct key_reader *keys, struct txn_op *op) {
     *op = (struct txn_op){.kind = (enum txn_op_kind)decode_u8(in)};
-    op->key = decode_bytes(in);
+    op->key = decode_key(in, keys);
     switch ((unsigned)op->kind) {
     case OP_PUT_TRACKED:
         op->kind = TXN_OP_PUT;
@@ -315,10 +357,11 @@ static bool is_list_of_parts(struct slice list, uint64_t count, uint64_t parts) 
     return decoder_finished(&in);
 }
 
-static void decode_anchor_part(struct decoder *in, struct txn_part *part) {
+static void decode_anchor_part(struct decoder *in, const struct key_reader *keys,
+                               struct txn_part *part) {
     part->fingerprint = decode_u64(in);
     uint64_t other_count = decode_varint(in);
-    part->others = decode_bytes(in);
+    part->others = decode_others(in, keys);
     uint64_t number_count = decode_varint(in);
     part->numbers = decode_bytes(in);
     if (in->failed || other_count == 0 || !is_list_of_bytes(part->others, other_count) ||
@@ -341,9 +384,10 @@ static void decode_finish(struct decoder *in, struct txn_part *part) {
     if (inserts > 1 || !sound || !is_at_anchor(part)) in->failed = true;
 }
 
-static void decode_heartbeats(struct decoder *in, struct txn_part *part) {
+static void decode_heartbeats(struct decoder *in, const struct key_reader *keys,
+                              struct txn_part *part) {
     uint64_t count = decode_varint(in);
-    part->others = decode_bytes(in);
+    part->others = decode_others(in, keys);
     part->other_count = (uint32_t)count;
     struct decoder list = decoder_make(part->others);
     if (count == 0 || count >= TXN_HEARTBEATS_MAX) in->failed = true;
@@ -375,7 +419,7 @@ static void decode_group(struct decoder *in, struct txn_part *part) {
         in->failed = true;
 }
 
-static void decode_part(struct decoder *in, struct txn_part *part) {
+static void decode_part(struct decoder *in, struct key_reader *keys, struct txn_part *part) {
     *part = (struct txn_part){.phase = (enum txn_phase)decode_u8(in)};
     part->early = part->phase & PHASE_FLAG_EARLY;
     part->unmarked = part->phase & PHASE_FLAG_UNMARKED;
@@ -384,19 +428,19 @@ static void decode_part(struct decoder *in, struct txn_part *part) {
     struct slice id = decode_fixed(in, sizeof(part->id.bytes));
     if (id.len == sizeof(part->id.bytes)) memcpy(part->id.bytes, id.data, id.len);
     part->age = decode_varint(in);
-    part->anchor = decode_bytes(in);
-    part->key = decode_bytes(in);
+    part->anchor = decode_key(in, keys);
+    part->key = decode_key(in, keys);
     if (part->anchor.len == 0 || part->key.len == 0) in->failed = true;
     switch (part->phase) {
     case TXN_PREWRITE:
-        if (!in->failed && is_at_anchor(part)) decode_anchor_part(in, part);
+        if (!in->failed && is_at_anchor(part)) decode_anchor_part(in, keys, part);
         return;
     case TXN_CHECK:
     case TXN_FORGET:
     case TXN_HEARTBEAT:
         return;
     case TXN_HEARTBEATS:
-        decode_heartbeats(in, part);
+        decode_heartbeats(in, keys, part);
         return;
     case TXN_PUSH:
         decode_push(in, part);
@@ -406,7 +450,7 @@ static void decode_part(struct decoder *in, struct txn_part *part) {
         return;
     case TXN_RELEASE:
         part->commit_ts = decode_varint(in);
-        part->from = decode_bytes(in);
+        part->from = decode_key(in, keys);
         if (part->from.len == 0) in->failed = true;
         return;
     }
@@ -429,9 +473,11 @@ static uint8_t version_in(uint8_t first_byte) {
 }
 
 /* All but the guards and operations. In place: every command passes here several times. `part` is
- * filled when there is one. */
-static inline __attribute__((always_inline)) enum status
-decode_head(struct decoder *in, struct txn_command *command, struct txn_part *part) {
+ * filled when there is one. `keys` needs an arena. */
+static inline __attribute__((always_inline)) enum status decode_head(struct decoder *in,
+                                                                     struct key_reader *keys,
+                                                                     struct txn_command *command,
+                                                                     struct txn_part *part) {
     uint8_t first = decode_u8(in), version = version_in(first);
     if (in->failed) return STATUS_CORRUPTION;
     if (version < COMMAND_FORMAT_UNBOUNDED || version > COMMAND_FORMAT_BUDGETED)
@@ -440,13 +486,15 @@ decode_head(struct decoder *in, struct txn_command *command, struct txn_part *pa
                                     .unbounded = version == COMMAND_FORMAT_UNBOUNDED,
                                     .marks_plain = first & FLAG_MARKS_PLAIN,
                                     .reserved = first & FLAG_RESERVED,
+                                    .short_keys = first & FLAG_SHORT_KEYS,
                                     .short_lived = first & FLAG_SHORT_LIVED};
+    keys->short_keys = command->short_keys;
     if (first & FLAG_FINGERPRINT) {
         command->fingerprint = decode_u64(in);
         if (command->fingerprint == 0 || version != COMMAND_FORMAT_VERSION) in->failed = true;
     }
     if (__builtin_expect(version >= COMMAND_FORMAT_PART, false)) {
-        decode_part(in, part);
+        decode_part(in, keys, part);
         if (part->early && !may_be_early(part)) in->failed = true;
         if (part->unmarked && !may_be_unmarked(part)) in->failed = true;
         part->budgeted = version == COMMAND_FORMAT_BUDGETED;
@@ -462,18 +510,44 @@ decode_head(struct decoder *in, struct txn_command *command, struct txn_part *pa
     return STATUS_OK;
 }
 
+/* Likewise, for a caller that looks at no key. Afterwards `keys` has no arena. */
+static inline __attribute__((always_inline)) enum status skim_head(struct decoder *in,
+                                                                   struct key_reader *keys,
+                                                                   struct txn_command *command,
+                                                                   struct txn_part *part) {
+    struct arena arena = {0};
+    keys->arena = &arena;
+    enum status status = decode_head(in, keys, command, part);
+    keys->arena = NULL;
+    if (keys->short_keys) arena_done(&arena);
+    return status;
+}
+
+bool txn_command_peek_part(struct slice bytes, struct txn_part *ret_part) {
+    struct decoder in = decoder_make(bytes);
+    struct key_reader keys = {0};
+    struct txn_command command;
+    struct txn_part part;
+    enum status status = skim_head(&in, &keys, &command, &part);
+    ASSERT_CMP(status, ==, STATUS_OK);
+    if (!command.part) return false;
+    *ret_part = (struct txn_part){.phase = part.phase, .id = part.id, .age = part.age};
+    return true;
+}
+
 enum status txn_command_walk(struct slice bytes, uint64_t *ret_commit_ts) {
     struct decoder in = decoder_make(bytes);
     struct txn_command command;
     struct txn_part part;
     struct txn_guard guard;
     struct txn_op op;
-    enum status status = decode_head(&in, &command, &part);
+    struct key_reader keys = {0};
+    enum status status = skim_head(&in, &keys, &command, &part);
     if (status != STATUS_OK) return status;
     for (uint32_t i = 0; i < command.guard_count && !in.failed; i++)
-        decode_guard(&in, &guard);
+        decode_guard(&in, &keys, &guard);
     for (uint32_t i = 0; i < command.op_count && !in.failed; i++)
-        decode_op(&in, &op);
+        decode_op(&in, &keys, &op);
     if (!decoder_finished(&in)) return STATUS_CORRUPTION;
     *ret_commit_ts = command.commit_ts;
     return STATUS_OK;
@@ -484,7 +558,8 @@ enum status txn_command_decode(struct slice bytes, struct arena *arena,
     struct decoder in = decoder_make(bytes);
     struct txn_command command;
     struct txn_part part;
-    enum status status = decode_head(&in, &command, &part);
+    struct key_reader keys = {.arena = arena};
+    enum status status = decode_head(&in, &keys, &command, &part);
     if (status != STATUS_OK) return status;
     if (command.part) {
         struct txn_part *kept = ARENA_NEW_ARRAY(arena, struct txn_part, 1);
@@ -495,9 +570,9 @@ enum status txn_command_decode(struct slice bytes, struct arena *arena,
         command.guards = ARENA_NEW_ARRAY(arena, struct txn_guard, command.guard_count);
     if (command.op_count > 0) command.ops = ARENA_NEW_ARRAY(arena, struct txn_op, command.op_count);
     for (uint32_t i = 0; i < command.guard_count; i++)
-        decode_guard(&in, &command.guards[i]);
+        decode_guard(&in, &keys, &command.guards[i]);
     for (uint32_t i = 0; i < command.op_count; i++)
-        decode_op(&in, &command.ops[i]);
+        decode_op(&in, &keys, &command.ops[i]);
     if (!decoder_finished(&in)) return STATUS_CORRUPTION;
     *ret_command = command;
     return STATUS_OK;
@@ -539,18 +614,36 @@ uint32_t txn_command_timestamps(struct slice encoded) {
     return of_group ? encoded.data[CONTENT_OFFSET + 1] : 1;
 }
 
-uint64_t txn_command_fingerprint(struct slice encoded) {
-    ASSERT_CMP(encoded.len, >, CONTENT_OFFSET);
+static uint64_t fingerprint_of_bytes(struct slice encoded) {
     struct slice content = slice_make(encoded.data + CONTENT_OFFSET, encoded.len - CONTENT_OFFSET);
     if (!(encoded.data[0] & FLAG_FINGERPRINT)) return checksum64(content);
     struct decoder in = decoder_make(content);
     return decode_u64(&in);
 }
 
+static __attribute__((noinline)) uint64_t fingerprint_of_short(struct slice encoded) {
+    struct arena arena = {0};
+    struct txn_command command;
+    enum status status = txn_command_decode(encoded, &arena, &command);
+    ASSERT_CMP(status, ==, STATUS_OK);
+    uint64_t fingerprint = txn_command_fingerprint_of(&command);
+    arena_done(&arena);
+    return fingerprint;
+}
+
+uint64_t txn_command_fingerprint(struct slice encoded) {
+    ASSERT_CMP(encoded.len, >, CONTENT_OFFSET);
+    bool lengthens = (encoded.data[0] & (FLAG_SHORT_KEYS | FLAG_FINGERPRINT)) == FLAG_SHORT_KEYS;
+    return lengthens ? fingerprint_of_short(encoded) : fingerprint_of_bytes(encoded);
+}
+
 uint64_t txn_command_fingerprint_of(const struct txn_command *command) {
+    struct txn_command with_long_keys = *command;
     struct buf bytes = {0};
-    txn_command_encode(&bytes, command);
-    uint64_t fingerprint = txn_command_fingerprint(slice_from_buf(&bytes));
+    with_long_keys.short_keys = false;
+    buf_reserve(&bytes, txn_command_long_bytes(command));
+    txn_command_encode(&bytes, &with_long_keys);
+    uint64_t fingerprint = fingerprint_of_bytes(slice_from_buf(&bytes));
     buf_done(&bytes);
     return fingerprint;
 }
@@ -608,7 +701,7 @@ bool txn_command_has_escrow(const struct txn_command *command) {
 bool txn_command_needs_version_6(const struct txn_command *command) {
     for (uint32_t i = 0; i < command->op_count; i++)
         if (command->ops[i].needs_key) return true;
-    return command->fingerprint != 0;
+    return command->short_keys || command->fingerprint != 0;
 }
 
 bool txn_command_uses_meta(const struct txn_command *command) {

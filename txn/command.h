@@ -153,11 +153,15 @@ struct txn_command {
     /* Since cluster version 5. The fingerprint covers neither. */
     bool reserved;    /* it may name reserved keys */
     bool short_lived; /* its request record is kept for minutes only */
+    /* Its bytes, and the rows of its locks, leave out the prefix of reserved keys. The router sets
+     * it from cluster version 6 on. The fingerprint is the same either way. */
+    bool short_keys;
     /* Not 0: it stands for the fingerprint of the bytes, so that a retry matches although its steps
      * are put differently. Never of a part, which has its own. Since cluster version 6. */
     uint64_t fingerprint;
     uint32_t guard_count, op_count;
-    struct txn_guard *guards;    /* in the arena when decoded; slices borrow from the input */
+    /* When decoded, these and reserved keys lie in the arena. Other slices borrow the input. */
+    struct txn_guard *guards;
     struct txn_op *ops;          /* at least one, unless guards alone are asked for */
     const struct txn_part *part; /* NULL: one range has all its keys */
 };
@@ -209,12 +213,16 @@ enum status txn_command_check(const struct txn_command *command, struct buf *err
  * given and no limits beyond TXN_COMMAND_PARTS_MAX (txn_command_check does): CORRUPTION, or
  * UNSUPPORTED for a version that this program does not know, which a replica must not skip. */
 void txn_command_encode(struct buf *out, const struct txn_command *command);
-/* What txn_command_encode will write: the size that TXN_COMMAND_BYTES_MAX limits. */
+/* What txn_command_encode will write. */
 uint64_t txn_command_encoded_bytes(const struct txn_command *command);
+/* The same with long keys, as they are in memory: the size that TXN_COMMAND_BYTES_MAX limits. */
+uint64_t txn_command_long_bytes(const struct txn_command *command);
 enum status txn_command_decode(struct slice bytes, struct arena *arena,
                                struct txn_command *ret_command) MUST_CHECK;
 /* Whether txn_command_decode would take it, without its memory; and its timestamp. */
 enum status txn_command_walk(struct slice bytes, uint64_t *ret_commit_ts) MUST_CHECK;
+/* Of a command that can be decoded. False: it is no part. Else only phase, id and age are set. */
+bool txn_command_peek_part(struct slice bytes, struct txn_part *ret_part);
 void txn_command_stamp(uint8_t *encoded, size_t len, uint64_t commit_ts);
 /* Makes a part `budgeted`; other commands stay as they are. Once all replicas know that format. */
 void txn_command_set_budgeted(uint8_t *encoded);

@@ -5,7 +5,7 @@
 
 #include "base/log.h"
 #include "txn/compare.h"
-#include "txn/reserved.h"
+#include "txn/reserved/short_form.h"
 
 /* How a part is called in an error: "operation 3 (key "a/b")". Kept short for keys that are
  * themselves too long. */
@@ -153,34 +153,48 @@ static uint64_t bytes_bytes(struct slice bytes) {
     return varint_bytes(bytes.len) + bytes.len;
 }
 
-static uint64_t part_bytes(const struct txn_part *part) {
+static uint64_t key_bytes(struct slice key, bool short_keys) {
+    if (!short_keys) return bytes_bytes(key);
+    size_t len = txn_key_shorten(key).rest.len;
+    return varint_bytes(2 * len) + len;
+}
+
+static uint64_t others_bytes(const struct txn_part *part, bool short_keys) {
+    if (!short_keys) return varint_bytes(part->other_count) + bytes_bytes(part->others);
+    struct buf folded = {0};
+    txn_fold_field(&folded, part->others);
+    uint64_t bytes = varint_bytes(part->other_count) + folded.len;
+    buf_done(&folded);
+    return bytes;
+}
+
+static uint64_t part_bytes(const struct txn_part *part, bool short_keys) {
     uint64_t bytes = 1 + sizeof(part->id.bytes) + varint_bytes(part->age) +
-                     bytes_bytes(part->anchor) + bytes_bytes(part->key);
+                     key_bytes(part->anchor, short_keys) + key_bytes(part->key, short_keys);
     if (part->phase == TXN_PREWRITE && slice_equal(part->key, part->anchor))
-        bytes += 8 + varint_bytes(part->other_count) + bytes_bytes(part->others) +
-                 varint_bytes(part->number_count) + bytes_bytes(part->numbers);
+        bytes += 8 + others_bytes(part, short_keys) + varint_bytes(part->number_count) +
+                 bytes_bytes(part->numbers);
     if (part->phase == TXN_FINISH)
         bytes += 8 + varint_bytes(part->commit_ts) + 1 + bytes_bytes(part->outcome);
-    if (part->phase == TXN_HEARTBEATS)
-        bytes += varint_bytes(part->other_count) + bytes_bytes(part->others);
+    if (part->phase == TXN_HEARTBEATS) bytes += others_bytes(part, short_keys);
     if (part->members > 0) bytes += 2 + bytes_bytes(part->shares);
     if (part->decision.len > 0) bytes += bytes_bytes(part->decision);
     if (part->phase == TXN_PUSH) bytes += varint_bytes(part->alive_ts) + 1;
     if (part->phase == TXN_RELEASE)
-        bytes += varint_bytes(part->commit_ts) + bytes_bytes(part->from);
+        bytes += varint_bytes(part->commit_ts) + key_bytes(part->from, short_keys);
     return bytes;
 }
 
-uint64_t txn_command_encoded_bytes(const struct txn_command *command) {
-    uint64_t bytes = (command->part ? part_bytes(command->part) : 0) + 9 +
+static uint64_t command_bytes(const struct txn_command *command, bool short_keys) {
+    uint64_t bytes = (command->part ? part_bytes(command->part, short_keys) : 0) + 9 +
                      (command->fingerprint != 0 && !command->part ? 8 : 0) +
                      bytes_bytes(command->request_id) + varint_bytes(command->guard_count) +
                      varint_bytes(command->op_count);
     for (uint32_t i = 0; i < command->guard_count; i++) {
         const struct txn_guard *guard = &command->guards[i];
-        bytes += 1 + bytes_bytes(guard->key);
+        bytes += 1 + key_bytes(guard->key, short_keys);
         if (guard->kind == TXN_GUARD_EQUALS) bytes += bytes_bytes(guard->value);
-        if (guard->kind == TXN_GUARD_UNCHANGED) bytes += bytes_bytes(guard->end);
+        if (guard->kind == TXN_GUARD_UNCHANGED) bytes += key_bytes(guard->end, short_keys);
         if (guard->kind == TXN_GUARD_COMPARE)
             bytes += 2 + (guard->target == TXN_COMPARE_VALUE ? bytes_bytes(guard->value)
                                                              : zigzag_bytes(guard->number));
@@ -190,7 +204,7 @@ uint64_t txn_command_encoded_bytes(const struct txn_command *command) {
     }
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct txn_op *op = &command->ops[i];
-        bytes += 1 + bytes_bytes(op->key);
+        bytes += 1 + key_bytes(op->key, short_keys);
         if (op->kind == TXN_OP_PUT || op->kind == TXN_OP_INSERT) bytes += bytes_bytes(op->value);
         if (op->tracked) bytes += zigzag_bytes(op->lease);
         if (op->kind == TXN_OP_ADD)
@@ -198,6 +212,14 @@ uint64_t txn_command_encoded_bytes(const struct txn_command *command) {
                 zigzag_bytes(op->delta) + zigzag_bytes(op->minimum) + zigzag_bytes(op->maximum);
     }
     return bytes;
+}
+
+uint64_t txn_command_encoded_bytes(const struct txn_command *command) {
+    return command_bytes(command, command->short_keys);
+}
+
+uint64_t txn_command_long_bytes(const struct txn_command *command) {
+    return command_bytes(command, false);
 }
 
 /* Whoever meets a lock may end its transaction, also one that has reserved keys. */
@@ -220,7 +242,7 @@ enum status txn_command_check(const struct txn_command *command, struct buf *err
     for (uint32_t i = 0; status == STATUS_OK && i < command->op_count; i++)
         status = check_op(&command->ops[i], i, command->reserved, error);
     if (status != STATUS_OK) return status;
-    uint64_t bytes = txn_command_encoded_bytes(command);
+    uint64_t bytes = txn_command_long_bytes(command);
     if (bytes > TXN_COMMAND_BYTES_MAX) {
         buf_printf(error, "the command has %lu bytes; the limit is %u", bytes,
                    TXN_COMMAND_BYTES_MAX);

@@ -94,10 +94,12 @@ void txn_apply_forget(struct txn_apply *apply) {
 static __attribute__((noinline)) void hold_back(const struct txn_evaluation *eval) {
     struct slice anchor = txn_command_anchor(eval->command);
     uint64_t ts = eval->command->commit_ts;
-    txn_escrow_take(
-        eval,
-        (struct txn_lock){
-            .kind = TXN_LOCK_ADDED, .ts = ts, .locked_ts = ts, .anchor = anchor, .part = anchor});
+    txn_escrow_take(eval, (struct txn_lock){.kind = TXN_LOCK_ADDED,
+                                            .ts = ts,
+                                            .locked_ts = ts,
+                                            .anchor = anchor,
+                                            .part = anchor,
+                                            .short_row = eval->command->short_keys});
 }
 
 /* Guards, operations and effects. After it nothing is staged. */
@@ -136,6 +138,8 @@ enum status txn_evaluate(struct txn_apply *apply, const struct txn_span *span, s
         eval.fingerprint =
             command->part ? command->part->fingerprint : txn_command_fingerprint(encoded);
     enum status status = STATUS_OK;
+    /* The round keeps its keys at their full length, which the size of the entry does not show. */
+    if (command->short_keys) apply->round_steps += txn_command_long_bytes(command) / TXN_STEP_BYTES;
     apply->overlay.observer = span->observer;
     apply->overlay.observer_ctx = span->observer_ctx;
 

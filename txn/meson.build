@@ -19,6 +19,7 @@ txn_sources = files(
   'overlay.c',
   'request_record.c',
   'reserved/keys.c',
+  'reserved/short_form.c',
   'row_cache.c',
   'status_probe.c',
   'sweep.c',

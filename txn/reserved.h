@@ -3,6 +3,8 @@
  *   key   4,096 bytes 0xff ‖ name
  *   name  kind u8 (a letter) ‖ whatever its owner chooses
  *
+ * From cluster version 6, messages, the log and locks leave the prefix out (reserved/short_form.h).
+ *
  * They are longer than any user's key, and sort behind all of those. On the wire and in the log,
  * only a request that says `reserved` reads or writes them. Without the flag, scans and watches end
  * at txn_reserved_start(). Exports include them.

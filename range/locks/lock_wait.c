@@ -97,21 +97,18 @@ static bool is_older(uint64_t age, const struct txn_id *id, const struct txn_loc
     return memcmp(id->bytes, lock->id.bytes, sizeof(id->bytes)) < 0;
 }
 
-static bool may_wait(struct range_worker *worker, struct slice encoded, struct slice detail) {
-    struct txn_command command;
+static bool may_wait(struct slice encoded, struct slice detail) {
+    struct txn_part part;
     struct txn_lock lock;
-    if (txn_command_decode(encoded, &worker->arena, &command) != STATUS_OK ||
-        txn_lock_decode(detail, &lock) != STATUS_OK)
-        return false;
-    if (!command.part || command.part->phase == TXN_FINISH) return true;
-    return is_older(command.part->age, &command.part->id, &lock);
+    if (txn_lock_decode(detail, &lock) != STATUS_OK) return false;
+    if (!txn_command_peek_part(encoded, &part) || part.phase == TXN_FINISH) return true;
+    return is_older(part.age, &part.id, &lock);
 }
 
 void range_lock_wait_command(struct range_pending *pending, struct slice command,
                              struct slice detail) {
     struct range_replica *replica = pending->replica;
-    struct range_worker *worker = replica->worker;
-    bool waits = replica->leads && may_wait(worker, command, detail);
+    bool waits = replica->leads && may_wait(command, detail);
     struct range_item *item = waits ? range_item_of_call(command) : NULL;
     if (waits) {
         struct range_pending *again =
@@ -253,10 +250,10 @@ static bool is_taken(const struct taken *taken, struct slice key) {
     return taken->count == PREWRITES_PER_LOOK;
 }
 
-static bool is_prewrite(const struct range_pending *pending, struct arena *arena) {
-    struct txn_command command;
+static bool is_prewrite(const struct range_pending *pending) {
+    struct txn_part part;
     return pending->state == RANGE_PENDING_LOCKED_COMMAND &&
-           txn_command_decode(pending->bytes, arena, &command) == STATUS_OK && command.part;
+           txn_command_peek_part(pending->bytes, &part);
 }
 
 /* One-range writes leave the key free, so they all go ahead of the next prewrite. */
@@ -272,7 +269,7 @@ void range_lock_wait_hand_over(struct range_replica *replica, const struct txn_p
         if (pending->state != RANGE_PENDING_LOCKED_COMMAND || lock.age != TXN_AGE_PAST_WAITING ||
             !txn_id_equal(&lock.id, &finish->id))
             continue;
-        if (!is_prewrite(pending, &replica->worker->arena))
+        if (!is_prewrite(pending))
             go_on(pending);
         else if (!next)
             next = pending;
@@ -307,7 +304,7 @@ static void follow_holder(struct range_pending *pending, const struct txn_lock *
     pending->lock = range_item_of_call(slice_from_buf(&detail));
     pending->since_us = worker->now_us;
     if (pending->state == RANGE_PENDING_LOCKED_COMMAND &&
-        !may_wait(worker, pending->bytes, slice_from_buf(&detail)))
+        !may_wait(pending->bytes, slice_from_buf(&detail)))
         range_lock_refuse(pending, slice_from_buf(&detail));
     buf_done(&detail);
 }
@@ -327,7 +324,7 @@ void range_lock_wait_look(struct range_replica *replica) {
             continue;
         }
         if (pending->state == RANGE_PENDING_LOCKED_COMMAND && is_taken(&taken, lock.key)) continue;
-        if (is_prewrite(pending, &worker->arena)) {
+        if (is_prewrite(pending)) {
             lock.key = arena_copy(&worker->arena, lock.key);
             taken.locks[taken.count++] = lock;
         }
@@ -339,7 +336,7 @@ void range_lock_wait_look(struct range_replica *replica) {
 /* A step of a transaction stays: its coordinator would send it again at once. */
 static bool is_out_of_time(const struct range_pending *pending) {
     return pending->state == RANGE_PENDING_LOCKED_COMMAND && range_pending_near_deadline(pending) &&
-           !is_prewrite(pending, &pending->replica->worker->arena);
+           !is_prewrite(pending);
 }
 
 /* Who has waited for long says whose lock it is: its owner may be gone. */

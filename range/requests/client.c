@@ -67,6 +67,11 @@ static void reserve_page(struct buf *frame, const struct range_reply *reply) {
     buf_reserve(frame, bytes);
 }
 
+static void encode_with_short_keys(struct buf *frame, struct range_reply reply) {
+    reply.short_keys = true;
+    range_reply_encode(frame, &reply);
+}
+
 /* A few bytes can ask for megabytes, and a worker reads faster than a router takes its replies. A
  * read has changed nothing, so its answer can give way to BUSY without a pause (request.h). */
 void range_client_reply(struct range_worker *worker, struct range_client *client,
@@ -74,7 +79,10 @@ void range_client_reply(struct range_worker *worker, struct range_client *client
     if (client->frame.len == 0) range_frame_begin(&client->frame);
     size_t before = client->frame.len;
     if (reply->kind == RANGE_SCAN) reserve_page(&client->frame, reply);
-    range_reply_encode(&client->frame, reply);
+    if (client->takes_short_keys)
+        encode_with_short_keys(&client->frame, *reply);
+    else
+        range_reply_encode(&client->frame, reply);
     if (withholds(client->session, reply, client->frame.len - before)) {
         limit_reached(LIMIT_SESSION_REPLIES);
         client->frame.len = before;

@@ -19,6 +19,7 @@ struct range_client {
     struct idmap_node by_session; /* in worker->clients->by_session, by the session's address */
     struct range_session *session;
     uint32_t refs;             /* pending requests, and the frame being admitted */
+    bool takes_short_keys;     /* a request of it has said so since this worker knows it */
     struct list_node in_dirty; /* worker->clients->dirty: the frame holds replies, or refs is 0 */
     struct buf frame;          /* replies of this turn; empty: none */
 };

@@ -275,6 +275,7 @@ static void admit_write(struct admission *call) {
         refuse_invalid(call, &text);
         return;
     }
+    call->client->takes_short_keys |= command.short_keys;
     if (range_store_version(call->worker->store) < version_needed(&command)) {
         range_refuse_text(
             call->worker, call->client, call->request.call_id, RANGE_REPLY_UNAVAILABLE,
@@ -565,6 +566,7 @@ static void admit_call(struct admission *call) {
         refuse_invalid(call, &text);
         return;
     }
+    call->client->takes_short_keys |= call->request.short_keys;
     if (call->worker->stopped) {
         range_refuse_text(call->worker, call->client, call->request.call_id,
                           RANGE_REPLY_UNAVAILABLE, SLICE_LITERAL("this node is shutting down"));

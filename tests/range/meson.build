@@ -114,6 +114,7 @@ if not threads_only
     'router/router_export_test.c', 'harness/solo.c', 'harness/router_wire.c',
     dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 300)
   test('range_reserved', executable('test_range_reserved', 'read/reserved_test.c',
+    'requests/short_keys_test.c',
     'requests/authorize_test.c', 'size/survey_test.c', 'harness/solo.c', 'harness/router_wire.c',
     dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 300)
   test('range_restoring', executable('test_range_restoring', 'gc/restoring_test.c', 'harness/solo.c',

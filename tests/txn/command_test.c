@@ -71,10 +71,10 @@ Test(txn_command, refuses_bytes_that_are_not_a_command) {
     cr_assert_eq(txn_command_decode(slice_from_buf(&encoded), &arena, &decoded), STATUS_CORRUPTION);
     encoded.len--;
     for (unsigned byte = 0; byte < 256; byte++) {
-        unsigned version = byte & 0x0f;
+        unsigned version = byte & 0x07;
         encoded.data[0] = (uint8_t)byte;
-        bool known =
-            (version == 1 || version == 2) && !(byte & 0x10); /* else a fingerprint follows */
+        /* With either of these bits a fingerprint follows, or the keys are written otherwise. */
+        bool known = (version == 1 || version == 2) && !(byte & 0x18);
         cr_assert_eq(txn_command_decode(slice_from_buf(&encoded), &arena, &decoded),
                      known                          ? STATUS_OK
                      : version >= 1 && version <= 4 ? STATUS_CORRUPTION

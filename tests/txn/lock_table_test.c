@@ -1,6 +1,7 @@
 /* Every question to the table of locks, against a search through a plain list. */
 #include "base/prng.h"
 #include "tests/txn/harness.h"
+#include "txn/reserved.h"
 
 #define SLOTS 60u
 #define KEYS 6u
@@ -10,8 +11,22 @@ static struct txn_lock slots[SLOTS]; /* kind 0: free. locked_ts is the position 
 static struct prng prng;
 static struct slice start, end; /* of the questions at hand */
 
+/* From the fourth on they have the prefix of reserved keys, and the first ones as their names. */
 static struct slice key_at(uint64_t position) {
-    return slice_make(&"abcdefg"[position], 1);
+    static struct slice reserved[3];
+    if (position < 3) return slice_make(&"abc"[position], 1);
+    if (position == 3) return txn_reserved_prefix();
+    if (reserved[position - 4].len == 0)
+        reserved[position - 4] =
+            txn_reserved_key(&range.arena, slice_make(&"abc"[position - 4], 1));
+    return reserved[position - 4];
+}
+
+static uint64_t position_of(struct slice key) {
+    uint64_t position = 0;
+    while (position <= KEYS && !slice_equal(key, key_at(position)))
+        position++;
+    return position;
 }
 
 static bool in_span(const struct txn_lock *lock) {
@@ -20,7 +35,7 @@ static bool in_span(const struct txn_lock *lock) {
 }
 
 static uint64_t order_of(const struct txn_lock *lock, bool reverse) {
-    uint64_t key = reverse ? 255u - lock->key.data[0] : lock->key.data[0];
+    uint64_t key = reverse ? 255u - position_of(lock->key) : position_of(lock->key);
     return key << 24 | lock->ts << 16 | (uint64_t)lock->kind << 8 | lock->locked_ts;
 }
 
@@ -88,13 +103,15 @@ static void check_covering(struct slice key, bool cut) {
     struct txn_lock got;
     for (const struct txn_lock *lock = slots; lock < slots + SLOTS; lock++)
         if (lock->kind == TXN_LOCK_INTERVAL && slice_compare(lock->key, start) >= 0 &&
-            lock->key.data[0] + cut <= key.data[0] && key.data[0] < lock->end.data[0])
+            position_of(lock->key) + cut <= position_of(key) && slice_compare(key, lock->end) < 0)
             covering |= UINT64_C(1) << lock->locked_ts;
     bool found = txn_locks_covering(range.locks, start, key, cut, &range.arena, &got);
     cr_assert(found ? covering >> got.locked_ts & 1 : covering == 0);
 }
 
 static void count_holder(void *ctx, const struct txn_lock *lock) {
+    cr_assert(slice_equal(lock->key, slots[lock->age].key) &&
+              slice_equal(lock->anchor, slots[lock->age].anchor));
     *(uint32_t *)ctx += 1u << 8 * lock->id.bytes[15];
 }
 
@@ -133,8 +150,9 @@ static void toggle(uint64_t slot) {
                                   .locked_ts = slot + 1,
                                   .age = slot,
                                   .request = slot % 3,
-                                  .anchor = text("anchor"),
-                                  .part = text("part")};
+                                  .short_row = slot % 2,
+                                  .anchor = key_at(slot % KEYS),
+                                  .part = key_at(slot / KEYS % KEYS)};
         lock->kind = slot < 4 ? TXN_LOCK_INTERVAL : (enum txn_lock_kind)(1 + prng_below(&prng, 6));
         lock->ts = 1 + prng_below(&prng, 3);
         lock->id.bytes[15] = (uint8_t)prng_below(&prng, 3);

@@ -87,8 +87,8 @@ enum status txn_lock_locate(struct txn_apply *apply, const struct txn_span *span
 }
 
 /* NULL: the lock has a row of its own. */
-static struct txn_lock_row *find_packed(struct txn_apply *apply, const struct txn_lock *lock,
-                                        struct slice key, struct txn_part_row **ret_row) {
+static struct txn_packed_lock *find_packed(struct txn_apply *apply, const struct txn_lock *lock,
+                                           struct slice key, struct txn_part_row **ret_row) {
     if (lock->kind == TXN_LOCK_ADDED) return NULL;
     *ret_row = txn_part_row_find(apply, lock->part, &lock->id);
     return *ret_row ? txn_part_row_lock(*ret_row, key) : NULL;
@@ -97,7 +97,7 @@ static struct txn_lock_row *find_packed(struct txn_apply *apply, const struct tx
 void txn_lock_delete(struct txn_apply *apply, const struct txn_lock *lock) {
     struct slice key = txn_lock_row_key(apply, lock);
     struct txn_part_row *part_row = NULL;
-    struct txn_lock_row *packed = find_packed(apply, lock, key, &part_row);
+    struct txn_packed_lock *packed = find_packed(apply, lock, key, &part_row);
     if (packed) {
         txn_part_row_remove_lock(apply, part_row, packed);
     } else {
@@ -112,7 +112,7 @@ void txn_lock_delete(struct txn_apply *apply, const struct txn_lock *lock) {
 enum status txn_lock_read_value(struct txn_apply *apply, struct txn_lock *lock) {
     struct txn_part_row *part_row = NULL;
     struct slice key = txn_lock_row_key(apply, lock);
-    const struct txn_lock_row *packed = find_packed(apply, lock, key, &part_row);
+    const struct txn_packed_lock *packed = find_packed(apply, lock, key, &part_row);
     struct slice row = packed ? packed->value : SLICE_EMPTY;
     struct txn_lock stored;
     enum status status = packed ? STATUS_OK : txn_overlay_read_lock(&apply->overlay, key, &row);
@@ -134,7 +134,8 @@ static enum status unpack_part(struct txn_apply *apply, struct slice part,
     while (status == STATUS_OK && row->lock_count > 0) {
         status = txn_lock_decode_row(row->locks[0].value, &lock);
         if (status != STATUS_OK) break;
-        put_own_row(apply, lock.kind, row->locks[0]);
+        struct slice key = txn_key_lengthen(&apply->overlay.arena, row->locks[0].key);
+        put_own_row(apply, lock.kind, (struct txn_lock_row){key, row->locks[0].value});
         txn_part_row_remove_lock(apply, row, &row->locks[0]);
     }
     return status;

@@ -16,6 +16,7 @@
 #define ROW_FORMAT_VERSION 2u
 #define ROW_FORMAT_GROUP 4u
 #define ROW_FORMAT_TRACKED 5u
+#define ROW_FLAG_SHORT 0x80U
 
 /* Each category of kinds has an index by key, so that a search never passes locks that do not
  * matter to it. */
@@ -40,6 +41,57 @@ struct txn_locks {
 
 static const uint64_t any_ts = UINT64_MAX;
 
+/* ---- keys without their prefix ---- */
+
+static struct txn_short_key key_of(const struct txn_lock *lock) {
+    return (struct txn_short_key){lock->key, lock->key_prefixed};
+}
+
+static struct txn_short_key anchor_of(const struct txn_lock *lock) {
+    return (struct txn_short_key){lock->anchor, lock->anchor_prefixed};
+}
+
+static struct txn_short_key part_of(const struct txn_lock *lock) {
+    return (struct txn_short_key){lock->part, lock->part_prefixed};
+}
+
+static void strip(struct slice *key, bool *prefixed) {
+    if (*prefixed) return;
+    struct txn_short_key stripped = txn_key_shorten(*key);
+    *key = stripped.rest;
+    *prefixed = stripped.prefixed;
+}
+
+/* A lock, or a place among locks, as the table has it. */
+static inline struct txn_lock shorten(struct txn_lock lock) {
+    strip(&lock.key, &lock.key_prefixed);
+    strip(&lock.anchor, &lock.anchor_prefixed);
+    strip(&lock.part, &lock.part_prefixed);
+    return lock;
+}
+
+/* The place before all locks of the key. */
+static struct txn_lock place_of(struct slice key) {
+    struct txn_short_key stripped = txn_key_shorten(key);
+    return (struct txn_lock){.key = stripped.rest, .key_prefixed = stripped.prefixed};
+}
+
+static void copy_whole(const struct txn_lock *lock, struct arena *arena,
+                       struct txn_lock *ret_lock) {
+    *ret_lock = *lock;
+    ret_lock->key_prefixed = ret_lock->anchor_prefixed = ret_lock->part_prefixed = false;
+    ret_lock->key = txn_key_lengthen(arena, key_of(lock));
+    ret_lock->anchor = txn_key_lengthen(arena, anchor_of(lock));
+    ret_lock->part = txn_key_lengthen(arena, part_of(lock));
+    if (lock->members.len > 0) ret_lock->members = arena_copy(arena, lock->members);
+    ret_lock->end = lock->end.len > 0 ? arena_copy(arena, lock->end) : SLICE_EMPTY;
+}
+
+/* Of a lock in the table, and a whole key. */
+static int compare_key(const struct txn_lock *lock, struct slice key) {
+    return txn_short_key_compare(key_of(lock), txn_key_shorten(key));
+}
+
 /* ---- orders ---- */
 
 static int compare_u64(uint64_t a, uint64_t b) {
@@ -47,7 +99,7 @@ static int compare_u64(uint64_t a, uint64_t b) {
 }
 
 static int compare_locks(const struct txn_lock *a, const struct txn_lock *b) {
-    int order = slice_compare(a->key, b->key);
+    int order = txn_short_key_compare(key_of(a), key_of(b));
     if (order != 0) return order;
     if (a->ts != b->ts) return compare_u64(a->ts, b->ts);
     if (a->kind != b->kind) return compare_u64(a->kind, b->kind);
@@ -72,13 +124,16 @@ static int order_by_request(const struct tree_node *a, const struct tree_node *b
     return order != 0 ? order : order_by_key(a, b);
 }
 
-/* The place behind all locks of the key. A lock that has nothing but the key is before them all. */
+/* The place behind all locks of the key. */
 static struct txn_lock behind_key(struct slice key) {
-    return (struct txn_lock){.key = key, .ts = UINT64_MAX, .kind = TXN_LOCK_ADDED + 1};
+    struct txn_lock place = place_of(key);
+    place.ts = UINT64_MAX;
+    place.kind = TXN_LOCK_ADDED + 1;
+    return place;
 }
 
 static bool is_below(const struct txn_lock *lock, struct slice end) {
-    return lock && (end.len == 0 || slice_compare(lock->key, end) < 0);
+    return lock && (end.len == 0 || compare_key(lock, end) < 0);
 }
 
 /* ---- summaries ---- */
@@ -170,7 +225,8 @@ static struct slice keep(uint8_t **next, struct slice bytes) {
     return kept;
 }
 
-void txn_locks_add(struct txn_locks *locks, const struct txn_lock *lock) {
+void txn_locks_add(struct txn_locks *locks, const struct txn_lock *added) {
+    const struct txn_lock shortened = shorten(*added), *lock = &shortened;
     struct entry *entry = memory_alloc(entry_bytes(lock));
     uint8_t *next = (uint8_t *)entry + head_bytes(lock->kind);
     entry->lock = *lock;
@@ -208,15 +264,17 @@ static const struct txn_lock *first_from(const struct tree *index, const struct 
 }
 
 void txn_locks_remove(struct txn_locks *locks, const struct txn_lock *lock) {
+    struct txn_lock place = *lock;
+    strip(&place.key, &place.key_prefixed);
     mutex_lock(&locks->mutex);
-    const struct txn_lock *found = first_from(&locks->by_key[category_of(lock->kind)], lock);
-    ASSERT(found && compare_locks(found, lock) == 0);
+    const struct txn_lock *found = first_from(&locks->by_key[category_of(lock->kind)], &place);
+    ASSERT(found && compare_locks(found, &place) == 0);
     remove_entry(locks, entry_of(found));
     mutex_unlock(&locks->mutex);
 }
 
 static void remove_span(struct txn_locks *locks, struct slice start, struct slice end) {
-    const struct txn_lock from = {.key = start};
+    const struct txn_lock from = place_of(start);
     for (int category = 0; category < CATEGORIES;) {
         mutex_lock(&locks->mutex);
         const struct txn_lock *lock = first_from(&locks->by_key[category], &from);
@@ -279,17 +337,17 @@ void txn_locks_unreserve(struct txn_locks *locks, uint64_t bytes) {
 
 /* An anchor that begins an interval has a lock of its own. */
 uint64_t txn_locks_bytes_of_prewrite(const struct txn_command *command) {
-    struct txn_lock lock = {.key = command->part->anchor,
-                            .kind = TXN_LOCK_READ,
-                            .anchor = command->part->anchor,
-                            .part = command->part->key};
+    struct txn_lock lock = shorten((struct txn_lock){.key = command->part->anchor,
+                                                     .kind = TXN_LOCK_READ,
+                                                     .anchor = command->part->anchor,
+                                                     .part = command->part->key});
     uint64_t bytes = entry_bytes(&lock) + command->part->shares.len;
     for (uint32_t i = 0; i < command->guard_count; i++) {
-        lock.key = command->guards[i].key;
+        lock.key = txn_key_shorten(command->guards[i].key).rest;
         bytes += entry_bytes(&lock) + command->guards[i].end.len;
     }
     for (uint32_t i = 0; i < command->op_count; i++) {
-        lock.key = command->ops[i].key;
+        lock.key = txn_key_shorten(command->ops[i].key).rest;
         lock.kind = command->ops[i].escrow ? TXN_LOCK_ESCROW : TXN_LOCK_PUT;
         bytes += entry_bytes(&lock);
         if (command->part->members == 0) continue;
@@ -309,22 +367,15 @@ static bool category_matters(enum lock_category category, const struct txn_lock_
 /* Ends a search: releases the table, and says whether something was found. */
 static bool hand_out(struct txn_locks *locks, const struct txn_lock *found, struct arena *arena,
                      struct txn_lock *ret_lock) {
-    if (found) {
-        *ret_lock = *found;
-        ret_lock->key = arena_copy(arena, found->key);
-        ret_lock->anchor = arena_copy(arena, found->anchor);
-        ret_lock->part = arena_copy(arena, found->part);
-        if (found->members.len > 0) ret_lock->members = arena_copy(arena, found->members);
-        ret_lock->end = found->end.len > 0 ? arena_copy(arena, found->end) : SLICE_EMPTY;
-    }
+    if (found) copy_whole(found, arena, ret_lock);
     mutex_unlock(&locks->mutex);
     return found != NULL;
 }
 
 /* The first lock at or behind the key that matters. */
-static const struct txn_lock *search_from(const struct txn_locks *locks, struct slice key,
+static const struct txn_lock *search_from(const struct txn_locks *locks, struct txn_short_key key,
                                           const struct txn_lock_filter *filter) {
-    const struct txn_lock from = {.key = key}, *first = NULL;
+    const struct txn_lock from = {.key = key.rest, .key_prefixed = key.prefixed}, *first = NULL;
     struct txn_lock_test test = txn_lock_test_since(filter->at > 0 ? &filter->at : &any_ts);
     for (int category = 0; category < CATEGORIES; category++) {
         if (!category_matters(category, filter)) continue;
@@ -337,7 +388,7 @@ static const struct txn_lock *search_from(const struct txn_locks *locks, struct 
 /* The last lock below `end` that matters. */
 static const struct txn_lock *search_below(const struct txn_locks *locks, struct slice end,
                                            const struct txn_lock_filter *filter) {
-    const struct txn_lock behind = {.key = end}, *last = NULL;
+    const struct txn_lock behind = place_of(end), *last = NULL;
     struct txn_lock_test test = txn_lock_test_since(filter->at > 0 ? &filter->at : &any_ts);
     for (int category = 0; category < CATEGORIES; category++) {
         if (!category_matters(category, filter)) continue;
@@ -354,7 +405,7 @@ bool txn_locks_first(struct txn_locks *locks, struct slice start, struct slice e
     ASSERT_CMP(filter->request, ==, 0);
     if (txn_locks_count(locks) == 0) return false;
     mutex_lock(&locks->mutex);
-    const struct txn_lock *first = search_from(locks, start, filter);
+    const struct txn_lock *first = search_from(locks, txn_key_shorten(start), filter);
     return hand_out(locks, is_below(first, end) ? first : NULL, arena, ret_lock);
 }
 
@@ -365,20 +416,23 @@ bool txn_locks_last(struct txn_locks *locks, struct slice start, struct slice en
     if (txn_locks_count(locks) == 0) return false;
     mutex_lock(&locks->mutex);
     const struct txn_lock *last = search_below(locks, end, filter);
-    bool found = last && slice_compare(last->key, start) >= 0;
-    return hand_out(locks, found ? search_from(locks, last->key, filter) : NULL, arena, ret_lock);
+    bool found = last && compare_key(last, start) >= 0;
+    return hand_out(locks, found ? search_from(locks, key_of(last), filter) : NULL, arena,
+                    ret_lock);
 }
 
 /* It walks the locks of one key: those of one request's attempts, or its only exclusive one. */
-static const struct txn_lock *search_request_in(const struct tree *index, struct slice key,
+static const struct txn_lock *search_request_in(const struct tree *index, struct txn_short_key key,
                                                 const struct txn_lock_filter *filter) {
-    const struct txn_lock from = {.key = key, .request = filter->request};
+    const struct txn_lock from = {
+        .key = key.rest, .key_prefixed = key.prefixed, .request = filter->request};
     const struct txn_lock_node probe = {.lock = &from};
     const struct tree_node *node = tree_lower_bound(index, &probe.node);
     for (; node; node = tree_next(node)) {
         const struct txn_lock *lock = lock_of(node);
         bool same = lock->request == filter->request;
-        if (!slice_equal(lock->key, key) || (!same && is_indexed_by_request(lock))) break;
+        if (txn_short_key_compare(key_of(lock), key) != 0 || (!same && is_indexed_by_request(lock)))
+            break;
         if (same && category_matters(category_of(lock->kind), filter) &&
             (filter->at == 0 || lock->ts <= filter->at))
             return lock;
@@ -386,7 +440,8 @@ static const struct txn_lock *search_request_in(const struct tree *index, struct
     return NULL;
 }
 
-static const struct txn_lock *search_request(const struct txn_locks *locks, struct slice key,
+static const struct txn_lock *search_request(const struct txn_locks *locks,
+                                             struct txn_short_key key,
                                              const struct txn_lock_filter *filter) {
     const struct txn_lock *shared = search_request_in(&locks->by_request, key, filter);
     const struct txn_lock *exclusive = search_request_in(&locks->by_key[EXCLUSIVE], key, filter);
@@ -396,10 +451,12 @@ static const struct txn_lock *search_request(const struct txn_locks *locks, stru
 bool txn_locks_find(struct txn_locks *locks, struct slice key, const struct txn_lock_filter *filter,
                     struct arena *arena, struct txn_lock *ret_lock) {
     if (txn_locks_count(locks) == 0) return false;
+    const struct txn_short_key sought = txn_key_shorten(key);
     mutex_lock(&locks->mutex);
-    const struct txn_lock *first =
-        filter->request != 0 ? search_request(locks, key, filter) : search_from(locks, key, filter);
-    return hand_out(locks, first && slice_equal(first->key, key) ? first : NULL, arena, ret_lock);
+    const struct txn_lock *first = filter->request != 0 ? search_request(locks, sought, filter)
+                                                        : search_from(locks, sought, filter);
+    bool found = first && txn_short_key_compare(key_of(first), sought) == 0;
+    return hand_out(locks, found ? first : NULL, arena, ret_lock);
 }
 
 static bool ends_after(const struct txn_lock_node *node, bool subtree, const void *key) {
@@ -409,18 +466,18 @@ static bool ends_after(const struct txn_lock_node *node, bool subtree, const voi
 
 bool txn_locks_covering(struct txn_locks *locks, struct slice start, struct slice key, bool cut,
                         struct arena *arena, struct txn_lock *ret_lock) {
-    const struct txn_lock behind = cut ? (struct txn_lock){.key = key} : behind_key(key);
+    const struct txn_lock behind = cut ? place_of(key) : behind_key(key);
     const struct txn_lock_test test = {.passes = ends_after, .ctx = &key};
     if (txn_locks_count(locks) == 0) return false;
     mutex_lock(&locks->mutex);
     const struct txn_lock *last = txn_lock_index_last(&locks->by_key[INTERVALS], &behind, test);
-    bool found = last && slice_compare(last->key, start) >= 0;
+    bool found = last && compare_key(last, start) >= 0;
     return hand_out(locks, found ? last : NULL, arena, ret_lock);
 }
 
 bool txn_locks_any_since(struct txn_locks *locks, struct slice start, struct slice end,
                          uint64_t ts) {
-    const struct txn_lock from = {.key = start};
+    const struct txn_lock from = place_of(start);
     struct txn_lock_test test = txn_lock_test_since(&ts);
     bool found = false;
     if (ts == 0) return false;
@@ -437,7 +494,7 @@ static void fold_lowest(void *ctx, const struct txn_lock_node *node, bool subtre
 }
 
 uint64_t txn_locks_lowest(struct txn_locks *locks, struct slice start, struct slice end) {
-    const struct txn_lock from = {.key = start}, at_end = {.key = end};
+    const struct txn_lock from = place_of(start), at_end = place_of(end);
     const struct txn_lock *behind = end.len > 0 ? &at_end : NULL;
     uint64_t lowest = UINT64_MAX;
     if (txn_locks_count(locks) == 0) return lowest;
@@ -449,7 +506,7 @@ uint64_t txn_locks_lowest(struct txn_locks *locks, struct slice start, struct sl
 }
 
 uint64_t txn_locks_lowest_read(struct txn_locks *locks, struct slice start, struct slice end) {
-    const struct txn_lock from = {.key = start}, at_end = {.key = end};
+    const struct txn_lock from = place_of(start), at_end = place_of(end);
     uint64_t lowest = UINT64_MAX;
     mutex_lock(&locks->mutex);
     txn_lock_index_fold(&locks->by_key[READS], &from, end.len > 0 ? &at_end : NULL, fold_lowest,
@@ -464,7 +521,7 @@ static void fold_sums(void *ctx, const struct txn_lock_node *node, bool subtree)
 }
 
 struct txn_adds txn_locks_sum_adds(struct txn_locks *locks, struct slice key) {
-    const struct txn_lock from = {.key = key}, behind = behind_key(key);
+    const struct txn_lock from = place_of(key), behind = behind_key(key);
     struct txn_adds sums = TXN_NO_ADDS;
     mutex_lock(&locks->mutex);
     txn_lock_index_fold(&locks->by_key[ADDS], &from, &behind, fold_sums, &sums);
@@ -476,7 +533,8 @@ struct txn_adds txn_locks_sum_adds(struct txn_locks *locks, struct slice key) {
 
 bool txn_locks_first_of(struct txn_locks *locks, struct slice start, struct slice end,
                         const struct txn_id *id, struct arena *arena, struct txn_lock *ret_lock) {
-    const struct txn_lock from = {.id = *id, .key = start};
+    struct txn_lock from = place_of(start);
+    from.id = *id;
     mutex_lock(&locks->mutex);
     const struct txn_lock *next = first_from(&locks->by_holder, &from);
     bool found = is_below(next, end) && txn_id_equal(&next->id, id);
@@ -486,11 +544,13 @@ bool txn_locks_first_of(struct txn_locks *locks, struct slice start, struct slic
 bool txn_locks_first_unread_of(struct txn_locks *locks, struct slice start, struct slice end,
                                const struct txn_part *part, struct arena *arena,
                                struct txn_lock *ret_lock) {
-    const struct txn_lock from = {.id = part->id, .key = start};
+    const struct txn_short_key part_key = txn_key_shorten(part->key);
+    struct txn_lock from = place_of(start);
+    from.id = part->id;
     mutex_lock(&locks->mutex);
     const struct txn_lock *next = first_from(&locks->by_holder, &from);
     while (next && txn_id_equal(&next->id, &part->id) && txn_members_only_put(next) &&
-           slice_equal(next->part, part->key)) {
+           txn_short_key_compare(part_of(next), part_key) == 0) {
         const struct tree_node *node = tree_next(&entry_of(next)->by_holder.node);
         next = node ? lock_of(node) : NULL;
     }
@@ -517,18 +577,30 @@ bool txn_locks_next_holder(struct txn_locks *locks, const struct txn_id *after,
     return next != NULL;
 }
 
+static void show(const struct txn_lock *lock, txn_lock_fn *each, void *ctx) {
+    if (!lock->key_prefixed && !lock->anchor_prefixed && !lock->part_prefixed) {
+        each(ctx, lock);
+        return;
+    }
+    struct arena arena = {0};
+    struct txn_lock whole;
+    copy_whole(lock, &arena, &whole);
+    each(ctx, &whole);
+    arena_done(&arena);
+}
+
 /* Each transaction that has a lock of that age anywhere takes one search or two. */
 void txn_locks_each_holder(struct txn_locks *locks, struct slice start, struct slice end,
                            uint64_t ts, txn_lock_fn *each, void *ctx) {
-    struct txn_lock from = {.key = start};
+    struct txn_lock from = place_of(start);
     for (bool more = true; more;) {
         mutex_lock(&locks->mutex);
         const struct txn_lock *lock =
             txn_lock_index_first(&locks->by_holder, &from, txn_lock_test_since(&ts));
         more = lock != NULL;
         if (lock) from.id = lock->id;
-        if (lock && slice_compare(lock->key, start) >= 0) {
-            if (is_below(lock, end)) each(ctx, lock);
+        if (lock && compare_key(lock, start) >= 0) {
+            if (is_below(lock, end)) show(lock, each, ctx);
             more = increment(&from.id);
         }
         mutex_unlock(&locks->mutex);
@@ -552,17 +624,38 @@ static uint8_t row_format_of(const struct txn_lock *lock) {
     return mvcc_meta_is_set(&lock->meta) ? ROW_FORMAT_TRACKED : ROW_FORMAT_VERSION;
 }
 
+static void encode_owner_key(struct buf *out, struct txn_short_key key, bool short_row) {
+    strip(&key.rest, &key.prefixed);
+    if (short_row)
+        txn_short_key_encode(out, key);
+    else
+        txn_short_key_encode_long(out, key);
+}
+
+/* Anchor and part. False: one of them is empty. */
+static bool decode_owner(struct decoder *in, struct txn_lock *lock) {
+    struct txn_short_key keys[2];
+    for (int i = 0; i < 2; i++)
+        keys[i] = lock->short_row ? txn_short_key_decode(in) : txn_key_shorten(decode_bytes(in));
+    lock->anchor = keys[0].rest;
+    lock->anchor_prefixed = keys[0].prefixed;
+    lock->part = keys[1].rest;
+    lock->part_prefixed = keys[1].prefixed;
+    return (lock->anchor_prefixed || lock->anchor.len > 0) &&
+           (lock->part_prefixed || lock->part.len > 0);
+}
+
 void txn_lock_encode_row(struct buf *out, const struct txn_lock *lock) {
     uint8_t version = row_format_of(lock);
-    encode_u8(out, version);
+    encode_u8(out, version | (lock->short_row ? ROW_FLAG_SHORT : 0));
     encode_u8(out, (uint8_t)lock->kind);
     encode_u64(out, lock->ts);
     encode_u64(out, lock->locked_ts);
     buf_append(out, slice_make(lock->id.bytes, sizeof(lock->id.bytes)));
     encode_varint(out, lock->age);
     encode_varint(out, lock->request);
-    encode_bytes(out, lock->anchor);
-    encode_bytes(out, lock->part);
+    encode_owner_key(out, anchor_of(lock), lock->short_row);
+    encode_owner_key(out, part_of(lock), lock->short_row);
     if (lock->members.len > 0) {
         encode_bytes(out, lock->members);
         encode_zigzag(out, lock->down);
@@ -578,19 +671,19 @@ void txn_lock_encode_row(struct buf *out, const struct txn_lock *lock) {
 
 enum status txn_lock_decode_row(struct slice row, struct txn_lock *ret_lock) {
     struct decoder in = decoder_make(row);
-    uint8_t version = decode_u8(&in);
+    uint8_t first = decode_u8(&in), version = first & (uint8_t)~ROW_FLAG_SHORT;
     if (in.failed) return STATUS_CORRUPTION;
     if (version != ROW_FORMAT_VERSION && version != ROW_FORMAT_GROUP &&
         version != ROW_FORMAT_TRACKED)
         return STATUS_UNSUPPORTED;
     struct txn_lock lock = {.kind = (enum txn_lock_kind)decode_u8(&in)};
+    lock.short_row = first & ROW_FLAG_SHORT;
     lock.ts = decode_u64(&in);
     lock.locked_ts = decode_u64(&in);
     struct slice id = decode_fixed(&in, sizeof(lock.id.bytes));
     lock.age = decode_varint(&in);
     lock.request = decode_varint(&in);
-    lock.anchor = decode_bytes(&in);
-    lock.part = decode_bytes(&in);
+    if (!decode_owner(&in, &lock)) return STATUS_CORRUPTION;
     if (version == ROW_FORMAT_GROUP) {
         lock.members = decode_bytes(&in);
         lock.down = decode_zigzag(&in);
@@ -607,8 +700,7 @@ enum status txn_lock_decode_row(struct slice row, struct txn_lock *ret_lock) {
         lock.minimum = decode_zigzag(&in);
         lock.maximum = decode_zigzag(&in);
     }
-    if (!decoder_finished(&in) || lock.kind < TXN_LOCK_PUT || lock.kind > TXN_LOCK_ADDED ||
-        lock.anchor.len == 0 || lock.part.len == 0)
+    if (!decoder_finished(&in) || lock.kind < TXN_LOCK_PUT || lock.kind > TXN_LOCK_ADDED)
         return STATUS_CORRUPTION;
     memcpy(lock.id.bytes, id.data, id.len);
     *ret_lock = lock;
@@ -665,8 +757,11 @@ static enum status load_row(struct txn_locks *locks, const struct storage_iterat
     if (!txn_part_row_decode_id(suffix, &id)) return load_lock(locks, row, key);
     struct arena arena = {0};
     status = txn_part_row_decode(row.value, &arena, &part_row);
-    for (uint32_t i = 0; status == STATUS_OK && i < part_row.lock_count; i++)
-        status = load_lock(locks, part_row.locks[i], key);
+    for (uint32_t i = 0; status == STATUS_OK && i < part_row.lock_count; i++) {
+        const struct txn_lock_row packed = {txn_key_lengthen(&arena, part_row.locks[i].key),
+                                            part_row.locks[i].value};
+        status = load_lock(locks, packed, key);
+    }
     arena_done(&arena);
     return status;
 }

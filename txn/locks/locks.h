@@ -19,6 +19,9 @@
  *
  * The lock of a tracked put has version 5, and its `meta` before the value.
  *
+ * With bit 7 in the version, anchor and part are short keys (txn/reserved/short_form.h). The table
+ * has key, anchor and part without their prefix, whatever the row does. An `end` is always whole.
+ *
  * The locks of a key are in the order of `ts`: who asks hears of the lowest that matters.
  *
  * A search or a change takes time in the logarithm of the number of locks (lock_index.h). The table
@@ -45,6 +48,10 @@ enum txn_lock_kind {
 struct txn_lock {
     struct slice key;
     enum txn_lock_kind kind;
+    bool short_row; /* the command that took it had `short_keys` */
+    /* These three lack the prefix of reserved keys: in the table, and after txn_lock_decode_row. A
+     * lock that the table hands out has them whole. */
+    bool key_prefixed, anchor_prefixed, part_prefixed;
     uint64_t ts;        /* the transaction commits at this timestamp or later */
     uint64_t locked_ts; /* of the command that took it; `ts` may differ when ADDED or in a group */
     struct txn_id id;
@@ -82,7 +89,7 @@ void txn_locks_unreserve(struct txn_locks *locks, uint64_t bytes);
 bool txn_locks_reserved_last(const struct txn_locks *locks, const struct txn_id *id);
 
 /* Key, kind and timestamps tell a lock from all others. It must be absent, or present. */
-void txn_locks_add(struct txn_locks *locks, const struct txn_lock *lock);
+void txn_locks_add(struct txn_locks *locks, const struct txn_lock *added);
 void txn_locks_remove(struct txn_locks *locks, const struct txn_lock *lock);
 
 /* Which locks of single keys matter to who asks. */

@@ -4,6 +4,7 @@
 #include "txn/evaluation.h"
 
 #define PART_ROW_FORMAT_VERSION 3u
+#define PART_ROW_FORMAT_SHORT 0x83U
 
 void txn_part_row_encode_key(struct buf *out, struct slice part, const struct txn_id *id) {
     mvcc_encode_key(out, part);
@@ -19,10 +20,16 @@ bool txn_part_row_decode_id(struct slice suffix, struct txn_id *ret_id) {
 }
 
 static void encode(struct buf *out, const struct txn_part_row *row) {
-    encode_u8(out, PART_ROW_FORMAT_VERSION);
-    encode_bytes(out, row->record);
+    encode_u8(out, row->short_keys ? PART_ROW_FORMAT_SHORT : PART_ROW_FORMAT_VERSION);
+    if (row->short_keys)
+        txn_fold_field(out, row->record);
+    else
+        encode_bytes(out, row->record);
     for (uint32_t i = 0; i < row->lock_count; i++) {
-        encode_bytes(out, row->locks[i].key);
+        if (row->short_keys)
+            txn_short_key_encode(out, row->locks[i].key);
+        else
+            txn_short_key_encode_long(out, row->locks[i].key);
         encode_bytes(out, row->locks[i].value);
     }
 }
@@ -31,10 +38,12 @@ static bool is_empty(const struct txn_part_row *row) {
     return row->record.len == 0 && row->lock_count == 0;
 }
 
-static void append_lock(struct txn_part_row *row, struct arena *arena, struct txn_lock_row lock) {
+static void append_lock(struct txn_part_row *row, struct arena *arena,
+                        struct txn_packed_lock lock) {
     if (row->lock_count == row->lock_cap) {
         row->lock_cap = 4 * row->lock_cap + 4;
-        struct txn_lock_row *grown = ARENA_NEW_ARRAY(arena, struct txn_lock_row, row->lock_cap);
+        struct txn_packed_lock *grown =
+            ARENA_NEW_ARRAY(arena, struct txn_packed_lock, row->lock_cap);
         if (row->lock_count > 0) memcpy(grown, row->locks, row->lock_count * sizeof(*grown));
         row->locks = grown;
     }
@@ -46,15 +55,15 @@ enum status txn_part_row_decode(struct slice value, struct arena *arena,
     struct decoder in = decoder_make(value);
     uint8_t version = decode_u8(&in);
     if (in.failed) return STATUS_CORRUPTION;
-    if (version != PART_ROW_FORMAT_VERSION) return STATUS_UNSUPPORTED;
-    *ret_row = (struct txn_part_row){.record = decode_bytes(&in), .stored = true};
+    bool short_keys = version == PART_ROW_FORMAT_SHORT;
+    if (version != PART_ROW_FORMAT_VERSION && !short_keys) return STATUS_UNSUPPORTED;
+    *ret_row = (struct txn_part_row){.short_keys = short_keys, .stored = true};
+    ret_row->record = short_keys ? txn_unfold_field(&in, arena) : decode_bytes(&in);
     while (!in.failed && decoder_left(&in) > 0) {
-        struct txn_lock_row lock = {.key = decode_bytes(&in)};
+        struct txn_packed_lock lock = {.key = short_keys ? txn_short_key_decode(&in)
+                                                         : txn_key_shorten(decode_bytes(&in))};
         lock.value = decode_bytes(&in);
-        if (arena)
-            append_lock(ret_row, arena, lock);
-        else
-            ret_row->lock_count++;
+        append_lock(ret_row, arena, lock);
     }
     return decoder_finished(&in) && !is_empty(ret_row) ? STATUS_OK : STATUS_CORRUPTION;
 }
@@ -85,7 +94,9 @@ enum status txn_part_row_load(struct txn_apply *apply, struct slice part, const 
     return STATUS_OK;
 }
 
+/* An empty row forgets its form, as it does on a replica whose round ends here. */
 static void note_change(struct txn_apply *apply, struct txn_part_row *row) {
+    if (is_empty(row)) row->short_keys = false;
     if (row->changed) return;
     row->changed = true;
     row->next_changed = apply->changed_part_rows;
@@ -101,19 +112,24 @@ void txn_part_row_set_record(struct txn_apply *apply, struct txn_part_row *row,
 void txn_part_row_add_lock(struct txn_apply *apply, struct txn_part_row *row,
                            struct txn_lock_row lock) {
     struct arena *arena = &apply->overlay.arena;
-    append_lock(row, arena,
-                (struct txn_lock_row){arena_copy(arena, lock.key), arena_copy(arena, lock.value)});
+    struct txn_packed_lock packed = {txn_key_shorten(lock.key), arena_copy(arena, lock.value)};
+    packed.key.rest = arena_copy(arena, packed.key.rest);
+    append_lock(row, arena, packed);
     note_change(apply, row);
 }
 
-struct txn_lock_row *txn_part_row_lock(struct txn_part_row *row, struct slice lock_key) {
-    for (uint32_t i = 0; i < row->lock_count; i++)
-        if (slice_equal(row->locks[i].key, lock_key)) return &row->locks[i];
+struct txn_packed_lock *txn_part_row_lock(struct txn_part_row *row, struct slice lock_key) {
+    const struct txn_short_key key = txn_key_shorten(lock_key);
+    for (uint32_t i = 0; i < row->lock_count; i++) {
+        struct txn_packed_lock *lock = &row->locks[i];
+        if (lock->key.prefixed == key.prefixed && slice_equal(lock->key.rest, key.rest))
+            return lock;
+    }
     return NULL;
 }
 
 void txn_part_row_remove_lock(struct txn_apply *apply, struct txn_part_row *row,
-                              struct txn_lock_row *lock) {
+                              struct txn_packed_lock *lock) {
     *lock = row->locks[--row->lock_count];
     note_change(apply, row);
 }

@@ -3,6 +3,9 @@
  *   key    enc(the part's key) ‖ 't' ‖ transaction id (16)                          in `lock`
  *   value  version u8 (3) ‖ record ‖ (key ‖ value of a lock's row)*     (varint length, bytes each)
  *
+ * A row that a command with `short_keys` has written has bit 7 in its version, until it goes. Its
+ * record is folded, and the keys of its locks are short keys (txn/reserved/short_form.h).
+ *
  * The record is that of participant/transaction.h, until it ends; then it is empty. A small part,
  * and that of a group, has its locks here too, and they have no rows of their own. The row goes
  * with the last of both, so `lock` holds only what is open.
@@ -14,6 +17,7 @@
 
 #include "base/containers/hashmap.h"
 #include "txn/evaluate.h"
+#include "txn/reserved/short_form.h"
 
 /* Both decide which rows a prewrite leaves, so they are part of what it means. */
 #define TXN_PART_ROW_LOCKS_MAX 16u
@@ -23,12 +27,19 @@ struct txn_lock_row {
     struct slice key, value;
 };
 
+/* The same, inside the row of its part. */
+struct txn_packed_lock {
+    struct txn_short_key key;
+    struct slice value;
+};
+
 /* Within a round its bytes lie in the round's arena. */
 struct txn_part_row {
     struct bytesmap_node node; /* txn_apply.part_rows, by the row's key */
     struct slice record;
     uint32_t lock_count, lock_cap;
-    struct txn_lock_row *locks;
+    struct txn_packed_lock *locks;
+    bool short_keys;      /* the form in which it is stored; never of an empty row */
     bool stored, changed; /* the engine has such a row; it is in txn_apply.changed_part_rows */
     struct txn_part_row *next_changed;
 };
@@ -38,7 +49,7 @@ struct txn_part_row {
 void txn_part_row_encode_key(struct buf *out, struct slice part, const struct txn_id *id);
 /* Whether a key of `lock`, or of `meta`, is a part's. `suffix` is what follows enc(user key). */
 bool txn_part_row_decode_id(struct slice suffix, struct txn_id *ret_id);
-/* Borrows from `value`. Without an arena the locks are only counted. CORRUPTION, UNSUPPORTED. */
+/* Borrows from `value`, and from the arena. CORRUPTION, UNSUPPORTED. */
 enum status txn_part_row_decode(struct slice value, struct arena *arena,
                                 struct txn_part_row *ret_row) MUST_CHECK;
 
@@ -56,9 +67,9 @@ void txn_part_row_set_record(struct txn_apply *apply, struct txn_part_row *row,
 void txn_part_row_add_lock(struct txn_apply *apply, struct txn_part_row *row,
                            struct txn_lock_row lock);
 /* The lock with this row key; NULL: it is not in this row. */
-struct txn_lock_row *txn_part_row_lock(struct txn_part_row *row, struct slice lock_key);
+struct txn_packed_lock *txn_part_row_lock(struct txn_part_row *row, struct slice lock_key);
 void txn_part_row_remove_lock(struct txn_apply *apply, struct txn_part_row *row,
-                              struct txn_lock_row *lock);
+                              struct txn_packed_lock *lock);
 /* Adds each row that has changed to the batch, once. */
 void txn_part_rows_flush(struct txn_apply *apply);
 

@@ -14,7 +14,8 @@ static bool names_other_parts(struct decoder *in) {
 }
 
 static enum status visit_row(const struct storage_iterator *rows, enum storage_family family,
-                             struct buf *user_key, txn_open_record_fn *found, void *ctx) {
+                             struct buf *user_key, struct arena *arena, txn_open_record_fn *found,
+                             void *ctx) {
     struct slice key = storage_iterator_key(rows);
     struct txn_part_row row = {.record = storage_iterator_value(rows)};
     struct txn_open_record record;
@@ -22,7 +23,7 @@ static enum status visit_row(const struct storage_iterator *rows, enum storage_f
     enum status status = mvcc_decode_key(&key, user_key);
     if (status != STATUS_OK || !txn_part_row_decode_id(key, &record.id)) return status;
     if (family == STORAGE_LOCK) {
-        status = txn_part_row_decode(storage_iterator_value(rows), NULL, &row);
+        status = txn_part_row_decode(storage_iterator_value(rows), arena, &row);
         if (status != STATUS_OK) return STATUS_CORRUPTION;
         if (row.record.len == 0) return STATUS_OK;
     }
@@ -47,10 +48,12 @@ enum status txn_open_records_scan(struct storage_engine *engine, enum storage_fa
     struct storage_iterator *rows = storage_iterator_new(
         engine, NULL, family, slice_from_buf(cursor->len > 0 ? cursor : &begin),
         slice_from_buf(&end));
+    struct arena arena = {0};
     enum status status = STATUS_OK;
     storage_iterator_seek_first(rows);
     for (; rows_max > 0 && status == STATUS_OK && storage_iterator_valid(rows); rows_max--) {
-        status = visit_row(rows, family, &user_key, found, ctx);
+        status = visit_row(rows, family, &user_key, &arena, found, ctx);
+        arena_reset(&arena);
         storage_iterator_next(rows);
     }
     if (status == STATUS_OK) status = storage_iterator_status(rows);
@@ -60,5 +63,6 @@ enum status txn_open_records_scan(struct storage_engine *engine, enum storage_fa
     buf_done(&begin);
     buf_done(&end);
     buf_done(&user_key);
+    arena_done(&arena);
     return status;
 }

@@ -159,9 +159,11 @@ void txn_record_write(const struct txn_evaluation *eval, enum part_state state, 
     const struct part_record record = {.state = state, .ts = ts, .detail = detail};
     struct txn_part_row *row = txn_record_row(eval);
     bool in_row = state == PREWRITTEN ? eval->command->marks_plain : row->record.len > 0;
-    if (in_row)
+    if (in_row) {
+        row->short_keys |= eval->command->short_keys;
         txn_part_row_set_record(eval->apply, row,
                                 state == ENDED ? SLICE_EMPTY : encode_record(eval->apply, record));
+    }
     if (!in_row || state == ENDED) write_row(eval, txn_record_key(eval), record);
 }
 

@@ -16,6 +16,7 @@ static struct txn_lock make_lock(const struct txn_evaluation *eval, enum txn_loc
                              .id = part->id,
                              .age = part->age,
                              .request = txn_evaluation_request(eval),
+                             .short_row = eval->command->short_keys,
                              .anchor = part->anchor,
                              .part = part->key};
 }

@@ -1,5 +1,6 @@
 /* An attempt of a part: how it is encoded for a node, and how long its answer is waited for. */
 #include "range/router/core/operations.h"
+#include "range/store.h"
 #include "txn/reserved.h"
 
 static struct slice *keys_in_order(const struct router_part *part) {
@@ -71,6 +72,14 @@ static bool reaches_reserved_rows(const struct range_request *request) {
     return has_span && (request->end.len == 0 || txn_key_is_reserved(request->end));
 }
 
+/* A write says so in its command. */
+static bool wants_short_keys(const struct router *router, const struct range_request *request) {
+    if (router->cluster_version < RANGE_VERSION_SCALE_OUT) return false;
+    if (request->kind == RANGE_GET || request->kind == RANGE_SCAN) return request->reserved;
+    if (request->kind == RANGE_WATCH) return request->reserved || request->watch->exports;
+    return request->kind == RANGE_EXPORT;
+}
+
 static void encode_attempt(struct router_part *part, const struct route *route, struct buf *frame) {
     const struct router_call *call = part->call;
     struct range_request request = {.call_id = part->attempt.id,
@@ -104,6 +113,7 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
         request.claim = call->claim;
     }
     request.reserved = !call->narrowed && reaches_reserved_rows(&request);
+    request.short_keys = wants_short_keys(call->router, &request);
     range_request_encode(frame, &request);
 }
 

@@ -1,6 +1,15 @@
 /* WRITE: one command for one range. */
 #include "range/router/core/operations.h"
-#include "txn/reserved.h"
+#include "range/store.h"
+#include "txn/reserved/short_form.h"
+
+static void encode(struct router *router, const struct txn_command *command) {
+    struct txn_command sent = *command;
+    sent.short_keys =
+        router->cluster_version >= RANGE_VERSION_SCALE_OUT && txn_command_can_be_shortened(command);
+    buf_clear(&router->encoded);
+    txn_command_encode(&router->encoded, &sent);
+}
 
 bool router_write_begin(struct router_call *call, const struct router_request *request) {
     struct router *router = call->router;
@@ -18,8 +27,7 @@ bool router_write_begin(struct router_call *call, const struct router_request *r
         return false;
     }
     ASSERT_CMP(command->commit_ts, ==, 0); /* the range's leader stamps it */
-    buf_clear(&router->encoded);
-    txn_command_encode(&router->encoded, command);
+    encode(router, command);
     call->command = arena_copy(&call->arena, slice_from_buf(&router->encoded));
     call->anchor = arena_copy(&call->arena, txn_command_anchor(command));
     if (call->service == CALL_CLIENT) call->age = txn_age(request->priority, ++router->logical_ts);

@@ -34,6 +34,7 @@ struct held {
 static struct held held_by(const struct sim_node *node) {
     struct storage_iterator *rows = rows_of(node, STORAGE_LOCK);
     struct buf user_key = {0};
+    struct arena arena = {0};
     struct held held = {0};
     for (; storage_iterator_valid(rows); storage_iterator_next(rows)) {
         struct slice rest = storage_iterator_key(rows);
@@ -41,10 +42,11 @@ static struct held held_by(const struct sim_node *node) {
         struct txn_id id;
         ASSERT(mvcc_decode_key(&rest, &user_key) == STATUS_OK);
         if (txn_part_row_decode_id(rest, &id))
-            ASSERT(txn_part_row_decode(storage_iterator_value(rows), NULL, &row) == STATUS_OK);
+            ASSERT(txn_part_row_decode(storage_iterator_value(rows), &arena, &row) == STATUS_OK);
         held.locks |= row.lock_count > 0;
         held.records |= row.record.len > 0;
     }
+    arena_done(&arena);
     buf_done(&user_key);
     storage_iterator_free(rows);
     return held;

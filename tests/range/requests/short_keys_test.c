@@ -1,0 +1,104 @@
+/* Who sends reserved keys in their short form, and who gets them so. */
+#include "tests/range/harness/router_wire.h"
+#include "tests/range/harness/solo.h"
+#include "txn/reserved/short_form.h"
+
+SOLO_SUITE(range_short_keys);
+TestSuite(router_short_keys, .init = wire_start, .fini = wire_done, .timeout = 60);
+
+static struct slice timer(struct arena *arena) {
+    return txn_reserved_key(arena, S("t1"));
+}
+
+static struct range_request put(bool short_keys) {
+    struct txn_op op = {.kind = TXN_OP_PUT, .key = timer(&solo.arena)};
+    return solo_command((struct txn_command){.request_id = S("once"),
+                                             .reserved = true,
+                                             .short_keys = short_keys,
+                                             .op_count = 1,
+                                             .ops = &op});
+}
+
+static struct range_request step(enum txn_phase phase, bool short_keys) {
+    struct txn_op op = {.kind = TXN_OP_PUT, .key = timer(&solo.arena)};
+    const struct txn_part part = {.phase = phase, .anchor = S("a"), .key = op.key};
+    return solo_command((struct txn_command){.reserved = true,
+                                             .short_keys = short_keys,
+                                             .op_count = phase == TXN_PREWRITE,
+                                             .ops = &op,
+                                             .part = &part});
+}
+
+static const struct range_reply *scan(bool short_keys) {
+    struct range_request request = solo_scan("p", "");
+    request.start = txn_reserved_start();
+    request.reserved = true;
+    request.short_keys = short_keys;
+    const struct range_reply *reply = solo_ask(request);
+    SOLO_EXPECT(reply, RANGE_REPLY_OK);
+    cr_assert(reply->row_count == 1 && slice_equal(reply->rows->key, timer(&solo.arena)));
+    return reply;
+}
+
+/* A replica of the last release could not decode the entry. */
+Test(range_short_keys, log_takes_none_before_cluster_version_6) {
+    solo_start();
+    atomic_store(&solo.store->version, RANGE_VERSION_FINALIZED);
+    SOLO_EXPECT(solo_ask(put(true)), RANGE_REPLY_UNAVAILABLE);
+    uint64_t commit_ts = solo_write(put(false));
+    range_store_set_version(solo.store, RANGE_VERSION_SCALE_OUT);
+    const struct range_reply *retry = solo_ask(put(true));
+    cr_assert(retry->outcome.replayed && retry->outcome.commit_ts == commit_ts);
+}
+
+Test(range_short_keys, only_a_session_that_sends_them_gets_them) {
+    solo_start();
+    solo_write(put(true));
+    cr_assert_not(scan(false)->short_keys);
+    cr_assert(scan(true)->short_keys);
+}
+
+Test(range_short_keys, released_router_can_recover_a_transaction) {
+    solo_start();
+    solo_write(step(TXN_PREWRITE, true));
+    const struct range_reply *ours = solo_ask(step(TXN_CHECK, true));
+    const struct range_reply *theirs = solo_ask(step(TXN_CHECK, false));
+    cr_assert(ours->short_keys && !theirs->short_keys);
+    cr_assert(txn_fold_shortens(theirs->outcome.detail));
+    cr_assert(slice_equal(ours->outcome.detail, theirs->outcome.detail));
+    const struct range_reply *locked = solo_ask(put(false));
+    struct txn_lock lock;
+    solo_run_us(2 * RANGE_LOCK_PATIENCE_US);
+    SOLO_EXPECT(locked, RANGE_REPLY_LOCKED);
+    cr_assert(!locked->short_keys && txn_lock_decode(locked->text, &lock) == STATUS_OK);
+    cr_assert(slice_equal(lock.key, timer(&solo.arena)) && slice_equal(lock.part, lock.key));
+}
+
+static bool writes_short_keys(struct slice key) {
+    struct txn_op op = {.kind = TXN_OP_PUT, .key = key};
+    struct txn_command command = {.op_count = 1, .ops = &op};
+    SUBMIT(.op = ROUTER_WRITE, .command = &command);
+    const struct sent *sent = TAKE(1);
+    cr_assert_eq(txn_command_decode(sent->request.command, &wire.arena, &command), STATUS_OK);
+    wire_ok(sent);
+    return command.short_keys;
+}
+
+static bool reads_short_keys(struct slice key) {
+    SUBMIT(.op = ROUTER_GET, .key_count = 1, .keys = &key);
+    const struct sent *sent = TAKE(1);
+    cr_assert(slice_equal(sent->request.keys[0], key));
+    wire_ok(sent);
+    return sent->request.short_keys;
+}
+
+/* Other requests must not depend on a node having heard of the version. */
+Test(router_short_keys, sends_them_from_cluster_version_6_and_only_where_they_help) {
+    for (uint32_t version = RANGE_VERSION_FINALIZED; version <= RANGE_VERSION_SCALE_OUT;
+         version++) {
+        router_set_cluster_version(wire.router, version);
+        cr_assert_eq(writes_short_keys(timer(&wire.arena)), version == RANGE_VERSION_SCALE_OUT);
+        cr_assert_eq(reads_short_keys(timer(&wire.arena)), version == RANGE_VERSION_SCALE_OUT);
+        cr_assert(!writes_short_keys(S("q")) && !reads_short_keys(S("q")));
+    }
+}
