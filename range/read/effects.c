@@ -28,9 +28,12 @@ struct record {
     uint64_t before; /* position of the range's effect before this one; 0: none */
     uint64_t commit_ts;
     uint64_t before_ts; /* no version that the range got earlier is above it */
-    uint32_t key_len;
+    uint16_t key_len;   /* without the prefix of a reserved key, which would crowd others out */
+    bool prefixed;
     uint32_t id_len; /* of a request record; its id follows the key */
 };
+
+_Static_assert(TXN_RESERVED_KEY_BYTES_MAX <= UINT16_MAX, "key_len takes any key");
 
 static size_t record_bytes(size_t key_len) {
     return (sizeof(struct record) + key_len + 7u) & ~(size_t)7u;
@@ -78,12 +81,14 @@ static uint64_t make_room(struct range_worker_effects *effects, size_t bytes) {
     return position;
 }
 
-static void note(struct range_replica *replica, struct slice key, struct slice id,
+static void note(struct range_replica *replica, struct slice whole_key, struct slice id,
                  uint64_t commit_ts) {
     struct range_worker_effects *all = replica->worker->effects;
     struct range_replica_effects *own = replica->effects;
-    struct record record = {own->newest, commit_ts, own->highest_ts, (uint32_t)key.len,
-                            (uint32_t)id.len};
+    const struct txn_short_key shortened = txn_key_shorten(whole_key);
+    const struct slice key = shortened.rest;
+    struct record record = {own->newest,       commit_ts,          own->highest_ts,
+                            (uint16_t)key.len, shortened.prefixed, (uint32_t)id.len};
     if (!all->ring) make_ring(replica->worker);
     own->highest_ts = max_u64(own->highest_ts, commit_ts);
     if (record_bytes(key.len + id.len) > all->bytes) { /* in a test */
@@ -137,7 +142,7 @@ void range_effects_forget(struct range_replica *replica) {
 
 static struct range_effect effect_of(const struct record *record) {
     const uint8_t *key = (const uint8_t *)record + sizeof(*record);
-    return (struct range_effect){.key = slice_make(key, record->key_len),
+    return (struct range_effect){.key = {slice_make(key, record->key_len), record->prefixed},
                                  .record_id = slice_make(key + record->key_len, record->id_len),
                                  .commit_ts = record->commit_ts};
 }
@@ -183,15 +188,20 @@ static bool walk_back(struct walk *walk, struct range_effect *ret_effect) {
 static int compare(const void *a, const void *b) {
     const struct range_effect *left = a, *right = b;
     if (left->commit_ts != right->commit_ts) return left->commit_ts < right->commit_ts ? -1 : 1;
-    return slice_compare(left->key, right->key);
+    return txn_short_key_compare(left->key, right->key);
 }
 
-static bool is_sought(const struct range_effects_search *search,
+/* Of a search; an empty end is none. */
+struct bounds {
+    struct txn_short_key start, end;
+};
+
+static bool is_sought(const struct range_effects_search *search, const struct bounds *bounds,
                       const struct range_effect *effect) {
     if (effect->record_id.len > 0 && !search->records) return false;
     return effect->commit_ts > search->after && effect->commit_ts <= search->until &&
-           slice_compare(effect->key, search->start) >= 0 &&
-           (search->end.len == 0 || slice_compare(effect->key, search->end) < 0);
+           txn_short_key_compare(effect->key, bounds->start) >= 0 &&
+           (search->end.len == 0 || txn_short_key_compare(effect->key, bounds->end) < 0);
 }
 
 bool range_effects_find(const struct range_replica *replica, struct arena *arena,
@@ -199,12 +209,13 @@ bool range_effects_find(const struct range_replica *replica, struct arena *arena
     if (search->after < replica->effects->lost_ts) return false;
     if (search->records && search->after < replica->effects->unnoted_ts) return false;
     struct walk walk = walk_begin(replica);
+    const struct bounds bounds = {txn_key_shorten(search->start), txn_key_shorten(search->end)};
     uint32_t cap = 0;
     while (walk.highest_ts > search->after) {
         struct range_effect effect;
         if (!walk_back(&walk, &effect)) return false;
         search->passed++;
-        if (!is_sought(search, &effect)) continue;
+        if (!is_sought(search, &bounds, &effect)) continue;
         if (search->count == search->most) return false;
         if (search->count == cap) {
             cap = cap ? cap * 2 : 16;
@@ -247,19 +258,22 @@ uint64_t range_effects_sift(const struct range_replica *replica,
         tree_insert(&open, &suspects[i]->keys.node);
     }
     struct walk walk = walk_begin(replica);
+    struct buf whole = {0};
     uint64_t passed = 0;
     for (uint32_t i = 0; i < count; i++) {
         struct range_effects_suspect *next = suspects[i];
         struct range_effect effect;
         while (!next->suspected && walk.highest_ts > next->after &&
                next->after >= replica->effects->lost_ts && walk_back(&walk, &effect)) {
-            if (effect.record_id.len == 0) suspect_covering(&open, effect.key);
+            if (effect.record_id.len == 0)
+                suspect_covering(&open, txn_key_whole(effect.key, &whole));
             passed++;
         }
         if (next->suspected) continue;
         tree_remove(&open, &next->keys.node);
         next->suspected = walk.highest_ts > next->after;
     }
+    buf_done(&whole);
     return passed;
 }
 

@@ -124,7 +124,7 @@ static void copy_effects(struct export_read *export, const struct range_effects_
     export->effects = ARENA_NEW_ARRAY(arena, struct range_effect, search->count);
     for (uint32_t i = 0; i < search->count; i++) {
         struct range_effect effect = search->found[i];
-        effect.key = arena_copy(arena, effect.key);
+        effect.key.rest = arena_copy(arena, effect.key.rest);
         effect.record_id = arena_copy(arena, effect.record_id);
         export->effects[i] = effect;
     }

@@ -98,17 +98,20 @@ void range_export_note_done(struct range_export_note *note) {
 
 struct fetch {
     struct range_export_page *page;
-    struct buf key, stored;
+    struct buf key, stored, whole_key;
     struct range_export_note note;
 };
 
-static struct range_export_row place_of(const struct range_effect *effect) {
-    return (struct range_export_row){
-        .key = effect->key, .id = effect->record_id, .ts = effect->commit_ts};
+static struct range_export_row place_of(const struct range_effect *effect, struct slice key) {
+    return (struct range_export_row){.key = key, .id = effect->record_id, .ts = effect->commit_ts};
 }
 
 static int compare_effects(const void *a, const void *b) {
-    const struct range_export_row left = place_of(a), right = place_of(b);
+    const struct range_effect *first = a, *second = b;
+    if (first->key.prefixed != second->key.prefixed)
+        return txn_short_key_compare(first->key, second->key);
+    const struct range_export_row left = place_of(first, first->key.rest);
+    const struct range_export_row right = place_of(second, second->key.rest);
     return range_export_row_compare(&left, &right);
 }
 
@@ -161,7 +164,8 @@ enum status range_export_page_fetch(struct range_export_page *page, struct range
     range_export_page_begin(page);
     qsort(effects, count, sizeof(*effects), compare_effects);
     for (uint32_t i = 0; i < count && range_export_page_is_open(page); i++) {
-        const struct range_export_row place = place_of(&effects[i]);
+        const struct range_export_row place =
+            place_of(&effects[i], txn_key_whole(effects[i].key, &fetch.whole_key));
         if (range_export_row_compare(&place, &page->from) < 0) continue;
         if (i > 0 && compare_effects(&effects[i - 1], &effects[i]) == 0) continue;
         if (place.id.len == 0)
@@ -171,6 +175,7 @@ enum status range_export_page_fetch(struct range_export_page *page, struct range
     }
     buf_done(&fetch.key);
     buf_done(&fetch.stored);
+    buf_done(&fetch.whole_key);
     range_export_note_done(&fetch.note);
     return page->status;
 }

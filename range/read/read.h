@@ -3,6 +3,7 @@
 #define FLOTILLA_RANGE_READ_H
 
 #include "range/core/core.h"
+#include "txn/reserved/short_form.h"
 
 struct range_client;
 struct range_pending;
@@ -26,7 +27,7 @@ struct txn_span;
 /* ---- effects.c ---- */
 
 struct range_effect {
-    struct slice key; /* borrowed until the next command is applied */
+    struct txn_short_key key; /* borrowed until the next command is applied */
     uint64_t commit_ts;
     struct slice record_id; /* of a request record, as in range_export_row; empty: a version */
 };

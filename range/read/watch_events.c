@@ -129,20 +129,22 @@ static enum status scan(struct telling *telling, struct range_watch_position at,
 static enum status add_effect(struct telling *telling, const struct range_effect *effect) {
     struct buf value = {0};
     struct buf before = {0};
-    struct mvcc_change change = {.key = effect->key};
+    struct buf whole_key = {0};
+    struct mvcc_change change = {.key = txn_key_whole(effect->key, &whole_key)};
     enum status status =
-        mvcc_get(&telling->reader, effect->key, effect->commit_ts, &value, &change.version);
+        mvcc_get(&telling->reader, change.key, effect->commit_ts, &value, &change.version);
     if (status == STATUS_NOT_FOUND ||
         (status == STATUS_OK && change.version.commit_ts != effect->commit_ts))
         status = STATUS_CORRUPTION;
     if (status == STATUS_OK)
         status =
-            mvcc_get(&telling->reader, effect->key, effect->commit_ts - 1, &before, &change.before);
+            mvcc_get(&telling->reader, change.key, effect->commit_ts - 1, &before, &change.before);
     if (status == STATUS_OK || status == STATUS_NOT_FOUND)
         status = add_event(telling, &change) ? STATUS_OK : STATUS_TOO_LARGE;
     telling->steps += (uint64_t)2 * RANGE_GET_STEPS + (value.len + before.len) / MVCC_STEP_BYTES;
     buf_done(&value);
     buf_done(&before);
+    buf_done(&whole_key);
     return status;
 }
 
@@ -207,7 +209,7 @@ static void copy_task(struct range_watch_task *task, struct arena *arena) {
     struct range_effect *effects = ARENA_NEW_ARRAY(arena, struct range_effect, task->effect_count);
     for (uint32_t i = 0; i < task->effect_count; i++) {
         effects[i] = task->effects[i];
-        effects[i].key = arena_copy(arena, effects[i].key);
+        effects[i].key.rest = arena_copy(arena, effects[i].key.rest);
     }
     task->effects = effects;
     task->start = arena_copy(arena, task->start);

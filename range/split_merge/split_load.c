@@ -56,8 +56,10 @@ static void cut(struct range_replica *replica, const struct range_heat_verdict *
 static void sample_writes(struct range_replica *replica) {
     struct range_effect effects[SAMPLES_PER_LOOK];
     uint32_t count = range_effects_newest(replica, effects, SAMPLES_PER_LOOK);
+    struct buf whole_key = {0};
     for (uint32_t i = 0; i < count; i++)
-        range_heat_sample(replica, effects[i].key);
+        range_heat_sample(replica, txn_key_whole(effects[i].key, &whole_key));
+    buf_done(&whole_key);
 }
 
 /* Until placement hears of extra work, it would merge again what that has split. */

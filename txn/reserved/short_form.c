@@ -15,6 +15,14 @@ struct slice txn_key_lengthen(struct arena *arena, struct txn_short_key key) {
     return slice_make(bytes, PREFIX_BYTES + key.rest.len);
 }
 
+struct slice txn_key_whole(struct txn_short_key key, struct buf *scratch) {
+    if (!key.prefixed) return key.rest;
+    if (scratch->len == 0) buf_append(scratch, txn_reserved_prefix());
+    scratch->len = PREFIX_BYTES;
+    buf_append(scratch, key.rest);
+    return slice_from_buf(scratch);
+}
+
 void txn_short_key_encode(struct buf *out, struct txn_short_key key) {
     encode_varint(out, (2 * (uint64_t)key.rest.len) + key.prefixed);
     buf_append(out, key.rest);

@@ -39,6 +39,9 @@ static inline int txn_short_key_compare(struct txn_short_key a, struct txn_short
 
 /* A copy of the whole key. */
 struct slice txn_key_lengthen(struct arena *arena, struct txn_short_key key);
+/* The whole key, borrowed from `key` or from `scratch`. That must serve nothing else, since it
+ * keeps the prefix from call to call. */
+struct slice txn_key_whole(struct txn_short_key key, struct buf *scratch);
 
 void txn_short_key_encode(struct buf *out, struct txn_short_key key);
 /* Appends what encode_bytes does for the whole key. */

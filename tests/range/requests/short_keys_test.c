@@ -74,6 +74,23 @@ Test(range_short_keys, released_router_can_recover_a_transaction) {
     cr_assert(slice_equal(lock.key, timer(&solo.arena)) && slice_equal(lock.part, lock.key));
 }
 
+/* A watch that has lost its effects has to scan all of its keys. */
+Test(range_short_keys, reserved_rows_do_not_crowd_the_effects_of_others_out) {
+    struct range_effect effects[65];
+    solo.config.effects_bytes = 2 * TXN_RESERVED_PREFIX_BYTES;
+    solo_start();
+    uint64_t before = solo_write(solo_put("q", "1")) - 1;
+    struct txn_op op = {.kind = TXN_OP_PUT, .key = timer(&solo.arena)};
+    for (int i = 0; i < 64; i++)
+        solo_write(solo_command((struct txn_command){.reserved = true, .op_count = 1, .ops = &op}));
+    cr_assert_eq(range_effects_newest(solo_replica(SOLO_RIGHT), effects, 65), 65);
+    struct range_request watch = solo_watch("p", "", before);
+    watch.start = txn_reserved_start();
+    watch.reserved = watch.short_keys = true;
+    const struct range_watch_answer *answer = solo_ask(watch)->watch;
+    cr_assert(answer->event_count == 64 && slice_equal(answer->events[63].key, op.key));
+}
+
 static bool writes_short_keys(struct slice key) {
     struct txn_op op = {.kind = TXN_OP_PUT, .key = key};
     struct txn_command command = {.op_count = 1, .ops = &op};
