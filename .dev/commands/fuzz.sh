@@ -59,7 +59,7 @@ run_fuzz() {
             ;;
         -*) die "fuzz: unknown option '$1'; see ./dev fuzz --help" ;;
         *)
-            [[ -f tests/fuzz/fuzz_$1.c || -f tests/fuzz/range/fuzz_$1.c ]] || die "fuzz: there is no target '$1'; there are: $(fuzz_targets | xargs)"
+            grep -qxF -- "$1" <<<"$(fuzz_targets)" || die "fuzz: there is no target '$1'; there are: $(fuzz_targets | xargs)"
             names+=("$1")
             ;;
         esac

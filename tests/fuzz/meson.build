@@ -1,5 +1,5 @@
 # One line per fuzz target: [name, dependencies, further sources, include directories]. Its source is fuzz_<name>.c with LLVMFuzzerTestOneInput, its
-# corpus the directory corpus/<name>/ with at least one file. The sources of range_* are in range/.
+# corpus the directory corpus/<name>/ with at least one file. The sources of range_* are in range/, those of txn_* in txn/.
 #
 # Always: fuzz_<name>_replay runs the committed corpus as an ordinary test. With -Dfuzz=true (clang): fuzz_<name>
 # is the libFuzzer program.
@@ -39,15 +39,18 @@ fuzz_targets = [
   ['rpc_message', [rpc_dep]],
   ['shared_log', [memory_engine_dep]],
   ['shell_words', [cmd_dep]],
-  ['short_form', [txn_dep]],
   ['snapshot_frame', [range_dep]],
   ['txn_command', [txn_dep, memory_engine_dep]],
   ['txn_outcome', [txn_dep]],
+  ['txn_short_form', [txn_dep]],
 ]
 
 foreach target : fuzz_targets
   name = target[0]
   folder = name.startswith('range_') ? 'range/' : ''
+  if name.startswith('txn_')
+    folder = 'txn/'
+  endif
   fuzz_source = files(folder + 'fuzz_' + name + '.c') + target.get(2, [])
   if get_option('fuzz')
     executable('fuzz_' + name, fuzz_source, include_directories: target.get(3, []), dependencies: target[1], link_args: '-fsanitize=fuzzer')
