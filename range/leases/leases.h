@@ -10,6 +10,8 @@
 #define LEASE_LIST_MAX 100000U /* leases, holds or keys in one reply */
 #define LEASE_LIST_BYTES_MAX (3U << 20)
 #define LEASE_HOLD_ADDS_MAX 100U
+#define LEASE_HOLD_STEPS_MAX 100U
+#define LEASE_HOLD_STEP_BYTES_MAX (64U << 10) /* of their keys and values together */
 
 /* Copied by each call. */
 struct lease_env {
@@ -26,12 +28,36 @@ enum lease_op {
     LEASE_TIME_TO_LIVE, /* id, with_keys */
     LEASE_LIST,         /* those behind `id`, in unsigned order */
     LEASE_WRITE,        /* id, command: the key of each put is attached to the lease */
-    /* ttl_ms, command; id, or 0 for one derived from the command's request id, or a random one.
-     * Each add of the command is undone when the hold lapses; its other operations stay. */
+    /* ttl_ms, command, steps; id, or 0 for one derived from the command's request id, or a random
+     * one. Each add of the command is undone when the hold lapses; its other operations stay. */
     LEASE_HOLD_RESERVE,
-    LEASE_HOLD_CONFIRM, /* id; `command`, if any, is part of the same transaction */
+    LEASE_HOLD_CONFIRM, /* id, keep, step_amounts; `command`, if any, joins the transaction */
     LEASE_HOLD_RELEASE, /* id: gives back now. Also tries a refused give-back again. */
     LEASE_HOLD_LIST,    /* like LEASE_LIST */
+    /* Since cluster version 6: */
+    LEASE_HOLD_GET,    /* id; NOT_FOUND only if the state is UNKNOWN */
+    LEASE_HOLD_EXTEND, /* id, ttl_ms: it lasts at least so long from now */
+};
+
+/* The first three are stored (rows.h). */
+enum lease_hold_state {
+    LEASE_HOLD_UNTOLD = 0, /* the reply does not say */
+    LEASE_HOLD_CONFIRMED = 1,
+    LEASE_HOLD_RELEASED = 2,
+    LEASE_HOLD_LAPSED = 3,
+    LEASE_HOLD_OPEN = 4,
+    LEASE_HOLD_GIVE_BACK_REFUSED = 5, /* it cannot be confirmed, and waits for a release */
+    LEASE_HOLD_UNKNOWN = 6,           /* it never was, or its end is not on record */
+};
+
+/* Of a partial confirmation: they replace the deltas of a hold's adds. Each add needs one with its
+ * key, from 0 to its own delta. Those of one key are matched in order. */
+struct lease_amounts {
+    uint32_t count;
+    const struct lease_amount {
+        struct slice key;
+        int64_t delta;
+    } *items;
 };
 
 static inline bool lease_op_takes_command(enum lease_op op) {
@@ -53,6 +79,11 @@ struct lease_request {
     /* With a request id, a repeated RESERVE or CONFIRM gets the first answer. That of a CONFIRM may
      * consist of the request id alone. */
     const struct txn_command *command;
+    /* Since cluster version 6: */
+    uint32_t step_count; /* RESERVE: operations that only the confirmation does */
+    const struct txn_op *steps;
+    /* CONFIRM of a part: for the adds of the reservation, and for those among its steps. */
+    struct lease_amounts keep, step_amounts;
 };
 
 enum lease_result {
@@ -67,8 +98,10 @@ struct lease_info {
     uint64_t ttl_ms, left_ms;
     uint64_t renewed_ts;     /* in a list */
     enum txn_result refusal; /* of a hold: why its give-back was refused; TXN_DONE: it was not */
-    uint32_t add_count;      /* HOLD_LIST: the give-back */
+    uint32_t add_count;      /* HOLD_LIST, HOLD_GET: the give-back */
     const struct txn_op *adds;
+    uint32_t step_count; /* HOLD_GET */
+    const struct txn_op *steps;
 };
 
 /* Valid during the callback. */
@@ -84,6 +117,12 @@ struct lease_reply {
     const struct lease_info *list;
     bool more;                         /* a limit has cut `keys` or `list` */
     const struct txn_outcome *outcome; /* of a hold's write, if DONE or REFUSED */
+    /* Of the hold after the call. UNTOLD after a reservation that was not DONE, and if the state
+     * could not be read once the result was known. */
+    enum lease_hold_state state;
+    /* CONFIRM, REFUSED by a step or by the give-back of the rest: its key, if the hold was still
+     * there. The outcome's index is then the number of the command's operations. */
+    struct slice refused_key;
 };
 typedef void lease_done_fn(void *ctx, const struct lease_reply *reply);
 

@@ -1,20 +1,26 @@
 #include "range/leases/rows.h"
 
+#include "base/assert.h"
 #include "storage/mvcc.h"
 #include "txn/reserved.h"
 
 #define TIMER_FORMAT 1U
+#define TIMER_FORMAT_STEPS 2U
+#define END_FORMAT 1U
+#define NAME_BYTES 10U /* row, kind and id */
 
 struct slice lease_row_key(struct arena *arena, enum lease_row row, struct lease_name name,
                            struct slice suffix) {
-    struct buf bytes = buf_from_slice(txn_reserved_prefix());
-    encode_u8(&bytes, (uint8_t)row);
-    encode_u8(&bytes, (uint8_t)name.kind);
-    encode_u64_be(&bytes, (uint64_t)name.id);
-    buf_append(&bytes, suffix);
-    struct slice key = arena_copy(arena, slice_from_buf(&bytes));
-    buf_done(&bytes);
-    return key;
+    struct slice prefix = txn_reserved_prefix();
+    size_t len = prefix.len + NAME_BYTES + suffix.len;
+    uint8_t *key = arena_alloc(arena, len), *at = key + prefix.len;
+    memcpy(key, prefix.data, prefix.len);
+    *at++ = (uint8_t)row;
+    *at++ = (uint8_t)name.kind;
+    for (int shift = 56; shift >= 0; shift -= 8)
+        *at++ = (uint8_t)((uint64_t)name.id >> shift);
+    if (suffix.len > 0) memcpy(at, suffix.data, suffix.len);
+    return slice_make(key, len);
 }
 
 struct slice lease_row_end(struct arena *arena, enum lease_row row, struct lease_name name) {
@@ -38,28 +44,68 @@ bool lease_row_parse(struct slice key, struct lease_name *ret_name, struct slice
     return true;
 }
 
+static struct slice keep_take(struct arena *arena, struct buf *bytes) {
+    struct slice kept = arena_copy(arena, slice_from_buf(bytes));
+    buf_done(bytes);
+    return kept;
+}
+
+/* ---- timers ---- */
+
+static void encode_op(struct buf *out, const struct txn_op *op) {
+    encode_bytes(out, op->key);
+    if (op->kind == TXN_OP_PUT || op->kind == TXN_OP_INSERT) encode_bytes(out, op->value);
+    if (op->kind != TXN_OP_ADD) return;
+    encode_zigzag(out, op->delta);
+    encode_zigzag(out, op->minimum);
+    encode_zigzag(out, op->maximum);
+}
+
+static struct txn_op decode_op(struct decoder *in, enum txn_op_kind kind) {
+    struct txn_op op = {.kind = kind, .key = decode_bytes(in)};
+    if (kind == TXN_OP_PUT || kind == TXN_OP_INSERT) op.value = decode_bytes(in);
+    if (kind != TXN_OP_ADD) return op;
+    op.delta = decode_zigzag(in);
+    op.minimum = decode_zigzag(in);
+    op.maximum = decode_zigzag(in);
+    return op;
+}
+
 struct slice lease_timer_encode(struct arena *arena, const struct lease_timer *timer) {
     struct buf out = {0};
-    encode_u8(&out, TIMER_FORMAT);
+    encode_u8(&out, timer->step_count > 0 ? TIMER_FORMAT_STEPS : TIMER_FORMAT);
     encode_u8(&out, timer->closed);
     encode_u8(&out, (uint8_t)timer->refusal);
     encode_varint(&out, timer->ttl_ms);
     encode_bytes(&out, timer->owner);
     encode_varint(&out, timer->add_count);
-    for (uint32_t i = 0; i < timer->add_count; i++) {
-        encode_bytes(&out, timer->adds[i].key);
-        encode_zigzag(&out, timer->adds[i].delta);
-        encode_zigzag(&out, timer->adds[i].minimum);
-        encode_zigzag(&out, timer->adds[i].maximum);
+    for (uint32_t i = 0; i < timer->add_count; i++)
+        encode_op(&out, &timer->adds[i]);
+    if (timer->step_count > 0) encode_varint(&out, timer->step_count);
+    for (uint32_t i = 0; i < timer->step_count; i++) {
+        encode_u8(&out, (uint8_t)timer->steps[i].kind);
+        encode_op(&out, &timer->steps[i]);
     }
-    struct slice bytes = arena_copy(arena, slice_from_buf(&out));
-    buf_done(&out);
-    return bytes;
+    return keep_take(arena, &out);
+}
+
+static bool decode_steps(struct decoder *in, struct arena *arena, struct lease_timer *timer) {
+    uint64_t count = decode_varint(in);
+    if (count == 0 || count > LEASE_HOLD_STEPS_MAX) return false;
+    timer->step_count = (uint32_t)count;
+    timer->steps = ARENA_NEW_ARRAY(arena, struct txn_op, count);
+    for (uint32_t i = 0; i < timer->step_count; i++) {
+        uint8_t kind = decode_u8(in);
+        if (kind < TXN_OP_PUT || kind > TXN_OP_ADD) return false;
+        timer->steps[i] = decode_op(in, (enum txn_op_kind)kind);
+    }
+    return true;
 }
 
 bool lease_timer_decode(struct slice bytes, struct arena *arena, struct lease_timer *ret_timer) {
     struct decoder in = decoder_make(bytes);
-    if (decode_u8(&in) != TIMER_FORMAT) return false;
+    uint8_t format = decode_u8(&in);
+    if (format != TIMER_FORMAT && format != TIMER_FORMAT_STEPS) return false;
     uint8_t closed = decode_u8(&in);
     uint8_t refusal = decode_u8(&in);
     if (closed > 1 || refusal > TXN_REFUSED_TOO_OLD) return false;
@@ -70,12 +116,9 @@ bool lease_timer_decode(struct slice bytes, struct arena *arena, struct lease_ti
     if (timer.ttl_ms > LEASE_TTL_MS_MAX || count > LEASE_HOLD_ADDS_MAX) return false;
     timer.add_count = (uint32_t)count;
     timer.adds = ARENA_NEW_ARRAY(arena, struct txn_op, count);
-    for (uint32_t i = 0; i < timer.add_count; i++) {
-        timer.adds[i] = (struct txn_op){.kind = TXN_OP_ADD, .key = decode_bytes(&in)};
-        timer.adds[i].delta = decode_zigzag(&in);
-        timer.adds[i].minimum = decode_zigzag(&in);
-        timer.adds[i].maximum = decode_zigzag(&in);
-    }
+    for (uint32_t i = 0; i < timer.add_count; i++)
+        timer.adds[i] = decode_op(&in, TXN_OP_ADD);
+    if (format == TIMER_FORMAT_STEPS && !decode_steps(&in, arena, &timer)) return false;
     if (!decoder_finished(&in)) return false;
     *ret_timer = timer;
     return true;
@@ -84,4 +127,72 @@ bool lease_timer_decode(struct slice bytes, struct arena *arena, struct lease_ti
 uint64_t lease_timer_left_ms(const struct lease_timer *timer, uint64_t version, uint64_t now_ts) {
     uint64_t age_ms = now_ts > version ? (now_ts - version) >> MVCC_TS_COUNTER_BITS : 0;
     return timer->closed || age_ms >= timer->ttl_ms ? 0 : timer->ttl_ms - age_ms;
+}
+
+/* ---- the other rows of a hold ---- */
+
+static struct slice hold_key(struct arena *arena, enum lease_row row, int64_t id) {
+    return lease_row_key(arena, row, (struct lease_name){LEASE_KIND_HOLD, id}, SLICE_EMPTY);
+}
+
+struct slice lease_hold_marker_key(struct arena *arena, int64_t id,
+                                   const struct lease_timer *timer) {
+    return lease_row_key(arena, LEASE_ROW_MARKER, (struct lease_name){LEASE_KIND_HOLD, id},
+                         timer->step_count > 0 ? SLICE_LITERAL("s") : SLICE_EMPTY);
+}
+
+struct slice lease_hold_marker_value(struct arena *arena, const struct lease_timer *timer) {
+    if (timer->step_count == 0) return timer->owner;
+    struct lease_timer timeless = *timer;
+    timeless.ttl_ms = 0;
+    struct buf out = {0};
+    encode_u64_be(&out, checksum64(lease_timer_encode(arena, &timeless)));
+    return keep_take(arena, &out);
+}
+
+static void add_op(struct txn_command *command, enum txn_op_kind kind, struct slice key,
+                   struct slice value) {
+    command->ops[command->op_count++] = (struct txn_op){.kind = kind, .key = key, .value = value};
+}
+
+void lease_hold_add_end(struct txn_command *command, struct arena *arena, int64_t id,
+                        const struct lease_timer *timer, enum lease_hold_state state) {
+    const struct lease_hold_end end = {state, timer->owner};
+    add_op(command, TXN_OP_DELETE, hold_key(arena, LEASE_ROW_TIMER, id), SLICE_EMPTY);
+    add_op(command, TXN_OP_DELETE, lease_hold_marker_key(arena, id, timer), SLICE_EMPTY);
+    add_op(command, TXN_OP_PUT, hold_key(arena, LEASE_ROW_END, id),
+           lease_hold_end_encode(arena, &end));
+}
+
+void lease_hold_add_refusal(struct txn_command *command, struct arena *arena, int64_t id,
+                            const struct lease_timer *timer, enum txn_result refusal) {
+    struct lease_timer closed = *timer;
+    closed.closed = true;
+    closed.refusal = refusal;
+    add_op(command, TXN_OP_PUT, hold_key(arena, LEASE_ROW_TIMER, id),
+           lease_timer_encode(arena, &closed));
+    add_op(command, TXN_OP_DELETE, lease_hold_marker_key(arena, id, timer), SLICE_EMPTY);
+}
+
+static bool is_end(unsigned state) {
+    return state >= LEASE_HOLD_CONFIRMED && state <= LEASE_HOLD_LAPSED;
+}
+
+struct slice lease_hold_end_encode(struct arena *arena, const struct lease_hold_end *end) {
+    ASSERT(is_end(end->state));
+    struct buf out = {0};
+    encode_u8(&out, END_FORMAT);
+    encode_u8(&out, (uint8_t)end->state);
+    encode_bytes(&out, end->owner);
+    return keep_take(arena, &out);
+}
+
+bool lease_hold_end_decode(struct slice bytes, struct lease_hold_end *ret_end) {
+    struct decoder in = decoder_make(bytes);
+    uint8_t format = decode_u8(&in);
+    uint8_t state = decode_u8(&in);
+    struct slice owner = decode_bytes(&in);
+    if (format != END_FORMAT || !is_end(state) || !decoder_finished(&in)) return false;
+    *ret_end = (struct lease_hold_end){(enum lease_hold_state)state, owner};
+    return true;
 }

@@ -3,16 +3,31 @@
  *   row         name                    value
  *   timer       't' ‖ kind ‖ id         below; its version is the time of the last renewal
  *   marker      'o' ‖ kind ‖ id         the owner; present while the timer is not closed
+ *   marker      'o' ‖ 'h' ‖ id ‖ 's'    in its place, of a hold with steps: checksum u64
  *   attachment  'a' ‖ 'l' ‖ id ‖ key    empty
+ *   end         'e' ‖ 'h' ‖ id          format u8 (1) ‖ enum lease_hold_state u8 ‖ owner (bytes)
  *
  *   timer  format u8 (1) ‖ closed u8 ‖ refusal u8 ‖ ttl_ms varint ‖ owner (varint length, bytes) ‖
- *          count varint ‖ (key (likewise) ‖ delta ‖ minimum ‖ maximum, as signed varints)* */
+ *          count varint ‖ (key (likewise) ‖ delta ‖ minimum ‖ maximum, as signed varints)*
+ *
+ * The timer of a hold with steps has format 2, and goes on:
+ *
+ *          count varint (not 0) ‖ (enum txn_op_kind u8 ‖ key ‖ rest)*
+ *   rest   of a put or insert the value (bytes); of an add delta ‖ minimum ‖ maximum
+ *
+ * Routers of release 0.2.0 would skip the steps. They refuse that format, and the marker that
+ * guards their confirmations is absent. Steps and ends are written from cluster version 6 on. */
 #ifndef FLOTILLA_RANGE_LEASES_ROWS_H
 #define FLOTILLA_RANGE_LEASES_ROWS_H
 
 #include "range/leases/leases.h"
 
-enum lease_row { LEASE_ROW_ATTACHMENT = 'a', LEASE_ROW_MARKER = 'o', LEASE_ROW_TIMER = 't' };
+enum lease_row {
+    LEASE_ROW_ATTACHMENT = 'a',
+    LEASE_ROW_END = 'e',
+    LEASE_ROW_MARKER = 'o',
+    LEASE_ROW_TIMER = 't',
+};
 enum lease_kind { LEASE_KIND_HOLD = 'h', LEASE_KIND_LEASE = 'l' };
 
 struct lease_name {
@@ -27,6 +42,13 @@ struct lease_timer {
     struct slice owner;
     uint32_t add_count; /* a hold's give-back */
     struct txn_op *adds;
+    uint32_t step_count; /* what its confirmation does */
+    struct txn_op *steps;
+};
+
+struct lease_hold_end {
+    enum lease_hold_state state; /* CONFIRMED, RELEASED or LAPSED */
+    struct slice owner;
 };
 
 struct slice lease_row_key(struct arena *arena, enum lease_row row, struct lease_name name,
@@ -40,5 +62,23 @@ struct slice lease_timer_encode(struct arena *arena, const struct lease_timer *t
 bool lease_timer_decode(struct slice bytes, struct arena *arena, struct lease_timer *ret_timer);
 /* By the oracle's clock, for a timer row of that version. */
 uint64_t lease_timer_left_ms(const struct lease_timer *timer, uint64_t version, uint64_t now_ts);
+
+/* The marker of a hold with this timer. Its value does not depend on the time to live. */
+struct slice lease_hold_marker_key(struct arena *arena, int64_t id,
+                                   const struct lease_timer *timer);
+struct slice lease_hold_marker_value(struct arena *arena, const struct lease_timer *timer);
+
+#define LEASE_HOLD_END_OPS 3U
+/* Appends the operations that end a hold: they delete its timer, then its marker, and record the
+ * state. The command must have room for LEASE_HOLD_END_OPS more. The caller adds the guard. */
+void lease_hold_add_end(struct txn_command *command, struct arena *arena, int64_t id,
+                        const struct lease_timer *timer, enum lease_hold_state state);
+#define LEASE_HOLD_REFUSAL_OPS 2U
+/* Likewise for a give-back that was refused: they close the timer, and delete the marker. */
+void lease_hold_add_refusal(struct txn_command *command, struct arena *arena, int64_t id,
+                            const struct lease_timer *timer, enum txn_result refusal);
+struct slice lease_hold_end_encode(struct arena *arena, const struct lease_hold_end *end);
+/* The result borrows from `bytes`. */
+bool lease_hold_end_decode(struct slice bytes, struct lease_hold_end *ret_end);
 
 #endif
