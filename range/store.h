@@ -239,6 +239,7 @@ void range_store_create(struct range_store *store, const struct range_descriptor
 #define RANGE_HISTORY_ALL UINT64_C(1)
 void range_store_hold_history(struct range_store *store, uint64_t commit_ts);
 uint64_t range_store_retention_ms(const struct range_store *store);
+uint64_t range_store_request_window_ms(const struct range_store *store);
 /* Placement counts the beginnings and ends of restores, and the store keeps the highest count.
  * While it is odd, the store refuses clients and forgets nothing. Always set from the same thread.
  */

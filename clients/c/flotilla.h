@@ -127,6 +127,16 @@ enum flotilla_refusal {
     FLOTILLA_REFUSAL_ENDED,             /* the lease or the hold has ended, or never existed */
 };
 
+enum flotilla_hold_state {
+    FLOTILLA_HOLD_UNTOLD = 0, /* the call does not say; ask flotilla_hold_get */
+    FLOTILLA_HOLD_CONFIRMED,
+    FLOTILLA_HOLD_RELEASED,
+    FLOTILLA_HOLD_LAPSED,
+    FLOTILLA_HOLD_OPEN,
+    FLOTILLA_HOLD_GIVE_BACK_REFUSED, /* it cannot be confirmed, and waits for a release */
+    FLOTILLA_HOLD_UNKNOWN,           /* it never existed, or its end is not on record */
+};
+
 /* More about the last call that returned a code. It is valid until the next such call, and may be
  * passed to that. A zero byte follows each of its texts and keys. */
 struct flotilla_report {
@@ -143,6 +153,8 @@ struct flotilla_report {
      */
     const int64_t *numbers;
     size_t number_count;
+    enum flotilla_hold_state
+        hold_state; /* after a call on a hold, also a repeated or refused one */
 };
 
 const struct flotilla_report *flotilla_last(const struct flotilla *db);
@@ -264,7 +276,7 @@ enum flotilla_code flotilla_write_with_lease(struct flotilla *db, int64_t lease,
 
 /* As flotilla_write. After `ttl_ms` the command's adds are undone, once, unless a confirmation
  * commits before that give-back does. Its other operations stay. A repetition returns the same
- * hold, even if that has ended. */
+ * hold, even if that has ended: see the report's `hold_state`. */
 enum flotilla_code flotilla_hold_reserve(struct flotilla *db, uint64_t ttl_ms,
                                          const struct flotilla_command *command,
                                          const struct flotilla_write_options *options,
@@ -275,6 +287,52 @@ enum flotilla_code flotilla_hold_confirm(struct flotilla *db, int64_t hold,
                                          const struct flotilla_write_options *options);
 /* Undoes the adds now. If one of them is refused the hold stays, and this can be called again. */
 enum flotilla_code flotilla_hold_release(struct flotilla *db, int64_t hold, uint32_t timeout_ms);
+
+/* The next four need cluster version 6. */
+
+/* As flotilla_hold_reserve. The operations of `steps`, which has no guards, are done only by the
+ * confirmation. If one of them is refused then, the report has its key and the hold stays open. */
+enum flotilla_code flotilla_hold_reserve_with_steps(struct flotilla *db, uint64_t ttl_ms,
+                                                    const struct flotilla_command *command,
+                                                    const struct flotilla_command *steps,
+                                                    const struct flotilla_write_options *options,
+                                                    int64_t *ret_hold);
+
+/* Replaces the delta of an add to the key, and lies between 0 and that delta. */
+struct flotilla_amount {
+    struct flotilla_bytes key;
+    int64_t delta;
+};
+
+struct flotilla_hold_part {
+    const struct flotilla_amount *keep; /* one for each add of the reservation */
+    size_t keep_count;
+    const struct flotilla_amount *steps; /* one for each add among its steps */
+    size_t step_count;
+};
+
+/* As flotilla_hold_confirm, but keeps only a part, and gives back the rest. */
+enum flotilla_code flotilla_hold_confirm_part(struct flotilla *db, int64_t hold,
+                                              const struct flotilla_hold_part *part,
+                                              const struct flotilla_command *command,
+                                              const struct flotilla_write_options *options);
+/* After OK the hold lasts for at least `ttl_ms` from when this call began. */
+enum flotilla_code flotilla_hold_extend(struct flotilla *db, int64_t hold, uint64_t ttl_ms,
+                                        uint32_t timeout_ms);
+
+struct flotilla_hold_info {
+    enum flotilla_hold_state state;
+    uint64_t left_ms; /* OPEN */
+};
+
+/* What became of a hold. An end is on record for 24 hours; the state UNKNOWN is OK too. */
+enum flotilla_code flotilla_hold_get(struct flotilla *db, int64_t hold, uint32_t timeout_ms,
+                                     struct flotilla_hold_info *ret_info);
+
+/* As text, a hold's id is 16 hexadecimal digits, in the shell and in every client. */
+#define FLOTILLA_HOLD_ID_BYTES 17
+void flotilla_hold_id_format(int64_t hold, char ret_text[FLOTILLA_HOLD_ID_BYTES]);
+bool flotilla_hold_id_parse(const char *text, int64_t *ret_hold); /* false: it is anything else */
 
 /* Waits until the key is absent, and puts it under the lease, which it renews meanwhile. The
  * report's version is the fencing token: guard the holder's writes by flotilla_command_if_version

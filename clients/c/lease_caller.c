@@ -48,7 +48,7 @@ static void on_answer(void *ctx, const struct rpc_status *status, struct slice b
     attempt->retry_after_us = status->retry_after_us;
     buf_assign(&caller->text, status->text);
     if (status->code == RPC_UNIMPLEMENTED && status->reason != REASON_WRONG_PORT)
-        buf_printf(&caller->text, "; upgrade the cluster to use leases");
+        buf_printf(&caller->text, "; upgrade the cluster to use this call");
     if (status->code != RPC_OK) return;
     caller->answer = kv_lease_unpack(&caller->arena, bytes, &caller->text);
     if (!caller->answer) attempt->code = ROUTER_UNAVAILABLE;
@@ -128,7 +128,9 @@ static void on_reply(void *ctx, const struct lease_reply *reply) {
     struct kv_lease_answer *answer = ARENA_NEW_ARRAY(&caller->arena, struct kv_lease_answer, 1);
     *answer = (struct kv_lease_answer){
         .result = reply->result,
-        .lease = {reply->lease.id, reply->lease.ttl_ms, reply->lease.left_ms, ""}};
+        .lease = {reply->lease.id, reply->lease.ttl_ms, reply->lease.left_ms, ""},
+        .state = reply->state,
+        .refused_key = arena_copy(&caller->arena, reply->refused_key)};
     if (reply->outcome) keep_outcome(answer, reply->outcome, &caller->arena);
     caller->answer = answer;
 }

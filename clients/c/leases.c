@@ -1,13 +1,31 @@
 /* Leases, holds and locks. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
 #include "base/numbers.h"
 #include "clients/c/internal.h"
 #include "clients/c/retry.h"
 
+#define HOLD_ID_DIGITS (FLOTILLA_HOLD_ID_BYTES - 1)
+
+#define SAME_STATE(name) \
+    _Static_assert((int)FLOTILLA_HOLD_##name == LEASE_HOLD_##name, "it is passed on as it is")
+SAME_STATE(CONFIRMED);
+SAME_STATE(RELEASED);
+SAME_STATE(LAPSED);
+SAME_STATE(OPEN);
+SAME_STATE(GIVE_BACK_REFUSED);
+SAME_STATE(UNKNOWN);
+
 static enum flotilla_code report_ended(struct flotilla *db, enum lease_op op) {
-    library_report_text(db, FLOTILLA_REFUSED,
-                        op >= LEASE_HOLD_RESERVE
-                            ? SLICE_LITERAL("the hold has ended, or never existed")
-                            : SLICE_LITERAL("the lease has ended, or never existed"));
+    struct buf text = {0};
+    if (op >= LEASE_HOLD_RESERVE)
+        buf_printf(&text, "the hold %s", kv_hold_absence(db->leases.answer->state));
+    else
+        buf_printf(&text, "the lease has ended, or never existed");
+    library_report_text(db, FLOTILLA_REFUSED, slice_from_buf(&text));
+    buf_done(&text);
     db->reports.last.refusal = FLOTILLA_REFUSAL_ENDED;
     return FLOTILLA_REFUSED;
 }
@@ -25,7 +43,8 @@ static enum flotilla_code report(struct flotilla *db, const struct lease_request
         return library_report_write(db, command,
                                     &(struct router_reply){.outcome = answer->outcome});
     }
-    if (answer->result == LEASE_DONE) return library_report_text(db, FLOTILLA_OK, SLICE_EMPTY);
+    if (answer->result == LEASE_DONE || request->op == LEASE_HOLD_GET)
+        return library_report_text(db, FLOTILLA_OK, SLICE_EMPTY);
     if (answer->result == LEASE_NOT_FOUND) return report_ended(db, request->op);
     library_report_text(db, FLOTILLA_REFUSED,
                         SLICE_LITERAL("another hold has this request id; choose a new one"));
@@ -36,7 +55,15 @@ static enum flotilla_code report(struct flotilla *db, const struct lease_request
 static enum flotilla_code ask(struct flotilla *db, struct lease_request request,
                               uint32_t timeout_ms) {
     const struct library_lease_call call = {request, library_timeout_us(timeout_ms)};
-    return report(db, &request, library_lease_call(&db->leases, &call));
+    enum router_code code = library_lease_call(&db->leases, &call);
+    report(db, &request, code);
+    if (code != ROUTER_OK) return db->reports.code;
+    const struct kv_lease_answer *answer = db->leases.answer;
+    db->reports.last.hold_state = (enum flotilla_hold_state)answer->state;
+    if (answer->refused_key.len > 0)
+        db->reports.last.key =
+            library_copy_terminated(library_report_arena(db), answer->refused_key);
+    return db->reports.code;
 }
 
 static enum flotilla_code ask_to_write(struct flotilla *db, struct lease_request request,
@@ -100,9 +127,22 @@ enum flotilla_code flotilla_hold_reserve(struct flotilla *db, uint64_t ttl_ms,
                                          const struct flotilla_command *command,
                                          const struct flotilla_write_options *options,
                                          int64_t *ret_hold) {
-    enum flotilla_code code =
-        ask_to_write(db, (struct lease_request){.op = LEASE_HOLD_RESERVE, .ttl_ms = ttl_ms},
-                     library_command_view(command), options);
+    return flotilla_hold_reserve_with_steps(db, ttl_ms, command, NULL, options, ret_hold);
+}
+
+enum flotilla_code flotilla_hold_reserve_with_steps(struct flotilla *db, uint64_t ttl_ms,
+                                                    const struct flotilla_command *command,
+                                                    const struct flotilla_command *steps,
+                                                    const struct flotilla_write_options *options,
+                                                    int64_t *ret_hold) {
+    const struct txn_command later = steps ? library_command_view(steps) : (struct txn_command){0};
+    if (later.guard_count > 0)
+        return library_report_invalid(db, "steps have no guards; pass those to the confirmation");
+    const struct lease_request request = {.op = LEASE_HOLD_RESERVE,
+                                          .ttl_ms = ttl_ms,
+                                          .step_count = later.op_count,
+                                          .steps = later.ops};
+    enum flotilla_code code = ask_to_write(db, request, library_command_view(command), options);
     if (code == FLOTILLA_OK) *ret_hold = db->leases.answer->lease.id;
     return code;
 }
@@ -114,12 +154,71 @@ enum flotilla_code flotilla_hold_confirm(struct flotilla *db, int64_t hold,
                         command ? library_command_view(command) : (struct txn_command){0}, options);
 }
 
+static struct lease_amounts amounts_of(const struct flotilla_amount *from, size_t count,
+                                       struct lease_amount *items) {
+    for (size_t i = 0; i < count; i++)
+        items[i] = (struct lease_amount){library_slice(from[i].key), from[i].delta};
+    return (struct lease_amounts){(uint32_t)count, items};
+}
+
+enum flotilla_code flotilla_hold_confirm_part(struct flotilla *db, int64_t hold,
+                                              const struct flotilla_hold_part *part,
+                                              const struct flotilla_command *command,
+                                              const struct flotilla_write_options *options) {
+    struct lease_amount keep[LEASE_HOLD_ADDS_MAX];
+    struct lease_amount steps[LEASE_HOLD_STEPS_MAX];
+    if (!part || part->keep_count == 0 || part->keep_count > LEASE_HOLD_ADDS_MAX ||
+        part->step_count > LEASE_HOLD_STEPS_MAX)
+        return library_report_invalid(
+            db, "a part needs one amount for each add of the hold, and a hold has 1 to 100");
+    const struct lease_request request = {.op = LEASE_HOLD_CONFIRM,
+                                          .id = hold,
+                                          .keep = amounts_of(part->keep, part->keep_count, keep),
+                                          .step_amounts =
+                                              amounts_of(part->steps, part->step_count, steps)};
+    return ask_to_write(db, request,
+                        command ? library_command_view(command) : (struct txn_command){0}, options);
+}
+
 enum flotilla_code flotilla_hold_release(struct flotilla *db, int64_t hold, uint32_t timeout_ms) {
     enum flotilla_code code =
         ask(db, (struct lease_request){.op = LEASE_HOLD_RELEASE, .id = hold}, timeout_ms);
-    if (db->reports.last.refusal != FLOTILLA_REFUSAL_ENDED || !db->leases.in_doubt) return code;
-    return library_report_text(db, FLOTILLA_UNKNOWN,
-                               SLICE_LITERAL("the hold has ended, perhaps by this call"));
+    enum flotilla_hold_state state = db->reports.last.hold_state;
+    if (db->reports.last.refusal != FLOTILLA_REFUSAL_ENDED || !db->leases.in_doubt ||
+        state == FLOTILLA_HOLD_CONFIRMED || state == FLOTILLA_HOLD_LAPSED)
+        return code;
+    library_report_text(db, FLOTILLA_UNKNOWN,
+                        SLICE_LITERAL("the hold has ended, perhaps by this call"));
+    db->reports.last.hold_state = state;
+    return FLOTILLA_UNKNOWN;
+}
+
+enum flotilla_code flotilla_hold_extend(struct flotilla *db, int64_t hold, uint64_t ttl_ms,
+                                        uint32_t timeout_ms) {
+    return ask(db, (struct lease_request){.op = LEASE_HOLD_EXTEND, .id = hold, .ttl_ms = ttl_ms},
+               timeout_ms);
+}
+
+enum flotilla_code flotilla_hold_get(struct flotilla *db, int64_t hold, uint32_t timeout_ms,
+                                     struct flotilla_hold_info *ret_info) {
+    enum flotilla_code code =
+        ask(db, (struct lease_request){.op = LEASE_HOLD_GET, .id = hold}, timeout_ms);
+    if (code == FLOTILLA_OK)
+        *ret_info = (struct flotilla_hold_info){db->reports.last.hold_state,
+                                                db->leases.answer->lease.left_ms};
+    return code;
+}
+
+void flotilla_hold_id_format(int64_t hold, char ret_text[FLOTILLA_HOLD_ID_BYTES]) {
+    (void)snprintf(ret_text, FLOTILLA_HOLD_ID_BYTES, "%016" PRIx64, (uint64_t)hold); /* it fits */
+}
+
+bool flotilla_hold_id_parse(const char *text, int64_t *ret_hold) {
+    if (strlen(text) != HOLD_ID_DIGITS || strspn(text, "0123456789abcdefABCDEF") != HOLD_ID_DIGITS)
+        return false;
+    int64_t hold = (int64_t)strtoull(text, NULL, 16);
+    if (hold != 0) *ret_hold = hold;
+    return hold != 0;
 }
 
 /* ---- locks ---- */

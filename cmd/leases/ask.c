@@ -36,7 +36,14 @@ bool lease_parse_id(const struct lease_asker *asker, const char *text, int64_t *
     size_t len = strlen(text);
     bool sound = len <= 16 && strspn(text, "0123456789abcdefABCDEF") == len;
     *ret_id = sound ? (int64_t)strtoull(text, NULL, 16) : 0;
-    if (*ret_id == 0)
+    /* A decimal id is never taken: one of up to 16 digits would pass for another, hexadecimal one.
+     */
+    if (len > 16 && len <= 19 && strspn(text, "0123456789") == len)
+        common_complain_text(asker->name,
+                             "'%s' is not an id: ids are 16 hexadecimal digits. If it is a "
+                             "client's decimal number, write %016llx",
+                             text, strtoull(text, NULL, 10));
+    else if (*ret_id == 0)
         common_complain_text(asker->name, "'%s' is not an id: 1 to 16 hexadecimal digits, not 0",
                              text);
     return *ret_id != 0;
@@ -66,7 +73,11 @@ int lease_ask(struct lease_asker *asker, struct lease_question question) {
     struct library_lease_call call = {.request = {.op = question.op,
                                                   .id = question.id,
                                                   .ttl_ms = question.ttl_ms,
-                                                  .with_keys = question.with_keys},
+                                                  .with_keys = question.with_keys,
+                                                  .step_count = question.step_count,
+                                                  .steps = question.steps,
+                                                  .keep = question.keep,
+                                                  .step_amounts = question.step_amounts},
                                       .timeout_us = question.timeout_us,
                                       .despite_interruption = question.despite_signal};
     if (call.timeout_us == 0)
@@ -83,25 +94,45 @@ int lease_ask(struct lease_asker *asker, struct lease_question question) {
     return code == ROUTER_OK ? CMD_OK : say_failure(asker, &question, code);
 }
 
+static void say_refusal(const struct lease_asker *asker, enum lease_op op) {
+    const struct kv_lease_answer *answer = asker->answer;
+    struct buf text = {0};
+    buf_printf(&text, "refused: %s", answer->refusal);
+    if (answer->refused_key.len > 0) {
+        buf_printf(&text, " (the hold's own step on key ");
+        kv_append_word(&text, answer->refused_key, kv_session_options(asker->session)->hex);
+        buf_printf(&text, ")");
+    }
+    if (op == LEASE_HOLD_RELEASE)
+        buf_printf(&text, "; `flotilla hold list` shows the keys to correct");
+    else if (answer->state == LEASE_HOLD_OPEN)
+        buf_printf(&text, "; the hold is still open");
+    else if (answer->state != LEASE_HOLD_UNTOLD)
+        buf_printf(&text, "; the hold %s", kv_hold_absence(answer->state));
+    common_complain(asker->name, &text);
+    buf_done(&text);
+}
+
 int lease_demand(struct lease_asker *asker, const char *noun, struct lease_question question) {
     int exit_code = lease_ask(asker, question);
     if (exit_code != CMD_OK || asker->answer->result == LEASE_DONE) return exit_code;
     const struct kv_lease_answer *answer = asker->answer;
     if (answer->outcome) {
-        common_complain_text(asker->name, "refused: %s%s", answer->refusal,
-                             question.op == LEASE_HOLD_RELEASE
-                                 ? "; `flotilla hold list` shows the keys to correct"
-                                 : "");
+        say_refusal(asker, question.op);
         return CMD_FAILED;
     }
-    bool unknown = asker->caller.in_doubt && !question.command;
-    const char *gone = question.op != LEASE_HOLD_CONFIRM
-                           ? "has ended, or never existed"
-                           : "has ended, or never existed. If an earlier confirmation may have "
-                             "ended it, repeat that with its --request-id to find out";
-    common_complain_text(
-        asker->name, "%s %016" PRIx64 " %s%s", noun, (uint64_t)answer->lease.id,
-        answer->result == LEASE_EXISTS ? "exists already" : gone,
-        unknown ? "; an attempt of this command that got no answer may have ended it" : "");
+    enum lease_hold_state state = answer->state;
+    bool untold = state == LEASE_HOLD_UNTOLD || state == LEASE_HOLD_UNKNOWN;
+    bool unknown =
+        asker->caller.in_doubt && !question.command && (untold || state == LEASE_HOLD_RELEASED);
+    const char *advice = "";
+    if (unknown)
+        advice = "; an attempt of this command that got no answer may have ended it";
+    else if (untold && question.op == LEASE_HOLD_CONFIRM)
+        advice = ". If an earlier confirmation may have ended it, repeat that with its "
+                 "--request-id to find out";
+    common_complain_text(asker->name, "%s %016" PRIx64 " %s%s", noun, (uint64_t)answer->lease.id,
+                         answer->result == LEASE_EXISTS ? "exists already" : kv_hold_absence(state),
+                         advice);
     return unknown ? CMD_UNKNOWN : CMD_FAILED;
 }

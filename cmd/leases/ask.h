@@ -12,9 +12,12 @@ struct lease_question {
     uint64_t ttl_ms;
     bool with_keys;
     const struct txn_command *command; /* NULL: none. Without a request id it gets the asker's. */
-    bool changes;                      /* an earlier run may have: a failure leaves a doubt */
-    bool despite_signal;               /* a clean-up */
-    uint64_t timeout_us;               /* 0: --timeout-ms */
+    uint32_t step_count;               /* these four as in lease_request */
+    const struct txn_op *steps;
+    struct lease_amounts keep, step_amounts;
+    bool changes;        /* an earlier run may have: a failure leaves a doubt */
+    bool despite_signal; /* a clean-up */
+    uint64_t timeout_us; /* 0: --timeout-ms */
 };
 
 struct lease_asker {
@@ -38,6 +41,8 @@ int lease_demand(struct lease_asker *asker, const char *noun, struct lease_quest
 int lease_print_write(struct lease_asker *asker, bool id_alone);
 /* Prints every page of the leases or the holds. */
 int lease_print_list(struct lease_asker *asker, enum lease_op op);
+/* Prints the answer about one hold: its state, and what is known of an open one. */
+int lease_print_hold(struct lease_asker *asker);
 void lease_print(struct lease_asker *asker, const struct kv_lease *lease);
 
 /* False: said what is wrong. Ids are hexadecimal, as etcdctl shows them. */

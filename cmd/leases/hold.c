@@ -2,14 +2,109 @@
 #include "cmd/kv/write_parts.h"
 #include "cmd/leases/subcommand.h"
 
+/* What the flags of `reserve` and `confirm` say. */
+struct hold_flags {
+    struct arena arena;
+    struct config_list write; /* those of `flotilla write` */
+    struct txn_op steps[LEASE_HOLD_STEPS_MAX];
+    struct lease_amount keep[LEASE_HOLD_ADDS_MAX], step_amounts[LEASE_HOLD_ADDS_MAX];
+    bool hex;
+    struct buf error;
+};
+
+/* `statement` is one as for `flotilla txn`. */
+static bool parse_op(struct hold_flags *flags, struct config_list_item statement,
+                     struct txn_op *ret_op) {
+    struct write_parts parts;
+    bool sound =
+        write_parts_parse_statement(&statement, flags->hex, &parts, &flags->error) == STATUS_OK;
+    if (sound && parts.input) {
+        buf_printf(&flags->error, "the value of a step cannot come from standard input");
+        sound = false;
+    }
+    if (sound) {
+        *ret_op = parts.command.ops[0];
+        ret_op->key = arena_copy(&flags->arena, ret_op->key);
+        ret_op->value = arena_copy(&flags->arena, ret_op->value);
+    }
+    write_parts_done(&parts);
+    return sound;
+}
+
+static bool parse_step(struct hold_flags *flags, char *text, uint32_t *count) {
+    static const char *const verbs[] = {"add", "put", "insert", "delete"};
+    struct slice verb = slice_make(text, strcspn(text, " \t"));
+    if (*count == LEASE_HOLD_STEPS_MAX) {
+        buf_printf(&flags->error, "a hold has up to %u steps", LEASE_HOLD_STEPS_MAX);
+        return false;
+    }
+    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
+        if (!slice_equal(verb, slice_from_text(verbs[i]))) continue;
+        char *rest = text + verb.len + strspn(text + verb.len, " \t");
+        return parse_op(flags, (struct config_list_item){.option = verbs[i], .text = rest},
+                        &flags->steps[(*count)++]);
+    }
+    buf_printf(&flags->error, "--on-confirm '%s': begin with add, put, insert or delete", text);
+    return false;
+}
+
+static bool parse_amount(struct hold_flags *flags, const struct config_list_item *item,
+                         struct lease_amount *items, uint32_t *count) {
+    struct txn_op add;
+    if (*count == LEASE_HOLD_ADDS_MAX) {
+        buf_printf(&flags->error, "a hold has up to %u adds", LEASE_HOLD_ADDS_MAX);
+        return false;
+    }
+    if (parse_op(flags, (struct config_list_item){.option = "add", .text = item->text}, &add) &&
+        add.minimum == INT64_MIN && add.maximum == INT64_MAX && !add.escrow) {
+        items[(*count)++] = (struct lease_amount){add.key, add.delta};
+        return true;
+    }
+    buf_clear(&flags->error);
+    buf_printf(&flags->error, "--%s '%s': write --%s 'KEY DELTA'", item->option, item->text,
+               item->option);
+    return false;
+}
+
+static bool parse_flags(struct hold_flags *flags, const struct config_list *given,
+                        struct lease_question *question) {
+    bool sound = true;
+    flags->write.items = ARENA_NEW_ARRAY(&flags->arena, struct config_list_item, given->count);
+    question->steps = flags->steps;
+    question->keep.items = flags->keep;
+    question->step_amounts.items = flags->step_amounts;
+    for (size_t i = 0; sound && i < given->count; i++) {
+        const struct config_list_item *item = &given->items[i];
+        if (strcmp(item->option, "on-confirm") == 0)
+            sound = parse_step(flags, item->text, &question->step_count);
+        else if (strcmp(item->option, "keep") == 0)
+            sound = parse_amount(flags, item, flags->keep, &question->keep.count);
+        else if (strcmp(item->option, "step-amount") == 0)
+            sound = parse_amount(flags, item, flags->step_amounts, &question->step_amounts.count);
+        else
+            flags->write.items[flags->write.count++] = *item;
+    }
+    return sound;
+}
+
+/* A repeated reservation is done, whatever has become of its hold since. */
+static void warn_of_end(const struct lease_asker *asker) {
+    enum lease_hold_state state = asker->answer->state;
+    if (state != LEASE_HOLD_OPEN && state != LEASE_HOLD_UNTOLD)
+        common_complain_text(asker->name, "an earlier attempt has made this hold, which %s",
+                             state == LEASE_HOLD_UNKNOWN ? "has ended" : kv_hold_absence(state));
+}
+
 static int send_parts(struct lease_asker *asker, struct lease_question question,
                       const struct lease_options *options) {
+    struct hold_flags flags = {.hex = options->kv.hex};
     struct write_parts parts = {0};
-    struct buf error = {0}, input = {0};
+    struct buf input = {0};
     int exit_code = CMD_USAGE;
-    if (options->parts.count > 0 &&
-        write_parts_parse(&options->parts, options->kv.hex, &parts, &error) != STATUS_OK) {
-        common_complain(asker->name, &error);
+    if (!parse_flags(&flags, &options->parts, &question) ||
+        (flags.write.count > 0 &&
+         write_parts_parse(&flags.write, flags.hex, &parts, &flags.error) != STATUS_OK)) {
+        common_complain(asker->name, &flags.error);
     } else if (!parts.input || kv_read_value(asker->session, "-", &input)) {
         if (parts.input) *parts.input = slice_from_buf(&input);
         question.command = &parts.command;
@@ -17,8 +112,11 @@ static int send_parts(struct lease_asker *asker, struct lease_question question,
     }
     write_parts_done(&parts);
     buf_done(&input);
-    buf_done(&error);
-    return exit_code == CMD_OK ? lease_print_write(asker, question.id == 0) : exit_code;
+    buf_done(&flags.error);
+    arena_done(&flags.arena);
+    if (exit_code != CMD_OK) return exit_code;
+    if (question.op == LEASE_HOLD_RESERVE) warn_of_end(asker);
+    return lease_print_write(asker, question.id == 0);
 }
 
 static int reserve(struct lease_asker *asker, struct lease_question question,
@@ -40,6 +138,24 @@ static int release(struct lease_asker *asker, struct lease_question question,
     return exit_code == CMD_OK ? lease_print_write(asker, false) : exit_code;
 }
 
+static int extend(struct lease_asker *asker, struct lease_question question,
+                  const struct lease_options *options) {
+    question.op = LEASE_HOLD_EXTEND;
+    if (!lease_parse_ttl(asker, options->kv.operands.items[1].text, &question.ttl_ms))
+        return CMD_USAGE;
+    int exit_code = lease_demand(asker, "hold", question);
+    if (exit_code == CMD_OK) lease_print(asker, &asker->answer->lease);
+    return exit_code;
+}
+
+static int show(struct lease_asker *asker, struct lease_question question,
+                const struct lease_options *options) {
+    question.op = LEASE_HOLD_GET;
+    int exit_code = lease_ask(asker, question);
+    if (exit_code == CMD_OK) exit_code = lease_print_hold(asker);
+    return exit_code == CMD_OK && asker->answer->result != LEASE_DONE ? CMD_FAILED : exit_code;
+}
+
 static int list(struct lease_asker *asker, struct lease_question question,
                 const struct lease_options *options) {
     return lease_print_list(asker, LEASE_HOLD_LIST);
@@ -48,29 +164,41 @@ static int list(struct lease_asker *asker, struct lease_question question,
 #define PART(name, help) \
     OPTION_OF(struct lease_options, name, CONFIG_LIST, parts, "", "", 0, 0, help)
 
+#define WRITE_PARTS                                                                      \
+    PART("add", "'KEY DELTA [min N] [max N] [escrow]': add to a number, within bounds"), \
+        PART("guard", "a condition that must hold, as for `flotilla write`"),            \
+        PART("put", "'KEY VALUE': set the value"),                                       \
+        PART("insert", "'KEY VALUE': set the value; refused if the key exists"),         \
+        PART("delete", "'KEY': delete the key")
+
 static const struct config_option plain[] = {KV_OPTIONS(struct lease_options)};
-static const struct config_option writing[] = {
-    PART("add", "'KEY DELTA [min N] [max N] [escrow]': add to a number, within bounds"),
-    PART("guard", "a condition that must hold, as for `flotilla write`"),
-    PART("put", "'KEY VALUE': set the value"),
-    PART("insert", "'KEY VALUE': set the value; refused if the key exists"),
-    PART("delete", "'KEY': delete the key"),
-    KV_REQUEST_ID(struct lease_options),
-    KV_OPTIONS(struct lease_options)};
+static const struct config_option reserving[] = {
+    WRITE_PARTS,
+    PART("on-confirm", "'add|put|insert|delete KEY ...': a step that only the confirmation does"),
+    KV_REQUEST_ID(struct lease_options), KV_OPTIONS(struct lease_options)};
+static const struct config_option confirming[] = {
+    WRITE_PARTS,
+    PART("keep", "'KEY DELTA': keep only this part of a reserved add; give one for each"),
+    PART("step-amount", "'KEY DELTA': with --keep, the part of an add among the hold's steps"),
+    KV_REQUEST_ID(struct lease_options), KV_OPTIONS(struct lease_options)};
 
 LEASE_SUBCOMMAND(
     reserve, "hold", "reserve", "take an amount for a time, and print the hold's id",
     .synopsis =
         "Applies a write and prints the id of its hold. Unless the hold is confirmed, each --add "
         "is undone after TTL; other operations stay. Exit codes are those of `flotilla write`.",
-    .examples = "  flotilla hold reserve 10m --add 'seats -2 min 0'\n", TABLE_OPTIONS(writing),
-    LEASE_OPERAND("TTL"));
+    .examples = "  flotilla hold reserve 10m --add 'seats -2 min 0'\n"
+                "  flotilla hold reserve 1h --add 'ada -100 min 0' --on-confirm 'add bob +100'\n",
+    TABLE_OPTIONS(reserving), LEASE_OPERAND("TTL"));
 LEASE_SUBCOMMAND(
     confirm, "hold", "confirm", "keep the amount for good",
-    .synopsis = "Ends a hold without giving its amount back. Any guards and operations are part of "
-                "the same transaction. Exits with 1 if the hold has ended or the write is refused.",
-    .examples = "  flotilla hold confirm 1f6a03c2d94b7e85 --insert 'ticket/17 paid'\n",
-    TABLE_OPTIONS(writing), LEASE_OPERAND("ID"));
+    .synopsis = "Ends a hold and keeps its amount, or with --keep a part of it. The hold's steps, "
+                "and any guards and operations, are part of the same transaction. "
+                "Exits with 1 if the hold has ended or the write is refused.",
+    .examples =
+        "  flotilla hold confirm 1f6a03c2d94b7e85 --insert 'ticket/17 paid'\n"
+        "  flotilla hold confirm 1f6a03c2d94b7e85 --keep 'ada -60' --step-amount 'bob 60'\n",
+    TABLE_OPTIONS(confirming), LEASE_OPERAND("ID"));
 LEASE_SUBCOMMAND(
     release, "hold", "release", "give the amount back now",
     .synopsis = "Gives a hold's amount back now, or retries a give-back that was refused. Exits "
@@ -78,12 +206,30 @@ LEASE_SUBCOMMAND(
     .examples = "  flotilla hold release 1f6a03c2d94b7e85\n", TABLE_OPTIONS(plain),
     LEASE_OPERAND("ID"));
 LEASE_SUBCOMMAND(
+    extend, "hold", "extend", "give a hold more time",
+    .synopsis = "Makes a hold last for at least TTL from now. Exits with 1 if it has ended.",
+    .examples = "  flotilla hold extend 1f6a03c2d94b7e85 30m\n", TABLE_OPTIONS(plain),
+    .operands = "ID TTL", .operands_offset = offsetof(struct lease_options, kv.operands),
+    .operands_min = 2, .operands_max = 2);
+LEASE_SUBCOMMAND(
+    show, "hold", "show", "print what became of a hold",
+    .synopsis = "Prints open, confirmed, released, lapsed or give_back_refused. Until a hold has "
+                "ended, its time, its give-back and its steps follow. Prints unknown and exits "
+                "with 1 if it never existed or its end is not on record.",
+    .examples = "  flotilla hold show 1f6a03c2d94b7e85\n", TABLE_OPTIONS(plain),
+    LEASE_OPERAND("ID"));
+LEASE_SUBCOMMAND(
     list, "hold", "list", "list open holds and refused give-backs",
     .synopsis = "Prints each hold with its remaining time, its give-back, and any refusal.",
     .examples = "  flotilla hold list\n", TABLE_OPTIONS(plain));
 
-static const struct command *const hold_parts[] = {&reserve_command, &confirm_command,
-                                                   &release_command, &list_command, NULL};
+static const struct command *const hold_parts[] = {&reserve_command,
+                                                   &confirm_command,
+                                                   &release_command,
+                                                   &extend_command,
+                                                   &show_command,
+                                                   &list_command,
+                                                   NULL};
 
 const struct command command_hold = {
     .name = "hold", .help = "reserve amounts that return unless confirmed", .parts = hold_parts};

@@ -20,6 +20,8 @@ int lease_print_write(struct lease_asker *asker, bool id_alone) {
         json_add_text(object, "outcome", "done");
         if (write) json_add_u64(object, "version", write->commit_ts);
         if (write) json_add_bool(object, "replayed", write->replayed);
+        if (asker->answer->state != LEASE_HOLD_UNTOLD)
+            json_add_text(object, "state", kv_hold_state_name(asker->answer->state));
         json_print_take(&out, object);
         buf_append_byte(&out, '\n');
     } else if (id_alone) {
@@ -36,7 +38,7 @@ int lease_print_write(struct lease_asker *asker, bool id_alone) {
     return CMD_UNKNOWN; /* CMD_FAILED would say "refused" */
 }
 
-static void print_json(struct lease_asker *asker, const struct kv_lease *lease) {
+static cJSON *lease_json(struct lease_asker *asker, const struct kv_lease *lease) {
     cJSON *object = object_with_id(lease->id);
     json_add_u64(object, "ttl_ms", lease->ttl_ms);
     json_add_u64(object, "left_ms", lease->left_ms);
@@ -48,13 +50,13 @@ static void print_json(struct lease_asker *asker, const struct kv_lease *lease) 
                        kv_session_options(asker->session)->hex);
         json_add_i64(add, "delta", lease->give_back[i].delta);
     }
-    kv_print_json_take(asker->session, object);
+    return object;
 }
 
 void lease_print(struct lease_asker *asker, const struct kv_lease *lease) {
     const struct kv_options *options = kv_session_options(asker->session);
     if (options->json) {
-        print_json(asker, lease);
+        kv_print_json_take(asker->session, lease_json(asker, lease));
         return;
     }
     struct buf out = {0};
@@ -67,6 +69,69 @@ void lease_print(struct lease_asker *asker, const struct kv_lease *lease) {
     }
     buf_printf(&out, "%s%s\n", lease->refusal[0] ? "\trefused: " : "", lease->refusal);
     (void)kv_print_take(asker->session, &out); /* kv_main tells */
+}
+
+static const char *const step_names[] = {[TXN_OP_PUT] = "put",
+                                         [TXN_OP_DELETE] = "delete",
+                                         [TXN_OP_INSERT] = "insert",
+                                         [TXN_OP_ADD] = "add"};
+
+static bool has_value(const struct txn_op *step) {
+    return step->kind == TXN_OP_PUT || step->kind == TXN_OP_INSERT;
+}
+
+static void add_step(cJSON *object, const struct txn_op *step, bool hex) {
+    json_add_text(object, "operation", step_names[step->kind]);
+    json_add_bytes(object, "key", step->key, hex);
+    if (has_value(step)) json_add_bytes(object, "value", step->value, hex);
+    if (step->kind != TXN_OP_ADD) return;
+    json_add_i64(object, "delta", step->delta);
+    if (step->minimum != INT64_MIN) json_add_i64(object, "min", step->minimum);
+    if (step->maximum != INT64_MAX) json_add_i64(object, "max", step->maximum);
+}
+
+static void append_step(struct buf *out, const struct txn_op *step, bool hex) {
+    buf_printf(out, "on confirm: %s ", step_names[step->kind]);
+    kv_append_word(out, step->key, hex);
+    if (has_value(step)) {
+        buf_printf(out, " ");
+        kv_append_word(out, step->value, hex);
+    } else if (step->kind == TXN_OP_ADD) {
+        buf_printf(out, " %+" PRId64, step->delta);
+        if (step->minimum != INT64_MIN) buf_printf(out, " min %" PRId64, step->minimum);
+        if (step->maximum != INT64_MAX) buf_printf(out, " max %" PRId64, step->maximum);
+    }
+    buf_printf(out, "\n");
+}
+
+int lease_print_hold(struct lease_asker *asker) {
+    const struct kv_options *options = kv_session_options(asker->session);
+    const struct kv_lease *hold = &asker->answer->lease;
+    const char *state = kv_hold_state_name(asker->answer->state);
+    bool has_timer = hold->ttl_ms > 0;
+    if (!state) {
+        common_complain_text(asker->name,
+                             "the hold's state is newer than this program; upgrade it");
+        return CMD_FAILED;
+    }
+    if (options->json) {
+        cJSON *object = has_timer ? lease_json(asker, hold) : object_with_id(hold->id);
+        json_add_text(object, "state", state);
+        cJSON *steps = hold->step_count > 0 ? json_add_array(object, "on_confirm") : NULL;
+        for (size_t i = 0; i < hold->step_count; i++)
+            add_step(json_add_object(steps, NULL), &hold->steps[i], options->hex);
+        kv_print_json_take(asker->session, object);
+        return CMD_OK;
+    }
+    struct buf head = {0};
+    struct buf steps = {0};
+    buf_printf(&head, "%s\n", state);
+    (void)kv_print_take(asker->session, &head); /* kv_main tells */
+    if (has_timer) lease_print(asker, hold);
+    for (size_t i = 0; i < hold->step_count; i++)
+        append_step(&steps, &hold->steps[i], options->hex);
+    if (hold->step_count > 0) (void)kv_print_take(asker->session, &steps); /* likewise */
+    return CMD_OK;
 }
 
 int lease_print_list(struct lease_asker *asker, enum lease_op op) {

@@ -9,6 +9,10 @@ uint64_t range_store_retention_ms(const struct range_store *store) {
     return store->config.retention_ms;
 }
 
+uint64_t range_store_request_window_ms(const struct range_store *store) {
+    return store->config.request_window_ms;
+}
+
 void range_store_set_restore_phase(struct range_store *store, uint64_t phase) {
     if (phase > range_store_restore_phase(store)) atomic_store(&store->restore_phase, phase);
 }

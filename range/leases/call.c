@@ -70,21 +70,28 @@ void lease_call_fail_unreadable(struct lease_call *call) {
 
 static void replied(void *ctx, const struct router_reply *reply) {
     struct lease_call *call = ctx;
-    call->reply.retry_after_us = reply->retry_after_us;
+    if (!call->has_result) call->reply.retry_after_us = reply->retry_after_us;
     if (reply->code == ROUTER_OK)
         call->on_reply(call, reply);
+    else if (call->has_result)
+        lease_call_answer(call, call->reply.result);
     else if (reply->code == ROUTER_DENIED && call->denial)
         lease_call_fail(call, reply->code, slice_from_text(call->denial));
     else
         lease_call_fail(call, reply->code, reply->text);
 }
 
-void lease_call_send(struct lease_call *call, struct router_request request, lease_reply_fn *then) {
+void lease_call_submit(struct lease_call *call, struct router_request request,
+                       lease_reply_fn *then) {
     call->on_reply = then;
     request.deadline_us = call->request.deadline_us;
     request.account = call->request.account;
-    if (request.op != ROUTER_WRITE) request.read_mode = RANGE_READ_AT;
     router_submit(call->env.router, &request, call->env.now_us(call->env.ctx), replied, call);
+}
+
+void lease_call_send(struct lease_call *call, struct router_request request, lease_reply_fn *then) {
+    if (request.op != ROUTER_WRITE) request.read_mode = RANGE_READ_AT;
+    lease_call_submit(call, request, then);
 }
 
 void lease_call_write(struct lease_call *call, struct txn_command command, struct slice user,
@@ -101,14 +108,18 @@ void lease_call_write(struct lease_call *call, struct txn_command command, struc
     lease_call_send(call, request, then);
 }
 
-static void timer_read(struct lease_call *call, const struct router_reply *reply) {
+bool lease_call_take_timer(struct lease_call *call, const struct router_reply *reply) {
     arena_reset(&call->scratch);
     call->reply.ts = reply->as_of;
     call->version = reply->rows[0].version;
     call->timer = (struct lease_timer){0};
     buf_assign(&call->value, reply->rows[0].value);
-    if (call->version == 0 ||
-        lease_timer_decode(slice_from_buf(&call->value), &call->scratch, &call->timer))
+    return call->version == 0 ||
+           lease_timer_decode(slice_from_buf(&call->value), &call->scratch, &call->timer);
+}
+
+static void timer_read(struct lease_call *call, const struct router_reply *reply) {
+    if (lease_call_take_timer(call, reply))
         call->decide(call);
     else
         lease_call_fail_unreadable(call);

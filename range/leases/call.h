@@ -36,6 +36,7 @@ struct lease_call {
     struct slice timer_key, marker_key;
     lease_reply_fn *on_reply;
     const char *denial; /* replaces the text of a denial, which may name a key; NULL: it does not */
+    bool has_result;    /* `reply` has it, and stands even if a further request fails */
     /* ---- the timer, as last read ---- */
     lease_step_fn *decide; /* follows each read */
     struct buf value;
@@ -50,6 +51,7 @@ struct lease_call {
     size_t item_bytes;
     uint32_t own_guard_count;   /* of a write */
     struct txn_outcome refusal; /* of a give-back */
+    struct txn_command sent;    /* a confirmation or a give-back, in `scratch` */
 };
 
 /* ---- call.c ---- */
@@ -59,11 +61,16 @@ void lease_call_answer(struct lease_call *call, enum lease_result result);
 void lease_call_fail(struct lease_call *call, enum router_code code, struct slice text);
 void lease_call_fail_unreadable(struct lease_call *call);
 /* `then` gets a reply that is OK. Any other ends the call. */
+void lease_call_submit(struct lease_call *call, struct router_request request,
+                       lease_reply_fn *then);
+/* Likewise, and a read is one at a timestamp. */
 void lease_call_send(struct lease_call *call, struct router_request request, lease_reply_fn *then);
 void lease_call_write(struct lease_call *call, struct txn_command command, struct slice user,
                       lease_reply_fn *then);
 void lease_call_read(struct lease_call *call);           /* the timer; then `decide` */
 bool lease_call_is_stale(const struct lease_call *call); /* its `due` does not hold for that read */
+/* Notes the reply's first row as the timer. False: it cannot be read. */
+bool lease_call_take_timer(struct lease_call *call, const struct router_reply *reply);
 bool lease_call_owns(const struct lease_call *call, const struct lease_timer *timer);
 void lease_call_deny(struct lease_call *call);
 /* Counts one more item of the reply. False: it does not fit, and the reply says `more`. */

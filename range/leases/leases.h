@@ -57,7 +57,7 @@ struct lease_amounts {
     const struct lease_amount {
         struct slice key;
         int64_t delta;
-    } *items;
+    } * items;
 };
 
 static inline bool lease_op_takes_command(enum lease_op op) {

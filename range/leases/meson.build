@@ -1,11 +1,14 @@
 leases_sources = files(
   'attachments.c',
   'call.c',
+  'confirm.c',
+  'hold_state.c',
   'holds.c',
   'leases.c',
   'list.c',
   'reaper.c',
   'rows.c',
+  'sweeper.c',
   'write.c',
 )
 

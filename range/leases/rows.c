@@ -52,10 +52,10 @@ static struct slice keep_take(struct arena *arena, struct buf *bytes) {
 
 /* ---- timers ---- */
 
-static void encode_op(struct buf *out, const struct txn_op *op) {
+static void encode_op(struct buf *out, enum txn_op_kind kind, const struct txn_op *op) {
     encode_bytes(out, op->key);
-    if (op->kind == TXN_OP_PUT || op->kind == TXN_OP_INSERT) encode_bytes(out, op->value);
-    if (op->kind != TXN_OP_ADD) return;
+    if (kind == TXN_OP_PUT || kind == TXN_OP_INSERT) encode_bytes(out, op->value);
+    if (kind != TXN_OP_ADD) return;
     encode_zigzag(out, op->delta);
     encode_zigzag(out, op->minimum);
     encode_zigzag(out, op->maximum);
@@ -80,11 +80,11 @@ struct slice lease_timer_encode(struct arena *arena, const struct lease_timer *t
     encode_bytes(&out, timer->owner);
     encode_varint(&out, timer->add_count);
     for (uint32_t i = 0; i < timer->add_count; i++)
-        encode_op(&out, &timer->adds[i]);
+        encode_op(&out, TXN_OP_ADD, &timer->adds[i]);
     if (timer->step_count > 0) encode_varint(&out, timer->step_count);
     for (uint32_t i = 0; i < timer->step_count; i++) {
         encode_u8(&out, (uint8_t)timer->steps[i].kind);
-        encode_op(&out, &timer->steps[i]);
+        encode_op(&out, timer->steps[i].kind, &timer->steps[i]);
     }
     return keep_take(arena, &out);
 }

@@ -402,12 +402,38 @@ static bool is_unserved(enum router_code code) {
     return code == ROUTER_UNAVAILABLE || code == ROUTER_TIMEOUT || code == ROUTER_UNKNOWN;
 }
 
+struct hold_reply {
+    struct router_reply reply;
+    const struct kv_lease_answer *answer;
+};
+
+const struct kv_lease_answer *kv_client_hold_answer(const struct router_reply *reply) {
+    ASSERT_CMP(reply->code, ==, ROUTER_OK);
+    return ((const struct hold_reply *)reply)->answer;
+}
+
+static void finish_hold(struct pending *pending, const Flotilla__V1__PipeReply *reply) {
+    struct buf error = {0};
+    struct hold_reply told = {0};
+    if (reply->response_case == FLOTILLA__V1__PIPE_REPLY__RESPONSE_HOLD)
+        told.answer = kv_lease_from_proto(&pending->client->reply_arena, reply->hold, &error);
+    if (told.answer)
+        finish(pending, &told.reply);
+    else
+        finish_code(pending, ROUTER_UNKNOWN, "the router's answer does not match this request");
+    buf_done(&error);
+}
+
 /* False: it shows no sign that the server can serve. */
 static bool on_reply(struct kv_client *client, const Flotilla__V1__PipeReply *reply) {
     if (reply->hint && client->events) pass_on_hint(client, reply->hint);
     struct idmap_node *node = idmap_get(&client->sent_by_id, reply->id);
     if (!node) return reply->code == RPC_OK; /* it is answered, or has returned to its home */
     struct pending *pending = CONTAINER_OF(node, struct pending, by_id);
+    if (kv_request_is_of_hold(pending->request_case) && reply->code == RPC_OK) {
+        finish_hold(pending, reply);
+        return true;
+    }
     struct router_reply answer;
     kv_reply_from_proto(&client->reply_arena, pending->request_case, false, reply, &answer);
     bool served = !is_unserved(answer.code);
@@ -679,55 +705,90 @@ void kv_client_submit(struct kv_client *client, const struct router_request *req
     kv_client_submit_via(client, client, request, done, ctx);
 }
 
+/* Returns the client that carries the request, and fills in a default deadline. NULL: the request
+ * has been refused. */
+static struct kv_client *admit(struct kv_client *home, struct kv_client *via, uint64_t *deadline_us,
+                               router_done_fn *done, void *ctx) {
+    if (home->closing) {
+        refuse(ROUTER_UNAVAILABLE, "the client is shutting down; this attempt changed nothing",
+               done, ctx);
+        return NULL;
+    }
+    if (home->outstanding >= home->outstanding_max) {
+        refuse(ROUTER_BUSY, "too many requests are under way in the client", done, ctx);
+        return NULL;
+    }
+    uint64_t now_us = rpc_loop_now_us(home->loop);
+    if (*deadline_us == 0) *deadline_us = now_us + home->default_timeout_us;
+    if (*deadline_us <= now_us) {
+        refuse(ROUTER_TIMEOUT, "the deadline passed; this attempt changed nothing", done, ctx);
+        return NULL;
+    }
+    uint64_t left_us = *deadline_us - now_us;
+    if (via->pace.queued >= GUEST_BYTES_MAX || queue_is_too_long(via, now_us, left_us)) via = home;
+    if (via == home && queue_is_too_long(home, now_us, left_us)) {
+        refuse_busy(home, now_us, done, ctx);
+        return NULL;
+    }
+    arena_reset(&home->request_arena);
+    return via;
+}
+
+/* NULL: the call is too large, and has been refused. */
+static struct pending *take_call(struct kv_client *home, const Flotilla__V1__PipeCall *call,
+                                 uint64_t deadline_us, router_done_fn *done, void *ctx) {
+    size_t len = protobuf_c_message_get_packed_size(&call->base);
+    if (len > CALL_BYTES_MAX) {
+        refuse_large(len, done, ctx);
+        return NULL;
+    }
+    struct pending *pending = pending_new(home);
+    pending->request_case = call->request_case;
+    pending->deadline_us = deadline_us;
+    pending->done = done;
+    pending->ctx = ctx;
+    if (!home->unary) pack(pending, call, len);
+    return pending;
+}
+
 void kv_client_submit_via(struct kv_client *home, struct kv_client *via,
                           const struct router_request *request, router_done_fn *done, void *ctx) {
     if (request->op >= ROUTER_TRANSFER) {
         refuse(ROUTER_INVALID, "leaders and replicas are moved by `flotilla admin`", done, ctx);
         return;
     }
-    if (home->closing) {
-        refuse(ROUTER_UNAVAILABLE, "the client is shutting down; this attempt changed nothing",
-               done, ctx);
-        return;
-    }
-    if (home->outstanding >= home->outstanding_max) {
-        refuse(ROUTER_BUSY, "too many requests are under way in the client", done, ctx);
-        return;
-    }
-    uint64_t now_us = rpc_loop_now_us(home->loop);
-    uint64_t deadline_us =
-        request->deadline_us > 0 ? request->deadline_us : now_us + home->default_timeout_us;
-    if (deadline_us <= now_us) {
-        refuse(ROUTER_TIMEOUT, "the deadline passed; this attempt changed nothing", done, ctx);
-        return;
-    }
-    if (via->pace.queued >= GUEST_BYTES_MAX || queue_is_too_long(via, now_us, deadline_us - now_us))
-        via = home;
-    if (via == home && queue_is_too_long(home, now_us, deadline_us - now_us)) {
-        refuse_busy(home, now_us, done, ctx);
-        return;
-    }
+    uint64_t now_us = rpc_loop_now_us(home->loop), deadline_us = request->deadline_us;
+    via = admit(home, via, &deadline_us, done, ctx);
+    if (!via) return;
     Flotilla__V1__PipeCall call;
-    arena_reset(&home->request_arena);
     kv_request_to_proto(&home->request_arena, request, &call);
-    size_t len = protobuf_c_message_get_packed_size(&call.base);
-    if (len > CALL_BYTES_MAX) {
-        refuse_large(len, done, ctx);
-        return;
-    }
-    struct pending *pending = pending_new(home);
-    pending->request_case = call.request_case;
+    struct pending *pending = take_call(home, &call, deadline_us, done, ctx);
+    if (!pending) return;
     pending->is_write = request->op == ROUTER_WRITE;
     pending->repeatable = !pending->is_write || request->command->request_id.len > 0;
-    pending->deadline_us = deadline_us;
-    pending->done = done;
-    pending->ctx = ctx;
-    if (home->unary) {
+    if (home->unary)
         submit_unary(pending, &call, deadline_us - now_us);
+    else
+        enqueue(via, pending, now_us);
+}
+
+void kv_client_submit_hold(struct kv_client *client, const struct lease_request *request,
+                           router_done_fn *done, void *ctx) {
+    bool reserves = request->op == LEASE_HOLD_RESERVE;
+    if (client->unary || (!reserves && request->op != LEASE_HOLD_CONFIRM)) {
+        refuse(ROUTER_INVALID, "this client only reserves and confirms, by a pipe", done, ctx);
         return;
     }
-    pack(pending, &call, len);
-    enqueue(via, pending, now_us);
+    uint64_t deadline_us = request->deadline_us;
+    if (!admit(client, client, &deadline_us, done, ctx)) return;
+    Flotilla__V1__PipeCall call = FLOTILLA__V1__PIPE_CALL__INIT;
+    call.request_case = reserves ? FLOTILLA__V1__PIPE_CALL__REQUEST_RESERVE_HOLD
+                                 : FLOTILLA__V1__PIPE_CALL__REQUEST_CONFIRM_HOLD;
+    call.reserve_hold = kv_lease_to_proto(&client->request_arena, request); /* whichever it is */
+    struct pending *pending = take_call(client, &call, deadline_us, done, ctx);
+    if (!pending) return;
+    pending->is_write = true;
+    enqueue(client, pending, rpc_loop_now_us(client->loop));
 }
 
 bool kv_client_connected(const struct kv_client *client) {

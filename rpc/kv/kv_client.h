@@ -19,6 +19,7 @@
 #include "range/router/router.h"
 #include "rpc/grpc/client.h"
 #include "rpc/kv/hint.h"
+#include "rpc/kv/lease_client.h"
 
 struct kv_client;
 
@@ -61,6 +62,12 @@ void kv_client_free(struct kv_client *client);
  */
 void kv_client_submit(struct kv_client *client, const struct router_request *request,
                       router_done_fn *done, void *ctx);
+/* Likewise for LEASE_HOLD_RESERVE and LEASE_HOLD_CONFIRM, which fail as writes do. Any other `op`,
+ * and a `unary` client, get INVALID. A reply that is OK says the rest by kv_client_hold_answer. */
+void kv_client_submit_hold(struct kv_client *client, const struct lease_request *request,
+                           router_done_fn *done, void *ctx);
+/* Of the very reply that such a callback has got, and valid as long. */
+const struct kv_lease_answer *kv_client_hold_answer(const struct router_reply *reply);
 /* Sends what was submitted now, instead of at the end of the turn. A callback may call it. */
 void kv_client_flush(struct kv_client *client);
 

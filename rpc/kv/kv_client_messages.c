@@ -45,7 +45,7 @@ static Flotilla__V1__Bound *write_bound(struct arena *arena, int64_t value, int6
     return bound;
 }
 
-static Flotilla__V1__Operation *write_op(struct arena *arena, const struct txn_op *from) {
+Flotilla__V1__Operation *kv_op_to_proto(struct arena *arena, const struct txn_op *from) {
     Flotilla__V1__Operation *op = KV_NEW(arena, Flotilla__V1__Operation, flotilla__v1__operation);
     op->key = rpc_bytes_from_slice(from->key);
     switch (from->kind) {
@@ -85,7 +85,7 @@ static Flotilla__V1__WriteRequest *write_command(struct arena *arena,
     write->n_operations = command->op_count;
     write->operations = ARENA_NEW_ARRAY(arena, Flotilla__V1__Operation *, command->op_count);
     for (uint32_t i = 0; i < command->op_count; i++)
-        write->operations[i] = write_op(arena, &command->ops[i]);
+        write->operations[i] = kv_op_to_proto(arena, &command->ops[i]);
     return write;
 }
 
@@ -238,7 +238,8 @@ static void read_reason(const Flotilla__V1__PipeReply *failure, struct router_re
 
 void kv_reply_from_proto(struct arena *arena, kv_request_case request_case, bool write_unclear,
                          const Flotilla__V1__PipeReply *reply, struct router_reply *ret_reply) {
-    bool write = request_case == FLOTILLA__V1__PIPE_CALL__REQUEST_WRITE;
+    bool write = request_case == FLOTILLA__V1__PIPE_CALL__REQUEST_WRITE ||
+                 kv_request_is_of_hold(request_case);
     *ret_reply = (struct router_reply){.text = slice_from_text(reply->text),
                                        .retry_after_us = (uint32_t)reply->retry_after_us};
     if (reply->code != RPC_OK) {

@@ -219,8 +219,8 @@ static bool read_guard(const Flotilla__V1__Guard *from, size_t index, struct txn
     }
 }
 
-static bool read_op(const Flotilla__V1__Operation *from, size_t index, struct txn_op *op,
-                    struct buf *error) {
+bool kv_op_from_proto(const Flotilla__V1__Operation *from, size_t index, struct txn_op *op,
+                      struct buf *error) {
     *op = (struct txn_op){.key = rpc_slice_from_bytes(from->key)};
     switch (from->action_case) {
     case FLOTILLA__V1__OPERATION__ACTION_PUT:
@@ -279,7 +279,7 @@ static bool read_write(struct arena *arena, const Flotilla__V1__WriteRequest *wr
     for (size_t i = 0; i < write->n_guards; i++)
         if (!read_guard(write->guards[i], i, &command->guards[i], error)) return false;
     for (size_t i = 0; i < write->n_operations; i++)
-        if (!read_op(write->operations[i], i, &command->ops[i], error)) return false;
+        if (!kv_op_from_proto(write->operations[i], i, &command->ops[i], error)) return false;
     request->op = ROUTER_WRITE;
     request->command = command;
     return true;

@@ -37,6 +37,9 @@ const struct kv_method *kv_method_of(kv_request_case request_case);
 /* INVALID: `error` says what is missing or unknown; limits are checked by the router. */
 enum status kv_request_from_proto(struct arena *arena, const Flotilla__V1__PipeCall *call,
                                   struct router_request *ret_request, struct buf *error) MUST_CHECK;
+/* `index` is for the error. */
+bool kv_op_from_proto(const Flotilla__V1__Operation *from, size_t index, struct txn_op *op,
+                      struct buf *error);
 /* All but the id. */
 void kv_reply_to_proto(struct arena *arena, kv_request_case request_case,
                        const struct router_reply *reply, Flotilla__V1__PipeReply *ret_reply);
@@ -48,6 +51,7 @@ char *kv_printable(struct arena *arena, struct slice text);
 /* All but id and timeout_us. */
 void kv_request_to_proto(struct arena *arena, const struct router_request *request,
                          Flotilla__V1__PipeCall *ret_call);
+Flotilla__V1__Operation *kv_op_to_proto(struct arena *arena, const struct txn_op *from);
 /* The answer to a request of that kind. `write_unclear`: codes that a gRPC library may have made by
  * itself do not say that a write was not done. */
 void kv_reply_from_proto(struct arena *arena, kv_request_case request_case, bool write_unclear,
@@ -61,6 +65,11 @@ void kv_reply_from_proto(struct arena *arena, kv_request_case request_case, bool
         prefix##__init(message_);                            \
         message_;                                            \
     })
+
+static inline bool kv_request_is_of_hold(kv_request_case request_case) {
+    return request_case == FLOTILLA__V1__PIPE_CALL__REQUEST_RESERVE_HOLD ||
+           request_case == FLOTILLA__V1__PIPE_CALL__REQUEST_CONFIRM_HOLD;
+}
 
 /* The message inside, whichever it is; they lie in one place of the union. */
 static inline ProtobufCMessage *kv_call_message(const Flotilla__V1__PipeCall *call) {

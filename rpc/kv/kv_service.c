@@ -320,12 +320,36 @@ static uint64_t time_left_us(uint64_t timeout_us, uint64_t waited_us) {
     return timeout_us > waited_us ? timeout_us - waited_us : 1;
 }
 
+static void on_hold_done(void *ctx, Flotilla__V1__PipeReply *reply) {
+    struct pending *pending = ctx;
+    struct kv_pipe *pipe = pending->pipe;
+    pending->service->has_written |= reply->code == RPC_OK && reply->hold->write;
+    reply->id = pending->id;
+    pipe_append(pipe, reply);
+    pending_free(pending);
+    pipe->outstanding--;
+    pipe_release(pipe);
+}
+
+static void pipe_hold(struct kv_pipe *pipe, const Flotilla__V1__PipeCall *call,
+                      uint64_t timeout_us) {
+    struct pending *pending = pending_new(pipe->service);
+    pending->pipe = pipe;
+    pending->id = call->id;
+    pipe->outstanding++;
+    if (timeout_us > TIMEOUT_US_MAX) timeout_us = TIMEOUT_US_MAX;
+    kv_serve_piped_hold(&pipe->caller, call, timeout_us, on_hold_done, pending);
+}
+
 static void pipe_request(struct kv_pipe *pipe, const Flotilla__V1__PipeCall *call,
                          uint64_t waited_us) {
     struct kv_service *service = pipe->service;
     struct router_request request;
     struct buf error = {0};
-    if (kv_request_from_proto(&service->request_arena, call, &request, &error) == STATUS_OK) {
+    if (kv_request_is_of_hold(call->request_case)) {
+        pipe_hold(pipe, call, time_left_us(call->timeout_us, waited_us));
+    } else if (kv_request_from_proto(&service->request_arena, call, &request, &error) ==
+               STATUS_OK) {
         struct pending *pending = pending_new(service);
         pending->pipe = pipe;
         pending->id = call->id;

@@ -14,23 +14,81 @@ const char *kv_lease_method(enum lease_op op) {
         [LEASE_HOLD_CONFIRM] = KV_METHOD("ConfirmHold"),
         [LEASE_HOLD_RELEASE] = KV_METHOD("ReleaseHold"),
         [LEASE_HOLD_LIST] = KV_METHOD("ListHolds"),
+        [LEASE_HOLD_GET] = KV_METHOD("GetHold"),
+        [LEASE_HOLD_EXTEND] = KV_METHOD("ExtendHold"),
     };
     return paths[op];
 }
 
-struct slice kv_lease_pack(struct arena *arena, const struct lease_request *request) {
-    Flotilla__V1__LeaseRequest message = FLOTILLA__V1__LEASE_REQUEST__INIT;
-    message.id = request->id;
-    message.ttl_ms = request->ttl_ms;
-    message.with_keys = request->with_keys;
+const char *kv_hold_state_name(enum lease_hold_state state) {
+    static const char *const names[] = {[LEASE_HOLD_CONFIRMED] = "confirmed",
+                                        [LEASE_HOLD_RELEASED] = "released",
+                                        [LEASE_HOLD_LAPSED] = "lapsed",
+                                        [LEASE_HOLD_OPEN] = "open",
+                                        [LEASE_HOLD_GIVE_BACK_REFUSED] = "give_back_refused",
+                                        [LEASE_HOLD_UNKNOWN] = "unknown"};
+    return names[state];
+}
+
+const char *kv_hold_absence(enum lease_hold_state state) {
+    if (state == LEASE_HOLD_CONFIRMED) return "has ended: it was confirmed";
+    if (state == LEASE_HOLD_RELEASED) return "has ended: it was released";
+    if (state == LEASE_HOLD_LAPSED) return "has ended: it lapsed";
+    if (state == LEASE_HOLD_GIVE_BACK_REFUSED) return "has ended, but its give-back was refused";
+    return "has ended, or never existed";
+}
+
+/* ---- requests ---- */
+
+static Flotilla__V1__Amount **write_amounts(struct arena *arena, struct lease_amounts amounts) {
+    Flotilla__V1__Amount **list = ARENA_NEW_ARRAY(arena, Flotilla__V1__Amount *, amounts.count);
+    for (uint32_t i = 0; i < amounts.count; i++) {
+        list[i] = KV_NEW(arena, Flotilla__V1__Amount, flotilla__v1__amount);
+        list[i]->key = rpc_bytes_from_slice(amounts.items[i].key);
+        list[i]->delta = amounts.items[i].delta;
+    }
+    return list;
+}
+
+Flotilla__V1__LeaseRequest *kv_lease_to_proto(struct arena *arena,
+                                              const struct lease_request *request) {
+    Flotilla__V1__LeaseRequest *message =
+        KV_NEW(arena, Flotilla__V1__LeaseRequest, flotilla__v1__lease_request);
+    message->id = request->id;
+    message->ttl_ms = request->ttl_ms;
+    message->with_keys = request->with_keys;
     if (request->command) {
         const struct router_request write = {.op = ROUTER_WRITE, .command = request->command};
         Flotilla__V1__PipeCall call;
         kv_request_to_proto(arena, &write, &call);
-        message.write = call.write;
+        message->write = call.write;
     }
-    uint8_t *bytes = arena_alloc(arena, protobuf_c_message_get_packed_size(&message.base) + 1);
-    return slice_make(bytes, protobuf_c_message_pack(&message.base, bytes));
+    message->n_on_confirm = request->step_count;
+    message->on_confirm = ARENA_NEW_ARRAY(arena, Flotilla__V1__Operation *, request->step_count);
+    for (uint32_t i = 0; i < request->step_count; i++)
+        message->on_confirm[i] = kv_op_to_proto(arena, &request->steps[i]);
+    message->n_keep = request->keep.count;
+    message->keep = write_amounts(arena, request->keep);
+    message->n_step_amounts = request->step_amounts.count;
+    message->step_amounts = write_amounts(arena, request->step_amounts);
+    return message;
+}
+
+struct slice kv_lease_pack(struct arena *arena, const struct lease_request *request) {
+    const ProtobufCMessage *message = &kv_lease_to_proto(arena, request)->base;
+    uint8_t *bytes = arena_alloc(arena, protobuf_c_message_get_packed_size(message) + 1);
+    return slice_make(bytes, protobuf_c_message_pack(message, bytes));
+}
+
+/* ---- answers ---- */
+
+static bool read_steps(struct arena *arena, const Flotilla__V1__Lease *from, struct kv_lease *lease,
+                       struct buf *error) {
+    lease->step_count = from ? from->n_on_confirm : 0;
+    lease->steps = ARENA_NEW_ARRAY(arena, struct txn_op, lease->step_count);
+    for (size_t i = 0; i < lease->step_count; i++)
+        if (!kv_op_from_proto(from->on_confirm[i], i, &lease->steps[i], error)) return false;
+    return true;
 }
 
 static struct kv_lease read_lease(struct arena *arena, const Flotilla__V1__Lease *lease) {
@@ -50,13 +108,20 @@ const struct kv_lease_answer *kv_lease_unpack(struct arena *arena, struct slice 
     if (rpc_message_unpack_response(arena, &flotilla__v1__lease_response__descriptor,
                                     arena_copy(arena, bytes), error, &message) != STATUS_OK)
         return NULL;
-    const Flotilla__V1__LeaseResponse *in = (const void *)message;
+    return kv_lease_from_proto(arena, (const void *)message, error);
+}
+
+const struct kv_lease_answer *
+kv_lease_from_proto(struct arena *arena, const Flotilla__V1__LeaseResponse *in, struct buf *error) {
     struct kv_lease_answer *answer = arena_alloc(arena, sizeof(*answer));
     *answer = (struct kv_lease_answer){.result = (enum lease_result)in->result,
                                        .lease = read_lease(arena, in->lease),
                                        .key_count = in->n_keys,
                                        .list_count = in->n_list,
-                                       .more = in->more};
+                                       .more = in->more,
+                                       .refused_key = rpc_slice_from_bytes(in->refused_key)};
+    if ((unsigned)in->state <= LEASE_HOLD_UNKNOWN) answer->state = (enum lease_hold_state)in->state;
+    if (!read_steps(arena, in->lease, &answer->lease, error)) return NULL;
     answer->keys = ARENA_NEW_ARRAY(arena, struct slice, in->n_keys);
     for (size_t i = 0; i < in->n_keys; i++)
         answer->keys[i] = rpc_slice_from_bytes(in->keys[i]);

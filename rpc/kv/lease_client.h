@@ -10,6 +10,8 @@ struct kv_lease {
     const char *refusal;
     size_t give_back_count;
     struct txn_op *give_back;
+    size_t step_count;
+    struct txn_op *steps;
 };
 
 struct kv_lease_answer {
@@ -21,6 +23,8 @@ struct kv_lease_answer {
     struct slice *keys;
     struct kv_lease *list;
     bool more;
+    enum lease_hold_state state;
+    struct slice refused_key;
 };
 
 const char *kv_lease_method(enum lease_op op); /* static */
@@ -28,5 +32,19 @@ struct slice kv_lease_pack(struct arena *arena, const struct lease_request *requ
 /* NULL: `error` says why. */
 const struct kv_lease_answer *kv_lease_unpack(struct arena *arena, struct slice bytes,
                                               struct buf *error);
+
+/* The same without the bytes, for a Pipe. Both results borrow from their source. */
+struct Flotilla__V1__LeaseRequest;
+struct Flotilla__V1__LeaseResponse;
+struct Flotilla__V1__LeaseRequest *kv_lease_to_proto(struct arena *arena,
+                                                     const struct lease_request *request);
+const struct kv_lease_answer *kv_lease_from_proto(struct arena *arena,
+                                                  const struct Flotilla__V1__LeaseResponse *in,
+                                                  struct buf *error);
+
+/* For people and JSON: "open", "confirmed" and so on. Static; NULL: it was not told. */
+const char *kv_hold_state_name(enum lease_hold_state state);
+/* Why a call has found no open hold, as the end of a sentence about it. Static. */
+const char *kv_hold_absence(enum lease_hold_state state);
 
 #endif

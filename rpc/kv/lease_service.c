@@ -15,7 +15,17 @@ _Static_assert((int)LEASE_NOT_FOUND == (int)FLOTILLA__V1__LEASE_RESPONSE__RESULT
                    (int)LEASE_REFUSED == (int)FLOTILLA__V1__LEASE_RESPONSE__RESULT__REFUSED,
                "results have the same numbers on the wire");
 
-#define KIND_COUNT (LEASE_HOLD_LIST + 1U)
+#define SAME_STATE(name)                                                                       \
+    _Static_assert((int)LEASE_HOLD_##name == (int)FLOTILLA__V1__HOLD_STATE__HOLD_STATE_##name, \
+                   "states have the same numbers on the wire")
+SAME_STATE(CONFIRMED);
+SAME_STATE(RELEASED);
+SAME_STATE(LAPSED);
+SAME_STATE(OPEN);
+SAME_STATE(GIVE_BACK_REFUSED);
+SAME_STATE(UNKNOWN);
+
+#define KIND_COUNT (LEASE_HOLD_EXTEND + 1U)
 
 struct lease_service {
     const struct kv_backend *backend;
@@ -47,38 +57,55 @@ static Flotilla__V1__Lease *lease_to_proto(struct arena *arena, const struct lea
         lease->give_back[i]->key = rpc_bytes_from_slice(info->adds[i].key);
         lease->give_back[i]->delta = info->adds[i].delta;
     }
+    lease->n_on_confirm = info->step_count;
+    lease->on_confirm = ARENA_NEW_ARRAY(arena, Flotilla__V1__Operation *, info->step_count);
+    for (uint32_t i = 0; i < info->step_count; i++)
+        lease->on_confirm[i] = kv_op_to_proto(arena, &info->steps[i]);
     return lease;
 }
 
-static void answer(struct rpc_call *call, struct arena *arena, const struct lease_reply *reply,
-                   Flotilla__V1__WriteResponse *write) {
-    Flotilla__V1__LeaseResponse response = FLOTILLA__V1__LEASE_RESPONSE__INIT;
-    response.result = (Flotilla__V1__LeaseResponse__Result)reply->result;
-    response.lease = lease_to_proto(arena, &reply->lease);
-    response.write = write;
-    response.more = reply->more;
-    response.keys = ARENA_NEW_ARRAY(arena, ProtobufCBinaryData, reply->count);
-    response.list = ARENA_NEW_ARRAY(arena, Flotilla__V1__Lease *, reply->count);
+static Flotilla__V1__LeaseResponse *response_of(struct arena *arena,
+                                                const struct lease_reply *reply,
+                                                Flotilla__V1__WriteResponse *write) {
+    Flotilla__V1__LeaseResponse *out =
+        KV_NEW(arena, Flotilla__V1__LeaseResponse, flotilla__v1__lease_response);
+    out->result = (Flotilla__V1__LeaseResponse__Result)reply->result;
+    out->lease = lease_to_proto(arena, &reply->lease);
+    out->write = write;
+    out->more = reply->more;
+    out->state = (Flotilla__V1__HoldState)reply->state;
+    out->refused_key = rpc_bytes_from_slice(reply->refused_key);
+    out->keys = ARENA_NEW_ARRAY(arena, ProtobufCBinaryData, reply->count);
+    out->list = ARENA_NEW_ARRAY(arena, Flotilla__V1__Lease *, reply->count);
     for (uint32_t i = 0; i < reply->count; i++) {
-        if (reply->keys) response.keys[response.n_keys++] = rpc_bytes_from_slice(reply->keys[i]);
-        if (reply->list) response.list[response.n_list++] = lease_to_proto(arena, &reply->list[i]);
+        if (reply->keys) out->keys[out->n_keys++] = rpc_bytes_from_slice(reply->keys[i]);
+        if (reply->list) out->list[out->n_list++] = lease_to_proto(arena, &reply->list[i]);
     }
-    rpc_call_reply_message(call, &response.base);
+    return out;
 }
 
-static void on_done(void *ctx, const struct lease_reply *reply) {
-    struct arena arena = {0};
-    Flotilla__V1__PipeReply written = FLOTILLA__V1__PIPE_REPLY__INIT;
+static void reply_to_proto(struct arena *arena, const struct lease_reply *reply,
+                           Flotilla__V1__PipeReply *ret_reply) {
     const struct router_reply plain = {.code = reply->code,
                                        .text = reply->text,
                                        .retry_after_us = reply->retry_after_us,
                                        .outcome = reply->outcome};
+    *ret_reply = (Flotilla__V1__PipeReply)FLOTILLA__V1__PIPE_REPLY__INIT;
     if (reply->code != ROUTER_OK || reply->outcome)
-        kv_reply_to_proto(&arena, WRITE_CASE, &plain, &written);
-    if (written.code == RPC_OK)
-        answer(ctx, &arena, reply, written.write);
+        kv_reply_to_proto(arena, WRITE_CASE, &plain, ret_reply);
+    if (ret_reply->code != RPC_OK) return;
+    ret_reply->hold = response_of(arena, reply, ret_reply->write);
+    ret_reply->response_case = FLOTILLA__V1__PIPE_REPLY__RESPONSE_HOLD;
+}
+
+static void on_done(void *ctx, const struct lease_reply *reply) {
+    struct arena arena = {0};
+    Flotilla__V1__PipeReply message;
+    reply_to_proto(&arena, reply, &message);
+    if (message.code == RPC_OK)
+        rpc_call_reply_message(ctx, &message.hold->base);
     else
-        kv_call_fail(ctx, &written);
+        kv_call_fail(ctx, &message);
     arena_done(&arena);
 }
 
@@ -142,18 +169,73 @@ static enum router_code read_command(const struct kv_caller *caller,
     return kv_access_check_write(caller, command, error);
 }
 
-/* OK: the call will be answered. */
-static enum router_code begin(const struct method *method, struct rpc_call *call,
-                              const Flotilla__V1__LeaseRequest *message, struct arena *arena,
-                              struct buf *error) {
-    const struct kv_backend *backend = method->service->backend;
-    enum lease_op op = method->op;
-    bool stray_write = message->write && !lease_op_takes_command(op);
-    if (stray_write || (message->ttl_ms != 0 && op != LEASE_GRANT && op != LEASE_HOLD_RESERVE)) {
-        buf_printf(error, "this method takes no %s", stray_write ? "write" : "ttl_ms");
+/* The nodes check these permissions again, when the hold is confirmed. */
+static enum router_code read_steps(const struct kv_caller *caller,
+                                   const Flotilla__V1__LeaseRequest *message, struct arena *arena,
+                                   struct buf *error, struct lease_request *request) {
+    if (message->n_on_confirm == 0) return ROUTER_OK;
+    if (message->n_on_confirm > LEASE_HOLD_STEPS_MAX) {
+        buf_printf(error, "the hold has %zu steps; the limit is %u", message->n_on_confirm,
+                   LEASE_HOLD_STEPS_MAX);
         return ROUTER_INVALID;
     }
-    const struct kv_caller caller = kv_caller_of_call(backend, call);
+    struct txn_command steps = {.op_count = (uint32_t)message->n_on_confirm};
+    steps.ops = ARENA_NEW_ARRAY(arena, struct txn_op, steps.op_count);
+    for (uint32_t i = 0; i < steps.op_count; i++)
+        if (!kv_op_from_proto(message->on_confirm[i], i, &steps.ops[i], error))
+            return ROUTER_INVALID;
+    request->step_count = steps.op_count;
+    request->steps = steps.ops;
+    return kv_access_check_write(caller, &steps, error);
+}
+
+static struct lease_amounts read_amounts(struct arena *arena, Flotilla__V1__Amount *const *from,
+                                         size_t count) {
+    struct lease_amount *items = ARENA_NEW_ARRAY(arena, struct lease_amount, count);
+    for (size_t i = 0; i < count; i++)
+        items[i] = (struct lease_amount){rpc_slice_from_bytes(from[i]->key), from[i]->delta};
+    return (struct lease_amounts){(uint32_t)count, items};
+}
+
+/* NULL: the method takes all that the message has. */
+static const char *stray_field(enum lease_op op, const Flotilla__V1__LeaseRequest *message) {
+    bool takes_ttl = op == LEASE_GRANT || op == LEASE_HOLD_RESERVE || op == LEASE_HOLD_EXTEND;
+    if (message->write && !lease_op_takes_command(op)) return "write";
+    if (message->ttl_ms != 0 && !takes_ttl) return "ttl_ms";
+    if (message->n_on_confirm > 0 && op != LEASE_HOLD_RESERVE) return "on_confirm";
+    if (message->n_keep > 0 && op != LEASE_HOLD_CONFIRM) return "keep";
+    return message->n_step_amounts > 0 && op != LEASE_HOLD_CONFIRM ? "step_amounts" : NULL;
+}
+
+static bool is_admin(const struct kv_caller *caller) {
+    if (caller->user.len == 0) return false;
+    const struct access_policy *policy =
+        caller->call ? caller->policy : rpc_server_policy(caller->backend->server);
+    return policy &&
+           access_allows_span(policy, caller->user, ACCESS_ADMIN, SLICE_EMPTY, SLICE_EMPTY);
+}
+
+/* A unary call, or one of a Pipe. */
+struct question {
+    const struct kv_caller *caller;
+    enum lease_op op;
+    const Flotilla__V1__LeaseRequest *message;
+    uint64_t timeout_us;
+    lease_done_fn *done;
+    void *ctx;
+};
+
+/* OK: the question will be answered. */
+static enum router_code begin(const struct question *question, struct arena *arena,
+                              struct buf *error) {
+    const Flotilla__V1__LeaseRequest *message = question->message;
+    const struct kv_caller caller = *question->caller;
+    const struct kv_backend *backend = caller.backend;
+    enum lease_op op = question->op;
+    if (stray_field(op, message)) {
+        buf_printf(error, "this method takes no %s", stray_field(op, message));
+        return ROUTER_INVALID;
+    }
     struct txn_command command = {0};
     enum router_code code = read_command(&caller, message->write, arena, error, &command);
     if (code != ROUTER_OK) return code;
@@ -164,23 +246,25 @@ static enum router_code begin(const struct method *method, struct rpc_call *call
                           "finish the move to TLS, or reserve as root");
         return ROUTER_INVALID;
     }
-    uint64_t timeout_us = kv_call_timeout_us(call);
-    const struct lease_request request = {
+    uint64_t timeout_us = question->timeout_us;
+    struct lease_request request = {
         .op = op,
         .user = caller.user,
-        .admin =
-            caller.user.len > 0 && caller.policy &&
-            access_allows_span(caller.policy, caller.user, ACCESS_ADMIN, SLICE_EMPTY, SLICE_EMPTY),
-        .account = rpc_call_account(call),
+        .admin = is_admin(&caller),
+        .account = caller.call ? rpc_call_account(caller.call) : rpc_stream_account(caller.stream),
         .deadline_us = timeout_us ? rpc_loop_now_us(backend->loop) + timeout_us : 0,
         .id = message->id,
         .ttl_ms = message->ttl_ms,
         .with_keys = message->with_keys,
-        .command = &command};
+        .command = &command,
+        .keep = read_amounts(arena, message->keep, message->n_keep),
+        .step_amounts = read_amounts(arena, message->step_amounts, message->n_step_amounts)};
+    code = read_steps(&caller, message, arena, error, &request);
+    if (code != ROUTER_OK) return code;
     if (op == LEASE_WRITE) return attach(&caller, request, arena, error);
     command.request_id = kv_request_ids_scope(&caller, command.request_id, arena);
     const struct lease_env env = {backend->router, backend->loop, env_now_us, env_random};
-    lease_submit(&env, &request, on_done, call);
+    lease_submit(&env, &request, question->done, question->ctx);
     return ROUTER_OK;
 }
 
@@ -195,13 +279,56 @@ static void on_call(void *ctx, struct rpc_call *call, struct slice bytes) {
     ProtobufCMessage *message = NULL;
     enum router_code code = ROUTER_INVALID;
     if (rpc_message_unpack_request(&arena, &flotilla__v1__lease_request__descriptor, bytes, &error,
-                                   &message) == STATUS_OK)
-        code = begin(method, call, (const void *)message, &arena, &error);
+                                   &message) == STATUS_OK) {
+        const struct kv_caller caller = kv_caller_of_call(method->service->backend, call);
+        const struct question question = {
+            &caller, method->op, (const void *)message, kv_call_timeout_us(call), on_done, call};
+        code = begin(&question, &arena, &error);
+    }
     if (code != ROUTER_OK)
         on_done(call, &(struct lease_reply){.code = code, .text = slice_from_buf(&error)});
     buf_done(&error);
     arena_done(&arena);
 }
+
+/* ---- in a Pipe ---- */
+
+struct piped {
+    kv_piped_fn *done;
+    void *ctx;
+};
+
+static void on_piped_done(void *ctx, const struct lease_reply *reply) {
+    struct piped *piped = ctx;
+    struct arena arena = {0};
+    Flotilla__V1__PipeReply message;
+    reply_to_proto(&arena, reply, &message);
+    piped->done(piped->ctx, &message);
+    arena_done(&arena);
+    memory_free(piped);
+}
+
+void kv_serve_piped_hold(const struct kv_caller *caller, const Flotilla__V1__PipeCall *call,
+                         uint64_t timeout_us, kv_piped_fn *done, void *ctx) {
+    bool reserves = call->request_case == FLOTILLA__V1__PIPE_CALL__REQUEST_RESERVE_HOLD;
+    struct piped *piped = MEMORY_NEW(struct piped);
+    *piped = (struct piped){done, ctx};
+    const struct question question = {caller,
+                                      reserves ? LEASE_HOLD_RESERVE : LEASE_HOLD_CONFIRM,
+                                      reserves ? call->reserve_hold : call->confirm_hold,
+                                      timeout_us,
+                                      on_piped_done,
+                                      piped};
+    struct arena arena = {0};
+    struct buf error = {0};
+    enum router_code code = begin(&question, &arena, &error);
+    if (code != ROUTER_OK)
+        on_piped_done(piped, &(struct lease_reply){.code = code, .text = slice_from_buf(&error)});
+    buf_done(&error);
+    arena_done(&arena);
+}
+
+/* ---- the service ---- */
 
 struct lease_service *lease_service_new(const struct kv_backend *backend, const bool *ready) {
     struct lease_service *service = MEMORY_NEW(struct lease_service);

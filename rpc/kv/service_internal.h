@@ -80,6 +80,12 @@ enum router_code kv_access_check_write(const struct kv_caller *caller,
  * the server. Threads: the loop thread. */
 struct lease_service *lease_service_new(const struct kv_backend *backend, const bool *ready);
 void lease_service_free(struct lease_service *service);
+/* Gets the reply, all but its id, exactly once and possibly at once. It is borrowed. */
+typedef void kv_piped_fn(void *ctx, struct Flotilla__V1__PipeReply *reply);
+struct Flotilla__V1__PipeCall;
+/* Serves `reserve_hold` or `confirm_hold` of a Pipe. A `timeout_us` of 0 is the default. */
+void kv_serve_piped_hold(const struct kv_caller *caller, const struct Flotilla__V1__PipeCall *call,
+                         uint64_t timeout_us, kv_piped_fn *done, void *ctx);
 
 /* span_service.c: answers a call of KeyValue.DeleteSpan, now or later. Threads: the loop thread. */
 void kv_delete_span(const struct kv_backend *backend, struct rpc_call *call, struct slice bytes);

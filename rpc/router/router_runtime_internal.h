@@ -36,6 +36,8 @@ struct router_runtime {
     struct lease_reaper *reaper;
     struct rpc_timer reaper_timer;
     struct prng reaper_prng;
+    struct lease_sweeper *sweeper;
+    struct rpc_timer sweeper_timer;
     struct router_record_gc *record_gc;
     pthread_t record_reader;
     bool reads_records; /* that thread has record_gc, until it is joined */

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/telemetry/process.h"
 #include "range/leases/reaper.h"
+#include "range/leases/sweeper.h"
 #include "range/router/record_gc.h"
 #include "rpc/router/node_client.h"
 #include "rpc/router/router_runtime_internal.h"
@@ -63,6 +64,18 @@ static void start_reaper(struct router_runtime *runtime) {
     turn_reaper(&runtime->reaper_timer);
 }
 
+static void turn_sweeper(struct rpc_timer *timer) {
+    struct router_runtime *runtime = CONTAINER_OF(timer, struct router_runtime, sweeper_timer);
+    rpc_timer_start(runtime->loop, timer, lease_sweeper_turn(runtime->sweeper, runtime->store));
+}
+
+static void start_sweeper(struct router_runtime *runtime) {
+    const struct lease_env env = {runtime->router, runtime, reaper_now_us, reaper_random};
+    runtime->sweeper = lease_sweeper_new(&env, range_store_request_window_ms(runtime->store));
+    runtime->sweeper_timer.fire = turn_sweeper;
+    turn_sweeper(&runtime->sweeper_timer);
+}
+
 static void follow_version(struct rpc_timer *timer) {
     struct router_runtime *runtime = CONTAINER_OF(timer, struct router_runtime, version_timer);
     router_set_cluster_version(runtime->router, range_store_version(runtime->store));
@@ -87,6 +100,7 @@ void router_runtime_set_store(struct router_runtime *runtime, uint64_t node_id,
     runtime->sweep_timer.fire = sweep_orphans;
     sweep_orphans(&runtime->sweep_timer);
     start_reaper(runtime);
+    start_sweeper(runtime);
 }
 
 void router_runtime_unset_store(struct router_runtime *runtime) {
@@ -96,6 +110,9 @@ void router_runtime_unset_store(struct router_runtime *runtime) {
     rpc_timer_stop(runtime->loop, &runtime->reaper_timer);
     lease_reaper_free(runtime->reaper);
     runtime->reaper = NULL;
+    rpc_timer_stop(runtime->loop, &runtime->sweeper_timer);
+    lease_sweeper_free(runtime->sweeper);
+    runtime->sweeper = NULL;
     if (runtime->reads_records) ASSERT(pthread_join(runtime->record_reader, NULL) == 0);
     runtime->reads_records = false;
     rpc_node_client_unset_store(runtime->nodes);

@@ -80,6 +80,37 @@ Test(leases, a_hold_is_taken_once_and_ends_once) {
     cr_assert_str_eq(get("held"), "2");
 }
 
+Test(leases, a_pending_transfer_is_confirmed_in_part_and_tells_so) {
+    struct flotilla_command *steps = flotilla_command_new();
+    const struct flotilla_amount kept = {T("payer"), -6};
+    const struct flotilla_amount credited = {T("payee"), 6};
+    const struct flotilla_hold_part part = {&kept, 1, &credited, 1};
+    struct flotilla_hold_info info;
+    char name[FLOTILLA_HOLD_ID_BYTES];
+    int64_t hold = 0;
+    int64_t named = 0;
+    flotilla_command_add(command, T("payer"), -10, NULL);
+    flotilla_command_add(steps, T("payee"), 10, &(struct flotilla_bounds){0, 8});
+    OK(flotilla_hold_reserve_with_steps(db, 60000, command, steps, NULL, &hold));
+    flotilla_command_free(steps);
+    flotilla_hold_id_format(hold, name);
+    cr_assert(flotilla_hold_id_parse(name, &named) && named == hold);
+    cr_assert(!flotilla_hold_id_parse(name + 1, &named));
+    OK(flotilla_hold_extend(db, hold, LONG_MS, 0));
+    OK(flotilla_hold_get(db, hold, 0, &info));
+    cr_assert(info.state == FLOTILLA_HOLD_OPEN && info.left_ms > 60000);
+    expect_refusal(flotilla_hold_confirm(db, hold, NULL, NULL), FLOTILLA_REFUSAL_BOUND);
+    cr_assert_str_eq(flotilla_last(db)->key.data, "payee");
+    cr_assert_eq(flotilla_last(db)->hold_state, FLOTILLA_HOLD_OPEN);
+    OK(flotilla_hold_confirm_part(db, hold, &part, NULL, NULL));
+    expect_refusal(flotilla_hold_release(db, hold, 0), FLOTILLA_REFUSAL_ENDED);
+    cr_assert_eq(flotilla_last(db)->hold_state, FLOTILLA_HOLD_CONFIRMED);
+    cr_assert_str_eq(get("payer"), "-6");
+    cr_assert_str_eq(get("payee"), "6");
+    OK(flotilla_hold_get(db, 1, 0, &info));
+    cr_assert_eq(info.state, FLOTILLA_HOLD_UNKNOWN);
+}
+
 Test(leases, a_lock_passes_on_when_its_lease_ends_and_fences_its_old_holder) {
     int64_t first = grant(LONG_MS);
     int64_t second = grant(LONG_MS);

@@ -22,7 +22,7 @@ ROW = PREFIX + b"ol" + LEASE.to_bytes(8, "big")  # range/leases/rows.h
 SHORT_ROW = PREFIX + b"C"  # etcd's compaction; as a bound it is not too long
 WITHOUT_KEYS = set("""GrantLease RenewLease RevokeLease GetLease ListLeases ReleaseHold ListHolds
     LeaseGrant LeaseRevoke LeaseTimeToLive LeaseLeases LeaseKeepAlive Compact MemberList Alarm
-    Defragment Snapshot Authenticate""".split())
+    Defragment Snapshot Authenticate GetHold ExtendHold""".split())
 
 
 def writes(key):
@@ -36,6 +36,10 @@ def own_requests(key):
     """Of flotilla.v1.KeyValue, each of which must be refused."""
     claim = {"action": "ACQUIRE", "request_id": b"c", "age": 1}
     reads = [{"get": {"key": key}}, {"batch_get": {"keys": [b"a", key]}}, {"scan": {"start": ROW}}]
+    reserves = [{"ttl_ms": 60_000, "write": write} for write in writes(key)]
+    reserves.append({"ttl_ms": 60_000, "write": {"operations": [{"key": b"n", "add": {}}]},
+                     "on_confirm": [{"key": key, "remove": {}}]})
+    confirms = [{"id": HOLD, "write": write} for write in writes(key)]
     return {
         "Get": [{"key": key}],
         "BatchGet": [{"keys": [b"a", key]}, {"keys": [b"a", key], "claim": claim}],
@@ -46,14 +50,16 @@ def own_requests(key):
         "Write": list(writes(key)),
         "Pipe": [{"calls": [{"id": 1, **call}]} for call in (
             *reads, {"put": {"key": key}}, {"delete": {"key": key}},
+            *({"reserve_hold": reserve} for reserve in reserves),
+            *({"confirm_hold": confirm} for confirm in confirms),
             *({"write": write} for write in writes(key)))],
         "Watch": [{"intervals": [{"start": ROW}]}],
         "Transact": [*reads, {"get": {"key": key}, "for_update": True},
                      {"write": {"operations": [{"key": key, "remove": {}}]}}],
         "Status": [{"request_id": b"r", "anchor": key}],
         "WriteWithLease": [{"id": LEASE, "write": write} for write in writes(key)],
-        "ReserveHold": [{"ttl_ms": 60_000, "write": write} for write in writes(key)],
-        "ConfirmHold": [{"id": HOLD, "write": write} for write in writes(key)],
+        "ReserveHold": reserves,
+        "ConfirmHold": confirms,
     }
 
 

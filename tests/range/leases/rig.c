@@ -111,16 +111,22 @@ static void step(void) {
 }
 
 void rig_start(uint64_t seed) {
+    rig_start_at(seed, RANGE_VERSION_FINALIZED);
+}
+
+void rig_start_at(uint64_t seed, uint32_t cluster_version) {
     struct cluster_config config = cluster_config_default(seed);
     log_set_level(LOG_ERROR);
     config.ranges = RIG_LAST_RANGE;
     config.workers = 1;
     config.quiesce_ticks = 15;
     config.retention_ms = 3600000;
-    config.version = RANGE_VERSION_FINALIZED;
+    config.version = cluster_version;
     rig = (struct rig){.cluster = cluster_new(&config)};
     start_router(&rig.client);
     start_router(&rig.reaping);
+    router_set_cluster_version(rig.client.env.router, cluster_version);
+    router_set_cluster_version(rig.reaping.env.router, cluster_version);
     rig_run_ms(500);
 }
 

@@ -41,6 +41,7 @@ struct answer {
 };
 
 void rig_start(uint64_t seed);
+void rig_start_at(uint64_t seed, uint32_t cluster_version);
 void rig_done(void);
 void rig_run_ms(uint64_t ms);
 struct answer *rig_submit(struct lease_request request);

@@ -908,3 +908,38 @@ Test(rpc_kv_messages, priority_travels_with_a_write) {
     buf_done(&error);
     arena_done(&arena);
 }
+
+/* ---- holds ---- */
+
+struct held {
+    bool done;
+    enum router_code code;
+    struct kv_lease_answer answer; /* its pointers have expired */
+};
+
+static void on_held(void *ctx, const struct router_reply *reply) {
+    struct held *held = ctx;
+    *held = (struct held){.done = true, .code = reply->code};
+    if (reply->code == ROUTER_OK) held->answer = *kv_client_hold_answer(reply);
+}
+
+static struct held ask_hold(struct lease_request request) {
+    struct held held = {0};
+    kv_client_submit_hold(client, &request, on_held, &held);
+    cr_assert(rpc_loop_run_until(loop, &held.done, WAIT_US), "no answer");
+    return held;
+}
+
+Test(rpc_kv, a_pipe_reserves_and_confirms) {
+    struct txn_op add = add_op("seats", 2, 0, 10);
+    const struct txn_command command = {.op_count = 1, .ops = &add};
+    struct lease_request reserve = {.op = LEASE_HOLD_RESERVE, .ttl_ms = 1000, .command = &command};
+    connect_client(false);
+    struct held held = ask_hold(reserve);
+    cr_assert(held.code == ROUTER_OK && held.answer.state == LEASE_HOLD_OPEN);
+    held = ask_hold((struct lease_request){.op = LEASE_HOLD_CONFIRM, .id = held.answer.lease.id});
+    cr_assert(held.code == ROUTER_OK && held.answer.state == LEASE_HOLD_CONFIRMED);
+    reserve.ttl_ms = 1;
+    cr_assert_eq(ask_hold(reserve).code, ROUTER_INVALID);
+    cr_assert_eq(ask_hold((struct lease_request){.op = LEASE_HOLD_LIST}).code, ROUTER_INVALID);
+}

@@ -2,11 +2,13 @@
 
 #include "base/numbers.h"
 #include "range/leases/reaper.h"
+#include "range/leases/sweeper.h"
 #include "range/router/record_gc.h"
 #include "tests/sim/etcd/contest.h"
 #include "tests/sim/etcd/follower.h"
 #include "tests/sim/etcd/kv_clients.h"
 #include "tests/sim/etcd/outage.h"
+#include "tests/sim/etcd/payer.h"
 #include "tests/sim/etcd/tenant.h"
 #include "tests/sim/rules/rules.h"
 
@@ -20,15 +22,17 @@ struct gateway {
     struct sim_router *router;
     struct follower *follower;
     struct lease_reaper *reapers[SIM_NODES_MAX];
+    struct lease_sweeper *sweepers[SIM_NODES_MAX];
     struct router_record_gc *collectors[SIM_NODES_MAX];
     uint64_t collectors_incarnation; /* of the router that they were made for */
-    uint64_t reap_us, collect_us;
+    uint64_t reap_us, collect_us, sweep_us;
 };
 
 struct run {
     struct ledger ledger;
     struct gateway gateways[SIM_ROUTERS];
     struct tenant *tenants[TENANTS];
+    struct payer *payer;
     struct kv_clients *kv;
     struct contest *lock, *election;
     uint64_t last_ts; /* no write is newer */
@@ -52,6 +56,19 @@ static void turn_reapers(struct gateway *gateway, uint64_t host_us) {
         if (!*reaper) *reaper = lease_reaper_new(&env);
         gateway->reap_us =
             min_u64(gateway->reap_us, lease_reaper_turn(*reaper, sim->nodes[i].store));
+    }
+}
+
+static void turn_sweepers(struct gateway *gateway, uint64_t host_us) {
+    const struct sim *sim = gateway->router->host.sim;
+    const struct lease_env env = tenant_env(gateway->router);
+    gateway->sweep_us = host_us + SIM_SECOND_US;
+    for (uint32_t i = gateway->router->host.number - 1; i < sim->config.nodes; i += SIM_ROUTERS) {
+        struct lease_sweeper **sweeper = &gateway->sweepers[i];
+        if (!sim->nodes[i].store) continue;
+        if (!*sweeper) *sweeper = lease_sweeper_new(&env, PAYER_WINDOW_MS);
+        gateway->sweep_us =
+            min_u64(gateway->sweep_us, lease_sweeper_turn(*sweeper, sim->nodes[i].store));
     }
 }
 
@@ -89,7 +106,8 @@ static uint64_t turn(struct sim_guest *guest, uint64_t host_us) {
         gateway->reap_us = host_us + prng_below(&gateway->router->host.sim->prng, SIM_SECOND_US);
     if (host_us >= gateway->reap_us) turn_reapers(gateway, host_us);
     if (host_us >= gateway->collect_us) turn_collectors(gateway, host_us);
-    uint64_t next_us = min_u64(gateway->reap_us, gateway->collect_us);
+    if (host_us >= gateway->sweep_us) turn_sweepers(gateway, host_us);
+    uint64_t next_us = min_u64(min_u64(gateway->reap_us, gateway->collect_us), gateway->sweep_us);
     if (!gateway->follower) return next_us;
     return min_u64(next_us, follower_turn(gateway->follower, host_us));
 }
@@ -99,10 +117,12 @@ static void stop(struct sim_guest *guest) {
     if (gateway->follower) follower_stop(gateway->follower);
     contest_stop(gateway->run->lock, gateway->router);
     contest_stop(gateway->run->election, gateway->router);
-    gateway->reap_us = gateway->collect_us = 0;
+    gateway->reap_us = gateway->collect_us = gateway->sweep_us = 0;
     for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
         lease_reaper_free(gateway->reapers[i]);
         gateway->reapers[i] = NULL;
+        lease_sweeper_free(gateway->sweepers[i]);
+        gateway->sweepers[i] = NULL;
     }
 }
 
@@ -122,6 +142,7 @@ static void hurt(struct sim *sim, struct run *run) {
     ledger_start(&run->ledger, sim);
     for (uint32_t i = 0; i < TENANTS; i++)
         run->tenants[i] = tenant_new(sim, i);
+    run->payer = payer_new(sim);
     run->kv = kv_clients_new(sim);
     run->lock = contest_new(sim, false);
     run->election = contest_new(sim, true);
@@ -146,7 +167,7 @@ static bool all_have_heard(struct sim *sim) {
 static bool all_have_ended(struct sim *sim) {
     for (uint32_t i = 0; i < TENANTS; i++)
         if (!tenant_is_done(run_of(sim)->tenants[i])) return false;
-    return true;
+    return payer_is_done(run_of(sim)->payer);
 }
 
 static void heal(struct sim *sim, struct run *run) {
@@ -186,6 +207,7 @@ uint64_t sim_etcd_run(struct sim *sim) {
     }
     for (uint32_t i = 0; i < TENANTS; i++)
         tenant_free(run->tenants[i]);
+    payer_free(run->payer);
     kv_clients_free(run->kv);
     contest_free(run->lock);
     contest_free(run->election);

@@ -5,6 +5,13 @@ from google.protobuf import message as _message
 from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
+HOLD_STATE_CONFIRMED: HoldState
+HOLD_STATE_GIVE_BACK_REFUSED: HoldState
+HOLD_STATE_LAPSED: HoldState
+HOLD_STATE_OPEN: HoldState
+HOLD_STATE_RELEASED: HoldState
+HOLD_STATE_UNKNOWN: HoldState
+HOLD_STATE_UNTOLD: HoldState
 PRIORITY_HIGH: Priority
 PRIORITY_LOW: Priority
 PRIORITY_NORMAL: Priority
@@ -42,6 +49,14 @@ class Add(_message.Message):
     maximum: Bound
     minimum: Bound
     def __init__(self, delta: _Optional[int] = ..., minimum: _Optional[_Union[Bound, _Mapping]] = ..., maximum: _Optional[_Union[Bound, _Mapping]] = ..., escrow: bool = ...) -> None: ...
+
+class Amount(_message.Message):
+    __slots__ = ["delta", "key"]
+    DELTA_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    delta: int
+    key: bytes
+    def __init__(self, key: _Optional[bytes] = ..., delta: _Optional[int] = ...) -> None: ...
 
 class BatchGetRequest(_message.Message):
     __slots__ = ["at", "claim", "keys", "max_age_ms", "mode", "per_range"]
@@ -246,33 +261,41 @@ class Interval(_message.Message):
     def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ...) -> None: ...
 
 class Lease(_message.Message):
-    __slots__ = ["give_back", "id", "left_ms", "refusal", "ttl_ms"]
+    __slots__ = ["give_back", "id", "left_ms", "on_confirm", "refusal", "ttl_ms"]
     GIVE_BACK_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     LEFT_MS_FIELD_NUMBER: _ClassVar[int]
+    ON_CONFIRM_FIELD_NUMBER: _ClassVar[int]
     REFUSAL_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
     give_back: _containers.RepeatedCompositeFieldContainer[GiveBack]
     id: int
     left_ms: int
+    on_confirm: _containers.RepeatedCompositeFieldContainer[Operation]
     refusal: str
     ttl_ms: int
-    def __init__(self, id: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., left_ms: _Optional[int] = ..., give_back: _Optional[_Iterable[_Union[GiveBack, _Mapping]]] = ..., refusal: _Optional[str] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., left_ms: _Optional[int] = ..., give_back: _Optional[_Iterable[_Union[GiveBack, _Mapping]]] = ..., refusal: _Optional[str] = ..., on_confirm: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ...) -> None: ...
 
 class LeaseRequest(_message.Message):
-    __slots__ = ["id", "ttl_ms", "with_keys", "write"]
+    __slots__ = ["id", "keep", "on_confirm", "step_amounts", "ttl_ms", "with_keys", "write"]
     ID_FIELD_NUMBER: _ClassVar[int]
+    KEEP_FIELD_NUMBER: _ClassVar[int]
+    ON_CONFIRM_FIELD_NUMBER: _ClassVar[int]
+    STEP_AMOUNTS_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
     WITH_KEYS_FIELD_NUMBER: _ClassVar[int]
     WRITE_FIELD_NUMBER: _ClassVar[int]
     id: int
+    keep: _containers.RepeatedCompositeFieldContainer[Amount]
+    on_confirm: _containers.RepeatedCompositeFieldContainer[Operation]
+    step_amounts: _containers.RepeatedCompositeFieldContainer[Amount]
     ttl_ms: int
     with_keys: bool
     write: WriteRequest
-    def __init__(self, id: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., with_keys: bool = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., with_keys: bool = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ..., on_confirm: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., keep: _Optional[_Iterable[_Union[Amount, _Mapping]]] = ..., step_amounts: _Optional[_Iterable[_Union[Amount, _Mapping]]] = ...) -> None: ...
 
 class LeaseResponse(_message.Message):
-    __slots__ = ["keys", "lease", "list", "more", "result", "write"]
+    __slots__ = ["keys", "lease", "list", "more", "refused_key", "result", "state", "write"]
     class Result(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = []
     DONE: LeaseResponse.Result
@@ -283,15 +306,19 @@ class LeaseResponse(_message.Message):
     MORE_FIELD_NUMBER: _ClassVar[int]
     NOT_FOUND: LeaseResponse.Result
     REFUSED: LeaseResponse.Result
+    REFUSED_KEY_FIELD_NUMBER: _ClassVar[int]
     RESULT_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
     WRITE_FIELD_NUMBER: _ClassVar[int]
     keys: _containers.RepeatedScalarFieldContainer[bytes]
     lease: Lease
     list: _containers.RepeatedCompositeFieldContainer[Lease]
     more: bool
+    refused_key: bytes
     result: LeaseResponse.Result
+    state: HoldState
     write: WriteResponse
-    def __init__(self, result: _Optional[_Union[LeaseResponse.Result, str]] = ..., lease: _Optional[_Union[Lease, _Mapping]] = ..., write: _Optional[_Union[WriteResponse, _Mapping]] = ..., keys: _Optional[_Iterable[bytes]] = ..., list: _Optional[_Iterable[_Union[Lease, _Mapping]]] = ..., more: bool = ...) -> None: ...
+    def __init__(self, result: _Optional[_Union[LeaseResponse.Result, str]] = ..., lease: _Optional[_Union[Lease, _Mapping]] = ..., write: _Optional[_Union[WriteResponse, _Mapping]] = ..., keys: _Optional[_Iterable[bytes]] = ..., list: _Optional[_Iterable[_Union[Lease, _Mapping]]] = ..., more: bool = ..., state: _Optional[_Union[HoldState, str]] = ..., refused_key: _Optional[bytes] = ...) -> None: ...
 
 class Operation(_message.Message):
     __slots__ = ["add", "insert", "key", "put", "remove"]
@@ -345,27 +372,31 @@ class OutcomeRequest(_message.Message):
     def __init__(self, request_id: _Optional[bytes] = ..., anchor: _Optional[bytes] = ...) -> None: ...
 
 class PipeCall(_message.Message):
-    __slots__ = ["batch_get", "delete", "get", "id", "put", "scan", "timeout_us", "write"]
+    __slots__ = ["batch_get", "confirm_hold", "delete", "get", "id", "put", "reserve_hold", "scan", "timeout_us", "write"]
     BATCH_GET_FIELD_NUMBER: _ClassVar[int]
+    CONFIRM_HOLD_FIELD_NUMBER: _ClassVar[int]
     DELETE_FIELD_NUMBER: _ClassVar[int]
     GET_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     PUT_FIELD_NUMBER: _ClassVar[int]
+    RESERVE_HOLD_FIELD_NUMBER: _ClassVar[int]
     SCAN_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_US_FIELD_NUMBER: _ClassVar[int]
     WRITE_FIELD_NUMBER: _ClassVar[int]
     batch_get: BatchGetRequest
+    confirm_hold: LeaseRequest
     delete: DeleteRequest
     get: GetRequest
     id: int
     put: PutRequest
+    reserve_hold: LeaseRequest
     scan: ScanRequest
     timeout_us: int
     write: WriteRequest
-    def __init__(self, id: _Optional[int] = ..., timeout_us: _Optional[int] = ..., get: _Optional[_Union[GetRequest, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetRequest, _Mapping]] = ..., scan: _Optional[_Union[ScanRequest, _Mapping]] = ..., put: _Optional[_Union[PutRequest, _Mapping]] = ..., delete: _Optional[_Union[DeleteRequest, _Mapping]] = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., timeout_us: _Optional[int] = ..., get: _Optional[_Union[GetRequest, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetRequest, _Mapping]] = ..., scan: _Optional[_Union[ScanRequest, _Mapping]] = ..., put: _Optional[_Union[PutRequest, _Mapping]] = ..., delete: _Optional[_Union[DeleteRequest, _Mapping]] = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ..., reserve_hold: _Optional[_Union[LeaseRequest, _Mapping]] = ..., confirm_hold: _Optional[_Union[LeaseRequest, _Mapping]] = ...) -> None: ...
 
 class PipeReply(_message.Message):
-    __slots__ = ["advice_offset", "anchor", "batch_get", "code", "delete", "get", "hint", "id", "put", "reason", "retry_after_us", "scan", "text", "write"]
+    __slots__ = ["advice_offset", "anchor", "batch_get", "code", "delete", "get", "hint", "hold", "id", "put", "reason", "retry_after_us", "scan", "text", "write"]
     ADVICE_OFFSET_FIELD_NUMBER: _ClassVar[int]
     ANCHOR_FIELD_NUMBER: _ClassVar[int]
     BATCH_GET_FIELD_NUMBER: _ClassVar[int]
@@ -373,6 +404,7 @@ class PipeReply(_message.Message):
     DELETE_FIELD_NUMBER: _ClassVar[int]
     GET_FIELD_NUMBER: _ClassVar[int]
     HINT_FIELD_NUMBER: _ClassVar[int]
+    HOLD_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     PUT_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
@@ -387,6 +419,7 @@ class PipeReply(_message.Message):
     delete: DeleteResponse
     get: GetResponse
     hint: Hint
+    hold: LeaseResponse
     id: int
     put: PutResponse
     reason: Reason
@@ -394,7 +427,7 @@ class PipeReply(_message.Message):
     scan: ScanResponse
     text: str
     write: WriteResponse
-    def __init__(self, id: _Optional[int] = ..., code: _Optional[int] = ..., text: _Optional[str] = ..., retry_after_us: _Optional[int] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetResponse, _Mapping]] = ..., scan: _Optional[_Union[ScanResponse, _Mapping]] = ..., put: _Optional[_Union[PutResponse, _Mapping]] = ..., delete: _Optional[_Union[DeleteResponse, _Mapping]] = ..., write: _Optional[_Union[WriteResponse, _Mapping]] = ..., anchor: _Optional[bytes] = ..., reason: _Optional[_Union[Reason, str]] = ..., advice_offset: _Optional[int] = ..., hint: _Optional[_Union[Hint, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., code: _Optional[int] = ..., text: _Optional[str] = ..., retry_after_us: _Optional[int] = ..., get: _Optional[_Union[GetResponse, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetResponse, _Mapping]] = ..., scan: _Optional[_Union[ScanResponse, _Mapping]] = ..., put: _Optional[_Union[PutResponse, _Mapping]] = ..., delete: _Optional[_Union[DeleteResponse, _Mapping]] = ..., write: _Optional[_Union[WriteResponse, _Mapping]] = ..., hold: _Optional[_Union[LeaseResponse, _Mapping]] = ..., anchor: _Optional[bytes] = ..., reason: _Optional[_Union[Reason, str]] = ..., advice_offset: _Optional[int] = ..., hint: _Optional[_Union[Hint, _Mapping]] = ...) -> None: ...
 
 class PipeRequest(_message.Message):
     __slots__ = ["calls"]
@@ -591,6 +624,9 @@ class Priority(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class Refusal(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class HoldState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class Reason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):

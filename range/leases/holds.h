@@ -1,0 +1,21 @@
+/* What the calls on holds share. Folder-private, and with the rules of call.h. */
+#ifndef FLOTILLA_RANGE_LEASES_HOLDS_H
+#define FLOTILLA_RANGE_LEASES_HOLDS_H
+
+#include "range/leases/call.h"
+
+/* ---- hold_state.c ---- */
+/* Whether the cluster version lets ends be recorded, as far as the router has heard. */
+bool lease_hold_records_ends(const struct lease_call *call);
+void lease_hold_get(struct lease_call *call);
+/* Answers DONE or REFUSED with the outcome, and with a state that the caller knows. */
+void lease_hold_answer(struct lease_call *call, const struct txn_outcome *outcome,
+                       enum lease_hold_state state);
+/* Reads the state first. If that fails, the answer is the same without it. `outcome` is copied; if
+ * it is NULL, the result is NOT_FOUND. */
+void lease_hold_answer_with_state(struct lease_call *call, const struct txn_outcome *outcome);
+
+/* ---- confirm.c ---- */
+void lease_hold_confirm(struct lease_call *call);
+
+#endif

@@ -1,0 +1,97 @@
+#!/usr/bin/python3
+"""What a payment needs of holds, from the command line and in a Pipe, on a cluster with TLS."""
+
+import json
+import unittest
+
+import cluster
+from cluster import Cluster, run, wait_until
+
+
+class Payments(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.c = cls.enterClassContext(Cluster(nodes=1, split_keys="m", secure=True))
+        cls.c.issue("ada", "user:ada")
+        cls.c.admin("user", "add", "ada")
+        cls.c.admin("role", "add", "ada")
+        cls.c.admin("user", "grant", "ada", "ada")
+        cls.c.admin("role", "grant", "ada", "read,write", "shop/")
+        cls.c.admin("role", "grant", "ada", "read,write", "ada/")
+
+    def run_as(self, user, *words):
+        return run([*words, "--router", self.c.router_address, "--timeout-ms", "60000",
+                    "--certs-dir", str(self.c.certs(user))])
+
+    def shell(self, *words, code=0, user="root"):
+        got, out, err = self.run_as(user, *words)
+        self.assertEqual(got, code, out + err)
+        return (err if code else out).strip()
+
+    def test_a_pending_transfer_is_confirmed_in_part(self):
+        self.shell("write", "--put", "bea 100", "--put", "zoe 950")
+        reserve = ("hold", "reserve", "1m", "--add", "bea -100 min 0", "--request-id", "r",
+                   "--on-confirm", "add zoe +100 max 1020", "--on-confirm", "insert bill paid")
+        hold = self.shell(*reserve)
+        self.assertIn("of 600.0s left", self.shell("hold", "extend", hold, "10m"))
+        self.assertRegex(self.shell("hold", "show", hold),
+                         r"^open\n.*bea \+100\non confirm: add zoe \+100 max 1020\non confirm: ins")
+        self.assertEqual(json.loads(self.shell("hold", "show", hold, "--json"))["on_confirm"][1],
+                         {"operation": "insert", "key": "bill", "value": "paid"})
+        self.assertRegex(self.shell("hold", "confirm", hold, code=1), "key zoe.*still open")
+        self.assertIn("key zoe", self.shell("hold", "confirm", hold, "--keep", "bea -60", code=2))
+        self.shell("hold", "confirm", hold, "--keep", "bea -60", "--step-amount", "zoe 60")
+        self.assertEqual([self.shell("get", key) for key in ("bea", "zoe", "bill")],
+                         ["40", "1010", "paid"])
+        self.assertEqual(self.shell("hold", "show", hold), "confirmed")
+        self.assertEqual(json.loads(self.shell(*reserve, "--json"))["state"], "confirmed")
+        self.assertIn("it was confirmed", self.shell("hold", "release", hold, code=1))
+
+    def test_steps_need_the_permissions_of_the_user(self):
+        wait_until("the grants hold", lambda: self.run_as("ada", "put", "ada/n", "9")[0] == 0)
+        reserve = "hold", "reserve", "10m", "--add", "ada/n -1", "--on-confirm"
+        self.shell(*reserve, "add bank/n +1", user="ada", code=5)
+        hold = self.shell(*reserve, "add shop/n +1", user="ada")
+        self.c.admin("role", "revoke", "ada", "read,write", "shop/")
+        wait_until("the grant ends", lambda: self.run_as("ada", "get", "shop/n")[0] == 5)
+        self.shell("hold", "confirm", hold, user="ada", code=5)
+        self.shell("hold", "release", hold, user="ada")
+        self.assertEqual(self.shell("hold", "show", hold, user="ada"), "released")
+
+    def test_bad_input_is_explained(self):
+        reserve = "hold", "reserve", "1m", "--add", "k 1", "--on-confirm"
+        for words, text in (([*reserve, "guard exists k"], "begin with add"),
+                            ([*reserve, "put k -"], "standard input"),
+                            (["hold", "confirm", "1", "--keep", "k 1 min 0"], "'KEY DELTA'"),
+                            (["hold", "extend", "1", "30"], "such as 30s"),
+                            (["hold", "show", str(0x1f6a03c2d94b7e85)], "write 1f6a03c2d94b7e85")):
+            self.assertIn(text, self.shell(*words, code=2))
+        self.assertEqual(self.run_as("root", "hold", "show", "1")[:2], (1, "unknown\n"))
+
+
+class Sweeping(unittest.TestCase):
+    def test_a_pipe_confirms_and_the_end_is_kept_for_the_window(self):
+        c = self.enterContext(Cluster(nodes=1, secure=False, node_options=[
+            "--request-window-s", "2", "--testing-short-retention"]))
+        kv, services = cluster.generated_client(c.directory)
+        store = services.KeyValueStub(self.enterContext(cluster.grpc_channel(c.router_address)))
+
+        def piped(**call):
+            message = kv.PipeRequest(calls=[{"id": 1, **call}])
+            return next(store.Pipe(iter([message]), timeout=30)).replies[0]
+
+        def state():
+            return store.GetHold(kv.LeaseRequest(id=hold.lease.id), timeout=30).state
+
+        hold = piped(reserve_hold={"ttl_ms": 60_000, "write": {
+            "operations": [{"key": b"n", "add": {"delta": 5}}]}}).hold
+        self.assertEqual((hold.state, hold.write.numbers), (kv.HOLD_STATE_OPEN, [5]))
+        self.assertIn("no ttl_ms", piped(confirm_hold={"id": 1, "ttl_ms": 1000}).text)
+        self.assertEqual(piped(confirm_hold={"id": hold.lease.id}).hold.state,
+                         kv.HOLD_STATE_CONFIRMED)
+        wait_until("the end is swept", lambda: state() == kv.HOLD_STATE_UNKNOWN, 60, 0.2)
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    unittest.main()

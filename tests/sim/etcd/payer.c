@@ -1,0 +1,194 @@
+#include "tests/sim/etcd/payer.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "storage/mvcc.h"
+#include "tests/sim/etcd/tenant.h"
+#include "tests/sim/rules/rules.h"
+#include "txn/number.h"
+
+#define TTL_US (LEASE_TTL_MS_MIN * UINT64_C(1000))
+#define POLL_US 150000U
+#define WHOLE 10
+#define PART 4
+
+#define RULE_STATE "a hold's state tells what became of it"
+#define RULE_STEPS "a hold's steps are done with its confirmation, once"
+
+static const char *const keys[] = {"a-payer", "sum-payee"};
+
+/* Each step is repeated until it is answered. */
+enum step { RESERVE, EXTEND, CONFIRM, RELEASE, ASK, AUDIT, DONE };
+
+struct payer {
+    struct sim *sim;
+    struct sim_timer timer;
+    enum step step;
+    uint32_t holds; /* before this one */
+    int64_t id;
+    uint64_t reserved_ts;
+    int64_t amount; /* that the confirmation keeps */
+    bool may_be_released;
+    enum lease_hold_state end; /* as first told */
+    int64_t paid;              /* by all holds */
+};
+
+/* ---- answers ---- */
+
+static void go(struct payer *payer, enum step step, uint64_t pause_us) {
+    payer->step = step;
+    if (step != DONE) sim_timer_start(payer->sim, &payer->timer, payer->sim->now_us + pause_us);
+}
+
+static bool is_possible(const struct payer *payer, enum lease_hold_state state) {
+    if (payer->end != LEASE_HOLD_UNTOLD) return state == payer->end;
+    if (state == LEASE_HOLD_RELEASED) return payer->may_be_released;
+    return state == LEASE_HOLD_OPEN || state == LEASE_HOLD_LAPSED;
+}
+
+static void check_state(struct payer *payer, const struct lease_reply *reply) {
+    enum lease_hold_state state = reply->state;
+    uint64_t swept_ts = payer->reserved_ts + (PAYER_WINDOW_MS << MVCC_TS_COUNTER_BITS);
+    if (state == LEASE_HOLD_UNTOLD) return;
+    if (state == LEASE_HOLD_UNKNOWN ? payer->sim->rules->last_timestamp <= swept_ts
+                                    : !is_possible(payer, state))
+        sim_broken(payer->sim, RULE_STATE, "%" PRId64 " is in state %d after %d", payer->id, state,
+                   payer->end);
+    if (state != LEASE_HOLD_OPEN && state != LEASE_HOLD_UNKNOWN) payer->end = state;
+}
+
+static void choose_fate(struct payer *payer) {
+    static const enum step fates[] = {EXTEND, CONFIRM, CONFIRM, RELEASE, ASK};
+    struct sim *sim = payer->sim;
+    enum step step = fates[prng_below(&sim->prng, sizeof(fates) / sizeof(fates[0]))];
+    payer->amount = sim_chance(sim, 500) ? WHOLE : PART;
+    payer->may_be_released = step == RELEASE;
+    go(payer, step, sim_chance(sim, 500) ? 0 : prng_between(&sim->prng, TTL_US / 2, 2 * TTL_US));
+}
+
+static void on_hold(void *ctx, const struct lease_reply *reply) {
+    struct payer *payer = ctx;
+    if (reply->code != ROUTER_OK) {
+        go(payer, payer->step, POLL_US);
+        return;
+    }
+    bool done = reply->result == LEASE_DONE;
+    if (!done && (reply->result != LEASE_NOT_FOUND || payer->step == RESERVE))
+        sim_broken(payer->sim, RULE_STEPS, "step %d has result %d", payer->step, reply->result);
+    if (payer->step == RESERVE) {
+        payer->id = reply->lease.id;
+        payer->reserved_ts = reply->ts;
+    } else if (payer->step == CONFIRM && done) {
+        payer->paid += payer->amount;
+        payer->end = LEASE_HOLD_CONFIRMED;
+    }
+    check_state(payer, reply);
+    if (payer->step == RESERVE || (payer->step == EXTEND && done))
+        choose_fate(payer);
+    else if (payer->step != ASK || reply->state == LEASE_HOLD_OPEN)
+        go(payer, ASK, POLL_US);
+    else
+        go(payer, AUDIT, 0);
+}
+
+static int64_t number_of(const struct range_row *row) {
+    int64_t number = 0;
+    ASSERT(row->version == 0 || txn_number_parse(row->value, &number));
+    return number;
+}
+
+static void on_balances(void *ctx, const struct router_reply *reply) {
+    struct payer *payer = ctx;
+    if (reply->code != ROUTER_OK) {
+        go(payer, AUDIT, POLL_US);
+        return;
+    }
+    int64_t from = number_of(&reply->rows[0]), to = number_of(&reply->rows[1]);
+    if (from != -payer->paid || to != payer->paid)
+        sim_broken(payer->sim, RULE_STEPS,
+                   "the balances are %" PRId64 " and %" PRId64 " after payments of %" PRId64, from,
+                   to, payer->paid);
+    payer->holds++;
+    payer->end = LEASE_HOLD_UNTOLD;
+    payer->may_be_released = false;
+    go(payer, payer->sim->hurting ? RESERVE : DONE, 0);
+}
+
+/* ---- requests ---- */
+
+static struct txn_op add(const char *key, int64_t delta) {
+    return (struct txn_op){.kind = TXN_OP_ADD,
+                           .key = slice_from_text(key),
+                           .delta = delta,
+                           .minimum = INT64_MIN,
+                           .maximum = INT64_MAX};
+}
+
+static void send_to_holds(struct payer *payer, struct sim_router *router) {
+    static const enum lease_op ops[] = {[RESERVE] = LEASE_HOLD_RESERVE,
+                                        [EXTEND] = LEASE_HOLD_EXTEND,
+                                        [CONFIRM] = LEASE_HOLD_CONFIRM,
+                                        [RELEASE] = LEASE_HOLD_RELEASE,
+                                        [ASK] = LEASE_HOLD_GET};
+    char id[32];
+    (void)snprintf(id, sizeof(id), "paid/%u/%d", payer->holds, payer->step); /* it fits */
+    bool reserves = payer->step == RESERVE;
+    bool partial = payer->step == CONFIRM && payer->amount != WHOLE;
+    struct txn_op debit = add(keys[0], -WHOLE);
+    const struct txn_op steps[] = {add(keys[1], WHOLE),
+                                   {.kind = TXN_OP_INSERT, .key = slice_from_text(id)}};
+    const struct lease_amount kept = {debit.key, -PART}, credited = {steps[0].key, PART};
+    const struct txn_command command = {
+        .request_id = slice_from_text(id), .op_count = reserves, .ops = &debit};
+    const struct lease_env env = tenant_env(router);
+    const struct lease_request request = {
+        .op = ops[payer->step],
+        .id = reserves ? 0 : payer->id,
+        .ttl_ms = LEASE_TTL_MS_MIN,
+        .command = lease_op_takes_command(ops[payer->step]) ? &command : NULL,
+        .step_count = reserves ? 2 : 0,
+        .steps = steps,
+        .keep = {partial, &kept},
+        .step_amounts = {partial, &credited}};
+    lease_submit(&env, &request, on_hold, payer);
+}
+
+static void send_audit(struct payer *payer, struct sim_router *router) {
+    const struct slice both[] = {slice_from_text(keys[0]), slice_from_text(keys[1])};
+    const struct router_request request = {.op = ROUTER_GET, .key_count = 2, .keys = both};
+    router_submit_narrowed(router->router, &request, sim_host_now_us(&router->host), on_balances,
+                           payer);
+}
+
+static void act(struct sim *sim, struct sim_timer *timer) {
+    struct payer *payer = CONTAINER_OF(timer, struct payer, timer);
+    struct sim_router *router = &sim->routers[prng_below(&sim->prng, SIM_ROUTERS)];
+    if (!router->host.up || router->host.paused) {
+        go(payer, payer->step, POLL_US);
+        return;
+    }
+    if (payer->step == AUDIT)
+        send_audit(payer, router);
+    else
+        send_to_holds(payer, router);
+    sim_router_settle(router);
+}
+
+/* ---- life ---- */
+
+struct payer *payer_new(struct sim *sim) {
+    struct payer *payer = MEMORY_NEW(struct payer);
+    payer->sim = sim;
+    payer->timer.fire = act;
+    go(payer, RESERVE, prng_below(&sim->prng, TTL_US / 2));
+    return payer;
+}
+
+bool payer_is_done(const struct payer *payer) {
+    return payer->step == DONE;
+}
+
+void payer_free(struct payer *payer) {
+    memory_free(payer);
+}
