@@ -701,7 +701,9 @@ bool txn_command_has_escrow(const struct txn_command *command) {
 bool txn_command_needs_version_6(const struct txn_command *command) {
     for (uint32_t i = 0; i < command->op_count; i++)
         if (command->ops[i].needs_key) return true;
-    return command->short_keys || command->fingerprint != 0;
+    bool has_members = command->part && command->part->members > 0;
+    return command->short_keys || command->fingerprint != 0 ||
+           (has_members && (command->guard_count > 0 || command->reserved));
 }
 
 bool txn_command_uses_meta(const struct txn_command *command) {

@@ -6,7 +6,10 @@
  * may also be sent through another router, where it is one atomic write. How timestamps order
  * reads is transactions.pml's matter. Groups never release before the anchor has the outcome.
  *
- * Shape (-D): LIMIT. Each other name is a broken variant. */
+ * With GUARDED, both members put one row under the guard that it is absent, as two reservations of
+ * one hold do. A third recoverer knows groups, but cannot read a verdict that a guard has refused.
+ *
+ * Shape (-D): LIMIT, GUARDED. Each other name is a broken variant. */
 
 mtype = { NONE, PREWRITTEN, COMMITTED, ENDED, OUT, DONE, REFUSED };
 
@@ -26,6 +29,9 @@ bool owner_decided, owner_told, retried;
 bool found[2], missing;     /* by the recoverer */
 bool limit_raised;          /* the other router finds room that the group may not have had */
 
+bool by_guard[2];           /* part of the decision: the reason of a refusal */
+bool told_guard[2], recorded_guard[2];
+
 #define LOCKED(r) (part[r] == PREWRITTEN)
 #define AT_REST (!LOCKED(0) && !LOCKED(1))
 
@@ -36,12 +42,21 @@ inline check_member(m) {
     assert(!AT_REST || told[m] == NONE || told[m] == record[m]);
     assert(!AT_REST || told[m] != DONE || told_sum[m] == result[m]);
     assert(!AT_REST || record[m] != REFUSED || counter == LIMIT || limit_raised ||
-           verdict[2 + m] == REFUSED)
+           verdict[2 + m] == REFUSED);
+#ifdef GUARDED
+    assert(rows[0] + rows[1] <= 1);
+    assert(!AT_REST || told[m] != REFUSED || told_guard[m] == recorded_guard[m]);
+    assert(told[m] != REFUSED || told_guard[m] == (verdict[2 + m] == REFUSED));
+    assert(!AT_REST || told[m] != REFUSED || !told_guard[m] || rows[1 - m] == 1);
+#endif
 }
 
 inline check() {
     check_member(0);
     check_member(1);
+#ifdef SHOW_A_FAILED_GUARD
+    assert(!(AT_REST && told[1] == REFUSED && told_guard[1] && verdict[1] == REFUSED));
+#endif
 #ifdef SHOW_MIXED_FATES
     assert(!(AT_REST && told[0] == NONE && told[1] == DONE));
 #endif
@@ -69,7 +84,17 @@ inline judge_add(m, before) {
 
 inline judge_insert(m) {
     if
-#ifdef MEMBER_IGNORES_ITS_RECORD
+#ifdef GUARDED
+#ifdef GUARD_IGNORES_EARLIER_MEMBERS
+    :: record[m] == NONE && rows[1 - m] == 0 -> verdict[2 + m] = DONE
+#else
+    :: record[m] == NONE && rows[1 - m] == 0 && verdict[2] != DONE -> verdict[2 + m] = DONE
+#endif
+#ifdef GUARD_SEES_EARLIER_MEMBERS
+    :: record[m] == NONE && verdict[2] == DONE -> verdict[2 + m] = REFUSED
+#endif
+    :: record[m] == NONE && rows[1 - m] == 1 -> verdict[2 + m] = REFUSED
+#elif defined(MEMBER_IGNORES_ITS_RECORD)
     :: verdict[2 + m] = DONE
 #else
     :: record[m] == NONE -> verdict[2 + m] = DONE
@@ -93,14 +118,25 @@ inline release_add(m) {
 inline release_insert(m, outcome) {
     if
     :: outcome == DONE -> rows[m]++; record[m] = DONE
-    :: outcome == REFUSED && verdict[2 + m] != OUT -> record[m] = REFUSED /* the lock has its id */
+    :: outcome == REFUSED && verdict[2 + m] != OUT -> /* the lock has its id */
+       record[m] = REFUSED; recorded_guard[m] = by_guard[m]
     :: else
     fi
 }
 
 /* ---- the coordinators ---- */
 
+inline rank_refusals(guards_first) {
+    by_guard[0] = (verdict[2] == REFUSED && (guards_first || verdict[0] != REFUSED));
+    by_guard[1] = (verdict[3] == REFUSED && (guards_first || verdict[1] != REFUSED))
+}
+
 inline decide() {
+#ifdef ADD_REFUSES_BEFORE_THE_GUARD
+    rank_refusals(false);
+#else
+    rank_refusals(true);
+#endif
     commit_stamp = (stamp[0] > stamp[1] -> stamp[0] : stamp[1]);
     fate[0] = (verdict[2] == OUT -> OUT : verdict[0]);
     fate[0] = (verdict[2] == REFUSED && verdict[0] != OUT -> REFUSED : fate[0]);
@@ -116,7 +152,7 @@ inline decide() {
 
 inline tell(m) {
     if
-    :: fate[m] != OUT -> told[m] = fate[m]; told_sum[m] = sum[m]
+    :: fate[m] != OUT -> told[m] = fate[m]; told_sum[m] = sum[m]; told_guard[m] = by_guard[m]
     :: else
     fi
 }
@@ -126,6 +162,16 @@ inline tell(m) {
 #define REQUEST_HELD (LOCKED(1) && verdict[2] == DONE && verdict[0] != REFUSED)
 #else
 #define REQUEST_HELD (LOCKED(1) && verdict[2] != OUT)
+#endif
+#ifdef GUARDED
+#define ROW_TAKEN (rows[1] == 1 || (LOCKED(1) && verdict[3] == DONE))
+#else
+#define ROW_TAKEN false
+#endif
+#ifdef OLD_RECOVERER_READS_GUARDS
+#define OLD_RECOVERER_DECIDES true
+#else
+#define OLD_RECOVERER_DECIDES (verdict[2] != REFUSED && verdict[3] != REFUSED)
 #endif
 #define COUNTER_HELD (LOCKED(0) && (verdict[0] == DONE || verdict[1] == DONE))
 
@@ -149,6 +195,10 @@ init {
     /* FINISH */
     :: atomic { LOCKED(0) && (owner_told || (found[0] && found[1])) ->
            decide(); part[0] = COMMITTED; release_add(0); release_add(1); check() }
+#ifdef GUARDED
+    :: atomic { LOCKED(0) && found[0] && found[1] && OLD_RECOVERER_DECIDES -> decide();
+           rank_refusals(false); part[0] = COMMITTED; release_add(0); release_add(1); check() }
+#endif
     :: atomic { part[0] != COMMITTED && (missing || (owner_decided && !owner_told)) ->
            part[0] = ENDED; check() }
     /* RELEASE */
@@ -160,7 +210,7 @@ init {
            release_insert(0, verdict[2]); release_insert(1, verdict[3]); check() }
 #endif
     /* The other router, and a write of other keys. */
-    :: atomic { !retried && record[0] == NONE && !REQUEST_HELD && !COUNTER_HELD ->
+    :: atomic { !retried && record[0] == NONE && !REQUEST_HELD && !COUNTER_HELD && !ROW_TAKEN ->
            retried = true; limit_raised = true; add(0); release_insert(0, DONE); check() }
     :: atomic { other_version == 0 -> now++; other_version = now; check() }
     od

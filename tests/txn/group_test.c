@@ -74,6 +74,11 @@ static struct txn_share share_of(const struct txn_command *member, int side, str
         share.positions |= (uint8_t)(1U << i);
         into->ops[into->command.op_count++] = member->ops[i];
     }
+    for (uint32_t i = 0; i < member->guard_count; i++) {
+        if ((member->guards[i].key.data[0] >= 'm') != side) continue;
+        share.guard_positions |= (uint8_t)(1U << i);
+        into->guards[into->command.guard_count++] = member->guards[i];
+    }
     if ((txn_command_anchor(member).data[0] >= 'm') == side) share.request_id = member->request_id;
     txn_command_encode(&encoded, member);
     share.fingerprint = txn_command_fingerprint(keep(&encoded));
@@ -150,7 +155,7 @@ static int64_t number_at(struct slice key, uint64_t ts, uint64_t *ret_version) {
     struct mvcc_version version = {0};
     struct buf scratch = {0};
     int64_t number = 0;
-    if (mvcc_get(&reader, key, ts, &scratch, &version) == STATUS_OK)
+    if (mvcc_get(&reader, key, ts, &scratch, &version) == STATUS_OK && version.kind == MVCC_PUT)
         cr_assert(txn_number_parse(version.value, &number));
     buf_done(&scratch);
     *ret_version = version.commit_ts;
@@ -167,6 +172,10 @@ static void expect_decided(struct group *of, uint32_t index) {
     for (uint32_t i = 0, at = 0; told->result == TXN_DONE && i < member->command.op_count; i++) {
         const struct txn_op *op = &member->ops[i];
         uint64_t version;
+        if (member->command.guard_count > 0 && slice_equal(op->key, member->guards[0].key) &&
+            member->guards[0].kind <= TXN_GUARD_ABSENT)
+            cr_assert_eq(number_at(op->key, told->commit_ts - 1, &version),
+                         member->guards[0].kind == TXN_GUARD_EXISTS);
         if (op->kind != TXN_OP_ADD) continue;
         int64_t sum = number_at(op->key, told->commit_ts - 1, &version) + op->delta;
         cr_assert_eq(number_at(op->key, told->commit_ts, &version), sum);
@@ -271,6 +280,91 @@ Test(txn_group, split_takes_each_request_along_with_its_anchor) {
     expect_decided(&group, 0);
 }
 
+/* ---- guards ---- */
+
+/* Like `reserve`, but its anchor is "a", and it puts a row that must be absent. */
+static struct build *hold(struct group *of, const char *id, const char *row, int64_t delta) {
+    struct build *member = &of->members[of->count++];
+    build_begin(member, id);
+    build_version(member, row, 0);
+    build_add(member, "a", delta, 0, 10);
+    member->ops[0].escrow = true;
+    build_put(member, row, id);
+    return member;
+}
+
+static uint64_t put_alone(const char *key, const char *value) {
+    struct build build;
+    build_begin(&build, "");
+    build_put(&build, key, value);
+    return alone(&build).commit_ts;
+}
+
+Test(txn_group, guard_refuses_its_own_member_before_any_operation) {
+    put_alone("y", "taken");
+    hold(&group, "first", "x", 1);
+    struct build *second = hold(&group, "second", "b", 11);
+    build_guard(second, TXN_GUARD_ABSENT, "y");
+    build_put(second, "y", "second");
+    hold(&group, "third", "z", 2);
+    decide(&group);
+    cr_assert(group.outcomes[1].result == TXN_REFUSED_GUARD && group.outcomes[1].index == 1);
+    release(&group);
+    for (uint32_t i = 0; i < 3; i++)
+        expect_decided(&group, i);
+    cr_assert_str_eq(range_value(&range, "a"), "3");
+    cr_assert_str_eq(range_value(&range, "y"), "taken");
+    cr_assert_null(range_value(&range, "b"));
+}
+
+Test(txn_group, guard_on_the_key_of_an_earlier_member_waits_for_a_later_group) {
+    hold(&group, "first", "x", 11);
+    hold(&group, "second", "x", 1);
+    hold(&group, "third", "y", 1);
+    hold(&group, "fourth", "y", 1);
+    decide(&group);
+    cr_assert(group.outcomes[1].result == TXN_LOCKED && group.outcomes[3].result == TXN_LOCKED);
+    release(&group);
+    cr_assert_eq(alone(&group.members[1]).result, TXN_DONE);
+    cr_assert_eq(alone(&group.members[3]).result, TXN_REFUSED_GUARD);
+    cr_assert_str_eq(range_value(&range, "a"), "2");
+}
+
+Test(txn_group, guards_mean_what_they_mean_alone) {
+    for (uint8_t round = 0; round < 16; round++) {
+        const char *key = round & 1 ? "x" : "never";
+        uint64_t version = put_alone("x", "1");
+        group = (struct group){.id = round};
+        struct build *member = hold(&group, "", key, 0);
+        member->guards[0] = (struct txn_guard){.kind = TXN_GUARD_EXISTS + round / 4,
+                                               .key = text(key),
+                                               .value = text(round & 2 ? "1" : ""),
+                                               .version = round & 2 ? version : 0};
+        decide(&group);
+        group.commit_ts = group.decided.len = 0;
+        release(&group);
+        member->command.op_count = 1;
+        cr_assert_eq(alone(member).result, group.outcomes[0].result, "round %u", round);
+    }
+}
+
+Test(txn_group, guard_that_no_lock_would_keep_true_sends_its_member_alone) {
+    hold(&group, "unwritten", "x", 1)->guards[0].key = text("y");
+    hold(&group, "escrow", "z", 1)->guards[0].key = text("a");
+    hold(&group, "interval", "w", 1)->guards[0].kind = TXN_GUARD_UNCHANGED;
+    decide(&group);
+    for (uint32_t i = 0; i < 3; i++)
+        cr_assert_eq(group.outcomes[i].result, TXN_ENDED);
+}
+
+/* Release 0.2.0 reads only 0 and 1 in the second byte. */
+Test(txn_group, released_routers_cannot_read_the_refusal_of_a_guard) {
+    put_alone("x", "taken");
+    hold(&group, "first", "x", 1);
+    decide(&group);
+    cr_assert(group.verdicts[0].data[1] == 0 && group.verdicts[1].data[1] == 2);
+}
+
 /* ---- at random ---- */
 
 static void draw_transfers(struct group *of, struct prng *prng) {
@@ -286,6 +380,11 @@ static void draw_transfers(struct group *of, struct prng *prng) {
         build_add(member, prng_below(prng, 2) ? "a" : "b", -amount, -limit, limit);
         member->ops[0].escrow = member->ops[1].escrow = prng_below(prng, 8) > 0;
         if (prng_below(prng, 2)) build_insert(member, id, "row");
+        if (prng_below(prng, 3) > 0) continue;
+        const char *flag = prng_below(prng, 2) ? "flag" : "pennant";
+        bool raises = prng_below(prng, 2);
+        build_guard(member, raises ? TXN_GUARD_ABSENT : TXN_GUARD_EXISTS, flag);
+        raises ? build_put(member, flag, "1") : build_delete(member, flag);
     }
 }
 

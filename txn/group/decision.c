@@ -3,6 +3,8 @@
 
 #include "base/assert.h"
 
+#define FOLLOWS_OF_A_GUARD 2U
+
 /* The verdicts of one part, while they are read. */
 struct part {
     struct decoder in;
@@ -19,9 +21,14 @@ struct fate {
     int64_t numbers[TXN_MEMBER_OPS_MAX]; /* by position */
 };
 
+static bool is_of_a_guard(const struct txn_outcome *outcome) {
+    return outcome->result == TXN_REFUSED_GUARD;
+}
+
 void txn_member_verdict_encode(struct buf *out, const struct txn_member_verdict *verdict) {
     encode_u8(out, verdict->member);
-    encode_u8(out, verdict->follows);
+    ASSERT(!verdict->follows || !is_of_a_guard(&verdict->outcome));
+    encode_u8(out, is_of_a_guard(&verdict->outcome) ? FOLLOWS_OF_A_GUARD : verdict->follows);
     encode_u8(out, verdict->positions);
     txn_outcome_encode(out, &verdict->outcome);
 }
@@ -32,11 +39,12 @@ static void read_verdict(struct part *part, struct arena *arena) {
     if (decoder_left(&part->in) == 0) return;
     next->member = decode_u8(&part->in);
     uint8_t follows = decode_u8(&part->in);
-    next->follows = follows;
+    next->follows = follows == 1;
     next->positions = decode_u8(&part->in);
-    part->has_next = txn_outcome_decode(&part->in, arena, &next->outcome) == STATUS_OK &&
-                     follows <= 1 &&
-                     next->outcome.number_count == (uint32_t)__builtin_popcount(next->positions);
+    part->has_next =
+        txn_outcome_decode(&part->in, arena, &next->outcome) == STATUS_OK &&
+        (is_of_a_guard(&next->outcome) ? follows == FOLLOWS_OF_A_GUARD : follows <= 1) &&
+        next->outcome.number_count == (uint32_t)__builtin_popcount(next->positions);
     if (!part->has_next) part->in.failed = true;
 }
 
@@ -45,12 +53,14 @@ static bool speaks_of(const struct part *part, uint32_t member) {
 }
 
 /* A refusal counts only if no part has left the member out: else its anchor might not record it.
- * Of several, that of the first operation counts, as in one range. */
+ * Of several, that of the first guard counts, or else of the first operation, as in one range. */
 static bool overrules(const struct txn_outcome *outcome, const struct txn_outcome *so_far) {
     if (outcome->result == TXN_DONE) return false;
     if (txn_member_is_left_out(outcome) || txn_member_is_left_out(so_far))
         return outcome->result > so_far->result;
-    return so_far->result == TXN_DONE || outcome->index < so_far->index;
+    if (so_far->result == TXN_DONE) return true;
+    if (is_of_a_guard(outcome) != is_of_a_guard(so_far)) return is_of_a_guard(outcome);
+    return outcome->index < so_far->index;
 }
 
 static void weigh(struct fate *fate, const struct part *part) {
@@ -83,6 +93,8 @@ static void check_fate(const struct txn_outcome *fate, const struct part *part) 
     if (fate->result == TXN_DONE)
         ASSERT(verdict->outcome.result == TXN_DONE && !(verdict->follows && part->misled));
     ASSERT(txn_member_is_left_out(fate) || !txn_member_is_left_out(&verdict->outcome));
+    if (is_of_a_guard(&verdict->outcome))
+        ASSERT(txn_member_is_left_out(fate) || is_of_a_guard(fate));
 }
 
 /* False: no part knows the member. */

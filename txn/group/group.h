@@ -1,5 +1,5 @@
-/* Groups: writes without guards, the *members*, that share one transaction
- * (docs/internals/groups.md, tests/models/groups.pml). From cluster version 5 on.
+/* Groups: small writes, the *members*, that share one transaction (docs/internals/groups.md,
+ * tests/models/groups.pml). From cluster version 5 on; with guards or reserved keys, from 6 on.
  *
  * The transaction commits as any other does, but each member has a fate of its own. A prewrite
  * gives a *verdict* on each member's *share* of its range. The *decision* is a function of all
@@ -8,9 +8,13 @@
  * A prewrite takes a block of timestamps, one per member, and is stamped with the last. So the
  * commit timestamp is the end of a block too, and each member commits at its place in that.
  *
- *   shares    (member u8 ‖ positions u8 ‖ request id (bytes) ‖ with an id: fingerprint u64)*
+ *   shares    (member u8 ‖ positions u8 ‖ with bit 7 of member: guard positions u8, not 0 ‖
+ *              request id (bytes) ‖ with an id: fingerprint u64)*
  *   verdicts  (member u8 ‖ follows u8 ‖ positions u8 ‖ outcome)*
  *   decision  outcome*, one per member, without timestamps
+ *
+ * A refusal by a guard has 2 as `follows`. Routers of release 0.2.0 would rank it among the
+ * operations' refusals and reach another decision. They cannot read this, and wait for the nodes.
  *
  * Shares and verdicts are in the order of their members. Beside DONE and refusals, an outcome may
  * leave its member out: LOCKED if a later group may have more luck, ENDED if it must go alone.
@@ -20,11 +24,13 @@
 #define FLOTILLA_TXN_GROUP_GROUP_H
 
 #include "txn/command.h"
+#include "txn/reserved.h"
 
-/* It has the prewrite's next operations, one for each bit of `positions`. */
+/* It has the prewrite's next operations and guards, one for each bit of their positions. */
 struct txn_share {
     uint8_t member;
-    uint8_t positions;       /* of those among the member's; 0: the router has withdrawn it */
+    uint8_t positions; /* of those among the member's; 0: the router has withdrawn it */
+    uint8_t guard_positions;
     struct slice request_id; /* only in the range of the member's anchor */
     uint64_t fingerprint;
 };
@@ -45,17 +51,29 @@ static inline uint32_t txn_share_op_count(const struct txn_share *share) {
     return (uint32_t)__builtin_popcount(share->positions);
 }
 
+static inline uint32_t txn_share_guard_count(const struct txn_share *share) {
+    return (uint32_t)__builtin_popcount(share->guard_positions);
+}
+
+/* Whether groups take turns at the operation's key. A reserved row belongs to one hold or request,
+ * so it is seldom locked, and must not keep a member from the lane of its hot key. */
+static inline bool txn_group_op_takes_turns(const struct txn_op *op) {
+    return txn_op_overwrites(op) && !txn_key_is_reserved(op->key);
+}
+
 static inline bool txn_member_is_left_out(const struct txn_outcome *outcome) {
     return outcome->result >= TXN_LOCKED;
 }
 
 /* Whether a write, or a share of one, may be a member's. */
 bool txn_group_admits(const struct txn_command *command);
+/* The operation on the guard's key; op_count: there is none. */
+uint32_t txn_group_guarded_op(const struct txn_command *command, const struct txn_guard *guard);
 
 void txn_share_encode(struct buf *out, const struct txn_share *share);
 /* False: there is no more, or `in` has failed. */
 bool txn_share_next(struct decoder *in, struct txn_share *ret_share);
-/* Whether the shares of a prewrite are in order, and have all of its operations. */
+/* Whether the shares of a prewrite are in order, and have all of its operations and guards. */
 bool txn_shares_are_sound(const struct txn_command *command);
 
 void txn_member_verdict_encode(struct buf *out, const struct txn_member_verdict *verdict);

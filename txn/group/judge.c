@@ -2,7 +2,8 @@
  *
  * Another range may yet leave a member out. So an escrow add counts those of earlier members as
  * open, and its verdict holds whatever becomes of them. Any other operation sees what they have
- * written, and its verdict `follows` them. */
+ * written, and its verdict `follows` them. A guard never does: if an earlier member writes its key,
+ * the guarded one is left out. So what a range says of a guard is never void. */
 #include "base/assert.h"
 #include "txn/group/members.h"
 #include "txn/locks/escrow.h"
@@ -52,17 +53,56 @@ static enum status look_for_attempts(struct member *member) {
 }
 
 /* Large values are work for a command of its own. */
+static enum status load(struct member *member, struct txn_overlay_key *stored) {
+    enum status status = txn_overlay_load(&member->eval->apply->overlay, stored);
+    if (status != STATUS_OK) return status;
+    member->eval->steps += stored->newest.value.len / TXN_STEP_BYTES;
+    if (stored->newest.value.len >= TXN_STEP_BYTES) member->verdict.outcome.result = TXN_ENDED;
+    return STATUS_OK;
+}
+
+static const struct group_key *guarded_key(const struct member *member, uint32_t index) {
+    return member->keys[txn_group_guarded_op(&member->command, &member->command.guards[index])];
+}
+
 static enum status look_at_keys(struct member *member) {
     for (uint32_t i = 0; i < member->command.op_count && is_going(member); i++) {
-        struct txn_overlay_key *stored = member->keys[i]->stored;
         if (member->keys[i]->blocked) member->verdict.outcome.result = TXN_LOCKED;
         if (member->command.ops[i].kind == TXN_OP_PUT) continue;
-        enum status status = txn_overlay_load(&member->eval->apply->overlay, stored);
+        enum status status = load(member, member->keys[i]->stored);
         if (status != STATUS_OK) return status;
-        member->eval->steps += stored->newest.value.len / TXN_STEP_BYTES;
-        if (stored->newest.value.len >= TXN_STEP_BYTES) member->verdict.outcome.result = TXN_ENDED;
+    }
+    for (uint32_t i = 0; i < member->command.guard_count && is_going(member); i++) {
+        const struct group_key *key = guarded_key(member, i);
+        if (key->last_write) member->verdict.outcome.result = TXN_LOCKED;
+        enum status status = load(member, key->stored);
+        if (status != STATUS_OK) return status;
     }
     return STATUS_OK;
+}
+
+/* ---- guards ---- */
+
+static bool guard_holds(const struct txn_guard *guard, const struct group_key *key) {
+    struct slice value;
+    ASSERT(key->exclusive && !key->blocked && !key->last_write);
+    bool exists = txn_overlay_value(key->stored, &value);
+    if (guard->kind == TXN_GUARD_EQUALS) return exists && slice_equal(value, guard->value);
+    if (guard->kind == TXN_GUARD_VERSION)
+        return (exists ? key->stored->newest.commit_ts : 0) == guard->version;
+    return exists == (guard->kind == TXN_GUARD_EXISTS);
+}
+
+static void judge_guards(struct member *member) {
+    for (uint32_t position = 0, i = 0; i < member->command.guard_count; position++) {
+        if (!(member->share.guard_positions >> position & 1)) continue;
+        if (!guard_holds(&member->command.guards[i], guarded_key(member, i))) {
+            member->verdict.outcome.result = TXN_REFUSED_GUARD;
+            member->verdict.outcome.index = position;
+            return;
+        }
+        i++;
+    }
 }
 
 /* ---- operations ---- */
@@ -156,7 +196,7 @@ static void keep_write(const struct member *member, uint32_t index) {
 static enum status judge_member(struct member *member) {
     struct txn_evaluation *eval = member->eval;
     bool idempotent = txn_is_idempotent(&member->command);
-    eval->steps += member->command.op_count;
+    eval->steps += member->command.guard_count + member->command.op_count;
     if (!txn_group_admits(&member->command) || eval->steps > eval->apply->steps_max) {
         member->verdict.outcome.result = member->share.positions ? TXN_ENDED : TXN_LOCKED;
         return STATUS_OK;
@@ -164,7 +204,8 @@ static enum status judge_member(struct member *member) {
     enum status status = look_at_keys(member);
     if (status == STATUS_OK && is_going(member) && idempotent) status = look_for_attempts(member);
     if (status != STATUS_OK || !is_going(member)) return status;
-    judge_ops(member);
+    judge_guards(member);
+    if (is_going(member)) judge_ops(member);
     if (idempotent && !txn_member_is_left_out(&member->verdict.outcome)) keep_request(member);
     for (uint32_t i = 0; is_going(member) && i < member->command.op_count; i++)
         keep_write(member, i);
@@ -175,9 +216,13 @@ enum status txn_group_judge(struct txn_evaluation *eval, const struct txn_group_
     struct decoder shares = decoder_make(eval->command->part->shares);
     struct buf *verdicts = &eval->apply->members;
     struct member member = {.eval = eval};
+    uint32_t guard = 0;
     buf_clear(verdicts);
     for (uint32_t op = 0; txn_share_next(&shares, &member.share); op += member.command.op_count) {
         member.command = txn_share_command(eval->command, &member.share, op);
+        member.command.guard_count = txn_share_guard_count(&member.share);
+        if (member.command.guard_count > 0) member.command.guards = eval->command->guards + guard;
+        guard += member.command.guard_count;
         member.keys = keys->of_op + op;
         member.verdict = (struct txn_member_verdict){.member = member.share.member,
                                                      .outcome.numbers = member.numbers};

@@ -34,7 +34,7 @@ struct txn_group_keys txn_group_find_keys(struct txn_evaluation *eval) {
     }
     if (command->part->patience == TXN_NEVER_WAITS) return all;
     for (uint32_t i = 0; i < command->op_count; i++)
-        if (all.of_op[i]->blocked && txn_op_overwrites(&command->ops[i]) &&
+        if (all.of_op[i]->blocked && txn_group_op_takes_turns(&command->ops[i]) &&
             txn_evaluation_meet_for_write(eval, command->ops[i].key, false))
             break;
     return all;

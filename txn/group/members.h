@@ -34,7 +34,7 @@ struct txn_group_keys {
     struct group_key **of_op;
 };
 
-/* A share as a command of its own. Its operations begin at `first_op` of the prewrite. */
+/* A share as a command, without its guards. Its operations begin at `first_op` of the prewrite. */
 static inline struct txn_command txn_share_command(const struct txn_command *prewrite,
                                                    const struct txn_share *share,
                                                    uint32_t first_op) {

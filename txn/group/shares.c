@@ -3,9 +3,30 @@
 
 /* The sum of all members' deltas fits in 64 bits. */
 #define DELTA_MAX (INT64_MAX / TXN_GROUP_MEMBERS_MAX)
+#define MEMBER_FLAG_GUARDS 0x80U
+
+_Static_assert(TXN_GROUP_MEMBERS_MAX <= MEMBER_FLAG_GUARDS, "a member's number leaves a bit free");
+
+static size_t key_bytes(struct slice key) {
+    return txn_key_is_reserved(key) ? key.len - TXN_RESERVED_PREFIX_BYTES : key.len;
+}
+
+uint32_t txn_group_guarded_op(const struct txn_command *command, const struct txn_guard *guard) {
+    uint32_t at = 0;
+    while (at < command->op_count && !slice_equal(command->ops[at].key, guard->key))
+        at++;
+    return at;
+}
+
+/* A guard takes no lock of its own. That of the write keeps it true, unless it is an escrow. */
+static bool admits_guard(const struct txn_command *command, const struct txn_guard *guard) {
+    if (guard->kind > TXN_GUARD_VERSION) return false;
+    uint32_t at = txn_group_guarded_op(command, guard);
+    return at < command->op_count && command->ops[at].kind != TXN_OP_ADD;
+}
 
 bool txn_group_admits(const struct txn_command *command) {
-    if (command->guard_count > 0 || command->op_count == 0 ||
+    if (command->guard_count > TXN_MEMBER_OPS_MAX || command->op_count == 0 ||
         command->op_count > TXN_MEMBER_OPS_MAX)
         return false;
     size_t bytes = 0;
@@ -15,22 +36,30 @@ bool txn_group_admits(const struct txn_command *command) {
         if (op->delta > DELTA_MAX || op->delta < -DELTA_MAX) return false;
         for (uint32_t earlier = 0; earlier < i; earlier++)
             if (slice_equal(command->ops[earlier].key, op->key)) return false;
-        bytes += op->key.len + op->value.len;
+        bytes += key_bytes(op->key) + op->value.len;
+    }
+    for (uint32_t i = 0; i < command->guard_count; i++) {
+        if (!admits_guard(command, &command->guards[i])) return false;
+        bytes += key_bytes(command->guards[i].key) + command->guards[i].value.len;
     }
     return bytes <= TXN_MEMBER_BYTES_MAX;
 }
 
 void txn_share_encode(struct buf *out, const struct txn_share *share) {
-    encode_u8(out, share->member);
+    encode_u8(out, (uint8_t)(share->member | (share->guard_positions ? MEMBER_FLAG_GUARDS : 0)));
     encode_u8(out, share->positions);
+    if (share->guard_positions) encode_u8(out, share->guard_positions);
     encode_bytes(out, share->request_id);
     if (share->request_id.len > 0) encode_u64(out, share->fingerprint);
 }
 
 bool txn_share_next(struct decoder *in, struct txn_share *ret_share) {
     if (in->failed || decoder_left(in) == 0) return false;
-    ret_share->member = decode_u8(in);
+    uint8_t first = decode_u8(in);
+    ret_share->member = first & (uint8_t)~MEMBER_FLAG_GUARDS;
     ret_share->positions = decode_u8(in);
+    ret_share->guard_positions = first & MEMBER_FLAG_GUARDS ? decode_u8(in) : 0;
+    if (first & MEMBER_FLAG_GUARDS && ret_share->guard_positions == 0) in->failed = true;
     ret_share->request_id = decode_bytes(in);
     ret_share->fingerprint = ret_share->request_id.len > 0 ? decode_u64(in) : 0;
     return !in->failed;
@@ -41,12 +70,15 @@ bool txn_shares_are_sound(const struct txn_command *command) {
     struct txn_share share;
     uint32_t next_member = 0;
     uint32_t ops = 0;
+    uint32_t guards = 0;
     while (txn_share_next(&in, &share)) {
         if (share.member < next_member || share.request_id.len > TXN_REQUEST_ID_BYTES_MAX)
             return false;
         next_member = share.member + 1U;
         ops += txn_share_op_count(&share);
+        guards += txn_share_guard_count(&share);
     }
     return !in.failed && next_member > 0 && next_member <= command->part->members &&
-           ops == command->op_count && command->guard_count == 0 && command->request_id.len == 0;
+           ops == command->op_count && guards == command->guard_count &&
+           command->request_id.len == 0;
 }

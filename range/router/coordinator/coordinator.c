@@ -60,9 +60,8 @@ bool router_coordinator_idle(const struct router_coordinator *coordinator) {
 /* Then the clean-up that lingers travels with its group. */
 static bool may_wait_in_lane(const struct router_coordinator *coordinator,
                              const struct router_request *request) {
-    return coordinator->router->now_us < coordinator->lanes.crowded_until_us &&
-           request->op == ROUTER_WRITE && request->command->op_count > 1 &&
-           request->command->guard_count == 0;
+    return request->op == ROUTER_WRITE &&
+           router_lanes_may_take(&coordinator->lanes, request->command);
 }
 
 void router_coordinator_submit(struct router_coordinator *coordinator,

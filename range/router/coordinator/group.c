@@ -40,7 +40,7 @@ void coordinator_group_fill(const struct participant *participant, struct txn_pa
 bool coordinator_group_waits_for(const struct participant *participant, struct slice key) {
     const struct txn_command *command = &participant->command;
     for (const struct txn_op *op = command->ops; op < command->ops + command->op_count; op++)
-        if (txn_op_overwrites(op) && slice_equal(op->key, key)) return true;
+        if (txn_group_op_takes_turns(op) && slice_equal(op->key, key)) return true;
     return false;
 }
 
@@ -54,19 +54,25 @@ static bool names_key(const struct txn_op *ops, uint32_t count, struct slice key
 bool coordinator_group_withdraw(struct participant *participant, struct slice key) {
     struct coordinator_client **clients = participant->transaction->group->clients;
     struct txn_op *ops = participant->command.ops;
+    struct txn_guard *guards = participant->command.guards;
     uint32_t passed = 0;
     uint32_t kept = 0;
+    participant->command.guard_count = 0;
     for (uint32_t i = 0; i < participant->share_count; i++) {
         struct txn_share *share = &participant->shares[i];
         uint32_t count = txn_share_op_count(share);
+        uint32_t guard_count = txn_share_guard_count(share);
         if (names_key(ops + passed, count, key)) {
             *share = (struct txn_share){.member = share->member};
             if (key.len == 0 && clients[share->member]) clients[share->member]->member.alone = true;
         } else {
             memmove(ops + kept, ops + passed, count * sizeof(*ops));
             kept += count;
+            for (uint32_t at = 0; at < guard_count; at++)
+                participant->command.guards[participant->command.guard_count++] = guards[at];
         }
         passed += count;
+        guards += guard_count;
     }
     participant->command.op_count = kept;
     return kept < passed;

@@ -19,6 +19,7 @@ struct cut {
     struct member members[TXN_GROUP_MEMBERS_MAX];
     const struct route *routes[ROUTER_GROUP_RANGES_MAX + TXN_MEMBER_OPS_MAX];
     uint32_t op_counts[ROUTER_GROUP_RANGES_MAX + TXN_MEMBER_OPS_MAX];
+    uint32_t guard_counts[ROUTER_GROUP_RANGES_MAX + TXN_MEMBER_OPS_MAX];
 };
 
 /* All members wait for the slowest range, so one that may be in trouble gets only lone writes. A
@@ -65,6 +66,10 @@ static uint8_t place_of(struct cut *cut, const struct route *route) {
     return (uint8_t)at;
 }
 
+static uint8_t range_of_guard(const struct member *member, uint32_t index) {
+    return member->range_of[txn_group_guarded_op(&member->command, &member->command.guards[index])];
+}
+
 /* The range of the lane's key is the anchor's, so that FINISH frees that key for the next group. */
 static bool take_member(struct cut *cut, struct coordinator_client *client, struct slice lane_key) {
     const struct router *router = client->coordinator->router;
@@ -84,6 +89,8 @@ static bool take_member(struct cut *cut, struct coordinator_client *client, stru
         member->range_of[i] = place_of(cut, routes[i]);
         cut->op_counts[member->range_of[i]]++;
     }
+    for (uint32_t i = 0; i < member->command.guard_count; i++)
+        cut->guard_counts[range_of_guard(member, i)]++;
     member->client = client;
     cut->member_count++;
     return true;
@@ -113,18 +120,29 @@ static void deal_shares(const struct cut *cut, uint8_t index) {
         struct txn_share *share = &part->shares[part->share_count - 1];
         share->positions |= (uint8_t)(1U << i);
         part->command.ops[part->command.op_count++] = *op;
-        if (txn_op_overwrites(op)) part->patience = TXN_WAITS;
+        if (router_lane_takes_turns(&member->command, op)) part->patience = TXN_WAITS;
         if (!slice_equal(op->key, anchor)) continue;
         share->request_id = member->command.request_id;
         share->fingerprint = txn_command_fingerprint(member->client->call->command);
     }
+    for (uint32_t i = 0; i < member->command.guard_count; i++) {
+        struct participant *part = &cut->transaction->participants[range_of_guard(member, i)];
+        part->shares[part->share_count - 1].guard_positions |= (uint8_t)(1U << i);
+        part->command.guards[part->command.guard_count++] = member->command.guards[i];
+    }
+}
+
+/* Of two ranges that are equally busy, that of holds frees its rows first, for confirmations. */
+static bool is_busier(const struct participant *part, const struct participant *other) {
+    if (part->share_count != other->share_count) return part->share_count > other->share_count;
+    return part->command.guard_count > other->command.guard_count;
 }
 
 /* Nothing can be rolled back while the anchor's range is down, so most members should need it. */
 static void put_busiest_first(struct participant *parts, uint32_t count) {
     struct participant *busiest = parts;
     for (struct participant *part = parts; part < parts + count; part++)
-        if (part->share_count > busiest->share_count) busiest = part;
+        if (is_busier(part, busiest)) busiest = part;
     const struct participant first = *parts;
     *parts = *busiest;
     *busiest = first;
@@ -140,6 +158,7 @@ static void make_participants(const struct cut *cut) {
     for (uint32_t i = 0; i < cut->range_count; i++)
         parts[i] = (struct participant){
             .transaction = transaction,
+            .command.guards = ARENA_NEW_ARRAY(arena, struct txn_guard, cut->guard_counts[i]),
             .command.ops = ARENA_NEW_ARRAY(arena, struct txn_op, cut->op_counts[i]),
             .shares = ARENA_NEW_ARRAY(arena, struct txn_share, cut->op_counts[i])};
     for (uint32_t i = 0; i < cut->member_count; i++)

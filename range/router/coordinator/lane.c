@@ -1,6 +1,7 @@
 #include "range/router/coordinator/lane.h"
 
 #include "base/numbers.h"
+#include "range/store.h"
 #include "txn/group/group.h"
 
 static void free_lane(struct router_lane *lane) {
@@ -71,10 +72,40 @@ void router_lanes_done(struct router_lanes *lanes) {
     buf_done(&lanes->name);
 }
 
+/* A user's guard is often on a hot key, where a group would settle only one of its members. The
+ * inserts among a hold's steps are puts under a guard, though. */
+static bool admits(const struct router_lanes *lanes, const struct txn_command *command) {
+    for (uint32_t i = 0; i < command->guard_count; i++) {
+        const struct txn_guard *guard = &command->guards[i];
+        bool inserts = guard->kind == TXN_GUARD_ABSENT && txn_command_names_reserved(command);
+        if (!inserts && !txn_key_is_reserved(guard->key)) return false;
+    }
+    return txn_group_admits(command) &&
+           (router_cluster_version(lanes->router) >= RANGE_VERSION_SCALE_OUT ||
+            !txn_command_names_reserved(command));
+}
+
+bool router_lanes_may_take(const struct router_lanes *lanes, const struct txn_command *command) {
+    if (lanes->router->now_us >= lanes->crowded_until_us || command->op_count < 2) return false;
+    if (command->guard_count == 0) return true;
+    for (uint32_t i = 0; i < command->op_count; i++)
+        if (!txn_key_is_reserved(command->ops[i].key)) return admits(lanes, command);
+    return false;
+}
+
+bool router_lane_takes_turns(const struct txn_command *command, const struct txn_op *op) {
+    for (uint32_t i = 0; i < command->guard_count; i++)
+        if (command->guards[i].kind == TXN_GUARD_ABSENT &&
+            slice_equal(command->guards[i].key, op->key))
+            return false;
+    return txn_group_op_takes_turns(op);
+}
+
 static struct slice first_overwritten(const struct txn_command *command) {
     struct slice first = SLICE_EMPTY;
     for (const struct txn_op *op = command->ops; op < command->ops + command->op_count; op++)
-        if (txn_op_overwrites(op) && (first.len == 0 || slice_compare(op->key, first) < 0))
+        if (router_lane_takes_turns(command, op) &&
+            (first.len == 0 || slice_compare(op->key, first) < 0))
             first = op->key;
     return first;
 }
@@ -163,7 +194,7 @@ static bool is_mixed(struct router_lane *lane, const struct router_call *call) {
 bool router_lane_enter(struct router_lanes *lanes, struct router_lane_place *place,
                        const struct router_call *call, const struct txn_command *command) {
     ASSERT(!place->lane);
-    if (lanes->router->now_us < lanes->closed_until_us || !txn_group_admits(command)) return false;
+    if (lanes->router->now_us < lanes->closed_until_us || !admits(lanes, command)) return false;
     struct router_lane *lane = lane_for(lanes, call, first_overwritten(command));
     if (is_mixed(lane, call)) return false;
     place->lane = lane;
@@ -197,7 +228,7 @@ struct router_lane *router_lanes_find_departing(struct router_lanes *lanes,
         return NULL;
     enum status status = txn_command_decode(call->command, &router->scratch, &command);
     ASSERT_CMP(status, ==, STATUS_OK); /* it was encoded here */
-    if (!txn_group_admits(&command)) return NULL;
+    if (!admits(lanes, &command)) return NULL;
     struct router_lane *lane = find_lane(lanes, call, first_overwritten(&command));
     if (!lane) return NULL;
     if (lane->key.len > 0) return keeps_key_locked(lane, call) ? lane : NULL;

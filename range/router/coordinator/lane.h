@@ -1,8 +1,9 @@
 /* Lanes: where writes that span ranges wait for each other, to go as a group (group.h).
  *
  * Writes of one user and priority share a lane if they only insert and make escrow adds, or if the
- * first key that they overwrite is the same. While a lane is not crowded, its writes go alone and
- * at once. In a crowded one, those that come while a group is under way form the next.
+ * first key that they overwrite is the same. Reserved keys do not count. While a lane is not
+ * crowded, its writes go alone and at once. In a crowded one, those that come while a group is
+ * under way form the next.
  *
  * Waiting saves work and decides nothing. Each waiting write is a call, which bounds their number.
  * Private to range/router/coordinator/. */
@@ -58,6 +59,11 @@ struct router_lane_place {
 void router_lanes_init(struct router_lanes *lanes, struct router *router,
                        const struct txn_wait_table *turns);
 void router_lanes_done(struct router_lanes *lanes); /* no write is left */
+/* Whether a member's operation makes its group wait for the key. A put of an absent key does not.
+ */
+bool router_lane_takes_turns(const struct txn_command *command, const struct txn_op *op);
+/* A guess, before a new write is routed, whether it will wait in a lane. */
+bool router_lanes_may_take(const struct router_lanes *lanes, const struct txn_command *command);
 /* True: the write waits. False: it is to go alone now, and leaves when that attempt is over. */
 bool router_lane_enter(struct router_lanes *lanes, struct router_lane_place *place,
                        const struct router_call *call, const struct txn_command *command);
