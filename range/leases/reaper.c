@@ -15,6 +15,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "range/leases/call.h"
+#include "range/leases/give_backs.h"
 #include "range/router/watch.h"
 #include "range/store.h"
 
@@ -30,6 +31,7 @@
  * the others, so each turn begins as many more, up to the maximum. */
 #define EXPIRIES 16U
 #define EXPIRIES_MAX 512U
+#define TURN_TIMERS_MAX 8192U
 
 METRICS_DEFINE(lease, LEASE_METRICS)
 
@@ -59,6 +61,7 @@ struct lease_reaper {
     uint64_t empty_ts;  /* there was no timer then */
     uint64_t loaded_ts; /* the moment of the scan */
     struct router_watch *watch;
+    struct lease_give_backs *give_backs;
     struct idmap leases, holds;
     struct list_node entries;
     struct heap due;
@@ -155,6 +158,7 @@ static void note(struct lease_reaper *reaper, const struct range_row *row) {
 static void stop(struct lease_reaper *reaper) {
     if (reaper->watch) router_watch_free(reaper->watch);
     reaper->watch = NULL;
+    lease_give_backs_withdraw(reaper->give_backs);
     while (!list_empty(&reaper->entries))
         forget(reaper, CONTAINER_OF(reaper->entries.next, struct entry, link)->name);
     reaper->phase = reaper->reading ? STOPPING : IDLE;
@@ -289,10 +293,14 @@ static void expired(void *ctx, const struct lease_reply *reply) {
     reaper->expiries--;
     if (release(reaper) || reply->code != ROUTER_OK) return; /* its entry comes due again */
     if (reply->result == LEASE_DONE) metric_add(&metric_lease_expired_total, 1);
-    if (reply->result == LEASE_REFUSED)
-        log_warn("give_back_refused", "hold=%" PRId64 " reason=\"%s\"", reply->lease.id,
-                 txn_result_text(reply->lease.refusal));
     if (reaper->expiries < EXPIRIES) reap(reaper, EXPIRIES - reaper->expiries);
+}
+
+static void given_back(void *ctx, const struct lease_give_back_report *report) {
+    if (report->fate == LEASE_GIVE_BACK_DONE) metric_add(&metric_lease_expired_total, 1);
+    if (report->fate == LEASE_GIVE_BACK_REFUSED)
+        log_warn("give_back_refused", "hold=%" PRId64 " reason=\"%s\"", report->hold.id,
+                 txn_result_text(report->refusal));
 }
 
 static void reap(struct lease_reaper *reaper, uint32_t room) {
@@ -300,7 +308,7 @@ static void reap(struct lease_reaper *reaper, uint32_t room) {
     if (reaper->reaping || reaper->phase != FOLLOWING || now >= reaper->served_until_us) return;
     ASSERT(reaper->lead.range_id > 0 && reaper->watch); /* it leads, and hears of renewals */
     reaper->reaping = true;
-    while (room > 0 && reaper->expiries < EXPIRIES_MAX) {
+    for (uint32_t i = 0; i < TURN_TIMERS_MAX && room > 0 && reaper->expiries < EXPIRIES_MAX; i++) {
         const struct heap_node *first = heap_min(&reaper->due);
         if (!first || first->key > now) break;
         struct entry *entry = CONTAINER_OF(heap_pop(&reaper->due), struct entry, by_time);
@@ -313,6 +321,11 @@ static void reap(struct lease_reaper *reaper, uint32_t room) {
             now + LEASE_TIMEOUT_US + reaper->env.random(reaper->env.ctx) % SPREAD_US;
         heap_push(&reaper->due, &entry->by_time, spared ? grace_us : retry_us);
         if (spared) continue;
+        if (entry->name.kind == LEASE_KIND_HOLD) {
+            const struct lease_lapsed_hold hold = {entry->name.id, entry->version};
+            (void)lease_give_backs_add(reaper->give_backs, hold); /* else it is there already */
+            continue;
+        }
         room--;
         reaper->expiries++;
         const struct lease_due due = {entry->version, &reaper->failed_pulses,
@@ -331,6 +344,7 @@ static void pulsed(void *ctx, const struct router_reply *reply) {
         reaper->failing_us = 0;
     else if (reaper->failing_us == 0)
         reaper->failing_us = reaper->pulse_us;
+    if (reply->code != ROUTER_OK) lease_give_backs_withdraw(reaper->give_backs);
     reaper->failed_pulses += reply->code != ROUTER_OK;
     reaper->served_until_us = reply->code == ROUTER_OK ? reaper->pulse_us + OUTAGE_US : 0;
 }
@@ -381,7 +395,9 @@ uint64_t lease_reaper_turn(struct lease_reaper *reaper, struct range_store *stor
         reaper->look_us = now + LOOK_US;
     }
     if (reaper->phase == FOLLOWING) follow(reaper, now);
-    return reaper->phase == IDLE && !reaper->reading ? reaper->look_us : now + TURN_US;
+    lease_give_backs_turn(reaper->give_backs);
+    bool busy = reaper->reading || lease_give_backs_count(reaper->give_backs) > 0;
+    return reaper->phase == IDLE && !busy ? reaper->look_us : now + TURN_US;
 }
 
 struct lease_reaper *lease_reaper_new(const struct lease_env *env) {
@@ -390,6 +406,7 @@ struct lease_reaper *lease_reaper_new(const struct lease_env *env) {
     reaper->env = *env;
     reaper->timers.start = lease_row_key(&reaper->arena, LEASE_ROW_TIMER, first, SLICE_EMPTY);
     reaper->timers.end = lease_row_end(&reaper->arena, LEASE_ROW_TIMER, last);
+    reaper->give_backs = lease_give_backs_new(env, given_back, reaper);
     list_init(&reaper->entries);
     return reaper;
 }
@@ -397,6 +414,7 @@ struct lease_reaper *lease_reaper_new(const struct lease_env *env) {
 void lease_reaper_free(struct lease_reaper *reaper) {
     if (!reaper) return;
     stop(reaper);
+    lease_give_backs_free(reaper->give_backs);
     reaper->freed = true;
     (void)release(reaper); /* nothing follows either way */
 }

@@ -227,5 +227,7 @@ bool router_locate(const struct router *router, struct slice key, uint64_t *ret_
  */
 const struct range_descriptor *router_range_of(const struct router *router, struct slice key,
                                                uint64_t *ret_leader_node);
+/* When the key's range was last asked, it had no leader, or one that did not serve. */
+bool router_range_is_failing(const struct router *router, struct slice key);
 
 #endif

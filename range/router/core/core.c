@@ -204,6 +204,11 @@ const struct range_descriptor *router_range_of(const struct router *router, stru
     return &route->descriptor;
 }
 
+bool router_range_is_failing(const struct router *router, struct slice key) {
+    const struct route *route = route_cache_find(&router->cache, key);
+    return route && (route_is_failing(router, route) || route->stalled_us > route->heard_us);
+}
+
 bool router_locate(const struct router *router, struct slice key, uint64_t *ret_range_id,
                    uint64_t *ret_leader_node) {
     const struct range_descriptor *range = router_range_of(router, key, ret_leader_node);

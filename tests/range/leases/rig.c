@@ -40,6 +40,15 @@ static void deliver(struct passage *passage) {
     call->on_done = pass_reply;
 }
 
+static bool is_prewrite(struct slice encoded) {
+    struct arena arena = {0};
+    struct txn_command command;
+    cr_assert_eq(txn_command_decode(encoded, &arena, &command), STATUS_OK);
+    bool prewrites = command.part && command.part->phase == TXN_PREWRITE;
+    arena_done(&arena);
+    return prewrites;
+}
+
 static enum status pass_requests(void *ctx, uint64_t node_id, struct slice frame) {
     struct rig_router *from = ctx;
     struct decoder calls;
@@ -50,6 +59,8 @@ static enum status pass_requests(void *ctx, uint64_t node_id, struct slice frame
         cr_assert_eq(range_request_decode(bytes, &rig.arena, &request), STATUS_OK);
         from->requests++;
         from->writes += request.kind == RANGE_WRITE;
+        from->prewrites += request.kind == RANGE_WRITE && is_prewrite(request.command);
+        if (from->silent_range != 0 && request.range_id == from->silent_range) continue;
         request.user = SLICE_EMPTY; /* these stores have no policy */
         struct passage *passage = ARENA_NEW_ARRAY(&rig.arena, struct passage, 1);
         *passage = (struct passage){.from = from, .node_id = node_id, .request = request};

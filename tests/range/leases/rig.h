@@ -19,7 +19,8 @@ struct rig_router {
     bool lacks_map;
     bool delays_writes; /* set by the test; they arrive when it is cleared */
     struct list_node delayed;
-    uint32_t requests, writes;
+    uint64_t silent_range; /* set by the test; requests to it are lost */
+    uint32_t requests, writes, prewrites;
 };
 
 extern struct rig {

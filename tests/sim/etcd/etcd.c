@@ -4,6 +4,7 @@
 #include "range/leases/reaper.h"
 #include "range/leases/sweeper.h"
 #include "range/router/record_gc.h"
+#include "tests/sim/etcd/buyers.h"
 #include "tests/sim/etcd/contest.h"
 #include "tests/sim/etcd/follower.h"
 #include "tests/sim/etcd/kv_clients.h"
@@ -34,6 +35,7 @@ struct run {
     struct tenant *tenants[TENANTS];
     struct payer *payer;
     struct kv_clients *kv;
+    struct buyers *buyers;
     struct contest *lock, *election;
     uint64_t last_ts; /* no write is newer */
 };
@@ -144,6 +146,7 @@ static void hurt(struct sim *sim, struct run *run) {
         run->tenants[i] = tenant_new(sim, i);
     run->payer = payer_new(sim);
     run->kv = kv_clients_new(sim);
+    run->buyers = buyers_new(sim);
     run->lock = contest_new(sim, false);
     run->election = contest_new(sim, true);
     sim_run_us(sim, sim->options.hurt_us);
@@ -167,7 +170,7 @@ static bool all_have_heard(struct sim *sim) {
 static bool all_have_ended(struct sim *sim) {
     for (uint32_t i = 0; i < TENANTS; i++)
         if (!tenant_is_done(run_of(sim)->tenants[i])) return false;
-    return payer_is_done(run_of(sim)->payer);
+    return payer_is_done(run_of(sim)->payer) && buyers_are_done(run_of(sim)->buyers);
 }
 
 static void heal(struct sim *sim, struct run *run) {
@@ -209,6 +212,7 @@ uint64_t sim_etcd_run(struct sim *sim) {
         tenant_free(run->tenants[i]);
     payer_free(run->payer);
     kv_clients_free(run->kv);
+    buyers_free(run->buyers);
     contest_free(run->lock);
     contest_free(run->election);
     ledger_done(&run->ledger);
