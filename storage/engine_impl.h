@@ -6,10 +6,17 @@
 #ifndef FLOTILLA_STORAGE_ENGINE_IMPL_H
 #define FLOTILLA_STORAGE_ENGINE_IMPL_H
 
+#include <stdatomic.h>
+
 #include "storage/engine.h"
+
+/* How an engine stores keys with a run (storage/short_keys.h). */
+enum storage_key_form { STORAGE_KEYS_UNDECIDED, STORAGE_KEYS_LONG, STORAGE_KEYS_SHORT };
 
 struct storage_engine {
     const struct storage_ops *ops;
+    _Atomic bool short_keys_allowed;        /* never taken back */
+    _Atomic enum storage_key_form key_form; /* changes once at most; written by the engine */
 };
 
 struct storage_batch {
@@ -95,6 +102,7 @@ struct storage_ops {
     enum status (*reclaim)(struct storage_engine *engine, const struct storage_span *span);
     uint64_t (*approximate_bytes)(struct storage_engine *engine, const struct storage_span *span);
     uint64_t (*synced_sequence)(const struct storage_engine *engine);
+    void (*allow_short_keys)(struct storage_engine *engine); /* NULL: it keeps the long form */
 };
 
 /* "raft", "data", "lock", "meta": also the names of the real engine's column families, so they are

@@ -396,5 +396,6 @@ struct storage_engine *storage_fetched_recorder(struct storage_fetched *fetched)
 struct storage_engine *storage_fetched_player(struct storage_fetched *fetched,
                                               struct storage_engine *source) {
     fetched->source = source;
+    fetched->player.short_keys_allowed = atomic_load(&fetched->engine->short_keys_allowed);
     return &fetched->player;
 }

@@ -11,6 +11,7 @@ storage_sources = files(
   'raft_log.c',
   'shared_log.c',
   'shared_log_recover.c',
+  'short_keys.c',
 )
 
 storage_lib = static_library('storage', storage_sources,
@@ -28,6 +29,7 @@ storage_rocksdb_sources = files(
   'rocksdb/rocksdb_engine.c',
   'rocksdb/rocksdb_forget.c',
   'rocksdb/rocksdb_ingest.c',
+  'rocksdb/rocksdb_key_form.c',
   'rocksdb/rocksdb_options.c',
   'rocksdb/rocksdb_pace.c',
   'rocksdb/rocksdb_read.c',

@@ -1,5 +1,6 @@
 #include "txn/sweep.h"
 
+#include "storage/short_keys.h"
 #include "txn/request_record.h"
 
 /* Rows of one key that are deleted one by one; more are deleted as a span. A replica that has
@@ -9,6 +10,7 @@
 #define STEPS_BEFORE_SEEK 8u
 
 struct sweeper {
+    const struct storage_engine *engine;
     struct storage_iterator *iterator;
     struct storage_batch *batch; /* NULL: it only searches */
     uint64_t safe_point;
@@ -69,9 +71,11 @@ static enum status remove_key(struct sweeper *sweeper) {
     enum status status = STATUS_OK;
     uint32_t rows = 0;
     for (; on_same_key(sweeper) && status == STATUS_OK && rows < ROWS_BY_THEMSELVES_MAX; rows++) {
-        storage_batch_delete(sweeper->batch, STORAGE_DATA, storage_iterator_key(sweeper->iterator));
-        sweeper->sweep->removed_bytes += storage_iterator_key(sweeper->iterator).len +
-                                         storage_iterator_value(sweeper->iterator).len;
+        struct slice key = storage_iterator_key(sweeper->iterator);
+        storage_batch_delete(sweeper->batch, STORAGE_DATA, key);
+        sweeper->sweep->removed_bytes +=
+            storage_key_counted_bytes(sweeper->engine, STORAGE_DATA, key) +
+            storage_iterator_value(sweeper->iterator).len;
         status = save_record(sweeper);
         storage_iterator_next(sweeper->iterator);
     }
@@ -128,6 +132,7 @@ enum status txn_sweep(struct storage_engine *engine, const struct txn_span *span
     struct buf begin = {0}, end = {0};
     mvcc_span_bounds(STORAGE_DATA, span->start, span->end, &begin, &end);
     struct sweeper sweeper = {
+        .engine = engine,
         .iterator = storage_iterator_new(engine, NULL, STORAGE_DATA, slice_from_buf(&begin),
                                          slice_from_buf(&end)),
         .batch = batch,

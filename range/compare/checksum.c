@@ -22,6 +22,7 @@
 #include "storage/engine_impl.h"
 #include "storage/forget.h"
 #include "storage/mvcc.h"
+#include "storage/short_keys.h"
 
 /* Read at a time; then other work beside the turns comes first. */
 #define PORTION_BYTES (1u << 20)
@@ -105,7 +106,8 @@ static void hash_portion(struct range_job *base) {
             job->hash = checksum64_seeded(value, job->hash);
             job->rows++;
         }
-        job->read_bytes += key.len + value.len + ROW_BYTES;
+        job->read_bytes += storage_key_stored_bytes(job->engine, families[job->family_at], key) +
+                           value.len + ROW_BYTES;
         storage_iterator_next(job->iterator);
     }
     storage_snapshot_free(job->engine, job->snapshot);

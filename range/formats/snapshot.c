@@ -4,6 +4,7 @@
 #include "storage/limits.h"
 
 #define FLAG_LAST 1u
+#define FAMILY_SHORT 0x80u
 #define CHECKED_OFFSET 10u /* version, kind, checksum */
 
 static void frame_begin(struct buf *out, enum range_snapshot_kind kind, uint64_t range_id,
@@ -48,6 +49,13 @@ void range_snapshot_encode_record(struct buf *records, enum storage_family famil
                                   struct slice value) {
     encode_u8(records, (uint8_t)family);
     encode_bytes(records, key);
+    encode_bytes(records, value);
+}
+
+void range_snapshot_encode_short_record(struct buf *records, enum storage_family family,
+                                        struct slice short_key, struct slice value) {
+    encode_u8(records, (uint8_t)(family | FAMILY_SHORT));
+    encode_bytes(records, short_key);
     encode_bytes(records, value);
 }
 
@@ -139,7 +147,9 @@ enum status range_snapshot_decode_ack(struct slice body, enum range_snapshot_ver
 
 bool range_snapshot_next(struct decoder *records, struct range_snapshot_item *ret_item) {
     if (records->failed || decoder_left(records) == 0) return false;
-    struct range_snapshot_item item = {.family = (enum storage_family)decode_u8(records)};
+    uint8_t family = decode_u8(records);
+    struct range_snapshot_item item = {.family = (enum storage_family)(family & ~FAMILY_SHORT),
+                                       .is_short = (family & FAMILY_SHORT) != 0};
     item.key = decode_bytes(records);
     item.value = decode_bytes(records);
     bool sane =

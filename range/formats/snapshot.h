@@ -8,6 +8,9 @@
  *             (family u8 ‖ key bytes ‖ value bytes)*                            sequence 1..
  *   ack    := verdict u8                 sequence: the one the receiver expects next
  *
+ * From cluster version 6, a key with a run has its short form (storage/short_keys.h), and 0x80 is
+ * added to its family. That does not depend on the form in either node's engine.
+ *
  * The sender keeps at most RANGE_SNAPSHOT_WINDOW frames unacknowledged and goes back to the
  * receiver's next expected one after a broken stream; the receiver takes frames in sequence only,
  * so that loss, duplication and reordering cost time but nothing else. Records come in the order of
@@ -61,6 +64,7 @@ struct range_snapshot_chunk {
 struct range_snapshot_item {
     enum storage_family family;
     struct slice key, value;
+    bool is_short; /* the key is yet to be expanded, which also checks it */
 };
 
 /* Encoders replace `out` with a whole frame. */
@@ -70,6 +74,8 @@ void range_snapshot_encode_ack(struct buf *out, uint64_t range_id, uint64_t snap
                                uint64_t next_sequence, enum range_snapshot_verdict verdict);
 void range_snapshot_encode_record(struct buf *records, enum storage_family family, struct slice key,
                                   struct slice value);
+void range_snapshot_encode_short_record(struct buf *records, enum storage_family family,
+                                        struct slice short_key, struct slice value);
 void range_snapshot_encode_chunk(struct buf *out, uint64_t range_id, uint64_t snapshot_id,
                                  uint64_t sequence, const struct range_snapshot_chunk *chunk,
                                  struct slice records);

@@ -13,7 +13,7 @@
 /* Of one of them. */
 struct range_survey_part {
     struct storage_span span;   /* borrows from the survey */
-    uint64_t kept_bytes;        /* of the rows so far */
+    uint64_t kept_bytes;        /* of the rows so far, as the engine stores them */
     uint64_t forgettable_bytes; /* of those that the engine may drop */
     uint64_t disk_bytes;        /* storage_approximate_bytes */
 };

@@ -14,7 +14,8 @@ struct range_cut {
 
 /* What reading a whole range has found. */
 struct range_measure {
-    /* Of keys and values in all families, uncompressed, without what the engine may forget. */
+    /* Of keys and values in all families, uncompressed, without what the engine may forget.
+     * Keys count as storage_key_counted_bytes says. */
     uint64_t bytes;
     struct range_cut between_groups, between_keys; /* each as near to the middle as it can be */
     bool unreadable; /* the reading failed: `bytes` is a guess, and no cut is known */

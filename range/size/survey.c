@@ -9,6 +9,7 @@
 #include "base/numbers.h"
 #include "storage/forget.h"
 #include "storage/mvcc.h"
+#include "storage/short_keys.h"
 #include "txn/reserved.h"
 
 #define BORDERS_MAX 128u
@@ -122,15 +123,17 @@ static struct slice place_of(const struct family *family) {
 static enum status count_row(struct range_survey *survey, struct family *family, uint64_t *work) {
     struct slice key = storage_iterator_key(family->rows);
     struct slice value = storage_iterator_value(family->rows);
-    uint64_t row_bytes = key.len + value.len;
-    *work += row_bytes + WORK_PER_ROW;
+    enum storage_family name = family->part.span.family;
+    uint64_t stored_bytes = storage_key_stored_bytes(survey->engine, name, key) + value.len;
+    uint64_t row_bytes = storage_key_counted_bytes(survey->engine, name, key) + value.len;
+    *work += stored_bytes + WORK_PER_ROW;
     if (storage_forget_judge_drops(&family->judge, key, value)) {
-        family->part.forgettable_bytes += row_bytes;
+        family->part.forgettable_bytes += stored_bytes;
         return STATUS_OK;
     }
     enum status status = pass_row(survey, &survey->groups, place_of(family), row_bytes);
     if (status == STATUS_OK) status = pass_row(survey, &survey->keys, place_of(family), row_bytes);
-    family->part.kept_bytes += row_bytes;
+    family->part.kept_bytes += stored_bytes;
     survey->bytes += row_bytes;
     return status;
 }

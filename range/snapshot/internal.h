@@ -15,7 +15,8 @@ struct range_snapshot_writer {
     uint64_t checksum, record_count;
     enum storage_family last_family;
     struct buf last_key;
-    bool whole; /* the last chunk was there, the totals fit, and all can be installed */
+    struct buf long_key; /* scratch */
+    bool whole;          /* the last chunk was there, the totals fit, and all can be installed */
 };
 
 void range_snapshot_writer_done(struct range_snapshot_writer *writer);
@@ -89,6 +90,8 @@ struct range_snapshot_reader {
     struct buf start, end; /* of the range */
     uint64_t range_id, snapshot_id;
     uint32_t chunk_bytes;              /* a chunk ends with the record that reaches it */
+    bool short_keys;                   /* every node reads them; set before the first chunk */
+    struct buf short_key;              /* scratch */
     struct storage_iterator *iterator; /* over family_at; NULL: not begun */
     uint32_t family_at;
     struct buf records; /* of the chunk being made */

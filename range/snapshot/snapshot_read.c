@@ -6,6 +6,7 @@
 #include "range/formats/snapshot.h"
 #include "storage/engine_impl.h"
 #include "storage/mvcc.h"
+#include "storage/short_keys.h"
 
 static const enum storage_family families[] = {STORAGE_DATA, STORAGE_LOCK, STORAGE_META};
 #define FAMILY_COUNT 3u
@@ -30,6 +31,7 @@ void range_snapshot_reader_done(struct range_snapshot_reader *reader) {
     buf_done(&reader->start);
     buf_done(&reader->end);
     buf_done(&reader->records);
+    buf_done(&reader->short_key);
 }
 
 static void begin_family(struct range_snapshot_reader *reader) {
@@ -58,15 +60,34 @@ static enum status seek_record(struct range_snapshot_reader *reader) {
     return STATUS_NOT_FOUND;
 }
 
+/* A chunk also ends when its long keys take so many times its size, since the engines at both ends
+ * may have to read and write them. */
+#define LONG_BYTES_FACTOR 16U
+
+/* Returns the length of the key's long form. */
+static size_t take_record(struct range_snapshot_reader *reader) {
+    enum storage_family family = families[reader->family_at];
+    struct slice key = storage_iterator_key(reader->iterator);
+    struct slice value = storage_iterator_value(reader->iterator);
+    if (reader->short_keys && storage_key_has_run(family, key)) {
+        storage_key_shorten(family, key, &reader->short_key);
+        range_snapshot_encode_short_record(&reader->records, family,
+                                           slice_from_buf(&reader->short_key), value);
+    } else {
+        range_snapshot_encode_record(&reader->records, family, key, value);
+    }
+    return key.len;
+}
+
 enum status range_snapshot_reader_next(struct range_snapshot_reader *reader, struct buf *frame) {
     ASSERT(!reader->all);
     enum status status;
+    uint64_t long_bytes = 0;
     buf_clear(&reader->records);
     while ((status = seek_record(reader)) == STATUS_OK &&
-           reader->records.len < reader->chunk_bytes) {
-        range_snapshot_encode_record(&reader->records, families[reader->family_at],
-                                     storage_iterator_key(reader->iterator),
-                                     storage_iterator_value(reader->iterator));
+           reader->records.len < reader->chunk_bytes &&
+           long_bytes < (uint64_t)LONG_BYTES_FACTOR * reader->chunk_bytes) {
+        long_bytes += take_record(reader);
         storage_iterator_next(reader->iterator);
         reader->record_count++;
     }

@@ -5,6 +5,7 @@
 #include "range/formats/snapshot.h"
 #include "storage/engine_impl.h"
 #include "storage/mvcc.h"
+#include "storage/short_keys.h"
 
 _Static_assert(STORAGE_LOCK == STORAGE_DATA + 1 && STORAGE_META == STORAGE_DATA + 2,
                "the spans are indexed by family");
@@ -29,6 +30,7 @@ void range_snapshot_writer_done(struct range_snapshot_writer *writer) {
         buf_done(&writer->end[i]);
     }
     buf_done(&writer->last_key);
+    buf_done(&writer->long_key);
 }
 
 /* In a span of the range, and behind the record before it. */
@@ -46,6 +48,11 @@ static bool in_order(const struct range_snapshot_writer *writer,
 static enum status stage_records(struct range_snapshot_writer *writer, struct decoder records) {
     struct range_snapshot_item item;
     while (range_snapshot_next(&records, &item)) {
+        if (item.is_short) {
+            if (!storage_key_expand(item.family, item.key, &writer->long_key))
+                return STATUS_INVALID;
+            item.key = slice_from_buf(&writer->long_key);
+        }
         if (!in_order(writer, &item)) return STATUS_INVALID;
         enum status status = storage_ingest_add(writer->ingest, item.family, item.key, item.value);
         if (status != STATUS_OK) return status;

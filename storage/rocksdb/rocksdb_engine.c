@@ -6,10 +6,7 @@
 #include "base/memory.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 
-/* In the engine's own family: "format" → version (4, LE). */
-#define FORMAT_KEY "format"
-#define FORMAT_VERSION 3u
-#define FORMAT_WITHOUT_SYNCED 2u /* the same without the file SYNCED */
+#define FORMAT_KEY "format" /* of enum storage_rocksdb_format */
 
 static void collect_family_names(const char *names[STORAGE_ROCKSDB_FAMILY_COUNT]) {
     for (unsigned family = 0; family < STORAGE_ROCKSDB_FAMILY_COUNT; family++)
@@ -101,13 +98,15 @@ static enum status make_staging(struct storage_rocksdb *engine,
 
 /* ---- the format record ---- */
 
-static enum status write_format(struct storage_rocksdb *engine) {
+enum status storage_rocksdb_write_format(struct storage_rocksdb *engine,
+                                         enum storage_rocksdb_format format,
+                                         enum storage_durability durability) {
     struct buf value = {0};
-    encode_u32(&value, FORMAT_VERSION);
+    encode_u32(&value, format);
     rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
     rocksdb_writebatch_put_cf(batch, engine->families[STORAGE_ROCKSDB_OWN_FAMILY], FORMAT_KEY,
                               strlen(FORMAT_KEY), (const char *)value.data, value.len);
-    enum status status = storage_rocksdb_write_native(engine, batch, STORAGE_SYNCED);
+    enum status status = storage_rocksdb_write_native(engine, batch, durability);
     rocksdb_writebatch_destroy(batch);
     buf_done(&value);
     return status;
@@ -127,7 +126,7 @@ static enum status own_family_is_empty(struct storage_rocksdb *engine, bool *ret
 /* Ours, and of a version that we know? A database without the record is one that was just made. */
 static enum status check_format(struct storage_rocksdb *engine,
                                 const struct storage_rocksdb_config *config, struct buf *error,
-                                bool *ret_current) {
+                                enum storage_rocksdb_format *ret_format) {
     struct buf value = {0};
     enum status status =
         storage_rocksdb_get(&engine->base, NULL, (enum storage_family)STORAGE_ROCKSDB_OWN_FAMILY,
@@ -140,15 +139,17 @@ static enum status check_format(struct storage_rocksdb *engine,
         if (!decoder_finished(&decoder)) {
             status = STATUS_CORRUPTION;
             text = "its format record is damaged";
-        } else if (version == FORMAT_VERSION && !engine->synced_record.found) {
-            status = STATUS_CORRUPTION;
-            text = "its file SYNCED is gone, or empty";
-        } else if (version != FORMAT_VERSION && version != FORMAT_WITHOUT_SYNCED) {
+        } else if (version < STORAGE_ROCKSDB_FORMAT_WITHOUT_SYNCED ||
+                   version > STORAGE_ROCKSDB_FORMAT_SHORT) {
             status = STATUS_UNSUPPORTED;
             text = "its format is unknown to this version";
+        } else if (version >= STORAGE_ROCKSDB_FORMAT_LONG && !engine->synced_record.found) {
+            status = STATUS_CORRUPTION;
+            text = "its file SYNCED is gone, or empty";
+        } else {
+            *ret_format = (enum storage_rocksdb_format)version;
         }
-        *ret_current = version == FORMAT_VERSION;
-        converts = version == FORMAT_WITHOUT_SYNCED;
+        converts = version == STORAGE_ROCKSDB_FORMAT_WITHOUT_SYNCED;
     } else if (status == STATUS_NOT_FOUND) {
         bool empty = false;
         status = own_family_is_empty(engine, &empty);
@@ -209,18 +210,23 @@ static void release(struct storage_rocksdb *engine) {
     storage_forget_map_done(&engine->forget_map); /* no compaction asks it any more */
     buf_done(&engine->failure_text);
     ASSERT(pthread_mutex_destroy(&engine->mutex) == 0);
+    ASSERT(pthread_mutex_destroy(&engine->key_form_mutex) == 0);
     memory_free(engine->directory);
     memory_free(engine);
 }
 
 static enum status recover(struct storage_rocksdb *engine,
-                           const struct storage_rocksdb_config *config, bool current_format,
-                           struct buf *error) {
+                           const struct storage_rocksdb_config *config,
+                           enum storage_rocksdb_format format, struct buf *error) {
     /* What was read from the logs stands in tables by now. */
     storage_rocksdb_raise_synced(engine, rocksdb_get_latest_sequence_number(engine->db));
     enum status status = storage_rocksdb_synced_start(engine);
-    if (status == STATUS_OK && !current_format) status = write_format(engine);
+    if (status == STATUS_OK && format < STORAGE_ROCKSDB_FORMAT_LONG) {
+        format = STORAGE_ROCKSDB_FORMAT_LONG;
+        status = storage_rocksdb_write_format(engine, format, STORAGE_SYNCED);
+    }
     if (status == STATUS_OK) status = storage_rocksdb_ingest_recover(engine);
+    if (status == STATUS_OK) status = storage_rocksdb_key_form_recover(engine, format);
     if (status != STATUS_OK) explain_failure(engine, config, error, status, NULL);
     return status;
 }
@@ -235,6 +241,7 @@ enum status storage_rocksdb_open_hooked(const struct storage_rocksdb_config *con
     engine->base.ops = &storage_rocksdb_ops;
     engine->directory = memory_copy_text(config->directory);
     ASSERT(pthread_mutex_init(&engine->mutex, NULL) == 0);
+    ASSERT(pthread_mutex_init(&engine->key_form_mutex, NULL) == 0);
     ASSERT(pthread_mutex_init(&engine->synced_record.mutex, NULL) == 0);
     engine->synced_record.fd = -1;
     storage_forget_map_init(&engine->forget_map);
@@ -246,11 +253,11 @@ enum status storage_rocksdb_open_hooked(const struct storage_rocksdb_config *con
     status = check_families(engine, config, error);
     if (status == STATUS_OK) status = make_staging(engine, config, error);
     if (status == STATUS_OK) status = open_database(engine, config, error);
-    bool current_format = false;
-    if (status == STATUS_OK) status = check_format(engine, config, error, &current_format);
+    enum storage_rocksdb_format format = STORAGE_ROCKSDB_FORMAT_NONE;
+    if (status == STATUS_OK) status = check_format(engine, config, error, &format);
     if (status == STATUS_OK)
         status = config->read_only_check ? verify(engine, config, error)
-                                         : recover(engine, config, current_format, error);
+                                         : recover(engine, config, format, error);
     if (status != STATUS_OK || config->read_only_check) {
         release(engine);
         engine = NULL;
@@ -320,4 +327,5 @@ const struct storage_ops storage_rocksdb_ops = {
     .reclaim = storage_rocksdb_reclaim,
     .approximate_bytes = storage_rocksdb_approximate_bytes,
     .synced_sequence = storage_rocksdb_synced_sequence,
+    .allow_short_keys = storage_rocksdb_allow_short_keys,
 };

@@ -15,15 +15,28 @@ struct filter_source {
 
 struct filter_state {
     struct storage_forget_judge judge;
-    struct storage_rocksdb_pace *pace;
+    struct storage_rocksdb *engine;
     struct storage_rocksdb_bucket bucket;
+    struct buf long_key;
 };
+
+/* The judge must not see the deleted long rows of a converted engine: it would take each for a
+ * newer version of its own short copy. While the engine opens, the form is not known yet. */
+static bool drops_run(struct filter_state *own, struct slice key, struct slice value) {
+    enum storage_key_form form = storage_rocksdb_key_form(own->engine);
+    if (form == STORAGE_KEYS_LONG) return storage_forget_judge_drops(&own->judge, key, value);
+    return form == STORAGE_KEYS_SHORT &&
+           storage_key_expand(own->judge.family, key, &own->long_key) &&
+           storage_forget_judge_drops(&own->judge, slice_from_buf(&own->long_key), value);
+}
 
 static unsigned char filter_row(void *state, int level, const char *key, size_t key_len,
                                 const char *value, size_t value_len, char **new_value,
                                 size_t *new_value_len, unsigned char *value_changed) {
     struct filter_state *own = state;
-    storage_rocksdb_pace_compact(own->pace, &own->bucket, key_len + value_len);
+    storage_rocksdb_pace_compact(&own->engine->pace, &own->bucket, key_len + value_len);
+    if (storage_key_has_run(own->judge.family, slice_make(key, key_len)))
+        return drops_run(own, slice_make(key, key_len), slice_make(value, value_len));
     return storage_forget_judge_drops(&own->judge, slice_make(key, key_len),
                                       slice_make(value, value_len));
 }
@@ -31,6 +44,7 @@ static unsigned char filter_row(void *state, int level, const char *key, size_t 
 static void filter_free(void *state) {
     struct filter_state *own = state;
     storage_forget_judge_done(&own->judge);
+    buf_done(&own->long_key);
     memory_free(state);
 }
 
@@ -41,7 +55,7 @@ static const char *filter_name(void *state) {
 static rocksdb_compactionfilter_t *filter_new(void *state, rocksdb_compactionfiltercontext_t *ctx) {
     const struct filter_source *source = state;
     struct filter_state *own = MEMORY_NEW(struct filter_state);
-    own->pace = &source->engine->pace;
+    own->engine = source->engine;
     storage_forget_judge_init(&own->judge, &source->engine->forget_map, source->family);
     rocksdb_compactionfilter_t *filter =
         rocksdb_compactionfilter_create(own, filter_free, filter_row, filter_name);

@@ -83,13 +83,14 @@ struct storage_rocksdb_ingest {
     uint64_t id;
     rocksdb_sstfilewriter_t *writers[STORAGE_FAMILY_COUNT]; /* NULL: no file for this family */
     rocksdb_envoptions_t *env_options;
-    uint64_t bytes;     /* keys and values added */
-    uint64_t unsynced;  /* of them: since the staged file was last synced */
-    uint8_t families;   /* prepared: those that have a file */
-    uint64_t worked_us; /* for its preparation */
-    bool plain;         /* its table of data is not compressed */
-    bool lone;          /* prepared: one file and no spans, so a redo is not provided for yet */
-    bool kept;          /* a mark may refer to the files: they must not be removed */
+    struct storage_rocksdb_bounds scratch; /* for stored keys */
+    uint64_t bytes;                        /* keys and values added */
+    uint64_t unsynced;                     /* of them: since the staged file was last synced */
+    uint8_t families;                      /* prepared: those that have a file */
+    uint64_t worked_us;                    /* for its preparation */
+    bool plain;                            /* its table of data is not compressed */
+    bool lone; /* prepared: one file and no spans, so a redo is not provided for yet */
+    bool kept; /* a mark may refer to the files: they must not be removed */
 };
 
 static void reached(struct storage_rocksdb *engine, enum storage_rocksdb_ingest_step step) {
@@ -207,6 +208,7 @@ enum status storage_rocksdb_ingest_add(struct storage_ingest *base, enum storage
     rocksdb_sstfilewriter_t *writer = NULL;
     enum status status = writer_for(ingest, family, &writer);
     if (status != STATUS_OK) return status;
+    key = storage_rocksdb_stored_key(ingest->engine, family, key, &ingest->scratch.begin);
     char *error = NULL;
     rocksdb_sstfilewriter_put(writer, (const char *)key.data, key.len, (const char *)value.data,
                               value.len, &error);
@@ -348,8 +350,11 @@ enum status storage_rocksdb_ingest_prepare(struct storage_ingest *base,
     struct storage_rocksdb_ingest *ingest = CONTAINER_OF(base, struct storage_rocksdb_ingest, base);
     uint64_t began_us = clock_monotonic_us(clock_system());
     enum status status = storage_rocksdb_write_failure(ingest->engine);
-    for (size_t i = 0; i < span_count && status == STATUS_OK; i++)
-        status = add_span(ingest, &spans[i]);
+    for (size_t i = 0; i < span_count && status == STATUS_OK; i++) {
+        const struct storage_span stored =
+            storage_rocksdb_stored_span(ingest->engine, &spans[i], &ingest->scratch);
+        status = add_span(ingest, &stored);
+    }
     if (status == STATUS_OK) status = finish_files(ingest);
     ingest->lone = span_count == 0 && __builtin_popcount(ingest->families) == 1;
     if (status == STATUS_OK && !ingest->lone) status = provide_for_redo(ingest);
@@ -489,6 +494,7 @@ void storage_rocksdb_ingest_free(struct storage_ingest *base) {
         if (ingest->writers[family]) rocksdb_sstfilewriter_destroy(ingest->writers[family]);
     if (!ingest->kept) remove_files(engine, ingest->id);
     rocksdb_envoptions_destroy(ingest->env_options);
+    storage_rocksdb_bounds_done(&ingest->scratch);
     atomic_fetch_sub(&engine->open_ingests, 1);
     memory_free(ingest);
 }

@@ -10,10 +10,20 @@
 #include "storage/forget.h"
 #include "storage/rocksdb/key_filter.h"
 #include "storage/rocksdb/rocksdb_engine.h"
+#include "storage/short_keys.h"
 
 /* RocksDB insists on a family named "default"; it holds the engine's own records. */
 #define STORAGE_ROCKSDB_OWN_FAMILY STORAGE_FAMILY_COUNT
 #define STORAGE_ROCKSDB_FAMILY_COUNT (STORAGE_FAMILY_COUNT + 1)
+
+/* In that family: "format" → version (4, LE). */
+enum storage_rocksdb_format {
+    STORAGE_ROCKSDB_FORMAT_NONE = 0,           /* the database was just made */
+    STORAGE_ROCKSDB_FORMAT_WITHOUT_SYNCED = 2, /* LONG without the file SYNCED */
+    STORAGE_ROCKSDB_FORMAT_LONG = 3,           /* no key is short (storage/short_keys.h) */
+    STORAGE_ROCKSDB_FORMAT_SHORTENING = 4,     /* the next open shortens those that are long */
+    STORAGE_ROCKSDB_FORMAT_SHORT = 5,          /* every key with a run is short */
+};
 
 /* The instants of a bulk installation between which a crash makes a difference (rocksdb_ingest.c).
  */
@@ -119,6 +129,8 @@ struct storage_rocksdb {
 
     _Atomic uint64_t synced_sequence; /* every write up to here is durable; only grows */
 
+    pthread_mutex_t key_form_mutex; /* held while base.key_form is decided */
+
     struct storage_rocksdb_synced synced_record;
     struct storage_forget_map forget_map; /* has a lock of its own; outlives the database */
     struct storage_rocksdb_reclaiming reclaiming;
@@ -142,6 +154,42 @@ enum status storage_rocksdb_open_hooked(const struct storage_rocksdb_config *con
                                         const struct storage_rocksdb_ingest_hook *hook,
                                         struct buf *error,
                                         struct storage_engine **ret_engine) MUST_CHECK;
+
+enum status storage_rocksdb_write_format(struct storage_rocksdb *engine,
+                                         enum storage_rocksdb_format format,
+                                         enum storage_durability durability) MUST_CHECK;
+
+/* ---- rocksdb_key_form.c ----
+ * The operations of storage_ops turn their keys into the stored form. All below them, such as the
+ * key filter and the queue of spans to reclaim, knows only that form. */
+
+static inline enum storage_key_form storage_rocksdb_key_form(const struct storage_rocksdb *engine) {
+    return atomic_load(&engine->base.key_form);
+}
+
+struct slice storage_rocksdb_stored_run(struct storage_rocksdb *engine, enum storage_family family,
+                                        struct slice key, struct buf *scratch);
+/* The result borrows from `key` or from `scratch`. */
+static inline struct slice storage_rocksdb_stored_key(struct storage_rocksdb *engine,
+                                                      enum storage_family family, struct slice key,
+                                                      struct buf *scratch) {
+    if (!storage_key_has_run(family, key)) return key;
+    return storage_rocksdb_stored_run(engine, family, key, scratch);
+}
+
+struct storage_rocksdb_bounds {
+    struct buf begin, end;
+};
+void storage_rocksdb_bounds_done(struct storage_rocksdb_bounds *bounds);
+/* The result borrows from `span` or from `scratch`. */
+struct storage_span storage_rocksdb_stored_span(struct storage_rocksdb *engine,
+                                                const struct storage_span *span,
+                                                struct storage_rocksdb_bounds *scratch);
+
+void storage_rocksdb_allow_short_keys(struct storage_engine *base);
+/* At open, after installations are completed: finds the form, and converts if that is due. */
+enum status storage_rocksdb_key_form_recover(struct storage_rocksdb *engine,
+                                             enum storage_rocksdb_format format) MUST_CHECK;
 
 /* ---- rocksdb_status.c ---- */
 
@@ -360,6 +408,9 @@ struct slice storage_rocksdb_iterator_value(const struct storage_iterator *itera
 enum status storage_rocksdb_iterator_status(const struct storage_iterator *iterator);
 uint64_t storage_rocksdb_approximate_bytes(struct storage_engine *engine,
                                            const struct storage_span *span);
+/* The same for a span in its stored form. */
+uint64_t storage_rocksdb_stored_bytes(struct storage_rocksdb *engine,
+                                      const struct storage_span *span);
 
 /* ---- rocksdb_ingest.c ---- */
 

@@ -25,12 +25,14 @@ struct storage_rocksdb_iterator {
     struct storage_rocksdb *engine;
     rocksdb_readoptions_t *options;
     rocksdb_iterator_t *native;
-    struct buf lower, upper; /* RocksDB borrows them from here */
+    enum storage_family family;
+    struct buf lower, upper;     /* RocksDB borrows them from here */
+    struct buf target, long_key; /* the short form of the one, and what `key` may borrow from */
     /* Where it stands. A scan asks for that many times per row. */
     bool valid;
     struct slice key;
     bool cache_only;
-    enum status failure; /* cache_only: the first one, which a seek must not clear */
+    enum status failure; /* of a key's form, or any if cache_only: a seek does not clear it */
 };
 
 static struct storage_rocksdb_snapshot *snapshot_of(const struct storage_snapshot *snapshot) {
@@ -65,10 +67,9 @@ static bool is_latest(const struct storage_snapshot *snapshot) {
     return !snapshot || snapshot->cache_only;
 }
 
-enum status storage_rocksdb_get(struct storage_engine *base,
-                                const struct storage_snapshot *snapshot, enum storage_family family,
-                                struct slice key, struct buf *ret_value) {
-    struct storage_rocksdb *engine = storage_rocksdb_of(base);
+static enum status get_stored(struct storage_rocksdb *engine,
+                              const struct storage_snapshot *snapshot, enum storage_family family,
+                              struct slice key, struct buf *ret_value) {
     bool cache_only = snapshot && snapshot->cache_only;
     if (is_latest(snapshot) && storage_rocksdb_absent_knows(&engine->absent, family, key))
         return STATUS_NOT_FOUND;
@@ -88,6 +89,19 @@ enum status storage_rocksdb_get(struct storage_engine *base,
     return known ? STATUS_OK : STATUS_BUSY;
 }
 
+enum status storage_rocksdb_get(struct storage_engine *base,
+                                const struct storage_snapshot *snapshot, enum storage_family family,
+                                struct slice key, struct buf *ret_value) {
+    struct storage_rocksdb *engine = storage_rocksdb_of(base);
+    if (!storage_key_has_run(family, key))
+        return get_stored(engine, snapshot, family, key, ret_value);
+    struct buf scratch = {0};
+    key = storage_rocksdb_stored_key(engine, family, key, &scratch);
+    enum status status = get_stored(engine, snapshot, family, key, ret_value);
+    buf_done(&scratch);
+    return status;
+}
+
 static enum status iterator_error(struct storage_rocksdb *engine, bool cache_only,
                                   const rocksdb_iterator_t *iterator) {
     char *error = NULL;
@@ -95,11 +109,9 @@ static enum status iterator_error(struct storage_rocksdb *engine, bool cache_onl
     return take_read_error(engine, cache_only, error);
 }
 
-enum status storage_rocksdb_get_version(struct storage_engine *base,
-                                        const struct storage_snapshot *snapshot,
-                                        struct slice version_key, storage_pair_fn *pair,
-                                        void *ctx) {
-    struct storage_rocksdb *engine = storage_rocksdb_of(base);
+static enum status get_stored_version(struct storage_rocksdb *engine,
+                                      const struct storage_snapshot *snapshot,
+                                      struct slice version_key, storage_pair_fn *pair, void *ctx) {
     ASSERT_CMP(version_key.len, >=, MVCC_VERSION_BYTES);
     if (is_latest(snapshot) &&
         storage_rocksdb_absent_knows(&engine->absent, STORAGE_DATA, version_key))
@@ -126,6 +138,37 @@ enum status storage_rocksdb_get_version(struct storage_engine *base,
     rocksdb_iter_destroy(iterator);
     if (status == STATUS_NOT_FOUND && is_latest(snapshot))
         storage_rocksdb_absent_missed(&engine->absent, STORAGE_DATA, version_key);
+    return status;
+}
+
+struct long_read {
+    struct slice version_key; /* as it was asked for */
+    storage_pair_fn *pair;
+    void *ctx;
+};
+
+/* The key that was found differs from the one that was asked for only in its version. */
+static void hand_over_long(void *ctx, struct slice stored, struct slice value) {
+    const struct long_read *read = ctx;
+    struct buf key = buf_from_slice(read->version_key);
+    memcpy(key.data + key.len - MVCC_VERSION_BYTES, stored.data + stored.len - MVCC_VERSION_BYTES,
+           MVCC_VERSION_BYTES);
+    read->pair(read->ctx, slice_from_buf(&key), value);
+    buf_done(&key);
+}
+
+enum status storage_rocksdb_get_version(struct storage_engine *base,
+                                        const struct storage_snapshot *snapshot,
+                                        struct slice version_key, storage_pair_fn *pair,
+                                        void *ctx) {
+    struct storage_rocksdb *engine = storage_rocksdb_of(base);
+    if (!storage_key_has_run(STORAGE_DATA, version_key))
+        return get_stored_version(engine, snapshot, version_key, pair, ctx);
+    struct buf scratch = {0};
+    struct long_read read = {version_key, pair, ctx};
+    struct slice stored = storage_rocksdb_stored_key(engine, STORAGE_DATA, version_key, &scratch);
+    enum status status = get_stored_version(engine, snapshot, stored, hand_over_long, &read);
+    buf_done(&scratch);
     return status;
 }
 
@@ -175,15 +218,22 @@ void storage_rocksdb_empty_cache(struct storage_engine *base) {
     rocksdb_cache_set_capacity(cache, capacity_bytes);
 }
 
+/* The result is valid until the iterator moves. */
+static struct slice stored_key(struct storage_rocksdb_iterator *iterator, struct slice key) {
+    return storage_rocksdb_stored_key(iterator->engine, iterator->family, key, &iterator->target);
+}
+
 /* With its options, but without RocksDB's iterator. */
 static struct storage_rocksdb_iterator *iterator_prepare(struct storage_engine *base,
+                                                         enum storage_family family,
                                                          struct slice lower, struct slice upper) {
     struct storage_rocksdb *engine = storage_rocksdb_of(base);
     struct storage_rocksdb_iterator *iterator = MEMORY_NEW(struct storage_rocksdb_iterator);
     iterator->base.ops = base->ops;
     iterator->engine = engine;
-    iterator->lower = buf_from_slice(lower);
-    iterator->upper = buf_from_slice(upper);
+    iterator->family = family;
+    iterator->lower = buf_from_slice(stored_key(iterator, lower));
+    iterator->upper = buf_from_slice(stored_key(iterator, upper));
     iterator->options = rocksdb_readoptions_create();
     /* Across prefixes, so past the prefix filters. */
     rocksdb_readoptions_set_total_order_seek(iterator->options, 1);
@@ -199,7 +249,8 @@ static struct storage_rocksdb_iterator *iterator_prepare(struct storage_engine *
 struct storage_iterator *storage_rocksdb_iterator_new_uncached(struct storage_engine *base,
                                                                const struct storage_span *span) {
     struct storage_rocksdb *engine = storage_rocksdb_of(base);
-    struct storage_rocksdb_iterator *iterator = iterator_prepare(base, span->begin, span->end);
+    struct storage_rocksdb_iterator *iterator =
+        iterator_prepare(base, span->family, span->begin, span->end);
     rocksdb_readoptions_set_fill_cache(iterator->options, 0);
     /* Every table is read ahead, also beyond the span. A small one would read mostly that. */
     if (storage_rocksdb_approximate_bytes(base, span) >= READAHEAD_SPAN_BYTES_MIN)
@@ -214,7 +265,7 @@ struct storage_iterator *storage_rocksdb_iterator_new(struct storage_engine *bas
                                                       enum storage_family family,
                                                       struct slice lower, struct slice upper) {
     struct storage_rocksdb *engine = storage_rocksdb_of(base);
-    struct storage_rocksdb_iterator *iterator = iterator_prepare(base, lower, upper);
+    struct storage_rocksdb_iterator *iterator = iterator_prepare(base, family, lower, upper);
     iterator->cache_only = snapshot && snapshot->cache_only;
     if (iterator->cache_only)
         set_cache_only(iterator->options);
@@ -232,16 +283,26 @@ void storage_rocksdb_iterator_free(struct storage_iterator *base) {
     rocksdb_readoptions_destroy(iterator->options);
     buf_done(&iterator->lower);
     buf_done(&iterator->upper);
+    buf_done(&iterator->target);
+    buf_done(&iterator->long_key);
     memory_free(iterator);
+}
+
+/* The form was decided before the row was written. */
+static void expand_key(struct storage_rocksdb_iterator *iterator) {
+    if (storage_rocksdb_key_form(iterator->engine) != STORAGE_KEYS_SHORT) return;
+    iterator->valid = storage_key_expand(iterator->family, iterator->key, &iterator->long_key);
+    iterator->key = slice_from_buf(&iterator->long_key);
+    if (!iterator->valid) iterator->failure = STATUS_CORRUPTION;
 }
 
 static void note_position(struct storage_rocksdb_iterator *iterator) {
     iterator->valid = iterator->failure == STATUS_OK && rocksdb_iter_valid(iterator->native);
     if (!iterator->valid && iterator->cache_only && iterator->failure == STATUS_OK)
         iterator->failure = iterator_error(iterator->engine, true, iterator->native);
-    if (iterator->valid)
-        iterator->key.data =
-            (const uint8_t *)rocksdb_iter_key(iterator->native, &iterator->key.len);
+    if (!iterator->valid) return;
+    iterator->key.data = (const uint8_t *)rocksdb_iter_key(iterator->native, &iterator->key.len);
+    if (storage_key_has_run(iterator->family, iterator->key)) expand_key(iterator);
 }
 
 void storage_rocksdb_iterator_seek_first(struct storage_iterator *iterator) {
@@ -255,11 +316,13 @@ void storage_rocksdb_iterator_seek_last(struct storage_iterator *iterator) {
 }
 
 void storage_rocksdb_iterator_seek(struct storage_iterator *iterator, struct slice key) {
+    key = stored_key(iterator_of(iterator), key);
     rocksdb_iter_seek(iterator_of(iterator)->native, (const char *)key.data, key.len);
     note_position(iterator_of(iterator));
 }
 
 void storage_rocksdb_iterator_seek_for_prev(struct storage_iterator *iterator, struct slice key) {
+    key = stored_key(iterator_of(iterator), key);
     rocksdb_iter_seek_for_prev(iterator_of(iterator)->native, (const char *)key.data, key.len);
     note_position(iterator_of(iterator));
 }
@@ -290,7 +353,8 @@ struct slice storage_rocksdb_iterator_value(const struct storage_iterator *itera
 
 enum status storage_rocksdb_iterator_status(const struct storage_iterator *iterator) {
     const struct storage_rocksdb_iterator *mine = iterator_of(iterator);
-    return mine->cache_only ? mine->failure : iterator_error(mine->engine, false, mine->native);
+    if (mine->cache_only || mine->failure != STATUS_OK) return mine->failure;
+    return iterator_error(mine->engine, false, mine->native);
 }
 
 /* ---- sizes ---- */
@@ -298,6 +362,15 @@ enum status storage_rocksdb_iterator_status(const struct storage_iterator *itera
 uint64_t storage_rocksdb_approximate_bytes(struct storage_engine *base,
                                            const struct storage_span *span) {
     struct storage_rocksdb *engine = storage_rocksdb_of(base);
+    struct storage_rocksdb_bounds scratch = {0};
+    const struct storage_span stored = storage_rocksdb_stored_span(engine, span, &scratch);
+    uint64_t bytes = storage_rocksdb_stored_bytes(engine, &stored);
+    storage_rocksdb_bounds_done(&scratch);
+    return bytes;
+}
+
+uint64_t storage_rocksdb_stored_bytes(struct storage_rocksdb *engine,
+                                      const struct storage_span *span) {
     struct buf behind_all = {0};
     struct slice end = span->end;
     if (end.len == 0) {

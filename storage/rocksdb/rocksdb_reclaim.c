@@ -83,7 +83,12 @@ static enum status enqueue(struct storage_rocksdb_reclaiming *queue,
 
 enum status storage_rocksdb_reclaim(struct storage_engine *engine,
                                     const struct storage_span *span) {
-    return enqueue(&storage_rocksdb_of(engine)->reclaiming, span, true);
+    struct storage_rocksdb_bounds scratch = {0};
+    const struct storage_span stored =
+        storage_rocksdb_stored_span(storage_rocksdb_of(engine), span, &scratch);
+    enum status status = enqueue(&storage_rocksdb_of(engine)->reclaiming, &stored, true);
+    storage_rocksdb_bounds_done(&scratch);
+    return status;
 }
 
 void storage_rocksdb_reclaim_deleted(struct storage_rocksdb *engine,
@@ -110,7 +115,7 @@ static void compact(struct storage_rocksdb *engine, const struct storage_span *s
 static void reclaim(struct storage_rocksdb *engine, const struct storage_rocksdb_reclaim *queued) {
     const struct storage_span span = {queued->family, slice_from_buf(&queued->begin),
                                       slice_from_buf(&queued->end)};
-    if (queued->asked || storage_rocksdb_approximate_bytes(&engine->base, &span) >= WORTH_BYTES)
+    if (queued->asked || storage_rocksdb_stored_bytes(engine, &span) >= WORTH_BYTES)
         compact(engine, &span);
 }
 

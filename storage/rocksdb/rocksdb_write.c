@@ -20,7 +20,8 @@ struct storage_rocksdb_batch {
     size_t count;           /* of operations, as they were given */
     uint32_t span_families; /* bit for each of which it deletes a span */
     struct buf spans;       /* those spans: (family u8 ‖ begin ‖ end, length-prefixed)* */
-    struct storage_key_hashes keys; /* that it puts */
+    struct storage_key_hashes keys;        /* that it puts */
+    struct storage_rocksdb_bounds scratch; /* for stored keys */
 };
 
 static struct storage_rocksdb_batch *batch_of(const struct storage_batch *batch) {
@@ -52,6 +53,7 @@ void storage_rocksdb_batch_free(struct storage_batch *base) {
     for (unsigned family = 0; family < STORAGE_ROCKSDB_FAMILY_COUNT; family++)
         storage_sorted_rows_done(&batch->waiting[family]);
     buf_done(&batch->spans);
+    storage_rocksdb_bounds_done(&batch->scratch);
     memory_free(batch->keys.items);
     memory_free(batch);
 }
@@ -69,6 +71,7 @@ void storage_rocksdb_batch_clear(struct storage_batch *batch) {
 void storage_rocksdb_batch_put(struct storage_batch *base, enum storage_family family,
                                struct slice key, struct slice value) {
     struct storage_rocksdb_batch *batch = batch_of(base);
+    key = storage_rocksdb_stored_key(batch->engine, family, key, &batch->scratch.begin);
     if (storage_rocksdb_is_filtered(family))
         storage_key_hashes_add(&batch->keys, family, storage_key_stem(family, key));
     batch->count++;
@@ -81,6 +84,7 @@ void storage_rocksdb_batch_put(struct storage_batch *base, enum storage_family f
 void storage_rocksdb_batch_delete(struct storage_batch *base, enum storage_family family,
                                   struct slice key) {
     struct storage_rocksdb_batch *batch = batch_of(base);
+    key = storage_rocksdb_stored_key(batch->engine, family, key, &batch->scratch.begin);
     batch->count++;
     if (storage_sorted_rows_add(&batch->waiting[family], key, NULL)) return;
     move_waiting(batch, family);
@@ -92,6 +96,8 @@ void storage_rocksdb_batch_delete_range(struct storage_batch *base, enum storage
                                         struct slice begin, struct slice end) {
     struct storage_rocksdb_batch *batch = batch_of(base);
     struct buf behind_all = {0};
+    begin = storage_rocksdb_stored_key(batch->engine, family, begin, &batch->scratch.begin);
+    end = storage_rocksdb_stored_key(batch->engine, family, end, &batch->scratch.end);
     encode_u8(&batch->spans, (uint8_t)family);
     encode_bytes(&batch->spans, begin);
     encode_bytes(&batch->spans, end);

@@ -39,6 +39,7 @@ fuzz_targets = [
   ['rpc_message', [rpc_dep]],
   ['shared_log', [memory_engine_dep]],
   ['shell_words', [cmd_dep]],
+  ['short_key', [storage_dep]],
   ['snapshot_frame', [range_dep]],
   ['txn_command', [txn_dep, memory_engine_dep]],
   ['txn_outcome', [txn_dep]],

@@ -273,7 +273,7 @@ class Rolling:
         self.split_and_compare()
         yield "finalize raises the version, and may be repeated"
 
-        self.expect_refused(c.nodes[0], "binary is too old", "finalized")
+        self.expect_refused(c.nodes[0], "its format is unknown to this version")
         self.expect_refused(c.members[1], "newer binary")
         newcomers = (c.make_node(4), "binary is too old"), (c.make_member(4), "too old")
         for newcomer, words in newcomers:

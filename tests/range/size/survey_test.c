@@ -5,6 +5,7 @@
 #include "base/prng.h"
 #include "range/size/internal.h"
 #include "storage/mvcc.h"
+#include "storage/short_keys.h"
 #include "tests/memory_engine/memory_engine.h"
 #include "txn/reserved.h"
 
@@ -66,6 +67,19 @@ Test(range_survey, cuts_near_the_middle) {
     }
     int at = (int)strtol(point(&rows) + 3, NULL, 10);
     cr_assert(at > 400 && at < 600, "at %d", at);
+}
+
+/* The engine in memory stores the long form, like one that is not converted yet. */
+Test(range_survey, counts_reserved_keys_short_once_that_is_allowed) {
+    for (int allowed = 0; allowed < 2; allowed++) {
+        struct rows rows = begin();
+        struct arena arena = {0};
+        if (allowed) storage_allow_short_keys(rows.engine);
+        mvcc_put(rows.batch, txn_reserved_key(&arena, SLICE_LITERAL("t")), 1, SLICE_EMPTY);
+        arena_done(&arena);
+        cr_assert_str_eq(point(&rows), "");
+        cr_assert_eq(measure.bytes, (allowed ? 5 : TXN_RESERVED_PREFIX_BYTES) + 12);
+    }
 }
 
 /* Half of the bytes lie in one row far from the middle of the keys. */

@@ -121,6 +121,17 @@ static void finish_but_hold(void) {
     cr_assert_eq(answer(), NO_ANSWER);
 }
 
+Test(range_receive_rules, a_short_key_must_be_sound_and_lie_in_the_range) {
+    const struct slice keys[] = {BYTES('d', 0, 1), BYTES(0xff, 0xff, 0, 0x12, 0, 't', 0, 1)};
+    for (size_t i = 0; i < 2; i++) {
+        struct buf records = {0};
+        begin(2, "c", "m");
+        range_snapshot_encode_short_record(&records, STORAGE_LOCK, keys[i], BYTES(1));
+        cr_assert_eq(chunk(slice_from_buf(&records), false), RANGE_SNAPSHOT_REFUSED, "key %zu", i);
+        buf_done(&records);
+    }
+}
+
 /* ---- the header ---- */
 
 Test(range_receive_rules, a_header_that_contradicts_itself_is_refused) {

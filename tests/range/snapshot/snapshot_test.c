@@ -698,3 +698,30 @@ Test(range_snapshots, end_the_wait_for_what_they_may_have_a_part_of) {
     buf_done(&last);
     cluster_free(cluster);
 }
+
+/* Of a snapshot with 50 keys that begin with 4,000 bytes 0xff. */
+static int64_t bytes_sent_for_runs(uint32_t version) {
+    struct cluster_config config = small_logs(21);
+    uint64_t straggler = 0;
+    uint8_t key[4001];
+    config.version = version;
+    struct cluster *cluster = with_straggler(&config, 1, &straggler);
+    memset(key, 0xff, sizeof(key));
+    for (key[4000] = 0; key[4000] < 50; key[4000]++) {
+        struct buf command = cluster_put(slice_make(key, sizeof(key)), SLICE_LITERAL("value"));
+        cr_assert_eq(cluster_write(cluster, 1, slice_from_buf(&command)).result, TXN_DONE);
+        buf_done(&command);
+    }
+    fill(cluster, ENTRIES, 1);
+    cluster_run_us(cluster, RANGE_SNAPSHOT_ABANDON_US + SECOND); /* an earlier cut lacks them */
+    int64_t before = metric_range_snapshot_bytes_sent_total.value;
+    cluster_heal(cluster);
+    cr_assert(cluster_converge(cluster, 15 * SECOND));
+    cluster_free(cluster);
+    return metric_range_snapshot_bytes_sent_total.value - before;
+}
+
+Test(range_snapshots, carry_short_keys_once_every_node_reads_them) {
+    cr_assert_gt(bytes_sent_for_runs(RANGE_VERSION_FINALIZED), 50 * 4000);
+    cr_assert_lt(bytes_sent_for_runs(RANGE_VERSION_SCALE_OUT), 50 * 4000 / 2);
+}
