@@ -12,6 +12,8 @@
 #define FULL_BELOW_BYTES (64ull << 20)
 #define FULL_BELOW_SHARE 5u /* per cent of the disk */
 
+#define BATCH_HEADER_BYTES 12u /* RocksDB's: a sequence number and a count */
+
 struct storage_rocksdb_batch {
     struct storage_batch base;
     struct storage_rocksdb *engine;
@@ -180,6 +182,13 @@ uint64_t storage_rocksdb_synced_sequence(const struct storage_engine *engine) {
     return atomic_load(&storage_rocksdb_of((struct storage_engine *)engine)->synced_sequence);
 }
 
+/* A note for the log (rocksdb_ingest.c) is not counted as an operation, but must be written. */
+static bool is_empty(rocksdb_writebatch_t *batch) {
+    size_t bytes = 0;
+    (void)rocksdb_writebatch_data(batch, &bytes); /* wanted: the length */
+    return bytes == BATCH_HEADER_BYTES;
+}
+
 enum status storage_rocksdb_write_native(struct storage_rocksdb *engine,
                                          rocksdb_writebatch_t *batch,
                                          enum storage_durability durability) {
@@ -191,7 +200,7 @@ enum status storage_rocksdb_write_native(struct storage_rocksdb *engine,
      * afterwards would cover buffered writes of others, which are not. */
     uint64_t before = rocksdb_get_latest_sequence_number(engine->db);
     char *error = NULL;
-    if (durability == STORAGE_SYNCED && rocksdb_writebatch_count(batch) == 0)
+    if (durability == STORAGE_SYNCED && is_empty(batch))
         rocksdb_flush_wal(engine->db, true, &error); /* unlike a write, it lets others write */
     else
         rocksdb_write(engine->db, durability == STORAGE_SYNCED ? engine->synced : engine->buffered,

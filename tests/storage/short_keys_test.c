@@ -315,7 +315,7 @@ Test(short_keys, are_forgotten_by_the_safe_points_of_their_long_forms) {
 
 #define ROWS 600U
 #define VALUE_BYTES 8192U /* so that they take five batches */
-#define SMALL_RUN 16U /* the index of a table keeps long keys whole, and would pass the limit */
+#define SMALL_RUN 16U     /* the index of a table keeps long keys whole, and would pass the limit */
 #define CUT_SHORT 77
 
 static struct slice numbered_key(uint32_t number) {
