@@ -10,6 +10,7 @@
 #define PLACEMENT_NODE_RECORDS_MAX 65536u /* with those that are gone: their ids never return */
 #define PLACEMENT_INITIAL_RANGES_MAX 16384u
 #define PLACEMENT_KEY_BYTES_MAX 4096u                  /* as TXN_KEY_BYTES_MAX */
+#define PLACEMENT_BOUND_BYTES_MAX 8256u                /* as TXN_RESERVED_KEY_BYTES_MAX */
 #define PLACEMENT_SPLIT_KEYS_BYTES_MAX (1024u * 1024u) /* all split keys together */
 #define PLACEMENT_ADDRESS_BYTES_MAX 256u               /* ADDRESS_BYTES_MAX */
 #define PLACEMENT_VERSION_BYTES_MAX 64u

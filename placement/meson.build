@@ -32,6 +32,7 @@ placement_sources = files(
   'service/promise.c',
   'service/range_ids.c',
   'service/register.c',
+  'service/released_map.c',
   'service/rounds.c',
   'service/status.c',
   'service/timestamps.c',

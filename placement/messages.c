@@ -27,12 +27,17 @@ void placement_descriptor_copy(struct placement_descriptor *into,
     into->end = end;
 }
 
+/* A key of users, or a reserved one (txn/reserved.h). */
+static bool is_bound(const struct buf *key) {
+    if (key->len <= PLACEMENT_KEY_BYTES_MAX) return true;
+    return key->len <= PLACEMENT_BOUND_BYTES_MAX && key->data[0] == 0xff &&
+           memcmp(key->data, key->data + 1, PLACEMENT_KEY_BYTES_MAX - 1) == 0;
+}
+
 bool placement_descriptor_valid(const struct placement_descriptor *descriptor) {
     if (!descriptor->range_id || !descriptor->epoch.conf_version || !descriptor->epoch.span_version)
         return false;
-    if (descriptor->start.len > PLACEMENT_KEY_BYTES_MAX ||
-        descriptor->end.len > PLACEMENT_KEY_BYTES_MAX)
-        return false;
+    if (!is_bound(&descriptor->start) || !is_bound(&descriptor->end)) return false;
     if (descriptor->end.len &&
         slice_compare(slice_from_buf(&descriptor->start), slice_from_buf(&descriptor->end)) >= 0)
         return false;

@@ -248,6 +248,7 @@ struct placement_heartbeat_reply {
     uint32_t range_ids_count;
     uint32_t range_version; /* that every node understands, and always will */
     bool all_current;       /* every node is there, and none has a replica that is outdated */
+    bool spreading;         /* ranges may be split at reserved keys */
     uint64_t permitted_ts;  /* no safe point may pass it (state/history.h) */
     uint64_t restore_phase;
     uint32_t wanted_count; /* ranges whose leader shall report the descriptor */
@@ -277,6 +278,7 @@ struct placement_ranges_query {
     bool before;        /* instead up to the range that has the last keys before `start` */
     uint64_t since;     /* only what is new since this version of the map; 0: everything */
     uint32_t limit;     /* ranges in the answer; 0: PLACEMENT_PAGE_RANGES, which is the most */
+    bool released;      /* the asker is of release 0.2.0, and takes no reserved key as a bound */
 };
 
 /* Borrowed from the driver until its next call. */

@@ -120,7 +120,7 @@ void placement_driver_timestamps(struct placement_driver *driver, uint32_t count
                                  placement_timestamps_fn *done, void *ctx);
 
 /* ---- reports ---- */
-/* One page of the map. NOT_LEADER. */
+/* One page of the map. NOT_LEADER. INVALID: a released asker names a range that it cannot see. */
 enum status placement_driver_ranges(struct placement_driver *driver, uint64_t now_us,
                                     const struct placement_ranges_query *query,
                                     struct placement_range_map *ret_map) MUST_CHECK;

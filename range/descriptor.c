@@ -8,6 +8,9 @@
  * Roles 3 to 5 occur in version 2 only, so that a version of the program that knows no joint
  * configurations stops at one, and at nothing else.
  *
+ * From cluster version 6, a bound may be a reserved key. Release 0.2.0 refuses such a descriptor,
+ * and its routers are never sent one (requests/released.h).
+ *
  * What is written is asserted and what is read is checked by the same function. */
 #include "range/descriptor.h"
 
@@ -129,7 +132,7 @@ static bool has_voters(const struct range_descriptor *descriptor) {
 static bool is_sound(const struct range_descriptor *descriptor) {
     if (descriptor->range_id == 0) return false;
     struct slice start = slice_from_buf(&descriptor->start), end = slice_from_buf(&descriptor->end);
-    if (start.len > TXN_KEY_BYTES_MAX || end.len > TXN_KEY_BYTES_MAX) return false;
+    if (!txn_key_fits(start, true) || !txn_key_fits(end, true)) return false;
     if (end.len > 0 && slice_compare(start, end) >= 0) return false;
     if (descriptor->replica_count == 0 || descriptor->replica_count > RANGE_REPLICAS_MAX)
         return false;

@@ -2,7 +2,7 @@
 #include "base/memory.h"
 #include "raft/membership/id_set.h"
 #include "range/maintenance.h"
-#include "txn/limits.h"
+#include "txn/reserved.h"
 
 void range_maintenance_encode(struct buf *out, const struct range_maintenance *request) {
     encode_u8(out, (uint8_t)request->kind);
@@ -39,7 +39,7 @@ enum status range_maintenance_decode(struct slice bytes, struct range_maintenanc
     request.start = decode_bytes(&in);
     request.end = decode_bytes(&in);
     if (decoder_left(&in) > 0) decode_deleted(&in, &request.deleted);
-    if (request.start.len > TXN_KEY_BYTES_MAX || request.end.len > TXN_KEY_BYTES_MAX ||
+    if (!txn_key_fits(request.start, true) || !txn_key_fits(request.end, true) ||
         (request.end.len > 0 && slice_compare(request.start, request.end) >= 0) ||
         (request.kind == RANGE_MAINTAIN_CREATE && request.floor == 0))
         return STATUS_CORRUPTION;

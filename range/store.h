@@ -255,6 +255,10 @@ uint32_t range_store_ids_wanted(struct range_store *store);
  * after every start until placement has been heard, it is RANGE_VERSION_FIRST. */
 void range_store_set_version(struct range_store *store, uint32_t version);
 uint32_t range_store_version(const struct range_store *store);
+/* Whether the ranges that this node leads may be split at reserved keys, from cluster version 6 on.
+ * It is off after every start until placement has been heard. */
+void range_store_set_spreading(struct range_store *store, bool on);
+bool range_store_spreading(const struct range_store *store);
 /* Users' requests are checked against it from now on. It takes a reference of its own. Before the
  * first one, all users but root are answered UNAVAILABLE. */
 void range_store_set_policy(struct range_store *store, struct access_policy *policy);

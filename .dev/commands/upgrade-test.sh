@@ -22,6 +22,8 @@ contended
 continued
          From 019a49df on: a cluster rolls forward and back with leases and holds open. Each binary
          continues the other's backups and feeds, and restores the backups.
+spread   From 019a49df: its router and commands use a cluster with the setting spread-leases. The
+         keys of users stay within their reach, and for other rows they are told to upgrade.
 backups  From 747247ff: backups, feeds and restores are refused until the upgrade is finalized.
 cold     A rolling upgrade from $first_release must be refused with a clear message, and leave the old binary usable.
 

@@ -14,6 +14,7 @@
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "range/replica_goal.h"
+#include "txn/reserved.h"
 
 /* One request to the range; then the range is looked at again. */
 #define REQUEST_US 10000000u
@@ -295,6 +296,15 @@ static void print_replica(const struct session *session, const struct range_repl
                    range_replica_lag(&session->now, progress));
 }
 
+/* The prefix of the reserved keys has 4 KiB. */
+static void print_bound(struct slice key, struct buf *out) {
+    if (slice_has_prefix(key, txn_reserved_prefix())) {
+        buf_printf(out, "reserved ");
+        key = txn_key_is_reserved(key) ? txn_reserved_name(key) : SLICE_EMPTY;
+    }
+    table_quote(key, out);
+}
+
 static void print_range(const struct session *session, struct buf *out) {
     const struct range_descriptor *descriptor = &session->descriptor;
     buf_printf(out,
@@ -304,9 +314,9 @@ static void print_range(const struct session *session, struct buf *out) {
                session->now.term, session->now.commit_index,
                descriptor->joint ? ", joint: a change is under way" : "");
     buf_printf(out, "keys [");
-    table_quote(slice_from_buf(&descriptor->start), out);
+    print_bound(slice_from_buf(&descriptor->start), out);
     buf_printf(out, ", ");
-    table_quote(slice_from_buf(&descriptor->end), out);
+    print_bound(slice_from_buf(&descriptor->end), out);
     buf_printf(out, ")\n");
     for (uint32_t i = 0; i < descriptor->replica_count; i++)
         print_replica(session, &descriptor->replicas[i], out);

@@ -320,6 +320,16 @@ static enum status check_kept_lead(struct placement_driver *driver, struct slice
     return STATUS_INVALID;
 }
 
+/* Release 0.2.0 could not read the ranges afterwards, so there must be no way back to it. */
+static enum status check_spreading(struct placement_driver *driver, struct slice value) {
+    if (!slice_equal(value, SLICE_LITERAL("on")) ||
+        driver->state.range_version >= PLACEMENT_CLUSTER_VERSION_SCALE_OUT)
+        return STATUS_OK;
+    buf_printf(&driver->text, "this needs cluster version %u: `flotilla admin upgrade finalize`",
+               PLACEMENT_CLUSTER_VERSION_SCALE_OUT);
+    return STATUS_INVALID;
+}
+
 static void set_setting(const struct admin_call *call, struct slice key, struct slice value) {
     struct placement_command command = {.kind = PLACEMENT_SETTING_SET};
     command.setting.key = key;
@@ -327,6 +337,8 @@ static void set_setting(const struct admin_call *call, struct slice key, struct 
     enum status status = placement_settings_check(key, value, &call->driver->text);
     if (status == STATUS_OK && slice_equal(key, SLICE_LITERAL(PLACEMENT_KEEP_LEAD_KEY)))
         status = check_kept_lead(call->driver, value);
+    if (status == STATUS_OK && slice_equal(key, SLICE_LITERAL(PLACEMENT_SPREAD_KEY)))
+        status = check_spreading(call->driver, value);
     if (status)
         refuse(call, status);
     else

@@ -199,6 +199,7 @@ static void answer_heartbeat(struct heartbeat_call *call) {
         call->waits = true;
     if (!request->leaving) placement_driver_add_orders(driver, request->node_id, reply);
     reply->range_version = state->range_version;
+    reply->spreading = placement_settings_spreading(&state->options);
     reply->all_current = driver->planning.survey.all_current;
     reply->want_complete = !node->complete && node->next_part == 0;
     bool eager = !state->born || !node->complete || reply->create_count || call->waits ||

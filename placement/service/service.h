@@ -108,6 +108,10 @@ void placement_driver_take_census(struct placement_driver *driver);
 uint64_t placement_driver_census_next_us(const struct placement_driver *driver);
 void placement_census_done(struct placement_census *census);
 
+/* released_map.c: both rewrite their argument for an asker of release 0.2.0, into the arena. */
+void placement_released_query(struct arena *arena, struct placement_ranges_query *query);
+void placement_released_map(struct arena *arena, struct placement_range_map *map);
+
 /* status.c, for census.c. */
 
 /* All but what is counted over the ranges. Returns the status's nodes. */

@@ -58,7 +58,11 @@ enum status placement_driver_ranges(struct placement_driver *driver, uint64_t no
     struct placement_ranges_query own = *query;
     uint64_t first = first_version(driver);
     own.since = query->since >> VERSION_BITS == first >> VERSION_BITS ? query->since - first : 0;
+    if (query->released) placement_released_query(&driver->answer, &own);
     placement_view_page(&driver->view, &own, now_us, driver->config.silence_ms * 1000, &map);
+    bool found = map.range_count > 0;
+    if (query->released) placement_released_map(&driver->answer, &map);
+    if (query->range_id && found && map.range_count == 0) return STATUS_INVALID;
     *ret_map = map;
     return STATUS_OK;
 }

@@ -9,6 +9,7 @@ enum value_kind {
     VALUE_BYTES,
     VALUE_LEVELS,
     VALUE_SCHEDULERS,
+    VALUE_SWITCH,
 };
 
 struct setting {
@@ -52,6 +53,8 @@ static const struct setting table[] = {
     {"replace-after", VALUE_DURATION, OF_PLAN(replace_after_ms), 1000, YEAR_MS,
      "as --replace-after says",
      "replace the replicas of a node that has been silent for this long"},
+    {PLACEMENT_SPREAD_KEY, VALUE_SWITCH, 0, 0, 0, "off",
+     "split the rows of leases and holds; programs of 0.2.0 can then neither use nor back them up"},
     {"transfers", VALUE_COUNT, OF_PLAN(transfers_max), 1, 4096, "64",
      "most leader transfers at a time"},
 };
@@ -147,8 +150,8 @@ static void take_value(const struct setting *setting, struct slice text,
         (void)parse_levels(text, settings);
     } else if (setting->kind == VALUE_SCHEDULERS) {
         (void)placement_parse_schedulers(text, &settings->plan.paused);
-    } else if (!parse_value(setting, text, &value)) {
-        return; /* of a newer program: its default stands */
+    } else if (setting->kind == VALUE_SWITCH || !parse_value(setting, text, &value)) {
+        return; /* not for the planner; or of a newer program, and its default stands */
     } else if (setting->kind == VALUE_COUNT) {
         *(uint32_t *)field = (uint32_t)value;
     } else {
@@ -175,6 +178,11 @@ void placement_settings_read(const struct placement_option_set *options,
     *ret_settings = settings;
 }
 
+bool placement_settings_spreading(const struct placement_option_set *options) {
+    return slice_equal(placement_options_get(options, SLICE_LITERAL(PLACEMENT_SPREAD_KEY)),
+                       SLICE_LITERAL("on"));
+}
+
 /* ---- for people ---- */
 
 static void say_what_may_be(const struct setting *setting, struct buf *text) {
@@ -184,6 +192,7 @@ static void say_what_may_be(const struct setting *setting, struct buf *text) {
         [VALUE_BYTES] = "a size such as 0, 512KiB or 20MiB",
         [VALUE_LEVELS] = "at most four label keys, comma-separated",
         [VALUE_SCHEDULERS] = "all, none, or names of schedulers, comma-separated",
+        [VALUE_SWITCH] = "on or off",
     };
     buf_printf(text, "%s must be %s", setting->key, forms[setting->kind]);
     if (setting->kind == VALUE_COUNT)
@@ -234,6 +243,8 @@ enum status placement_settings_check(struct slice key, struct slice value, struc
         good = good && parse_levels(value, &unused);
     else if (setting->kind == VALUE_SCHEDULERS)
         good = good && placement_parse_schedulers(value, &paused);
+    else if (setting->kind == VALUE_SWITCH)
+        good = slice_equal(value, SLICE_LITERAL("on")) || slice_equal(value, SLICE_LITERAL("off"));
     else
         good = good && parse_value(setting, value, &number);
     if (good || !value.len) return STATUS_OK;

@@ -8,6 +8,7 @@
 #include "placement/state/options.h"
 
 #define PLACEMENT_KEEP_LEAD_KEY "keep-lead"
+#define PLACEMENT_SPREAD_KEY "spread-leases"
 
 struct placement_settings {
     struct plan_settings plan;
@@ -40,6 +41,8 @@ bool placement_parse_schedulers(struct slice text, uint32_t *ret_paused);
 void placement_settings_read(const struct placement_option_set *options,
                              const struct placement_setting_defaults *defaults,
                              struct placement_settings *ret_settings);
+/* Whether ranges may be split at reserved keys. */
+bool placement_settings_spreading(const struct placement_option_set *options);
 /* Whether the setting may have the value; empty always may. NOT_FOUND: there is no such setting;
  * INVALID. `text` says what may be. */
 enum status placement_settings_check(struct slice key, struct slice value,

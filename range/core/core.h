@@ -60,6 +60,7 @@ struct range_store {
     const struct clock *clock;
     _Atomic size_t claim_bytes;     /* of the locks for update of all its ranges */
     _Atomic uint32_t version;       /* that every node of the cluster knows */
+    _Atomic bool spreading;         /* range_store_set_spreading */
     _Atomic bool visit_waits;       /* one worker waits for another (neighbour.c) */
     _Atomic uint64_t history_held;  /* no safe point passes it; UINT64_MAX: nobody holds it */
     _Atomic uint64_t restore_phase; /* range_store_set_restore_phase */
@@ -295,6 +296,11 @@ struct range_work {
     bool must_sync; /* it has written something; else it only keeps its place behind another */
     bool install;   /* a snapshot, staged in replica->snapshots->receive */
 };
+
+/* ---- bounds.c ---- */
+
+/* Whether a split that is proposed now may let a range begin at this key. */
+bool range_may_begin_at(const struct range_store *store, struct slice key);
 
 /* ---- fatal.c ---- */
 

@@ -9,6 +9,7 @@
 #include "range/replica/replica.h"
 #include "range/requests/requests.h"
 #include "range/split_merge/split_merge.h"
+#include "txn/reserved.h"
 
 struct raise {
     uint64_t floor, rest_id;
@@ -22,8 +23,8 @@ static bool decode(struct slice body, struct raise *raise) {
         raise->rest_id = decode_varint(&in);
         raise->start = decode_bytes(&in);
         raise->end = decode_bytes(&in);
-        if (raise->rest_id == 0 || raise->start.len > TXN_KEY_BYTES_MAX ||
-            raise->end.len > TXN_KEY_BYTES_MAX ||
+        if (raise->rest_id == 0 || !txn_key_fits(raise->start, true) ||
+            !txn_key_fits(raise->end, true) ||
             (raise->end.len > 0 && slice_compare(raise->start, raise->end) >= 0))
             return false;
     }

@@ -10,6 +10,7 @@
 #include "base/resources/reached.h"
 #include "range/inbox/inbox.h"
 #include "range/metrics.h"
+#include "range/requests/released.h"
 
 #define FREE_PENDINGS_MAX 4096u
 /* A larger answer to a read is withheld from a session that is behind. */
@@ -76,6 +77,8 @@ static void encode_with_short_keys(struct buf *frame, struct range_reply reply) 
  * read has changed nothing, so its answer can give way to BUSY without a pause (request.h). */
 void range_client_reply(struct range_worker *worker, struct range_client *client,
                         const struct range_reply *reply) {
+    struct range_released_reply rewritten;
+    reply = range_released_show(client->session, reply, &rewritten);
     if (client->frame.len == 0) range_frame_begin(&client->frame);
     size_t before = client->frame.len;
     if (reply->kind == RANGE_SCAN) reserve_page(&client->frame, reply);

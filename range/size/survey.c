@@ -10,7 +10,6 @@
 #include "storage/forget.h"
 #include "storage/mvcc.h"
 #include "storage/short_keys.h"
-#include "txn/reserved.h"
 
 #define BORDERS_MAX 128u
 #define WORK_PER_ROW 64u /* what a row costs beside its bytes */
@@ -79,8 +78,7 @@ static enum status pass_row(struct range_survey *survey, struct borders *borders
     enum status status = mvcc_decode_key(&place, &survey->key);
     if (status != STATUS_OK) return status;
     struct slice unit = slice_from_buf(&survey->key);
-    bool never_cut = slice_has_prefix(unit, txn_reserved_prefix());
-    bool is_group = (borders->of_groups || never_cut) && range_key_group_len(unit) > 0;
+    bool is_group = borders->of_groups && range_key_group_len(unit) > 0;
     if (is_group) unit = range_key_group(unit);
     if (waits) {
         if (borders->count == BORDERS_MAX) thin_out(borders, survey->bytes);

@@ -30,6 +30,7 @@
 #include "base/log.h"
 #include "range/node/node.h"
 #include "range/requests/requests.h"
+#include "txn/reserved.h"
 
 /* ---- asking ---- */
 
@@ -41,9 +42,8 @@ bool range_split_lies_inside(const struct range_descriptor *descriptor, struct s
 enum status range_split_propose(struct range_replica *replica, struct slice key, struct buf *text,
                                 struct raft_log_id *ret_id) {
     const struct range_descriptor *descriptor = &replica->descriptor;
-    /* Users choose it: by a command, or as the bound of a scan that is sampled as load. No replica
-     * could apply an entry with a longer one. */
-    if (key.len > TXN_KEY_BYTES_MAX) {
+    /* Users choose it: by a command, or as the bound of a scan that is sampled as load. */
+    if (!range_may_begin_at(replica->worker->store, key)) {
         buf_printf(text, "range %" PRIu64 " cannot be split at a key of %zu bytes; the limit is %u",
                    descriptor->range_id, key.len, TXN_KEY_BYTES_MAX);
         return STATUS_INVALID;
@@ -92,7 +92,7 @@ enum status range_split_decode(struct slice body, struct range_split *ret_split)
     split.leader = decode_varint(&in);
     split.key = decode_fixed(&in, decoder_left(&in));
     bool sound = !in.failed && split.right_id != 0 && split.leader != 0 && split.key.len > 0 &&
-                 split.key.len <= TXN_KEY_BYTES_MAX;
+                 txn_key_fits(split.key, true);
     if (!sound) return STATUS_CORRUPTION;
     *ret_split = split;
     return STATUS_OK;

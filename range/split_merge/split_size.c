@@ -2,7 +2,10 @@
  * one group has nearly all of that, it stays whole until it has twice as much; then it is cut.
  *
  * A cut turns writes that add to the group's counter and insert a row into transactions over two
- * ranges. Routers merge those from cluster version 5 on, so no group is cut before. */
+ * ranges. Routers merge those from cluster version 5 on, so no group is cut before.
+ *
+ * The reserved keys are one group, too. While the cluster spreads them, it is cut as soon as its
+ * range has split_bytes; otherwise never. */
 #include "range/split_merge/internal.h"
 
 #include <inttypes.h>
@@ -12,6 +15,7 @@
 #include "range/metrics.h"
 #include "range/size/size.h"
 #include "range/stats/stats.h"
+#include "txn/reserved.h"
 
 /* The smaller part gets this much of split_bytes at least. So each split makes progress, and the
  * splits end. */
@@ -19,14 +23,21 @@
 #define RETRY_US 1000000u
 #define WARN_AGAIN_US 600000000u
 
+bool range_split_spreads(const struct range_replica *replica, const struct range_measure *measure) {
+    struct slice middle = slice_from_buf(&measure->between_keys.key);
+    return txn_key_is_reserved(middle) && range_may_begin_at(replica->worker->store, middle);
+}
+
 /* Why the largest group is not cut. NULL: it is. */
 static const char *objection(const struct range_replica *replica,
                              const struct range_measure *measure) {
     uint64_t split_bytes = replica->worker->store->config.split_bytes;
     if (measure->unreadable) return "its leader cannot read it";
     if (measure->between_keys.smaller_bytes <= split_bytes / PART_DIVISOR)
-        return "nearly all of it is the versions and request records of one key, or the rows of "
-               "leases";
+        return "nearly all of it is the versions and request records of one key";
+    if (!range_may_begin_at(replica->worker->store, slice_from_buf(&measure->between_keys.key)))
+        return "the rows of leases, holds and idempotency keys are cut only after `flotilla admin "
+               "settings set spread-leases on`";
     if (range_store_version(replica->worker->store) < RANGE_VERSION_FINALIZED)
         return "a group of keys is cut only after `flotilla admin upgrade finalize`";
     return NULL;
@@ -57,6 +68,9 @@ static const struct range_cut *choose_cut(const struct range_replica *replica,
     if (split_bytes == 0 || bytes < split_bytes) return NULL;
     if (measure->between_groups.smaller_bytes > split_bytes / PART_DIVISOR)
         return &measure->between_groups;
+    if (range_split_spreads(replica, measure) &&
+        measure->between_keys.smaller_bytes > split_bytes / PART_DIVISOR)
+        return &measure->between_keys;
     if (bytes < RANGE_GROUP_BYTES_FACTOR * split_bytes) return NULL;
     *ret_objection = objection(replica, measure);
     return *ret_objection ? NULL : &measure->between_keys;
@@ -78,7 +92,7 @@ void range_split_when_large(struct range_replica *replica) {
     replica->splits->retry_us = worker->now_us + RETRY_US;
     if (range_split_propose(replica, slice_from_buf(&cut->key), &text, &id) != STATUS_OK)
         log_info("range_split_later", "%s", replica->log_prefix);
-    else if (cut == &measure->between_keys)
+    else if (cut == &measure->between_keys && !range_split_spreads(replica, measure))
         metric_add(&metric_range_groups_cut_total, 1);
     buf_done(&text);
 }

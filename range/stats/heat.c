@@ -9,6 +9,7 @@
 
 #include "base/memory.h"
 #include "range/metrics.h"
+#include "txn/reserved.h"
 
 #define HOT_LOOKS 10u /* in a row, before anything is done */
 #define SAMPLES_MAX 256u
@@ -51,7 +52,8 @@ void range_heat_sample(struct range_replica *replica, struct slice key) {
     uint32_t at = samples->count < SAMPLES_MAX
                       ? samples->count++
                       : (uint32_t)prng_below(&replica->worker->prng, SAMPLES_MAX);
-    buf_assign(&samples->groups[at], range_key_group(key));
+    bool spread = txn_key_is_reserved(key) && range_may_begin_at(replica->worker->store, key);
+    buf_assign(&samples->groups[at], spread ? key : range_key_group(key));
 }
 
 void range_heat_read(struct range_replica *replica, struct slice key) {

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "range/import/import.h"
 #include "range/metrics.h"
+#include "range/requests/released.h"
 #include "txn/reserved.h"
 
 /* One call on its way through the checks. */
@@ -420,9 +421,10 @@ static void admit_watch(const struct admission *call) {
     const struct range_request *request = &call->request;
     const struct range_descriptor *descriptor = &call->replica->descriptor;
     struct slice last = slice_from_buf(&descriptor->end);
-    bool within =
-        slice_compare(request->start, slice_from_buf(&descriptor->start)) >= 0 &&
-        (last.len == 0 || (request->end.len > 0 && slice_compare(request->end, last) <= 0));
+    bool of_users = !request->reserved && !request->watch->exports;
+    struct slice end = of_users ? txn_users_end(request->end) : request->end;
+    bool within = slice_compare(request->start, slice_from_buf(&descriptor->start)) >= 0 &&
+                  (last.len == 0 || (end.len > 0 && slice_compare(end, last) <= 0));
     struct buf text = {0};
     if (!within) {
         buf_printf(&text, "the watch extends outside of ");
@@ -585,6 +587,7 @@ static void admit_call(struct admission *call) {
             refuse(call, RANGE_REPLY_NO_RANGE);
         return;
     }
+    if (!range_released_check(call->replica, call->client, &call->request)) return;
     if (call->request.kind == RANGE_DESCRIBE) {
         if (check_leader(call)) admit_describe(call);
         return;

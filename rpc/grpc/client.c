@@ -178,6 +178,7 @@ static void start_attempt(struct client_call *call) {
                        GRPC_INITIAL_METADATA_WAIT_FOR_READY_EXPLICITLY_SET;
     struct rpc_handshake_metadata metadata;
     metadata.count = 0;
+    if (call->options.tells_release) rpc_handshake_write_release(&metadata);
     rpc_login_write(rpc_loop_login(call->loop), &metadata);
     ops[0].data.send_initial_metadata.count = metadata.count;
     ops[0].data.send_initial_metadata.metadata = metadata.items;

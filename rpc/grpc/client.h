@@ -42,6 +42,8 @@ struct rpc_call_options {
     bool retry_slow_connect;
     /* Why there is no connection is told in the core's words, as to a stream (unreachable.h). */
     bool unexplained;
+    /* The call says that its program is newer than release 0.2.0 (rpc_call_is_released). */
+    bool tells_release;
 };
 
 /* `response` and `status` are valid during the callback; response is empty unless the code is OK.

@@ -71,7 +71,8 @@ bool kv_hinter_take(struct kv_hinter *hinter, struct slice key, struct arena *ar
                            .cluster_id = rpc_node_client_cluster(hinter->nodes),
                            .node_id = leader_node,
                            .address = rpc_node_client_advertised(hinter->nodes, leader_node)};
-    if (txn_key_is_reserved(hint.start) || txn_key_is_reserved(hint.end)) return false;
+    if (txn_key_is_reserved(hint.start)) return false;
+    if (txn_key_is_reserved(hint.end)) hint.end = SLICE_EMPTY; /* no key of a user lies behind */
     if (!cut_to_readable(hinter->caller, key, arena, &hint)) return false;
     hinter->told[range->range_id % KV_HINTER_SLOTS] = period_now(hinter);
     metric_add(&metric_rpc_hints_total, 1);

@@ -52,6 +52,10 @@ void rpc_handshake_write_hints(struct rpc_handshake_metadata *metadata, enum rpc
         add_text(metadata, KEY_HINTS, hints == RPC_HINTS_ALL ? HINTS_ALL : HINTS_ADVERTISED);
 }
 
+void rpc_handshake_write_release(struct rpc_handshake_metadata *metadata) {
+    add(metadata, KEY_REASONS, 1);
+}
+
 void rpc_handshake_write_renewal(struct rpc_handshake_metadata *metadata, uint64_t certificate,
                                  bool successor) {
     if (certificate) add(metadata, KEY_CERTIFICATE, certificate);

@@ -9,7 +9,9 @@
  *   flotilla-member        1: that id, and flotilla-to-node, are members' of placement, not nodes'
  *   flotilla-incarnation   of the node's process (placement/messages.h); 0: not a node's
  *   flotilla-to-node       request only: the node id that is expected to answer; 0: any
- *   flotilla-reasons       request only; 1: the router can decode replies that carry a reason
+ *   flotilla-reasons       request only; 1: the caller is newer than release 0.2.0. It decodes
+ *                          reasons in replies, and bounds of ranges that are reserved keys. Calls
+ *                          to placement, and for a node's maintenance, send it too
  *   flotilla-successor     request only; 1: it replaces a stream that the caller will half-close
  *   flotilla-certificate   request: 1, to hear of renewals; answer: the server's present digest
  *

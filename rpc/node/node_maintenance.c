@@ -10,9 +10,15 @@
 
 #define METHOD "/flotilla.v1.Node/Maintain"
 
-static enum status maintain(struct rpc_node *node, const Flotilla__V1__MaintainRequest *request,
-                            struct buf *reply) {
+static enum status maintain(struct rpc_node *node, const struct rpc_call *call,
+                            const Flotilla__V1__MaintainRequest *request, struct buf *reply) {
     struct range_store *store = atomic_load(&node->store);
+    /* Its map may lack ranges, which it would neither check nor recover. */
+    if (store && range_store_spreading(store) && rpc_call_is_released(call)) {
+        buf_printf(reply, "the setting spread-leases is on, so release 0.2.0 does not see all "
+                          "ranges; upgrade this program");
+        return STATUS_UNSUPPORTED;
+    }
     if (store && request->cluster_id == node->identity.cluster_id &&
         request->node_id == node->identity.node_id)
         return range_store_maintain(store, rpc_slice_from_bytes(request->request), reply);
@@ -51,7 +57,7 @@ static void answer(void *ctx, struct rpc_call *call, struct slice bytes) {
     arena_init(&arena, 0);
     enum status status = rpc_message_unpack_request(
         &arena, &flotilla__v1__maintain_request__descriptor, bytes, &reply, &message);
-    if (status == STATUS_OK) status = maintain(ctx, (const void *)message, &reply);
+    if (status == STATUS_OK) status = maintain(ctx, call, (const void *)message, &reply);
     if (message) audit(call, (const void *)message, status);
     if (status == STATUS_OK) {
         Flotilla__V1__MaintainResponse response = FLOTILLA__V1__MAINTAIN_RESPONSE__INIT;
@@ -106,7 +112,8 @@ enum status rpc_node_maintain(struct rpc_loop *loop, struct rpc_client *client,
     message.node_id = whom->node_id;
     message.request = rpc_bytes_from_slice(slice_from_buf(&bytes));
     buf_clear(reply);
-    struct rpc_call_options options = {.timeout_us = timeout_us, .retry_slow_connect = true};
+    struct rpc_call_options options = {
+        .timeout_us = timeout_us, .retry_slow_connect = true, .tells_release = true};
     rpc_client_call_message(client, METHOD, &message.base, &options, answered, &question);
     rpc_loop_wait(loop, &question.answered);
     buf_done(&bytes);

@@ -164,7 +164,8 @@ static void call_member(struct placement_call *call) {
     call->tried++;
     bool nobody_else = call->tried >= placement_client_choices(client) && call->told.len == 0;
     const struct rpc_call_options options = {.timeout_us = (uint64_t)client->timeout_ms * 1000,
-                                             .retry_slow_connect = nobody_else};
+                                             .retry_slow_connect = nobody_else,
+                                             .tells_release = true};
     call->asked = client->cursor.at;
     client->roster.calls[call->asked]++;
     rpc_client_call(client->members[call->asked], call->method, slice_from_buf(&call->request),

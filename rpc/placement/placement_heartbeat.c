@@ -358,6 +358,7 @@ static void follow_answer(struct placement_client *client,
     if (heartbeats->more && !heartbeats->left) heartbeats->again = true;
     follow_history(heartbeats->node.store, response);
     range_store_set_version(heartbeats->node.store, response->range_version);
+    range_store_set_spreading(heartbeats->node.store, response->spreading);
     follow_addresses(client, response); /* the version says which of them are dialled */
     client->distances.understood = response->range_version >= RANGE_VERSION_FINALIZED;
     if (response->all_current) range_store_all_current(heartbeats->node.store);

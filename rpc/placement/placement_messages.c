@@ -5,7 +5,9 @@
 
 #include "base/address.h"
 #include "base/log.h"
+#include "txn/reserved.h"
 
+_Static_assert(PLACEMENT_BOUND_BYTES_MAX == TXN_RESERVED_KEY_BYTES_MAX, "both take any bound");
 _Static_assert(PLACEMENT_REPLICAS_MAX == RANGE_REPLICAS_MAX, "descriptors convert both ways");
 
 /* status, code in the proto */

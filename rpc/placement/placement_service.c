@@ -191,6 +191,7 @@ static void reply_heartbeat(struct placement_service *service, struct rpc_call *
     response.permitted_ts = reply->permitted_ts;
     response.restore_phase = reply->restore_phase;
     response.all_current = reply->all_current;
+    response.spreading = reply->spreading;
     response.range_ids_count = reply->range_ids_count;
     response.range_version = reply->range_version;
     response.address_book_version = reply->address_book_version;
@@ -287,12 +288,16 @@ static void serve_ranges(void *ctx, struct rpc_call *call, struct slice bytes) {
         .before = message->before,
         .since = message->since,
         .limit = message->limit,
+        .released = rpc_call_is_released(call),
     };
     struct arena *arena = &service->arena;
     struct placement_range_map map = {0};
     Flotilla__V1__GetRangesResponse response = FLOTILLA__V1__GET_RANGES_RESPONSE__INIT;
     enum status status = placement_driver_ranges(service->driver, now_us(service), &query, &map);
     struct slice text = status ? placement_driver_not_leader_text(service->driver) : SLICE_EMPTY;
+    if (status == STATUS_INVALID)
+        text = SLICE_LITERAL("that range has only rows of leases and holds, which release 0.2.0 "
+                             "cannot reach; upgrade this program");
     response.outcome = placement_outcome_of(arena, service->driver, status, text, 0);
     response.cluster_id = map.cluster_id;
     response.version = map.version;

@@ -117,6 +117,9 @@ if not threads_only
     'requests/short_keys_test.c',
     'requests/authorize_test.c', 'size/survey_test.c', 'harness/solo.c', 'harness/router_wire.c',
     dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 300)
+  test('range_spread', executable('test_range_spread', 'split_merge/spread_test.c',
+    'harness/solo.c', 'harness/router_wire.c',
+    dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 300)
   test('range_restoring', executable('test_range_restoring', 'gc/restoring_test.c', 'harness/solo.c',
     dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 300)
   subdir('tracked')

@@ -21,6 +21,7 @@ from certificates import hand_lead_to
 from cluster import Cluster, Process, run, wait_until
 from continued import Continued
 from metrics import metric
+from spread import spread
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 CLUSTER_VERSIONS = {"747247ff": 4, "019a49df": 5}
@@ -507,7 +508,7 @@ def backups(options):
 SCENARIOS = {"rolling": lambda options: Rolling(options).run(),
              "contended": lambda options: Contended(options).run(),
              "continued": lambda options: Continued(options).run(),
-             "backups": backups, "cold": cold}
+             "spread": spread, "backups": backups, "cold": cold}
 
 
 def trials(arguments):
@@ -517,6 +518,8 @@ def trials(arguments):
                                      version=CLUSTER_VERSIONS[commit], seed=arguments.seed)
         for name in "rolling", "contended", "continued" if options.version >= 5 else "backups":
             yield name, commit, options
+        if options.version >= 5:
+            yield "spread", commit, options
     if arguments.first_release:
         yield "cold", "d9f6cc8c", arguments
 

@@ -6,6 +6,8 @@ const CHARACTER = new RegExp(
 // Controls, separators, and marks that hide or reorder text. Persian, Indic scripts and emoji need
 // the two joiners.
 const HIDDEN = /(?!\p{Join_Control})[\p{C}\p{Zl}\p{Zp}]/u;
+// What the keys of the cluster's own rows begin with.
+const RESERVED = /^(?:\\xff){4096}/;
 
 /** @param {string} escapes the bytes of one character */
 function decode(escapes) {
@@ -19,7 +21,8 @@ function decode(escapes) {
 
 /**
  * Printable UTF-8 becomes text, and all else stays escaped. The result still names the same key
- * when it is pasted into a search.
+ * when it is pasted into a search, unless it is a reserved one.
  * @param {string} escaped
  */
-export const readable = (escaped) => escaped.replace(CHARACTER, decode);
+export const readable = (escaped) =>
+  escaped.replace(RESERVED, "(reserved) ").replace(CHARACTER, decode);

@@ -1,5 +1,6 @@
 /* The range cache: an ordered array of ranges that do not overlap, found by key or by id. */
 #include "range/router/core/routes.h"
+#include "txn/reserved.h"
 
 static struct slice start_of(const struct route *route) {
     return slice_from_buf(&route->descriptor.start);
@@ -7,6 +8,10 @@ static struct slice start_of(const struct route *route) {
 
 static struct slice end_of(const struct route *route) {
     return slice_from_buf(&route->descriptor.end);
+}
+
+struct slice route_end_for(const struct route *route, bool narrowed) {
+    return narrowed && txn_key_is_reserved(end_of(route)) ? SLICE_EMPTY : end_of(route);
 }
 
 /* How many ranges start before `key` (or at it, when `inclusive`). */

@@ -46,6 +46,8 @@ static inline bool router_part_too_late(const struct router_part *part) {
 void router_part_detach(struct router_part *part);
 /* The first key that it is about; not of calls by range, nor of reverse scans. */
 struct slice router_part_key(const struct router_part *part);
+/* Of a reverse scan: the last keys that it may see lie before this one. */
+struct slice router_part_end(const struct router_part *part);
 
 /* Such calls stand outside of the router's limits. A watch needs one for each of its pieces, all at
  * once and for good, and its owner has found the memory for them (router_watch_piece_count). */

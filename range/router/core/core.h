@@ -73,6 +73,9 @@ uint64_t router_backoff_us(struct router *router, uint64_t min_us, uint64_t max_
                            uint32_t attempts);
 struct route *route_cache_find(const struct route_cache *cache, struct slice key);
 struct route *route_cache_by_id(const struct route_cache *cache, uint64_t range_id);
+/* Where a route ends for a request. A narrowed one sees no reserved rows, so the range with the
+ * users' last keys has no end for it, and it never needs the ranges behind that one. */
+struct slice route_end_for(const struct route *route, bool narrowed);
 /* The position in [start, end) of a larger interval whose position is given. */
 struct range_watch_position router_position_within(const struct range_watch_position *position,
                                                    struct slice start, struct slice end);

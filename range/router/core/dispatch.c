@@ -5,7 +5,8 @@ static struct route *find_route(const struct router_part *part) {
     const struct router_call *call = part->call;
     const struct route_cache *cache = &call->router->cache;
     if (router_call_by_range(call)) return route_cache_by_id(cache, call->range_id);
-    if (call->op == ROUTER_SCAN && call->reverse) return route_cache_find_before(cache, call->end);
+    if (call->op == ROUTER_SCAN && call->reverse)
+        return route_cache_find_before(cache, router_part_end(part));
     if (call->op == ROUTER_MERGE) return route_cache_find_before(cache, call->anchor);
     return route_cache_find(cache, router_part_key(part));
 }

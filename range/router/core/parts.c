@@ -1,5 +1,6 @@
 /* The states of a part (state.h has the table), and the timers that end them. */
 #include "range/router/core/routes.h"
+#include "txn/reserved.h"
 
 void router_timer_set(struct router *router, struct router_timer *timer, uint64_t at_us) {
     heap_remove(&router->timers, &timer->node);
@@ -52,4 +53,9 @@ struct slice router_part_key(const struct router_part *part) {
     if (call->missing.len > 0) return call->missing;
     bool of_span = call->op == ROUTER_SCAN || call->op == ROUTER_WATCH || call->op == ROUTER_EXPORT;
     return of_span ? call->start : call->anchor;
+}
+
+struct slice router_part_end(const struct router_part *part) {
+    const struct router_call *call = part->call;
+    return call->narrowed ? txn_users_end(call->end) : call->end;
 }

@@ -28,7 +28,7 @@ static struct router_lack next_lack(struct router *router) {
     if (router_call_by_range(call))
         return (struct router_lack){.kind = ROUTER_LACKS_RANGE, .range_id = call->range_id};
     if (call->op == ROUTER_SCAN && call->reverse)
-        return (struct router_lack){.kind = ROUTER_LACKS_BEFORE, .key = call->end};
+        return (struct router_lack){.kind = ROUTER_LACKS_BEFORE, .key = router_part_end(part)};
     if (call->op == ROUTER_MERGE)
         return (struct router_lack){.kind = ROUTER_LACKS_BEFORE, .key = call->anchor};
     return (struct router_lack){.kind = ROUTER_LACKS_KEY, .key = router_part_key(part)};

@@ -54,7 +54,7 @@ bool router_scan_begin(struct router_call *call, const struct router_request *re
 void router_scan_fit(struct router_part *part, const struct route *route) {
     struct router_call *call = part->call;
     struct slice start = slice_from_buf(&route->descriptor.start);
-    struct slice end = slice_from_buf(&route->descriptor.end);
+    struct slice end = route_end_for(route, call->narrowed);
     bool starts_here = slice_compare(call->start, start) >= 0;
     bool ends_here = end.len == 0 || (call->end.len > 0 && slice_compare(call->end, end) <= 0);
     call->piece_start = starts_here ? call->start : arena_copy(&call->arena, start);

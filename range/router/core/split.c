@@ -2,9 +2,10 @@
  * key alone, so it may be sent again: once it has come true, there is nothing left to do.
  * The cache decides whether it has. A caller that has to be sure reads the key first. */
 #include "range/router/core/operations.h"
+#include "txn/reserved.h"
 
 bool router_split_begin(struct router_call *call, const struct router_request *request) {
-    if (request->split_key.len == 0 || request->split_key.len > TXN_KEY_BYTES_MAX) {
+    if (request->split_key.len == 0 || !txn_key_fits(request->split_key, !request->narrowed)) {
         struct buf text = {0};
         buf_printf(&text, "a range must begin at a key of 1 to %u bytes, not %zu",
                    TXN_KEY_BYTES_MAX, request->split_key.len);

@@ -14,7 +14,7 @@ bool router_watch_begin(struct router_call *call, const struct router_request *r
 /* What is asked of one range ends where the range ends. */
 void router_watch_fit(struct router_part *part, const struct route *route) {
     struct router_call *call = part->call;
-    struct slice end = slice_from_buf(&route->descriptor.end);
+    struct slice end = route_end_for(route, call->narrowed);
     bool ends_here = end.len == 0 || (call->end.len > 0 && slice_compare(call->end, end) <= 0);
     call->piece_end = ends_here ? call->end : arena_copy(&call->arena, end);
 }

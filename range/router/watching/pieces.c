@@ -320,8 +320,9 @@ static void ask_for_now(struct watch_piece *piece) {
 static void cut_by_cache(struct watch_piece *piece) {
     const struct route *route =
         route_cache_find(&piece->watch->router->cache, slice_from_buf(&piece->start));
-    if (route && !range_descriptor_covers(&route->descriptor, slice_from_buf(&piece->start),
-                                          slice_from_buf(&piece->end)))
+    if (route && route_end_for(route, piece->watch->narrowed).len > 0 &&
+        !range_descriptor_covers(&route->descriptor, slice_from_buf(&piece->start),
+                                 slice_from_buf(&piece->end)))
         cut(piece, slice_from_buf(&route->descriptor.end));
 }
 

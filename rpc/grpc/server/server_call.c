@@ -24,6 +24,7 @@ struct rpc_call {
     const char *path;   /* the method's */
     enum rpc_role role; /* likewise */
     bool unauthorized;  /* cancelled for that; its handler has yet to answer */
+    bool released;      /* rpc_call_is_released */
     size_t request_bytes;
     struct account *account; /* counted, or NULL */
     grpc_byte_buffer *response;
@@ -76,6 +77,7 @@ void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept)
     call->call = accept->call;
     call->deadline = accept->deadline;
     call->credentials = accept->credentials;
+    call->released = !accept->handshake.reads_reasons;
     call->path = rpc_method_path(accept->method->method);
     call->role = accept->method->method->role;
     call->request_bytes = bytes;
@@ -237,6 +239,10 @@ uint64_t rpc_call_timeout_us(const struct rpc_call *call) {
 
 const struct principal *rpc_call_principal(const struct rpc_call *call) {
     return rpc_credentials_principal(&call->credentials);
+}
+
+bool rpc_call_is_released(const struct rpc_call *call) {
+    return call->released;
 }
 
 struct account *rpc_call_account(const struct rpc_call *call) {

@@ -227,3 +227,35 @@ Test(placement_upgrade, any_announcement_is_read_back) {
     buf_done(&text);
     buf_done(&announced);
 }
+
+static enum status set_spreading(const char *value) {
+    struct result result;
+    call_admin((struct placement_admin_request){.what = PLACEMENT_ADMIN_SETTING_SET,
+                                                .key = SLICE_LITERAL(PLACEMENT_SPREAD_KEY),
+                                                .value = slice_from_text(value)},
+               &result);
+    return settled(&result);
+}
+
+static bool told_to_spread(void) {
+    return call_heartbeat((struct placement_heartbeat_request){.node_id = 1,
+                                                               .incarnation = nodes[1].incarnation})
+        .spreading;
+}
+
+Test(placement_upgrade, only_the_operator_spreads_leases_and_only_after_finalizing) {
+    struct result result;
+    roll();
+    cr_assert_eq(set_spreading("off"), STATUS_OK);
+    cr_assert_eq(set_spreading("on"), STATUS_INVALID);
+    for (uint64_t id = 1; id <= 3; id++)
+        version_told_to(id);
+    begin_finalize(&result);
+    cr_assert_eq(settled(&result), STATUS_OK);
+    cr_assert_not(told_to_spread());
+    cr_assert_eq(set_spreading("yes"), STATUS_INVALID);
+    cr_assert_eq(set_spreading("on"), STATUS_OK);
+    cr_assert(told_to_spread());
+    cr_assert_eq(set_spreading("off"), STATUS_OK);
+    cr_assert_not(told_to_spread());
+}

@@ -307,7 +307,7 @@ Test(range_survey, paths_have_no_group) {
     cr_assert_eq(range_key_label(SLICE_LITERAL("/session/token")).len, strlen("/session/"));
 }
 
-Test(range_survey, the_reserved_keys_are_cut_off_but_never_apart) {
+Test(range_survey, the_reserved_keys_are_one_group) {
     struct rows rows = begin();
     struct arena arena = {0};
     put(&rows, "a", 100);
@@ -315,5 +315,5 @@ Test(range_survey, the_reserved_keys_are_cut_off_but_never_apart) {
         mvcc_put(rows.batch, txn_reserved_key(&arena, slice_make(&name, 1)), 1, SLICE_EMPTY);
     arena_done(&arena);
     cr_assert(slice_equal(slice_from_text(point(&rows)), txn_reserved_prefix()));
-    cr_assert(slice_equal(slice_from_buf(&measure.between_keys.key), txn_reserved_prefix()));
+    cr_assert(txn_key_is_reserved(slice_from_buf(&measure.between_keys.key)));
 }

@@ -75,6 +75,10 @@ uint32_t range_store_version(const struct range_store *store) {
     return store->version;
 }
 
+bool range_store_spreading(const struct range_store *store) {
+    return false;
+}
+
 enum range_hearing range_store_hears(struct range_store *store, uint64_t node_id) {
     return node_id == 1 ? store->hears_one : RANGE_HEARING_UNKNOWN;
 }

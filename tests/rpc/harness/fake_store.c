@@ -101,6 +101,8 @@ uint32_t range_store_version(const struct range_store *store) {
     return store->version;
 }
 
+void range_store_set_spreading(struct range_store *store, bool on) {} /* it never splits */
+
 void range_store_hold_history(struct range_store *store, uint64_t commit_ts) {
     store->history_held = commit_ts;
 }
