@@ -82,6 +82,8 @@ range_sources = files(
   'read/watch_index.c',
   'import/import.c',
   'import/rows.c',
+  'renewals/message.c',
+  'renewals/renewals.c',
   'repair/maintenance.c',
   'repair/raise_epoch.c',
   'repair/unsafe_recovery.c',

@@ -39,6 +39,7 @@
     X(range_commands_proposed_total, COUNTER, "commands", "commands proposed")                     \
     X(range_commands_applied_total, COUNTER, "commands",                                           \
       "commands applied by this node's replicas")                                                  \
+    X(range_renewals_noted_total, COUNTER, "leases", "renewals of leases that wrote nothing")      \
     X(range_reads_total, COUNTER, "requests", "reads served")                                      \
     X(range_reads_leased_total, COUNTER, "requests", "reads served under a lease")                 \
     X(range_follower_read_rounds_total, COUNTER, "",                                               \

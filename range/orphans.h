@@ -25,4 +25,14 @@ struct range_orphan_sweep {
 void range_orphans_sweep(struct range_store *store, struct range_orphan_sweep *sweep,
                          struct buf *out);
 
+/* Visits in order the first `most` keys of [start, end) that have been locked for writing since
+ * `old_ts`, which is not 0. The keys are borrowed. Any thread. */
+struct range_locked_keys {
+    struct slice start, end;
+    uint64_t old_ts;
+    uint32_t most;
+};
+void range_orphans_each_key(struct range_store *store, const struct range_locked_keys *keys,
+                            void (*each)(void *ctx, struct slice key), void *ctx);
+
 #endif

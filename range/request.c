@@ -19,6 +19,7 @@
  *   EXPORT    start ‖ end ‖ see export_message.h
  *   IMPORT    start ‖ end ‖ see import_message.h
  *   CLOSE     see close_message.h; the range id only selects a worker, and the epoch is ignored
+ *   RENEW     see renew_message.h
  *
  * and of replies, by code:
  *
@@ -41,6 +42,7 @@
  *     IMPORT                as_of varint: older request records may have expired
  *     MERGE                 descriptor
  *     CLOSE                 see close_message.h
+ *     RENEW                 see renew_message.h
  *   NOT_LEADER            leader_node varint ‖ present u8 ‖ descriptor when present is 1
  *   STALE_EPOCH           count u8 (0 to 2) ‖ descriptors: of the range, and of the half that was
  *                         split off
@@ -213,6 +215,9 @@ void range_request_encode(struct buf *frame, const struct range_request *request
     case RANGE_MERGE:
         buf_append(frame, request->split_key);
         break;
+    case RANGE_RENEW:
+        range_renew_request_encode(frame, request->renew);
+        break;
     case RANGE_CLOSE:
         range_close_request_encode(frame, request->close);
         break;
@@ -312,6 +317,9 @@ static void encode_result(struct buf *frame, const struct range_reply *reply) {
     case RANGE_SPLIT:
         range_descriptor_encode(frame, reply->descriptor);
         range_descriptor_encode(frame, reply->sibling);
+        break;
+    case RANGE_RENEW:
+        range_renew_reply_encode(frame, reply->renew);
         break;
     case RANGE_CLOSE:
         range_close_reply_encode(frame, reply->close);
@@ -559,6 +567,9 @@ enum status range_request_decode(struct slice call, struct arena *arena,
     case RANGE_MERGE:
         request->split_key = decode_fixed(&in, decoder_left(&in));
         break;
+    case RANGE_RENEW:
+        request->renew = range_renew_request_decode(&in, arena);
+        break;
     case RANGE_CLOSE:
         request->close = range_close_request_decode(&in, arena);
         break;
@@ -692,6 +703,9 @@ static enum status decode_result(struct decoder *in, struct arena *arena,
         reply->descriptor = storage;
         if (range_descriptor_decode(in, storage) != STATUS_OK) return STATUS_CORRUPTION;
         return decode_sibling(in, arena, reply);
+    case RANGE_RENEW:
+        reply->renew = range_renew_reply_decode(in, arena);
+        return STATUS_OK;
     case RANGE_CLOSE:
         reply->close = range_close_reply_decode(in, arena);
         return STATUS_OK;

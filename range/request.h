@@ -18,6 +18,7 @@
 #include "range/close_message.h"
 #include "range/descriptor.h"
 #include "range/export_message.h"
+#include "range/renew_message.h"
 #include "range/watch_message.h"
 #include "txn/command.h"
 
@@ -49,6 +50,7 @@ enum range_request_kind {
     RANGE_CLOSE = 10,          /* up to when nothing did (close_message.h); cluster version 5 */
     RANGE_EXPORT = 11,         /* rows for a backup (export_message.h); cluster version 5 */
     RANGE_IMPORT = 12,         /* rows from a backup; cluster version 5 */
+    RANGE_RENEW = 13,          /* leases, in memory (renew_message.h); cluster version 6 */
 };
 
 /* One change of a range's replicas, named by the node. */
@@ -120,6 +122,7 @@ struct range_request {
         const struct range_claim *claim;            /* GET, likewise; NULL: it reads */
         const struct range_export_question *export; /* EXPORT, likewise */
         const struct range_close_request *close;    /* CLOSE, likewise */
+        const struct range_renew_request *renew;    /* RENEW, likewise */
     };
 };
 
@@ -183,6 +186,7 @@ struct range_reply {
         const struct range_watch_answer *watch;   /* WATCH; decoded: in the arena */
         const struct range_export_answer *export; /* EXPORT, likewise */
         const struct range_close_reply *close;    /* CLOSE, likewise */
+        const struct range_renew_reply *renew;    /* RENEW, likewise */
     };
     /* BUSY. 0, of a read or a watch: the range is not overloaded, but the answer was withheld
      * because the router has not taken the earlier ones. */

@@ -34,8 +34,8 @@ allowed_for() {
 # The components of a node's store, from low to high. Each includes only those before it, by their
 # one header range/NAME/NAME.h; formats/ has no state, and a header for each format. Only the two
 # that orchestrate include the state of others. Headers directly in range/ are everybody's.
-range_order="formats core apply node inbox disk requests stats snapshot peers locks read compare size gc
-    import split_merge admin replica repair worker"
+range_order="formats core apply node inbox disk requests stats snapshot peers locks renewals read
+    compare size gc import split_merge admin replica repair worker"
 range_orchestrators="replica worker"
 # Sub-folders of which only the order is checked. "." stands for the sources directly in the folder.
 declare -A orders=([range/router]="claims core coordinator watching . interactive"

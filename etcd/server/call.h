@@ -26,6 +26,7 @@ struct gateway {
     struct gateway_config config;
     struct login_tokens *tokens; /* NULL without TLS */
     struct gateway_watches *watches;
+    struct gateway_keepers *keepers;
     struct etcd_counts *counts;
 };
 
@@ -57,6 +58,8 @@ Etcdserverpb__ResponseHeader gateway_header(const struct gateway *gateway, int64
 struct etcd_caller gateway_caller(struct gateway *gateway, const struct etcd_io *io, void *ctx);
 uint64_t gateway_member_id(struct slice address); /* never 0 */
 struct lease_env gateway_lease_env(struct gateway *gateway);
+void gateway_lease_set_user(const struct gateway *gateway, struct slice user,
+                            struct lease_request *request);
 
 /* Each adds its methods to the gateway's server. */
 void gateway_serve_auth(struct gateway *gateway);

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "etcd/kv/counts.h"
 #include "etcd/server/call.h"
+#include "etcd/server/keep_alive.h"
 #include "etcd/server/watch.h"
 
 /* By these texts a client knows that it has to log in, or to log in again. */
@@ -39,6 +40,7 @@ struct gateway *gateway_new(const struct gateway_config *config) {
     gateway_serve_cluster(gateway);
     gateway_serve_kv(gateway);
     gateway_serve_lease(gateway);
+    gateway->keepers = gateway_keepers_new(gateway);
     gateway->watches = gateway_watches_new(gateway);
     return gateway;
 }
@@ -87,6 +89,7 @@ void gateway_close(struct gateway *gateway) {
 void gateway_free(struct gateway *gateway) {
     if (!gateway) return;
     gateway_watches_free(gateway->watches);
+    gateway_keepers_free(gateway->keepers);
     etcd_counts_free(gateway->counts);
     login_tokens_free(gateway->tokens);
     buf_done(&gateway->address);

@@ -3,6 +3,7 @@ rpc_gateway_sources = files(
   'call.c',
   'cluster.c',
   'gateway.c',
+  'keep_alive.c',
   'kv.c',
   'lease.c',
   'lock.c',

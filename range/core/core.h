@@ -238,6 +238,7 @@ struct range_replica {
     struct range_replica_transfer *transfer;   /* peers/ */
     struct range_replica_waking *waking;
     struct range_replica_lock_waits *lock_waits; /* locks/ */
+    struct range_replica_renewals *renewals;     /* renewals/ */
     struct range_replica_reads *reads;           /* read/ */
     struct range_replica_effects *effects;
     struct range_replica_watches *watches;

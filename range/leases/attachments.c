@@ -32,15 +32,16 @@ static void delete_page(struct lease_call *call, const struct range_row *leased,
     lease_command_grow(&command, &call->scratch, call->key_count + count + 1);
     /* Another call may have finished, and the id may have been granted again. */
     command.guards[command.guard_count++] = lease_guard_version(call->timer_key, call->version);
+    /* No key of a user is the anchor, or its range could keep the timer locked by failing. */
+    if (call->cursor.len == 0) command.ops[command.op_count++] = lease_op_delete(call->timer_key);
+    for (uint32_t i = 0; i < call->key_count; i++)
+        command.ops[command.op_count++] =
+            lease_op_delete(lease_attachment_key(&call->scratch, call->name.id, call->keys[i]));
     for (uint32_t i = 0; i < count; i++) {
         command.guards[command.guard_count++] =
             lease_guard_version(leased[i].key, leased[i].version);
         command.ops[command.op_count++] = lease_op_delete(leased[i].key);
     }
-    for (uint32_t i = 0; i < call->key_count; i++)
-        command.ops[command.op_count++] =
-            lease_op_delete(lease_attachment_key(&call->scratch, call->name.id, call->keys[i]));
-    if (call->cursor.len == 0) command.ops[command.op_count++] = lease_op_delete(call->timer_key);
     lease_call_write(call, command, SLICE_EMPTY, deleted);
 }
 

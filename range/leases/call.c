@@ -129,6 +129,7 @@ void lease_call_read(struct lease_call *call) {
     const struct router_request request = {.op = ROUTER_GET,
                                            .user = call->request.user,
                                            .at = RANGE_AT_NOW,
+                                           .with_meta = call->due.version != 0, /* true version */
                                            .key_count = 1,
                                            .keys = &call->timer_key};
     lease_call_send(call, request, timer_read);

@@ -102,6 +102,11 @@ struct slice lease_attachment_key(struct arena *arena, int64_t id, struct slice 
 void lease_write_begin(struct lease_call *call);                                      /* likewise */
 void lease_hold_begin(struct lease_call *call);                                       /* holds.c */
 void lease_list_begin(struct lease_call *call);                                       /* list.c */
+/* leases.c: lease_submit, but a renewal is a write of its own. */
+void lease_begin_call(const struct lease_env *env, const struct lease_request *request,
+                      lease_done_fn *done, void *ctx);
+/* leases.c: lets leaders renew the timer of this put in their memory, if they can. */
+void lease_mark_if_short(const struct lease_env *env, struct txn_op *put, uint64_t ttl_ms);
 /* leases.c: revokes or releases. NOT_FOUND if `due` does not hold. */
 void lease_expire(const struct lease_env *env, struct lease_name name, struct lease_due due,
                   lease_done_fn *done, void *ctx);

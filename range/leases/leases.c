@@ -4,6 +4,15 @@
 
 #include "base/assert.h"
 #include "range/leases/call.h"
+#include "range/leases/renew.h"
+#include "range/store.h"
+
+void lease_mark_if_short(const struct lease_env *env, struct txn_op *put, uint64_t ttl_ms) {
+    ASSERT(put->kind == TXN_OP_PUT);
+    put->tracked = ttl_ms <= RANGE_RENEW_TTL_MS_MAX &&
+                   router_cluster_version(env->router) >= RANGE_VERSION_SCALE_OUT;
+    put->lease = put->tracked ? RANGE_TIMER_IN_MEMORY : RANGE_TIMER_LOGGED;
+}
 
 static void renewed(struct lease_call *call, const struct router_reply *reply) {
     if (reply->outcome->result != TXN_DONE) {
@@ -19,6 +28,8 @@ static void grant(struct lease_call *call) {
     struct txn_command command = {0};
     call->timer = (struct lease_timer){.ttl_ms = call->request.ttl_ms, .owner = call->request.user};
     lease_call_add_creation(call, &command, &call->timer);
+    ASSERT(slice_equal(command.ops[0].key, call->timer_key));
+    lease_mark_if_short(&call->env, &command.ops[0], call->timer.ttl_ms);
     lease_call_write(call, command, call->request.user, renewed);
 }
 
@@ -32,6 +43,7 @@ static struct txn_guard still_open(const struct lease_call *call) {
 static void renew(struct lease_call *call) {
     struct txn_guard guard = still_open(call);
     struct txn_op op = lease_op_put(call->timer_key, guard.value);
+    lease_mark_if_short(&call->env, &op, call->timer.ttl_ms);
     const struct txn_command command = {
         .guard_count = 1, .guards = &guard, .op_count = 1, .ops = &op};
     lease_call_write(call, command, call->request.user, renewed);
@@ -106,9 +118,17 @@ static void begin(struct lease_call *call) {
         lease_call_read(call);
 }
 
+void lease_begin_call(const struct lease_env *env, const struct lease_request *request,
+                      lease_done_fn *done, void *ctx) {
+    begin(lease_call_new(env, request, done, ctx));
+}
+
 void lease_submit(const struct lease_env *env, const struct lease_request *request,
                   lease_done_fn *done, void *ctx) {
-    begin(lease_call_new(env, request, done, ctx));
+    if (request->op == LEASE_KEEP_ALIVE)
+        lease_renew(env, request, &(struct lease_renewal){request->id, ctx}, 1, done);
+    else
+        lease_begin_call(env, request, done, ctx);
 }
 
 void lease_expire(const struct lease_env *env, struct lease_name name, struct lease_due due,

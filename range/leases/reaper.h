@@ -1,5 +1,5 @@
-/* Ends the leases and holds whose time is up. Every node has a reaper, on its router's thread. That
- * of the last range's leader works; two that work at once do no harm. */
+/* Ends the leases and holds whose time is up. Every node has a reaper, on its router's thread. It
+ * works for the ranges that its node leads; two that work at once do no harm. */
 #ifndef FLOTILLA_RANGE_LEASES_REAPER_H
 #define FLOTILLA_RANGE_LEASES_REAPER_H
 

@@ -97,3 +97,25 @@ void range_orphans_sweep(struct range_store *store, struct range_orphan_sweep *s
     arena_done(&pass.keys);
     arena_done(&pass.scratch);
 }
+
+void range_orphans_each_key(struct range_store *store, const struct range_locked_keys *keys,
+                            void (*each)(void *ctx, struct slice key), void *ctx) {
+    if (txn_locks_count(store->locks) == 0 ||
+        !txn_locks_any_since(store->locks, keys->start, keys->end, keys->old_ts))
+        return;
+    const struct txn_lock_filter filter = {.writes_only = true, .at = keys->old_ts};
+    struct buf start = buf_from_slice(keys->start);
+    struct arena arena = {0};
+    struct txn_lock lock;
+    for (uint32_t i = 0; i < keys->most; i++) {
+        arena_reset(&arena);
+        if (!txn_locks_first(store->locks, slice_from_buf(&start), keys->end, &filter, &arena,
+                             &lock))
+            break;
+        each(ctx, lock.key);
+        buf_assign(&start, lock.key);
+        encode_u8(&start, 0);
+    }
+    arena_done(&arena);
+    buf_done(&start);
+}

@@ -18,6 +18,7 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "range/renewals/renewals.h"
 #include "txn/evaluate.h"
 
 /* A backup that falls out of the ring has to scan whole ranges, so it gets a larger one. */
@@ -104,6 +105,7 @@ static void note(struct range_replica *replica, struct slice whole_key, struct s
 
 static void on_version(void *ctx, struct slice key, uint64_t commit_ts) {
     range_watch_wake_key(ctx, key);
+    range_renewals_key_changed(ctx, key);
     note(ctx, key, SLICE_EMPTY, commit_ts);
 }
 
@@ -121,6 +123,7 @@ static void on_read_lock(void *ctx, struct slice key) {
 }
 
 static void on_lock(void *ctx, struct slice key) {
+    range_renewals_key_changed(ctx, key);
     range_watch_wake_key(ctx, key);
 }
 

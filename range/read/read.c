@@ -26,6 +26,7 @@
 #include "base/numbers.h"
 #include "range/locks/locks.h"
 #include "range/metrics.h"
+#include "range/renewals/renewals.h"
 #include "range/requests/requests.h"
 #include "range/stats/stats.h"
 #include "storage/mvcc.h"
@@ -216,6 +217,8 @@ static void serve(struct range_replica *replica, struct range_client *client,
         refuse_too_old(replica, client, request);
     else if (request->kind == RANGE_GET)
         serve_get(replica, client, request, NULL);
+    else if (request->kind == RANGE_RENEW)
+        replica->worker->reads->steps += range_renewals_serve(replica, client, request);
     else
         serve_scan(replica, client, request);
 }

@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "range/renewals/renewals.h"
 #include "range/requests/requests.h"
 #include "range/stats/stats.h"
 #include "txn/intervals/dead_spans.h"
@@ -160,6 +161,7 @@ static void send_get(struct range_disk_read *base, struct range_replica *replica
     }
     struct range_replica *served = range_worker_find(base->job.worker, base->range_id);
     if (served) range_work_get(served, keys, reply->row_count, tally.steps);
+    range_renewals_show(served, keys, reply);
     range_slow_read_reply(base, replica);
 }
 
@@ -223,9 +225,10 @@ static void run_scan(struct range_disk_read *base, uint32_t part) {
 }
 
 static void send_scan(struct range_disk_read *base, struct range_replica *replica) {
-    const struct slow_scan *slow = CONTAINER_OF(base, struct slow_scan, read.base);
-    range_rows_count_page(range_worker_find(base->job.worker, base->range_id), &slow->scan,
-                          &slow->read.reply, slow->steps);
+    struct slow_scan *slow = CONTAINER_OF(base, struct slow_scan, read.base);
+    struct range_replica *served = range_worker_find(base->job.worker, base->range_id);
+    range_rows_count_page(served, &slow->scan, &slow->read.reply, slow->steps);
+    range_renewals_show(served, NULL, &slow->read.reply);
     range_scan_ahead_begin(base->job.worker, base->range_id, &slow->scan, &slow->read.reply);
     range_slow_read_reply(base, replica);
 }
@@ -286,6 +289,7 @@ uint32_t range_rows_get(struct range_replica *replica, struct range_client *clie
     range_work_get(replica, get->keys, count, tally.steps);
     reply->rows = rows;
     reply->row_count = count;
+    range_renewals_show(replica, get->keys, reply);
     range_client_reply(worker, client, reply);
     return count;
 }
@@ -321,6 +325,7 @@ bool range_rows_scan(struct range_replica *replica, struct range_client *client,
     if (status != STATUS_OK) range_worker_fatal(worker, "scan", range_replica_id(replica), status);
     range_rows_count_page(replica, &scan, &filled, steps);
     range_scan_ahead_begin(worker, range_replica_id(replica), &scan, &filled);
+    range_renewals_show(replica, NULL, &filled);
     range_client_reply(worker, client, &filled);
     return true;
 }

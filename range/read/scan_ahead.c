@@ -6,6 +6,7 @@
 #include "range/read/slow_read.h"
 
 #include "base/memory.h"
+#include "range/renewals/renewals.h"
 #include "range/requests/requests.h"
 
 /* A client that asks for fewer rows is likely to stop after them. */
@@ -54,8 +55,9 @@ static void answer(const struct range_page_ahead *page) {
     reply.row_count = page->rows.row_count;
     reply.more = page->rows.more;
     reply.resume = page->rows.resume;
-    range_rows_count_page(range_worker_find(worker, page->base.range_id), &page->scan, &reply,
-                          page->steps);
+    struct range_replica *served = range_worker_find(worker, page->base.range_id);
+    range_rows_count_page(served, &page->scan, &reply, page->steps);
+    range_renewals_show(served, NULL, &reply);
     range_scan_ahead_begin(worker, page->base.range_id, &page->scan, &reply);
     struct range_client *client = range_client_get(worker, page->session);
     range_client_reply(worker, client, &reply);

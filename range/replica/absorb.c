@@ -108,6 +108,7 @@ void range_absorb_apply(struct range_replica *left, const struct raft_entry *ent
     if (!left->apply.held && right.held) txn_apply_forget(left->worker->apply.txn);
     range_neighbour_release(&right);
     if (left->apply.held) return;
+    range_renewals_begin(left);
     range_merge_follow(left);
     range_effects_forget(left);            /* it has not seen what the right one did */
     range_descriptor_done(&left->sibling); /* it may be the one that is no more */

@@ -9,6 +9,7 @@
 #include "range/locks/internal.h"
 #include "range/peers/internal.h"
 #include "range/read/internal.h"
+#include "range/renewals/internal.h"
 #include "range/replica/replica.h"
 #include "range/requests/internal.h"
 #include "range/size/internal.h"
@@ -118,6 +119,7 @@ struct range_whole_replica {
     struct range_replica_transfer transfer;
     struct range_replica_waking waking;
     struct range_replica_lock_waits lock_waits;
+    struct range_replica_renewals renewals;
     struct range_replica_reads reads;
     struct range_replica_effects effects;
     struct range_replica_watches watches;

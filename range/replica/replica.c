@@ -54,6 +54,7 @@ static struct range_replica *allocate(void) {
     replica->transfer = &whole->transfer;
     replica->waking = &whole->waking;
     replica->lock_waits = &whole->lock_waits;
+    replica->renewals = &whole->renewals;
     replica->reads = &whole->reads;
     replica->effects = &whole->effects;
     replica->watches = &whole->watches;
@@ -128,6 +129,7 @@ static void detach_parts(struct range_replica *replica) {
     range_propose_detach(replica);
     range_lock_wait_refuse_all(replica, RANGE_REPLY_NOT_LEADER);
     range_read_detach(replica);
+    range_renewals_forget(replica);
     range_transfer_detach(replica);
     range_change_step_down(replica);
     range_admin_step_down(replica);

@@ -12,6 +12,7 @@ static void leadership_gained(struct range_replica *replica, uint64_t term) {
     replica->lead_term = term;
     range_transfer_lead(replica);
     range_propose_lead(replica);
+    range_renewals_begin(replica);
     range_change_lead(replica);
     range_admin_lead(replica);
     range_stages_lead(replica);
@@ -38,6 +39,7 @@ static void leadership_lost(struct range_replica *replica) {
     range_admin_step_down(replica);
     range_watch_refuse_all(replica, RANGE_REPLY_NOT_LEADER);
     range_merge_step_down(replica);
+    range_renewals_forget(replica);
     range_read_step_down(replica);
     range_snapshot_abort_sends(replica);
     range_stages_follow(replica);

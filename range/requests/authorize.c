@@ -51,7 +51,7 @@ static bool permits_direct(struct range_permission_check *check,
                            const struct range_request *request) {
     if (permits_everywhere(check, ACCESS_ADMIN)) return true;
     if (request->kind == RANGE_WRITE || request->kind == RANGE_WATCH) return false;
-    if (request->reserved) return false;
+    if (request->reserved || request->kind == RANGE_RENEW) return false;
     if (request->kind == RANGE_GET && request->claim) return false;
     return permits_everywhere(check, ACCESS_MONITOR);
 }
@@ -128,6 +128,9 @@ static bool permits(struct range_permission_check *check, struct range_worker *w
     case RANGE_DESCRIBE:
     case RANGE_CLOSE: /* it speaks of watches that were permitted */
         return permits_direct(check, request);
+    case RANGE_RENEW: /* as for a renewal through the log */
+        return access_allows_some_key(check->policy, check->user, ACCESS_WRITE) ||
+               permits_everywhere(check, ACCESS_WRITE);
     case RANGE_IMPORT:
         return permits_everywhere(check, ACCESS_ADMIN);
     case RANGE_EXPORT: /* decided above */
@@ -145,6 +148,7 @@ static const struct {
     [RANGE_WRITE] = {"range write", false},
     [RANGE_WATCH] = {"range watch", false},
     [RANGE_CLOSE] = {"range close", false},
+    [RANGE_RENEW] = {"range renew", false},
     [RANGE_EXPORT] = {"range export", false},
     [RANGE_IMPORT] = {"range import", false},
     [RANGE_DESCRIBE] = {"range describe", false},

@@ -77,6 +77,7 @@ enum router_op {
     ROUTER_CLOSE,  /* likewise; to the given node */
     ROUTER_EXPORT, /* of range/router/export.h alone */
     ROUTER_IMPORT, /* to the range that holds `start` */
+    ROUTER_RENEW,  /* of range/leases/ alone; to the range of the first lease */
 };
 
 /* A client's request. Slices are copied by router_submit. */
@@ -126,6 +127,7 @@ struct router_request {
     struct slice split_key;                     /* SPLIT, MERGE */
     const struct range_watch_question *watch;   /* WATCH */
     const struct range_close_request *close;    /* CLOSE */
+    const struct range_renew_request *renew;    /* RENEW */
     const struct range_export_question *export; /* EXPORT, of [start, end) */
     struct slice import;                        /* IMPORT, into [start, end): encoded */
 };
@@ -159,6 +161,7 @@ struct router_reply {
     const struct range_descriptor *right;     /* SPLIT, MERGE, OK: the range that has the key now */
     const struct range_watch_answer *watch;   /* WATCH, OK */
     const struct range_close_reply *close;    /* CLOSE, OK */
+    const struct range_renew_reply *renew;    /* RENEW, OK */
     const struct range_export_answer *export; /* EXPORT, OK */
 };
 typedef void router_done_fn(void *ctx, const struct router_reply *reply);

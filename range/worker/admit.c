@@ -104,7 +104,8 @@ static bool refuse_as_restoring(const struct admission *call) {
 static bool check_open(const struct admission *call) {
     if (!range_store_restoring(call->worker->store)) return true;
     enum range_request_kind kind = call->request.kind;
-    if (kind != RANGE_GET && kind != RANGE_SCAN && kind != RANGE_WATCH && kind != RANGE_MERGE)
+    if (kind != RANGE_GET && kind != RANGE_SCAN && kind != RANGE_WATCH && kind != RANGE_MERGE &&
+        kind != RANGE_RENEW)
         return true;
     return refuse_as_restoring(call);
 }
@@ -355,7 +356,7 @@ static struct range_pending *make_pending_read(const struct admission *call) {
 
 static void admit_read(struct admission *call) {
     if (!check_read(call)) return;
-    if (call->request.claim) {
+    if (call->request.kind == RANGE_GET && call->request.claim) {
         range_update_locks_claim(make_pending(call, RANGE_PENDING_CLAIM), &call->request);
         return;
     }

@@ -177,6 +177,7 @@ void kv_request_to_proto(struct arena *arena, const struct router_request *reque
     case ROUTER_MERGE:
     case ROUTER_WATCH:
     case ROUTER_CLOSE:
+    case ROUTER_RENEW:
     case ROUTER_EXPORT:
     case ROUTER_IMPORT:
         ASSERT(!"not part of the public API");

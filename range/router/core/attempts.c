@@ -57,6 +57,7 @@ enum range_request_kind router_request_kind(enum router_op op) {
                                                     [ROUTER_MERGE] = RANGE_MERGE,
                                                     [ROUTER_WATCH] = RANGE_WATCH,
                                                     [ROUTER_CLOSE] = RANGE_CLOSE,
+                                                    [ROUTER_RENEW] = RANGE_RENEW,
                                                     [ROUTER_EXPORT] = RANGE_EXPORT,
                                                     [ROUTER_IMPORT] = RANGE_IMPORT};
     return kinds[op];
@@ -107,6 +108,7 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
     if (call->op == ROUTER_EXPORT) router_export_fill(call, &request);
     if (call->op == ROUTER_IMPORT) router_import_fill(call, &request);
     if (call->op == ROUTER_CLOSE) request.close = call->close;
+    if (call->op == ROUTER_RENEW) request.renew = call->renew;
     if (call->op == ROUTER_GET) {
         request.key_count = part->last - part->first;
         request.keys = keys_in_order(part);

@@ -121,6 +121,8 @@ static bool call_begin(struct router_call *call, const struct router_request *re
         return router_export_begin(call, request);
     case ROUTER_IMPORT:
         return router_import_begin(call, request);
+    case ROUTER_RENEW:
+        return router_renew_begin(call, request);
     case ROUTER_CLOSE:
         return router_close_begin(call, request);
     case ROUTER_TRANSFER:

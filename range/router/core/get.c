@@ -217,3 +217,24 @@ enum status router_get_reply(struct router_part *part, const struct range_reply 
     }
     return STATUS_OK;
 }
+
+/* ---- RENEW: a read of timers with a side effect, which may run twice ---- */
+
+bool router_renew_begin(struct router_call *call, const struct router_request *request) {
+    const struct range_renew_request *renew = request->renew;
+    ASSERT(renew->count > 0 && renew->count <= RANGE_RENEW_LEASES_MAX);
+    int64_t *ids = ARENA_NEW_ARRAY(&call->arena, int64_t, renew->count);
+    memcpy(ids, renew->ids, renew->count * sizeof(*ids));
+    call->renew = arena_alloc(&call->arena, sizeof(*call->renew));
+    *call->renew = (struct range_renew_request){renew->action, renew->count, ids};
+    buf_clear(&call->router->encoded);
+    call->anchor = arena_copy(&call->arena, range_timer_key(&call->router->encoded, ids[0]));
+    return true;
+}
+
+enum status router_renew_reply(struct router_part *part, const struct range_reply *reply) {
+    struct router_call *call = part->call;
+    if (reply->renew->count > call->renew->count) return STATUS_CORRUPTION;
+    router_call_finish(call, &(struct router_reply){.code = ROUTER_OK, .renew = reply->renew});
+    return STATUS_OK;
+}

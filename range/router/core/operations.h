@@ -53,6 +53,10 @@ void router_close_dispatch(struct router_part *part, struct route *route);
 enum status router_close_reply(struct router_part *part,
                                const struct range_reply *reply) MUST_CHECK;
 
+bool router_renew_begin(struct router_call *call, const struct router_request *request);
+enum status router_renew_reply(struct router_part *part,
+                               const struct range_reply *reply) MUST_CHECK;
+
 bool router_change_begin(struct router_call *call, const struct router_request *request);
 /* A change that this attempt did not make: the call ends, BUSY or UNKNOWN. */
 void router_change_refused(struct router_part *part, struct slice why);

@@ -55,6 +55,8 @@ static enum status on_ok(struct router_part *part, const struct range_reply *rep
     case ROUTER_IMPORT:
         router_import_reply(part, reply);
         return STATUS_OK;
+    case ROUTER_RENEW:
+        return router_renew_reply(part, reply);
     case ROUTER_CLOSE: /* it does not come here */
         break;
     }

@@ -73,6 +73,7 @@ static void trace(const struct router_call *call, enum router_code code) {
                                       [ROUTER_SPLIT] = "split",
                                       [ROUTER_MERGE] = "merge",
                                       [ROUTER_WATCH] = "watch",
+                                      [ROUTER_RENEW] = "renew",
                                       [ROUTER_EXPORT] = "export",
                                       [ROUTER_IMPORT] = "import"};
     struct router *router = call->router;

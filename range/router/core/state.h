@@ -246,6 +246,7 @@ struct router_call {
     /* ---- WATCH: [start, piece_end) of [start, end) ---- */
     struct range_watch_question *watch;
     struct range_close_request *close;    /* CLOSE */
+    struct range_renew_request *renew;    /* RENEW */
     struct range_export_question *export; /* EXPORT, with a span like that of WATCH */
 };
 

@@ -8,11 +8,13 @@ import queue
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 
 import grpc
 
 import cluster
+from metrics import metric
 
 pb = None
 
@@ -106,6 +108,22 @@ class Plaintext(unittest.TestCase):
         self.assertEqual(sorted((one.ID, one.TTL) for one in answers),
                          [(8, 600)] * 100 + [(9, 0)] * 100)
 
+    def test_a_stream_and_its_short_lease_outlast_a_renewal_that_fails(self):
+        node, ids = self.cluster.nodes[0], queue.Queue()
+        answers = keep_alive(self.enterContext(cluster.grpc_channel(self.router)),
+                             iter(ids.get, None))
+        self.addCleanup(ids.put, None)
+        lease = self.call("Lease/LeaseGrant", TTL=3).ID
+        noted = metric(node, "range_renewals_noted_total")
+        ids.put(lease)
+        self.assertEqual(next(answers).TTL, 3)
+        self.assertEqual(metric(node, "range_renewals_noted_total"), noted + 1)
+        node.pause()
+        ids.put(lease)
+        time.sleep(3.8)  # longer than the lease, and than the gateway waits for one attempt
+        node.resume()
+        self.assertEqual(next(answers).TTL, 3)
+
     def grant(self):
         return self.call("Lease/LeaseGrant", TTL=600).ID
 
@@ -197,6 +215,7 @@ class Plaintext(unittest.TestCase):
         answers = keep_alive(self.enterContext(cluster.grpc_channel(self.router)),
                              iter(ids.get, None))
         self.assertEqual(next(answers).ID, 9)
+        self.addCleanup(self.cluster.router.start)
         self.assertEqual(self.cluster.router.stop(), 0)
         self.assertIn("UNAVAILABLE", refusal(next, answers))
         self.assertNotIn("rpc_drain_incomplete", self.cluster.router.log())

@@ -1,6 +1,7 @@
 /* Parts of transactions whose coordinator is the test. */
 #include "base/assert.h"
 #include "tests/range/harness/cluster.h"
+#include "txn/reserved.h"
 
 static struct txn_part part_of(enum txn_phase phase, struct slice key) {
     struct txn_part part = {
@@ -10,7 +11,8 @@ static struct txn_part part_of(enum txn_phase phase, struct slice key) {
     return part;
 }
 
-static uint64_t run(struct cluster *cluster, uint64_t range_id, const struct txn_command *command) {
+static uint64_t run(struct cluster *cluster, uint64_t range_id, struct txn_command *command) {
+    command->reserved = txn_key_is_reserved(command->part->key);
     struct buf encoded = cluster_command(command);
     struct txn_outcome outcome = cluster_write(cluster, range_id, slice_from_buf(&encoded));
     ASSERT(outcome.result == TXN_DONE);

@@ -164,7 +164,10 @@ Test(leases, expiries_that_hang_do_not_hold_up_the_others) {
         EXPECT(DONE, GRANT, .id = id, .ttl_ms = 3000);
     delay_next_write(&rig.reaping);
     rig_run_ms(1000);
-    cr_assert_geq(rig.reaping.writes, 100);
+    uint32_t hanging = rig.reaping.writes;
+    EXPECT(DONE, GRANT, .id = 101, .ttl_ms = 1000);
+    rig_run_ms(1500);
+    cr_assert_gt(rig.reaping.writes, hanging);
     rig.reaping.delays_writes = false;
     rig_run_ms(3000);
     cr_assert_eq(rig_rows(), 0);

@@ -49,6 +49,15 @@ static bool is_prewrite(struct slice encoded) {
     return prewrites;
 }
 
+/* A reaper's pulse changes nothing, so it is neither counted nor delayed as a write. */
+static bool is_pulse(struct slice encoded) {
+    struct arena arena = {0};
+    struct txn_command command;
+    cr_assert_eq(txn_command_decode(encoded, &arena, &command), STATUS_OK);
+    arena_done(&arena);
+    return !command.part && command.op_count == 0;
+}
+
 static enum status pass_requests(void *ctx, uint64_t node_id, struct slice frame) {
     struct rig_router *from = ctx;
     struct decoder calls;
@@ -58,14 +67,15 @@ static enum status pass_requests(void *ctx, uint64_t node_id, struct slice frame
         struct range_request request;
         cr_assert_eq(range_request_decode(bytes, &rig.arena, &request), STATUS_OK);
         from->requests++;
-        from->writes += request.kind == RANGE_WRITE;
+        bool writes = request.kind == RANGE_WRITE && !is_pulse(request.command);
+        from->writes += writes;
         from->prewrites += request.kind == RANGE_WRITE && is_prewrite(request.command);
         if (from->silent_range != 0 && request.range_id == from->silent_range) continue;
         request.user = SLICE_EMPTY; /* these stores have no policy */
         struct passage *passage = ARENA_NEW_ARRAY(&rig.arena, struct passage, 1);
         *passage = (struct passage){.from = from, .node_id = node_id, .request = request};
         list_init(&passage->link);
-        if (request.kind == RANGE_WRITE && from->delays_writes)
+        if (writes && from->delays_writes)
             list_push_back(&from->delayed, &passage->link);
         else
             deliver(passage);

@@ -585,7 +585,7 @@ Test(router_calls, requests_are_taken_up_to_their_limits) {
              .range_id = 1,
              .changes = steps,
              .change_count = 1 - over},
-            {.op = over ? ROUTER_IMPORT + 1 : ROUTER_DESCRIBE, .range_id = 1},
+            {.op = over ? ROUTER_RENEW + 1 : ROUTER_DESCRIBE, .range_id = 1},
         };
         for (size_t i = 0; i < sizeof(requests) / sizeof(*requests); i++) {
             struct result *result = wire_submit(requests[i]);
