@@ -147,6 +147,7 @@ bool range_scan_ahead_serve(const struct range_replica *replica, const struct ra
         if (!page || page->session || !is_current(page, replica)) continue;
         if (!is_same_scan(&page->scan, scan)) continue;
         page->reply = *reply;
+        page->reply.short_keys = client->takes_short_keys;
         page->session = client->session;
         page->session->retain(page->session);
         if (!page->snapshot) done(&page->base, NULL);

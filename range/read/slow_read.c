@@ -17,6 +17,7 @@ bool range_slow_read_admit(struct range_worker *worker, struct range_client *cli
 void range_slow_read_submit(struct range_slow_read *read, struct range_replica *replica,
                             const struct range_client *client) {
     struct storage_engine *engine = replica->worker->store->engine;
+    read->reply.short_keys = client->takes_short_keys; /* `client` may be gone by the answer */
     read->session = client->session;
     read->session->retain(read->session);
     if (!read->unpinned)

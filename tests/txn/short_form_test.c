@@ -339,3 +339,31 @@ Test(txn_short_form, either_form_retries_and_ends_what_the_other_began) {
     mixes_forms = true;
     run_transactions();
 }
+
+/* A part that ends without a mark can be locked anew, by a copy that no router of ours sends. */
+Test(txn_short_form, form_of_a_row_does_not_depend_on_where_rounds_end) {
+    const struct storage_span locks = {.family = STORAGE_LOCK};
+    for (struct range_under_test *range = replicas; range < replicas + 2; range++) {
+        range_init(range);
+        for (int step = 0; step < 3; step++) {
+            struct txn_part part = {.phase = step == 1 ? TXN_RELEASE : TXN_PREWRITE,
+                                    .anchor = key_at(5),
+                                    .key = text("a"),
+                                    .from = text("a"),
+                                    .unmarked = step == 1,
+                                    .commit_ts = range->next_ts - 1};
+            struct build build;
+            build_begin(&build, "");
+            if (step != 1) build_put(&build, "a", "1");
+            build.command.marks_plain = true;
+            build.command.short_keys = step == 0;
+            build.command.part = &part;
+            cr_assert_eq(range_run(range, &build).result, TXN_DONE);
+            if (range == replicas || step == 2) range_end_round(range);
+        }
+    }
+    cr_assert_eq(memory_engine_hash(replicas[0].engine, &locks),
+                 memory_engine_hash(replicas[1].engine, &locks));
+    range_done(&replicas[0]);
+    range_done(&replicas[1]);
+}

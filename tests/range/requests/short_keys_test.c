@@ -91,6 +91,25 @@ Test(range_short_keys, reserved_rows_do_not_crowd_the_effects_of_others_out) {
     cr_assert(answer->event_count == 64 && slice_equal(answer->events[63].key, op.key));
 }
 
+/* The reserved key's name sorts before the user's key. */
+Test(range_short_keys, export_from_effects_has_whole_keys_in_their_order) {
+    solo_start();
+    struct range_export_question question = {.after = solo_write(solo_put("q", "1"))};
+    solo_write(put(true));
+    question.until = solo_write(solo_put("z", "1"));
+    struct range_request request = solo_scan("p", "");
+    request.kind = RANGE_EXPORT;
+    request.export = &question;
+    request.short_keys = true;
+    const struct range_reply *reply = solo_ask(request);
+    SOLO_EXPECT(reply, RANGE_REPLY_OK);
+    struct decoder rows = decoder_make(reply->export->rows);
+    struct range_export_row row;
+    cr_assert(range_export_row_decode(&rows, &row) && slice_equal(row.key, S("z")));
+    cr_assert(range_export_row_decode(&rows, &row) && slice_equal(row.key, timer(&solo.arena)));
+    cr_assert(reply->short_keys && decoder_finished(&rows));
+}
+
 static bool writes_short_keys(struct slice key) {
     struct txn_op op = {.kind = TXN_OP_PUT, .key = key};
     struct txn_command command = {.op_count = 1, .ops = &op};
