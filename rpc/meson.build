@@ -85,6 +85,8 @@ rpc_sources = files(
   'kv/leaders.c',
   'kv/lease_client.c',
   'kv/lease_service.c',
+  'kv/lock/client.c',
+  'kv/lock/service.c',
   'kv/span_service.c',
   'kv/txn_service.c',
   'kv/watch_client.c',

@@ -334,10 +334,11 @@ enum flotilla_code flotilla_hold_get(struct flotilla *db, int64_t hold, uint32_t
 void flotilla_hold_id_format(int64_t hold, char ret_text[FLOTILLA_HOLD_ID_BYTES]);
 bool flotilla_hold_id_parse(const char *text, int64_t *ret_hold); /* false: it is anything else */
 
-/* Waits until the key is absent, and puts it under the lease, which it renews meanwhile. The
- * report's version is the fencing token: guard the holder's writes by flotilla_command_if_version
- * on the key. Keep the lease alive to hold the lock, and revoke it to unlock, also after UNKNOWN.
- * The refusal GUARD: another holder still had the lock after `wait_ms`. */
+/* Waits in line until the key is absent, and puts it under the lease, which it renews meanwhile.
+ * The report's version is the fencing token: guard the holder's writes by
+ * flotilla_command_if_version on the key. Keep the lease alive to hold the lock, and revoke it to
+ * unlock, also after UNKNOWN or INTERRUPTED. The refusal GUARD: after `wait_ms`, another still had
+ * the lock or was before it in line. */
 enum flotilla_code flotilla_lock(struct flotilla *db, int64_t lease, struct flotilla_bytes key,
                                  struct flotilla_bytes value, uint32_t wait_ms);
 

@@ -70,6 +70,11 @@ bool library_check_command(struct flotilla *db, const struct txn_command *comman
 enum flotilla_code library_report_write(struct flotilla *db, const struct txn_command *command,
                                         const struct router_reply *reply);
 
+/* ---- leases.c ---- */
+/* Reports the last call of `db->leases`. */
+enum flotilla_code library_report_lease(struct flotilla *db, const struct lease_request *request,
+                                        enum router_code code);
+
 /* ---- command.c ---- */
 /* Borrows from the command, until that changes. */
 struct txn_command library_command_view(const struct flotilla_command *command);

@@ -2,7 +2,9 @@
 
 #include "base/numbers.h"
 #include "base/prng.h"
+#include "range/store.h"
 #include "rpc/grpc/client.h"
+#include "rpc/kv/lock/client.h"
 
 #include "rpc/security/login/login.h"
 
@@ -47,8 +49,8 @@ static void on_answer(void *ctx, const struct rpc_status *status, struct slice b
     attempt->not_written = status->reason == REASON_NOT_WRITTEN;
     attempt->retry_after_us = status->retry_after_us;
     buf_assign(&caller->text, status->text);
-    if (status->code == RPC_UNIMPLEMENTED && status->reason != REASON_WRONG_PORT)
-        buf_printf(&caller->text, "; upgrade the cluster to use this call");
+    caller->is_too_old = status->code == RPC_UNIMPLEMENTED && status->reason != REASON_WRONG_PORT;
+    if (caller->is_too_old) buf_printf(&caller->text, "; upgrade the cluster to use this call");
     if (status->code != RPC_OK) return;
     caller->answer = kv_lease_unpack(&caller->arena, bytes, &caller->text);
     if (!caller->answer) attempt->code = ROUTER_UNAVAILABLE;
@@ -83,10 +85,17 @@ static void try_router(struct attempt *attempt, const struct library_lease_call 
     const struct rpc_call_options options = {.timeout_us = timeout_us};
     if (!caller->connection) connect_in_turn(caller);
     attempt->login = rpc_login_generation(rpc_loop_login(caller->loop));
-    rpc_client_call(caller->connection, kv_lease_method(call->request.op),
-                    kv_lease_pack(&caller->arena, &call->request), &options, on_answer, attempt);
+    if (call->lock)
+        rpc_client_call(caller->connection, KV_LOCK_METHOD,
+                        kv_lock_pack(&caller->arena, call->lock), &options, on_answer, attempt);
+    else
+        rpc_client_call(caller->connection, kv_lease_method(call->request.op),
+                        kv_lease_pack(&caller->arena, &call->request), &options, on_answer,
+                        attempt);
     while (!attempt->ended && !is_interrupted(caller, call))
         (void)rpc_loop_run_until(caller->loop, &attempt->ended, LOOK_US); /* `ended` tells */
+    if (call->lock && caller->is_too_old && (call->resumes || caller->in_doubt))
+        attempt->code = ROUTER_UNAVAILABLE;
     if (!attempt->ended || attempt->code == ROUTER_UNAVAILABLE) disconnect(caller);
 }
 
@@ -146,6 +155,45 @@ static void try_itself(struct attempt *attempt, struct lease_request request, ui
     library_client_drain(client);
 }
 
+struct own_lock {
+    struct attempt *attempt;
+    struct lease_lock *lock;
+    struct rpc_timer timer;
+};
+
+static void on_lock_reply(void *ctx, const struct lease_reply *reply) {
+    const struct own_lock *own = ctx;
+    on_reply(own->attempt, reply);
+    own->attempt->not_written = false; /* it may have entered the line before it failed */
+}
+
+static void on_lock_wake_at(void *ctx, uint64_t at_us) {
+    struct own_lock *own = ctx;
+    rpc_timer_start(own->attempt->caller->loop, &own->timer, at_us);
+}
+
+static void on_lock_timer(struct rpc_timer *timer) {
+    lease_lock_turn(CONTAINER_OF(timer, struct own_lock, timer)->lock);
+}
+
+static void lock_itself(struct attempt *attempt, const struct lease_lock_request *request) {
+    static const struct lease_lock_events events = {on_lock_reply, on_lock_wake_at};
+    struct library_lease_caller *caller = attempt->caller;
+    struct router *router = library_route_router(library_client_route(caller->client));
+    caller->is_too_old = router_cluster_version(router) < RANGE_VERSION_SCALE_OUT;
+    attempt->code = caller->is_too_old ? ROUTER_INVALID : ROUTER_UNAVAILABLE;
+    if (caller->is_too_old) return;
+    const struct lease_env env = {router, caller->client, now_us, draw};
+    struct own_lock own = {.attempt = attempt, .timer.fire = on_lock_timer};
+    own.lock = lease_lock_new(&env, request, &events, &own);
+    on_lock_wake_at(&own, 0);
+    /* Its own deadlines end it. If it is interrupted first, it leaves the line. */
+    (void)library_client_wait(caller->client, &attempt->ended, LIBRARY_FOR_EVER_US);
+    lease_lock_free(own.lock, true);
+    rpc_timer_stop(caller->loop, &own.timer);
+    library_client_drain(caller->client);
+}
+
 /* ---- the call ---- */
 
 static struct attempt try_once(struct library_lease_caller *caller,
@@ -153,7 +201,10 @@ static struct attempt try_once(struct library_lease_caller *caller,
     struct attempt attempt = {.caller = caller};
     struct library_route *route = library_client_route(caller->client);
     arena_reset(&caller->arena);
-    if (route && library_route_router(route))
+    caller->is_too_old = false;
+    if (route && library_route_router(route) && call->lock)
+        lock_itself(&attempt, call->lock);
+    else if (route && library_route_router(route))
         try_itself(&attempt, call->request, timeout_us);
     else
         try_router(&attempt, call, timeout_us);
@@ -169,14 +220,19 @@ enum router_code library_lease_call(struct library_lease_caller *caller,
                                     const struct library_lease_call *call) {
     const bool never = false;
     uint64_t left_us = call->timeout_us;
-    uint64_t deadline_us = now_us(caller->client) + left_us;
+    struct lease_lock_request lock = call->lock ? *call->lock : (struct lease_lock_request){0};
+    struct library_lease_call own = *call;
+    if (call->lock) own.lock = &lock;
+    uint64_t deadline_us = now_us(caller->client) + left_us + lock.wait_ms * UINT64_C(1000);
     uint64_t share_us = left_us / router_count(caller) + 1; /* a silent router must not take all */
     caller->in_doubt = false;
     buf_assign(&caller->text, SLICE_LITERAL("interrupted"));
     while (!is_interrupted(caller, call)) {
-        const struct attempt attempt = try_once(caller, call, min_u64(share_us, left_us));
+        const struct attempt attempt =
+            try_once(caller, &own, min_u64(share_us, left_us) + lock.wait_ms * UINT64_C(1000));
+        lock.wait_ms = 0;
         if (attempt.code != ROUTER_UNAVAILABLE) return attempt.code;
-        caller->in_doubt |= changes(call->request.op) && !attempt.not_written;
+        caller->in_doubt |= (call->lock || changes(call->request.op)) && !attempt.not_written;
         uint64_t pause_us = max_u64(RETRY_PAUSE_US, attempt.retry_after_us);
         if (now_us(caller->client) + attempt.retry_after_us >= deadline_us) break;
         (void)rpc_loop_run_until(caller->loop, &never, pause_us); /* the time passes */

@@ -8,6 +8,8 @@
 #include "clients/c/client.h"
 #include "rpc/kv/lease_client.h"
 
+struct lease_lock_request;
+
 struct library_lease_caller {
     /* ---- set by the owner, and borrowed ---- */
     struct library_client *client;
@@ -17,6 +19,7 @@ struct library_lease_caller {
     const struct kv_lease_answer *answer; /* if it was OK */
     struct buf text;                      /* if not: why */
     bool in_doubt;                        /* an attempt without an answer may have been done */
+    bool is_too_old;                      /* INVALID: the server or the cluster lacks the call */
     /* ---- its own ---- */
     struct arena arena;
     struct rpc_client *connection;
@@ -27,6 +30,10 @@ struct library_lease_call {
     struct lease_request request; /* a command must have a request id */
     uint64_t timeout_us;          /* of all attempts */
     bool despite_interruption;    /* a clean-up at a router */
+    /* In place of `request`. Its wait comes on top of the time, and only the first attempt waits.
+     */
+    const struct lease_lock_request *lock;
+    bool resumes; /* that waiter may be in line, so a server that is too old is passed over */
 };
 
 /* OK, INVALID, DENIED or UNAVAILABLE. */

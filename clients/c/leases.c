@@ -1,9 +1,8 @@
-/* Leases, holds and locks. */
+/* Leases and holds. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/numbers.h"
 #include "clients/c/internal.h"
 #include "clients/c/retry.h"
 
@@ -30,8 +29,8 @@ static enum flotilla_code report_ended(struct flotilla *db, enum lease_op op) {
     return FLOTILLA_REFUSED;
 }
 
-static enum flotilla_code report(struct flotilla *db, const struct lease_request *request,
-                                 enum router_code code) {
+enum flotilla_code library_report_lease(struct flotilla *db, const struct lease_request *request,
+                                        enum router_code code) {
     const struct library_lease_caller *caller = &db->leases;
     const struct txn_command none = {0};
     if (code != ROUTER_OK)
@@ -56,7 +55,7 @@ static enum flotilla_code ask(struct flotilla *db, struct lease_request request,
                               uint32_t timeout_ms) {
     const struct library_lease_call call = {request, library_timeout_us(timeout_ms)};
     enum router_code code = library_lease_call(&db->leases, &call);
-    report(db, &request, code);
+    library_report_lease(db, &request, code);
     if (code != ROUTER_OK) return db->reports.code;
     const struct kv_lease_answer *answer = db->leases.answer;
     db->reports.last.hold_state = (enum flotilla_hold_state)answer->state;
@@ -219,62 +218,4 @@ bool flotilla_hold_id_parse(const char *text, int64_t *ret_hold) {
     int64_t hold = (int64_t)strtoull(text, NULL, 16);
     if (hold != 0) *ret_hold = hold;
     return hold != 0;
-}
-
-/* ---- locks ---- */
-
-static bool stop_at_deletion(void *ctx, const struct flotilla_event *event) {
-    return !event->deleted;
-}
-
-/* OK: the key is absent, or it is time to look again. */
-static enum flotilla_code await_release(struct flotilla *db, struct flotilla_bytes key,
-                                        uint32_t wait_ms) {
-    const struct flotilla_read_options now = {.size = sizeof(now), .at = FLOTILLA_AT_NOW};
-    struct flotilla_row row;
-    enum flotilla_code code = flotilla_get(db, key, &now, &row);
-    if (code != FLOTILLA_OK || !row.found) return code;
-    struct buf end = buf_from_slice(library_slice(key));
-    buf_append_byte(&end, 0);
-    const struct flotilla_interval interval = {key, library_bytes(slice_from_buf(&end))};
-    const struct flotilla_watch_options options = {
-        .size = sizeof(options), .timeout_ms = wait_ms, .after = db->reports.last.version};
-    code = flotilla_watch(db, &interval, &options, stop_at_deletion, NULL);
-    buf_done(&end);
-    return code == FLOTILLA_DEADLINE || code == FLOTILLA_COMPACTED ? FLOTILLA_OK : code;
-}
-
-static enum flotilla_code try_lock(struct flotilla *db, struct txn_op put, int64_t lease) {
-    struct txn_guard absent = {.kind = TXN_GUARD_ABSENT, .key = put.key};
-    const struct txn_command command = {
-        .guard_count = 1, .guards = &absent, .op_count = 1, .ops = &put};
-    return ask_to_write(db, (struct lease_request){.op = LEASE_WRITE, .id = lease}, command, NULL);
-}
-
-static enum flotilla_code lock(struct flotilla *db, struct txn_op put, int64_t lease,
-                               uint64_t until_us) {
-    for (;;) {
-        enum flotilla_code code = flotilla_lease_keep_alive(db, lease, 0);
-        if (code != FLOTILLA_OK) return code;
-        uint64_t renew_ms = min_u64(db->leases.answer->lease.ttl_ms / 3, UINT32_MAX);
-        code = try_lock(db, put, lease);
-        uint64_t now_us = library_client_now_us(db->client);
-        if (db->reports.last.refusal != FLOTILLA_REFUSAL_GUARD || now_us >= until_us) return code;
-        code = await_release(db, library_bytes(put.key),
-                             (uint32_t)min_u64(renew_ms, (until_us - now_us) / 1000 + 1));
-        if (code != FLOTILLA_OK) return code;
-    }
-}
-
-enum flotilla_code flotilla_lock(struct flotilla *db, int64_t lease, struct flotilla_bytes key,
-                                 struct flotilla_bytes value, uint32_t wait_ms) {
-    /* The arguments may lie in a report, and the calls below replace that. */
-    struct arena arena = {0};
-    const struct txn_op put = {.kind = TXN_OP_PUT,
-                               .key = arena_copy(&arena, library_slice(key)),
-                               .value = arena_copy(&arena, library_slice(value))};
-    enum flotilla_code code =
-        lock(db, put, lease, library_client_now_us(db->client) + wait_ms * UINT64_C(1000));
-    arena_done(&arena);
-    return code;
 }

@@ -1,5 +1,6 @@
 #include "cmd/leases/holder.h"
 
+#include "clients/c/lock_caller.h"
 #include "rpc/kv/watch_client.h"
 
 #define WATCH_REFUSED_PAUSE_US 500000U
@@ -125,7 +126,31 @@ static int try_to_take(struct holder *holder) {
     return CMD_OK;
 }
 
-/* It reads first, so that waiting writes nothing but renewals. */
+static int say_held(const struct holder *holder) {
+    common_complain_text(holder->asker.name, "the lock is held, or others are waiting for it");
+    return CMD_FAILED;
+}
+
+/* One round, which ends when the next renewal is due. Ending the lease settles any doubt. */
+static int stand_in_line(struct holder *holder, struct library_lock *lock, bool waits) {
+    struct lease_asker *asker = &holder->asker;
+    uint64_t due_us = holder->renewed_us + holder->ttl_us / 4, now_us = lease_now_us();
+    uint64_t wait_us = due_us > now_us ? due_us - now_us : 1;
+    enum router_code code =
+        library_lock_round(&asker->caller, lock, waits ? wait_us : 0,
+                           kv_session_options(asker->session)->timeout_ms * 1000);
+    if (lock->lacks_line || kv_signalled(asker->session)) return CMD_OK;
+    if (code != ROUTER_OK) {
+        common_complain_text(asker->name, "%s", buf_text(&asker->caller.text));
+        return kv_exit_code(code);
+    }
+    const struct kv_lease_answer *answer = asker->caller.answer;
+    if (answer->result == LEASE_DONE && answer->outcome) holder->token = answer->outcome->commit_ts;
+    if (answer->result == LEASE_NOT_FOUND) holder->renewed_us = 0; /* the renewal says so */
+    return answer->result == LEASE_REFUSED && !waits ? say_held(holder) : CMD_OK;
+}
+
+/* Where there is no line. It reads first, so that waiting writes nothing but renewals. */
 static int contend(struct holder *holder, bool waits) {
     struct holder_sighting sighting = {0};
     int exit_code = holder_look(&holder->asker, holder->key, &sighting);
@@ -134,8 +159,7 @@ static int contend(struct holder *holder, bool waits) {
     } else if (exit_code == CMD_OK && waits) {
         holder_await_change(&holder->asker, holder->key, &sighting, holder->ttl_us / 4);
     } else if (exit_code == CMD_OK) {
-        common_complain_text(holder->asker.name, "the lock is held: its key exists");
-        exit_code = CMD_FAILED;
+        exit_code = say_held(holder);
     }
     buf_done(&sighting.value);
     return exit_code;
@@ -148,8 +172,11 @@ int holder_acquire(struct holder *holder, const char *ttl, bool waits) {
     holder->ttl_us = grant.ttl_ms * 1000;
     int exit_code = lease_demand(&holder->asker, "lease", grant);
     if (exit_code == CMD_OK) holder->lease = holder->asker.answer->lease.id;
+    struct library_lock lock = {holder->lease, holder->key, holder->value};
     while (exit_code == CMD_OK && !holder->acts) {
-        if (holder->token == 0) exit_code = contend(holder, waits);
+        if (holder->token == 0)
+            exit_code =
+                lock.lacks_line ? contend(holder, waits) : stand_in_line(holder, &lock, waits);
         if (exit_code == CMD_OK && kv_signalled(holder->asker.session)) return CMD_UNAVAILABLE;
         if (exit_code == CMD_OK) exit_code = holder_keep(holder);
         /* A slow renewal may be out of date when it is answered. */

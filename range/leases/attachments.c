@@ -4,6 +4,7 @@
 #include "range/leases/call.h"
 
 #include "base/assert.h"
+#include "txn/reserved.h"
 
 #define TIDY_US UINT64_C(60000000)
 
@@ -74,7 +75,9 @@ static void take_page(struct lease_call *call, const struct range_row *leased, u
         delete_page(call, leased, count);
         return;
     }
-    for (uint32_t i = 0; i < count && lease_call_take_room(call, leased[i].key.len); i++) {
+    for (uint32_t i = 0; i < count; i++) {
+        if (txn_key_is_reserved(leased[i].key)) continue; /* a place in the line of a lock */
+        if (!lease_call_take_room(call, leased[i].key.len)) break;
         struct slice key = arena_copy(&call->arena, leased[i].key);
         buf_append(&call->items, slice_make(&key, sizeof(key)));
     }

@@ -8,6 +8,8 @@ leases_sources = files(
   'holds.c',
   'leases.c',
   'list.c',
+  'lock/queue.c',
+  'lock/rows.c',
   'reaper.c',
   'reaper/batch.c',
   'reaper/checkpoint.c',
@@ -22,5 +24,6 @@ leases_sources = files(
 )
 
 range_leases_lib = static_library('range_leases', leases_sources,
-  implicit_include_directories: false, include_directories: root_inc, dependencies: range_dep)
+  implicit_include_directories: false, include_directories: root_inc,
+  dependencies: [range_dep, dependency('libcrypto', version: '>=3.0', include_type: 'system')])
 range_leases_dep = declare_dependency(link_with: range_leases_lib, dependencies: range_dep)

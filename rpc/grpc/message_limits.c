@@ -72,6 +72,7 @@
     X(delete_span_response, SMALL_BYTES, 0, SLACK)                                                 \
     X(lease_request, RPC_MESSAGE_BYTES_MAX, WRITE_ELEMENTS, WRITE_ELEMENTS *PART_FIELDS)           \
     X(lease_response, RPC_MESSAGE_BYTES_MAX, MAP_ELEMENTS, MAP_FIELDS)                             \
+    X(lock_request, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                               \
     X(batch_get_request, RPC_MESSAGE_BYTES_MAX, KEYS_ELEMENTS, KEYS_ELEMENTS + SLACK)              \
     X(get_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                               \
     X(put_response, SMALL_BYTES, 0, SLACK)                                                         \

@@ -75,6 +75,7 @@ struct kv_service {
     struct watch_service *watches;
     struct txn_service *transactions;
     struct lease_service *leases;
+    struct lock_service *locks;
     struct list_node pipes;
     struct list_node dirty;
     struct kv_intake intake;
@@ -472,6 +473,7 @@ struct kv_service *kv_service_new(struct rpc_loop *loop, struct rpc_server *serv
     rpc_server_add(server, &service->span_method, 1, service);
     service->transactions = txn_service_new(loop, server, router);
     service->leases = lease_service_new(&service->backend, &service->ready);
+    service->locks = lock_service_new(&service->backend, &service->ready);
     service->watches = watch_service_new(loop, server, router);
     rpc_loop_add_hook(loop, &service->hook);
     return service;
@@ -502,6 +504,7 @@ void kv_service_free(struct kv_service *service) {
     kv_intake_done(&service->intake);
     txn_service_free(service->transactions);
     lease_service_free(service->leases);
+    lock_service_free(service->locks);
     watch_service_free(service->watches);
     while (service->spare) {
         struct pending *pending = service->spare;

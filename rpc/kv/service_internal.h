@@ -87,6 +87,10 @@ struct Flotilla__V1__PipeCall;
 void kv_serve_piped_hold(const struct kv_caller *caller, const struct Flotilla__V1__PipeCall *call,
                          uint64_t timeout_us, kv_piped_fn *done, void *ctx);
 
+/* lock/service.c: KeyValue.Lock; likewise. */
+struct lock_service *lock_service_new(const struct kv_backend *backend, const bool *ready);
+void lock_service_free(struct lock_service *service);
+
 /* span_service.c: answers a call of KeyValue.DeleteSpan, now or later. Threads: the loop thread. */
 void kv_delete_span(const struct kv_backend *backend, struct rpc_call *call, struct slice bytes);
 

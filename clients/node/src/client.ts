@@ -188,7 +188,7 @@ export class Client {
     return Lease.grant(this.session, ttlMs, options.keepAlive ?? true);
   }
 
-  /** Waits until the key is absent, and holds it under a lease while the function runs. */
+  /** Waits in line for the key, and holds it under a lease while the function runs. */
   async lock<T>(
     key: Data, body: (lock: Lock) => T | Promise<T>, options: LockOptions = {},
   ): Promise<T> {

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Compacted, Conflict, quoted, Refused, Unavailable } from "./errors";
 import type { Attempts, Session } from "./session";
 import { timerMs, toInt64, toTtlMs, type Data, type Hold } from "./values";
+import { Waiter } from "./waiter";
 import { Watch } from "./watch";
 import { KEY_VALUE, promised, type LeaseRequest, type LeaseResponse } from "./wire";
 import {
@@ -149,17 +150,28 @@ async function awaitRelease(session: Session, key: Buffer, waitMs: number): Prom
   }
 }
 
-/** The token, or 0 if an outage has ended the lease. */
+/** Where there is no line, all waiters try for the key whenever it is deleted. 0: time is up. */
+async function race(
+  session: Session, lease: Lease, key: Buffer, value: Data, deadline: number,
+): Promise<bigint> {
+  for (;;) {
+    const token = await tryLock(session, lease, key, value);
+    const leftMs = deadline - performance.now();
+    if (token > 0n || !(leftMs > 0)) return token;
+    await awaitRelease(session, key, Math.min(leftMs, lease.ttlMs));
+  }
+}
+
+/** The token, or 0 to begin again with a new lease, as when an outage has ended this one. */
 async function acquire(
   session: Session, lease: Lease, key: Buffer, value: Data, deadline: number,
 ): Promise<bigint> {
   try {
-    let token;
-    while ((token = await tryLock(session, lease, key, value)) === 0n) {
-      const leftMs = deadline - performance.now();
-      if (!(leftMs > 0)) throw new Conflict(`${quoted(key)} is still locked after waitMs`);
-      await awaitRelease(session, key, Math.min(leftMs, lease.ttlMs));
-    }
+    const waiter = new Waiter(session, lease.id, key, value);
+    let token = await waiter.standInLine(deadline);
+    if (token === undefined && waiter.mayBeInLine) return 0n;
+    token ??= await race(session, lease, key, value, deadline);
+    if (token === 0n) throw new Conflict(`${quoted(key)} is still locked after waitMs`);
     if (!lease.alive) await lease.renew(); // the answer may have been a late replay
     return token;
   } catch (error) {

@@ -107,7 +107,8 @@ export class Session {
     }
   }
 
-  private async atHome<T>(
+  /** It takes no place, so it is also for calls that wait at the server. */
+  async atHome<T>(
     attempts: Attempts, attempt: (link: Link, server: Server) => Promise<T>,
   ): Promise<T> {
     for (;;) {

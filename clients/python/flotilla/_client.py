@@ -149,8 +149,8 @@ class AsyncClient:
 
     def lock(self, key: Data, value: Data = b"", *, ttl: float = 10,
              wait: float | None = None) -> leases.AsyncLock:
-        """A context manager that holds the key under a lease. It raises Conflict if another client
-        still has the key after `wait` seconds."""
+        """A context manager that waits in line for the key, and holds it under a lease. It raises
+        Conflict if its turn has not come after `wait` seconds."""
         return leases.AsyncLock(self._session, to_bytes(key), to_bytes(value), ttl, wait)
 
     async def hold(self, *steps: writes.Step, ttl: float, request_id: Data | None = None,

@@ -10,6 +10,7 @@ import warnings
 from ._errors import Compacted, Conflict, Error, Refused, Unavailable, quoted
 from ._session import Attempts, Session
 from ._values import Written, to_seconds
+from ._waiter import Waiter
 from ._watch import AsyncWatch
 from ._writes import if_absent, if_version, put, write_request, written
 from .v1 import kv_pb2 as kv
@@ -175,14 +176,25 @@ class AsyncLock:
             await lease.__aexit__()
 
     async def _acquire(self, lease: AsyncLease, deadline: float) -> int:
-        while not (token := await self._try(lease)):
-            if time.monotonic() >= deadline:
-                raise Conflict(f"{quoted(self._key)} is still locked after {self._wait} s")
+        waiter = Waiter(self._session, lease.id, self._key, self._value)
+        token = await waiter.stand_in_line(deadline)
+        if token is None and waiter.may_be_in_line:
+            await lease.revoke()
+            raise Refused("the lease has ended, so that it holds up no other waiter", "ended")
+        if token is None:
+            token = await self._race(lease, deadline)
+        if not token:
+            raise Conflict(f"{quoted(self._key)} is still locked after {self._wait} s")
+        if not lease.alive:  # the answer may have been a late replay
+            await lease.renew()
+        return token
+
+    async def _race(self, lease: AsyncLease, deadline: float) -> int:
+        """Where there is no line, all waiters try for the key whenever it is deleted."""
+        while not (token := await self._try(lease)) and time.monotonic() < deadline:
             with contextlib.suppress(TimeoutError, Compacted):
                 async with asyncio.timeout(min(deadline - time.monotonic(), self._ttl)):
                     await self._await_release()
-        if not lease.alive:  # the answer may have been a late replay
-            await lease.renew()
         return token
 
     async def _try(self, lease: AsyncLease) -> int:

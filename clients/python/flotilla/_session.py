@@ -103,12 +103,13 @@ class Session:
         if not self._line.try_enter(urgent):
             await self._wait_in_line(attempts)
         try:
-            return await self._at_home(attempts, attempt)
+            return await self.at_home(attempts, attempt)
         finally:
             self._line.leave()
 
-    async def _at_home(self, attempts: Attempts,
-                       attempt: Callable[[Server, Link], Awaitable[T]]) -> T:
+    async def at_home(self, attempts: Attempts,
+                      attempt: Callable[[Server, Link], Awaitable[T]]) -> T:
+        """It takes no place, so it is also for calls that wait at the server."""
         while True:
             server = self._servers[0]
             try:
@@ -160,7 +161,7 @@ class Session:
             await self._wait_in_line(attempts)
         try:
             reply = await self._at_leader(call, attempts)
-            return await self._at_home(attempts, ask) if reply is None else reply
+            return await self.at_home(attempts, ask) if reply is None else reply
         finally:
             self._line.leave()
 

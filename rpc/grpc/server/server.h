@@ -165,6 +165,8 @@ uint64_t rpc_call_timeout_us(const struct rpc_call *call);
 /* `events` must live as long as the stream; events begin after the open handler has returned. */
 void rpc_stream_accept(struct rpc_stream *stream, const struct rpc_stream_events *events,
                        void *ctx);
+/* As rpc_call_timeout_us. Also later, until on_close has returned. */
+uint64_t rpc_stream_timeout_us(const struct rpc_stream *stream);
 /* No event will ever come. The reason is NOT_WRITTEN, unless `status` has another. */
 void rpc_stream_refuse_status(struct rpc_stream *stream, const struct rpc_status *status);
 void rpc_stream_refuse(struct rpc_stream *stream, enum rpc_code code, const char *format, ...)

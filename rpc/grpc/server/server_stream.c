@@ -19,6 +19,10 @@ bool rpc_stream_needs_leader(const struct rpc_stream *stream) {
     return stream->needs_leader;
 }
 
+uint64_t rpc_stream_timeout_us(const struct rpc_stream *stream) {
+    return rpc_timeout_from_deadline(stream->deadline);
+}
+
 /* ---- a status as the only answer ---- */
 
 struct refusal {
@@ -116,6 +120,7 @@ void rpc_server_take_stream(struct rpc_server *server, struct rpc_accept *accept
     stream->credentials = accept->credentials;
     stream->path = rpc_method_path(method);
     stream->role = method->role;
+    stream->deadline = accept->deadline;
     stream->owner = server;
     stream->open_tag.done = metadata_done;
     stream->close_tag.done = close_done;

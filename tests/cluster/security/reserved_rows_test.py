@@ -58,6 +58,7 @@ def own_requests(key):
                      {"write": {"operations": [{"key": key, "remove": {}}]}}],
         "Status": [{"request_id": b"r", "anchor": key}],
         "WriteWithLease": [{"id": LEASE, "write": write} for write in writes(key)],
+        "Lock": [{"lease": LEASE, "key": key}],
         "ReserveHold": reserves,
         "ConfirmHold": confirms,
     }

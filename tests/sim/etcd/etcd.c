@@ -10,6 +10,7 @@
 #include "tests/sim/etcd/kv_clients.h"
 #include "tests/sim/etcd/outage.h"
 #include "tests/sim/etcd/payer.h"
+#include "tests/sim/etcd/queuers.h"
 #include "tests/sim/etcd/tenant.h"
 #include "tests/sim/rules/rules.h"
 
@@ -37,6 +38,7 @@ struct run {
     struct kv_clients *kv;
     struct buyers *buyers;
     struct contest *lock, *election;
+    struct queuers *queuers;
     uint64_t last_ts; /* no write is newer */
 };
 
@@ -119,6 +121,7 @@ static void stop(struct sim_guest *guest) {
     if (gateway->follower) follower_stop(gateway->follower);
     contest_stop(gateway->run->lock, gateway->router);
     contest_stop(gateway->run->election, gateway->router);
+    queuers_stop(gateway->run->queuers, gateway->router);
     gateway->reap_us = gateway->collect_us = gateway->sweep_us = 0;
     for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
         lease_reaper_free(gateway->reapers[i]);
@@ -149,6 +152,7 @@ static void hurt(struct sim *sim, struct run *run) {
     run->buyers = buyers_new(sim);
     run->lock = contest_new(sim, false);
     run->election = contest_new(sim, true);
+    run->queuers = queuers_new(sim);
     sim_run_us(sim, sim->options.hurt_us);
 }
 
@@ -158,6 +162,10 @@ static bool all_are_decided(struct sim *sim) {
 
 static bool all_had_their_turn(struct sim *sim) {
     return contest_is_done(run_of(sim)->lock) && contest_is_done(run_of(sim)->election);
+}
+
+static bool line_is_empty(struct sim *sim) {
+    return queuers_are_done(run_of(sim)->queuers);
 }
 
 static bool all_have_heard(struct sim *sim) {
@@ -181,6 +189,7 @@ static void heal(struct sim *sim, struct run *run) {
     sim_run_until(sim, all_have_heard, "requested etcd progress comes");
     sim_run_until(sim, all_have_ended, "leases and holds end");
     sim_run_until(sim, all_had_their_turn, "etcd locks and leadership are handed over");
+    sim_run_until(sim, line_is_empty, "every waiter for a lock gets its turn");
 }
 
 static void judge_followers(struct sim *sim, struct run *run) {
@@ -215,6 +224,7 @@ uint64_t sim_etcd_run(struct sim *sim) {
     buyers_free(run->buyers);
     contest_free(run->lock);
     contest_free(run->election);
+    queuers_free(run->queuers);
     ledger_done(&run->ledger);
     memory_free(run);
     return requests;

@@ -320,6 +320,22 @@ class LeaseResponse(_message.Message):
     write: WriteResponse
     def __init__(self, result: _Optional[_Union[LeaseResponse.Result, str]] = ..., lease: _Optional[_Union[Lease, _Mapping]] = ..., write: _Optional[_Union[WriteResponse, _Mapping]] = ..., keys: _Optional[_Iterable[bytes]] = ..., list: _Optional[_Iterable[_Union[Lease, _Mapping]]] = ..., more: bool = ..., state: _Optional[_Union[HoldState, str]] = ..., refused_key: _Optional[bytes] = ...) -> None: ...
 
+class LockRequest(_message.Message):
+    __slots__ = ["keep_place", "key", "lease", "value", "wait_ms", "waiter"]
+    KEEP_PLACE_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    LEASE_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    WAITER_FIELD_NUMBER: _ClassVar[int]
+    WAIT_MS_FIELD_NUMBER: _ClassVar[int]
+    keep_place: bool
+    key: bytes
+    lease: int
+    value: bytes
+    wait_ms: int
+    waiter: bytes
+    def __init__(self, lease: _Optional[int] = ..., key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., waiter: _Optional[bytes] = ..., wait_ms: _Optional[int] = ..., keep_place: bool = ...) -> None: ...
+
 class Operation(_message.Message):
     __slots__ = ["add", "insert", "key", "put", "remove"]
     ADD_FIELD_NUMBER: _ClassVar[int]

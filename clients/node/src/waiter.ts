@@ -1,0 +1,51 @@
+// Waiting in the server's line for a lock.
+import { Refused } from "./errors";
+import { asFailure, Code } from "./link";
+import { Attempts, type Session } from "./session";
+import { toBytes, toInt64, type Data } from "./values";
+import { KEY_VALUE, promised, type LeaseResponse } from "./wire";
+
+const ROUND_MS = 10_000; // the next call finds out whether the server still serves
+
+/** It has a lease of its own, whose end takes it out of the line. */
+export class Waiter {
+  mayBeInLine = false;
+  private readonly request: { lease: string; key: Buffer; value: Buffer };
+
+  constructor(private readonly session: Session, lease: bigint, key: Buffer, value: Data) {
+    this.request = { lease: toInt64(lease), key, value: toBytes(value) };
+  }
+
+  /** The token, or 0 at the deadline. Undefined: the server or the cluster is too old. */
+  async standInLine(deadline: number): Promise<bigint | undefined> {
+    for (;;) {
+      const answer = await this.round(Math.min(deadline - performance.now(), ROUND_MS));
+      if (!answer) return undefined;
+      if (answer.result === "NOT_FOUND") {
+        throw new Refused("the lease has ended, or never existed", "ended");
+      }
+      if (answer.result === "DONE") return BigInt(promised(answer.write).version);
+      if (!(performance.now() < deadline)) return 0n;
+    }
+  }
+
+  private round(leftMs: number): Promise<LeaseResponse | undefined> {
+    const keepPlace = leftMs > 0;
+    let waitMs = keepPlace ? Math.ceil(leftMs) : 0;
+    const attempts = new Attempts(this.session.timeoutMs + waitMs);
+    return this.session.atHome(attempts, async (link) => {
+      try {
+        const request = { ...this.request, waitMs, keepPlace };
+        const answer = await link.call(KEY_VALUE.Lock, request, attempts.shareMs() + waitMs);
+        this.mayBeInLine = true;
+        return answer;
+      } catch (error) {
+        const failure = asFailure(error);
+        if (failure.code === Code.UNIMPLEMENTED) return undefined;
+        this.mayBeInLine ||= failure.inDoubt;
+        waitMs = 0; // the other attempts must fit into the time that is left
+        throw failure;
+      }
+    });
+  }
+}
