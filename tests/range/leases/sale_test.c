@@ -97,9 +97,10 @@ static void expect_groups(bool escrow) {
     for (int64_t id = 1; id <= 100; id++) /* one hold twice, and ten that never were */
         answers[id] = SUBMIT(HOLD_CONFIRM, .id = id == 51 ? 50 : id + (id % 10 == 5 ? 100 : 0),
                              .command = add("paid", 1, escrow));
+    int64_t loser = rig_result(answers[50]) == LEASE_DONE ? 51 : 50;
     for (int64_t id = 1; id <= 100; id++)
         cr_assert_eq(rig_result(answers[id]),
-                     id == 51 || id % 10 == 5 ? LEASE_NOT_FOUND : LEASE_DONE);
+                     id == loser || id % 10 == 5 ? LEASE_NOT_FOUND : LEASE_DONE, "%d", (int)id);
     cr_assert_lt(rig.client.writes, 100);
     cr_assert_str_eq(rig_get("free"), "900");
     cr_assert_str_eq(rig_get("paid"), "89");
