@@ -60,6 +60,8 @@ void txn_apply_free(struct txn_apply *apply) {
     buf_done(&apply->lock_row);
     buf_done(&apply->part_row);
     buf_done(&apply->members);
+    arena_done(&apply->walked_lock);
+    buf_done(&apply->walked_key);
     bytesmap_done(&apply->part_rows);
     memory_free(apply->lock_changes);
     memory_free(apply);

@@ -26,6 +26,9 @@ struct txn_apply {
     struct txn_part_row *packing; /* takes the locks of the prewrite at hand; NULL: none does */
     struct buf part_row;          /* part_rows.c */
     struct buf members;           /* group/ */
+    /* A walk over locks keeps only the one at hand, since each may have 12 KiB of reserved keys. */
+    struct arena walked_lock;
+    struct buf walked_key;
 };
 
 /* The command at hand and its verdict so far. `result` other than DONE ends the evaluation. */

@@ -19,9 +19,13 @@
 #include "txn/evaluate.h"
 #include "txn/reserved/short_form.h"
 
-/* Both decide which rows a prewrite leaves, so they are part of what it means. */
+/* These decide which rows a prewrite leaves, so they are part of what it means. */
 #define TXN_PART_ROW_LOCKS_MAX 16u
 #define TXN_PART_ROW_COMMAND_BYTES_MAX 2048u
+/* The same for a command with `short_keys`, whose locks would cost much more in rows of their own.
+ */
+#define TXN_PART_ROW_SHORT_LOCKS_MAX 640U
+#define TXN_PART_ROW_SHORT_COMMAND_BYTES_MAX 32768U
 
 struct txn_lock_row {
     struct slice key, value;

@@ -58,16 +58,17 @@ static bool want_behind_guard(const struct txn_wants *wants, const struct txn_lo
 /* The first `keys_max` keys from `start` on that the transaction has locked. */
 static bool want_for_locks(const struct txn_wants *wants, struct slice start, uint64_t keys_max) {
     const struct txn_evaluation *eval = wants->eval;
+    struct txn_apply *apply = eval->apply;
     struct txn_lock lock;
     for (uint64_t keys = 0; keys < keys_max; keys++) {
+        arena_reset(&apply->walked_lock);
         if (!txn_locks_first_unread_of(eval->apply->locks, start, eval->span->end,
-                                       eval->command->part, eval->arena, &lock))
+                                       eval->command->part, &apply->walked_lock, &lock))
             break;
         if (!want_for_lock(wants, &lock) || !want_behind_guard(wants, &lock)) return false;
-        uint8_t *behind = arena_alloc(eval->arena, lock.key.len + 1);
-        memcpy(behind, lock.key.data, lock.key.len);
-        behind[lock.key.len] = 0;
-        start = slice_make(behind, lock.key.len + 1);
+        buf_assign(&apply->walked_key, lock.key);
+        buf_append_byte(&apply->walked_key, 0);
+        start = slice_from_buf(&apply->walked_key);
     }
     return true;
 }

@@ -69,8 +69,12 @@ static void lock_guards(const struct txn_evaluation *eval) {
 static struct txn_part_row *row_for_locks(const struct txn_evaluation *eval) {
     const struct txn_command *command = eval->command;
     struct txn_part_row *row = txn_record_row(eval);
-    bool small = command->guard_count + command->op_count < TXN_PART_ROW_LOCKS_MAX &&
-                 txn_command_encoded_bytes(command) <= TXN_PART_ROW_COMMAND_BYTES_MAX;
+    uint32_t count_max =
+        command->short_keys ? TXN_PART_ROW_SHORT_LOCKS_MAX : TXN_PART_ROW_LOCKS_MAX;
+    uint32_t bytes_max =
+        command->short_keys ? TXN_PART_ROW_SHORT_COMMAND_BYTES_MAX : TXN_PART_ROW_COMMAND_BYTES_MAX;
+    bool small = command->guard_count + command->op_count < count_max &&
+                 txn_command_encoded_bytes(command) <= bytes_max;
     return command->marks_plain && small && row->lock_count == 0 ? row : NULL;
 }
 

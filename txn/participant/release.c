@@ -69,19 +69,21 @@ static bool is_of_another_part(const struct txn_part *part, const struct txn_loc
  * key order, as far as the budget goes. */
 enum status txn_remove_locks(struct txn_evaluation *eval, uint64_t commit_ts) {
     const struct txn_span *span = eval->span;
+    struct arena *walked = &eval->apply->walked_lock;
     struct txn_lock lock;
     enum status status = STATUS_OK;
-    while (status == STATUS_OK &&
-           txn_locks_first_of(eval->apply->locks, span->start, span->end, &eval->command->part->id,
-                              eval->arena, &lock)) {
+    arena_reset(walked);
+    while (status == STATUS_OK && txn_locks_first_of(eval->apply->locks, span->start, span->end,
+                                                     &eval->command->part->id, walked, &lock)) {
         if (!can_remove(eval, &lock, commit_ts)) break;
         if (is_budget_spent(eval) || is_of_another_part(eval->command->part, &lock)) {
-            eval->unreleased = lock.key;
+            eval->unreleased = arena_copy(eval->arena, lock.key);
             return eval->command->part->phase == TXN_FINISH ? unlock_anchor(eval, commit_ts)
                                                             : STATUS_OK;
         }
         status = remove_lock(eval, &lock, commit_ts);
         eval->steps += 1 + (lock.value.len + lock.members.len) / TXN_STEP_BYTES;
+        arena_reset(walked);
     }
     return status;
 }
