@@ -25,7 +25,7 @@
 #include "range/leases/give_back_batch.h"
 #include "range/store.h"
 
-#define BATCH_HOLDS_MAX 256U
+#define BATCH_HOLDS_MAX 128U          /* its locks fit into the row of their part */
 #define BATCH_HOLDS_LONG_KEYS_MAX 16U /* before cluster version 6, each takes 12 KiB of the log */
 #define BATCHED_HOLDS_MAX 1024U       /* no batch begins while the others have so many */
 #define BATCHES_MAX 128U
@@ -316,6 +316,8 @@ static void write_batch(struct job *job, struct txn_command command) {
     ASSERT(!is_withdrawn(job));
     command.request_id = slice_make(id, sizeof(id));
     command.short_lived = true;
+    /* No other command has this id, so nobody needs to hash the keys to tell them apart. */
+    if (job->batch.records_ends) command.fingerprint = id[0] | 1;
     /* In the router's name: permissions were checked with the reservation. */
     const struct router_request request = {
         .op = ROUTER_WRITE, .deadline_us = now + WRITE_US, .command = &command};

@@ -159,7 +159,7 @@ Test(sale, holds_of_one_counter_are_given_back_in_a_few_writes) {
     run_ms(500);
     cr_assert_eq(fates[LEASE_GIVE_BACK_DONE], HOLDS_MAX - 2);
     cr_assert(reports[5].fate == LEASE_GIVE_BACK_STALE && reports[6].fate == LEASE_GIVE_BACK_STALE);
-    cr_assert_leq(rig.reaping.writes, 20);
+    cr_assert_leq(rig.reaping.writes, 30);
     cr_assert_str_eq(rig_get("free"), "998");
     cr_assert_eq(recorded_end(7), LEASE_HOLD_LAPSED);
 }
@@ -269,8 +269,8 @@ Test(sale, no_write_begins_for_a_hold_that_was_withdrawn) {
         rig_run_ms(1);
     lease_give_backs_withdraw(give_backs);
     run_ms(500);
-    cr_assert(fates[LEASE_GIVE_BACK_DONE] == 256 && fates[LEASE_GIVE_BACK_WITHDRAWN] == 44);
-    cr_assert_str_eq(rig_get("free"), "956");
+    cr_assert(fates[LEASE_GIVE_BACK_DONE] == 128 && fates[LEASE_GIVE_BACK_WITHDRAWN] == 172);
+    cr_assert_str_eq(rig_get("free"), "828");
 }
 
 Test(sale, is_freed_with_requests_under_way) {
