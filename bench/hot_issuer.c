@@ -90,6 +90,10 @@ static void request(void *ctx, const struct bench_op *op, struct router_request 
                                              .ops = workload->ops};
     ret_request->op = ROUTER_WRITE;
     ret_request->command = &workload->command;
+    if (!workload->config.idempotency_keys) return;
+    workload->once = (struct router_once){.key = workload->command.request_id};
+    workload->command.request_id = SLICE_EMPTY;
+    ret_request->once = &workload->once;
 }
 
 static bool judge(void *ctx, const struct bench_op *op, const struct router_reply *reply,

@@ -26,6 +26,7 @@ struct hot_issuer_config {
     bool counterparties;   /* two issuers at least */
     bool transfers;        /* with counterparties */
     bool escrow;           /* of the adds */
+    bool idempotency_keys; /* in place of request ids */
     uint64_t seed;         /* of issuers and amounts */
     uint64_t run;          /* see struct ledger */
 };
@@ -39,6 +40,7 @@ struct hot_issuer {
     struct buf request_id, exposure_keys[2], reservation_keys[2], amounts[2];
     struct txn_op ops[4];
     struct txn_command command;
+    struct router_once once;
 };
 
 /* The object must not move afterwards: requests point into it. */

@@ -65,6 +65,7 @@ cmd_sources = files(
   'kv/delete_span.c',
   'kv/export.c',
   'kv/get.c',
+  'kv/idempotency.c',
   'kv/import.c',
   'kv/import_etcd.c',
   'kv/kv.c',

@@ -11,10 +11,10 @@
                    #type " has no padding at its end")
 ENDS_WITH(struct flotilla_config, password);
 ENDS_WITH(struct flotilla_read_options, follower);
-ENDS_WITH(struct flotilla_write_options, request_id);
+ENDS_WITH(struct flotilla_write_options, result);
 ENDS_WITH(struct flotilla_watch_options, ordered);
 ENDS_WITH(struct flotilla_span_options, as_of);
-ENDS_WITH(struct flotilla_txn_options, at);
+ENDS_WITH(struct flotilla_txn_options, idempotency_key);
 
 struct flotilla_bytes flotilla_text(const char *text) {
     return library_bytes(slice_from_text(text));

@@ -11,10 +11,13 @@ struct question {
 static void on_answer(void *ctx, const struct router_reply *reply) {
     struct question *question = ctx;
     const struct library_earlier_runs *runs = question->runs;
-    struct router_txn_view view = {.request_id = runs->request_id, .anchor = runs->request_id};
+    bool keyed = runs->idempotency_key.len > 0;
+    struct router_txn_view view = {0};
+    if (!keyed) view.request_id = view.anchor = runs->request_id;
     struct buf text = {0};
     if (reply->code != ROUTER_OK) {
-        buf_printf(&text, "an earlier run under this request id may have committed: ");
+        buf_printf(&text, "an earlier run under this %s may have committed: ",
+                   keyed ? "idempotency key" : "request id");
         buf_append(&text, reply->text);
         view.outcome =
             (struct router_txn_outcome){.state = ROUTER_TXN_UNKNOWN, .text = slice_from_buf(&text)};
@@ -22,13 +25,18 @@ static void on_answer(void *ctx, const struct router_reply *reply) {
         view.outcome = (struct router_txn_outcome){.state = ROUTER_TXN_COMMITTED,
                                                    .commit_ts = reply->outcome->commit_ts,
                                                    .replayed = true};
-    } else if (runs->readable_key.len == 0) {
+    } else if (runs->readable_key.len == 0 || (keyed && reply->outcome->replayed)) {
         view.outcome = (struct router_txn_outcome){
             .state = ROUTER_TXN_REFUSED,
+            .replayed = keyed,
             .refusal = reply->outcome->result,
             .text = slice_from_text(txn_result_text(reply->outcome->result))};
     } else {
         return;
+    }
+    if (reply->once) {
+        view.outcome.result = reply->once->result;
+        view.outcome.steps_differed = reply->once->steps_differed;
     }
     (void)library_report(question->db, &view); /* the caller reads the report */
     question->reported = true;
@@ -44,8 +52,12 @@ bool library_ask_earlier_runs(struct flotilla *db, const struct library_earlier_
                                         .guard_count = runs->readable_key.len > 0 ? 3 : 1,
                                         .guards = guards};
     struct question question = {.db = db, .runs = runs};
-    const struct library_write write = {
-        .command = &command, .timeout_us = runs->timeout_us, .done = on_answer, .ctx = &question};
+    const struct router_once once = {.key = runs->idempotency_key};
+    const struct library_write write = {.command = &command,
+                                        .once = once.key.len > 0 ? &once : NULL,
+                                        .timeout_us = runs->timeout_us,
+                                        .done = on_answer,
+                                        .ctx = &question};
     library_write(db->client, &write);
     return question.reported;
 }

@@ -11,6 +11,8 @@
 
 struct library_earlier_runs {
     struct slice request_id; /* not from a report */
+    /* Empty: none. With one, its record is asked, and `request_id` is a fresh one. */
+    struct slice idempotency_key;
     /* A key that the user may read. The question conflicts there, and so keeps out the attempts
      * that have read before it. Empty only when the id is known to have a record. */
     struct slice readable_key;
@@ -21,7 +23,8 @@ struct library_earlier_runs {
  *
  *   OK       an attempt has committed
  *   UNKNOWN  nobody could tell in time
- *   REFUSED  without `readable_key` alone: the record is not that of a committed transaction
+ *   REFUSED  without `readable_key`: the record is not that of a committed transaction. Under an
+ *            idempotency key: an earlier run was refused
  *
  * False: no attempt has committed, and the last report stands. */
 bool library_ask_earlier_runs(struct flotilla *db, const struct library_earlier_runs *runs);

@@ -155,6 +155,9 @@ struct flotilla_report {
     size_t number_count;
     enum flotilla_hold_state
         hold_state; /* after a call on a hold, also a repeated or refused one */
+    /* Under an idempotency key. OK: what the run that was done has stored. */
+    struct flotilla_bytes result;
+    bool steps_differed; /* replayed: the first run had other steps, and `numbers` are of those */
 };
 
 const struct flotilla_report *flotilla_last(const struct flotilla *db);
@@ -195,6 +198,12 @@ struct flotilla_write_options {
     /* Up to 64 bytes; default: a random one. For 24 hours a write under one id is done once at
      * most. A code other than OK and REFUSED says nothing about earlier calls with that id. */
     struct flotilla_bytes request_id;
+    /* Up to 256 bytes, in place of the request id. It holds whatever a repeat looks like: that
+     * changes nothing, and gets the first outcome. Only a repeat settles UNKNOWN. It needs cluster
+     * version 6, and flotilla_write_with_lease takes none. */
+    struct flotilla_bytes idempotency_key;
+    struct flotilla_bytes
+        result; /* up to 1,024 bytes, stored under that key if the write is done */
 };
 
 enum flotilla_code flotilla_put(struct flotilla *db, struct flotilla_bytes key,
@@ -387,6 +396,8 @@ struct flotilla_txn_options {
     bool read_only;
     enum flotilla_priority priority;
     uint64_t at; /* read-only, as of this version; default: as of the first read */
+    /* In place of the request id, as for a write. A commit without writes is recorded too. */
+    struct flotilla_bytes idempotency_key;
 };
 
 /* Runs `body` in a transaction and commits, unless it returns an error. Does so again, after a
@@ -396,7 +407,10 @@ struct flotilla_txn_options {
  * After UNKNOWN, call it again with that request id. The body may then read what the earlier run
  * wrote, and give up. So when a body that has read something returns an error of its own under an
  * id that you gave, the id's record is asked. If an earlier run has committed, the code is OK, with
- * `replayed`. If nobody can tell, it is UNKNOWN. Otherwise it is the body's. */
+ * `replayed`. If nobody can tell, it is UNKNOWN. Otherwise it is the body's.
+ *
+ * The same holds under an idempotency key. A body's error is not recorded there: to decline for
+ * good, set a result that says so and return OK. */
 enum flotilla_code flotilla_run(struct flotilla *db, const struct flotilla_txn_options *options,
                                 enum flotilla_code (*body)(struct flotilla_txn *txn, void *ctx),
                                 void *ctx);
@@ -430,6 +444,8 @@ enum flotilla_code flotilla_txn_insert(struct flotilla_txn *txn, struct flotilla
 enum flotilla_code flotilla_txn_delete(struct flotilla_txn *txn, struct flotilla_bytes key);
 enum flotilla_code flotilla_txn_add(struct flotilla_txn *txn, struct flotilla_bytes key,
                                     int64_t delta, const struct flotilla_bounds *bounds);
+/* Up to 1,024 bytes for the commit to store under the idempotency key, in place of any before. */
+enum flotilla_code flotilla_txn_set_result(struct flotilla_txn *txn, struct flotilla_bytes result);
 uint64_t flotilla_txn_savepoint(const struct flotilla_txn *txn);
 /* Drops the writes made since. */
 enum flotilla_code flotilla_txn_roll_back_to(struct flotilla_txn *txn, uint64_t savepoint);

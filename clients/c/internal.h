@@ -67,6 +67,11 @@ bool library_deliver_rows(const struct router_reply *page, flotilla_row_fn *each
 
 /* ---- write.c ---- */
 bool library_check_command(struct flotilla *db, const struct txn_command *command); /* or reports */
+/* Gives the command its request id, which is `fresh` by default, or else fills in `ret_once`, whose
+ * key is empty otherwise. Both borrow. False: the command or the options are wrong, as reported. */
+bool library_identify_write(struct flotilla *db, const struct flotilla_write_options *options,
+                            const char *fresh, struct txn_command *command,
+                            struct router_once *ret_once);
 enum flotilla_code library_report_write(struct flotilla *db, const struct txn_command *command,
                                         const struct router_reply *reply);
 

@@ -141,6 +141,9 @@ static void on_reply(void *ctx, const struct lease_reply *reply) {
         .state = reply->state,
         .refused_key = arena_copy(&caller->arena, reply->refused_key)};
     if (reply->outcome) keep_outcome(answer, reply->outcome, &caller->arena);
+    answer->once =
+        (struct router_once_reply){.result = arena_copy(&caller->arena, reply->once.result),
+                                   .steps_differed = reply->once.steps_differed};
     caller->answer = answer;
 }
 

@@ -27,7 +27,7 @@ struct library_lease_caller {
 };
 
 struct library_lease_call {
-    struct lease_request request; /* a command must have a request id */
+    struct lease_request request; /* a command must have a request id, or `once` */
     uint64_t timeout_us;          /* of all attempts */
     bool despite_interruption;    /* a clean-up at a router */
     /* In place of `request`. Its wait comes on top of the time, and only the first attempt waits.

@@ -39,8 +39,8 @@ enum flotilla_code library_report_lease(struct flotilla *db, const struct lease_
     const struct kv_lease_answer *answer = caller->answer;
     if (answer->outcome) {
         const struct txn_command *command = request->command ? request->command : &none;
-        return library_report_write(db, command,
-                                    &(struct router_reply){.outcome = answer->outcome});
+        return library_report_write(
+            db, command, &(struct router_reply){.outcome = answer->outcome, .once = &answer->once});
     }
     if (answer->result == LEASE_DONE || request->op == LEASE_HOLD_GET)
         return library_report_text(db, FLOTILLA_OK, SLICE_EMPTY);
@@ -72,10 +72,13 @@ static enum flotilla_code ask_to_write(struct flotilla *db, struct lease_request
     const char *problem = library_copy_sized(&own, sizeof(own), options);
     if (!problem && own.priority != FLOTILLA_PRIORITY_NORMAL)
         problem = "a write with a lease or a hold takes no priority";
+    if (!problem && request.op == LEASE_WRITE && own.idempotency_key.len > 0)
+        problem = "a write with a lease takes no idempotency key";
     if (problem) return library_report_invalid(db, problem);
     const struct library_request_id fresh = library_request_id_new();
-    command.request_id =
-        own.request_id.len > 0 ? library_slice(own.request_id) : slice_from_text(fresh.text);
+    struct router_once once;
+    if (!library_identify_write(db, &own, fresh.text, &command, &once)) return db->reports.code;
+    if (once.key.len > 0) request.once = &once;
     request.command = &command;
     if (command.guard_count + command.op_count > 0 && !library_check_command(db, &command))
         return db->reports.code;

@@ -71,7 +71,9 @@ static enum flotilla_code report(struct flotilla *db, enum flotilla_code code,
         .version = view.outcome.commit_ts,
         .replayed = view.outcome.replayed,
         .request_id = library_copy_terminated(arena, view.request_id),
-        .anchor = library_copy_terminated(arena, view.anchor)};
+        .anchor = library_copy_terminated(arena, view.anchor),
+        .result = library_copy_terminated(arena, view.outcome.result),
+        .steps_differed = view.outcome.steps_differed};
     reports->code = code;
     return code;
 }

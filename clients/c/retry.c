@@ -188,6 +188,7 @@ static void attempt(struct attempts *attempts) {
     const struct router_request request = {
         .op = ROUTER_WRITE,
         .command = write->command,
+        .once = write->once,
         .priority = write->priority,
         .deadline_us = end_us < attempts->deadline_us ? end_us : attempts->deadline_us};
     ask(attempts->client, &request, on_written, attempts, &attempts->answered);
@@ -236,7 +237,7 @@ static void give_up(const struct attempts *attempts) {
 }
 
 void library_write(struct library_client *client, const struct library_write *write) {
-    ASSERT_CMP(write->command->request_id.len, >, 0);
+    ASSERT(write->once || write->command->request_id.len > 0);
     struct attempts attempts = {.client = client,
                                 .write = write,
                                 .deadline_us = library_client_now_us(client) + write->timeout_us,

@@ -36,7 +36,9 @@ struct library_request_id {
 struct library_request_id library_request_id_new(void);
 
 struct library_write {
-    const struct txn_command *command; /* it has a request id, and passes txn_command_check */
+    /* It has a request id and passes txn_command_check, or passes router_once_check. */
+    const struct txn_command *command;
+    const struct router_once *once; /* NULL: it has no idempotency key */
     enum txn_priority priority;
     uint64_t timeout_us; /* of all attempts */
     /* Called once. OK: decided. UNKNOWN: an attempt may have been done. Any other code: none of

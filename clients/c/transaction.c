@@ -15,7 +15,8 @@ struct flotilla_txn {
     const char *problem; /* of its options; NULL: none */
     struct library_renewal renewal;
     uint64_t step_timeout_us;
-    bool may_repeat;     /* the program has given the id, so an earlier run may have committed */
+    bool may_repeat; /* it has a given id or key, so an earlier run may have committed */
+    struct buf idempotency_key;
     struct buf read_key; /* the first key that it has read; empty: none */
     struct arena values; /* of the last get */
 };
@@ -68,11 +69,14 @@ static struct flotilla_txn *begin(struct flotilla *db, const struct flotilla_txn
     txn->step_timeout_us = options->step_timeout_ms > 0 ? options->step_timeout_ms * UINT64_C(1000)
                                                         : ROUTER_TXN_CALL_TIMEOUT_US_DEFAULT;
     bool fresh_id = options->request_id.len == 0;
-    txn->may_repeat = !fresh_id && !options->read_only && options->at == 0;
+    buf_assign(&txn->idempotency_key, library_slice(options->idempotency_key));
+    txn->may_repeat =
+        (!fresh_id || txn->idempotency_key.len > 0) && !options->read_only && options->at == 0;
     const struct router_txn_options own = {
         .request_id = fresh_id ? slice_from_text(fresh) : library_slice(options->request_id),
         .age = age,
         .fresh_id = fresh_id,
+        .idempotency_key = slice_from_buf(&txn->idempotency_key),
         .timeout_us = options->timeout_ms * UINT64_C(1000),
         .call_timeout_us = txn->step_timeout_us,
         .snapshot_isolation = options->snapshot_isolation,
@@ -102,6 +106,7 @@ void flotilla_txn_free(struct flotilla_txn *txn) {
     txn->txn = NULL;
     tend_locks(txn);
     arena_done(&txn->values);
+    buf_done(&txn->idempotency_key);
     buf_done(&txn->read_key);
     memory_free(txn);
 }
@@ -135,15 +140,21 @@ static enum flotilla_code settle(struct ending *ending, uint64_t deadline_us) {
 
 /* As library_ask_earlier_runs. */
 static bool ask_earlier_runs(struct flotilla_txn *txn, struct slice readable_key) {
-    const struct library_earlier_runs runs = {.request_id = router_txn_view(txn->txn).request_id,
+    const struct library_request_id fresh = library_request_id_new();
+    struct slice key = slice_from_buf(&txn->idempotency_key);
+    struct slice id =
+        key.len > 0 ? slice_from_text(fresh.text) : router_txn_view(txn->txn).request_id;
+    const struct library_earlier_runs runs = {.request_id = id,
+                                              .idempotency_key = key,
                                               .readable_key = readable_key,
                                               .timeout_us = SETTLE_STEPS * txn->step_timeout_us};
     return library_ask_earlier_runs(txn->db, &runs);
 }
 
-/* Status tells of a plain write with the same id, too. */
+/* Status tells of a plain write with the same id, too. It knows no idempotency keys. */
 static enum flotilla_code settle_commit(struct flotilla_txn *txn, struct ending *ending,
                                         uint64_t deadline_us) {
+    if (txn->idempotency_key.len > 0) return txn->db->reports.code;
     if (settle(ending, deadline_us) == FLOTILLA_OK && txn->may_repeat)
         (void)ask_earlier_runs(txn, SLICE_EMPTY); /* without a key it always reports */
     return txn->db->reports.code;
@@ -197,6 +208,9 @@ enum flotilla_code flotilla_run(struct flotilla *db, const struct flotilla_txn_o
     char given[TXN_REQUEST_ID_BYTES_MAX];
     if (own.request_id.len > 0 && own.request_id.len <= sizeof(given)) /* it may be a report's */
         own.request_id.data = memcpy(given, own.request_id.data, own.request_id.len);
+    char key[ROUTER_ONCE_KEY_BYTES_MAX];
+    if (own.idempotency_key.len > 0 && own.idempotency_key.len <= sizeof(key)) /* likewise */
+        own.idempotency_key.data = memcpy(key, own.idempotency_key.data, own.idempotency_key.len);
     if (own.timeout_ms == 0) own.timeout_ms = ROUTER_TXN_TIMEOUT_US_MAX / 1000;
     uint64_t begun_us = now_us(db); /* all attempts are about as old, so none starves */
     uint64_t deadline_us = begun_us + own.timeout_ms * UINT64_C(1000);
@@ -358,6 +372,12 @@ enum flotilla_code flotilla_txn_delete(struct flotilla_txn *txn, struct flotilla
 enum flotilla_code flotilla_txn_add(struct flotilla_txn *txn, struct flotilla_bytes key,
                                     int64_t delta, const struct flotilla_bounds *bounds) {
     return write_op(txn, library_add_op(key, delta, bounds));
+}
+
+enum flotilla_code flotilla_txn_set_result(struct flotilla_txn *txn, struct flotilla_bytes result) {
+    router_txn_set_result(txn->txn, library_slice(result));
+    tend_locks(txn);
+    return report_step(txn, NULL);
 }
 
 uint64_t flotilla_txn_savepoint(const struct flotilla_txn *txn) {

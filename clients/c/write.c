@@ -22,14 +22,21 @@ static struct router_txn_outcome outcome_of(const struct write *write,
         return (struct router_txn_outcome){.state = router_txn_state_of_failure(reply->code),
                                            .text = reply->text};
     const struct txn_outcome *decided = reply->outcome;
+    const struct router_once_reply told =
+        reply->once ? *reply->once : (struct router_once_reply){0};
     if (decided->result == TXN_DONE)
         return (struct router_txn_outcome){.state = ROUTER_TXN_COMMITTED,
                                            .commit_ts = decided->commit_ts,
-                                           .replayed = decided->replayed};
+                                           .replayed = decided->replayed,
+                                           .result = told.result,
+                                           .steps_differed = told.steps_differed};
+    struct slice key =
+        told.steps_differed ? SLICE_EMPTY : library_refused_key(&write->command, decided);
     return (struct router_txn_outcome){.state = ROUTER_TXN_REFUSED,
                                        .replayed = decided->replayed,
                                        .refusal = decided->result,
-                                       .key = library_refused_key(&write->command, decided),
+                                       .steps_differed = told.steps_differed,
+                                       .key = key,
                                        .text = slice_from_text(txn_result_text(decided->result))};
 }
 
@@ -39,8 +46,10 @@ static void report_numbers(struct flotilla *db, const int64_t *numbers, size_t c
     db->reports.last.number_count = count;
 }
 
-/* A hold is confirmed or released without a command of the program's. */
+/* A hold is confirmed or released without a command of the program's. Status knows nothing of a
+ * write under an idempotency key. */
 static struct slice anchor_of(const struct txn_command *command) {
+    if (command->request_id.len == 0) return SLICE_EMPTY;
     return command->guard_count + command->op_count > 0 ? txn_command_anchor(command) : SLICE_EMPTY;
 }
 
@@ -61,13 +70,30 @@ enum flotilla_code library_report_write(struct flotilla *db, const struct txn_co
     return db->reports.code;
 }
 
-bool library_check_command(struct flotilla *db, const struct txn_command *command) {
+static bool check(struct flotilla *db, const struct router_once *once,
+                  const struct txn_command *command) {
     struct buf problem = {0};
-    enum status status = txn_command_check(command, &problem);
+    enum status status =
+        once ? router_once_check(once, command, &problem) : txn_command_check(command, &problem);
     enum flotilla_code code = status == STATUS_TOO_LARGE ? FLOTILLA_TOO_LARGE : FLOTILLA_INVALID;
     if (status != STATUS_OK) library_report_text(db, code, slice_from_buf(&problem));
     buf_done(&problem);
     return status == STATUS_OK;
+}
+
+bool library_check_command(struct flotilla *db, const struct txn_command *command) {
+    return check(db, NULL, command);
+}
+
+bool library_identify_write(struct flotilla *db, const struct flotilla_write_options *options,
+                            const char *fresh, struct txn_command *command,
+                            struct router_once *ret_once) {
+    *ret_once = (struct router_once){.key = library_slice(options->idempotency_key),
+                                     .result = library_slice(options->result)};
+    command->request_id = library_slice(options->request_id);
+    if (ret_once->key.len + ret_once->result.len > 0) return check(db, ret_once, command);
+    if (command->request_id.len == 0) command->request_id = slice_from_text(fresh);
+    return true;
 }
 
 static enum flotilla_code decide(struct flotilla *db, struct txn_command command,
@@ -78,15 +104,16 @@ static enum flotilla_code decide(struct flotilla *db, struct txn_command command
         problem = "the priority must be low, normal or high";
     if (problem) return library_report_invalid(db, problem);
     const struct library_request_id fresh = library_request_id_new();
-    command.request_id =
-        own.request_id.len > 0 ? library_slice(own.request_id) : slice_from_text(fresh.text);
+    struct router_once once;
+    if (!library_identify_write(db, &own, fresh.text, &command, &once)) return db->reports.code;
     struct write write = {.db = db, .command = command};
     const struct library_write attempts = {.command = &write.command,
+                                           .once = once.key.len > 0 ? &once : NULL,
                                            .priority = (enum txn_priority)own.priority,
                                            .timeout_us = library_timeout_us(own.timeout_ms),
                                            .done = on_written,
                                            .ctx = &write};
-    if (library_check_command(db, &command)) library_write(db->client, &attempts);
+    if (attempts.once || library_check_command(db, &command)) library_write(db->client, &attempts);
     return db->reports.code;
 }
 

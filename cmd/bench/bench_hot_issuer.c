@@ -16,7 +16,7 @@ struct hot_issuer_options {
     struct load_options load;
     uint64_t issuers, amount_min, amount_max, limit;
     double zipf;
-    bool escrow;
+    bool escrow, idempotency_keys;
     char *ledger;
 };
 
@@ -39,6 +39,8 @@ struct hot_issuer_options {
             HOT_OPTION("escrow", CONFIG_BOOL, escrow, default_escrow, 0, 0,                     \
                        "use escrow adds, which return no result and do not wait for open "      \
                        "transactions on their key"),                                            \
+            HOT_OPTION("idempotency-keys", CONFIG_BOOL, idempotency_keys, "false", 0, 0,        \
+                       "use idempotency keys in place of request ids"),                         \
             HOT_OPTION("ledger", CONFIG_PATH, ledger, "", 0, 0,                                 \
                        "save the ledger to this file, for a later `bench verify`"),             \
             LOAD_OPTIONS(struct hot_issuer_options), COMMON_OPTIONS(struct hot_issuer_options), \
@@ -154,6 +156,10 @@ static int run_hot_issuer(const struct config_table *table, struct hot_issuer_op
         common_complain_text(table->command, "--amount-min is greater than --amount-max");
         return CMD_USAGE;
     }
+    if (options->idempotency_keys && strcmp(options->load.target, "flotilla") != 0) {
+        common_complain_text(table->command, "--idempotency-keys needs --target flotilla");
+        return CMD_USAGE;
+    }
     enum status status =
         load_run_open(&run, table->command, table == &bank_table ? "transfers" : "reservations",
                       &options->load, &error);
@@ -170,6 +176,7 @@ static int run_hot_issuer(const struct config_table *table, struct hot_issuer_op
                                                 .counterparties = table != &hot_issuer_table,
                                                 .transfers = table == &bank_table,
                                                 .escrow = options->escrow,
+                                                .idempotency_keys = options->idempotency_keys,
                                                 .amount_min = (uint32_t)options->amount_min,
                                                 .amount_max = (uint32_t)options->amount_max,
                                                 .limit = (int64_t)options->limit,

@@ -66,6 +66,7 @@ static int check_output(const struct kv_session *session, int exit_code) {
 int kv_main(const struct command_args *args, void *target, struct kv_options *options,
             int (*run)(struct kv_session *session, void *target)) {
     const struct config_table *table = args->table;
+    if (!kv_check_key_flag(args)) return CMD_USAGE;
     int loaded = common_load(table, args, target, &options->common);
     if (loaded != COMMON_GO_ON) return loaded;
     struct kv_session session = {.table = table, .options = options};
@@ -396,7 +397,9 @@ int kv_scan(struct kv_session *session, struct router_request *request, uint64_t
 struct write_ctx {
     struct kv_session *session;
     struct txn_command *command;
-    const char *request_id;
+    const char *id; /* the request id, or the idempotency key */
+    bool keyed;
+    const struct router_once_reply *told; /* of the answer; NULL: nothing */
     int exit_code;
 };
 
@@ -412,9 +415,27 @@ static const char *const refusal_names[] = {
     [TXN_REFUSED_TOO_OLD] = "too-old",
 };
 
-/* What `flotilla txn --status` asks for. */
+static const char *id_noun(const struct write_ctx *write) {
+    return write->keyed ? "idempotency key" : "request id";
+}
+
+static const char *id_flag(const struct write_ctx *write) {
+    return write->keyed ? "--idempotency-key" : "--request-id";
+}
+
+/* The first run's index and sums say nothing of the keys of other steps. */
+static bool has_own_steps(const struct write_ctx *write) {
+    return !write->told || !write->told->steps_differed;
+}
+
+static struct slice refused_key(const struct write_ctx *write, const struct txn_outcome *outcome) {
+    return has_own_steps(write) ? library_refused_key(write->command, outcome) : SLICE_EMPTY;
+}
+
+/* What `flotilla txn --status` asks for, or a repeat. */
 static void add_identity(cJSON *object, const struct write_ctx *write) {
-    json_add_text(object, "request_id", write->request_id);
+    json_add_text(object, write->keyed ? "idempotency_key" : "request_id", write->id);
+    if (write->keyed) return;
     json_add_bytes(object, "anchor", txn_command_anchor(write->command),
                    write->session->options->hex);
 }
@@ -432,11 +453,11 @@ static void print_outcome_json(const struct write_ctx *write, const struct txn_o
         json_add_text(object, "refusal", refusal_names[outcome->result]);
         json_add_text(object, "text", txn_result_text(outcome->result));
         json_add_u64(object, "index", outcome->index);
-        json_add_bytes(object, "key", library_refused_key(write->command, outcome),
-                       write->session->options->hex);
+        json_add_bytes(object, "key", refused_key(write, outcome), write->session->options->hex);
         if (outcome->result == TXN_REFUSED_BOUND) json_add_i64(object, "number", outcome->number);
     }
     json_add_bool(object, "replayed", outcome->replayed);
+    if (write->keyed) kv_add_result_json(object, write->told);
     add_identity(object, write);
     kv_print_json_take(write->session, object);
 }
@@ -455,16 +476,18 @@ static void append_numbers(struct buf *out, const struct write_ctx *write,
 
 static void print_outcome(const struct write_ctx *write, const struct txn_outcome *outcome) {
     struct buf out = {0};
-    const char *before = outcome->replayed ? " by an earlier attempt" : "";
+    const char *before = kv_decided_by(outcome->replayed, write->told);
     if (outcome->result == TXN_DONE) {
-        append_numbers(&out, write, outcome);
-        buf_printf(&out, "done%s: version %" PRIu64 ", request id ", before, outcome->commit_ts);
-        output_append_id(&out, write->request_id);
+        if (has_own_steps(write)) append_numbers(&out, write, outcome);
+        kv_append_result(&out, write->told);
+        buf_printf(&out, "done%s: version %" PRIu64 ", %s ", before, outcome->commit_ts,
+                   id_noun(write));
+        output_append_id(&out, write->id);
         buf_append_byte(&out, '\n');
         (void)kv_print_take(write->session, &out); /* kv_main tells */
         return;
     }
-    struct slice key = library_refused_key(write->command, outcome);
+    struct slice key = refused_key(write, outcome);
     /* The request that has used the id before may be done. */
     bool reused = outcome->result == TXN_REFUSED_REQUEST_ID_REUSED;
     buf_printf(&out, "refused%s, %s: ", before,
@@ -476,7 +499,7 @@ static void print_outcome(const struct write_ctx *write, const struct txn_outcom
     buf_printf(&out, "%s", txn_result_text(outcome->result));
     if (outcome->result == TXN_REFUSED_BOUND)
         buf_printf(&out, " (it holds %" PRId64 ")", outcome->number);
-    buf_printf(&out, "; request id %s", write->request_id);
+    buf_printf(&out, "; %s %s", id_noun(write), write->id);
     complain(write->session, slice_from_buf(&out));
     buf_done(&out);
 }
@@ -490,15 +513,16 @@ static int say_decided(const struct write_ctx *write, const struct txn_outcome *
     if (write->session->output_errno == 0) return CMD_OK;
     common_complain_text(write->session->table->command,
                          "done, but the result could not be printed. Run the same command again "
-                         "with --request-id %s to get it; it is never done twice",
-                         write->request_id);
+                         "with %s %s to get it; it is never done twice",
+                         id_flag(write), write->id);
     return CMD_UNKNOWN; /* CMD_FAILED would say "refused" */
 }
 
 static int say_undecided(const struct write_ctx *write, enum router_code code, const char *why) {
     struct kv_session *session = write->session;
     /* An id that was given is that of an earlier attempt, as far as anybody here knows. */
-    bool unknown = code == ROUTER_UNKNOWN || session->options->request_id[0];
+    bool unknown = code == ROUTER_UNKNOWN || session->options->request_id[0] ||
+                   (write->keyed && code != ROUTER_INVALID);
     if (session->options->json) {
         cJSON *object = json_object();
         json_add_text(object, "outcome", unknown ? "unknown" : "not-done");
@@ -508,11 +532,11 @@ static int say_undecided(const struct write_ctx *write, enum router_code code, c
     }
     if (unknown) {
         common_complain_text(session->table->command,
-                             "unknown whether %s: %s. Run the same command again with --request-id "
+                             "unknown whether %s: %s. Run the same command again with %s "
                              "%s to find out; it is never done twice",
                              code == ROUTER_UNKNOWN ? "it was done"
                                                     : "an earlier run did it; this one did not",
-                             why, write->request_id);
+                             why, id_flag(write), write->id);
         return CMD_UNKNOWN;
     }
     common_complain_text(session->table->command, "not done: %s", why);
@@ -522,6 +546,7 @@ static int say_undecided(const struct write_ctx *write, enum router_code code, c
 static void write_done(void *ctx, const struct router_reply *reply) {
     struct write_ctx *write = ctx;
     if (reply->code == ROUTER_OK) {
+        write->told = reply->once;
         write->exit_code = say_decided(write, reply->outcome);
         return;
     }
@@ -532,22 +557,28 @@ static void write_done(void *ctx, const struct router_reply *reply) {
 
 static void say_asks_again(void *ctx) {
     const struct write_ctx *write = ctx;
-    output_message("no answer yet; asking again with request id %s", write->request_id);
+    output_message("no answer yet; asking again with %s %s", id_noun(write), write->id);
 }
 
 int kv_write(struct kv_session *session, struct txn_command *command) {
     const struct library_request_id fresh = library_request_id_new();
     const char *given = session->options->request_id;
+    struct router_once once;
     struct write_ctx write = {
-        .session = session, .command = command, .request_id = given[0] ? given : fresh.text};
-    command->request_id = slice_from_text(write.request_id);
+        .session = session, .command = command, .keyed = kv_once(session, &once)};
+    write.id = given[0] ? given : fresh.text;
+    command->request_id = slice_from_text(write.keyed ? given : write.id);
+    if (write.keyed) write.id = session->options->idempotency_key;
     struct buf problem = {0};
-    if (txn_command_check(command, &problem) != STATUS_OK) {
+    enum status status = write.keyed ? router_once_check(&once, command, &problem)
+                                     : txn_command_check(command, &problem);
+    if (status != STATUS_OK) {
         complain(session, slice_from_buf(&problem));
         buf_done(&problem);
         return CMD_USAGE;
     }
     const struct library_write attempts = {.command = command,
+                                           .once = write.keyed ? &once : NULL,
                                            .priority = session->options->priority,
                                            .timeout_us = session->options->timeout_ms * 1000,
                                            .done = write_done,

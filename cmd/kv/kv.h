@@ -12,7 +12,7 @@
 
 struct kv_options {
     struct common_options common;
-    char *router, *request_id, *at, *max_age;
+    char *router, *request_id, *idempotency_key, *result, *at, *max_age;
     uint64_t timeout_ms;
     bool hex, json, stale, follower;
     struct config_list operands;
@@ -45,10 +45,15 @@ struct kv_options {
 #define KV_AT(type)                                     \
     KV_ENTRY(type, "at", CONFIG_TEXT, at, "", "", 0, 0, \
              "read a consistent snapshot of all ranges at this version, or at 'now'")
-#define KV_REQUEST_ID(type)                                                                        \
-    KV_ENTRY(type, "request-id", CONFIG_TEXT, request_id, "", "", 0, 0,                            \
-             "idempotency key of this write; a retry must repeat the write exactly; generated if " \
-             "empty")
+#define KV_REQUEST_ID(type)                                             \
+    KV_ENTRY(type, "request-id", CONFIG_TEXT, request_id, "", "", 0, 0, \
+             "names this write; a retry must repeat the write exactly; generated if empty")
+#define KV_IDEMPOTENCY_KEY(type)                                                                   \
+    KV_ENTRY(type, "idempotency-key", CONFIG_TEXT, idempotency_key, "", "", 0, 0,                  \
+             "in place of --request-id: a repeat gets the first outcome, whatever its steps are"), \
+        KV_ENTRY(type, "result", CONFIG_TEXT, result, "", "", 0, 0,                                \
+                 "with --idempotency-key: a text that is stored if this run is done, and printed " \
+                 "by every run")
 
 #define KV_PRIORITY(type)                                                                       \
     {                                                                                           \
@@ -110,7 +115,18 @@ struct rpc_loop *kv_loop(struct kv_session *session);
 /* Runs until kv_answered was called, or the command interrupted. */
 void kv_wait(struct kv_session *session);
 void kv_answered(struct kv_session *session);
-/* Sends a command until it is decided and prints the outcome. Sets the command's request id. */
+/* False: --idempotency-key is given and empty, which was said. */
+bool kv_check_key_flag(const struct command_args *args);
+/* --idempotency-key and --result, from which it borrows. False: neither is given. */
+bool kv_once(const struct kv_session *session, struct router_once *ret_once);
+/* What a run under an idempotency key tells beyond its outcome; `told` may be NULL. The first
+ * appends a line with the result, if there is one. */
+void kv_append_result(struct buf *out, const struct router_once_reply *told);
+void kv_add_result_json(cJSON *object, const struct router_once_reply *told);
+/* How an outcome is attributed: "", " by an earlier attempt", or that "with other steps". */
+const char *kv_decided_by(bool replayed, const struct router_once_reply *told);
+/* Sends a command until it is decided and prints the outcome. Sets the command's request id, unless
+ * it has an idempotency key. */
 int kv_write(struct kv_session *session, struct txn_command *command);
 
 #endif

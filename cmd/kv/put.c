@@ -16,6 +16,7 @@ static const struct config_option put_option_table[] = {
     {"lease", CONFIG_TEXT, offsetof(struct put_options, lease), "", "", 0, 0,
      "delete the key when the lease with this id ends"},
     KV_REQUEST_ID(struct put_options),
+    KV_IDEMPOTENCY_KEY(struct put_options),
     KV_OPTIONS(struct put_options),
 };
 
@@ -56,9 +57,12 @@ static bool choose_value(struct kv_session *session, const struct put_options *o
 static int run(struct kv_session *session, void *target) {
     struct put_options *options = target;
     struct buf key = {0}, value = {0};
+    struct router_once once;
     int exit_code = CMD_USAGE;
-    if (kv_bytes(session, "the key", options->kv.operands.items[0].text, &key) &&
-        choose_value(session, options, &value)) {
+    if (kv_once(session, &once) && (options->ttl[0] || options->lease[0])) {
+        common_complain_text("put", "--ttl and --lease take no idempotency key; use --request-id");
+    } else if (kv_bytes(session, "the key", options->kv.operands.items[0].text, &key) &&
+               choose_value(session, options, &value)) {
         struct txn_op op = {
             .kind = TXN_OP_PUT, .key = slice_from_buf(&key), .value = slice_from_buf(&value)};
         struct txn_command command = {.op_count = 1, .ops = &op};

@@ -23,7 +23,7 @@
 
 struct txn_options {
     struct common_options common;
-    char *router, *priority, *request_id, *status;
+    char *router, *priority, *request_id, *idempotency_key, *status;
     uint64_t timeout_ms, deadline_ms, at;
     bool hex, snapshot_isolation, read_only;
 };
@@ -37,7 +37,9 @@ static const struct config_option txn_option_table[] = {
            "allow no writes, and any number of reads"),
     OPTION("at", CONFIG_U64, at, "0", "", 0, UINT64_MAX, "run read-only at this version"),
     OPTION("request-id", CONFIG_TEXT, request_id, "", "", 0, 0,
-           "idempotency key: at most one run with this id commits; generated if empty"),
+           "at most one run with this id commits; generated if empty"),
+    OPTION("idempotency-key", CONFIG_TEXT, idempotency_key, "", "", 0, 0,
+           "in place of --request-id: a repeat gets the first outcome and its result"),
     OPTION("status", CONFIG_TEXT, status, "", "", 0, 0,
            "run nothing, but resolve the outcome of --request-id; the value is the write's "
            "anchor key, or for a transaction the id again"),
@@ -57,7 +59,8 @@ static const struct config_option txn_option_table[] = {
 #define STATEMENTS                                                                            \
     "get KEY..., lock KEY... (get for update), scan [START [END]], scan --prefix PREFIX, "    \
     "put KEY VALUE, insert KEY VALUE, delete KEY, add KEY DELTA [min N] [max N], savepoint, " \
-    "undo (roll back to the last savepoint and release it), commit, rollback"
+    "undo (roll back to the last savepoint and release it), result TEXT (stored under "       \
+    "--idempotency-key), commit, rollback"
 
 static const struct config_table txn_table = {
     .command = "txn",
@@ -87,7 +90,15 @@ static struct flotilla_bytes bytes_of(struct slice slice) {
     return (struct flotilla_bytes){slice.data, slice.len};
 }
 
-static int say_unknown(const struct flotilla_report *report) {
+static int say_unknown(const struct shell *shell) {
+    const struct flotilla_report *report = flotilla_last(shell->db);
+    if (shell->options->idempotency_key[0]) {
+        common_complain_text("txn",
+                             "unknown whether it is committed: %s. Run it again with "
+                             "--idempotency-key '%s' to find out",
+                             report->text, shell->options->idempotency_key);
+        return CMD_UNKNOWN;
+    }
     struct buf text = {0};
     buf_printf(&text,
                "unknown whether it is committed: %s. Run it again under its request id, or resolve "
@@ -101,7 +112,7 @@ static int say_unknown(const struct flotilla_report *report) {
 
 static int check(const struct shell *shell, enum flotilla_code code) {
     if (code == FLOTILLA_OK) return GO_ON;
-    if (code == FLOTILLA_UNKNOWN) return say_unknown(flotilla_last(shell->db));
+    if (code == FLOTILLA_UNKNOWN) return say_unknown(shell);
     common_complain_text("txn", "%s%s%s", shell->where,
                          shell->txn ? "this attempt is not committed: " : "",
                          flotilla_last(shell->db)->text);
@@ -120,9 +131,15 @@ static int say_outcome(const struct shell *shell, enum flotilla_code code) {
     const struct flotilla_report *report = flotilla_last(shell->db);
     if (code != FLOTILLA_OK) return check(shell, code);
     struct buf line = {0};
-    buf_printf(&line, "committed%s: version %" PRIu64 ", request id ",
-               report->replayed ? " by an earlier attempt" : "", report->version);
-    output_append_id(&line, (const char *)report->request_id.data);
+    const char *key = shell->options->idempotency_key;
+    const struct router_once_reply told = {.result =
+                                               slice_make(report->result.data, report->result.len),
+                                           .steps_differed = report->steps_differed};
+    kv_append_result(&line, &told);
+    buf_printf(&line, "committed%s: version %" PRIu64 ", %s ",
+               kv_decided_by(report->replayed, &told), report->version,
+               key[0] ? "idempotency key" : "request id");
+    output_append_id(&line, key[0] ? key : (const char *)report->request_id.data);
     print_line_take(&line);
     return CMD_OK;
 }
@@ -238,6 +255,8 @@ static int run_statement(struct shell *shell, char *line, size_t len) {
     int code = CMD_USAGE;
     if (is(word, "scan")) {
         code = scan(shell, rest, &parts);
+    } else if (is(word, "result")) {
+        code = check(shell, flotilla_txn_set_result(shell->txn, flotilla_text(rest)));
     } else if (is(word, "get") || is(word, "lock")) {
         if (write_parts_parse_keys(&item, hex, &parts, &shell->error) == STATUS_OK)
             code = get(shell, &parts, is(word, "lock"));
@@ -302,7 +321,9 @@ static int run_transaction(struct shell *shell) {
                                                  .snapshot_isolation = given->snapshot_isolation,
                                                  .priority = (enum flotilla_priority)priority,
                                                  .read_only = given->read_only,
-                                                 .at = given->at};
+                                                 .at = given->at,
+                                                 .idempotency_key =
+                                                     flotilla_text(given->idempotency_key)};
     struct line_reader reader = {.fd = STDIN_FILENO, .line_bytes_max = LINE_BYTES_MAX};
     shell->txn = flotilla_begin(shell->db, &options);
     int code = run_lines(shell, &reader);
@@ -320,6 +341,8 @@ static int run_status(struct shell *shell) {
     const struct txn_options *options = shell->options;
     struct slice text = slice_from_text(options->status);
     struct buf anchor = {0};
+    if (options->idempotency_key[0])
+        return refuse(shell, "--status knows no idempotency keys; run the transaction again");
     if (!options->hex) {
         buf_append(&anchor, text);
     } else if (!kv_parse_hex(text, &anchor)) {
@@ -340,16 +363,19 @@ static int run_status(struct shell *shell) {
 
 /* An id that was given is that of an earlier run, as far as anybody here knows. */
 static int allow_for_earlier_runs(const struct txn_options *options, int code) {
-    if (!options->request_id[0] || (code != CMD_UNAVAILABLE && code != CMD_DENIED)) return code;
+    bool keyed = options->idempotency_key[0];
+    const char *id = keyed ? options->idempotency_key : options->request_id;
+    if (!id[0] || (code != CMD_UNAVAILABLE && code != CMD_DENIED)) return code;
     common_complain_text("txn",
                          "unknown whether an earlier run is committed. Run it again with "
-                         "--request-id '%s' to find out; it is never committed twice",
-                         options->request_id);
+                         "%s '%s' to find out; it is never committed twice",
+                         keyed ? "--idempotency-key" : "--request-id", id);
     return CMD_UNKNOWN;
 }
 
 static int cmd_txn(const struct command_args *args) {
     struct txn_options options = {0};
+    if (!kv_check_key_flag(args)) return CMD_USAGE;
     int load = common_load(&txn_table, args, &options, &options.common);
     if (load != COMMON_GO_ON) return load;
     struct shell shell = {.options = &options};

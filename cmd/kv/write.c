@@ -23,6 +23,7 @@ static const struct config_option write_option_table[] = {
     WRITE_PART("add", "'KEY DELTA [min N] [max N] [escrow]': add to a number, within bounds"),
     KV_PRIORITY(struct write_options),
     KV_REQUEST_ID(struct write_options),
+    KV_IDEMPOTENCY_KEY(struct write_options),
     KV_OPTIONS(struct write_options),
 };
 
@@ -43,7 +44,9 @@ static const struct config_table write_table = {
         "  flotilla write --guard 'absent lock' --put 'lock me' --put 'since now'\n"
         "  flotilla write --guard 'version page 461168601842738790' --put 'page -' <page.html\n"
         "  flotilla write --guard 'equals state open' --put 'state closed' --delete opened\n"
-        "  flotilla write --add 'count -1 min 0' --request-id order-4711\n",
+        "  flotilla write --add 'count -1 min 0' --request-id order-4711\n"
+        "  flotilla write --idempotency-key pay-17 --add 'count -1 min 0' --insert \"log/$$ "
+        "paid\"\n",
     TABLE_OPTIONS(write_option_table),
 };
 

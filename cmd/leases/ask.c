@@ -61,7 +61,10 @@ static int say_failure(struct lease_asker *asker, const struct lease_question *q
                        enum router_code code) {
     struct buf *text = &asker->caller.text;
     bool in_doubt = asker->caller.in_doubt || (question->changes && code == ROUTER_UNAVAILABLE);
-    if (in_doubt && question->command && kv_session_options(asker->session)->request_id)
+    struct router_once once;
+    if (in_doubt && question->command && kv_once(asker->session, &once))
+        buf_printf(text, ". Run it again with the same --idempotency-key to find out");
+    else if (in_doubt && question->command && kv_session_options(asker->session)->request_id)
         buf_printf(text, ". Run the same command again with --request-id %s to find out",
                    lease_request_id(asker));
     common_complain_text(asker->name, "%s%s", in_doubt ? "unknown whether it was done: " : "",
@@ -83,9 +86,13 @@ int lease_ask(struct lease_asker *asker, struct lease_question question) {
     if (call.timeout_us == 0)
         call.timeout_us = kv_session_options(asker->session)->timeout_ms * 1000;
     struct txn_command command;
+    struct router_once once;
     if (question.command) {
         command = *question.command;
-        if (command.request_id.len == 0)
+        if (kv_once(asker->session, &once)) call.request.once = &once;
+        if (call.request.once) /* the server refuses one beside the key */
+            command.request_id = slice_from_text(kv_session_options(asker->session)->request_id);
+        else if (command.request_id.len == 0)
             command.request_id = slice_from_text(lease_request_id(asker));
         call.request.command = &command;
     }

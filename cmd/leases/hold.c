@@ -175,12 +175,15 @@ static const struct config_option plain[] = {KV_OPTIONS(struct lease_options)};
 static const struct config_option reserving[] = {
     WRITE_PARTS,
     PART("on-confirm", "'add|put|insert|delete KEY ...': a step that only the confirmation does"),
-    KV_REQUEST_ID(struct lease_options), KV_OPTIONS(struct lease_options)};
+    KV_REQUEST_ID(struct lease_options), KV_IDEMPOTENCY_KEY(struct lease_options),
+    KV_OPTIONS(struct lease_options)};
 static const struct config_option confirming[] = {
     WRITE_PARTS,
     PART("keep", "'KEY DELTA': keep only this part of a reserved add; give one for each"),
     PART("step-amount", "'KEY DELTA': with --keep, the part of an add among the hold's steps"),
-    KV_REQUEST_ID(struct lease_options), KV_OPTIONS(struct lease_options)};
+    KV_REQUEST_ID(struct lease_options),
+    KV_IDEMPOTENCY_KEY(struct lease_options),
+    KV_OPTIONS(struct lease_options)};
 
 LEASE_SUBCOMMAND(
     reserve, "hold", "reserve", "take an amount for a time, and print the hold's id",

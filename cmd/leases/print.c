@@ -14,12 +14,15 @@ static cJSON *object_with_id(int64_t id) {
 
 int lease_print_write(struct lease_asker *asker, bool id_alone) {
     const struct txn_outcome *write = asker->answer->outcome;
+    const struct router_once_reply *told = &asker->answer->once;
+    struct router_once once;
     struct buf out = {0};
     if (kv_session_options(asker->session)->json) {
         cJSON *object = object_with_id(asker->answer->lease.id);
         json_add_text(object, "outcome", "done");
         if (write) json_add_u64(object, "version", write->commit_ts);
         if (write) json_add_bool(object, "replayed", write->replayed);
+        if (write && kv_once(asker->session, &once)) kv_add_result_json(object, told);
         if (asker->answer->state != LEASE_HOLD_UNTOLD)
             json_add_text(object, "state", kv_hold_state_name(asker->answer->state));
         json_print_take(&out, object);
@@ -27,8 +30,9 @@ int lease_print_write(struct lease_asker *asker, bool id_alone) {
     } else if (id_alone) {
         buf_printf(&out, "%016" PRIx64 "\n", (uint64_t)asker->answer->lease.id);
     } else if (write) {
-        buf_printf(&out, "done%s: version %" PRIu64 "\n",
-                   write->replayed ? " by an earlier attempt" : "", write->commit_ts);
+        kv_append_result(&out, told);
+        buf_printf(&out, "done%s: version %" PRIu64 "\n", kv_decided_by(write->replayed, told),
+                   write->commit_ts);
     } else {
         buf_printf(&out, "done\n");
     }

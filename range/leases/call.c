@@ -71,7 +71,9 @@ void lease_call_fail_unreadable(struct lease_call *call) {
 static void replied(void *ctx, const struct router_reply *reply) {
     struct lease_call *call = ctx;
     if (!call->has_result) call->reply.retry_after_us = reply->retry_after_us;
-    if (reply->code == ROUTER_OK)
+    if (!lease_hold_follow_key(call, reply))
+        lease_call_fail_unreadable(call);
+    else if (reply->code == ROUTER_OK)
         call->on_reply(call, reply);
     else if (call->has_result)
         lease_call_answer(call, call->reply.result);
@@ -98,13 +100,15 @@ void lease_call_write(struct lease_call *call, struct txn_command command, struc
                       lease_reply_fn *then) {
     ASSERT_CMP(command.guard_count, >, 0); /* so a slow or deposed writer is harmless */
     uint64_t id[2];
-    if (command.request_id.len == 0) { /* with one, the router sees it through an election */
+    /* With a request id or an idempotency key, the router sees it through an election. */
+    if (command.request_id.len == 0 && !call->request.once) {
         id[0] = call->env.random(call->env.ctx);
         id[1] = call->env.random(call->env.ctx);
         command.request_id = slice_make(id, sizeof(id));
         command.short_lived = true;
     }
-    const struct router_request request = {.op = ROUTER_WRITE, .user = user, .command = &command};
+    const struct router_request request = {
+        .op = ROUTER_WRITE, .user = user, .command = &command, .once = call->request.once};
     lease_call_send(call, request, then);
 }
 

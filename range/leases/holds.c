@@ -270,7 +270,7 @@ static bool adopt(struct lease_call *call, struct buf *error) {
     }
     return adopt_command(call, error) && adopt_steps(call, error) &&
            adopt_amounts(call, &request->keep, error) &&
-           adopt_amounts(call, &request->step_amounts, error);
+           adopt_amounts(call, &request->step_amounts, error) && lease_hold_adopt_key(call, error);
 }
 
 static bool needs_version_6(const struct lease_request *request) {

@@ -15,6 +15,10 @@ void lease_hold_answer(struct lease_call *call, const struct txn_outcome *outcom
  * it is NULL, the result is NOT_FOUND. */
 void lease_hold_answer_with_state(struct lease_call *call, const struct txn_outcome *outcome);
 
+/* ---- keyed.c ---- */
+/* Checks and copies the request's idempotency key, if it has one, after the rest of the request. */
+bool lease_hold_adopt_key(struct lease_call *call, struct buf *error);
+
 /* ---- confirm.c ---- */
 void lease_hold_confirm(struct lease_call *call);
 

@@ -80,7 +80,8 @@ struct lease_request {
      * consist of the request id alone. */
     const struct txn_command *command;
     /* Since cluster version 6: */
-    uint32_t step_count; /* RESERVE: operations that only the confirmation does */
+    const struct router_once *once; /* only RESERVE, CONFIRM: key and result; NULL: none */
+    uint32_t step_count;            /* RESERVE: operations that only the confirmation does */
     const struct txn_op *steps;
     /* CONFIRM of a part: for the adds of the reservation, and for those among its steps. */
     struct lease_amounts keep, step_amounts;
@@ -123,6 +124,7 @@ struct lease_reply {
     /* CONFIRM, REFUSED by a step or by the give-back of the rest: its key, if the hold was still
      * there. The outcome's index is then the number of the command's operations. */
     struct slice refused_key;
+    struct router_once_reply once; /* with `outcome`, under an idempotency key; it has no label */
 };
 typedef void lease_done_fn(void *ctx, const struct lease_reply *reply);
 

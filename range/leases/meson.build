@@ -6,6 +6,7 @@ leases_sources = files(
   'give_backs.c',
   'hold_state.c',
   'holds.c',
+  'keyed.c',
   'leases.c',
   'list.c',
   'lock/queue.c',

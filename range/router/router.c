@@ -3,6 +3,7 @@
 #include "range/router/coordinator/coordinator.h"
 #include "range/router/core/core.h"
 #include "range/router/entry.h"
+#include "range/router/once/once.h"
 
 struct router *router_new(const struct router_config *config, const struct router_io *io) {
     struct router *router = MEMORY_NEW(struct router);
@@ -64,7 +65,10 @@ void router_leave(struct router *router, bool outermost) {
 void router_submit(struct router *router, const struct router_request *request, uint64_t now_us,
                    router_done_fn *done, void *ctx) {
     bool outermost = router_enter(router, now_us);
-    router_coordinator_submit(router->coordinator, request, done, ctx);
+    if (request->once)
+        router_once_submit(router, request, done, ctx);
+    else
+        router_coordinator_submit(router->coordinator, request, done, ctx);
     router_leave(router, outermost);
 }
 

@@ -49,6 +49,7 @@ struct router_config {
     uint64_t slow_us;         /* calls that take so long are logged with their stages; 0: none */
     uint32_t lone_writes_max; /* of a lane, before they form groups; 8, or 1 if they conflict */
     uint32_t window_min;      /* prewrites that may be open at a node however slow it is; 128 */
+    bool plaintext;           /* its callers may be anybody: users may repeat their keyed writes */
 };
 
 enum router_code {
@@ -79,6 +80,32 @@ enum router_op {
     ROUTER_IMPORT, /* to the range that holds `start` */
     ROUTER_RENEW,  /* of range/leases/ alone; to the range of the first lease */
 };
+
+#define ROUTER_ONCE_KEY_BYTES_MAX 256U
+#define ROUTER_ONCE_RESULT_BYTES_MAX 1024U
+
+/* An idempotency key: of a user's writes under one key, the first that is done or refused decides.
+ * The command may be empty. It has no request id, unless it is an attempt (txn/attempt.h), whose
+ * failed guards are conflicts: they are not recorded, and never `replayed`. Since cluster
+ * version 6. */
+struct router_once {
+    struct slice key;
+    struct slice result; /* stored if the write is done */
+    /* ---- for the cluster's own code, which adds steps to a user's ---- */
+    uint8_t kind;   /* 0: a write or transaction. A repeat of another kind is REQUEST_ID_REUSED. */
+    uint64_t steps; /* the fingerprint of what the user has asked for; 0: that of the command */
+    struct slice label; /* a few bytes that are stored with any outcome */
+};
+
+/* Of the run that has decided. */
+struct router_once_reply {
+    struct slice result, label;
+    bool steps_differed; /* the outcome's index and numbers are of other steps */
+};
+
+/* What can be checked without state. INVALID or TOO_LARGE, with a sentence in `error`. */
+enum status router_once_check(const struct router_once *once, const struct txn_command *command,
+                              struct buf *error) MUST_CHECK;
 
 /* A client's request. Slices are copied by router_submit. */
 struct router_request {
@@ -112,6 +139,7 @@ struct router_request {
     bool narrowed;                     /* set by router_submit_narrowed alone */
     uint32_t row_limit, byte_limit;    /* SCAN; 0: the most there may be (range/request.h) */
     const struct txn_command *command; /* WRITE */
+    const struct router_once *once;    /* WRITE; NULL: it has no idempotency key */
     enum txn_priority priority;        /* WRITE over several ranges */
     /* WRITE; not 0: the claim of this age and the command's request id holds the keys that it
      * writes. */
@@ -157,6 +185,7 @@ struct router_reply {
     const struct txn_outcome *outcome; /* WRITE, OK: done or refused */
     bool released;       /* WRITE, OK: the router releases the claims of `claim_age` */
     struct slice anchor; /* WRITE, OK or UNKNOWN, from a router itself: for Status */
+    const struct router_once_reply *once;     /* WRITE, OK; NULL: it has nothing to tell */
     const struct range_replicas *replicas;    /* DESCRIBE, OK */
     const struct range_descriptor *right;     /* SPLIT, MERGE, OK: the range that has the key now */
     const struct range_watch_answer *watch;   /* WATCH, OK */

@@ -765,7 +765,8 @@ void kv_client_submit_via(struct kv_client *home, struct kv_client *via,
     struct pending *pending = take_call(home, &call, deadline_us, done, ctx);
     if (!pending) return;
     pending->is_write = request->op == ROUTER_WRITE;
-    pending->repeatable = !pending->is_write || request->command->request_id.len > 0;
+    pending->repeatable =
+        !pending->is_write || request->once || request->command->request_id.len > 0;
     if (home->unary)
         submit_unary(pending, &call, deadline_us - now_us);
     else

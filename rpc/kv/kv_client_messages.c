@@ -169,6 +169,9 @@ void kv_request_to_proto(struct arena *arena, const struct router_request *reque
         ret_call->write = write_command(arena, request->command);
         ret_call->write->claim_age = request->claim_age;
         ret_call->write->priority = (Flotilla__V1__Priority)request->priority;
+        if (!request->once) break;
+        ret_call->write->idempotency_key = rpc_bytes_from_slice(request->once->key);
+        ret_call->write->result = rpc_bytes_from_slice(request->once->result);
         break;
     case ROUTER_TRANSFER:
     case ROUTER_CHANGE_REPLICAS:
@@ -227,6 +230,11 @@ static void read_outcome(struct arena *arena, const Flotilla__V1__WriteResponse 
                                     .numbers = write->numbers};
     reply->outcome = outcome;
     reply->released = write->released;
+    if (write->result.len == 0 && !write->steps_differed) return;
+    struct router_once_reply *once = arena_alloc(arena, sizeof(*once));
+    *once = (struct router_once_reply){.result = rpc_slice_from_bytes(write->result),
+                                       .steps_differed = write->steps_differed};
+    reply->once = once;
 }
 
 static void read_reason(const Flotilla__V1__PipeReply *failure, struct router_reply *reply) {

@@ -258,6 +258,15 @@ static struct txn_command *new_command(struct arena *arena, ProtobufCBinaryData 
     return command;
 }
 
+const struct router_once *kv_once_from_proto(struct arena *arena,
+                                             const Flotilla__V1__WriteRequest *write) {
+    if (write->idempotency_key.len + write->result.len == 0) return NULL;
+    struct router_once *once = arena_alloc(arena, sizeof(*once));
+    *once = (struct router_once){.key = rpc_slice_from_bytes(write->idempotency_key),
+                                 .result = rpc_slice_from_bytes(write->result)};
+    return once;
+}
+
 static bool read_write(struct arena *arena, const Flotilla__V1__WriteRequest *write,
                        struct router_request *request, struct buf *error) {
     bool anchored = write->n_guards > 0 &&
@@ -274,6 +283,7 @@ static bool read_write(struct arena *arena, const Flotilla__V1__WriteRequest *wr
     }
     request->priority = (enum txn_priority)write->priority;
     request->claim_age = write->claim_age;
+    request->once = kv_once_from_proto(arena, write);
     struct txn_command *command =
         new_command(arena, write->request_id, write->n_guards, write->n_operations);
     for (size_t i = 0; i < write->n_guards; i++)
@@ -488,6 +498,9 @@ void kv_reply_to_proto(struct arena *arena, kv_request_case request_case,
         ret_reply->write = write_outcome(arena, reply->outcome);
         ret_reply->write->released = reply->released;
         ret_reply->write->anchor = rpc_bytes_from_slice(reply->anchor);
+        if (!reply->once) break;
+        ret_reply->write->result = rpc_bytes_from_slice(reply->once->result);
+        ret_reply->write->steps_differed = reply->once->steps_differed;
         break;
     default:
         ASSERT(!"a request that was never accepted");

@@ -40,6 +40,9 @@ enum status kv_request_from_proto(struct arena *arena, const Flotilla__V1__PipeC
 /* `index` is for the error. */
 bool kv_op_from_proto(const Flotilla__V1__Operation *from, size_t index, struct txn_op *op,
                       struct buf *error);
+/* NULL: the write has neither an idempotency key nor a result. */
+const struct router_once *kv_once_from_proto(struct arena *arena,
+                                             const Flotilla__V1__WriteRequest *write);
 /* All but the id. */
 void kv_reply_to_proto(struct arena *arena, kv_request_case request_case,
                        const struct router_reply *reply, Flotilla__V1__PipeReply *ret_reply);

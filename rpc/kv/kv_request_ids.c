@@ -222,6 +222,8 @@ void kv_request_ids_submit(const struct kv_caller *caller, const struct router_r
         submit(caller->backend, request, done, ctx);
     else if (request->op != ROUTER_WRITE)
         submit_read(caller, *request, done, ctx);
+    else if (request->once) /* the router looks for its key among those of plaintext callers */
+        submit_write(caller, *request, done, ctx);
     else if (may_repeat_plaintext(caller->backend, request->command))
         look_up_plaintext_id(caller, *request, done, ctx);
     else

@@ -58,7 +58,8 @@ Flotilla__V1__LeaseRequest *kv_lease_to_proto(struct arena *arena,
     message->ttl_ms = request->ttl_ms;
     message->with_keys = request->with_keys;
     if (request->command) {
-        const struct router_request write = {.op = ROUTER_WRITE, .command = request->command};
+        const struct router_request write = {
+            .op = ROUTER_WRITE, .command = request->command, .once = request->once};
         Flotilla__V1__PipeCall call;
         kv_request_to_proto(arena, &write, &call);
         message->write = call.write;
@@ -139,6 +140,7 @@ kv_lease_from_proto(struct arena *arena, const Flotilla__V1__LeaseResponse *in, 
         return NULL;
     }
     answer->outcome = reply.outcome;
+    if (reply.once) answer->once = *reply.once;
     answer->refusal = in->write->text;
     return answer;
 }

@@ -25,6 +25,7 @@ struct kv_lease_answer {
     bool more;
     enum lease_hold_state state;
     struct slice refused_key;
+    struct router_once_reply once; /* with `outcome` */
 };
 
 const char *kv_lease_method(enum lease_op op); /* static */

@@ -89,7 +89,8 @@ static void reply_to_proto(struct arena *arena, const struct lease_reply *reply,
     const struct router_reply plain = {.code = reply->code,
                                        .text = reply->text,
                                        .retry_after_us = reply->retry_after_us,
-                                       .outcome = reply->outcome};
+                                       .outcome = reply->outcome,
+                                       .once = &reply->once};
     *ret_reply = (Flotilla__V1__PipeReply)FLOTILLA__V1__PIPE_REPLY__INIT;
     if (reply->code != ROUTER_OK || reply->outcome)
         kv_reply_to_proto(arena, WRITE_CASE, &plain, ret_reply);
@@ -201,6 +202,9 @@ static struct lease_amounts read_amounts(struct arena *arena, Flotilla__V1__Amou
 static const char *stray_field(enum lease_op op, const Flotilla__V1__LeaseRequest *message) {
     bool takes_ttl = op == LEASE_GRANT || op == LEASE_HOLD_RESERVE || op == LEASE_HOLD_EXTEND;
     if (message->write && !lease_op_takes_command(op)) return "write";
+    if (op == LEASE_WRITE && message->write &&
+        message->write->idempotency_key.len + message->write->result.len > 0)
+        return "idempotency key";
     if (message->ttl_ms != 0 && !takes_ttl) return "ttl_ms";
     if (message->n_on_confirm > 0 && op != LEASE_HOLD_RESERVE) return "on_confirm";
     if (message->n_keep > 0 && op != LEASE_HOLD_CONFIRM) return "keep";
@@ -257,6 +261,7 @@ static enum router_code begin(const struct question *question, struct arena *are
         .ttl_ms = message->ttl_ms,
         .with_keys = message->with_keys,
         .command = &command,
+        .once = message->write ? kv_once_from_proto(arena, message->write) : NULL,
         .keep = read_amounts(arena, message->keep, message->n_keep),
         .step_amounts = read_amounts(arena, message->step_amounts, message->n_step_amounts)};
     code = read_steps(&caller, message, arena, error, &request);

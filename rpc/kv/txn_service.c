@@ -64,6 +64,8 @@ static Flotilla__V1__Outcome *write_outcome(struct arena *arena,
     message->refusal = (Flotilla__V1__Refusal)outcome->refusal;
     message->key = rpc_bytes_from_slice(outcome->key);
     message->text = kv_printable(arena, outcome->text);
+    message->result = rpc_bytes_from_slice(outcome->result);
+    message->steps_differed = outcome->steps_differed;
     return message;
 }
 
@@ -136,6 +138,7 @@ static void begin(struct session *session, const Flotilla__V1__Begin *message) {
                                          .priority = (enum txn_priority)message->priority,
                                          .read_only = message->read_only,
                                          .at = message->at};
+    options.idempotency_key = rpc_slice_from_bytes(message->idempotency_key);
     if (options.request_id.len == 0) {
         snprintf(fresh, sizeof(fresh), "%016" PRIx64 "%016" PRIx64, prng_seed_from_system(),
                  prng_seed_from_system());
@@ -195,7 +198,8 @@ static void read_or_write(struct session *session, const Flotilla__V1__TransactR
             router_txn_read(session->txn, &request, step->for_update, on_read, session);
         }
         recharge(session);
-    } else if (command->guard_count > 0 || command->request_id.len > 0 || step->for_update) {
+    } else if (command->guard_count > 0 || command->request_id.len > 0 || request.once ||
+               step->for_update) {
         buf_printf(error,
                    "a write in a transaction takes only operations: read instead of using guards");
     } else {
@@ -213,6 +217,8 @@ static void take_step(struct session *session, const Flotilla__V1__TransactReque
     } else if (step->step_case == STEP(BEGIN)) {
         begin(session, step->begin);
     } else if (step->step_case == STEP(COMMIT)) {
+        if (step->commit->result.len > 0)
+            router_txn_set_result(session->txn, rpc_slice_from_bytes(step->commit->result));
         wait_for_router(session);
         router_txn_commit(session->txn, on_committed, session);
     } else if (step->step_case == STEP(ROLL_BACK_TO)) {

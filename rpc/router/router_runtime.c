@@ -7,6 +7,7 @@
 #include "rpc/link/other_protocol.h"
 #include "rpc/placement/placement_client.h"
 #include "rpc/router/node_client.h"
+#include "rpc/security/tls/tls.h"
 
 /* A line about a placement that does not answer, at most so often. */
 #define COMPLAIN_EVERY_US 10000000u
@@ -201,6 +202,7 @@ enum status router_runtime_new(struct rpc_loop *loop, const struct router_runtim
     struct router_runtime *runtime = MEMORY_NEW(struct router_runtime);
     runtime->loop = loop;
     runtime->config = *config;
+    runtime->config.router.plaintext = rpc_tls_accepts_plaintext(rpc_loop_tls(loop));
     runtime->placement = placement;
     runtime->owns_placement = !config->client;
     runtime->nodes = rpc_node_client_new(loop);

@@ -22,6 +22,7 @@ fuzz_targets = [
   ['maintenance', [range_dep, placement_dep, memory_engine_dep]],
   ['moment', [cmd_dep]],
   ['mvcc_key', [txn_dep, memory_engine_dep]],
+  ['once_record', [range_dep]],
   ['placement_command', [placement_dep, memory_engine_dep]],
   ['placement_roster', [rpc_dep], [rpc_proto_headers], rpc_proto_inc],
   ['raft_entry', [raft_dep]],

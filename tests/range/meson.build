@@ -57,6 +57,7 @@ test_sources = files(
   'requests/overload_test.c',
   'requests/proposal_test.c',
   'requests/ride_test.c',
+  'router/once_test.c',
   'router/router_chaos_test.c',
   'router/router_ordered_test.c',
   'router/router_positions_test.c',

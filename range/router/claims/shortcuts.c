@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "base/resources/account.h"
+#include "txn/reserved.h"
 
 #define ARENA_BLOCK_BYTES 512U
 /* Of the keys that are copied. Larger requests take no shortcut. */
@@ -29,11 +30,12 @@ static struct slice key_at(const struct router_request *request, uint32_t index)
     return request->op == ROUTER_GET ? request->keys[index] : request->command->ops[index].key;
 }
 
+/* The row of an idempotency key, which comes first, does not count. */
 static bool is_small(const struct router_request *request) {
     size_t bytes = 0;
     if (count_keys(request) == 0 || count_keys(request) > RANGE_CLAIM_KEYS_MAX) return false;
     for (uint32_t i = 0; i < count_keys(request); i++)
-        bytes += key_at(request, i).len;
+        if (!txn_key_is_reserved(key_at(request, i)) || i > 0) bytes += key_at(request, i).len;
     return bytes <= KEY_BYTES_MAX;
 }
 

@@ -19,6 +19,8 @@
 
 #define ARENA_BLOCK_BYTES 4096u
 #define RUN_AGAIN "run the transaction again under the same request id"
+#define RUN_AGAIN_UNDER_KEY "run the transaction again under the same idempotency key"
+#define DEADLOCK "its holder is waiting too, which may be a deadlock; "
 
 /* What must be unchanged. */
 struct conflict_span {
@@ -39,6 +41,7 @@ struct router_txn {
     struct router_lock_set locks;
     bool has_shortcuts; /* its router has read with a lock, so it knows `claim_age` too */
     struct router_write_buffer writes;
+    struct router_once once; /* its key is empty if it has none */
     struct conflict_span *last_span;
     struct bytesmap guarded_keys;
     uint32_t span_count;
@@ -60,6 +63,14 @@ struct router_txn {
 
 static bool is_open(const struct router_txn *txn) {
     return txn->outcome.state == ROUTER_TXN_OPEN;
+}
+
+static bool has_key(const struct router_txn *txn) {
+    return txn->once.key.len > 0;
+}
+
+static const char *run_again(const struct router_txn *txn) {
+    return has_key(txn) ? RUN_AGAIN_UNDER_KEY : RUN_AGAIN;
 }
 
 static void end(struct router_txn *txn, enum router_txn_state state, struct slice text) {
@@ -91,6 +102,10 @@ static const char *check_options(const struct router_txn_options *options) {
     if (options->request_id.len > TXN_REQUEST_ID_BYTES_MAX ||
         (options->request_id.len == 0 && !options->read_only))
         return "a transaction's request id must have 1 to 64 bytes";
+    if (options->idempotency_key.len > ROUTER_ONCE_KEY_BYTES_MAX)
+        return "an idempotency key has at most 256 bytes";
+    if (options->idempotency_key.len > 0 && (!options->fresh_id || options->read_only))
+        return "a transaction with an idempotency key takes no request id, and is not read-only";
     return NULL;
 }
 
@@ -110,6 +125,8 @@ struct router_txn *router_txn_new(const struct router_port *port,
     if (own->age == 0) own->age = port->now_us(port->ctx);
     const char *wrong = check_options(own);
     own->request_id = wrong ? SLICE_EMPTY : arena_copy(&txn->arena, options->request_id);
+    if (!wrong) txn->once.key = arena_copy(&txn->arena, options->idempotency_key);
+    own->idempotency_key = txn->once.key;
     txn->deadline_us = port->now_us(port->ctx) + (wrong ? 0 : own->timeout_us);
     int32_t priority = (own->priority == TXN_PRIORITY_HIGH) - (own->priority == TXN_PRIORITY_LOW);
     txn->locks.claim =
@@ -133,9 +150,10 @@ void router_txn_free(struct router_txn *txn) {
 }
 
 struct router_txn_view router_txn_view(const struct router_txn *txn) {
+    struct slice request_id = has_key(txn) ? SLICE_EMPTY : txn->options.request_id;
     return (struct router_txn_view){.outcome = txn->outcome,
-                                    .request_id = txn->options.request_id,
-                                    .anchor = txn->options.request_id,
+                                    .request_id = request_id,
+                                    .anchor = request_id,
                                     .start_ts = txn->start_ts,
                                     .deadline_us = txn->deadline_us,
                                     .savepoint = txn->writes.serial,
@@ -163,7 +181,8 @@ static bool take_answer(struct router_txn *txn) {
 /* ---- limits ---- */
 
 _Static_assert(TXN_COMMAND_PARTS_MAX == 10000 && TXN_COMMAND_BYTES_MAX == 10u << 20 &&
-                   TXN_REQUEST_ID_BYTES_MAX == 64 && ROUTER_TXN_TIMEOUT_US_MAX == 5 * 60000000,
+                   ROUTER_ONCE_KEY_BYTES_MAX == 256 && TXN_REQUEST_ID_BYTES_MAX == 64 &&
+                   ROUTER_TXN_TIMEOUT_US_MAX == 5 * 60000000,
                "texts of this file name the limits");
 
 static void end_too_large(struct router_txn *txn) {
@@ -413,9 +432,9 @@ static void on_acquired(void *ctx, const struct router_reply *reply) {
     else if (reply->code != ROUTER_OK)
         end_waiting(txn, router_txn_state_of_failure(reply->code), reply->text);
     else if (!router_lock_set_take(&txn->locks, &txn->port, reply))
-        end_waiting(
-            txn, ROUTER_TXN_CONFLICT,
-            SLICE_LITERAL("its holder is waiting too, which may be a deadlock; " RUN_AGAIN));
+        end_waiting(txn, ROUTER_TXN_CONFLICT,
+                    has_key(txn) ? SLICE_LITERAL(DEADLOCK RUN_AGAIN_UNDER_KEY)
+                                 : SLICE_LITERAL(DEADLOCK RUN_AGAIN));
     acquire(txn);
 }
 
@@ -463,6 +482,19 @@ void router_txn_write(struct router_txn *txn, const struct txn_op *op) {
         router_buffer_add(&txn->writes, &txn->arena, op);
 }
 
+void router_txn_set_result(struct router_txn *txn, struct slice result) {
+    const struct router_once once = {.key = txn->once.key, .result = result};
+    struct buf error = {0};
+    if (!goes_on(txn)) return;
+    enum status status = router_once_check(&once, &(struct txn_command){0}, &error);
+    if (status != STATUS_OK)
+        end(txn, status == STATUS_TOO_LARGE ? ROUTER_TXN_TOO_LARGE : ROUTER_TXN_INVALID,
+            slice_from_buf(&error));
+    else if (charge(txn, result.len, true))
+        txn->once.result = arena_copy(&txn->arena, result);
+    buf_done(&error);
+}
+
 void router_txn_roll_back_to(struct router_txn *txn, uint64_t savepoint) {
     if (!goes_on(txn)) return;
     if (savepoint > txn->writes.serial)
@@ -488,10 +520,11 @@ static void end_refused(struct router_txn *txn, const struct txn_outcome *outcom
         if (outcome->index < command->guard_count)
             txn->outcome.key = command->guards[outcome->index].key;
         buf_printf(
-            &text, "conflict at key %s: %s; " RUN_AGAIN, log_bytes(txn->outcome.key),
+            &text, "conflict at key %s: %s; %s", log_bytes(txn->outcome.key),
             outcome->result == TXN_REFUSED_GUARD
                 ? "it, or a key in an interval that starts at it, was written after the snapshot"
-                : "the snapshot is older than the nodes' --retention-s");
+                : "the snapshot is older than the nodes' --retention-s",
+            run_again(txn));
     } else if (outcome->result == TXN_REFUSED_WORK) {
         state = ROUTER_TXN_TOO_LARGE;
         buf_printf(&text, "%s", txn_result_text(outcome->result));
@@ -530,6 +563,32 @@ static void end_decided(struct router_txn *txn, const struct txn_outcome *outcom
         end_committed(txn, replayed || is_validated(txn) ? outcome->commit_ts : txn->start_ts);
 }
 
+/* The key's record may tell of a write whose guard has failed. That is no conflict. */
+static void end_under_key(struct router_txn *txn, const struct router_reply *reply) {
+    const struct txn_outcome *outcome = reply->outcome;
+    const struct router_once_reply told =
+        reply->once ? *reply->once : (struct router_once_reply){0};
+    struct buf text = {0};
+    txn->outcome = (struct router_txn_outcome){.replayed = outcome->other_attempt,
+                                               .result = arena_copy(&txn->arena, told.result),
+                                               .steps_differed = told.steps_differed};
+    if (outcome->result == TXN_REFUSED_REQUEST_ID_REUSED)
+        buf_printf(&text,
+                   "the idempotency key was used for another kind of request; use a new one");
+    else if (outcome->other_attempt)
+        buf_printf(&text, "an earlier run under this idempotency key was refused: %s",
+                   txn_result_text(outcome->result));
+    if (outcome->result == TXN_DONE) {
+        end_committed(txn, outcome->commit_ts);
+    } else if (text.len == 0) {
+        end_refused(txn, outcome);
+    } else {
+        txn->outcome.refusal = outcome->result;
+        end(txn, ROUTER_TXN_REFUSED, slice_from_buf(&text));
+    }
+    buf_done(&text);
+}
+
 /* The router releases the keys that were written. A renewal that comes behind that would lock them
  * again, so a transaction that is old enough for one releases them once more. */
 static bool is_all_released(const struct router_txn *txn, const struct router_reply *reply) {
@@ -551,7 +610,9 @@ static void on_commit(void *ctx, const struct router_reply *reply) {
         return;
     }
     if (is_all_released(txn, reply)) router_lock_set_clear(&txn->locks);
-    if (code == ROUTER_OK)
+    if (code == ROUTER_OK && has_key(txn))
+        end_under_key(txn, reply);
+    else if (code == ROUTER_OK)
         end_decided(txn, reply->outcome);
     else if (code == ROUTER_UNKNOWN && is_open(txn))
         end(txn, ROUTER_TXN_UNKNOWN, reply->text);
@@ -595,7 +656,7 @@ static bool make_command(struct router_txn *txn) {
 /* One without writes may have seen those of an earlier attempt, or that one may still be under way.
  */
 static bool needs_anchor(const struct router_txn *txn) {
-    return is_validated(txn) || !(txn->options.fresh_id || txn->options.read_only);
+    return is_validated(txn) || has_key(txn) || !(txn->options.fresh_id || txn->options.read_only);
 }
 
 static void send_commit(struct router_txn *txn) {
@@ -607,6 +668,7 @@ static void send_commit(struct router_txn *txn) {
     }
     const struct router_request request = {.op = ROUTER_WRITE,
                                            .command = &txn->command,
+                                           .once = has_key(txn) ? &txn->once : NULL,
                                            .claim_age =
                                                txn->has_shortcuts && !again ? txn->options.age : 0};
     submit(txn, request, on_commit);

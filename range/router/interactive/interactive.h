@@ -25,6 +25,9 @@ struct router_txn_options {
      * a key it is their anchor. */
     struct slice request_id;
     bool fresh_id; /* no other attempt may commit: one without writes need not ask the anchor */
+    /* Copied; needs `fresh_id`. Of the transactions and writes under one key, the first that
+     * commits or is refused decides (struct router_once). */
+    struct slice idempotency_key;
     uint64_t timeout_us;      /* for all of it; 0: ROUTER_TXN_TIMEOUT_US_MAX */
     uint64_t call_timeout_us; /* for each read and the commit; 0: the default */
     bool snapshot_isolation;  /* what is written must be unchanged, instead of what was read */
@@ -60,6 +63,9 @@ struct router_txn_outcome {
     enum txn_result refusal; /* REFUSED */
     struct slice key;        /* CONFLICT, REFUSED: which; of an interval, its start */
     struct slice text;       /* for people; empty when OPEN or COMMITTED */
+    /* Under an idempotency key, as in router_once_reply: */
+    struct slice result;
+    bool steps_differed;
 };
 /* The outcome is valid during the call, and no longer than its transaction. */
 typedef void router_txn_done_fn(void *ctx, const struct router_txn_outcome *outcome);
@@ -67,6 +73,7 @@ typedef void router_txn_done_fn(void *ctx, const struct router_txn_outcome *outc
 /* Slices are valid until the transaction is freed. */
 struct router_txn_view {
     struct router_txn_outcome outcome;
+    /* Both are empty under an idempotency key, which only a repeat settles. */
     struct slice request_id;
     struct slice anchor; /* the same from its beginning on */
     uint64_t start_ts;   /* 0: nothing was read yet */
@@ -99,6 +106,9 @@ struct router_request router_txn_renewal(struct router_txn *txn);
 /* Buffers a copy. Inserts and bounds are judged at the commit. A write that cannot be taken ends
  * the transaction, so that no commit is without it. */
 void router_txn_write(struct router_txn *txn, const struct txn_op *op);
+/* Copies what the commit stores under the idempotency key. Without a key, or with a result that is
+ * too large, the transaction ends. */
+void router_txn_set_result(struct router_txn *txn, struct slice result);
 /* Drops the writes made since the savepoint. Reads stay: the caller may have acted on them. */
 void router_txn_roll_back_to(struct router_txn *txn, uint64_t savepoint);
 /* Ends the transaction. Of one that has ended it tells the outcome again; an UNKNOWN one is sent

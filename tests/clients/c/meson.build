@@ -3,7 +3,7 @@ test('library_symbols', find_program('symbols.py'), args: [flotilla_so, flotilla
 
 # It needs a cluster: tests/cluster/clients/library_test.py runs it.
 if criterion_dep.found()
-  executable('calls', 'calls.c', 'leases.c',
+  executable('calls', 'calls.c', 'idempotency.c', 'leases.c',
     dependencies: [criterion_dep, flotilla_dep, threads_dep])
 endif
 

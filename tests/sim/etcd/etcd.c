@@ -11,6 +11,7 @@
 #include "tests/sim/etcd/outage.h"
 #include "tests/sim/etcd/payer.h"
 #include "tests/sim/etcd/queuers.h"
+#include "tests/sim/etcd/repeater.h"
 #include "tests/sim/etcd/tenant.h"
 #include "tests/sim/rules/rules.h"
 
@@ -36,6 +37,7 @@ struct run {
     struct tenant *tenants[TENANTS];
     struct payer *payer;
     struct kv_clients *kv;
+    struct repeater *repeater;
     struct buyers *buyers;
     struct contest *lock, *election;
     struct queuers *queuers;
@@ -149,6 +151,7 @@ static void hurt(struct sim *sim, struct run *run) {
         run->tenants[i] = tenant_new(sim, i);
     run->payer = payer_new(sim);
     run->kv = kv_clients_new(sim);
+    run->repeater = repeater_new(sim);
     run->buyers = buyers_new(sim);
     run->lock = contest_new(sim, false);
     run->election = contest_new(sim, true);
@@ -157,7 +160,8 @@ static void hurt(struct sim *sim, struct run *run) {
 }
 
 static bool all_are_decided(struct sim *sim) {
-    return ledger_is_idle(&run_of(sim)->ledger) && kv_clients_are_done(run_of(sim)->kv);
+    return ledger_is_idle(&run_of(sim)->ledger) && kv_clients_are_done(run_of(sim)->kv) &&
+           repeater_is_done(run_of(sim)->repeater);
 }
 
 static bool all_had_their_turn(struct sim *sim) {
@@ -221,6 +225,7 @@ uint64_t sim_etcd_run(struct sim *sim) {
         tenant_free(run->tenants[i]);
     payer_free(run->payer);
     kv_clients_free(run->kv);
+    repeater_free(run->repeater);
     buyers_free(run->buyers);
     contest_free(run->lock);
     contest_free(run->election);

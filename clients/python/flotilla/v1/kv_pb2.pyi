@@ -83,8 +83,9 @@ class BatchGetResponse(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[GetResponse, _Mapping]]] = ..., as_of: _Optional[int] = ...) -> None: ...
 
 class Begin(_message.Message):
-    __slots__ = ["at", "priority", "read_only", "request_id", "snapshot_isolation", "step_timeout_us", "timeout_us"]
+    __slots__ = ["at", "idempotency_key", "priority", "read_only", "request_id", "snapshot_isolation", "step_timeout_us", "timeout_us"]
     AT_FIELD_NUMBER: _ClassVar[int]
+    IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
     PRIORITY_FIELD_NUMBER: _ClassVar[int]
     READ_ONLY_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
@@ -92,13 +93,14 @@ class Begin(_message.Message):
     STEP_TIMEOUT_US_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_US_FIELD_NUMBER: _ClassVar[int]
     at: int
+    idempotency_key: bytes
     priority: Priority
     read_only: bool
     request_id: bytes
     snapshot_isolation: bool
     step_timeout_us: int
     timeout_us: int
-    def __init__(self, request_id: _Optional[bytes] = ..., timeout_us: _Optional[int] = ..., step_timeout_us: _Optional[int] = ..., snapshot_isolation: bool = ..., read_only: bool = ..., at: _Optional[int] = ..., priority: _Optional[_Union[Priority, str]] = ...) -> None: ...
+    def __init__(self, request_id: _Optional[bytes] = ..., timeout_us: _Optional[int] = ..., step_timeout_us: _Optional[int] = ..., snapshot_isolation: bool = ..., read_only: bool = ..., at: _Optional[int] = ..., priority: _Optional[_Union[Priority, str]] = ..., idempotency_key: _Optional[bytes] = ...) -> None: ...
 
 class Bound(_message.Message):
     __slots__ = ["value"]
@@ -129,8 +131,10 @@ class Claim(_message.Message):
     def __init__(self, action: _Optional[_Union[Claim.Action, str]] = ..., request_id: _Optional[bytes] = ..., age: _Optional[int] = ..., priority: _Optional[int] = ..., holds_others: bool = ...) -> None: ...
 
 class Commit(_message.Message):
-    __slots__ = []
-    def __init__(self) -> None: ...
+    __slots__ = ["result"]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
+    result: bytes
+    def __init__(self, result: _Optional[bytes] = ...) -> None: ...
 
 class DeleteRequest(_message.Message):
     __slots__ = ["key", "request_id"]
@@ -351,7 +355,7 @@ class Operation(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., put: _Optional[bytes] = ..., insert: _Optional[bytes] = ..., remove: _Optional[_Union[Remove, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ...) -> None: ...
 
 class Outcome(_message.Message):
-    __slots__ = ["key", "refusal", "replayed", "state", "text", "version"]
+    __slots__ = ["key", "refusal", "replayed", "result", "state", "steps_differed", "text", "version"]
     class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = []
     ABORTED: Outcome.State
@@ -365,7 +369,9 @@ class Outcome(_message.Message):
     REFUSAL_FIELD_NUMBER: _ClassVar[int]
     REFUSED: Outcome.State
     REPLAYED_FIELD_NUMBER: _ClassVar[int]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
+    STEPS_DIFFERED_FIELD_NUMBER: _ClassVar[int]
     TEXT_FIELD_NUMBER: _ClassVar[int]
     TOO_LARGE: Outcome.State
     UNAVAILABLE: Outcome.State
@@ -374,10 +380,12 @@ class Outcome(_message.Message):
     key: bytes
     refusal: Refusal
     replayed: bool
+    result: bytes
     state: Outcome.State
+    steps_differed: bool
     text: str
     version: int
-    def __init__(self, state: _Optional[_Union[Outcome.State, str]] = ..., version: _Optional[int] = ..., refusal: _Optional[_Union[Refusal, str]] = ..., key: _Optional[bytes] = ..., text: _Optional[str] = ..., replayed: bool = ...) -> None: ...
+    def __init__(self, state: _Optional[_Union[Outcome.State, str]] = ..., version: _Optional[int] = ..., refusal: _Optional[_Union[Refusal, str]] = ..., key: _Optional[bytes] = ..., text: _Optional[str] = ..., replayed: bool = ..., result: _Optional[bytes] = ..., steps_differed: bool = ...) -> None: ...
 
 class OutcomeRequest(_message.Message):
     __slots__ = ["anchor", "request_id"]
@@ -596,21 +604,25 @@ class WatchResponse(_message.Message):
     def __init__(self, events: _Optional[_Iterable[_Union[Event, _Mapping]]] = ..., progress: _Optional[int] = ..., compacted: _Optional[int] = ...) -> None: ...
 
 class WriteRequest(_message.Message):
-    __slots__ = ["claim_age", "guards", "operations", "priority", "request_id"]
+    __slots__ = ["claim_age", "guards", "idempotency_key", "operations", "priority", "request_id", "result"]
     CLAIM_AGE_FIELD_NUMBER: _ClassVar[int]
     GUARDS_FIELD_NUMBER: _ClassVar[int]
+    IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
     OPERATIONS_FIELD_NUMBER: _ClassVar[int]
     PRIORITY_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
     claim_age: int
     guards: _containers.RepeatedCompositeFieldContainer[Guard]
+    idempotency_key: bytes
     operations: _containers.RepeatedCompositeFieldContainer[Operation]
     priority: Priority
     request_id: bytes
-    def __init__(self, request_id: _Optional[bytes] = ..., guards: _Optional[_Iterable[_Union[Guard, _Mapping]]] = ..., operations: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., priority: _Optional[_Union[Priority, str]] = ..., claim_age: _Optional[int] = ...) -> None: ...
+    result: bytes
+    def __init__(self, request_id: _Optional[bytes] = ..., guards: _Optional[_Iterable[_Union[Guard, _Mapping]]] = ..., operations: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., priority: _Optional[_Union[Priority, str]] = ..., claim_age: _Optional[int] = ..., idempotency_key: _Optional[bytes] = ..., result: _Optional[bytes] = ...) -> None: ...
 
 class WriteResponse(_message.Message):
-    __slots__ = ["anchor", "index", "number", "numbers", "other_attempt", "refusal", "released", "replayed", "text", "version"]
+    __slots__ = ["anchor", "index", "number", "numbers", "other_attempt", "refusal", "released", "replayed", "result", "steps_differed", "text", "version"]
     ANCHOR_FIELD_NUMBER: _ClassVar[int]
     INDEX_FIELD_NUMBER: _ClassVar[int]
     NUMBERS_FIELD_NUMBER: _ClassVar[int]
@@ -619,6 +631,8 @@ class WriteResponse(_message.Message):
     REFUSAL_FIELD_NUMBER: _ClassVar[int]
     RELEASED_FIELD_NUMBER: _ClassVar[int]
     REPLAYED_FIELD_NUMBER: _ClassVar[int]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
+    STEPS_DIFFERED_FIELD_NUMBER: _ClassVar[int]
     TEXT_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     anchor: bytes
@@ -629,9 +643,11 @@ class WriteResponse(_message.Message):
     refusal: Refusal
     released: bool
     replayed: bool
+    result: bytes
+    steps_differed: bool
     text: str
     version: int
-    def __init__(self, refusal: _Optional[_Union[Refusal, str]] = ..., text: _Optional[str] = ..., replayed: bool = ..., version: _Optional[int] = ..., index: _Optional[int] = ..., number: _Optional[int] = ..., numbers: _Optional[_Iterable[int]] = ..., other_attempt: bool = ..., anchor: _Optional[bytes] = ..., released: bool = ...) -> None: ...
+    def __init__(self, refusal: _Optional[_Union[Refusal, str]] = ..., text: _Optional[str] = ..., replayed: bool = ..., version: _Optional[int] = ..., index: _Optional[int] = ..., number: _Optional[int] = ..., numbers: _Optional[_Iterable[int]] = ..., other_attempt: bool = ..., anchor: _Optional[bytes] = ..., released: bool = ..., result: _Optional[bytes] = ..., steps_differed: bool = ...) -> None: ...
 
 class ReadMode(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []

@@ -1,0 +1,35 @@
+/* What the commands that take --idempotency-key share. */
+#include "cmd/kv/kv.h"
+
+/* A script's unset variable must not turn into a write that a repeat does again. */
+bool kv_check_key_flag(const struct command_args *args) {
+    if (!common_is_given_empty(args, "--idempotency-key")) return true;
+    common_complain_text(args->table->command,
+                         "--idempotency-key is empty; give it a value, or leave it out");
+    return false;
+}
+
+bool kv_once(const struct kv_session *session, struct router_once *ret_once) {
+    const struct kv_options *options = kv_session_options(session);
+    if (!options->idempotency_key) return false; /* the command has no such flag */
+    *ret_once = (struct router_once){.key = slice_from_text(options->idempotency_key),
+                                     .result = slice_from_text(options->result)};
+    return ret_once->key.len + ret_once->result.len > 0;
+}
+
+void kv_append_result(struct buf *out, const struct router_once_reply *told) {
+    if (!told || told->result.len == 0) return;
+    buf_printf(out, "result: ");
+    kv_append_word(out, told->result, false);
+    buf_append_byte(out, '\n');
+}
+
+void kv_add_result_json(cJSON *object, const struct router_once_reply *told) {
+    json_add_bytes(object, "result", told ? told->result : SLICE_EMPTY, false);
+    json_add_bool(object, "steps_differed", told && told->steps_differed);
+}
+
+const char *kv_decided_by(bool replayed, const struct router_once_reply *told) {
+    if (told && told->steps_differed) return " by an earlier attempt with other steps";
+    return replayed ? " by an earlier attempt" : "";
+}

@@ -1,0 +1,191 @@
+#!/usr/bin/python3
+"""An idempotency key holds whatever the retry looks like: in gRPC, the shell, and across TLS."""
+
+# Takes about 6 s.
+
+import concurrent.futures
+import json
+import subprocess
+import unittest
+
+import grpc
+
+import cluster
+from cluster import Cluster, run
+
+
+def add(key, delta, **bounds):
+    return {"key": key, "add": {"delta": delta, **{
+        name: {"value": value} for name, value in bounds.items()}}}
+
+
+class Keys(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.c = c = cls.enterClassContext(Cluster(nodes=1, split_keys="m", secure=False))
+        cls.kv, services = cluster.generated_client(c.directory)
+        cls.store = services.KeyValueStub(
+            cls.enterClassContext(cluster.grpc_channel(c.router_address)))
+
+    def write(self, key, *operations, **fields):
+        return self.store.Write(self.kv.WriteRequest(
+            idempotency_key=key, operations=operations, **fields), timeout=30)
+
+    def get(self, key):
+        return self.store.Get(self.kv.GetRequest(key=key), timeout=30).value
+
+    def transact(self, key, *steps, result=b""):
+        steps = [{"begin": {"idempotency_key": key}}, *steps, {"commit": {"result": result}}]
+        requests = (self.kv.TransactRequest(**step) for step in steps)
+        return list(self.store.Transact(requests, timeout=30))[-1].outcome
+
+    def shell(self, *words, code=0, text=""):
+        done = subprocess.run([cluster.BIN, *words, "--router", self.c.router_address], input=text,
+                              text=True, capture_output=True, timeout=60,
+                              env=cluster.environment(), check=False)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done.stderr if code else done.stdout
+
+    def test_runs_with_their_own_journal_keys_debit_once(self):
+        def pay(number):
+            return self.write(b"journal", add(b"a/cash", -50),
+                              {"key": b"z/journal/%d" % number, "insert": b"50"},
+                              result=b"%d" % number)
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            answers = list(pool.map(pay, range(8)))
+        self.c.admin("range", "split", "--key", "z/journal/4")
+        answers.append(pay(8))
+        [first] = [answer for answer in answers if not answer.replayed]
+        for answer in answers:
+            self.assertEqual((answer.refusal, answer.version, answer.numbers, answer.result),
+                             (self.kv.REFUSAL_NONE, first.version, [-50], first.result))
+            self.assertEqual(answer.steps_differed, answer is not first)
+        self.assertFalse(pay(int(first.result)).steps_differed)
+        self.assertEqual(self.get(b"a/cash"), b"-50")
+
+    def test_the_record_overrules_a_guard_that_fails_by_now(self):
+        guards = [{"key": b"guarded", "exists": False}]
+        first = self.write(b"guarded", add(b"guarded", 1), guards=guards)
+        again = self.write(b"guarded", add(b"guarded", 1), guards=guards)
+        self.assertEqual((again.refusal, again.replayed, again.version), (0, True, first.version))
+
+    def test_a_refusal_stands_for_writes_and_transactions(self):
+        steps = {"key": b"x", "put": b""}, add(b"empty", -5, minimum=0)
+        for replayed in False, True:
+            answer = self.write(b"refused", *steps, result=b"paid")
+            self.assertEqual((answer.refusal, answer.index, answer.replayed, answer.result),
+                             (self.kv.REFUSAL_BOUND, 1, replayed, b""))
+            self.store.Put(self.kv.PutRequest(key=b"empty", value=b"100"), timeout=30)
+        self.write(b"unguarded", guards=[{"key": b"nobody", "exists": True}])
+        outcome = self.transact(b"unguarded", {"write": {"operations": [add(b"empty", 1)]}})
+        self.assertEqual((outcome.state, outcome.refusal, outcome.replayed),
+                         (outcome.REFUSED, self.kv.REFUSAL_GUARD, True))
+        self.assertEqual(self.get(b"empty"), b"100")
+
+    def test_a_declined_transaction_is_not_replayed_as_paid(self):
+        first = self.transact(b"declined", {"get": {"key": b"poor"}}, result=b"declined")
+        again = self.transact(b"declined", {"get": {"key": b"poor"}, "for_update": True},
+                              {"write": {"operations": [add(b"poor", -50)]}}, result=b"paid")
+        self.assertEqual((first.state, first.replayed), (first.COMMITTED, False))
+        self.assertEqual((again.state, again.version, again.replayed, again.result),
+                         (first.COMMITTED, first.version, True, b"declined"))
+        self.assertEqual(self.write(b"declined", add(b"poor", -50)).result, b"declined")
+        self.assertEqual(self.get(b"poor"), b"")
+
+    def test_a_conflict_is_not_recorded(self):
+        def attempt(*guards):
+            return self.write(b"conflict", add(b"contended", 1), request_id=b"run", guards=[
+                {"key": b"run", "anchor": 2**64 - 1}, *guards])
+        failing = {"key": b"contended", "equals": b"never"}
+        lost = attempt(failing)
+        self.assertEqual((lost.refusal, lost.index, lost.replayed),
+                         (self.kv.REFUSAL_GUARD, 1, False))
+        self.assertEqual(attempt().numbers, [1])
+        again = attempt(failing)
+        self.assertEqual((again.refusal, again.other_attempt, again.numbers), (0, True, [1]))
+
+    def test_a_repeated_reservation_or_confirmation_names_the_first_hold(self):
+        def reserve(key, amount):
+            return self.store.ReserveHold(self.kv.LeaseRequest(ttl_ms=600_000, write={
+                "idempotency_key": key, "operations": [add(b"seats", amount)]}), timeout=30)
+
+        def confirm(hold, key, **write):
+            return self.store.ConfirmHold(self.kv.LeaseRequest(id=hold, write={
+                "idempotency_key": key, **write}), timeout=30)
+        hold = reserve(b"order", -2).lease.id
+        self.assertFalse(reserve(b"order", -2).write.steps_differed)
+        self.assertEqual(confirm(hold, b"order").write.refusal, self.kv.REFUSAL_REQUEST_ID_REUSED)
+        self.assertFalse(confirm(hold, b"sale", result=b"sold").write.replayed)
+        again = confirm(hold + 1, b"sale", operations=[add(b"seats", -1)])
+        self.assertEqual((again.result, again.lease.id, again.write.result),
+                         (again.DONE, hold, b"sold"))
+        again = reserve(b"order", -3)
+        self.assertEqual((again.lease.id, again.state, again.write.steps_differed),
+                         (hold, self.kv.HOLD_STATE_CONFIRMED, True))
+        self.assertEqual(self.shell("hold", "reserve", "1m", "--add", "seats -4",
+                                    "--idempotency-key", "order"), f"{hold:016x}\n")
+        for guards in [], [{"key": b"seats", "exists": True}]:
+            self.assertEqual(confirm(hold, b"late", guards=guards).result, again.NOT_FOUND)
+        self.assertEqual(self.get(b"seats"), b"-2")
+
+    def test_bad_requests_are_refused(self):
+        for key, fields, text in (
+                (b"k" * 257, {}, "limit is 256"), (b"k", {"result": b"r" * 1025}, "limit is 1024"),
+                (b"k", {"request_id": b"r"}, "not both"), (b"", {"result": b"r"}, "give one")):
+            with self.assertRaisesRegex(grpc.RpcError, f"(?s)INVALID_ARGUMENT.*{text}"):
+                self.write(key, add(b"bad", 1), **fields)
+        with self.assertRaisesRegex(grpc.RpcError, "takes no idempotency key"):
+            self.store.WriteWithLease(self.kv.LeaseRequest(id=1, write={
+                "idempotency_key": b"k", "operations": [{"key": b"bad", "put": b""}]}), timeout=30)
+        self.assertEqual(self.transact(b"", result=b"r").state, self.kv.Outcome.INVALID)
+        self.assertIn("is empty", self.shell("put", "bad", "1", "--idempotency-key", "", code=2))
+        self.assertEqual(self.get(b"bad"), b"")
+
+    def test_the_shell_prints_the_first_result(self):
+        key = "--idempotency-key", "shell"
+        self.assertRegex(self.shell("write", "--add", "till 5", "--result", "paid", *key),
+                         r"^till\t5\nresult: paid\ndone: version \d+, idempotency key shell\n$")
+        self.assertRegex(self.shell("txn", *key, text="add till 7\nresult twice\ncommit\n"),
+                         "^result: paid\ncommitted by an earlier attempt with other steps")
+        told = json.loads(self.shell("delete", "till", "--json", *key))
+        self.assertEqual((told["result"], told["steps_differed"]), ("paid", True))
+        self.assertEqual(self.get(b"till"), b"5")
+
+
+class MoveToTls(unittest.TestCase):
+    def pay(self, user, key, code=0):
+        login = ["--certs-dir", self.c.certs(user)] if user else []
+        got, out, err = run(["write", "--add", "till 1", "--idempotency-key", key, "--json",
+                             "--router", self.c.router_address, *login])
+        self.assertEqual(got, code, out + err)
+        told = json.loads(out)
+        return told["refusal"] if code else (int(told["numbers"][0]), told["replayed"])
+
+    def restart_router(self, *options):
+        self.c.router.stop()
+        self.c.router.launch(options).wait_ready()
+
+    def test_a_user_finds_its_plaintext_runs_and_nobody_elses(self):
+        self.c = c = self.enterContext(Cluster(nodes=1, ranges=1, secure=True))
+        c.admin("role", "add", "payer")
+        c.admin("role", "grant", "payer", "read,write", "till")
+        for user in "ada", "bob":
+            c.issue(user, f"user:{user}")
+            c.admin("user", "add", user)
+            c.admin("user", "grant", user, "payer")
+        self.restart_router("--insecure", "--tls-mode", "prefer")
+        self.assertEqual(self.pay(None, "old"), (1, False))
+        self.assertEqual(self.pay("ada", "old"), (1, True))
+        self.assertEqual(self.pay("ada", "new"), (2, False))
+        self.assertEqual(self.pay(None, "new", code=1), "request-id-reused")
+        self.assertEqual(self.pay("bob", "new"), (3, False))
+        self.restart_router()
+        self.assertEqual(self.pay("ada", "old"), (1, True))
+        self.assertEqual(self.pay("ada", "new"), (2, True))
+        self.assertEqual(self.pay("root", "private"), (4, False))
+        self.assertEqual(self.pay("ada", "private"), (5, False))
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    unittest.main()
