@@ -211,6 +211,13 @@ static void refuse_too_old(const struct range_replica *replica, struct range_cli
     buf_done(&text);
 }
 
+/* It cannot end early, so it counts as one whole read at most. */
+static void serve_renew(struct range_replica *replica, struct range_client *client,
+                        const struct range_request *request) {
+    uint64_t steps = range_renewals_serve(replica, client, request);
+    replica->worker->reads->steps += min_u64(steps, range_read_steps_max(replica->worker));
+}
+
 static void serve(struct range_replica *replica, struct range_client *client,
                   const struct range_request *request) {
     if (read_ts(replica, request) < replica->range_state.safe_point)
@@ -218,7 +225,7 @@ static void serve(struct range_replica *replica, struct range_client *client,
     else if (request->kind == RANGE_GET)
         serve_get(replica, client, request, NULL);
     else if (request->kind == RANGE_RENEW)
-        replica->worker->reads->steps += range_renewals_serve(replica, client, request);
+        serve_renew(replica, client, request);
     else
         serve_scan(replica, client, request);
 }
