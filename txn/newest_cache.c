@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "txn/number.h"
+#include "txn/reserved/short_form.h"
 
 /* A slot of the index has the upper bits of a key's hash, and its entry's position. 0: free. */
 #define POSITION_MASK ((UINT64_C(1) << TXN_CACHE_POSITION_BITS) - 1)
@@ -16,6 +17,7 @@ struct entry {
     uint64_t commit_ts;
     uint16_t key_len;
     uint8_t value_len, value_room;
+    bool prefixed;   /* the key is that of txn_key_shorten */
     uint8_t bytes[]; /* the key, then the value */
 };
 
@@ -79,7 +81,9 @@ static uint64_t *slot_of(const struct txn_cache *cache, uint64_t hash, struct sl
     for (uint64_t *slot = bucket; slot < bucket + BUCKET_SLOTS; slot++) {
         if ((*slot ^ hash) > POSITION_MASK || (*slot & POSITION_MASK) < cache->oldest) continue;
         const struct entry *entry = entry_of(cache, *slot);
-        if (slice_equal(slice_make(entry->bytes, entry->key_len), user_key)) return slot;
+        const struct txn_short_key key = {slice_make(entry->bytes, entry->key_len),
+                                          entry->prefixed};
+        if (txn_short_key_compare(key, txn_key_shorten(user_key)) == 0) return slot;
     }
     return NULL;
 }
@@ -124,19 +128,22 @@ static uint64_t *add_entry(struct txn_cache *cache, uint64_t hash, struct slice 
         cache->bucket_count < cache->buckets_max)
         add_bucket(cache);
     size_t room = max_u64(value_len, TXN_NUMBER_TEXT_BYTES_MAX);
-    size_t bytes = offsetof(struct entry, bytes) + user_key.len + room;
+    const struct txn_short_key key = txn_key_shorten(user_key);
+    size_t bytes = offsetof(struct entry, bytes) + key.rest.len + room;
     uint64_t *slot = oldest_slot(bucket_of(cache, hash));
     *slot = (hash & ~POSITION_MASK) | take_words(cache, (bytes + WORD_BYTES - 1) / WORD_BYTES);
     struct entry *entry = entry_of(cache, *slot);
-    entry->key_len = (uint16_t)user_key.len;
+    entry->key_len = (uint16_t)key.rest.len;
+    entry->prefixed = key.prefixed;
     entry->value_room = (uint8_t)room;
-    memcpy(entry->bytes, user_key.data, user_key.len);
+    memcpy(entry->bytes, key.rest.data, key.rest.len);
     return slot;
 }
 
 static bool fits(struct slice user_key, const struct mvcc_version *version) {
     return version->kind == MVCC_PUT && version->value.len <= TXN_CACHE_VALUE_BYTES_MAX &&
-           user_key.len <= TXN_CACHE_KEY_BYTES_MAX && !mvcc_meta_is_set(&version->meta);
+           txn_key_shorten(user_key).rest.len <= TXN_CACHE_KEY_BYTES_MAX &&
+           !mvcc_meta_is_set(&version->meta);
 }
 
 void txn_cache_update(struct txn_cache *cache, uint64_t hash, struct slice user_key,

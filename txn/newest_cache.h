@@ -16,7 +16,7 @@
 
 #define TXN_CACHE_BYTES_MIN 512U
 #define TXN_CACHE_BYTES_DEFAULT (512U << 10)
-#define TXN_CACHE_KEY_BYTES_MAX 256u
+#define TXN_CACHE_KEY_BYTES_MAX 256u /* without the prefix of a reserved one */
 #define TXN_CACHE_VALUE_BYTES_MAX 64u
 #define TXN_CACHE_POSITION_BITS 36U
 

@@ -6,6 +6,7 @@
 #include "base/containers/list.h"
 #include "base/memory.h"
 #include "txn/request_record.h"
+#include "txn/reserved.h"
 
 void txn_overlay_init(struct txn_overlay *overlay, struct storage_engine *engine) {
     *overlay = (struct txn_overlay){.reader = {.engine = engine}};
@@ -35,7 +36,7 @@ void txn_overlay_reset(struct txn_overlay *overlay) {
     ASSERT(!overlay->staged_first);
     for (struct txn_overlay_key *key = overlay->written; key; key = key->next_written)
         txn_cache_update(&overlay->cache, key->node.hash, key->node.key, &key->newest,
-                         key->replaces);
+                         key->replaces || txn_key_is_reserved(key->node.key));
     bytesmap_clear(&overlay->keys);
     bytesmap_clear(&overlay->records);
     bytesmap_clear(&overlay->locks);
@@ -85,6 +86,11 @@ enum status txn_overlay_load(struct txn_overlay *overlay, struct txn_overlay_key
     set_newest(overlay, key, version.commit_ts, version.kind, version.value);
     key->newest.meta = version.meta;
     return STATUS_OK;
+}
+
+void txn_overlay_cache(struct txn_overlay *overlay, const struct txn_overlay_key *key) {
+    if (key->known && !key->written)
+        txn_cache_update(&overlay->cache, key->node.hash, key->node.key, &key->newest, true);
 }
 
 bool txn_overlay_value(const struct txn_overlay_key *key, struct slice *ret_value) {

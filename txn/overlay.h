@@ -76,6 +76,8 @@ void txn_overlay_reset(struct txn_overlay *overlay);
 struct txn_overlay_key *txn_overlay_key(struct txn_overlay *overlay, struct slice user_key);
 /* Makes `newest` known, by one read of the engine at most. */
 enum status txn_overlay_load(struct txn_overlay *overlay, struct txn_overlay_key *key) MUST_CHECK;
+/* A later round will look at the key again, so the cache keeps what this one has read. */
+void txn_overlay_cache(struct txn_overlay *overlay, const struct txn_overlay_key *key);
 /* Makes `newest` known without a read: the caller knows that the key never had a version. */
 static inline void txn_overlay_know_unborn(struct txn_overlay_key *key) {
     if (!key->known) key->newest = (struct mvcc_version){.kind = MVCC_DELETE};

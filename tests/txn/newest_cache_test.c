@@ -1,5 +1,6 @@
 /* The cache of newest versions never answers with anything but the newest, whatever its size. */
 #include "txn/newest_cache.h"
+#include "txn/reserved.h"
 
 #include <criterion/criterion.h>
 
@@ -87,4 +88,17 @@ Test(newest_cache, holds_a_counter_for_every_128_bytes) {
         known += txn_cache_get(&cache, checksum64(key), key, &got);
     cr_assert_gt(known, count * 9 / 10);
     txn_cache_done(&cache);
+}
+
+Test(txn_cache_of_reserved_keys, tells_a_reserved_key_from_its_name) {
+    struct txn_cache own = {0};
+    struct arena arena = {0};
+    const struct slice name = SLICE_LITERAL("name");
+    const struct slice key = txn_reserved_key(&arena, name);
+    struct mvcc_version version = {.commit_ts = 7, .kind = MVCC_PUT, .value = name};
+    txn_cache_update(&own, 1, key, &version, true);
+    cr_assert(!txn_cache_get(&own, 1, name, &version));
+    cr_assert(txn_cache_get(&own, 1, key, &version) && slice_equal(version.value, name));
+    txn_cache_done(&own);
+    arena_done(&arena);
 }

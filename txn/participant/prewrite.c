@@ -88,6 +88,7 @@ static void lock_keys(struct txn_evaluation *eval) {
             make_lock(eval, puts ? TXN_LOCK_PUT : TXN_LOCK_DELETE, key->node.key);
         lock.value = key->staged_value;
         lock.meta = key->staged_meta;
+        if (!puts && eval->command->short_keys) txn_overlay_cache(overlay, key); /* for RELEASE */
         txn_lock_put(eval->apply, &lock);
     }
     txn_escrow_take(eval, make_lock(eval, TXN_LOCK_ESCROW, SLICE_EMPTY));
