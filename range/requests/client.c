@@ -41,7 +41,7 @@ static void mark_dirty(struct range_worker *worker, struct range_client *client)
 void range_client_put(struct range_worker *worker, struct range_client *client) {
     ASSERT_CMP(client->refs, >, 0);
     client->refs--;
-    if (client->refs == 0) mark_dirty(worker, client);
+    mark_dirty(worker, client);
 }
 
 static void send_frame(struct range_client *client) {
@@ -108,6 +108,7 @@ void range_clients_flush(struct range_worker *worker) {
     while ((node = list_pop_front(&worker->clients->dirty)) != NULL) {
         struct range_client *client = CONTAINER_OF(node, struct range_client, in_dirty);
         send_frame(client);
+        client->decoded_bytes = 0;
         if (client->refs == 0) client_free(worker, client);
     }
 }

@@ -20,7 +20,8 @@ struct range_client {
     struct range_session *session;
     uint32_t refs;             /* pending requests, and the frame being admitted */
     bool takes_short_keys;     /* a request of it has said so since this worker knows it */
-    struct list_node in_dirty; /* worker->clients->dirty: the frame holds replies, or refs is 0 */
+    size_t decoded_bytes;      /* that its requests of this turn took in the worker's arena */
+    struct list_node in_dirty; /* worker->clients->dirty: this turn has had to do with it */
     struct buf frame;          /* replies of this turn; empty: none */
 };
 

@@ -12,6 +12,10 @@
 #include "range/requests/released.h"
 #include "txn/reserved.h"
 
+/* Of one session in one turn: some 60,000 reserved keys. A byte of a request can stand for the
+ * prefix of one, so RANGE_TURN_CLIENTS_BYTES alone would let a turn unfold gigabytes. */
+#define DECODED_BYTES_MAX (256U << 20)
+
 /* One call on its way through the checks. */
 struct admission {
     struct range_worker *worker;
@@ -398,6 +402,21 @@ static void admit_follower_read(struct admission *call) {
         range_read_enqueue(make_pending_read(call));
 }
 
+/* Of a watch or an export. They may name reserved keys without saying so. */
+static bool check_bounds(const struct admission *call) {
+    const struct range_request *request = &call->request;
+    struct slice position =
+        request->kind == RANGE_WATCH ? request->watch->position.key : SLICE_EMPTY;
+    if (txn_bound_fits(request->start, true) && txn_bound_fits(request->end, true) &&
+        txn_bound_fits(position, true))
+        return true;
+    struct buf text = {0};
+    buf_printf(&text, "a bound of the watch or export is longer than %u bytes",
+               TXN_BOUND_BYTES_MAX);
+    refuse_invalid(call, &text);
+    return false;
+}
+
 /* A node that has just started may not have heard the cluster version, so routers try again. */
 static bool check_export(const struct admission *call) {
     bool understood = range_store_version(call->worker->store) >= RANGE_VERSION_FINALIZED;
@@ -413,7 +432,7 @@ static bool check_export(const struct admission *call) {
 }
 
 static void admit_export(const struct admission *call) {
-    if (check_export(call) && check_room(call))
+    if (check_bounds(call) && check_export(call) && check_room(call))
         range_export_enqueue(make_pending_read(call), call->request.export);
 }
 
@@ -433,7 +452,7 @@ static void admit_watch(const struct admission *call) {
         refuse_invalid(call, &text);
         return;
     }
-    if (request->watch->exports && !check_export(call)) return;
+    if (!check_bounds(call) || (request->watch->exports && !check_export(call))) return;
     if (call->worker->clients->watch_count >= RANGE_WATCHES_MAX) {
         limit_reached(LIMIT_RANGE_WATCHES);
         refuse(call, RANGE_REPLY_BUSY);
@@ -556,14 +575,19 @@ static bool pass_on(const struct admission *call) {
     return true;
 }
 
+/* Of a call that is not decoded. */
+static void peek_call_id(struct admission *call) {
+    uint64_t range_id;
+    enum status status = range_request_peek(call->call, &call->request.call_id, &range_id);
+    ASSERT(status == STATUS_OK); /* the head was checked on arrival */
+}
+
 static void admit_call(struct admission *call) {
     /* Nothing decoded for an earlier call is needed any more. */
     arena_reset(&call->worker->arena);
     enum status status = range_request_decode(call->call, &call->worker->arena, &call->request);
     if (status != STATUS_OK) {
-        uint64_t range_id; /* the head was checked on arrival: only the body is bad */
-        status = range_request_peek(call->call, &call->request.call_id, &range_id);
-        ASSERT(status == STATUS_OK);
+        peek_call_id(call);
         struct buf text = {0};
         buf_printf(&text, "the request is malformed or of a kind unknown to this version");
         refuse_invalid(call, &text);
@@ -628,7 +652,13 @@ void range_admit_frame(struct range_worker *worker, struct range_item *item) {
     struct admission call = {.worker = worker, .frame = item, .client = client};
     int64_t count = 0;
     while (range_frame_next(&calls, &call.call)) {
-        admit_call(&call);
+        if (client->decoded_bytes < DECODED_BYTES_MAX) {
+            admit_call(&call);
+            client->decoded_bytes += worker->arena.used_bytes;
+        } else {
+            peek_call_id(&call);
+            refuse(&call, RANGE_REPLY_BUSY);
+        }
         count++;
     }
     range_item_hold(item, &worker->clients->held_bytes);

@@ -110,6 +110,46 @@ Test(range_short_keys, export_from_effects_has_whole_keys_in_their_order) {
     cr_assert(reply->short_keys && decoder_finished(&rows));
 }
 
+/* So many prefixes, which take a byte each in a request. */
+static struct slice prefixes(size_t count) {
+    size_t len = count * TXN_RESERVED_PREFIX_BYTES;
+    return slice_make(memset(arena_alloc(&solo.arena, len), 0xff, len), len);
+}
+
+/* A watch keeps its bounds while it waits, and the engine takes no key of that length. */
+Test(range_short_keys, watch_or_export_with_an_overlong_bound_is_refused) {
+    solo_start();
+    const struct range_export_question question = {.until = solo_write(solo_put("q", "1"))};
+    struct range_watch_question resumed = {
+        .position = {.after = 1, .until = question.until, .key = prefixes(8), .key_after = 1}};
+    struct range_request requests[5];
+    for (size_t i = 0; i < SOLO_COUNT(requests); i++) {
+        requests[i] = solo_watch("p", "", 1);
+        requests[i].reserved = requests[i].short_keys = true;
+    }
+    requests[0].start = requests[1].end = requests[2].start = requests[3].end = prefixes(8);
+    requests[2].kind = requests[3].kind = RANGE_EXPORT;
+    requests[2].export = requests[3].export = &question;
+    requests[4].watch = &resumed;
+    for (size_t i = 0; i < SOLO_COUNT(requests); i++)
+        SOLO_EXPECT(solo_ask(requests[i]), RANGE_REPLY_INVALID);
+}
+
+/* A turn takes requests by their bytes, which say little of these. */
+Test(range_short_keys, a_session_cannot_make_a_turn_unfold_without_bound) {
+    solo_start();
+    struct range_request request = solo_scan("p", "");
+    request.start = prefixes(TXN_PREFIXES_MAX);
+    request.short_keys = true;
+    const struct range_reply *replies[32];
+    for (size_t i = 0; i < SOLO_COUNT(replies); i++)
+        replies[i] = solo_send(request);
+    solo_settle();
+    SOLO_EXPECT(replies[0], RANGE_REPLY_INVALID);
+    SOLO_EXPECT(replies[SOLO_COUNT(replies) - 1], RANGE_REPLY_BUSY);
+    SOLO_EXPECT(solo_ask(request), RANGE_REPLY_INVALID);
+}
+
 static bool writes_short_keys(struct slice key) {
     struct txn_op op = {.kind = TXN_OP_PUT, .key = key};
     struct txn_command command = {.op_count = 1, .ops = &op};
