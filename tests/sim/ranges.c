@@ -159,7 +159,8 @@ static void answered(void *ctx, const struct router_reply *reply) {
         sim->life.merges += reply->code == ROUTER_OK;
         return;
     }
-    if (reply->code == ROUTER_INVALID)
+    /* A node that has just started does not know yet that it may split at a reserved key. */
+    if (reply->code == ROUTER_INVALID && !txn_key_is_reserved(slice_from_buf(&splitter->key)))
         sim_broken(sim, "a split between two keys is not refused", "%.*s", (int)reply->text.len,
                    (const char *)reply->text.data);
     if (reply->code != ROUTER_OK) return;
@@ -169,13 +170,22 @@ static void answered(void *ctx, const struct router_reply *reply) {
                    reply->right->range_id);
 }
 
+/* Between the kinds of rows, and amid the timers of holds and of leases. */
+static void choose_reserved_cut(struct sim *sim, struct buf *key) {
+    static const char *const names[] = {"a", "e", "o", "t", "th\x40", "tl", "tl\x40", "u"};
+    buf_append(key, txn_reserved_prefix());
+    buf_append(key, slice_from_text(names[prng_below(&sim->prng, sizeof(names) / sizeof(*names))]));
+}
+
 /* At a cut between two groups of keys, as a range does it by itself. */
 static void ask(struct sim *sim) {
     struct splitter *splitter = sim->splitter;
     struct sim_router *router = &sim->routers[prng_below(&sim->prng, SIM_ROUTERS)];
     if (splitter->asked || !router->host.up || router->host.paused) return;
     buf_clear(&splitter->key);
-    if (sim->config.programs)
+    if (sim->config.spreading && sim_chance(sim, 500))
+        choose_reserved_cut(sim, &splitter->key);
+    else if (sim->config.programs)
         buf_append(&splitter->key,
                    sim_program_key((uint32_t)prng_between(&sim->prng, 1, SERIAL_KEYS - 1)));
     else if (sim->config.transactions)

@@ -418,7 +418,8 @@ static void choose_etcd(struct sim *sim) {
     sim->night_ms = UINT64_C(3) * 365 * 24 * 3600000; /* revisions begin in 2026 */
     config->finalized_us = 0;
     config->command_steps_max = 0;
-    config->split_pause_us *= 2;
+    config->spreading = sim->options.seed / 2 % 2 == 0;
+    if (!config->spreading) config->split_pause_us *= 2;
     if (sim_chance(sim, 700)) config->effects_bytes = 1000u << prng_below(&sim->prng, 8);
 }
 

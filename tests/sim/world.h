@@ -25,6 +25,7 @@
 #include "range/store.h"
 #include "tests/memory_engine/memory_engine.h"
 #include "tests/sim/sim.h"
+#include "txn/reserved.h"
 
 #define SIM_NODES_MAX 9u /* ever, dead ones among them */
 #define SIM_MEMBERS_MAX 3u
@@ -295,7 +296,7 @@ struct sim_way {
     struct sim_node *via;
 };
 
-#define SIM_KEY_BYTES_MAX 128u
+#define SIM_KEY_BYTES_MAX TXN_RESERVED_KEY_BYTES_MAX
 
 /* Code that embeds a router, and so lives in its process. */
 struct sim_guest {
@@ -373,6 +374,7 @@ struct sim_config {
     bool watchers;           /* a client at each router watches keys */
     uint64_t split_pause_us; /* between two splits that are asked for, about; 0: there are none */
     bool merges;             /* half of them are merges */
+    bool spreading;          /* half of them are at reserved keys */
     uint64_t split_bytes;    /* as range_store_config */
     uint64_t split_operations_per_s;
     uint64_t retention_ms;                       /* likewise */

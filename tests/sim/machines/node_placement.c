@@ -219,6 +219,7 @@ static void heartbeat_answered(struct sim_node *node, const struct sim_message *
         range_store_create(node->store, &body->lists->creates[i].descriptor,
                            body->lists->creates[i].campaign);
     range_store_set_version(node->store, version_in_force(node->host.sim, body->range_version));
+    range_store_set_spreading(node->store, sim->config.spreading);
     follow_history(node, body);
     if (body->all_current) range_store_all_current(node->store);
     range_store_give_ids(node->store, body->range_ids_first, body->range_ids_count);

@@ -1,7 +1,6 @@
 /* A router's process: the router library of production, its streams to nodes, and its questions to
  * placement. Clients (clients.c) live in the same process. */
 #include "tests/sim/world.h"
-#include "txn/reserved.h"
 
 #define MAP_TIMEOUT_US 300000u
 /* Where commands take time, nodes are about a tenth as fast as real ones. */
@@ -38,9 +37,7 @@ static void map_timed_out(struct sim *sim, struct sim_timer *timer) {
 
 static void refresh(void *ctx, const struct router_lack *lack) {
     struct sim_router *router = ctx;
-    /* No simulated range begins between a reserved key and its first bytes. */
     struct slice key = lack->key;
-    if (txn_key_is_reserved(key)) key.len = sizeof(router->lacks_key);
     ASSERT_CMP(key.len, <=, sizeof(router->lacks_key));
     if (key.len > 0) memcpy(router->lacks_key, key.data, key.len);
     router->lack = *lack;
