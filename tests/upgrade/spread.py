@@ -13,8 +13,8 @@ LAST = "ff" * 4096  # the greatest key of users
 
 def etcd(port, path, **fields):
     body = {name: base64.b64encode(value).decode() for name, value in fields.items()}
-    request = urllib.request.Request(f"http://127.0.0.1:{port}/v3/{path}", json.dumps(body).encode())
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=30) as got:
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with direct.open(f"http://127.0.0.1:{port}/v3/{path}", json.dumps(body).encode(), 30) as got:
         return json.load(got)
 
 
@@ -39,7 +39,8 @@ def use_users_keys(c, port):
 def spread(options):
     port = cluster.free_port()
     c = cluster.Cluster(nodes=3, split_keys="m", secure=False, router_options=[
-        "--etcd-listen", f"127.0.0.1:{cluster.free_port()}", "--etcd-http-listen", f"127.0.0.1:{port}"])
+        "--etcd-listen", f"127.0.0.1:{cluster.free_port()}",
+        "--etcd-http-listen", f"127.0.0.1:{port}"])
     c.router.program = options.release
     router, placement = ("--router", c.router_address), ("--placement", c.placement_address)
     with c:

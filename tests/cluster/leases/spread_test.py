@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """With the setting spread-leases, the rows of leases and holds split, move and merge."""
 
-# Takes about 10 s.
+# Takes about 12 s.
 
 import json
 import unittest
@@ -23,7 +23,8 @@ class Spread(unittest.TestCase):
 
         self.assertEqual(len(shell(c, "hold", "list", "--json").splitlines()), HOLDS)
         self.assertEqual(shell(c, "scan", "--keys-only").split(), ["seats", "z/leased"])
-        self.assertEqual(shell(c, "scan", "--keys-only", "--reverse").split(), ["z/leased", "seats"])
+        self.assertEqual(shell(c, "scan", "--keys-only", "--reverse").split(),
+                         ["z/leased", "seats"])
         self.assertIn("z/leased", shell(c, "watch", "--after", 1, "--limit", 1, "--prefix", "z"))
         shown = run(["admin", "range", "show", "--range", first["id"],
                      "--placement", c.placement_address])[1]
@@ -48,7 +49,8 @@ class Spread(unittest.TestCase):
 
     def expect_restored(self, c):
         def ids(of):
-            return [json.loads(line)["id"] for line in shell(of, "hold", "list", "--json").split("\n")]
+            lines = shell(of, "hold", "list", "--json").splitlines()
+            return [json.loads(line)["id"] for line in lines]
 
         def succeed(*arguments):
             code, _, err = run(arguments)
