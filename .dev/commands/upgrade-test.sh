@@ -13,7 +13,8 @@ The first two scenarios run from each of them but $first_release.
 
 rolling  Three members of placement, three nodes and a router go from the release to this tree and
          back, in several orders. Reservations and transactions over several ranges run meanwhile,
-         some through the released libflotilla; no client may see an error, and the data is verified.
+         some through the released libflotilla, which also keeps leases and holds open if it has
+         them. No client may see an error, and the data is verified.
          Then the upgrade is finalized. If that raises the cluster version, the old binary must be
          refused; otherwise it must still work.
 contended

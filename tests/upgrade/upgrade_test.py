@@ -25,6 +25,7 @@ from spread import spread
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 CLUSTER_VERSIONS = {"747247ff": 4, "019a49df": 5}
+LEASES_VERSION = 5
 PATIENCE_S = 120
 NEW = cluster.BIN
 
@@ -65,7 +66,8 @@ def link_to_release(c, name, options):
 
 class Load:
     """Reservations by the released command, lists by the new one, and transfers by the released
-    library: once through the router, and once with the coordinator that the library carries."""
+    library: once through the router, and once with the coordinator that the library carries. A
+    release that has leases and holds uses them in both ways too."""
 
     def __init__(self, c, options):
         self.cluster = c
@@ -75,19 +77,23 @@ class Load:
             "--settle-s", PATIENCE_S], program=options.release).launch()
         self.lists = c.bench("append", "--duration-s", 3600, "--clients", 2, "--think-ms", 50)
         program = link_to_release(c, "transfers", options)
+        ways = (("router", c.router_address), ("placement", c.placement_address))
         self.transfers = [
             Process(f"transfers-{way}", c.directory, [way, addresses, f"counter/{way}"],
-                    program=program).launch()
-            for way, addresses in (("router", c.router_address),
-                                   ("placement", c.placement_address))]
+                    program=program).launch() for way, addresses in ways]
+        self.buyers = []
+        if options.version >= LEASES_VERSION:
+            program = link_to_release(c, "buyers", options)
+            self.buyers = [Process(f"buyers-{way}", c.directory, [way, addresses],
+                                   program=program).launch() for way, addresses in ways]
 
     def processes(self):
-        return [self.reservations, self.lists, *self.transfers]
+        return [self.reservations, self.lists, *self.transfers, *self.buyers]
 
     def counts(self):
         for process in self.processes():
             assert process.running(), f"a client has ended:\n{process.tail()}"
-        return [len(client.log().splitlines()) for client in self.transfers]
+        return [len(client.log().splitlines()) for client in self.transfers + self.buyers]
 
     def wait_progress(self):
         """Until each client of the library has made a transfer of each kind."""
@@ -106,7 +112,7 @@ class Load:
         # This load does not retry, so it loses the transactions that are open in a restart.
         history = self.cluster.finish_bench(self.lists, 2 * PATIENCE_S)
         assert history["strictly_serializable"] and history["committed"], history
-        for client in self.transfers:
+        for client in self.transfers + self.buyers:
             assert client.wait(PATIENCE_S) == 0, client.tail()
         made = sum(len(client.log().splitlines()) for client in self.transfers)
         code, out, err = run(["get", "zone/credited", "--router", self.cluster.router_address])
