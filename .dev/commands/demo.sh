@@ -8,6 +8,7 @@ command_help() {
 ./dev demo --workload bank|counterparties [the same options]
 ./dev demo --story [--nodes 5] [--rate 300]
 ./dev demo --disaster [--seconds 25] [--nodes 3] [--rate 500] [--interval-s 10] [--secure]
+./dev demo --sale [--seconds 15] [--rate 400] [--seats N] [--secure]
 ./dev demo --kubernetes [--kills 3]
 
 Builds Flotilla and starts a whole cluster on this machine, as separate processes with data on
@@ -19,9 +20,10 @@ nothing was lost, doubled or overbooked.
     ./dev demo --seconds 20 --ranges 1 --grow     one range becomes many, under load
     ./dev demo --nodes 5 --story                  nodes come, go, fail and restart, with commentary
     ./dev demo --disaster                         all disks are lost; restore, and retry every write
+    ./dev demo --sale                             buyers hold seats, and pay, leave or retry
     ./dev demo --kubernetes                       Kubernetes runs on it while nodes are killed
 TEXT
-    [[ " $* " != *" --disaster "* && " $* " != *" --kubernetes "* ]] || return 0
+    [[ ! " $* " =~ \ --(disaster|sale|kubernetes)\  ]] || return 0
     help_of_program "$flotilla" demo "$@"
 }
 
@@ -34,6 +36,10 @@ command_run() {
     if [[ " $* " == *" --disaster "* ]]; then
         need "$packages_split"
         FLOTILLA_BIN=$root/$flotilla exec bench/disaster/disaster.py "$@"
+    fi
+    if [[ " $* " == *" --sale "* ]]; then
+        need "$packages_split"
+        FLOTILLA_BIN=$root/$flotilla exec bench/sale/sale.py "$@"
     fi
     if [[ " $* " == *" --kubernetes "* ]]; then
         need python3

@@ -19,5 +19,6 @@ if not sanitized
   test('scale_out', find_program('scale_out_test.py'), suite: 'program')
   test('soak', find_program('soak_test.py'), suite: 'program')
   test('disaster_verdict', find_program('verdict_test.py'), suite: 'program')
+  test('sale_accounts', find_program('accounts_test.py'), suite: 'program')
   test('bench_imports', find_program('imports_test.py'), suite: 'program')
 endif
