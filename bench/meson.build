@@ -1,6 +1,7 @@
 bench_sources = files(
   'append.c',
   'history.c',
+  'holds.c',
   'hot_issuer.c',
   'issuers.c',
   'key_value.c',

@@ -202,6 +202,10 @@ const struct bench_target *bench_session_target(const struct bench_session *sess
     return &session->target;
 }
 
+struct kv_client *bench_session_connection(const struct bench_session *session, uint32_t client) {
+    return session->connections[client % session->config.connections].flotilla;
+}
+
 uint64_t bench_session_conflicts(const struct bench_session *session) {
     uint64_t conflicts = 0;
     for (uint32_t i = 0; i < session->config.connections; i++) {

@@ -3,7 +3,7 @@
 
 command_help() {
     cat <<'TEXT'
-./dev bench hot-issuer|hot-pair|counterparties|bank|put|get|mixed|scan [OPTIONS]
+./dev bench hot-issuer|hot-pair|counterparties|bank|holds|put|get|mixed|scan [OPTIONS]
 ./dev bench limits [--seconds 3] [--directory DIR] [--json FILE]
 ./dev bench raft [--duration-ms 1000] [--batches 1,8,64,512]
 ./dev bench waits [--rounds N]
@@ -69,6 +69,12 @@ Measures each figure against its floor and goal, in under ten minutes. The group
 Ends with one line of JSON. Exit code 1 when a floor is missed, 2 when a group cannot be measured.
 --publish rewrites the figures of docs/performance.md. FLOTILLA_BIN names a binary to measure
 instead. Every option: ./dev bench scale-out --help
+
+./dev bench leases [--groups LIST] [--rounds N] [--seconds S] [--small] [--publish]
+
+Measures against floors: holds on one hot counter beside PostgreSQL, 100,000 holds that lapse
+together, renewals and expiries beside etcd, the hand-over of a lock, and idempotency keys against
+request ids. Takes about five minutes a round. Exit code 1 when a floor is missed.
 
 ./dev bench scale [--groups LIST] [--rounds N] [--minutes M] [--resume] [--out DIR]
 
@@ -203,7 +209,7 @@ TEXT
 }
 
 is_experiment() { # name
-    [[ $1 == soak || -x bench/experiments/${1//-/_}.py ]]
+    [[ $1 == soak || $1 == leases || -x bench/experiments/${1//-/_}.py ]]
 }
 
 build_simulators() {
@@ -222,6 +228,8 @@ run_experiment() { # the name of one in bench/experiments/, options...
     [[ $1 != etcd-size ]] || packages=$packages_split
     [[ $1 != watch ]] || packages="$packages_split etcd-server"
     [[ $1 != soak ]] || program=bench/soak/soak.py packages="$packages_split gnuplot-nox"
+    [[ $1 != leases ]] || program=bench/leases/leases.py \
+        packages="$packages_split etcd-server $packages_etcd_go $packages_postgresql"
     [[ $1 != placement ]] || packages=$packages_placement
     [[ $1 != clients ]] || packages="$packages_split etcd-server python3-etcd3"
     shift

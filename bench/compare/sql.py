@@ -15,12 +15,22 @@ create table exposure (issuer bigint primary key, reserved bigint not null, most
 create table reservation (issuer bigint, id bigserial, amount bigint not null,
                           primary key (issuer, id));
 alter sequence reservation_id_seq cache 1000;
+create table hold (id bigint primary key, issuer bigint not null, amount bigint not null,
+                   due timestamptz not null, confirmed boolean not null) with (fillfactor = 50);
 
 -- Both insert first, so that the contended rows are locked as briefly as possible.
 create function reserve(a bigint, to_a bigint) returns void language plpgsql as $$
 begin
     insert into reservation (issuer, amount) values (a, to_a);
     update exposure set reserved = reserved + to_a where issuer = a and reserved + to_a <= most;
+    if not found then raise 'over the limit'; end if;
+end $$;
+
+-- A reaper would need an index of open holds, which is spared here.
+create function reserve_hold(new_id bigint) returns void language plpgsql as $$
+begin
+    insert into hold values (new_id, 0, 1, now() + '10 min', false);
+    update exposure set reserved = reserved + 1 where issuer = 0 and reserved < most;
     if not found then raise 'over the limit'; end if;
 end $$;
 
@@ -52,6 +62,10 @@ TRANSFER = r"""\set payer random(0, {issuers} - 1)
 \set to_a case when :a = :payer then -:amount else :amount end
 \set to_b -:to_a
 select reserve_two(:a, :to_a, :b, :to_b);
+"""
+HOLD = r"""\set id random(1, 4000000000000000000)
+select reserve_hold(:id);
+update hold set confirmed = true where id = :id and not confirmed;
 """
 GET = "select value as found from kv where key = :key \\gset\n"  # fails unless there is a row
 UPDATE = "update kv set value = :value where key = :key;\n"
@@ -123,6 +137,10 @@ def work_of(workload: str, options: Sequence[object]) -> Work:
     if workload == "increment":
         return Work(LOCKED_PAIR, "truncate counter; insert into counter values (0, 0), (1, 0)",
                     "select count(*) = 2 from counter where value = {done}")
+    if workload == "holds":
+        return Work(HOLD, "truncate exposure, hold; insert into exposure values (0, 0, 1e15)",
+                    "select reserved = {done} and {done} = (select count(*) from hold "
+                    "where confirmed) from exposure")
     if workload in ("put", "get", "mixed"):
         return key_value(workload, options)
     return reservations(workload, options)
