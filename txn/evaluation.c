@@ -163,12 +163,23 @@ static __attribute__((noinline)) void add_in_escrow(struct txn_evaluation *eval,
     if (result == TXN_REFUSED_BOUND) eval->outcome->number = number;
 }
 
+/* An escrow add that is not a version yet may have made the key. */
+static __attribute__((noinline)) void miss_key(struct txn_evaluation *eval, uint32_t index) {
+    const struct txn_lock_filter any = {0};
+    bool shares_key = eval->escrows && eval->escrows[index];
+    if (!shares_key || !meet_key(eval, eval->command->ops[index].key, &any))
+        refuse(eval, TXN_REFUSED_NOT_A_NUMBER, index);
+}
+
 static void add_number(struct txn_evaluation *eval, uint32_t index, struct txn_overlay_key *key) {
     const struct txn_op *op = &eval->command->ops[index];
     struct txn_outcome *outcome = eval->outcome;
     struct slice text;
     int64_t present = 0, sum = 0;
-    if (txn_overlay_value(key, &text) ? !txn_number_parse(text, &present) : op->needs_key) {
+    bool exists = txn_overlay_value(key, &text);
+    if (!exists && op->needs_key) {
+        miss_key(eval, index);
+    } else if (exists && !txn_number_parse(text, &present)) {
         refuse(eval, TXN_REFUSED_NOT_A_NUMBER, index);
     } else if (eval->escrows && eval->escrows[index]) {
         add_in_escrow(eval, index, present);

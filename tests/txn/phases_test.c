@@ -421,6 +421,19 @@ Test(txn_phases, escrow_is_judged_exactly_at_its_bounds) {
     }
 }
 
+/* A reservation is acknowledged while its add to a new counter is still a lock. */
+Test(txn_phases, give_back_waits_for_the_escrow_that_makes_its_key) {
+    static const enum txn_result results[] = {TXN_LOCKED, TXN_DONE};
+    uint64_t ts = escrow(1, 4, 10).commit_ts;
+    for (size_t i = 0; i < COUNT(results); i++) {
+        begin(2, TXN_PREWRITE, "k");
+        build_escrow("k", -4, 10);
+        build.ops[0].needs_key = true;
+        cr_assert_eq(run().result, results[i]);
+        ask(1, TXN_RELEASE, "k", ts);
+    }
+}
+
 Test(txn_phases, escrow_overflows_beyond_64_bits_alone) {
     cr_assert_eq(escrow(1, INT64_MAX, 9).result, TXN_REFUSED_BOUND);
     cr_assert_eq(escrow(2, INT64_MIN, 9).result, TXN_REFUSED_BOUND);

@@ -121,9 +121,10 @@ static enum txn_result judge_add(struct member *member, uint32_t index) {
     struct txn_adds open = key->own;
     struct slice text;
     int64_t number = 0;
-    if (value_of(member, key, &text) ? !txn_number_parse(text, &number) : op->needs_key)
-        return TXN_REFUSED_NOT_A_NUMBER;
+    bool exists = value_of(member, key, &text);
+    if (exists && !txn_number_parse(text, &number)) return TXN_REFUSED_NOT_A_NUMBER;
     if (!key->exclusive) txn_adds_merge(&open, &key->others);
+    if (!exists && op->needs_key) return open.count > 0 ? TXN_LOCKED : TXN_REFUSED_NOT_A_NUMBER;
     enum txn_result result = txn_escrow_judge_beside(&open, op, &number);
     if (result == TXN_REFUSED_BOUND) outcome->number = number;
     if (result != TXN_DONE || !key->exclusive) return result;
