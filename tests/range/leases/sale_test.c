@@ -227,24 +227,24 @@ Test(sale, a_sum_that_would_overflow_is_given_back_in_parts) {
 
 Test(sale, a_silent_range_delays_only_its_own_holds_and_gets_no_more_attempts) {
     char key[16];
-    for (int64_t id = 1; id <= 200; id++) {
+    for (int64_t id = 1; id <= 400; id++) {
         (void)snprintf(key, sizeof(key), "r0002/%d", (int)id); /* it fits */
         reserve(id, id, add(key, 1, true));
     }
-    reserve(201, 220, add("free", -1, false));
+    reserve(401, 420, add("free", -1, false));
     rig_run_ms(200);
     rig.reaping.silent_range = 2;
-    hand_in(1, 220);
+    hand_in(1, 420);
     run_ms(5000);
     cr_assert_eq(fates[LEASE_GIVE_BACK_DONE], 20);
-    cr_assert_eq(ASK(HOLD_LIST)->reply.count, 200); /* so no timer is locked */
+    cr_assert_eq(ASK(HOLD_LIST)->reply.count, 400); /* so no timer is locked */
     run_ms(10000);
     uint32_t locking = rig.reaping.prewrites;
     run_ms(5000);
     cr_assert_eq(rig.reaping.prewrites, locking);
     rig.reaping.silent_range = 0;
     run_ms(5000);
-    cr_assert_eq(fates[LEASE_GIVE_BACK_DONE], 220);
+    cr_assert_eq(fates[LEASE_GIVE_BACK_DONE], 420);
     cr_assert_str_eq(rig_get("r0002/200"), "0");
 }
 
