@@ -29,7 +29,8 @@ struct lock_waiter lock_waiter_make(const struct lease_lock_request *request) {
     uint8_t hash[SHA256_DIGEST_LENGTH];
     ASSERT(SHA256(request->key.data, request->key.len, hash));
     memcpy(waiter.line, hash, LOCK_LINE_BYTES);
-    store_u64_be(waiter.id, checksum64_seeded(request->waiter, (uint64_t)request->lease));
+    store_u64_be(waiter.id, (uint64_t)request->lease);
+    store_u64_be(waiter.id + 8, checksum64(request->waiter));
     return waiter;
 }
 

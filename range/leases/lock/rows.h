@@ -7,7 +7,7 @@
  *   attachment  of the lock's key (rows.h)    the waiter that has put the key
  *
  *   line    the first 16 bytes of SHA-256(key)
- *   waiter  8 bytes, a checksum of the lease and the waiter's name
+ *   waiter  lease u64 ‖ a checksum u64 of the waiter's name, so no two leases share a row
  *   ticket  timestamp u64, big-endian ‖ waiter
  *
  * Entries and seats are attached to the lease. The front is swept like the end of a hold. */
@@ -17,7 +17,7 @@
 #include "range/leases/lock/queue.h"
 
 #define LOCK_LINE_BYTES 16U
-#define LOCK_WAITER_BYTES 8U
+#define LOCK_WAITER_BYTES 16U
 #define LOCK_TICKET_BYTES (8U + LOCK_WAITER_BYTES)
 
 /* Tickets are served in the order of their bytes. Zeros: none. */

@@ -155,6 +155,18 @@ Test(lock_queue, waiters_that_share_a_lease_exclude_each_other) {
     cr_assert(is(CALL(1, .waiter = S("a")), LEASE_REFUSED));
 }
 
+/* A checksum of such a name that is seeded with the lease is the same for some of them. */
+Test(lock_queue, waiters_of_different_leases_never_share_a_place) {
+    static const char *const names[] = {"w-2", "w-3"};
+    grant(3);
+    for (uint32_t i = 0; i < 6; i++)
+        CALL(1 + i / 2, .waiter = S(names[i % 2]), .wait_ms = LONG_MS);
+    for (uint32_t i = 0; i < 6; i++) {
+        cr_assert(is(&calls[i], LEASE_DONE));
+        delete_key();
+    }
+}
+
 Test(lock_queue, a_waiter_that_gives_up_is_cancelled_or_dies_leaves_the_line) {
     grant(5);
     EXPECT(DONE, GRANT, .id = 6, .ttl_ms = 3000);
