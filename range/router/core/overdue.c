@@ -43,7 +43,8 @@ void router_overdue_forget(struct router_part *part) {
 void router_overdue_note(struct router_part *part) {
     struct router_call *call = part->call;
     ASSERT_CMP(part->state, ==, PART_SENT);
-    bool reads = call->op == ROUTER_GET || call->op == ROUTER_SCAN || call->op == ROUTER_EXPORT;
+    bool reads = call->op == ROUTER_GET || call->op == ROUTER_SCAN || call->op == ROUTER_EXPORT ||
+                 call->op == ROUTER_RENEW;
     /* A claim changes the node's queues, so only the answer to its last attempt is true. */
     if (!reads || call->claim) return;
     if (part->overdue_count == OVERDUE_MAX) forget_oldest(part);

@@ -260,6 +260,17 @@ Test(renewals, long_leases_share_a_write) {
     cr_assert_eq(rig_rows(), 0);
 }
 
+Test(renewals, a_batch_may_name_a_lease_twice) {
+    static int done;
+    EXPECT(DONE, GRANT, .id = 1, .ttl_ms = 20000);
+    EXPECT(DONE, GRANT, .id = 2, .ttl_ms = 5000);
+    struct lease_renewal renewals[] = {{1, &done}, {2, &done}, {1, &done}, {2, &done}};
+    lease_renew(&rig.client.env, &(struct lease_request){.op = LEASE_KEEP_ALIVE}, renewals, 4,
+                note_result);
+    rig_run_ms(200);
+    cr_assert_eq(done, 4);
+}
+
 Test(renewals, leases_end_together_and_spare_the_keys_that_left_them) {
     static char names[MANY + 20][8];
     static struct txn_op ops[MANY + 20];

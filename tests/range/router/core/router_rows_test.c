@@ -418,6 +418,17 @@ Test(router_rows, a_get_that_outlasts_all_patience_takes_the_rows_of_its_first_a
     expect_rows(get, "abc", "");
 }
 
+Test(router_rows, a_renewal_takes_the_answer_to_its_first_attempt) {
+    wire.timeout_us = 120000 * MS;
+    const struct range_renew_request renew = {RANGE_RENEW_ANY, 1, &(int64_t){7}};
+    const struct range_renew_reply noted = {1, 1, &(struct range_renewal){RANGE_RENEWAL_NOTED, 9}};
+    struct result *renewal = SUBMIT(.op = ROUTER_RENEW, .renew = &renew);
+    struct sent *first = TAKE(1);
+    outwait_patience(2000 * MS);
+    REPLY(first, OK, .kind = RANGE_RENEW, .renew = &noted);
+    cr_assert(renewal->done && renewal->reply.code == ROUTER_OK);
+}
+
 Test(router_rows, a_get_remembers_only_its_latest_attempts) {
     wire.timeout_us = 120000 * MS;
     struct result *get = wire_get("abc");
