@@ -146,7 +146,7 @@ static void keep_due_before(struct lease_span *span, struct idmap *map, uint64_t
     struct buf nodes = {0}; /* the map must not change while it is walked */
     for (struct idmap_node *node = NULL; (node = idmap_next(map, node)) != NULL;)
         buf_append(&nodes, slice_make((const void *)&node, sizeof(struct idmap_node *)));
-    for (size_t i = 0; i < map->count; i++) {
+    for (size_t i = 0; i < nodes.len / sizeof(struct idmap_node *); i++) {
         struct idmap_node *node = ((struct idmap_node **)(void *)nodes.data)[i];
         struct lease_entry *entry = CONTAINER_OF(node, struct lease_entry, by_id);
         count(span, entry, -1);
