@@ -20,6 +20,7 @@ static uint64_t first_replica(struct router *router, const struct range_descript
 static uint64_t next_node(struct router *router, const struct range_descriptor *range,
                           struct router_part *part) {
     if (part->asked == 0) part->first_asked = first_replica(router, range);
+    if (part->asked == 0) part->absent = 0;
     const uint32_t count = range->replica_count;
     for (; count > 0 && part->asked < 2 * count; part->asked++) {
         bool again = part->asked >= count;
@@ -55,6 +56,10 @@ void router_stale_refused(struct router_part *part, const struct range_reply *re
     router->redirects_total++;
     part->asked++;
     router_part_ready(part);
+    if (reply->code != RANGE_REPLY_NO_RANGE) return;
+    /* As in a search: placement must be asked for the keys, since it may report no change. */
+    struct route *route = router_part_last_route(part);
+    if (route && ++part->absent >= route->descriptor.replica_count) router_evict(router, route);
 }
 
 void router_stale_answered(struct router_part *part, uint64_t as_of) {

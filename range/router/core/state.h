@@ -144,6 +144,7 @@ struct router_part {
     uint32_t locks_met;              /* so often a lock has stood in the way */
     uint32_t asked;                  /* stale: steps through the replicas of range_id (stale.c) */
     uint64_t first_asked;            /* the replica of the first step */
+    uint32_t absent;                 /* stale: how many of those steps found no such range */
     bool too_old;                    /* stale: a replica was, so the leader is asked */
     bool at_follower;                /* the last attempt went to a nearby replica (nearby.c) */
     bool for_leader;                 /* such an attempt has failed */

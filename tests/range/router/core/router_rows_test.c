@@ -282,6 +282,18 @@ Test(router_rows, a_stale_read_without_replicas_names_them) {
     ENDED(get, UNAVAILABLE, "): no replica answers; they are on nodes 1, 2, 3");
 }
 
+/* Placement had still named a range that was merged away. */
+Test(router_rows, a_stale_read_forgets_a_range_that_no_node_has) {
+    uint64_t range_id, leader_node;
+    router_set_near_node(wire.router, 1);
+    GET("a", STALE);
+    for (uint64_t node = 1; node <= 3; node++) {
+        cr_assert(router_locate(wire.router, SLICE_LITERAL("a"), &range_id, &leader_node));
+        REPLY(TAKE(node), NO_RANGE);
+    }
+    cr_assert_not(router_locate(wire.router, SLICE_LITERAL("a"), &range_id, &leader_node));
+}
+
 Test(router_rows, a_stale_read_begins_anew_at_another_range) {
     router_set_near_node(wire.router, 2);
     GET("a", STALE);
