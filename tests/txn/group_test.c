@@ -280,6 +280,23 @@ Test(txn_group, split_takes_each_request_along_with_its_anchor) {
     expect_decided(&group, 0);
 }
 
+/* A reservation is acknowledged before its locks are released, and may be what makes the key. */
+Test(txn_group, add_that_needs_its_key_waits_for_the_escrow_that_makes_it) {
+    struct group later = {.id = 2};
+    reserve(&group, "x", 4, true);
+    decide(&group);
+    struct build *rest = reserve(&later, "y", -1, true);
+    rest->ops[0].needs_key = true;
+    rest->ops[0].minimum = INT64_MIN;
+    decide(&later);
+    cr_expect_eq(later.outcomes[0].result, TXN_LOCKED);
+    release(&later);
+    cr_assert_eq(alone(rest).result, TXN_LOCKED);
+    release(&group);
+    cr_assert_eq(alone(rest).result, TXN_DONE);
+    cr_assert_str_eq(range_value(&range, "a"), "3");
+}
+
 /* ---- guards ---- */
 
 /* Like `reserve`, but its anchor is "a", and it puts a row that must be absent. */
