@@ -216,7 +216,8 @@ static struct attempt try_once(struct library_lease_caller *caller,
 
 /* A lease that was granted in vain just expires, and a renewal harms nobody. */
 static bool changes(enum lease_op op) {
-    return op == LEASE_REVOKE || op == LEASE_HOLD_RELEASE || lease_op_takes_command(op);
+    return op == LEASE_REVOKE || op == LEASE_HOLD_RELEASE || op == LEASE_HOLD_EXTEND ||
+           lease_op_takes_command(op);
 }
 
 enum router_code library_lease_call(struct library_lease_caller *caller,

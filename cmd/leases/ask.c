@@ -130,8 +130,8 @@ int lease_demand(struct lease_asker *asker, const char *noun, struct lease_quest
     }
     enum lease_hold_state state = answer->state;
     bool untold = state == LEASE_HOLD_UNTOLD || state == LEASE_HOLD_UNKNOWN;
-    bool unknown =
-        asker->caller.in_doubt && !question.command && (untold || state == LEASE_HOLD_RELEASED);
+    bool ends = !question.command && question.op != LEASE_HOLD_EXTEND;
+    bool unknown = asker->caller.in_doubt && ends && (untold || state == LEASE_HOLD_RELEASED);
     const char *advice = "";
     if (unknown)
         advice = "; an attempt of this command that got no answer may have ended it";
