@@ -29,6 +29,13 @@ void kv_add_result_json(cJSON *object, const struct router_once_reply *told) {
     json_add_bool(object, "steps_differed", told && told->steps_differed);
 }
 
+const char *kv_refusal_text(const struct kv_session *session, enum txn_result result) {
+    struct router_once once;
+    if (result == TXN_REFUSED_REQUEST_ID_REUSED && kv_once(session, &once))
+        return "the idempotency key was used for another kind of request, so use a new one";
+    return txn_result_text(result);
+}
+
 const char *kv_decided_by(bool replayed, const struct router_once_reply *told) {
     if (told && told->steps_differed) return " by an earlier attempt with other steps";
     return replayed ? " by an earlier attempt" : "";

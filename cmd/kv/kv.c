@@ -451,7 +451,7 @@ static void print_outcome_json(const struct write_ctx *write, const struct txn_o
             json_add_i64(numbers, NULL, outcome->numbers[i]);
     } else {
         json_add_text(object, "refusal", refusal_names[outcome->result]);
-        json_add_text(object, "text", txn_result_text(outcome->result));
+        json_add_text(object, "text", kv_refusal_text(write->session, outcome->result));
         json_add_u64(object, "index", outcome->index);
         json_add_bytes(object, "key", refused_key(write, outcome), write->session->options->hex);
         if (outcome->result == TXN_REFUSED_BOUND) json_add_i64(object, "number", outcome->number);
@@ -496,7 +496,7 @@ static void print_outcome(const struct write_ctx *write, const struct txn_outcom
         kv_append_word(&out, key, write->session->options->hex);
         buf_printf(&out, ": ");
     }
-    buf_printf(&out, "%s", txn_result_text(outcome->result));
+    buf_printf(&out, "%s", kv_refusal_text(write->session, outcome->result));
     if (outcome->result == TXN_REFUSED_BOUND)
         buf_printf(&out, " (it holds %" PRId64 ")", outcome->number);
     buf_printf(&out, "; %s %s", id_noun(write), write->id);

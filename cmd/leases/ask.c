@@ -101,31 +101,69 @@ int lease_ask(struct lease_asker *asker, struct lease_question question) {
     return code == ROUTER_OK ? CMD_OK : say_failure(asker, &question, code);
 }
 
-static void say_refusal(const struct lease_asker *asker, enum lease_op op) {
+/* The key was first used to confirm another hold, so the answer is about that one. */
+static bool is_of_other_hold(const struct lease_asker *asker,
+                             const struct lease_question *question) {
+    return question->op == LEASE_HOLD_CONFIRM && asker->answer->lease.id != question->id;
+}
+
+static void append_refusal(struct buf *text, const struct lease_asker *asker,
+                           const struct lease_question *question) {
+    const struct kv_lease_answer *answer = asker->answer;
+    const struct txn_outcome *outcome = answer->outcome;
+    bool hex = kv_session_options(asker->session)->hex;
+    struct slice own_key = question->command && !answer->once.steps_differed
+                               ? library_refused_key(question->command, outcome)
+                               : SLICE_EMPTY;
+    buf_printf(text, "refused%s: ", kv_decided_by(outcome->replayed, &answer->once));
+    if (own_key.len > 0) {
+        kv_append_word(text, own_key, hex);
+        buf_printf(text, ": ");
+    }
+    buf_printf(text, "%s",
+               outcome->result == TXN_REFUSED_REQUEST_ID_REUSED
+                   ? kv_refusal_text(asker->session, outcome->result)
+                   : answer->refusal);
+    if (answer->refused_key.len == 0) return;
+    buf_printf(text, " (the hold's own step on key ");
+    kv_append_word(text, answer->refused_key, hex);
+    buf_printf(text, ")");
+}
+
+static void say_refusal(const struct lease_asker *asker, const struct lease_question *question) {
     const struct kv_lease_answer *answer = asker->answer;
     struct buf text = {0};
-    buf_printf(&text, "refused: %s", answer->refusal);
-    if (answer->refused_key.len > 0) {
-        buf_printf(&text, " (the hold's own step on key ");
-        kv_append_word(&text, answer->refused_key, kv_session_options(asker->session)->hex);
-        buf_printf(&text, ")");
-    }
-    if (op == LEASE_HOLD_RELEASE)
+    append_refusal(&text, asker, question);
+    if (question->op == LEASE_HOLD_RELEASE)
         buf_printf(&text, "; `flotilla hold list` shows the keys to correct");
     else if (answer->state == LEASE_HOLD_OPEN)
         buf_printf(&text, "; the hold is still open");
     else if (answer->state != LEASE_HOLD_UNTOLD)
         buf_printf(&text, "; the hold %s", kv_hold_absence(answer->state));
+    if (question->command && answer->outcome->replayed &&
+        (answer->state == LEASE_HOLD_OPEN || answer->state == LEASE_HOLD_UNTOLD)) {
+        struct router_once once;
+        buf_printf(&text, ". To try again, use a new %s",
+                   kv_once(asker->session, &once) ? "--idempotency-key" : "--request-id");
+    }
     common_complain(asker->name, &text);
     buf_done(&text);
 }
 
 int lease_demand(struct lease_asker *asker, const char *noun, struct lease_question question) {
     int exit_code = lease_ask(asker, question);
-    if (exit_code != CMD_OK || asker->answer->result == LEASE_DONE) return exit_code;
+    if (exit_code != CMD_OK) return exit_code;
     const struct kv_lease_answer *answer = asker->answer;
+    if (is_of_other_hold(asker, &question)) {
+        common_complain_text(asker->name,
+                             "nothing was done to hold %016" PRIx64 ": the idempotency key was "
+                             "used for hold %016" PRIx64 ". Give each confirmation its own key",
+                             (uint64_t)question.id, (uint64_t)answer->lease.id);
+        return CMD_FAILED;
+    }
+    if (answer->result == LEASE_DONE) return CMD_OK;
     if (answer->outcome) {
-        say_refusal(asker, question.op);
+        say_refusal(asker, &question);
         return CMD_FAILED;
     }
     enum lease_hold_state state = answer->state;
@@ -136,8 +174,8 @@ int lease_demand(struct lease_asker *asker, const char *noun, struct lease_quest
     if (unknown)
         advice = "; an attempt of this command that got no answer may have ended it";
     else if (untold && question.op == LEASE_HOLD_CONFIRM)
-        advice = ". If an earlier confirmation may have ended it, repeat that with its "
-                 "--request-id to find out";
+        advice = ". Check the id with `flotilla hold list`. If an earlier confirmation may have "
+                 "ended it, repeat that with its --request-id or --idempotency-key to find out";
     common_complain_text(asker->name, "%s %016" PRIx64 " %s%s", noun, (uint64_t)answer->lease.id,
                          answer->result == LEASE_EXISTS ? "exists already" : kv_hold_absence(state),
                          advice);

@@ -84,6 +84,10 @@ static bool parse_flags(struct hold_flags *flags, const struct config_list *give
         else
             flags->write.items[flags->write.count++] = *item;
     }
+    if (sound && question->step_amounts.count > 0 && question->keep.count == 0) {
+        buf_printf(&flags->error, "--step-amount needs a --keep 'KEY DELTA' for each reserved add");
+        return false;
+    }
     return sound;
 }
 
@@ -93,6 +97,21 @@ static void warn_of_end(const struct lease_asker *asker) {
     if (state != LEASE_HOLD_OPEN && state != LEASE_HOLD_UNTOLD)
         common_complain_text(asker->name, "an earlier attempt has made this hold, which %s",
                              state == LEASE_HOLD_UNKNOWN ? "has ended" : kv_hold_absence(state));
+}
+
+/* Standard output has the id alone, for scripts. */
+static void tell_of_first_run(const struct lease_asker *asker) {
+    const struct router_once_reply *first = &asker->answer->once;
+    if (first->steps_differed)
+        common_complain_text(asker->name,
+                             "an earlier attempt with other steps has made this hold; this one "
+                             "reserved nothing");
+    if (first->result.len == 0) return;
+    struct buf text = {0};
+    buf_printf(&text, "result: ");
+    kv_append_word(&text, first->result, false);
+    common_complain(asker->name, &text);
+    buf_done(&text);
 }
 
 static int send_parts(struct lease_asker *asker, struct lease_question question,
@@ -109,6 +128,10 @@ static int send_parts(struct lease_asker *asker, struct lease_question question,
         if (parts.input) *parts.input = slice_from_buf(&input);
         question.command = &parts.command;
         exit_code = lease_demand(asker, "hold", question);
+        if (exit_code == CMD_USAGE && question.keep.count > 0)
+            common_complain_text(asker->name,
+                                 "give a --keep for each --add of the reservation, with its sign, "
+                                 "and a --step-amount for each add of --on-confirm");
     }
     write_parts_done(&parts);
     buf_done(&input);
@@ -116,6 +139,7 @@ static int send_parts(struct lease_asker *asker, struct lease_question question,
     arena_done(&flags.arena);
     if (exit_code != CMD_OK) return exit_code;
     if (question.op == LEASE_HOLD_RESERVE) warn_of_end(asker);
+    if (question.op == LEASE_HOLD_RESERVE && !options->kv.json) tell_of_first_run(asker);
     return lease_print_write(asker, question.id == 0);
 }
 

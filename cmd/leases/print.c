@@ -60,7 +60,10 @@ static cJSON *lease_json(struct lease_asker *asker, const struct kv_lease *lease
 void lease_print(struct lease_asker *asker, const struct kv_lease *lease) {
     const struct kv_options *options = kv_session_options(asker->session);
     if (options->json) {
-        kv_print_json_take(asker->session, lease_json(asker, lease));
+        cJSON *object = lease_json(asker, lease);
+        if (asker->answer->state == LEASE_HOLD_OPEN) /* it was extended */
+            json_add_text(object, "state", kv_hold_state_name(LEASE_HOLD_OPEN));
+        kv_print_json_take(asker->session, object);
         return;
     }
     struct buf out = {0};

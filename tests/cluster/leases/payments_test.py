@@ -47,6 +47,29 @@ class Payments(unittest.TestCase):
         self.assertEqual(json.loads(self.shell(*reserve, "--json"))["state"], "confirmed")
         self.assertIn("it was confirmed", self.shell("hold", "release", hold, code=1))
 
+    def test_a_key_that_is_used_again_is_explained(self):
+        reserve = "hold", "reserve", "1m", "--add"
+        order, sale = ("--idempotency-key", "order"), ("--idempotency-key", "sale")
+        first = self.shell(*reserve, "seats -1", "--result", "row 7", *order)
+        code, out, err = self.run_as("root", *reserve, "seats -2", *order)
+        self.assertEqual((code, out.strip()), (0, first))
+        self.assertRegex(err, "other steps.*\n.*result: .?row 7")
+        for words in ["hold", "confirm", first], ["write", "--add", "seats 1"]:
+            self.assertIn("idempotency key was used", self.shell(*words, *order, code=1))
+        for _ in range(2):
+            self.shell("hold", "confirm", first, *sale)
+
+        second = self.shell(*reserve, "seats -1")
+        self.assertIn(f"for hold {first}", self.shell("hold", "confirm", second, *sale, code=1))
+        self.shell("hold", "confirm", "17", "--idempotency-key", "typo", code=1)
+        self.assertIn("for hold 0000000000000017",
+                      self.shell("hold", "confirm", second, "--idempotency-key", "typo", code=1))
+        extended = json.loads(self.shell("hold", "extend", second, "2m", "--json"))
+        self.assertEqual(extended["state"], "open")
+        declined = "hold", "confirm", second, "--add", "purse -1 min 0", "--idempotency-key", "pay"
+        self.assertIn("refused: purse: ", self.shell(*declined, code=1))
+        self.assertRegex(self.shell(*declined, code=1), "earlier attempt.*new --idempotency-key")
+
     def test_steps_need_the_permissions_of_the_user(self):
         wait_until("the grants hold", lambda: self.run_as("ada", "put", "ada/n", "9")[0] == 0)
         reserve = "hold", "reserve", "10m", "--add", "ada/n -1", "--on-confirm"
@@ -63,6 +86,7 @@ class Payments(unittest.TestCase):
         for words, text in (([*reserve, "guard exists k"], "begin with add"),
                             ([*reserve, "put k -"], "standard input"),
                             (["hold", "confirm", "1", "--keep", "k 1 min 0"], "'KEY DELTA'"),
+                            (["hold", "confirm", "1", "--step-amount", "k 1"], "needs a --keep"),
                             (["hold", "extend", "1", "30"], "such as 30s"),
                             (["hold", "show", str(0x1f6a03c2d94b7e85)], "write 1f6a03c2d94b7e85")):
             self.assertIn(text, self.shell(*words, code=2))
