@@ -1,24 +1,28 @@
 // The calls of a client.
-import { Invalid, Refused, Unknown } from "./errors";
+import { Invalid } from "./errors";
+import * as holds from "./holds";
+import { KeyedRuns } from "./keyed";
 import { Leaders } from "./leaders";
-import { ask, askToWrite, Lease, withLock, type Lock } from "./leases";
+import { Lease, withLock, writeWithLease, type Lock } from "./leases";
 import { getAll, rowOf, Scan, toKeys, type ScanOptions } from "./reads";
 import { Runs, type Committed, type TransactOptions } from "./runs";
 import { readTls, Server, type Identity } from "./server";
 import { Session } from "./session";
 import type { Transaction } from "./transaction";
 import {
-  checkOptions, toBytes, toInt64, toMs, toSpan, toTtlMs, toVersion, type Data, type Hold, type Row,
+  checkOptions, toBytes, toMs, toSpan, toVersion, type Data, type Hold, type HoldStatus, type Row,
   type Span, type Written,
 } from "./values";
 import { Watch, type WatchOptions } from "./watch";
 import { promised, type PipeCall, type PipeReply } from "./wire";
-import { put, remove, writeRequest, written, type Step } from "./writes";
+import { put, remove, writeRequest, written, type OnceOptions, type Step } from "./writes";
 
 const MODES = {
   linearizable: "READ_MODE_LINEARIZABLE", follower: "READ_MODE_FOLLOWER",
   read_index: "READ_MODE_READ_INDEX", snapshot: "READ_MODE_SNAPSHOT", stale: "READ_MODE_STALE",
 } as const;
+
+const WRITE_OPTIONS = ["idempotencyKey", "result", "requestId", "timeoutMs"] as const;
 
 export type ReadMode = keyof typeof MODES;
 
@@ -43,10 +47,15 @@ export interface ReadOptions extends CallOptions {
   mode?: ReadMode;
 }
 
-export interface WriteOptions extends CallOptions {
-  /** Such as an order number, if you may repeat the call yourself. */
-  requestId?: Data;
+export interface WriteOptions extends CallOptions, OnceOptions {}
+
+export interface HoldOptions extends WriteOptions {
+  ttlMs: number;
+  /** Operations that only the confirmation does, such as crediting a payee. */
+  onConfirm?: readonly Step[];
 }
+
+export interface ConfirmOptions extends WriteOptions, holds.Part {}
 
 export interface LockOptions {
   /** What the key holds meanwhile. */
@@ -148,12 +157,10 @@ export class Client {
     steps: readonly Step[], options: WriteOptions & { lease?: bigint } = {},
   ): Promise<Written> {
     const { lease, timeoutMs } = options;
-    const write = writeRequest(steps, options.requestId);
-    checkOptions(options, "requestId", "lease", "timeoutMs");
-    if (lease !== undefined) {
-      return askToWrite(this.session, "WriteWithLease", { id: toInt64(lease), write }, timeoutMs);
-    }
-    const attempts = this.session.writing(timeoutMs, write.requestId);
+    const write = writeRequest(steps, options);
+    checkOptions(options, ...WRITE_OPTIONS, "lease");
+    if (lease !== undefined) return writeWithLease(this.session, lease, write, timeoutMs);
+    const attempts = this.session.writing(timeoutMs, write);
     return written(write, promised((await this.session.piped({ write }, attempts)).write));
   }
 
@@ -171,12 +178,16 @@ export class Client {
    * Runs the function in a strictly serializable transaction, and commits once.
    *
    * It runs again after a conflict or a failure, so it should have no other effects. Its error
-   * rolls back and is passed on, unless an earlier call with `requestId` has committed.
+   * rolls back and is passed on, unless an earlier call with `requestId` or `idempotencyKey` has
+   * committed. Under a key, it returns a string, bytes or nothing, which is stored as the result.
    */
   async transact<T>(
     body: (txn: Transaction) => T | Promise<T>, options: TransactOptions = {},
   ): Promise<Committed<T>> {
     if (typeof body !== "function") throw new TypeError("the first argument must be a function");
+    checkOptions(options, "idempotencyKey", "requestId", "readOnly", "timeoutMs");
+    const key = options.idempotencyKey;
+    if (key !== undefined) return new KeyedRuns<T>(this.session, key, options).run(body);
     return new Runs<T>(this.session, options).run(body);
   }
 
@@ -199,34 +210,40 @@ export class Client {
   }
 
   /** A write whose adds are undone after `ttlMs`, unless it is confirmed first. */
-  async hold(steps: readonly Step[], options: WriteOptions & { ttlMs: number }): Promise<Hold> {
-    checkOptions(options, "ttlMs", "requestId", "timeoutMs");
-    const write = writeRequest(steps, options.requestId);
-    const request = { ttlMs: toTtlMs(options.ttlMs), write };
-    return askToWrite(this.session, "ReserveHold", request, options.timeoutMs);
+  async hold(steps: readonly Step[], options: HoldOptions): Promise<Hold> {
+    checkOptions(options, "ttlMs", "onConfirm", ...WRITE_OPTIONS);
+    return holds.reserve(this.session, writeRequest(steps, options), options);
   }
 
   /**
-   * Keeps the adds of the hold with this id, atomically with the steps. Throws Refused if it has
-   * lapsed, or was released, or was confirmed under another request id.
+   * Keeps the adds of the hold with this id or name, atomically with the steps. Throws Refused if
+   * it has lapsed, or was released, or was confirmed by another request.
    */
   async confirm(
-    hold: bigint, steps: readonly Step[] = [], options: WriteOptions = {},
+    hold: bigint | string, steps: readonly Step[] = [], options: ConfirmOptions = {},
   ): Promise<Written> {
-    checkOptions(options, "requestId", "timeoutMs");
-    const request = { id: toInt64(hold), write: writeRequest(steps, options.requestId) };
-    return askToWrite(this.session, "ConfirmHold", request, options.timeoutMs);
+    checkOptions(options, "keep", "stepAmounts", ...WRITE_OPTIONS);
+    return holds.confirm(this.session, hold, writeRequest(steps, options), options);
   }
 
-  /** Undoes the adds of the hold with this id now. Throws Refused if it has ended. */
-  async release(hold: bigint, options: CallOptions = {}): Promise<void> {
+  /** Undoes the adds of the hold now. Throws Refused if it has ended. */
+  async release(hold: bigint | string, options: CallOptions = {}): Promise<void> {
     checkOptions(options, "timeoutMs");
-    const attempts = this.session.writing(options.timeoutMs);
-    const answer = await ask(this.session, "ReleaseHold", { id: toInt64(hold) }, attempts)
-      .catch((error: unknown) => {
-        if (!(error instanceof Refused && attempts.inDoubt)) throw error;
-        throw new Unknown("the hold has ended, perhaps by this call");
-      });
-    written(writeRequest([]), promised(answer.write));
+    return holds.release(this.session, hold, options.timeoutMs);
+  }
+
+  /**
+   * Makes the hold last for at least `ttlMs` from now, and returns the milliseconds that are left.
+   * Throws Refused if it has ended.
+   */
+  async extend(hold: bigint | string, ttlMs: number, options: CallOptions = {}): Promise<number> {
+    checkOptions(options, "timeoutMs");
+    return holds.extend(this.session, hold, ttlMs, options.timeoutMs);
+  }
+
+  /** What became of the hold. Its end is kept for as long as a request id. */
+  async holdStatus(hold: bigint | string, options: CallOptions = {}): Promise<HoldStatus> {
+    checkOptions(options, "timeoutMs");
+    return holds.status(this.session, hold, options.timeoutMs);
   }
 }

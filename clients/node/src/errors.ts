@@ -12,8 +12,17 @@ export type Reason =
   | "guard" | "exists" | "bound" | "not_a_number" | "overflow" | "request_id_reused" | "work"
   | "too_old" | "ended" | "other";
 
-/** The write was not applied, and never will be under its request id. */
+export type HoldState =
+  | "open" | "confirmed" | "released" | "lapsed" | "give_back_refused" | "unknown";
+
+/** The write was not applied, and never will be under its request id or idempotency key. */
 export class Refused extends FlotillaError {
+  /** After a call on a hold: what became of it, if that is known. */
+  state?: HoldState;
+  /** These two are as in Written. If the steps differed, there is no `key`. */
+  replayed = false;
+  stepsDiffered = false;
+
   constructor(
     text: string,
     readonly reason: Reason,
@@ -25,14 +34,17 @@ export class Refused extends FlotillaError {
   }
 }
 
-/** The write may have been applied, or may still be. Repeat the call with `requestId`. */
+/**
+ * The write may have been applied, or may still be. Repeat the call with `idempotencyKey` if it had
+ * one, and otherwise with `requestId`.
+ */
 export class Unknown extends FlotillaError {
-  constructor(text: string, readonly requestId?: Buffer) {
+  constructor(text: string, readonly requestId?: Buffer, readonly idempotencyKey?: Buffer) {
     super(text);
   }
 }
 
-/** This call changed nothing. An earlier call with the same request id may have. */
+/** This call changed nothing. An earlier call with the same request id or key may have. */
 export class NotDone extends FlotillaError {
   declare private readonly notDone: never; // or TypeScript would take every error for one of these
 }
@@ -68,7 +80,15 @@ export function quoted(bytes: Buffer): string {
     .replace(/[\p{Cc}\p{Cf}]/gu, (control) => `\\u{${control.codePointAt(0)?.toString(16)}}`);
 }
 
-export function unknown(why: string, requestId?: Buffer): Unknown {
-  const how = requestId ? ` with requestId ${quoted(requestId)}` : "";
-  return new Unknown(`the outcome is unknown; repeat the call${how}: ${why}`, requestId);
+/** What makes a write count once. */
+export interface Once {
+  requestId?: Buffer;
+  idempotencyKey?: Buffer;
+}
+
+export function unknown(why: string, { requestId, idempotencyKey }: Once = {}): Unknown {
+  let how = requestId ? ` with requestId ${quoted(requestId)}` : "";
+  if (idempotencyKey) how = ` with idempotencyKey ${quoted(idempotencyKey)}`;
+  const text = `the outcome is unknown; repeat the call${how}: ${why}`;
+  return new Unknown(text, requestId, idempotencyKey);
 }

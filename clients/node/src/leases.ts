@@ -1,9 +1,9 @@
 // Leases that renew themselves, and locks on top of them.
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { Compacted, Conflict, quoted, Refused, Unavailable } from "./errors";
+import { Compacted, Conflict, Invalid, quoted, Refused, Unavailable } from "./errors";
 import type { Attempts, Session } from "./session";
-import { timerMs, toInt64, toTtlMs, type Data, type Hold } from "./values";
+import { timerMs, toInt64, toTtlMs, type Data, type Written } from "./values";
 import { Waiter } from "./waiter";
 import { Watch } from "./watch";
 import { KEY_VALUE, promised, type LeaseRequest, type LeaseResponse } from "./wire";
@@ -13,34 +13,29 @@ import {
 
 const RENEW_PAUSE_MS = 100;
 
-type LeaseMethod =
-  | `${"Grant" | "Renew" | "Revoke" | "Get" | "WriteWith"}Lease`
-  | `${"Reserve" | "Confirm" | "Release"}Hold`;
+type LeaseMethod = `${"Grant" | "Renew" | "Revoke" | "Get" | "WriteWith"}Lease`;
 
-export async function ask(
+async function ask(
   session: Session, method: LeaseMethod, request: LeaseRequest, attempts: Attempts,
 ): Promise<LeaseResponse> {
   const urgent = method === "RenewLease"; // a crowd of calls must not cost the client its locks
   const answer = await session.retry(
     attempts, (link) => link.call(KEY_VALUE[method], request, attempts.shareMs()), urgent);
   if (answer.result === "NOT_FOUND") {
-    const what = method.endsWith("Hold") ? "hold" : "lease";
-    throw new Refused(`the ${what} has ended, or never existed`, "ended");
-  }
-  if (answer.result === "EXISTS") {
-    throw new Refused("another hold has this request id; choose a new one", "request_id_reused");
+    throw new Refused("the lease has ended, or never existed", "ended");
   }
   return answer;
 }
 
-/** Also returns the id of the lease or the hold. */
-export async function askToWrite(
-  session: Session, method: LeaseMethod, request: LeaseRequest & { write: WriteRequest },
-  timeoutMs?: number,
-): Promise<Hold> {
-  const attempts = session.writing(timeoutMs, request.write.requestId);
-  const { write, lease } = await ask(session, method, request, attempts);
-  return { ...written(request.write, promised(write)), id: BigInt(promised(lease).id) };
+export async function writeWithLease(
+  session: Session, lease: bigint, write: WriteRequest, timeoutMs?: number,
+): Promise<Written> {
+  if (write.idempotencyKey) {
+    throw new Invalid("a write with a lease takes no idempotencyKey; give a requestId");
+  }
+  const attempts = session.writing(timeoutMs, write);
+  const answer = await ask(session, "WriteWithLease", { id: toInt64(lease), write }, attempts);
+  return written(write, promised(answer.write));
 }
 
 /** Keys that are written with `{ lease: lease.id }` are deleted when it ends. */

@@ -86,6 +86,7 @@ function connect(address: string, tls?: SecureContext): grpc.Client {
 
 export class Link {
   rejected = false;
+  takesKeys = false; // its server has answered a write with an idempotency key
   private closed = false;
   #token: string; // as all that can hold it, this is hidden from console.log
   readonly #client: grpc.Client;

@@ -1,4 +1,4 @@
-// Runs a transaction's function until one run is committed.
+// Runs a transaction's function under a request id, until one run is committed.
 //
 // 1. All runs have one request id, so at most one commits.
 // 2. The function does not run again while a commit is in doubt. It could read what that one wrote.
@@ -7,14 +7,16 @@
 import { Conflict, Denied, Invalid, NotDone, Unavailable, Unknown, unknown } from "./errors";
 import type { Session } from "./session";
 import { Attempt, Transaction, type Begin } from "./transaction";
-import { checkOptions, toRequestId, type Data } from "./values";
+import { toRequestId, type Data, type Recorded } from "./values";
 import { promised } from "./wire";
-import { ifAbsent, ifExists, writeRequest } from "./writes";
+import { ifAbsent, ifExists, writeRequest, type WriteRequest } from "./writes";
 
 const NEWEST_SNAPSHOT = (2n ** 64n - 1n).toString();
 
 export interface TransactOptions {
   /** Such as an order number, if you may repeat the call yourself. */
+  idempotencyKey?: Data;
+  /** Cheaper than a key, but a repeat does not learn what the first run returned. */
   requestId?: Data;
   /** It writes nothing, never conflicts, and may read any amount. */
   readOnly?: boolean;
@@ -24,25 +26,32 @@ export interface TransactOptions {
 
 /**
  * A transaction that is done, with what the committed run of the function returned. With a request
- * id of your own, that run may belong to another call: then `replayed` is set.
+ * id of your own or an idempotency key, that run may belong to another call: then `replayed` is
+ * set. Under a key, `result` always has that run's value as bytes.
  */
 export type Committed<T> =
-  | { replayed: false; value: T; version: bigint }
-  | { replayed: true; value: undefined; version: bigint };
+  | { replayed: false; value: T; version: bigint } & Recorded
+  | { replayed: true; value: undefined; version: bigint } & Recorded;
 
 type Passing = Conflict | Unavailable;
 
-function isPassing(error: unknown): error is Passing {
+export function isPassing(error: unknown): error is Passing {
   return error instanceof Conflict || error instanceof Unavailable;
 }
 
+/** Asks for an earlier outcome: an attempt whose guards contradict each other. */
+export function question(attempt: Attempt, requestId: Buffer, anyKey: Buffer): WriteRequest {
+  const key = attempt.readKey ?? attempt.operations.at(0)?.key ?? anyKey;
+  const anchor = { guard: { key: requestId, anchor: NEWEST_SNAPSHOT } };
+  return writeRequest([anchor, ifExists(key), ifAbsent(key)], { requestId });
+}
+
 export class Runs<T> {
-  private readonly begin: Begin;
+  private readonly begin: Begin & { requestId: Buffer };
   private readonly mayRepeat: boolean;
   private readonly timeoutMs?: number;
 
   constructor(private readonly session: Session, options: TransactOptions) {
-    checkOptions(options, "requestId", "readOnly", "timeoutMs");
     const { requestId, readOnly = false } = options;
     this.begin = { requestId: toRequestId(requestId), readOnly };
     this.mayRepeat = requestId !== undefined && !readOnly;
@@ -106,28 +115,26 @@ export class Runs<T> {
         return await this.commit(attempt, value);
       } catch (error) {
         if ((isPassing(error) || error instanceof Unknown) && await attempts.pause()) continue;
-        throw error instanceof NotDone ? unknown(error.message, this.begin.requestId) : error;
+        throw error instanceof NotDone ? unknown(error.message, this.begin) : error;
       }
     }
   }
 
   /**
-   * Its version, or 0. The question is an attempt whose guards contradict each other. Its conflict
-   * keeps out all attempts that have read before it, and leaves the id free.
+   * Its version, or 0. The question's conflict keeps out all attempts that have read before it, and
+   * leaves the id free.
    */
-  private async earlierCommit({ readKey, operations }: Attempt): Promise<bigint> {
+  private async earlierCommit(attempt: Attempt): Promise<bigint> {
     const { requestId } = this.begin;
-    const key = readKey ?? operations.at(0)?.key ?? requestId;
-    const anchor = { guard: { key: requestId, anchor: NEWEST_SNAPSHOT } };
-    const write = writeRequest([anchor, ifExists(key), ifAbsent(key)], requestId);
+    const write = question(attempt, requestId, requestId);
     try {
       const reply = await this.session.piped({ write }, this.session.reading(this.timeoutMs));
       const { refusal, version } = promised(reply.write);
       return refusal === "REFUSAL_NONE" ? BigInt(version) : 0n;
     } catch (error) {
       // It cannot ask, and no earlier write can have misled the function.
-      if ((error instanceof Denied || error instanceof Invalid) && !readKey) return 0n;
-      throw unknown((error as Error).message, requestId);
+      if ((error instanceof Denied || error instanceof Invalid) && !attempt.readKey) return 0n;
+      throw unknown((error as Error).message, this.begin);
     }
   }
 }

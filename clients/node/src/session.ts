@@ -2,13 +2,13 @@
 // call first tries its leader, if a pipe to that is open.
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { Unavailable, unknown } from "./errors";
+import { Unavailable, unknown, type Once } from "./errors";
 import type { Leaders } from "./leaders";
 import { Line } from "./line";
 import { asFailure, Code, Failure, type Link } from "./link";
 import type { Server } from "./server";
 import { toMs } from "./values";
-import type { PipeCall, PipeReply } from "./wire";
+import { KEY_VALUE, type PipeCall, type PipeReply } from "./wire";
 
 const ATTEMPT_MS = 4000; // it doubles whenever an attempt runs out of time
 const ATTEMPT_MS_MAX = 600_000;
@@ -22,7 +22,7 @@ export class Attempts {
   private share: number;
   private readonly deadline: number;
 
-  constructor(timeoutMs: number, private writes = false, private requestId?: Buffer) {
+  constructor(timeoutMs: number, private writes = false, private once?: Once) {
     this.deadline = performance.now() + timeoutMs;
     this.share = Math.min(ATTEMPT_MS, timeoutMs / 2); // a silent server must not take all of it
   }
@@ -53,12 +53,13 @@ export class Attempts {
   }
 
   error(last: Failure): Error {
-    return this.inDoubt ? unknown(last.message, this.requestId) : last.notDone();
+    return this.inDoubt ? unknown(last.message, this.once) : last.notDone();
   }
 }
 
 export class Session {
   private closed = false;
+  private hasKeys = false; // the cluster has taken an idempotency key, so all nodes know them
   private readonly line = new Line();
 
   constructor(
@@ -70,8 +71,8 @@ export class Session {
     return new Attempts(toMs(timeoutMs));
   }
 
-  writing(timeoutMs = this.timeoutMs, requestId?: Buffer): Attempts {
-    return new Attempts(toMs(timeoutMs), true, requestId);
+  writing(timeoutMs = this.timeoutMs, once?: Once): Attempts {
+    return new Attempts(toMs(timeoutMs), true, once);
   }
 
   address(): string {
@@ -159,13 +160,19 @@ export class Session {
   async piped(call: PipeCall, attempts: Attempts): Promise<PipeReply> {
     if (!this.line.tryEnter(false)) await this.waitInLine(attempts);
     try {
-      return await this.atLeader(call, attempts) ?? await this.atHome(
-        attempts, async (link, server) => {
-          const pipe = server.pipe(link);
-          const reply = await pipe.call(call, attempts.shareMs());
-          this.leaders.heardAtHome(pipe, reply);
-          return reply;
-        });
+      const keyed = call.write?.idempotencyKey ? call.write : undefined;
+      const direct = keyed && !this.hasKeys ? undefined : await this.atLeader(call, attempts);
+      return direct ?? await this.atHome(attempts, async (link, server) => {
+        if (keyed && !link.takesKeys) { // an older server would end the pipe of all calls
+          const write = await link.call(KEY_VALUE.Write, keyed, attempts.shareMs());
+          link.takesKeys = this.hasKeys = true;
+          return { write } as PipeReply;
+        }
+        const pipe = server.pipe(link);
+        const reply = await pipe.call(call, attempts.shareMs());
+        this.leaders.heardAtHome(pipe, reply);
+        return reply;
+      });
     } finally {
       this.line.leave();
     }

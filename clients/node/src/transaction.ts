@@ -1,5 +1,5 @@
 // One attempt of a transaction, which is one stream.
-import { Conflict, Denied, Invalid, Unavailable, unknown, type NotDone } from "./errors";
+import { Conflict, Denied, Invalid, Unavailable, unknown, type NotDone, type Once } from "./errors";
 import { asFailure, encode, within, type Stream } from "./link";
 import { failureOf, GRACE_MS } from "./pipe";
 import { getAll, Scan, toKeys, type ScanOptions } from "./reads";
@@ -18,8 +18,7 @@ const NOT_DONE: Partial<Record<Outcome["state"], typeof NotDone>> = {
   TOO_LARGE: Invalid, INVALID: Invalid, DENIED: Denied,
 };
 
-export interface Begin {
-  requestId: Buffer;
+export interface Begin extends Once {
   readOnly: boolean;
 }
 
@@ -54,11 +53,11 @@ export class Attempt {
     return promised(answer.read);
   }
 
-  async commit(): Promise<Outcome> {
+  async commit(result?: Buffer): Promise<Outcome> {
     this.checkOpen();
     if (this.reads > 0) throw new Invalid("the function returned during a read; await every read");
     this.committing = true;
-    return promised((await this.enqueue({ commit: {} })).outcome);
+    return promised((await this.enqueue({ commit: { result } })).outcome);
   }
 
   /** Rolls back what is not committed. */
@@ -111,7 +110,7 @@ export class Attempt {
       const failure = session.judge(asFailure(error), address, attempts);
       attempts.note(failure);
       if (!failure.isFinal && !this.error) session.passOver(address);
-      if (step.commit && !this.begin.readOnly) throw unknown(failure.message, this.begin.requestId);
+      if (step.commit && !this.begin.readOnly) throw unknown(failure.message, this.begin);
       throw failure.notDone();
     }
     if (outcome.state === "UNAVAILABLE" || outcome.state === "UNKNOWN") {
@@ -121,10 +120,11 @@ export class Attempt {
     throw this.errorOf(outcome);
   }
 
-  private errorOf({ state, refusal, text, key }: Outcome): Error {
-    if (state === "REFUSED") return refused(refusal, text, key);
+  private errorOf(outcome: Outcome): Error {
+    const { state, text, key } = outcome;
+    if (state === "REFUSED") return refused(outcome, key);
     const kind = NOT_DONE[state];
-    return kind ? new kind(text) : unknown(text, this.begin.requestId);
+    return kind ? new kind(text) : unknown(text, this.begin);
   }
 }
 

@@ -1,9 +1,9 @@
 // What calls take and return.
 import { randomUUID } from "node:crypto";
 
-import { Invalid, quoted } from "./errors";
+import { Invalid, quoted, type HoldState } from "./errors";
 
-/** A key, a value or a request id. Text is stored as UTF-8. */
+/** A key, a value, a request id or a result. Text is stored as UTF-8. */
 export type Data = string | Uint8Array;
 
 /** A prefix, or the keys from `start` up to but not including `end`. */
@@ -34,18 +34,38 @@ export class Row {
 /** A change of a key. `previousVersion` is 0 if there was none. */
 export type Event = Row & { deleted: boolean; previousVersion: bigint; previousValue: Buffer };
 
+/** What a call under an idempotency key tells besides. */
+export interface Recorded {
+  /** What the run that was done has stored. */
+  result?: Buffer;
+  /** That run had other steps than this one. */
+  stepsDiffered?: boolean;
+}
+
 /** A write that is done. */
-export interface Written {
+export interface Written extends Recorded {
   version: bigint;
   /** The sum of each add without escrow. */
   numbers: bigint[];
-  /** An earlier attempt had done it, in this call or in another with the same request id. */
+  /** An earlier attempt had done it, in this call or in another with the same id or key. */
   replayed: boolean;
 }
 
 /** A write whose adds are undone unless `id` is confirmed in time. */
 export interface Hold extends Written {
   id: bigint;
+  /** The id as text, which all clients and the command line take. */
+  name: string;
+  /** A repeated call may find that the hold has ended. Undefined: the server does not say. */
+  state?: HoldState;
+}
+
+/** What became of a hold. */
+export interface HoldStatus {
+  state: HoldState;
+  leftMs: number;
+  /** Until its amounts are kept or back: what a lapse adds. */
+  giveBack: { key: Buffer; delta: bigint }[];
 }
 
 /** A copy, so that a retry sends the same. Protobuf's encoder would read a string as base64. */
@@ -97,6 +117,15 @@ export function toRequestId(given: Data | undefined): Buffer {
     throw new Invalid(`a request id has 1 to 64 bytes, not ${id.length}`);
   }
   return id;
+}
+
+export function toIdempotencyKey(given: Data, requestId: Data | undefined): Buffer {
+  if (requestId !== undefined) throw new Invalid("give either a requestId or an idempotencyKey");
+  const key = toBytes(given);
+  if (key.length < 1 || key.length > 256) {
+    throw new Invalid(`an idempotency key has 1 to 256 bytes, not ${key.length}`);
+  }
+  return key;
 }
 
 /** In JavaScript, a misspelt bound or request id would otherwise be dropped in silence. */

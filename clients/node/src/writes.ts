@@ -1,9 +1,9 @@
 // The guards and operations of a write, and its outcome.
-import { quoted, Refused, type Reason } from "./errors";
+import { Invalid, quoted, Refused, type Once, type Reason } from "./errors";
 import {
-  checkOptions, toBytes, toInt64, toRequestId, toVersion, type Data, type Written,
+  checkOptions, toBytes, toIdempotencyKey, toInt64, toRequestId, toVersion, type Data, type Written,
 } from "./values";
-import type { Guard, Operation, WriteResponse } from "./wire";
+import type { Guard, Operation, Outcome, WriteResponse } from "./wire";
 
 interface GuardStep { readonly guard: Guard & { key: Buffer } }
 export interface OperationStep { readonly operation: Operation & { key: Buffer } }
@@ -17,8 +17,20 @@ export interface Bounds {
   maximum?: bigint | number;
 }
 
-export interface WriteRequest {
-  requestId: Buffer;
+export interface OnceOptions {
+  /**
+   * Such as an order number, if you may repeat the call yourself. Whatever its steps, a repeat then
+   * gets the first outcome and `result`.
+   */
+  idempotencyKey?: Data;
+  /** Up to 1,024 bytes that are stored under `idempotencyKey` if the write is done. */
+  result?: Data;
+  /** Cheaper than a key, but it covers only a repeat of the same steps. */
+  requestId?: Data;
+}
+
+export interface WriteRequest extends Once {
+  result?: Buffer;
   guards: GuardStep["guard"][];
   operations: OperationStep["operation"][];
 }
@@ -79,8 +91,17 @@ export function ifUnchanged(key: Data, since: bigint, end: Data = ""): Step {
   return { guard: { key: toBytes(key), unchanged } };
 }
 
-export function writeRequest(steps: readonly Step[], requestId?: Data): WriteRequest {
-  const request: WriteRequest = { requestId: toRequestId(requestId), guards: [], operations: [] };
+function toOnce({ requestId, idempotencyKey, result }: OnceOptions): Once & { result?: Buffer } {
+  if (idempotencyKey !== undefined) {
+    const key = toIdempotencyKey(idempotencyKey, requestId);
+    return { idempotencyKey: key, result: toBytes(result ?? "") };
+  }
+  if (result !== undefined) throw new Invalid("a result is stored only under an idempotencyKey");
+  return { requestId: toRequestId(requestId) };
+}
+
+export function writeRequest(steps: readonly Step[], options: OnceOptions = {}): WriteRequest {
+  const request: WriteRequest = { guards: [], operations: [], ...toOnce(options) };
   const mistake = "expected an array of steps, such as [put(key, value)]";
   if (!(steps instanceof Array)) throw new TypeError(mistake);
   for (const step of steps) {
@@ -91,21 +112,26 @@ export function writeRequest(steps: readonly Step[], requestId?: Data): WriteReq
   return request;
 }
 
-export function refused(refusal: string, text: string, key?: Buffer, number?: bigint): Refused {
+export function refused(answer: WriteResponse | Outcome, key?: Buffer, number?: bigint): Refused {
+  const { refusal, text, replayed, stepsDiffered } = answer;
   const reason = (/^REFUSAL_(.*)/.exec(refusal)?.[1].toLowerCase() ?? "other") as Reason;
-  if (!key?.length) return new Refused(text, reason, undefined, number);
-  return new Refused(`${quoted(key)}: ${text}`, reason, key, number);
+  const error = key?.length
+    ? new Refused(`${quoted(key)}: ${text}`, reason, key, number)
+    : new Refused(text, reason, undefined, number);
+  return Object.assign(error, { replayed, stepsDiffered });
 }
 
-export function written(request: WriteRequest, answer: WriteResponse): Written {
-  const { refusal, replayed } = answer;
+/** `otherKey` is that of a refused step which the server has added. */
+export function written(request: WriteRequest, answer: WriteResponse, otherKey?: Buffer): Written {
+  const { refusal, replayed, result, stepsDiffered } = answer;
   if (refusal === "REFUSAL_NONE") {
-    return { version: BigInt(answer.version), numbers: answer.numbers.map(BigInt), replayed };
+    const done = { version: BigInt(answer.version), numbers: answer.numbers.map(BigInt), replayed };
+    return request.idempotencyKey ? { ...done, result, stepsDiffered } : done;
   }
   const counted = [
     ...["REFUSAL_GUARD", "REFUSAL_TOO_OLD", "REFUSAL_WORK"].includes(refusal) ? request.guards : [],
     ...refusal === "REFUSAL_REQUEST_ID_REUSED" ? [] : request.operations,
   ];
-  const number = refusal === "REFUSAL_BOUND" ? BigInt(answer.number) : undefined;
-  throw refused(refusal, answer.text, counted.at(answer.index)?.key, number);
+  const key = stepsDiffered ? undefined : counted.at(answer.index)?.key ?? otherKey;
+  throw refused(answer, key, refusal === "REFUSAL_BOUND" ? BigInt(answer.number) : undefined);
 }

@@ -9,7 +9,7 @@ from ._background import background, run
 from ._client import AsyncClient
 from ._leases import AsyncLease, AsyncLock
 from ._reads import AsyncScan
-from ._runs import Runs, finished
+from ._runs import Runs, finished, runs_of
 from ._transaction import AsyncTransaction, Attempt, BufferedWrites
 from ._values import Committed, Data, Event, Row, T
 from ._watch import AsyncWatch
@@ -179,15 +179,19 @@ class Client:
     hold = blocking(AsyncClient.hold)
     confirm = blocking(AsyncClient.confirm)
     release = blocking(AsyncClient.release)
+    extend = blocking(AsyncClient.extend)
+    hold_status = blocking(AsyncClient.hold_status)
 
     def lease(self, ttl: float, *, keep_alive: bool = True) -> Lease:
         """Grants a lease that ends `ttl` seconds after its last renewal; at least 1."""
         return Lease(run(self._twin.lease(ttl, keep_alive=keep_alive)))
 
     def transact(self, function: Callable[[Transaction], T], *, request_id: Data | None = None,
-                 read_only: bool = False, timeout: float | None = None) -> Committed[T]:
+                 idempotency_key: Data | None = None, read_only: bool = False,
+                 timeout: float | None = None) -> Committed[T]:
         """As AsyncClient.transact. The function runs on the calling thread."""
-        runs = Runs[T](self._twin._session, request_id, timeout, read_only)
+        session = self._twin._session
+        runs: Runs[T] = runs_of(session, request_id, idempotency_key, timeout, read_only)
         while True:
             attempt = runs.begin()
             try:

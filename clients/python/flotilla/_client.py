@@ -4,16 +4,17 @@ import os
 import pathlib
 from collections.abc import Awaitable, Callable, Iterable
 
+from . import _holds as holds
 from . import _leases as leases
 from . import _writes as writes
-from ._errors import Invalid, Refused, Unknown
+from ._errors import Invalid
 from ._leaders import Leaders
 from ._reads import AsyncScan, Mode, get_all, row_of, to_mode
-from ._runs import Runs, finished
+from ._runs import Runs, finished, runs_of
 from ._server import Identity, Server
 from ._session import Session
 from ._transaction import AsyncTransaction
-from ._values import Committed, Data, Hold, Row, T, Written, to_bytes, to_int64, to_span
+from ._values import Committed, Data, Hold, HoldStatus, Row, T, Written, to_bytes, to_int64, to_span
 from ._watch import AsyncWatch
 from .v1 import kv_pb2 as kv
 
@@ -95,39 +96,44 @@ class AsyncClient:
     # ---- writes ----
 
     async def write(self, *steps: writes.Step, request_id: Data | None = None,
+                    idempotency_key: Data | None = None, result: Data | None = None,
                     lease: int | None = None, timeout: float | None = None) -> Written:
         """Checks all guards and applies all operations in order, atomically and once.
 
-        Give a `request_id`, such as an order number, if you may repeat the call yourself. The keys
-        of its puts end with `lease`. Raises Refused, NotDone or Unknown."""
-        request = writes.write_request(steps, request_id)
+        Give an `idempotency_key`, such as an order number, if you may repeat the call yourself.
+        Whatever its steps, a repeat then gets the first outcome and `result`. A `request_id` is
+        cheaper, but covers only a repeat of the same steps. The keys of its puts end with `lease`.
+        Raises Refused, NotDone or Unknown."""
+        request = writes.write_request(steps, request_id, idempotency_key, result)
         if lease is not None:
-            leased = kv.LeaseRequest(id=to_int64(lease), write=request)
-            return (await leases.write(self._session, "WriteWithLease", leased, timeout))[0]
+            return await leases.write(self._session, to_int64(lease), request, timeout)
         reply = await self._session.piped(kv.PipeCall(write=request),
-                                          self._session.writing(timeout, request.request_id))
+                                          self._session.writing(timeout, request))
         return writes.written(request, reply.write)
 
     async def put(self, key: Data, value: Data, *, request_id: Data | None = None,
-                  lease: int | None = None, timeout: float | None = None) -> Written:
+                  idempotency_key: Data | None = None, lease: int | None = None,
+                  timeout: float | None = None) -> Written:
         """A write that sets one key."""
-        return await self.write(writes.put(key, value), request_id=request_id, lease=lease,
-                                timeout=timeout)
+        return await self.write(writes.put(key, value), request_id=request_id,
+                                idempotency_key=idempotency_key, lease=lease, timeout=timeout)
 
     async def delete(self, key: Data, *, request_id: Data | None = None,
-                     timeout: float | None = None) -> Written:
+                     idempotency_key: Data | None = None, timeout: float | None = None) -> Written:
         """A write that removes one key."""
-        return await self.write(writes.delete(key), request_id=request_id, timeout=timeout)
+        return await self.write(writes.delete(key), request_id=request_id,
+                                idempotency_key=idempotency_key, timeout=timeout)
 
     async def transact(self, function: Callable[[AsyncTransaction], Awaitable[T]], *,
-                       request_id: Data | None = None, read_only: bool = False,
-                       timeout: float | None = None) -> Committed[T]:
+                       request_id: Data | None = None, idempotency_key: Data | None = None,
+                       read_only: bool = False, timeout: float | None = None) -> Committed[T]:
         """Runs the function in a strictly serializable transaction, and commits once.
 
         It runs again after a conflict or a failure, so it should have no other effects. Its
-        exception rolls back and is passed on, unless an earlier call with `request_id` has
-        committed. Settling a lost commit can take another `timeout`."""
-        runs = Runs[T](self._session, request_id, timeout, read_only)
+        exception rolls back and is passed on, unless an earlier call with `request_id` or
+        `idempotency_key` has committed. Under a key, it returns str, bytes or None, which is stored
+        as the result. Settling a lost commit can take another `timeout`."""
+        runs: Runs[T] = runs_of(self._session, request_id, idempotency_key, timeout, read_only)
         while True:
             attempt = runs.begin()
             try:
@@ -153,28 +159,35 @@ class AsyncClient:
         Conflict if its turn has not come after `wait` seconds."""
         return leases.AsyncLock(self._session, to_bytes(key), to_bytes(value), ttl, wait)
 
-    async def hold(self, *steps: writes.Step, ttl: float, request_id: Data | None = None,
-                   timeout: float | None = None) -> Hold:
-        """A write whose adds are undone after `ttl` seconds, unless it is confirmed first."""
-        request = kv.LeaseRequest(ttl_ms=leases.to_ttl_ms(ttl),
-                                  write=writes.write_request(steps, request_id))
-        done, hold = await leases.write(self._session, "ReserveHold", request, timeout)
-        return Hold(done.version, done.numbers, done.replayed, hold)
+    async def hold(self, *steps: writes.Step, ttl: float, on_confirm: Iterable[writes.Step] = (),
+                   request_id: Data | None = None, idempotency_key: Data | None = None,
+                   result: Data | None = None, timeout: float | None = None) -> Hold:
+        """A write whose adds are undone after `ttl` seconds, unless it is confirmed first. Only the
+        confirmation does the operations `on_confirm`, such as crediting a payee."""
+        write = writes.write_request(steps, request_id, idempotency_key, result)
+        return await holds.reserve(self._session, write, ttl, on_confirm, timeout)
 
-    async def confirm(self, hold: int, *steps: writes.Step, request_id: Data | None = None,
+    async def confirm(self, hold: int | str, *steps: writes.Step, keep: holds.Amounts | None = None,
+                      step_amounts: holds.Amounts | None = None, request_id: Data | None = None,
+                      idempotency_key: Data | None = None, result: Data | None = None,
                       timeout: float | None = None) -> Written:
-        """Keeps the adds of the hold with this id, atomically with the steps. Raises Refused if it
-        has lapsed, or was released, or was confirmed under another request id."""
-        request = kv.LeaseRequest(id=to_int64(hold), write=writes.write_request(steps, request_id))
-        return (await leases.write(self._session, "ConfirmHold", request, timeout))[0]
+        """Keeps the adds of the hold with this id or name, atomically with the steps. Raises
+        Refused if it has lapsed, or was released, or was confirmed by another request.
 
-    async def release(self, hold: int, *, timeout: float | None = None) -> None:
-        """Undoes the adds of the hold with this id now. Raises Refused if it has ended."""
-        request, attempts = kv.LeaseRequest(id=to_int64(hold)), self._session.writing(timeout)
-        try:
-            answer = await leases.ask(self._session, "ReleaseHold", request, attempts)
-        except Refused:
-            if attempts.in_doubt:
-                raise Unknown("the hold has ended, perhaps by this call") from None
-            raise
-        writes.written(request.write, answer.write)
+        To confirm a part and give back the rest, `keep` has a smaller delta for each add of the
+        hold, and `step_amounts` for each add of its `on_confirm`."""
+        write = writes.write_request(steps, request_id, idempotency_key, result)
+        return await holds.confirm(self._session, hold, write, keep, step_amounts, timeout)
+
+    async def release(self, hold: int | str, *, timeout: float | None = None) -> None:
+        """Undoes the adds of the hold now. Raises Refused if it has ended."""
+        await holds.release(self._session, hold, timeout)
+
+    async def extend(self, hold: int | str, ttl: float, *, timeout: float | None = None) -> float:
+        """Makes the hold last for at least `ttl` seconds from now, and returns those that are left.
+        Raises Refused if it has ended."""
+        return await holds.extend(self._session, hold, ttl, timeout)
+
+    async def hold_status(self, hold: int | str, *, timeout: float | None = None) -> HoldStatus:
+        """What became of the hold. Its end is kept for as long as a request id."""
+        return await holds.status(self._session, hold, timeout)

@@ -1,33 +1,42 @@
 """The three ways in which a call can fail: Refused, NotDone and Unknown."""
 
+from typing import Literal
+
+HoldState = Literal["open", "confirmed", "released", "lapsed", "give_back_refused", "unknown"]
+
 
 class Error(Exception):
     """Any failure. It includes Unknown, so it does not mean that nothing was written."""
 
 
 class Refused(Error):
-    """The write was not applied, and never will be under its request id.
+    """The write was not applied, and never will be under its request id or idempotency key.
 
     `reason` is "guard", "exists", "bound", "not_a_number", "overflow", "request_id_reused", "work",
     "too_old", or "ended" for a lease or a hold. After "bound", `number` is what the key of a write
-    holds."""
+    holds. A call on a hold tells its `state`, if that is known. `replayed` and `steps_differed` are
+    as in Written; if the steps differed, there is no `key`."""
 
     def __init__(self, text: str, reason: str = "", key: bytes | None = None,
                  number: int | None = None) -> None:
         super().__init__(text)
         self.reason, self.key, self.number = reason, key, number
+        self.state: HoldState | None = None
+        self.replayed = self.steps_differed = False
 
 
 class Unknown(Error):
-    """The write may have been applied, or may still be. Repeat the call with `request_id`."""
+    """The write may have been applied, or may still be. Repeat the call with `idempotency_key` if
+    it had one, and otherwise with `request_id`."""
 
-    def __init__(self, text: str, request_id: bytes | None = None) -> None:
+    def __init__(self, text: str, request_id: bytes | None = None,
+                 idempotency_key: bytes | None = None) -> None:
         super().__init__(text)
-        self.request_id = request_id
+        self.request_id, self.idempotency_key = request_id, idempotency_key
 
 
 class NotDone(Error):
-    """This call changed nothing. An earlier call with the same request id may have."""
+    """This call changed nothing. An earlier call with the same request id or key may have."""
 
 
 class Unavailable(NotDone):
@@ -58,6 +67,9 @@ def quoted(data: bytes) -> str:
         return repr(data)
 
 
-def unknown(why: object, request_id: bytes | None) -> Unknown:
+def unknown(why: object, request_id: bytes | None, idempotency_key: bytes = b"") -> Unknown:
     how = f" with request_id={quoted(request_id)}" if request_id else ""
-    return Unknown(f"the outcome is unknown; repeat the call{how}: {why}", request_id)
+    if idempotency_key:
+        how = f" with idempotency_key={quoted(idempotency_key)}"
+    return Unknown(f"the outcome is unknown; repeat the call{how}: {why}", request_id or None,
+                   idempotency_key or None)

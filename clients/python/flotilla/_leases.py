@@ -7,7 +7,7 @@ import math
 import time
 import warnings
 
-from ._errors import Compacted, Conflict, Error, Refused, Unavailable, quoted
+from ._errors import Compacted, Conflict, Error, Invalid, Refused, Unavailable, quoted
 from ._session import Attempts, Session
 from ._values import Written, to_seconds
 from ._waiter import Waiter
@@ -22,24 +22,29 @@ def to_ttl_ms(ttl: float) -> int:
     return math.ceil(to_seconds(ttl) * 1000)
 
 
-async def ask(session: Session, method: str, request: kv.LeaseRequest,
-              attempts: Attempts) -> kv.LeaseResponse:
+async def call(session: Session, method: str, request: kv.LeaseRequest,
+               attempts: Attempts) -> kv.LeaseResponse:
     urgent = method == "RenewLease"  # a crowd of calls must not cost the client its locks
     answer: kv.LeaseResponse = kv.LeaseResponse.FromString(
         await session.unary(method, request.SerializeToString(), attempts, urgent))
-    if answer.result == kv.LeaseResponse.NOT_FOUND:
-        what = "hold" if method.endswith("Hold") else "lease"
-        raise Refused(f"the {what} has ended, or never existed", "ended")
-    if answer.result == kv.LeaseResponse.EXISTS:
-        raise Refused("another hold has this request id; choose a new one", "request_id_reused")
     return answer
 
 
-async def write(session: Session, method: str, request: kv.LeaseRequest,
-                timeout: float | None) -> tuple[Written, int]:
-    """Also returns the id of the lease or the hold."""
-    answer = await ask(session, method, request, session.writing(timeout, request.write.request_id))
-    return written(request.write, answer.write), answer.lease.id
+async def ask(session: Session, method: str, request: kv.LeaseRequest,
+              attempts: Attempts) -> kv.LeaseResponse:
+    answer = await call(session, method, request, attempts)
+    if answer.result == kv.LeaseResponse.NOT_FOUND:
+        raise Refused("the lease has ended, or never existed", "ended")
+    return answer
+
+
+async def write(session: Session, lease: int, request: kv.WriteRequest,
+                timeout: float | None) -> Written:
+    if request.idempotency_key:
+        raise Invalid("a write with a lease takes no idempotency_key; give a request_id")
+    answer = await ask(session, "WriteWithLease", kv.LeaseRequest(id=lease, write=request),
+                       session.writing(timeout, request))
+    return written(request, answer.write)
 
 
 class AsyncLease:

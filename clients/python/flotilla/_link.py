@@ -55,6 +55,7 @@ class Link:
     def __init__(self, address: str, tls: grpc.ChannelCredentials | None, token: str) -> None:
         self.address, self.token = address, token
         self.rejected = self.closed = False
+        self.takes_keys = False  # its server has answered a write with an idempotency key
         self._calls: set[grpc.aio.Call] = set()  # closing the channel would leave them open
         self.channel = (grpc.aio.secure_channel(address, tls, OPTIONS) if tls
                         else grpc.aio.insecure_channel(address, OPTIONS))

@@ -1,4 +1,4 @@
-"""Decides what follows each run of a transaction's function.
+"""Decides what follows each run of a transaction's function. Under a request id:
 
 1. All runs have one request id, so at most one commits.
 2. The function does not run again while a commit is in doubt. It could read what that one wrote.
@@ -6,13 +6,13 @@
    is passed on only when the id's record says that none has."""
 
 import inspect
-from typing import Generic
+from typing import Generic, Protocol
 
 from ._errors import Conflict, Denied, Error, Invalid, NotDone, Unavailable, Unknown, unknown
 from ._session import Session
 from ._transaction import Attempt
-from ._values import Committed, Data, T, to_request_id
-from ._writes import if_absent, if_exists, write_request
+from ._values import Committed, Data, T, to_bytes, to_idempotency_key, to_request_id
+from ._writes import if_absent, if_exists, refused, write_request
 from .v1 import kv_pb2 as kv
 
 
@@ -23,9 +23,33 @@ def finished(value: T) -> T:
     return value
 
 
-class Runs(Generic[T]):
+def question(attempt: Attempt, request_id: bytes, any_key: bytes) -> kv.WriteRequest:
+    """Asks for an earlier outcome: an attempt whose guards contradict each other."""
+    key = attempt.read_key or (attempt.operations[0].key if attempt.operations else any_key)
+    guards = kv.Guard(key=request_id, anchor=2**64 - 1), if_exists(key), if_absent(key)
+    return write_request(guards, request_id)
+
+
+class Runs(Protocol[T]):
     """`returned` and `raised` end an attempt. Their None asks for another run."""
 
+    def begin(self) -> Attempt: ...
+
+    async def returned(self, attempt: Attempt, value: T) -> Committed[T] | None: ...
+
+    async def raised(self, attempt: Attempt, error: Exception) -> Committed[T] | None: ...
+
+
+def runs_of(session: Session, request_id: Data | None, idempotency_key: Data | None,
+            timeout: float | None, read_only: bool) -> Runs[T]:
+    if idempotency_key is None:
+        return RunsUnderId(session, request_id, timeout, read_only)
+    if read_only:
+        raise Invalid("a read-only transaction takes no idempotency_key")
+    return RunsUnderKey(session, to_idempotency_key(idempotency_key, request_id), timeout)
+
+
+class RunsUnderId(Generic[T]):
     def __init__(self, session: Session, request_id: Data | None, timeout: float | None,
                  read_only: bool) -> None:
         self._session, self._timeout = session, timeout
@@ -86,14 +110,12 @@ class Runs(Generic[T]):
                     raise unknown(error, self._begin.request_id) from None
 
     async def _earlier_commit(self, attempt: Attempt) -> int:
-        """Its version, or 0. The question is an attempt whose guards contradict each other. Its
-        conflict keeps out all attempts that have read before it, and leaves the id free."""
+        """Its version, or 0. The question's conflict keeps out all attempts that have read
+        before it, and leaves the id free."""
         request_id = self._begin.request_id
-        key = attempt.read_key or (attempt.operations[0].key if attempt.operations else request_id)
-        guards = kv.Guard(key=request_id, anchor=2**64 - 1), if_exists(key), if_absent(key)
+        call = kv.PipeCall(write=question(attempt, request_id, request_id))
         try:
-            reply = await self._session.piped(kv.PipeCall(write=write_request(guards, request_id)),
-                                              self._session.reading(self._timeout))
+            reply = await self._session.piped(call, self._session.reading(self._timeout))
         except NotDone as error:
             if isinstance(error, (Denied, Invalid)) and not attempt.read_key:
                 return 0  # it cannot ask, and no earlier write can have misled the function
@@ -103,3 +125,70 @@ class Runs(Generic[T]):
     async def _pause_or_raise(self, error: Error) -> None:
         if not await self._attempts.pause():
             raise error from None
+
+
+class RunsUnderKey(Generic[T]):
+    """The key's record overrules whatever a later run reads or writes, so a lost commit is settled
+    by running the function again. Until a run gets an outcome, that commit may still be done."""
+
+    def __init__(self, session: Session, key: bytes, timeout: float | None) -> None:
+        self._session, self._key, self._timeout = session, key, timeout
+        self._begin = kv.Begin(idempotency_key=key)
+        self._attempts = session.reading(timeout)
+        self._in_doubt = False
+
+    def begin(self) -> Attempt:
+        return Attempt(self._session, self._begin, self._attempts)
+
+    async def returned(self, attempt: Attempt, value: T) -> Committed[T] | None:
+        result: object = b"" if value is None else value
+        if not isinstance(result, (str, bytes)):
+            return await self.raised(attempt, TypeError(
+                "under an idempotency key the function returns str, bytes or None, not "
+                + type(value).__name__))
+        try:
+            outcome = await attempt.commit(to_bytes(result))
+        except (Unknown, NotDone) as error:
+            attempt.close()
+            await self._pause_or_raise(error)
+            return None
+        return Committed(None if outcome.replayed else value, outcome.version, outcome.replayed,
+                         result=outcome.result, steps_differed=outcome.steps_differed)
+
+    async def raised(self, attempt: Attempt, error: Exception) -> Committed[T] | None:
+        failed = attempt.error
+        attempt.close()
+        if isinstance(failed, (Conflict, Unavailable)):
+            await self._pause_or_raise(failed)
+            return None
+        first = await self._first_outcome(attempt)
+        if not first:
+            raise self._unknown(error) if self._in_doubt else error
+        first.steps_differed = True  # that run did not raise
+        if first.refusal != kv.REFUSAL_NONE:
+            raise refused(first, None) from error
+        return Committed(None, first.version, True, result=first.result, steps_differed=True)
+
+    async def _first_outcome(self, attempt: Attempt) -> kv.WriteResponse | None:
+        write = question(attempt, to_request_id(None), self._key)
+        write.idempotency_key = self._key
+        try:
+            reply = await self._session.piped(kv.PipeCall(write=write),
+                                              self._session.reading(self._timeout))
+        except NotDone as error:
+            if isinstance(error, (Denied, Invalid)) and not attempt.read_key:
+                return None  # it cannot ask, and no earlier write can have misled the function
+            raise self._unknown(error) from None
+        is_conflict = reply.write.refusal == kv.REFUSAL_GUARD and not reply.write.replayed
+        return None if is_conflict else reply.write
+
+    async def _pause_or_raise(self, error: Unknown | NotDone) -> None:
+        if isinstance(error, Unknown) and not self._in_doubt:
+            self._in_doubt, self._attempts = True, self._session.reading(self._timeout)
+        if isinstance(error, (Unknown, Conflict, Unavailable)) and await self._attempts.pause():
+            return
+        is_told = isinstance(error, Unknown) or not self._in_doubt
+        raise (error if is_told else self._unknown(error)) from None
+
+    def _unknown(self, why: Exception) -> Unknown:
+        return unknown(why, None, self._key)

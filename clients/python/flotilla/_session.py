@@ -23,9 +23,9 @@ class Attempts:
     """The time of one call, and whether one of its attempts may have written."""
 
     def __init__(self, timeout_s: float, writes: bool = False,
-                 request_id: bytes | None = None) -> None:
+                 write: kv.WriteRequest | None = None) -> None:
         self.deadline = time.monotonic() + timeout_s
-        self.writes, self.request_id = writes, request_id
+        self.writes, self._write = writes, write
         self.in_doubt = False
         self.unimplemented_at: tuple[str, ...] = ()  # addresses
         self._share_s = min(ATTEMPT_S, timeout_s / 2)  # a silent server must not take all of it
@@ -55,7 +55,10 @@ class Attempts:
         return True
 
     def error(self, last: Failure) -> Error:
-        return unknown(last, self.request_id) if self.in_doubt else last.not_done()
+        if not self.in_doubt:
+            return last.not_done()
+        write = self._write or kv.WriteRequest()
+        return unknown(last, write.request_id, write.idempotency_key)
 
 
 class Session:
@@ -64,6 +67,7 @@ class Session:
         self._servers, self._timeout_s = servers, to_seconds(timeout_s)
         self._tasks: set[asyncio.Task[None]] = set()
         self._line = Line()
+        self._has_keys = False  # the cluster has taken an idempotency key, so all nodes know them
         self.closed = False
 
     def timeout_s(self, given: float | None) -> float:
@@ -72,8 +76,8 @@ class Session:
     def reading(self, timeout: float | None) -> Attempts:
         return Attempts(self.timeout_s(timeout))
 
-    def writing(self, timeout: float | None, request_id: bytes | None = None) -> Attempts:
-        return Attempts(self.timeout_s(timeout), True, request_id)
+    def writing(self, timeout: float | None, write: kv.WriteRequest | None = None) -> Attempts:
+        return Attempts(self.timeout_s(timeout), True, write)
 
     def address(self) -> str:
         return self._servers[0].address
@@ -151,7 +155,14 @@ class Session:
         raise Unavailable("the call was not sent: its time ran out behind other calls")
 
     async def piped(self, call: kv.PipeCall, attempts: Attempts) -> kv.PipeReply:
+        has_key = bool(call.write.idempotency_key)
+
         async def ask(server: Server, link: Link) -> kv.PipeReply:
+            if has_key and not link.takes_keys:  # an older server would end the pipe of all calls
+                answer = await link.call(KEY_VALUE + "Write", call.write.SerializeToString(),
+                                         attempts.share_s())
+                link.takes_keys = self._has_keys = True
+                return kv.PipeReply(write=kv.WriteResponse.FromString(answer))
             pipe = server.pipe(link)
             reply = await pipe.call(call, attempts.share_s())
             self._leaders.heard_at_home(pipe, reply)
@@ -160,7 +171,7 @@ class Session:
         if not self._line.try_enter(False):
             await self._wait_in_line(attempts)
         try:
-            reply = await self._at_leader(call, attempts)
+            reply = await self._at_leader(call, attempts) if self._has_keys or not has_key else None
             return await self.at_home(attempts, ask) if reply is None else reply
         finally:
             self._line.leave()

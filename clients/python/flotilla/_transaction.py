@@ -47,12 +47,12 @@ class Attempt:
         self.read_key = key[:KEY_BYTES_MAX] or b"\0"
         return answer.read
 
-    async def commit(self) -> kv.Outcome:
+    async def commit(self, result: bytes = b"") -> kv.Outcome:
         self._check_open()
         if self._reads:
             raise Invalid("the function returned during a read; await every read")
         self._committing = True
-        return (await self._step(kv.TransactRequest(commit=kv.Commit()))).outcome
+        return (await self._step(kv.TransactRequest(commit=kv.Commit(result=result)))).outcome
 
     def close(self) -> None:
         """Rolls back what is not committed."""
@@ -104,7 +104,7 @@ class Attempt:
             if not failure.is_final and not self.error:
                 self._session.pass_over(address)
             if step.HasField("commit") and not self._begin.read_only:
-                raise unknown(failure, self._begin.request_id) from None
+                raise self._unknown(failure) from None
             raise failure.not_done() from None
         if answer.outcome.state in (kv.Outcome.UNAVAILABLE, kv.Outcome.UNKNOWN):
             self._attempts.lengthen()
@@ -113,10 +113,13 @@ class Attempt:
 
     def _error_of(self, outcome: kv.Outcome) -> Error:
         if outcome.state == kv.Outcome.REFUSED:
-            return writes.refused(outcome.refusal, outcome.text, outcome.key)
+            return writes.refused(outcome, outcome.key)
         if outcome.state in NOT_DONE:
             return NOT_DONE[outcome.state](outcome.text)
-        return unknown(outcome.text, self._begin.request_id)
+        return self._unknown(outcome.text)
+
+    def _unknown(self, why: object) -> Error:
+        return unknown(why, self._begin.request_id, self._begin.idempotency_key)
 
 
 class BufferedWrites:

@@ -5,11 +5,11 @@ import math
 import os
 from typing import Generic, TypeVar
 
-from ._errors import Invalid, quoted
+from ._errors import HoldState, Invalid, quoted
 
 T = TypeVar("T")
 Data = str | bytes
-"""A key, a value or a request id. Text is stored as UTF-8."""
+"""A key, a value, a request id or a result. Text is stored as UTF-8."""
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
@@ -46,30 +46,55 @@ class Event(Row):
 @dataclasses.dataclass(frozen=True, slots=True)
 class Written:
     """A write that is done. `numbers` has the sum of each add without escrow. With `replayed`, an
-    earlier attempt had done it, in this call or in another with the same request id."""
+    earlier attempt had done it, in this call or in another with the same request id or key.
+
+    Under an idempotency key, `result` is what the run that was done has stored. With
+    `steps_differed`, that run had other steps, and `numbers` are its sums."""
 
     version: int
     numbers: tuple[int, ...]
     replayed: bool
+    result: bytes = dataclasses.field(default=b"", kw_only=True)
+    steps_differed: bool = dataclasses.field(default=False, kw_only=True)
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
 class Hold(Written):
-    """A write whose adds are undone unless `id` is confirmed in time."""
+    """A write whose adds are undone unless `id` is confirmed in time. A repeated call may find
+    that the hold has ended, so look at `state`. None: the server does not say."""
 
     id: int
+    state: HoldState | None = dataclasses.field(default=None, kw_only=True)
+
+    @property
+    def name(self) -> str:
+        """The id as text, which all clients and the command line take."""
+        return f"{self.id % 2**64:016x}"
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class HoldStatus:
+    """What became of a hold. Until its amounts are kept or back, `time_left` has its seconds, and
+    `give_back` the keys and deltas that a lapse adds."""
+
+    state: HoldState
+    time_left: float
+    give_back: tuple[tuple[bytes, int], ...]
 
 
 @dataclasses.dataclass(frozen=True)
 class Committed(Generic[T]):
     """A transaction that is done. `value` is what the committed run of the function returned.
 
-    With a request id of your own, that run may belong to another call. Then `replayed` is set, and
-    `value` is None."""
+    With a request id of your own or an idempotency key, that run may belong to another call. Then
+    `replayed` is set, and `value` is None. Under a key, `result` always has that run's value as
+    bytes, and `steps_differed` says that it made other writes."""
 
     value: T | None
     version: int
     replayed: bool
+    result: bytes = dataclasses.field(default=b"", kw_only=True)
+    steps_differed: bool = dataclasses.field(default=False, kw_only=True)
 
 
 def to_bytes(data: Data) -> bytes:
@@ -101,6 +126,15 @@ def to_request_id(given: Data | None) -> bytes:
     if not 1 <= len(request_id) <= 64:
         raise Invalid(f"a request id has 1 to 64 bytes, not {len(request_id)}")
     return request_id
+
+
+def to_idempotency_key(given: Data, request_id: Data | None) -> bytes:
+    if request_id is not None:
+        raise Invalid("give either a request_id or an idempotency_key")
+    key = to_bytes(given)
+    if not 1 <= len(key) <= 256:
+        raise Invalid(f"an idempotency key has 1 to 256 bytes, not {len(key)}")
+    return key
 
 
 def to_span(prefix: Data | None, start: Data | None, end: Data | None) -> tuple[bytes, bytes]:

@@ -39,8 +39,9 @@ class Waiter:
 
         async def attempt(_: Server, link: Link) -> kv.LeaseResponse | None:
             try:
-                answer = await link.call(KEY_VALUE + "Lock", request.SerializeToString(),
-                                         attempts.share_s() + request.wait_ms / 1000)
+                answer: kv.LeaseResponse = kv.LeaseResponse.FromString(await link.call(
+                    KEY_VALUE + "Lock", request.SerializeToString(),
+                    attempts.share_s() + request.wait_ms / 1000))
             except Failure as failure:
                 if failure.code is Code.UNIMPLEMENTED:
                     return None
@@ -48,6 +49,6 @@ class Waiter:
                 request.wait_ms = 0  # the other attempts must fit into the time that is left
                 raise
             self.may_be_in_line = True
-            return kv.LeaseResponse.FromString(answer)
+            return answer
 
         return await self._session.at_home(attempts, attempt)

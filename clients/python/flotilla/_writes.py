@@ -2,8 +2,8 @@
 
 from collections.abc import Iterable
 
-from ._errors import Refused, quoted
-from ._values import Data, Written, to_bytes, to_int64, to_request_id
+from ._errors import Invalid, Refused, quoted
+from ._values import Data, Written, to_bytes, to_idempotency_key, to_int64, to_request_id
 from .v1 import kv_pb2 as kv
 
 Step = kv.Guard | kv.Operation
@@ -60,8 +60,16 @@ def if_unchanged(key: Data, since: int, *, end: Data = b"") -> kv.Guard:
                     unchanged=kv.Unchanged(version=to_int64(since), end=to_bytes(end)))
 
 
-def write_request(steps: Iterable[Step], request_id: Data | None) -> kv.WriteRequest:
-    request = kv.WriteRequest(request_id=to_request_id(request_id))
+def write_request(steps: Iterable[Step], request_id: Data | None,
+                  idempotency_key: Data | None = None,
+                  result: Data | None = None) -> kv.WriteRequest:
+    if idempotency_key is not None:
+        request = kv.WriteRequest(idempotency_key=to_idempotency_key(idempotency_key, request_id),
+                                  result=b"" if result is None else to_bytes(result))
+    elif result is not None:
+        raise Invalid("a result is stored only under an idempotency_key")
+    else:
+        request = kv.WriteRequest(request_id=to_request_id(request_id))
     for step in steps:
         if isinstance(step, kv.Operation):
             request.operations.append(step)
@@ -72,20 +80,26 @@ def write_request(steps: Iterable[Step], request_id: Data | None) -> kv.WriteReq
     return request
 
 
-def refused(refusal: int, text: str, key: bytes | None, number: int | None = None) -> Refused:
-    known = kv.DESCRIPTOR.enum_types_by_name["Refusal"].values_by_number.get(refusal)
+def refused(answer: kv.WriteResponse | kv.Outcome, key: bytes | None,
+            number: int | None = None) -> Refused:
+    known = kv.DESCRIPTOR.enum_types_by_name["Refusal"].values_by_number.get(answer.refusal)
     reason = known.name.removeprefix("REFUSAL_").lower() if known else "other"
-    return Refused(f"{quoted(key)}: {text}" if key else text, reason, key or None, number)
+    text = f"{quoted(key)}: {answer.text}" if key else answer.text
+    error = Refused(text, reason, key or None, number)
+    error.replayed, error.steps_differed = answer.replayed, answer.steps_differed
+    return error
 
 
-def written(request: kv.WriteRequest, answer: kv.WriteResponse) -> Written:
+def written(request: kv.WriteRequest, answer: kv.WriteResponse, other_key: bytes = b"") -> Written:
+    """`other_key` is that of a refused step which the server has added."""
     if answer.refusal == kv.REFUSAL_NONE:
-        return Written(answer.version, tuple(answer.numbers), answer.replayed)
+        return Written(answer.version, tuple(answer.numbers), answer.replayed, result=answer.result,
+                       steps_differed=answer.steps_differed)
     keys = []
     if answer.refusal in (kv.REFUSAL_GUARD, kv.REFUSAL_TOO_OLD, kv.REFUSAL_WORK):
         keys += [guard.key for guard in request.guards]
     if answer.refusal != kv.REFUSAL_REQUEST_ID_REUSED:
         keys += [operation.key for operation in request.operations]
-    key = keys[answer.index] if answer.index < len(keys) else None
-    raise refused(answer.refusal, answer.text, key,
+    key = keys[answer.index] if answer.index < len(keys) else other_key
+    raise refused(answer, None if answer.steps_differed else key,
                   answer.number if answer.refusal == kv.REFUSAL_BOUND else None)

@@ -1,0 +1,96 @@
+// Runs a transaction's function under an idempotency key, until one run gets an outcome.
+//
+// The key's record overrules whatever a later run reads or writes, so a lost commit is settled by
+// running the function again. Until a run gets an outcome, that commit may still be done.
+import { Denied, Invalid, NotDone, Unknown, unknown } from "./errors";
+import { isPassing, question, type Committed, type TransactOptions } from "./runs";
+import type { Attempts, Session } from "./session";
+import { Attempt, Transaction, type Begin } from "./transaction";
+import { toBytes, toIdempotencyKey, toRequestId, type Data } from "./values";
+import { promised, type WriteResponse } from "./wire";
+import { refused } from "./writes";
+
+function toResult(value: unknown): Buffer {
+  if (typeof value === "string" || value instanceof Uint8Array) return toBytes(value);
+  if (value === undefined) return Buffer.alloc(0);
+  throw new TypeError("under an idempotency key the function returns a string, bytes or nothing, "
+    + `not ${typeof value}`);
+}
+
+export class KeyedRuns<T> {
+  private readonly begin: Begin & { idempotencyKey: Buffer };
+  private readonly timeoutMs?: number;
+  private attempts: Attempts;
+  private inDoubt = false;
+
+  constructor(private readonly session: Session, key: Data, options: TransactOptions) {
+    if (options.readOnly) throw new Invalid("a read-only transaction takes no idempotencyKey");
+    this.begin = { idempotencyKey: toIdempotencyKey(key, options.requestId), readOnly: false };
+    this.timeoutMs = options.timeoutMs;
+    this.attempts = session.reading(this.timeoutMs);
+  }
+
+  async run(body: (txn: Transaction) => T | Promise<T>): Promise<Committed<T>> {
+    for (;;) {
+      const attempt = new Attempt(this.session, this.begin, this.attempts);
+      const end = await Promise.resolve(new Transaction(attempt)).then(body)
+        .then((value) => ({ value, result: toResult(value) }))
+        .then(
+          ({ value, result }) => this.returned(attempt, value, result),
+          (error: unknown) => this.threw(attempt, error),
+        );
+      if (!(end instanceof Error)) return end;
+      await this.pauseOrThrow(end);
+    }
+  }
+
+  private async returned(attempt: Attempt, value: T, own: Buffer): Promise<Committed<T> | Error> {
+    try {
+      const { version, replayed, result, stepsDiffered } = await attempt.commit(own);
+      const done = { version: BigInt(version), result, stepsDiffered };
+      return replayed ? { replayed, value: undefined, ...done } : { replayed, value, ...done };
+    } catch (error) {
+      if (error instanceof Unknown || error instanceof NotDone) return error;
+      throw error;
+    } finally {
+      attempt.close();
+    }
+  }
+
+  private async threw(attempt: Attempt, error: unknown): Promise<Committed<T> | Error> {
+    const failed = attempt.error;
+    attempt.close();
+    if (isPassing(failed)) return failed;
+    const first = await this.firstOutcome(attempt);
+    if (!first) throw this.inDoubt ? unknown(String(error), this.begin) : error;
+    const stepsDiffered = true; // that run did not throw
+    if (first.refusal !== "REFUSAL_NONE") throw refused({ ...first, stepsDiffered });
+    const { version, result } = first;
+    return { replayed: true, value: undefined, version: BigInt(version), result, stepsDiffered };
+  }
+
+  private async firstOutcome(attempt: Attempt): Promise<WriteResponse | undefined> {
+    const { idempotencyKey } = this.begin;
+    const write = { ...question(attempt, toRequestId(undefined), idempotencyKey), idempotencyKey };
+    try {
+      const reply = await this.session.piped({ write }, this.session.reading(this.timeoutMs));
+      const answer = promised(reply.write);
+      return answer.refusal === "REFUSAL_GUARD" && !answer.replayed ? undefined : answer;
+    } catch (error) {
+      // It cannot ask, and no earlier write can have misled the function.
+      const cannotAsk = error instanceof Denied || error instanceof Invalid;
+      if (cannotAsk && !attempt.readKey) return undefined;
+      throw unknown((error as Error).message, this.begin);
+    }
+  }
+
+  private async pauseOrThrow(error: Error): Promise<void> {
+    const isLost = error instanceof Unknown;
+    if (isLost && !this.inDoubt) {
+      this.inDoubt = true;
+      this.attempts = this.session.reading(this.timeoutMs);
+    }
+    if ((isLost || isPassing(error)) && await this.attempts.pause()) return;
+    throw isLost || !this.inDoubt ? error : unknown(error.message, this.begin);
+  }
+}
