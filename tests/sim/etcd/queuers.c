@@ -9,7 +9,9 @@
 #define QUEUERS 3U
 #define PAUSE_US 60000U
 #define WAIT_MS 400U
-#define ROUND_US 6000000U /* turns are costly, so they are rare and begin together */
+#define ROUND_US 6000000U  /* turns are costly, so they are rare */
+#define ARRIVAL_US 300000U /* between the waiters of a round */
+#define HOLD_US 900000U
 
 #define RULE_EXCLUSIVE "a lock has one holder, with a greater token"
 #define RULE_ORDER "locks are granted in order"
@@ -46,11 +48,15 @@ struct queuers {
     uint64_t token;              /* of the last holder */
 };
 
+static uint64_t arrival_us(const struct queuer *queuer) {
+    return (uint64_t)(queuer - queuer->all->each) * ARRIVAL_US;
+}
+
 static void go(struct queuer *queuer, enum step step) {
     struct sim *sim = queuer->all->sim;
     queuer->call = NULL;
     if (step == GRANT && queuer->step != GRANT)
-        queuer->rest_until_us = (sim->now_us / ROUND_US + 1) * ROUND_US;
+        queuer->rest_until_us = (sim->now_us / ROUND_US + 1) * ROUND_US + arrival_us(queuer);
     queuer->step = step;
     sim_timer_start(sim, &queuer->timer, sim->now_us + sim_around(sim, PAUSE_US));
 }
@@ -69,6 +75,7 @@ static void acquired(struct queuer *queuer, uint64_t token) {
     sim_note(all->sim, "the lock goes to %" PRIx64, queuer->lease);
     all->holder = queuer;
     all->token = token;
+    queuer->rest_until_us = all->sim->now_us + HOLD_US;
 }
 
 static void on_done(void *ctx, const struct lease_reply *reply) {
@@ -81,7 +88,7 @@ static void on_done(void *ctx, const struct lease_reply *reply) {
     bool has_key = reply->code == ROUTER_OK && reply->result == LEASE_DONE;
     if (has_key) acquired(queuer, reply->outcome->commit_ts);
     if (reply->code == ROUTER_OK && queuer->in_line_us == 0) queuer->in_line_us = sim->now_us;
-    go(queuer, has_key || sim_chance(sim, 50) ? REVOKE : WAIT);
+    go(queuer, has_key || (sim->hurting && sim_chance(sim, 50)) ? REVOKE : WAIT);
 }
 
 static void on_lease(void *ctx, const struct lease_reply *reply) {
@@ -176,6 +183,7 @@ struct queuers *queuers_new(struct sim *sim) {
     list_init(&all->calls);
     for (uint32_t i = 0; i < QUEUERS; i++) {
         all->each[i] = (struct queuer){.all = all, .timer.fire = act};
+        all->each[i].rest_until_us = sim->now_us + arrival_us(&all->each[i]);
         go(&all->each[i], GRANT);
     }
     return all;
