@@ -310,7 +310,7 @@ static void looked(struct lease_lock *lock, const struct router_reply *reply) {
     else if (!is_in_line(lock) && lock->was_in_line)
         answer_refused(lock);
     else if (!is_in_line(lock) && is_contended)
-        wait_for_turn(lock, NULL);
+        wait_for_turn(lock, &view->seat);
     else
         scan(lock, SLICE_EMPTY);
 }
