@@ -95,7 +95,7 @@ const char *txn_result_text(enum txn_result result) {
     case TXN_REFUSED_BOUND:
         return "the sum would leave the stated bounds";
     case TXN_REFUSED_REQUEST_ID_REUSED:
-        return "the request id was used before for a different request";
+        return "the request id or idempotency key was used before for a different request";
     case TXN_REFUSED_WRONG_RANGE:
         return "a key is no longer in this range";
     case TXN_REFUSED_WORK:
