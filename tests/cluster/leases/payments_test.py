@@ -76,7 +76,10 @@ class Payments(unittest.TestCase):
         self.shell(*reserve, "add bank/n +1", user="ada", code=5)
         hold = self.shell(*reserve, "add shop/n +1", user="ada")
         self.c.admin("role", "revoke", "ada", "read,write", "shop/")
-        wait_until("the grant ends", lambda: self.run_as("ada", "get", "shop/n")[0] == 5)
+        # The node judges the steps, and may hear of the change later than the router.
+        wait_until("the grant ends", lambda: run([
+            "get", "shop/n", "--router", f"127.0.0.1:{self.c.nodes[0].port}",
+            "--certs-dir", str(self.c.certs("ada"))])[0] == 5)
         self.shell("hold", "confirm", hold, user="ada", code=5)
         self.shell("hold", "release", hold, user="ada")
         self.assertEqual(self.shell("hold", "show", hold, user="ada"), "released")
