@@ -30,6 +30,7 @@ storage_rocksdb_sources = files(
   'rocksdb/rocksdb_forget.c',
   'rocksdb/rocksdb_ingest.c',
   'rocksdb/rocksdb_key_form.c',
+  'rocksdb/rocksdb_stored_keys.c',
   'rocksdb/rocksdb_options.c',
   'rocksdb/rocksdb_pace.c',
   'rocksdb/rocksdb_read.c',

@@ -17,8 +17,6 @@
 /* The grace, a short lease's time after its checkpoint, and time for retries. */
 #define STAY_US ((LEASE_GRACE_MS + RANGE_RENEW_TTL_MS_MAX) * 1000 + LEASE_TIMEOUT_US)
 
-METRICS_DEFINE(lease, LEASE_METRICS)
-
 struct lease_reaper {
     struct lease_env env;
     struct arena arena;

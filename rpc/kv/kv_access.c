@@ -3,6 +3,15 @@
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/service_internal.h"
 
+/* A unary caller's own deadline ends its call; the router's is a little earlier, so that the caller
+ * hears what is known instead of hearing nothing. */
+#define ANSWER_MARGIN_DIVISOR 20u
+#define ANSWER_MARGIN_US_MAX 50000u
+#define NOT_READY KV_NOT_READY "; this attempt changed nothing"
+
+const struct rpc_status kv_not_ready = {
+    RPC_UNAVAILABLE, {(const uint8_t *)NOT_READY, sizeof(NOT_READY) - 1}, REASON_NOT_WRITTEN};
+
 /* ---- callers ---- */
 
 static struct slice user_of(const struct principal *principal) {
@@ -22,6 +31,15 @@ struct kv_caller kv_caller_of_call(const struct kv_backend *backend, struct rpc_
 struct kv_caller kv_caller_of_stream(const struct kv_backend *backend, struct rpc_stream *stream) {
     return (struct kv_caller){
         .backend = backend, .stream = stream, .user = user_of(rpc_stream_principal(stream))};
+}
+
+uint64_t kv_call_timeout_us(const struct rpc_call *call) {
+    uint64_t timeout_us = rpc_call_timeout_us(call);
+    if (timeout_us == UINT64_MAX) return 0;
+    if (timeout_us > KV_TIMEOUT_US_MAX + ANSWER_MARGIN_US_MAX) return KV_TIMEOUT_US_MAX;
+    uint64_t margin_us = timeout_us / ANSWER_MARGIN_DIVISOR;
+    if (margin_us > ANSWER_MARGIN_US_MAX) margin_us = ANSWER_MARGIN_US_MAX;
+    return timeout_us > margin_us + 1 ? timeout_us - margin_us : 1;
 }
 
 void kv_call_fail(struct rpc_call *call, const Flotilla__V1__PipeReply *reply) {

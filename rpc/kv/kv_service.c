@@ -14,11 +14,6 @@
 #include "rpc/kv/service_internal.h"
 #include "rpc/link/other_protocol.h"
 
-/* A unary caller's own deadline ends its call; the router's is a little earlier, so that the caller
- * hears what is known instead of hearing nothing. */
-#define ANSWER_MARGIN_DIVISOR 20u
-#define ANSWER_MARGIN_US_MAX 50000u
-#define TIMEOUT_US_MAX 600000000u
 /* A pipe's replies leave early when they have grown to this. */
 #define PIPE_FLUSH_BYTES (512u * 1024u)
 /* A pipe gives a larger buffer back after use, because no account is charged for it. */
@@ -26,10 +21,6 @@
 /* Well below the time after which a client takes a pipe for silent (kv_client.h). */
 #define SERVING_PERIOD_US 150000u
 #define SPARE_MAX 4096u
-#define NOT_READY KV_NOT_READY "; this attempt changed nothing"
-
-const struct rpc_status kv_not_ready = {
-    RPC_UNAVAILABLE, {(const uint8_t *)NOT_READY, sizeof(NOT_READY) - 1}, REASON_NOT_WRITTEN};
 
 struct kv_pipe {
     struct kv_service *service;
@@ -241,18 +232,9 @@ static void on_done(void *ctx, const struct router_reply *reply) {
 static void submit(const struct kv_caller *caller, struct router_request *request,
                    uint64_t timeout_us, struct pending *pending) {
     uint64_t now_us = rpc_loop_now_us(caller->backend->loop);
-    if (timeout_us > TIMEOUT_US_MAX) timeout_us = TIMEOUT_US_MAX;
+    if (timeout_us > KV_TIMEOUT_US_MAX) timeout_us = KV_TIMEOUT_US_MAX;
     if (timeout_us > 0) request->deadline_us = now_us + timeout_us;
     kv_access_submit(caller, request, on_done, pending);
-}
-
-uint64_t kv_call_timeout_us(const struct rpc_call *call) {
-    uint64_t timeout_us = rpc_call_timeout_us(call);
-    if (timeout_us == UINT64_MAX) return 0;
-    if (timeout_us > TIMEOUT_US_MAX + ANSWER_MARGIN_US_MAX) return TIMEOUT_US_MAX;
-    uint64_t margin_us = timeout_us / ANSWER_MARGIN_DIVISOR;
-    if (margin_us > ANSWER_MARGIN_US_MAX) margin_us = ANSWER_MARGIN_US_MAX;
-    return timeout_us > margin_us + 1 ? timeout_us - margin_us : 1;
 }
 
 static void on_unary(void *ctx, struct rpc_call *call, struct slice request_bytes) {
@@ -338,7 +320,7 @@ static void pipe_hold(struct kv_pipe *pipe, const Flotilla__V1__PipeCall *call,
     pending->pipe = pipe;
     pending->id = call->id;
     pipe->outstanding++;
-    if (timeout_us > TIMEOUT_US_MAX) timeout_us = TIMEOUT_US_MAX;
+    if (timeout_us > KV_TIMEOUT_US_MAX) timeout_us = KV_TIMEOUT_US_MAX;
     kv_serve_piped_hold(&pipe->caller, call, timeout_us, on_hold_done, pending);
 }
 

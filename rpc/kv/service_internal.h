@@ -50,6 +50,8 @@ struct slice kv_request_ids_scope(const struct kv_caller *caller, struct slice i
  *
  * Threads: the loop thread. */
 
+#define KV_TIMEOUT_US_MAX 600000000U
+
 extern const struct rpc_status kv_not_ready; /* for unary calls while the server starts */
 
 /* The router's time for a unary call, a little less than the caller's. 0: it has no deadline. */

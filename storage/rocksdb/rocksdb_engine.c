@@ -6,8 +6,6 @@
 #include "base/memory.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 
-#define FORMAT_KEY "format" /* of enum storage_rocksdb_format */
-
 static void collect_family_names(const char *names[STORAGE_ROCKSDB_FAMILY_COUNT]) {
     for (unsigned family = 0; family < STORAGE_ROCKSDB_FAMILY_COUNT; family++)
         names[family] = storage_rocksdb_family_name(family);
@@ -98,20 +96,6 @@ static enum status make_staging(struct storage_rocksdb *engine,
 
 /* ---- the format record ---- */
 
-enum status storage_rocksdb_write_format(struct storage_rocksdb *engine,
-                                         enum storage_rocksdb_format format,
-                                         enum storage_durability durability) {
-    struct buf value = {0};
-    encode_u32(&value, format);
-    rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
-    rocksdb_writebatch_put_cf(batch, engine->families[STORAGE_ROCKSDB_OWN_FAMILY], FORMAT_KEY,
-                              strlen(FORMAT_KEY), (const char *)value.data, value.len);
-    enum status status = storage_rocksdb_write_native(engine, batch, durability);
-    rocksdb_writebatch_destroy(batch);
-    buf_done(&value);
-    return status;
-}
-
 static enum status own_family_is_empty(struct storage_rocksdb *engine, bool *ret_empty) {
     rocksdb_iterator_t *iterator = rocksdb_create_iterator_cf(
         engine->db, engine->read_latest, engine->families[STORAGE_ROCKSDB_OWN_FAMILY]);
@@ -130,7 +114,7 @@ static enum status check_format(struct storage_rocksdb *engine,
     struct buf value = {0};
     enum status status =
         storage_rocksdb_get(&engine->base, NULL, (enum storage_family)STORAGE_ROCKSDB_OWN_FAMILY,
-                            SLICE_LITERAL(FORMAT_KEY), &value);
+                            SLICE_LITERAL(STORAGE_ROCKSDB_FORMAT_KEY), &value);
     const char *text = NULL;
     bool converts = false;
     if (status == STATUS_OK) {

@@ -155,11 +155,7 @@ enum status storage_rocksdb_open_hooked(const struct storage_rocksdb_config *con
                                         struct buf *error,
                                         struct storage_engine **ret_engine) MUST_CHECK;
 
-enum status storage_rocksdb_write_format(struct storage_rocksdb *engine,
-                                         enum storage_rocksdb_format format,
-                                         enum storage_durability durability) MUST_CHECK;
-
-/* ---- rocksdb_key_form.c ----
+/* ---- rocksdb_stored_keys.c ----
  * The operations of storage_ops turn their keys into the stored form. All below them, such as the
  * key filter and the queue of spans to reclaim, knows only that form. */
 
@@ -186,6 +182,13 @@ struct storage_span storage_rocksdb_stored_span(struct storage_rocksdb *engine,
                                                 const struct storage_span *span,
                                                 struct storage_rocksdb_bounds *scratch);
 
+/* ---- rocksdb_key_form.c ---- */
+
+#define STORAGE_ROCKSDB_FORMAT_KEY "format" /* of enum storage_rocksdb_format */
+
+enum status storage_rocksdb_write_format(struct storage_rocksdb *engine,
+                                         enum storage_rocksdb_format format,
+                                         enum storage_durability durability) MUST_CHECK;
 void storage_rocksdb_allow_short_keys(struct storage_engine *base);
 /* At open, after installations are completed: finds the form, and converts if that is due. */
 enum status storage_rocksdb_key_form_recover(struct storage_rocksdb *engine,

@@ -13,6 +13,7 @@
  * on with the rest. */
 #include <inttypes.h>
 
+#include "base/codec.h"
 #include "base/log.h"
 #include "base/mutex.h"
 #include "storage/rocksdb/rocksdb_internal.h"
@@ -40,31 +41,19 @@ static const struct storage_span long_spans[] = {
 
 /* ---- while it is open ---- */
 
-struct slice storage_rocksdb_stored_run(struct storage_rocksdb *engine, enum storage_family family,
-                                        struct slice key, struct buf *scratch) {
-    if (storage_rocksdb_key_form(engine) == STORAGE_KEYS_UNDECIDED) {
-        mutex_lock(&engine->key_form_mutex);
-        if (storage_rocksdb_key_form(engine) == STORAGE_KEYS_UNDECIDED)
-            atomic_store(&engine->base.key_form, STORAGE_KEYS_LONG);
-        mutex_unlock(&engine->key_form_mutex);
-    }
-    if (storage_rocksdb_key_form(engine) == STORAGE_KEYS_LONG) return key;
-    storage_key_shorten(family, key, scratch);
-    return slice_from_buf(scratch);
-}
-
-struct storage_span storage_rocksdb_stored_span(struct storage_rocksdb *engine,
-                                                const struct storage_span *span,
-                                                struct storage_rocksdb_bounds *scratch) {
-    return (struct storage_span){
-        span->family,
-        storage_rocksdb_stored_key(engine, span->family, span->begin, &scratch->begin),
-        storage_rocksdb_stored_key(engine, span->family, span->end, &scratch->end)};
-}
-
-void storage_rocksdb_bounds_done(struct storage_rocksdb_bounds *bounds) {
-    buf_done(&bounds->begin);
-    buf_done(&bounds->end);
+enum status storage_rocksdb_write_format(struct storage_rocksdb *engine,
+                                         enum storage_rocksdb_format format,
+                                         enum storage_durability durability) {
+    struct buf value = {0};
+    encode_u32(&value, format);
+    rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
+    rocksdb_writebatch_put_cf(batch, engine->families[STORAGE_ROCKSDB_OWN_FAMILY],
+                              STORAGE_ROCKSDB_FORMAT_KEY, strlen(STORAGE_ROCKSDB_FORMAT_KEY),
+                              (const char *)value.data, value.len);
+    enum status status = storage_rocksdb_write_native(engine, batch, durability);
+    rocksdb_writebatch_destroy(batch);
+    buf_done(&value);
+    return status;
 }
 
 void storage_rocksdb_allow_short_keys(struct storage_engine *base) {

@@ -14,6 +14,8 @@
 #define TIDY_TTLS 10U /* after so many, a renewed lease sheds the attachments of lost keys */
 #define TIDIED_MASK ((1U << SPAN_TIDIED_BITS) - 1)
 
+METRICS_DEFINE(lease, LEASE_METRICS)
+
 _Static_assert(sizeof(struct lease_entry) <= 48, "a node may keep millions of them");
 _Static_assert(LEASE_GRACE_MS >= RANGE_RENEW_TTL_MS_MAX,
                "grace_ms is a short lease's time to live");

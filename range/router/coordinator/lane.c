@@ -81,7 +81,7 @@ static bool admits(const struct router_lanes *lanes, const struct txn_command *c
         if (!inserts && !txn_key_is_reserved(guard->key)) return false;
     }
     return txn_group_admits(command) &&
-           (router_cluster_version(lanes->router) >= RANGE_VERSION_SCALE_OUT ||
+           (lanes->router->cluster_version >= RANGE_VERSION_SCALE_OUT ||
             !txn_command_names_reserved(command));
 }
 
