@@ -53,7 +53,7 @@ class Clients(unittest.TestCase):
         self.assertCountEqual(self.breaks_after("node", "dist", (
             ("values.d.ts", "id: bigint", "id: number; note: string"),
             ("values.d.ts", "Data = string", "Data = number | string"),
-            ("errors.d.ts", "requestId?: Buffer | undefined)", "requestId: Buffer | undefined)"),
+            ("errors.d.ts", "string, requestId?: Buffer", "string, requestId: Buffer"),
         )), ["Hold.id is number instead of bigint", "new Unknown needs argument 1 too"])
 
 
