@@ -19,7 +19,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[1]
 RELEASE = "747247ff"
 FLAKE8 = ["/usr/bin/python3", "-m", "flake8", "--max-line-length=100"]
 MYPY = ["/usr/bin/python3", "-m", "mypy", "--strict", "--allow-untyped-calls",
-        "--follow-imports=silent", "--cache-dir=build/mypy"]
+        "--follow-imports=silent"]
 SHELLCHECK = ["shellcheck", "-x", "--format=gcc"]
 ESLINT = ["clients/node/node_modules/.bin/eslint", "--config=clients/node/eslint.config.mjs"]
 TSC = ["clients/node/node_modules/.bin/tsc", "--noEmit"]
@@ -63,13 +63,19 @@ def by_folder(names: list[str]) -> list[list[str]]:
     return list(folders.values())
 
 
+def mypy(*arguments: str) -> list[str]:
+    """Runs overlap, and mypy does not lock its cache, so each has its own."""
+    return [*MYPY, f"--cache-dir=build/mypy/{os.path.dirname(arguments[-1]).replace('/', '-')}",
+            *arguments]
+
+
 def python_commands(names: list[str]) -> list[list[str]]:
     """The client is a package, and is checked as one."""
     scripts = [name for name in names if not is_test(name) and not name.startswith(PYTHON_CLIENT)]
     return [[*FLAKE8, *(name for name in names if not name.startswith(GENERATED))],
-            [*MYPY, "--ignore-missing-imports", f"--config-file={PYTHON_CLIENT}pyproject.toml",
-             f"{PYTHON_CLIENT}flotilla"],
-            *([*MYPY, "--config-file=.dev/mypy.ini", *folder] for folder in by_folder(scripts))]
+            mypy("--ignore-missing-imports", f"--config-file={PYTHON_CLIENT}pyproject.toml",
+                 f"{PYTHON_CLIENT}flotilla"),
+            *(mypy("--config-file=.dev/mypy.ini", *folder) for folder in by_folder(scripts))]
 
 
 def pages_have_sound_types(names: list[str]) -> bool:
