@@ -45,10 +45,9 @@ bool range_apply_is_due(const struct range_worker *worker) {
 
 bool range_apply_has_only_commands(const struct range_worker *worker) {
     const struct range_worker_applying *apply = worker->applying;
-    for (const struct range_apply_job *job = apply->jobs; job < apply->jobs + apply->job_count;
-         job++)
-        for (uint32_t i = 0; i < job->count; i++)
-            if (!holds_commands(&job->entries[i])) return false;
+    for (size_t j = 0; j < apply->job_count; j++)
+        for (uint32_t i = 0; i < apply->jobs[j].count; i++)
+            if (!holds_commands(&apply->jobs[j].entries[i])) return false;
     return true;
 }
 
