@@ -356,6 +356,7 @@ static void run_phases(struct sim *sim, struct sim_result *ret_result) {
     sim_nemesis_heal(sim, 0);
     sim_run_until(sim, sim_operator_tidied, "every range gets the replicas that it should have");
     if (sim->config.plans) {
+        sim_rules_load_ended(sim);
         run_for(sim, MOVES_END_US, sim_rules_placed_at_rest, "moves stop and stay stopped");
         sim_rules_spread(sim);
     }

@@ -779,6 +779,7 @@ void sim_rules_orders(struct sim *sim, const struct sim_member *member,
 /* Nothing has been wanted for a while, and nobody is missed. */
 bool sim_rules_placed_at_rest(struct sim *sim);
 void sim_rules_spread(struct sim *sim); /* replicas and leaders are */
+void sim_rules_load_ended(struct sim *sim);
 /* rules_status.c */
 void sim_rules_reported(struct sim *sim, const struct sim_member *member,
                         const struct placement_heartbeat_request *request);

@@ -179,6 +179,11 @@ void sim_rules_placed(struct sim *sim, const struct range_descriptor *from,
 
 /* ---- in the end ---- */
 
+/* The rest begins anew: ranges that commit together stay on one node for another minute. */
+void sim_rules_load_ended(struct sim *sim) {
+    sim->rules->placed.busy_us = sim->now_us;
+}
+
 bool sim_rules_placed_at_rest(struct sim *sim) {
     const struct sim_member *leader = sim_rules_placement_leader(sim);
     if (!leader || !leader->driver->planning.planner || !sim_planning_fulfilled(sim, leader))
