@@ -101,12 +101,6 @@ int lease_ask(struct lease_asker *asker, struct lease_question question) {
     return code == ROUTER_OK ? CMD_OK : say_failure(asker, &question, code);
 }
 
-/* The key was first used to confirm another hold, so the answer is about that one. */
-static bool is_of_other_hold(const struct lease_asker *asker,
-                             const struct lease_question *question) {
-    return question->op == LEASE_HOLD_CONFIRM && asker->answer->lease.id != question->id;
-}
-
 static void append_refusal(struct buf *text, const struct lease_asker *asker,
                            const struct lease_question *question) {
     const struct kv_lease_answer *answer = asker->answer;
@@ -154,13 +148,6 @@ int lease_demand(struct lease_asker *asker, const char *noun, struct lease_quest
     int exit_code = lease_ask(asker, question);
     if (exit_code != CMD_OK) return exit_code;
     const struct kv_lease_answer *answer = asker->answer;
-    if (is_of_other_hold(asker, &question)) {
-        common_complain_text(asker->name,
-                             "nothing was done to hold %016" PRIx64 ": the idempotency key was "
-                             "used for hold %016" PRIx64 ". Give each confirmation its own key",
-                             (uint64_t)question.id, (uint64_t)answer->lease.id);
-        return CMD_FAILED;
-    }
     if (answer->result == LEASE_DONE) return CMD_OK;
     if (answer->outcome) {
         say_refusal(asker, &question);

@@ -71,7 +71,8 @@ void lease_call_fail_unreadable(struct lease_call *call) {
 static void replied(void *ctx, const struct router_reply *reply) {
     struct lease_call *call = ctx;
     if (!call->has_result) call->reply.retry_after_us = reply->retry_after_us;
-    if (!lease_hold_follow_key(call, reply))
+    reply = lease_hold_follow_key(call, reply);
+    if (!reply)
         lease_call_fail_unreadable(call);
     else if (reply->code == ROUTER_OK)
         call->on_reply(call, reply);

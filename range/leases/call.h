@@ -108,8 +108,10 @@ void lease_begin_call(const struct lease_env *env, const struct lease_request *r
 /* leases.c: lets leaders renew the timer of this put in their memory, if they can. */
 void lease_mark_if_short(const struct lease_env *env, struct txn_op *put, uint64_t ttl_ms);
 /* keyed.c: makes the call that of the run which its idempotency key's record tells of, if the
- * reply has one. False: the record cannot be read. */
-bool lease_hold_follow_key(struct lease_call *call, const struct router_reply *reply);
+ * reply has one. Returns the reply to go on with, which is a refusal if that run was to confirm
+ * another hold. NULL: the record cannot be read. */
+const struct router_reply *lease_hold_follow_key(struct lease_call *call,
+                                                 const struct router_reply *reply);
 /* leases.c: revokes or releases. NOT_FOUND if `due` does not hold. */
 void lease_expire(const struct lease_env *env, struct lease_name name, struct lease_due due,
                   lease_done_fn *done, void *ctx);

@@ -52,15 +52,21 @@ bool lease_hold_adopt_key(struct lease_call *call, struct buf *error) {
     return true;
 }
 
+/* The caller of a confirmation has named its hold, and must not take another's outcome for it. */
+static const struct txn_outcome reused = {.result = TXN_REFUSED_REQUEST_ID_REUSED};
+static const struct router_reply of_other_hold = {.code = ROUTER_OK, .outcome = &reused};
+
 /* From here on only the counts of the user's command are looked at, to place a refusal's index. */
-bool lease_hold_follow_key(struct lease_call *call, const struct router_reply *reply) {
-    if (!reply->once) return true;
+const struct router_reply *lease_hold_follow_key(struct lease_call *call,
+                                                 const struct router_reply *reply) {
+    if (!reply->once) return reply;
     struct decoder label = decoder_make(reply->once->label);
     struct txn_command *first = ARENA_NEW_ARRAY(&call->arena, struct txn_command, 1);
     int64_t id = (int64_t)decode_u64(&label);
     *first = (struct txn_command){.guard_count = decode_u32(&label)};
     first->op_count = decode_u32(&label);
-    if (!decoder_finished(&label)) return false;
+    if (!decoder_finished(&label)) return NULL;
+    if (call->request.op != LEASE_HOLD_RESERVE && id != call->name.id) return &of_other_hold;
     call->request.command = first;
     if (reply->once->steps_differed) call->sent = (struct txn_command){0};
     call->name.id = call->reply.lease.id = id;
@@ -69,5 +75,5 @@ bool lease_hold_follow_key(struct lease_call *call, const struct router_reply *r
     call->reply.once =
         (struct router_once_reply){.result = arena_copy(&call->arena, reply->once->result),
                                    .steps_differed = reply->once->steps_differed};
-    return true;
+    return reply;
 }

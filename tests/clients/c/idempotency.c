@@ -61,6 +61,21 @@ Test(idempotency, a_repeated_reservation_returns_the_first_hold) {
     flotilla_command_free(command);
 }
 
+Test(idempotency, a_key_confirms_one_hold) {
+    const struct flotilla_write_options options = {.size = sizeof(options),
+                                                   .idempotency_key = T("sale")};
+    struct flotilla_command *command = flotilla_command_new();
+    int64_t holds[2];
+    flotilla_command_add(command, T("keyed/rooms"), -1, NULL);
+    for (int i = 0; i < 2; i++)
+        OK(flotilla_hold_reserve(db, 600000, command, NULL, &holds[i]));
+    OK(flotilla_hold_confirm(db, holds[0], NULL, &options));
+    EXPECT(flotilla_hold_confirm(db, holds[1], NULL, &options), FLOTILLA_REFUSED);
+    cr_assert_eq(flotilla_last(db)->refusal, FLOTILLA_REFUSAL_REQUEST_ID_REUSED);
+    OK(flotilla_hold_release(db, holds[1], 0));
+    flotilla_command_free(command);
+}
+
 /* It pays if the key exists, and otherwise declines. */
 static enum flotilla_code pay(struct flotilla_txn *txn, void *key) {
     struct flotilla_row row = {.key = T(key)};

@@ -79,6 +79,13 @@ withAccounts("a pending transfer is not spent early", async ({ db, payee, balanc
   await assert.rejects(db.release("17"), Invalid);
 });
 
+withAccounts("a key confirms one hold", async ({ db, key, balances, reserve }) => {
+  const confirm = async (name) => db.confirm((await reserve(name)).id, [], { idempotencyKey: key });
+  await confirm("first");
+  await assert.rejects(confirm("second"), { reason: "request_id_reused", state: "open" });
+  assert.deepEqual(await balances(), [40, 30]);
+});
+
 withAccounts("a part is confirmed once", async ({ db, key, payee, balances, reserve }) => {
   const { id } = await reserve();
   assert.ok(await db.extend(id, 6_000_000) > 600_000);

@@ -64,6 +64,12 @@ class Holds(Case):
         self.assertEqual((error.reason, error.key.decode(), error.state),
                          ("not_a_number", self.payee, "open"))
 
+    def test_a_key_confirms_one_hold(self):
+        self.db.confirm(self.reserve("first").id, idempotency_key=self.key)
+        error = self.refusal(self.db.confirm, self.reserve("second").id, idempotency_key=self.key)
+        self.assertEqual((error.reason, error.state, self.balances()),
+                         ("request_id_reused", "open", [40, 30]))
+
     def test_a_part_is_confirmed_once(self):
         hold = self.reserve()
         self.assertGreater(self.db.extend(hold.id, 6000), 600)

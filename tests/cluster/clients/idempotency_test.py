@@ -116,7 +116,7 @@ class Keys(unittest.TestCase):
         self.assertFalse(reserve(b"order", -2).write.steps_differed)
         self.assertEqual(confirm(hold, b"order").write.refusal, self.kv.REFUSAL_REQUEST_ID_REUSED)
         self.assertFalse(confirm(hold, b"sale", result=b"sold").write.replayed)
-        again = confirm(hold + 1, b"sale", operations=[add(b"seats", -1)])
+        again = confirm(hold, b"sale", operations=[add(b"seats", -1)])
         self.assertEqual((again.result, again.lease.id, again.write.result),
                          (again.DONE, hold, b"sold"))
         again = reserve(b"order", -3)
@@ -127,6 +127,29 @@ class Keys(unittest.TestCase):
         for guards in [], [{"key": b"seats", "exists": True}]:
             self.assertEqual(confirm(hold, b"late", guards=guards).result, again.NOT_FOUND)
         self.assertEqual(self.get(b"seats"), b"-2")
+
+    def test_the_key_of_one_holds_confirmation_is_refused_for_another(self):
+        kv = self.kv
+
+        def confirm(hold, key, **write):
+            return self.store.ConfirmHold(kv.LeaseRequest(id=hold, write={
+                "idempotency_key": key, "result": b"sold", **write}), timeout=30)
+        paid, other = (self.store.ReserveHold(kv.LeaseRequest(ttl_ms=600_000, write={
+            "operations": [add(b"rooms", -1)]}), timeout=30).lease.id for _ in range(2))
+        first = confirm(paid, b"paid")
+        confirm(paid, b"ended")
+        for key in b"paid", b"ended":
+            told = confirm(other, key, operations=[add(b"rooms", -7)])
+            self.assertEqual(
+                (told.result, told.write.refusal, told.lease.id, told.state),
+                (told.REFUSED, kv.REFUSAL_REQUEST_ID_REUSED, other, kv.HOLD_STATE_OPEN))
+            self.assertEqual((told.write.replayed, told.write.result), (False, b""))
+        with self.assertRaisesRegex(grpc.RpcError, "(?s)INVALID_ARGUMENT.*takes no write"):
+            self.store.ReleaseHold(kv.LeaseRequest(id=other, write={"idempotency_key": b"paid"}),
+                                   timeout=30)
+        self.assertEqual(confirm(paid, b"paid").write.version, first.write.version)
+        self.assertEqual(confirm(other, b"its own").result, first.DONE)
+        self.assertEqual(self.get(b"rooms"), b"-2")
 
     def test_bad_requests_are_refused(self):
         for key, fields, text in (

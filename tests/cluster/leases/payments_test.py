@@ -60,10 +60,10 @@ class Payments(unittest.TestCase):
             self.shell("hold", "confirm", first, *sale)
 
         second = self.shell(*reserve, "seats -1")
-        self.assertIn(f"for hold {first}", self.shell("hold", "confirm", second, *sale, code=1))
         self.shell("hold", "confirm", "17", "--idempotency-key", "typo", code=1)
-        self.assertIn("for hold 0000000000000017",
-                      self.shell("hold", "confirm", second, "--idempotency-key", "typo", code=1))
+        for key in sale, ("--idempotency-key", "typo"):
+            self.assertRegex(self.shell("hold", "confirm", second, *key, code=1),
+                             "another hold, so use a new one; the hold is still open")
         extended = json.loads(self.shell("hold", "extend", second, "2m", "--json"))
         self.assertEqual(extended["state"], "open")
         declined = "hold", "confirm", second, "--add", "purse -1 min 0", "--idempotency-key", "pay"
