@@ -29,6 +29,20 @@ def write(servers, *options):
     return int(json.loads(out)["version"])
 
 
+def pay(servers, key, amount):
+    """Each amount makes other steps, so only the key's record can tell a repeat."""
+    code, out, err = client(servers, "write", "--json", "--idempotency-key", key,
+                            "--add", f"z/paid {amount} min 0", "--result", amount)
+    assert code in (0, 1), out + err
+    return json.loads(out)
+
+
+def hold(servers, *words):
+    code, out, err = client(servers, "hold", *words, "--json", "--idempotency-key", words[0])
+    assert code == 0, out + err
+    return json.loads(out)
+
+
 def feed(servers, *arguments):
     return run(["feed", *arguments, "--placement", servers.placement_address])
 
@@ -48,11 +62,16 @@ class Restore(unittest.TestCase):
             assert client(c, "import", directory / "rows")[0] == 0
             assert client(c, "write", *REFUSED)[0] == 1
             cls.inserted = write(c, *INSERT)
+            cls.paid = {"declined": pay(c, "declined", -1), "early": pay(c, "early", 10)}
+            cls.hold = hold(c, "reserve", "1h", "--add", "z/seats -1")["id"]
             assert cls.backup.agent(c, "--keep-history").launch().wait() == 0
             assert feed(c, *AUDIT)[0] == 0
             write(c, "--delete", "k/00007")
+            cls.paid["late"] = pay(c, "late", 20)
+            cls.confirmed = hold(c, "confirm", cls.hold)["version"]
             cls.moment = write(c, *RESERVE)
             cls.rows = stored_rows(c)
+            pay(c, "lost", 40)
             cls.lost = write(c, *LOST)
             assert cls.backup.agent(c).launch().wait() == 0
         cls.base = max(directory.glob("backup/piece/*"), key=lambda path: path.stat().st_size)
@@ -63,15 +82,31 @@ class Restore(unittest.TestCase):
         self.assertEqual(result[:2], (code, ""), result)
         self.assertRegex(result[2], words)
 
-    def refuses_damage(self, servers, *options):
+    def refuses_damage(self, servers, *options, offset=-1):
         good = self.base.read_bytes()
+        damaged = bytearray(good)
+        damaged[offset] ^= 1
         try:
-            self.base.write_bytes(good[:-1] + bytes([good[-1] ^ 1]))
+            self.base.write_bytes(damaged)
             self.refused(servers, self.base.name + " is damaged", *options)
             self.base.unlink()
             self.refused(servers, self.base.name + " is missing", *options)
         finally:
             self.base.write_bytes(good)
+
+    def expect_keys_restored(self, c):
+        """`early` and `declined` are in the backup's first piece, and `late` is in the second."""
+        self.assertEqual(self.paid["declined"]["refusal"], "bound")
+        for key, first in self.paid.items():
+            again = pay(c, key, 1000)
+            self.assertTrue(again["replayed"], key)
+            for field in "refusal", "version", "numbers", "result":
+                self.assertEqual(again.get(field), first.get(field), (key, field))
+        self.assertEqual([pay(c, "lost", n)["replayed"] for n in (50, 60)], [False, True])
+        self.assertEqual(hold(c, "reserve", "1h", "--add", "z/seats -2")["id"], self.hold)
+        self.assertEqual(hold(c, "confirm", self.hold)["version"], self.confirmed)
+        self.assertEqual([client(c, "get", key)[1].strip() for key in ("z/paid", "z/seats")],
+                         ["80", "-1"])
 
     def test_a_new_cluster_opens_only_when_complete_and_serves_each_retry_once(self):
         with cluster.Cluster(nodes=3, ranges=3, split_keys="k/01000,k/02000") as c:
@@ -88,6 +123,7 @@ class Restore(unittest.TestCase):
             self.assertEqual(client(c, "write", *REFUSED)[0], 1)
             self.assertGreater(write(c, *LOST), self.lost)
             self.assertEqual(client(c, "get", "a/sum")[1].strip(), "12")
+            self.expect_keys_restored(c)
             self.assertIn("retained", client(c, "watch", "--after", self.lost, "--limit", 1)[2])
             self.refused(c, "finished already", "--at", self.moment)
             self.refused(c, "not empty")
@@ -119,7 +155,8 @@ class Restore(unittest.TestCase):
             self.refused(c, "--overwrite", "--prefix", "k/")
             self.refused(c, "no key had this prefix", "--prefix", "q")
             self.refused(c, "4101 bytes", "--prefix", "k/", "--into", "x" * 4096)
-            self.refuses_damage(c, "--prefix", "k/", "--overwrite")
+            # Among the rows: a prefix is read only to its end, and the piece's index comes last.
+            self.refuses_damage(c, "--prefix", "k/", "--overwrite", offset=100)
             self.assertEqual(stored_rows(c), before)
             self.backup.restore(c, "--prefix", "k/", "--into", "old/")
             self.backup.restore(c, "--hex", "--prefix", b"k/".hex(), "--overwrite")

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""With the setting spread-leases, the rows of leases and holds split, move and merge."""
+"""With the setting spread-leases, the rows of leases, holds and keys split, move and merge."""
 
 # Takes about 12 s.
 
@@ -7,9 +7,10 @@ import json
 import unittest
 
 from cluster import Cluster, run, wait_until
-from spreading import shell, split_reserved
+from spreading import RESERVED, reserved_ranges, shell, split_reserved
 
 HOLDS = 12
+PAYMENTS = 8
 
 
 class Spread(unittest.TestCase):
@@ -46,6 +47,27 @@ class Spread(unittest.TestCase):
         shell(c, "hold", "release", holds[1])
         shell(c, "lease", "revoke", lease)
         self.assertEqual(shell(c, "scan").split(), ["seats", "89"])
+
+    def test_idempotency_keys_follow_splits_and_merges(self):
+        def pay_all(amount):
+            return [json.loads(shell(c, "write", "--add", f"till {amount}", "--json",
+                                     "--idempotency-key", f"pay-{n}")) for n in range(PAYMENTS)]
+
+        def expect_replayed():
+            self.assertEqual([(told["replayed"], told["version"], told["numbers"])
+                              for told in pay_all(1000)],
+                             [(True, told["version"], told["numbers"]) for told in first])
+
+        c = self.enterContext(Cluster(nodes=1, ranges=1, secure=False))
+        first = pay_all(1)
+        left, right = split_reserved(c, 2)
+        self.assertTrue(right["start"].startswith(RESERVED + "k"))  # it parts their records
+        expect_replayed()
+        c.admin("settings", "set", "spread-leases", "off")
+        c.admin("operators", "add", "merge", "--range", left["id"])
+        wait_until("they have merged", lambda: len(reserved_ranges(c)) < 2, poll_s=0.1)
+        expect_replayed()
+        self.assertEqual(shell(c, "get", "till"), str(PAYMENTS))
 
     def expect_restored(self, c):
         def ids(of):
