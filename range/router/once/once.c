@@ -1,4 +1,5 @@
 /* A run is one write under an idempotency key. The key's row (record.h) decides between runs.
+ * tests/models/idempotency.pml checks these rules:
  *
  * 1. A run's first operation inserts the row. So the row commits with the effects, and of any
  *    number of runs, concurrent or not, at most one is done.
