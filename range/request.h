@@ -8,8 +8,8 @@
  *   reply    call_id varint ‖ code u8 ‖ body
  *
  * A node that knows no users or no options refuses a request with them, as of an unknown kind.
- * Bodies are laid out in request.c. Decoded slices borrow from the frame, or with
- * `short_keys` from the arena. */
+ * Bodies are laid out in formats/request.c and formats/reply.c. Decoded slices borrow from the
+ * frame, or with `short_keys` from the arena. */
 #ifndef FLOTILLA_RANGE_REQUEST_H
 #define FLOTILLA_RANGE_REQUEST_H
 

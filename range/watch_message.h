@@ -1,4 +1,4 @@
-/* What watchers and ranges tell each other, and its bytes (part of request.c).
+/* What watchers and ranges tell each other, and its bytes (part of request.h).
  *
  * A watch is asked for over and over: "what became of [start, end) since here?". The range answers
  * as soon as there is something, with the position to go on from, and remembers nothing. So whoever
