@@ -72,6 +72,8 @@ rpc_sources = files(
   'grpc/server/server_share.c',
   'grpc/server/server_stream.c',
   'grpc/server/server_unread.c',
+  'kv/client/pending.c',
+  'kv/client/pipe.c',
   'kv/hint.c',
   'kv/hint_map.c',
   'kv/hinter.c',
