@@ -55,30 +55,39 @@ static void encode_node_change(struct buf *out, const struct placement_node_chan
         encode_bytes(out, change->text);
 }
 
+static void encode_form(struct buf *out, const struct placement_form *form) {
+    encode_u64(out, form->cluster_id);
+    encode_varint(out, form->replication_factor);
+    encode_varint(out, form->birth_nodes);
+    encode_varint(out, form->split_key_count);
+    buf_append(out, form->split_keys);
+}
+
+static void encode_registration(struct buf *out, uint32_t version,
+                                const struct placement_register_request *request) {
+    encode_u64(out, request->cluster_id);
+    encode_varint(out, request->node_id);
+    buf_append(out, slice_make(request->uuid.bytes, 16));
+    encode_u64(out, request->incarnation);
+    encode_bytes(out, request->address);
+    encode_bytes(out, request->version);
+    encode_varint(out, request->synced_sequence);
+    encode_varint(out, request->range_version);
+    if (version == PLACEMENT_COMMAND_VERSION_FIRST) return;
+    encode_bytes(out, request->name);
+    encode_bytes(out, request->labels);
+}
+
 void placement_command_encode(struct buf *out, const struct placement_command *command) {
     uint32_t version = placement_command_version(command);
     encode_u8(out, (uint8_t)version);
     encode_u8(out, (uint8_t)command->kind);
     switch (command->kind) {
     case PLACEMENT_FORM:
-        encode_u64(out, command->form.cluster_id);
-        encode_varint(out, command->form.replication_factor);
-        encode_varint(out, command->form.birth_nodes);
-        encode_varint(out, command->form.split_key_count);
-        buf_append(out, command->form.split_keys);
+        encode_form(out, &command->form);
         return;
     case PLACEMENT_REGISTER:
-        encode_u64(out, command->registration.cluster_id);
-        encode_varint(out, command->registration.node_id);
-        buf_append(out, slice_make(command->registration.uuid.bytes, 16));
-        encode_u64(out, command->registration.incarnation);
-        encode_bytes(out, command->registration.address);
-        encode_bytes(out, command->registration.version);
-        encode_varint(out, command->registration.synced_sequence);
-        encode_varint(out, command->registration.range_version);
-        if (version == PLACEMENT_COMMAND_VERSION_FIRST) return;
-        encode_bytes(out, command->registration.name);
-        encode_bytes(out, command->registration.labels);
+        encode_registration(out, version, &command->registration);
         return;
     case PLACEMENT_BIRTH:
         encode_varint(out, command->birth.node_count);
