@@ -6,10 +6,8 @@ to standard output."""
 import argparse
 import concurrent.futures
 import contextlib
-import json
 import pathlib
 import random
-import signal
 import sys
 import tempfile
 import threading
@@ -22,6 +20,7 @@ import grpc
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "harness"))
 
 import cluster  # noqa: E402
+import demos  # noqa: E402
 import verdict  # noqa: E402
 from backups import PATIENCE_S, Backup, seconds_of, stored_rows  # noqa: E402
 from verdict import Answer, Reservation  # noqa: E402
@@ -201,13 +200,8 @@ def main(words: list[str]) -> int:
         disaster.live_and_die()
         figures = disaster.recover()
     disaster.conclude(figures)
-    print(json.dumps(figures))
-    return 1 if any(figures[name] for name in verdict.FINDINGS) else 0
+    return demos.report(figures, verdict.FINDINGS)
 
 
 if __name__ == "__main__":
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    try:
-        sys.exit(main(sys.argv[1:]))
-    except KeyboardInterrupt:
-        sys.exit("interrupted")
+    demos.run(main)

@@ -7,10 +7,8 @@ import collections
 import concurrent.futures
 import contextlib
 import itertools
-import json
 import pathlib
 import random
-import signal
 import sys
 import threading
 import time
@@ -24,6 +22,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "harness"))
 
 import accounts  # noqa: E402
 import cluster  # noqa: E402
+import demos  # noqa: E402
 from accounts import Buyer  # noqa: E402
 
 SEATS, TICKETS = b"show/seats", b"ticket/"
@@ -207,14 +206,8 @@ class Sale:
 
 
 def main(words: list[str]) -> int:
-    figures = Sale(parse_arguments(words)).play()
-    print(json.dumps(figures))
-    return 1 if any(figures[name] for name in accounts.FINDINGS) else 0
+    return demos.report(Sale(parse_arguments(words)).play(), accounts.FINDINGS)
 
 
 if __name__ == "__main__":
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    try:
-        sys.exit(main(sys.argv[1:]))
-    except KeyboardInterrupt:
-        sys.exit("interrupted")
+    demos.run(main)

@@ -30,6 +30,14 @@ def question(attempt: Attempt, request_id: bytes, any_key: bytes) -> kv.WriteReq
     return write_request(guards, request_id)
 
 
+def close_failed(attempt: Attempt) -> Conflict | Unavailable | None:
+    """Closes an attempt whose function has raised. Returns the attempt's own error, if another
+    run may get past it."""
+    failed = attempt.error
+    attempt.close()
+    return failed if isinstance(failed, (Conflict, Unavailable)) else None
+
+
 class Runs(Protocol[T]):
     """`returned` and `raised` end an attempt. Their None asks for another run."""
 
@@ -74,9 +82,7 @@ class RunsUnderId(Generic[T]):
         return None
 
     async def raised(self, attempt: Attempt, error: Exception) -> Committed[T] | None:
-        failed = attempt.error
-        attempt.close()
-        if isinstance(failed, (Conflict, Unavailable)):
+        if failed := close_failed(attempt):
             await self._pause_or_raise(failed)
             return None
         if self._may_repeat and (version := await self._earlier_commit(attempt)):
@@ -156,9 +162,7 @@ class RunsUnderKey(Generic[T]):
                          result=outcome.result, steps_differed=outcome.steps_differed)
 
     async def raised(self, attempt: Attempt, error: Exception) -> Committed[T] | None:
-        failed = attempt.error
-        attempt.close()
-        if isinstance(failed, (Conflict, Unavailable)):
+        if failed := close_failed(attempt):
             await self._pause_or_raise(failed)
             return None
         first = await self._first_outcome(attempt)
