@@ -1,8 +1,4 @@
-/* The reaper has a span (reaper/span.h) for each range with timers' keys that its node leads.
- *
- * A new span cannot know whether an outage came before it, so it gives every timer the grace. To
- * keep elections, splits and merges from adding that for ever, the former span stays for a while,
- * and ends the timers that it has found due by then. */
+/* The reaper has a span (reaper/span.h) for each range with timers' keys that its node leads. */
 #include "range/leases/reaper.h"
 
 #include <inttypes.h>
@@ -14,8 +10,6 @@
 
 #define TURN_US UINT64_C(50000)
 #define LOOK_US UINT64_C(1000000) /* between two looks at the store */
-/* The grace, a short lease's time after its checkpoint, and time for retries. */
-#define STAY_US ((LEASE_GRACE_MS + RANGE_RENEW_TTL_MS_MAX) * 1000 + LEASE_TIMEOUT_US)
 
 struct lease_reaper {
     struct lease_env env;
@@ -54,7 +48,7 @@ static void end_span(struct lease_reaper *reaper, struct lease_span *span) {
 static struct lease_span *find_span(struct lease_reaper *reaper, struct router_interval keys) {
     LIST_FOR_EACH (link, &reaper->spans) {
         struct lease_span *span = span_of(link);
-        if (span->leaves_us == 0 && slice_equal(slice_from_buf(&span->start), keys.start) &&
+        if (slice_equal(slice_from_buf(&span->start), keys.start) &&
             slice_equal(slice_from_buf(&span->end), keys.end))
             return span;
     }
@@ -83,16 +77,6 @@ static void note_range(void *ctx, const struct range_status *status) {
     span->commit_ts = status->last_commit_ts;
 }
 
-/* One that is loading goes on, or frequent elections would let no scan finish. */
-static void follow_lead(struct lease_span *span, uint64_t now) {
-    if (span->is_led) span->led_us = now;
-    if (span->is_led || span->leaves_us > 0) return;
-    if (span->phase == SPAN_FOLLOWING)
-        lease_span_depose(span, now + STAY_US);
-    else if (span->phase != SPAN_LOADING || now > span->led_us + STAY_US)
-        span->phase = SPAN_OVER;
-}
-
 static void look(struct lease_reaper *reaper, struct range_store *store, uint64_t now) {
     uint64_t restore_phase = range_store_restore_phase(store);
     bool restored = reaper->look_us > 0 && restore_phase != reaper->restore_phase;
@@ -105,8 +89,12 @@ static void look(struct lease_reaper *reaper, struct range_store *store, uint64_
     if (range_store_version(store) >= RANGE_VERSION_FINALIZED && !range_store_restoring(store))
         range_store_status(store, note_range, reaper);
     LIST_FOR_EACH (link, &reaper->spans) {
-        follow_lead(span_of(link), now);
-        lease_span_look(span_of(link), store);
+        struct lease_span *span = span_of(link);
+        span->records = range_store_version(store) >= RANGE_VERSION_SCALE_OUT;
+        if (span->is_led)
+            lease_span_look(span, store);
+        else
+            span->phase = SPAN_OVER;
     }
 }
 
@@ -121,11 +109,6 @@ static void note_pause(struct lease_reaper *reaper, uint64_t now) {
     lease_give_backs_withdraw(reaper->give_backs);
 }
 
-static bool is_over(const struct lease_span *span, uint64_t now) {
-    return span->phase == SPAN_OVER ||
-           (span->leaves_us > 0 && (now >= span->leaves_us || lease_span_count(span) == 0));
-}
-
 uint64_t lease_reaper_turn(struct lease_reaper *reaper, struct range_store *store) {
     uint64_t now = reaper->env.now_us(reaper->env.ctx);
     if (reaper->turn_us > 0 && now >= reaper->turn_us + SPAN_OUTAGE_US) note_pause(reaper, now);
@@ -137,7 +120,7 @@ uint64_t lease_reaper_turn(struct lease_reaper *reaper, struct range_store *stor
     LIST_FOR_EACH_SAFE (link, &reaper->spans) {
         struct lease_span *span = span_of(link);
         if (span->phase == SPAN_FOLLOWING) lease_span_follow(span);
-        if (is_over(span, now)) {
+        if (span->phase == SPAN_OVER) {
             end_span(reaper, span);
             continue;
         }

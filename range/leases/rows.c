@@ -7,6 +7,7 @@
 #define TIMER_FORMAT 1U
 #define TIMER_FORMAT_STEPS 2U
 #define END_FORMAT 1U
+#define STRETCHES_FORMAT 1U
 #define NAME_BYTES 10U /* row, kind and id */
 
 struct slice lease_row_key(struct arena *arena, enum lease_row row, struct lease_name name,
@@ -194,5 +195,37 @@ bool lease_hold_end_decode(struct slice bytes, struct lease_hold_end *ret_end) {
     struct slice owner = decode_bytes(&in);
     if (format != END_FORMAT || !is_end(state) || !decoder_finished(&in)) return false;
     *ret_end = (struct lease_hold_end){(enum lease_hold_state)state, owner};
+    return true;
+}
+
+/* ---- stretches ---- */
+
+struct slice lease_stretches_key(struct arena *arena, struct slice start, struct slice end) {
+    struct buf out = {0};
+    encode_bytes(&out, start);
+    encode_bytes(&out, end);
+    uint64_t checksum = checksum64(slice_from_buf(&out));
+    buf_assign(&out, txn_reserved_prefix());
+    encode_u8(&out, LEASE_ROW_STRETCHES);
+    encode_u64_be(&out, checksum);
+    return keep_take(arena, &out);
+}
+
+struct slice lease_stretches_encode(struct arena *arena, const struct lease_stretches *stretches) {
+    struct buf out = {0};
+    encode_u8(&out, STRETCHES_FORMAT);
+    for (uint32_t i = 0; i < stretches->count; i++)
+        encode_u64_be(&out, stretches->ts[i]);
+    return keep_take(arena, &out);
+}
+
+bool lease_stretches_decode(struct slice bytes, struct lease_stretches *ret_stretches) {
+    struct decoder in = decoder_make(bytes);
+    struct lease_stretches stretches = {0};
+    if (decode_u8(&in) != STRETCHES_FORMAT) return false;
+    while (!in.failed && decoder_left(&in) > 0 && stretches.count < LEASE_STRETCHES_MAX)
+        stretches.ts[stretches.count++] = decode_u64_be(&in);
+    if (!decoder_finished(&in)) return false;
+    *ret_stretches = stretches;
     return true;
 }

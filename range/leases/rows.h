@@ -6,6 +6,7 @@
  *   marker      'o' ‖ 'h' ‖ id ‖ 's'    in its place, of a hold with steps: checksum u64
  *   attachment  'a' ‖ 'l' ‖ id ‖ key    empty
  *   end         'e' ‖ 'h' ‖ id          format u8 (1) ‖ enum lease_hold_state u8 ‖ owner (bytes)
+ *   stretches   'g' ‖ checksum u64      format u8 (1) ‖ (timestamp u64)*, the oldest first
  *
  *   timer  format u8 (1) ‖ closed u8 ‖ refusal u8 ‖ ttl_ms varint ‖ owner (varint length, bytes) ‖
  *          count varint ‖ (key (likewise) ‖ delta ‖ minimum ‖ maximum, as signed varints)*
@@ -16,7 +17,8 @@
  *   rest   of a put or insert the value (bytes); of an add delta ‖ minimum ‖ maximum
  *
  * Routers of release 0.2.0 would skip the steps. They refuse that format, and the marker that
- * guards their confirmations is absent. Steps and ends are written from cluster version 6 on. */
+ * guards their confirmations is absent. Steps, ends and stretches are written from cluster version
+ * 6 on. */
 #ifndef FLOTILLA_RANGE_LEASES_ROWS_H
 #define FLOTILLA_RANGE_LEASES_ROWS_H
 
@@ -25,6 +27,7 @@
 enum lease_row {
     LEASE_ROW_ATTACHMENT = 'a',
     LEASE_ROW_END = 'e',
+    LEASE_ROW_STRETCHES = 'g',
     LEASE_ROW_MARKER = 'o',
     LEASE_ROW_TIMER = 't',
 };
@@ -80,5 +83,19 @@ void lease_hold_add_refusal(struct txn_command *command, struct arena *arena, in
 struct slice lease_hold_end_encode(struct arena *arena, const struct lease_hold_end *end);
 /* The result borrows from `bytes`. */
 bool lease_hold_end_decode(struct slice bytes, struct lease_hold_end *ret_end);
+
+#define LEASE_STRETCH_MS 500U
+#define LEASE_STRETCHES_MAX 20U
+
+/* Times in which the timers of one range could be renewed (reaper/served.c). */
+struct lease_stretches {
+    uint32_t count;
+    uint64_t ts[LEASE_STRETCHES_MAX];
+};
+
+/* For the timers in [start, end). The key has a checksum of these bounds. */
+struct slice lease_stretches_key(struct arena *arena, struct slice start, struct slice end);
+struct slice lease_stretches_encode(struct arena *arena, const struct lease_stretches *stretches);
+bool lease_stretches_decode(struct slice bytes, struct lease_stretches *ret_stretches);
 
 #endif

@@ -20,7 +20,7 @@
 #define FAILURES_MAX 10U /* in a row; then the span waits for the next pass */
 
 /* The first bytes of the rows' names. */
-static const uint8_t swept_rows[] = {LEASE_ROW_END, 'k'};
+static const uint8_t swept_rows[] = {LEASE_ROW_END, LEASE_ROW_STRETCHES, 'k'};
 
 struct span {
     struct buf start, end;

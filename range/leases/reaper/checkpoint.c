@@ -18,10 +18,13 @@ static void ask(struct lease_batch *batch, router_done_fn *done) {
     lease_batch_send(batch, (struct router_request){.op = ROUTER_RENEW, .renew = &renew}, done);
 }
 
+/* The leader tells only of renewals in memory. A lease that came due at once (served.c) may have
+ * been written just before the span's scan. */
 static uint64_t due_us_by(const struct lease_batch *batch, const struct lease_item *item,
                           const struct range_renewal *renewal) {
     uint64_t left_ms = item->grace_ms - min_u64(renewal->ms, item->grace_ms);
-    return lease_span_now_us(batch->span) + left_ms * 1000;
+    return max_u64(lease_span_now_us(batch->span) + left_ms * 1000,
+                   batch->span->loaded_us + item->grace_ms * UINT64_C(1000));
 }
 
 static void asked_again(void *ctx, const struct router_reply *reply) {

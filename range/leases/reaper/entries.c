@@ -2,6 +2,7 @@
 #include "range/leases/reaper/span.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "base/assert.h"
 #include "base/log.h"
@@ -31,9 +32,7 @@ static void schedule(struct lease_span *span, struct lease_entry *entry, uint64_
     if (!entry->busy && !entry->refused) heap_push(queue_of(span, entry), &entry->by_time, due_us);
 }
 
-/* The leader's node counts a timer, and no other. */
-static void count(const struct lease_span *span, const struct lease_entry *entry, int64_t change) {
-    if (span->leaves_us > 0) return;
+static void count(const struct lease_entry *entry, int64_t change) {
     metric_add(&metric_lease_timers, change);
     if (entry->refused) metric_add(&metric_lease_refused_holds, change);
 }
@@ -41,8 +40,19 @@ static void count(const struct lease_span *span, const struct lease_entry *entry
 static void forget(struct lease_span *span, struct lease_entry *entry) {
     idmap_remove(entry->is_hold ? &span->holds : &span->leases, entry->by_id.id);
     heap_remove(queue_of(span, entry), &entry->by_time);
-    count(span, entry, -1);
+    count(entry, -1);
     memory_free(entry);
+}
+
+static int compare_names(const void *a, const void *b) {
+    const struct lease_name *left = a, *right = b;
+    if (left->kind != right->kind) return left->kind < right->kind ? -1 : 1;
+    return ((uint64_t)left->id > (uint64_t)right->id) - ((uint64_t)left->id < (uint64_t)right->id);
+}
+
+bool lease_names_have(const struct buf *names, struct lease_name name) {
+    return names->len > 0 &&
+           bsearch(&name, names->data, names->len / sizeof(name), sizeof(name), compare_names);
 }
 
 struct lease_entry *lease_span_find(const struct lease_span *span, struct lease_name name) {
@@ -57,7 +67,7 @@ static uint32_t now_s(const struct lease_span *span) {
 
 /* One lease is tidied at a time. Any other that is due waits for its next renewal. */
 void lease_span_renewed(struct lease_span *span, struct lease_entry *entry) {
-    if (entry->is_hold || span->untidy_id != 0 || span->leaves_us > 0) return;
+    if (entry->is_hold || span->untidy_id != 0) return;
     if (((now_s(span) - entry->tidied_s) & TIDIED_MASK) < TIDY_TTLS * entry->ttl_s) return;
     span->untidy_id = (int64_t)entry->by_id.id;
     entry->tidied_s = now_s(span) & TIDIED_MASK;
@@ -65,10 +75,9 @@ void lease_span_renewed(struct lease_span *span, struct lease_entry *entry) {
 
 /* A row that is newer than the scan gets its whole time to live. */
 static uint64_t due_us_of(const struct lease_span *span, const struct lease_timer *timer,
-                          uint64_t version) {
+                          const struct lease_entry *entry) {
     if (timer->closed) return lease_span_now_us(span) + FINISH_US;
-    uint64_t left_ms = lease_timer_left_ms(timer, version, span->loaded_ts);
-    uint64_t wait_us = min_u64(timer->ttl_ms, left_ms + LEASE_GRACE_MS) * 1000;
+    uint64_t wait_us = lease_span_wait_ms(span, timer, entry) * 1000;
     /* A restore renews every timer, since their owners must first find the new cluster. */
     uint64_t renewed_us = span->restored_us > 0 ? span->restored_us + timer->ttl_ms * 1000 : 0;
     return max_u64(lease_span_now_us(span) + wait_us, renewed_us);
@@ -79,14 +88,14 @@ static struct lease_entry *add(struct lease_span *span, struct lease_name name) 
     entry->is_hold = name.kind == LEASE_KIND_HOLD;
     entry->tidied_s = now_s(span) & TIDIED_MASK;
     idmap_put(entry->is_hold ? &span->holds : &span->leases, &entry->by_id, (uint64_t)name.id);
-    count(span, entry, 1);
+    count(entry, 1);
     return entry;
 }
 
 static void update(struct lease_span *span, struct lease_entry *entry, const struct range_row *row,
                    const struct lease_timer *timer) {
     heap_remove(queue_of(span, entry), &entry->by_time);
-    count(span, entry, -1);
+    count(entry, -1);
     entry->version = row->version;
     entry->grace_ms = (uint16_t)min_u64(timer->ttl_ms, LEASE_GRACE_MS);
     entry->ttl_s = (uint16_t)min_u64((timer->ttl_ms + 999) / 1000, UINT16_MAX);
@@ -94,9 +103,9 @@ static void update(struct lease_span *span, struct lease_entry *entry, const str
     entry->closed = timer->closed;
     entry->refused = timer->refusal != TXN_DONE;
     entry->alone = false;
-    count(span, entry, 1);
+    count(entry, 1);
     if (!timer->closed) lease_span_renewed(span, entry);
-    schedule(span, entry, due_us_of(span, timer, row->version));
+    schedule(span, entry, due_us_of(span, timer, entry));
 }
 
 void lease_span_note(struct lease_span *span, const struct range_row *row) {
@@ -105,7 +114,7 @@ void lease_span_note(struct lease_span *span, const struct range_row *row) {
     struct lease_timer timer;
     if (!lease_row_parse(row->key, &name, &suffix)) return;
     struct lease_entry *entry = lease_span_find(span, name);
-    if (entry ? entry->version >= row->version : span->leaves_us > 0) return;
+    if (entry && entry->version >= row->version) return;
     arena_reset(&span->scratch);
     if (row->value.len > 0 && lease_timer_decode(row->value, &span->scratch, &timer)) {
         update(span, entry ? entry : add(span, name), row, &timer);
@@ -142,40 +151,19 @@ uint64_t lease_span_retry_us(const struct lease_span *span) {
 
 /* ---- the end of a span ---- */
 
-/* Takes all entries out of the metrics, and forgets those that are not due before then. */
-static void keep_due_before(struct lease_span *span, struct idmap *map, uint64_t due_us) {
-    struct idmap kept = {0};
-    struct buf nodes = {0}; /* the map must not change while it is walked */
+static void forget_all(struct idmap *map) {
+    struct buf nodes = {0}; /* the walk needs each node to find the next */
     for (struct idmap_node *node = NULL; (node = idmap_next(map, node)) != NULL;)
         buf_append(&nodes, slice_make((const void *)&node, sizeof(struct idmap_node *)));
     for (size_t i = 0; i < nodes.len / sizeof(struct idmap_node *); i++) {
         struct idmap_node *node = ((struct idmap_node **)(void *)nodes.data)[i];
         struct lease_entry *entry = CONTAINER_OF(node, struct lease_entry, by_id);
-        count(span, entry, -1);
-        if (entry->by_time.key >= due_us || entry->refused) {
-            memory_free(entry);
-            continue;
-        }
-        idmap_put(&kept, node, node->id);
-        entry->by_time.slot = 0;
-        schedule(span, entry, entry->by_time.key);
+        count(entry, -1);
+        memory_free(entry);
     }
     buf_done(&nodes);
     idmap_done(map);
-    *map = kept;
-}
-
-static void keep_all_due_before(struct lease_span *span, uint64_t due_us) {
-    for (uint32_t i = 0; i < LEASE_QUEUES; i++)
-        heap_done(&span->queues[i]);
-    keep_due_before(span, &span->leases, due_us);
-    keep_due_before(span, &span->holds, due_us);
-}
-
-void lease_span_depose(struct lease_span *span, uint64_t leaves_us) {
-    ASSERT(span->leaves_us == 0 && leaves_us > 0);
-    keep_all_due_before(span, leaves_us);
-    span->leaves_us = leaves_us;
+    *map = (struct idmap){0};
 }
 
 static void free_span(struct lease_span *span) {
@@ -191,7 +179,10 @@ void lease_span_end(struct lease_span *span) {
     span->calls++; /* freeing the watch enters the router, which may answer the others */
     span->phase = SPAN_ENDED;
     router_watch_free(span->watch);
-    keep_all_due_before(span, 0);
+    for (uint32_t i = 0; i < LEASE_QUEUES; i++)
+        heap_done(&span->queues[i]);
+    forget_all(&span->leases);
+    forget_all(&span->holds);
     (void)lease_span_return(span); /* it has ended */
 }
 

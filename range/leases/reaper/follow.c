@@ -2,7 +2,8 @@
  *
  * Neither passes a lock, and the lock of a transaction whose anchor is unavailable stays. So a
  * timer that has been locked since two looks ago is *stuck*: both leave it out, and it is read by
- * itself once it is free. */
+ * itself once it is free. A watch takes memory for each gap between stuck timers. If they are too
+ * many, the scan is repeated in its place, which reads one gap at a time. */
 #include "range/leases/reaper/span.h"
 
 #include "base/assert.h"
@@ -10,9 +11,10 @@
 
 #define LINGER_US UINT64_C(60000000) /* of the watch, behind the last timer */
 #define PAGE_US UINT64_C(2000000)    /* a page that waits for a lock is given up after that */
-#define STUCK_MAX (ROUTER_WATCH_INTERVALS_MAX - 1)
+#define FREED_MAX 500U               /* timers in one read */
 
 static void load(struct lease_span *span);
+static void read_on(struct lease_span *span);
 
 static const struct lease_name *names_of(const struct buf *names, uint32_t *ret_count) {
     *ret_count = (uint32_t)(names->len / sizeof(struct lease_name));
@@ -35,19 +37,39 @@ static bool end_read(struct lease_span *span, const struct router_reply *reply) 
     return reply->code == ROUTER_OK;
 }
 
-/* The span from `start` on, without its stuck timers. The intervals are in `arena`. */
-static uint32_t cut_intervals(const struct lease_span *span, struct slice start,
-                              struct arena *arena, struct router_interval **ret_intervals) {
+static bool is_watchable(const struct lease_span *span) {
+    return span->stuck.len / sizeof(struct lease_name) < ROUTER_WATCH_INTERVALS_MAX;
+}
+
+/* The number of stuck timers that lie before the key. */
+static uint32_t count_stuck_before(const struct lease_span *span, struct slice key) {
+    uint32_t low = 0, high;
+    const struct lease_name *stuck = names_of(&span->stuck, &high);
+    struct arena arena = {0};
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        arena_reset(&arena);
+        struct slice timer = lease_row_key(&arena, LEASE_ROW_TIMER, stuck[middle], SLICE_EMPTY);
+        if (slice_compare(timer, key) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    arena_done(&arena);
+    return low;
+}
+
+/* The first gaps between stuck timers from `start` on. Their bounds are in `arena`. */
+static uint32_t cut_gaps(const struct lease_span *span, struct slice start, struct arena *arena,
+                         uint32_t most, struct router_interval *ret_gaps) {
     uint32_t stuck_count, count = 0;
     const struct lease_name *stuck = names_of(&span->stuck, &stuck_count);
-    *ret_intervals = ARENA_NEW_ARRAY(arena, struct router_interval, stuck_count + 1);
-    for (uint32_t i = 0; i <= stuck_count; i++) {
+    for (uint32_t i = count_stuck_before(span, start); i <= stuck_count && count < most; i++) {
         struct slice end = i < stuck_count
                                ? lease_row_key(arena, LEASE_ROW_TIMER, stuck[i], SLICE_EMPTY)
                                : slice_from_buf(&span->end);
-        int order = slice_compare(start, end);
-        if (order < 0) (*ret_intervals)[count++] = (struct router_interval){start, end};
-        if (order <= 0 && i < stuck_count) start = lease_row_end(arena, LEASE_ROW_TIMER, stuck[i]);
+        if (slice_compare(start, end) < 0) ret_gaps[count++] = (struct router_interval){start, end};
+        if (i < stuck_count) start = lease_row_end(arena, LEASE_ROW_TIMER, stuck[i]);
     }
     return count;
 }
@@ -81,9 +103,12 @@ static void begin_watch(struct lease_span *span) {
         .changed = changed, .progress = progressed, .over = watch_over, .wake_at = wake_at};
     router_watch_free(span->watch);
     span->watch = NULL;
+    if (!is_watchable(span)) return;
     struct arena arena = {0};
-    struct router_interval *intervals;
-    uint32_t count = cut_intervals(span, slice_from_buf(&span->start), &arena, &intervals);
+    struct router_interval *intervals =
+        ARENA_NEW_ARRAY(&arena, struct router_interval, ROUTER_WATCH_INTERVALS_MAX);
+    uint32_t count =
+        cut_gaps(span, slice_from_buf(&span->start), &arena, ROUTER_WATCH_INTERVALS_MAX, intervals);
     if (count > 0) {
         span->watch = router_watch_new(span->env.router, intervals, count, span->progress, false,
                                        &events, span);
@@ -98,40 +123,73 @@ static void begin_watch(struct lease_span *span) {
 static void loaded(void *ctx, const struct router_reply *reply) {
     struct lease_span *span = ctx;
     if (!end_read(span, reply)) return;
-    span->loaded_ts = reply->as_of;
+    span->scan_ts = reply->as_of;
+    if (span->loaded_us == 0) {
+        span->loaded_ts = reply->as_of;
+        span->loaded_us = lease_span_now_us(span);
+    }
     for (uint32_t i = 0; i < reply->row_count; i++)
         lease_span_note(span, &reply->rows[i]);
     buf_assign(&span->cursor, reply->more ? reply->resume : slice_from_buf(&span->page_end));
     load(span);
 }
 
+static void rewind_scan(struct lease_span *span) {
+    span->scan_ts = RANGE_AT_NOW;
+    buf_assign(&span->cursor, slice_from_buf(&span->start));
+}
+
+/* A repeated scan leaves `progress` alone: it sees no deletions, so a later watch must tell them.
+ */
+static void end_scan(struct lease_span *span) {
+    uint64_t now = lease_span_now_us(span);
+    span->scan_us = now + (now - span->scan_us); /* it pauses for as long as it took */
+    rewind_scan(span);
+    if (span->phase != SPAN_LOADING) return;
+    span->phase = SPAN_FOLLOWING;
+    span->progress = span->loaded_ts;
+    span->needed_us = now;
+    begin_watch(span);
+}
+
 static void load(struct lease_span *span) {
     struct arena arena = {0};
-    struct router_interval *intervals;
-    if (cut_intervals(span, slice_from_buf(&span->cursor), &arena, &intervals) > 0) {
-        buf_assign(&span->page_end, intervals[0].end);
+    struct router_interval gap;
+    if (span->scan_ts == RANGE_AT_NOW) span->scan_us = lease_span_now_us(span);
+    if (cut_gaps(span, slice_from_buf(&span->cursor), &arena, 1, &gap) > 0) {
+        buf_assign(&span->page_end, gap.end);
         const struct router_request request = {.op = ROUTER_SCAN,
                                                .read_mode = RANGE_READ_AT,
-                                               .at = span->loaded_ts,
+                                               .at = span->scan_ts,
                                                .deadline_us = lease_span_now_us(span) + PAGE_US,
                                                .with_meta = true,
-                                               .start = intervals[0].start,
-                                               .end = intervals[0].end};
+                                               .start = gap.start,
+                                               .end = gap.end};
         begin_read(span, request, loaded);
-    } else if (span->loaded_ts != RANGE_AT_NOW) {
-        span->phase = SPAN_FOLLOWING;
-        span->progress = span->loaded_ts;
-        span->needed_us = lease_span_now_us(span);
-        begin_watch(span);
+    } else if (span->scan_ts != RANGE_AT_NOW) {
+        end_scan(span);
     }
     arena_done(&arena);
 }
 
+/* The row may lie in another range, so the scan goes on without it if it cannot be read. */
+static void served_read(void *ctx, const struct router_reply *reply) {
+    struct lease_span *span = ctx;
+    span->reading = false;
+    if (!lease_span_return(span) || span->phase == SPAN_OVER) return;
+    if (reply->code == ROUTER_OK) lease_span_take_served(span, reply);
+    span->served.follows_another = span->served.stretches.count > 0;
+    load(span);
+}
+
 static void begin_loading(struct lease_span *span) {
     span->phase = SPAN_LOADING;
-    span->loaded_ts = RANGE_AT_NOW;
-    buf_assign(&span->cursor, slice_from_buf(&span->start));
-    load(span);
+    rewind_scan(span);
+    span->reading = span->records;
+    if (span->records)
+        lease_span_read_served(span, served_read);
+    else
+        load(span);
 }
 
 static void looked(void *ctx, const struct router_reply *reply) {
@@ -158,44 +216,56 @@ static void look_for_timers(struct lease_span *span) {
 
 /* ---- stuck timers ---- */
 
-static bool has_name(const struct buf *names, struct lease_name name) {
-    uint32_t count;
-    const struct lease_name *all = names_of(names, &count);
-    for (uint32_t i = 0; i < count; i++)
-        if (all[i].kind == name.kind && all[i].id == name.id) return true;
-    return false;
+static void add_name(struct buf *names, struct lease_name name) {
+    buf_append(names, slice_make(&name, sizeof(name)));
 }
 
-/* Appends those of `from` that are in neither `but` nor `to`. */
-static void add_names(struct buf *to, const struct buf *from, const struct buf *but) {
+/* Those of `from` that are not in `but`. */
+static struct buf names_without(const struct buf *from, const struct buf *but) {
+    struct buf rest = {0};
     uint32_t count;
     const struct lease_name *names = names_of(from, &count);
     for (uint32_t i = 0; i < count; i++)
-        if (!has_name(but, names[i]) && !has_name(to, names[i]))
-            buf_append(to, slice_make(&names[i], sizeof(names[i])));
+        if (!lease_names_have(but, names[i])) add_name(&rest, names[i]);
+    return rest;
+}
+
+/* Holds that cannot be read would take the room of the others among the give-backs. */
+static void withdraw_if_handed_in(struct lease_span *span, const struct buf *added) {
+    uint32_t count;
+    const struct lease_name *names = names_of(added, &count);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct lease_entry *entry = lease_span_find(span, names[i]);
+        if (!entry || !entry->is_hold || !entry->busy) continue;
+        lease_give_backs_withdraw(span->give_backs);
+        return;
+    }
 }
 
 static void add_stuck(void *ctx, struct slice key) {
     struct lease_name name;
     struct slice suffix;
-    if (lease_row_parse(key, &name, &suffix)) buf_append(ctx, slice_make(&name, sizeof(name)));
+    if (lease_row_parse(key, &name, &suffix)) add_name(ctx, name);
 }
 
 static void find_stuck(struct lease_span *span, struct range_store *store) {
-    struct buf stuck = {0}, unread = {0}, added = {0};
+    struct buf stuck = {0};
     const struct range_locked_keys keys = {slice_from_buf(&span->start), slice_from_buf(&span->end),
-                                           span->looks_ts[1], STUCK_MAX};
+                                           span->looks_ts[1], UINT32_MAX};
     if (keys.old_ts > 0) range_orphans_each_key(store, &keys, add_stuck, &stuck);
-    add_names(&added, &stuck, &span->stuck);
+    struct buf added = names_without(&stuck, &span->stuck);
     bool differs = added.len > 0 || stuck.len != span->stuck.len;
-    add_names(&unread, &span->unread, &stuck);
-    add_names(&unread, &span->stuck, &stuck);
+    withdraw_if_handed_in(span, &added);
     buf_done(&added);
+    buf_append(&span->unread, slice_from_buf(&span->stuck));
+    struct buf unread = names_without(&span->unread, &stuck);
     buf_done(&span->stuck);
     buf_done(&span->unread);
     span->stuck = stuck;
     span->unread = unread;
-    if (differs && span->phase == SPAN_FOLLOWING) begin_watch(span);
+    if (span->phase != SPAN_FOLLOWING || !differs) return;
+    if (is_watchable(span)) rewind_scan(span);
+    begin_watch(span);
 }
 
 static void freed_read(void *ctx, const struct router_reply *reply) {
@@ -206,12 +276,13 @@ static void freed_read(void *ctx, const struct router_reply *reply) {
     size_t bytes = reply->row_count * sizeof(struct lease_name);
     span->unread.len -= bytes;
     memmove(span->unread.data, span->unread.data + bytes, span->unread.len);
+    read_on(span);
 }
 
 static void read_freed(struct lease_span *span) {
     uint32_t count;
     const struct lease_name *names = names_of(&span->unread, &count);
-    if (count > STUCK_MAX) count = STUCK_MAX;
+    if (count > FREED_MAX) count = FREED_MAX;
     struct arena arena = {0};
     struct slice *keys = ARENA_NEW_ARRAY(&arena, struct slice, count);
     for (uint32_t i = 0; i < count; i++)
@@ -227,6 +298,14 @@ static void read_freed(struct lease_span *span) {
     arena_done(&arena);
 }
 
+/* Reads what the watch does not tell. */
+static void read_on(struct lease_span *span) {
+    if (span->unread.len > 0)
+        read_freed(span);
+    else if (!is_watchable(span) && lease_span_now_us(span) >= span->scan_us)
+        load(span);
+}
+
 /* ---- entry points ---- */
 
 /* The lists of stuck timers change only while nothing is being read. */
@@ -239,8 +318,8 @@ void lease_span_look(struct lease_span *span, struct range_store *store) {
         look_for_timers(span);
     else if (span->phase == SPAN_LOADING)
         load(span);
-    else if (span->phase == SPAN_FOLLOWING && span->unread.len > 0)
-        read_freed(span);
+    else if (span->phase == SPAN_FOLLOWING)
+        read_on(span);
 }
 
 void lease_span_follow(struct lease_span *span) {

@@ -97,6 +97,12 @@ static struct lease_entry *take_due(struct lease_span *span, enum lease_queue qu
             heap_push(heap, &entry->by_time, grace_us);
             continue;
         }
+        const struct lease_name name = {entry->is_hold ? LEASE_KIND_HOLD : LEASE_KIND_LEASE,
+                                        (int64_t)entry->by_id.id};
+        if (lease_names_have(&span->stuck, name)) { /* it would hold up its batch */
+            heap_push(heap, &entry->by_time, lease_span_retry_us(span));
+            continue;
+        }
         entry->busy = true;
         return entry;
     }
@@ -217,7 +223,7 @@ static void hand_in_holds(struct lease_span *span) {
         const struct lease_entry *entry = take_due(span, LEASE_HOLDS);
         if (!entry) return;
         const struct lease_lapsed_hold hold = {(int64_t)entry->by_id.id, entry->version};
-        /* If another span has handed it in, the report on that one releases this one too. */
+        /* If a former span has handed it in, the report on that one releases this one too. */
         (void)lease_give_backs_add(span->give_backs, hold);
     }
 }
@@ -242,6 +248,7 @@ static void tidied(void *ctx, const struct lease_reply *reply) {
 void lease_span_reap(struct lease_span *span) {
     span->turn_us = lease_span_now_us(span);
     pulse(span, span->turn_us);
+    lease_span_record_served(span);
     reap(span, true);
     hand_in_holds(span);
     if (span->untidy_id == 0 || span->tidying) return;

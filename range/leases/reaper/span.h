@@ -1,4 +1,4 @@
-/* What the reaper keeps for one range that its node leads, or has led: a *span* of timers. Private
+/* What the reaper keeps for one range that its node leads: a *span* of timers. Private
  * to the reaper. The files call downwards in this order:
  *
  *   ../reaper.c  makes and ends spans
@@ -6,10 +6,12 @@
  *   reap.c       begins work on those that are due, while pulses show that renewals are served
  *   checkpoint.c, finish.c, batch.c   take leases to their end, many at a time
  *   entries.c    the timers in memory
+ *   served.c     how long a timer has to wait, and the record that carries that over elections
  *
  * Invariants:
- *  S1  An entry comes due no sooner than a time to live after its version was written. For a
- *      checkpoint that is after the last renewal, if the leader has told when that was.
+ *  S1  An entry without the mark IN_MEMORY comes due no sooner than a time to live after its
+ *      version was written. For a checkpoint that is after the last renewal, if the leader has
+ *      told when that was.
  *  S2  Only a timer without the mark IN_MEMORY is ended, under a guard on the entry's version.
  *  S3  An entry is in a heap unless it is `busy` or `refused`, so no work on it overlaps. */
 #ifndef FLOTILLA_RANGE_LEASES_REAPER_SPAN_H
@@ -53,6 +55,16 @@ enum lease_span_phase {
     SPAN_ENDED,     /* the reaper has let go. The memory goes with the last reply */
 };
 
+struct lease_served {
+    struct lease_stretches stretches; /* as last read, since the last outage */
+    uint64_t version;                 /* of their row; 0: absent */
+    bool follows_another;             /* there were some when the span began to load */
+    bool busy;                        /* the row is being read or written */
+    uint64_t began_ts;                /* names the stretch under way; 0: none is */
+    uint64_t next_us;                 /* of the next read or write */
+    uint64_t until_us;                /* none is recorded after that; 0: before the first turn */
+};
+
 struct lease_span {
     struct lease_env env;
     enum lease_span_phase phase;
@@ -61,25 +73,29 @@ struct lease_span {
     struct list_node link;
     struct buf start, end; /* of its timers' keys */
     bool is_led;           /* as of this look */
-    uint64_t led_us;       /* when it last was */
+    bool records;          /* the cluster version allows stretches */
     uint64_t commit_ts;    /* of its range, then */
-    uint64_t leaves_us;    /* its node leads no such range any more, so it ends then; 0: it does */
     uint64_t restored_us;  /* when a restore was last seen to begin or end; 0: never */
     /* ---- entries.c ---- */
     struct idmap leases, holds;
     struct heap queues[LEASE_QUEUES];
     struct arena scratch;
     int64_t untidy_id; /* of the next lease to be tidied; 0: none */
+    /* ---- served.c ---- */
+    struct lease_served served;
     /* ---- follow.c ---- */
     bool reading;         /* a look, a page or timers that were stuck */
     uint64_t empty_ts;    /* there was no timer then */
-    uint64_t loaded_ts;   /* the moment of the scan */
+    uint64_t loaded_ts;   /* the moment of the first scan */
+    uint64_t loaded_us;   /* when its first page came; 0: none has */
+    uint64_t scan_ts;     /* of the scan under way; RANGE_AT_NOW: none has begun */
+    uint64_t scan_us;     /* when that began, or when the next one may */
     struct buf cursor;    /* where the scan goes on */
     struct buf page_end;  /* of the page under way */
     uint64_t progress;    /* the watch has told everything up to here */
     uint64_t looks_ts[2]; /* commit_ts at the last look and at the one before */
     struct buf stuck;     /* struct lease_name, in order: timers that are left out */
-    struct buf unread;    /* likewise: they are free again, and have to be read */
+    struct buf unread;    /* likewise, in no order: they are free again, and have to be read */
     struct router_watch *watch;
     uint64_t watch_us;  /* when its turn is due */
     uint64_t needed_us; /* when it last had a timer */
@@ -104,8 +120,20 @@ static inline size_t lease_span_count(const struct lease_span *span) {
     return span->leases.count + span->holds.count;
 }
 
+/* ---- served.c ---- */
+
+/* From now until the entry, which is open, comes due. */
+uint64_t lease_span_wait_ms(const struct lease_span *span, const struct lease_timer *timer,
+                            const struct lease_entry *entry);
+/* Begins a call of the span. `done` hands a reply that is OK to the next function. */
+void lease_span_read_served(struct lease_span *span, router_done_fn *done);
+void lease_span_take_served(struct lease_span *span, const struct router_reply *reply);
+void lease_span_record_served(struct lease_span *span); /* in each turn while it is FOLLOWING */
+
 /* ---- entries.c ---- */
 
+/* `names` are struct lease_name, in the order of their keys. */
+bool lease_names_have(const struct buf *names, struct lease_name name);
 struct lease_entry *lease_span_find(const struct lease_span *span, struct lease_name name);
 /* A version of a timer, with its meta; an empty value is a deletion. Older ones are ignored. */
 void lease_span_note(struct lease_span *span, const struct range_row *row);
@@ -121,8 +149,6 @@ void lease_span_release_gone(struct lease_span *span, struct lease_name name, ui
 uint64_t lease_span_retry_us(const struct lease_span *span);
 /* The lease has been renewed, which may make it the next to be tidied. */
 void lease_span_renewed(struct lease_span *span, struct lease_entry *entry);
-/* From now on it keeps only those of its timers that are due before it ends. */
-void lease_span_depose(struct lease_span *span, uint64_t leaves_us);
 void lease_span_end(struct lease_span *span); /* not from a router's callback */
 /* A call is over. False: the span has ENDED, and must not be touched again. */
 bool lease_span_return(struct lease_span *span);

@@ -370,7 +370,7 @@ Test(payments, old_ends_and_keys_are_swept_and_nothing_else) {
     cr_assert_eq(rig_rows(), 5);
     rig.client.requests = rig.client.writes = 0;
     sweep_ms(sweeper, WINDOW_MS);
-    cr_assert(rig.client.requests <= 10 && rig.client.writes == 0);
+    cr_assert(rig.client.requests <= 15 && rig.client.writes == 0); /* 5 for each kind of row */
     lease_sweeper_free(sweeper);
 }
 

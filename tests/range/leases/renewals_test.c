@@ -61,7 +61,7 @@ static void delay_reapers(void) {
 
 Test(renewals, a_short_lease_lives_without_a_write_and_ends_on_time) {
     lease_a(2000);
-    keep_alive(2, 1500);
+    keep_alive(8, 1500); /* a new reaper records its first 10 s */
     uint64_t index = log_index();
     keep_alive(8, 1500);
     cr_assert_eq(log_index(), index);
@@ -148,7 +148,7 @@ static struct slice lock_timer(enum lease_kind kind, int64_t id) {
 static void expect_lease_to_end(int64_t id, uint64_t within_ms) {
     EXPECT(DONE, GRANT, .id = id, .ttl_ms = 1000);
     rig_run_ms(within_ms);
-    EXPECT(NOT_FOUND, TIME_TO_LIVE, .id = id);
+    cr_assert_eq(rig_result(SUBMIT(TIME_TO_LIVE, .id = id)), LEASE_NOT_FOUND, "lease %ld", id);
 }
 
 Test(renewals, a_timer_that_stays_locked_hides_no_others) {
@@ -162,6 +162,52 @@ Test(renewals, a_timer_that_stays_locked_hides_no_others) {
     cluster_release(rig.cluster, RIG_LAST_RANGE, key, 0);
     rig_run_ms(11000);
     EXPECT(NOT_FOUND, TIME_TO_LIVE, .id = 7);
+}
+
+#define CROWD 1100
+
+static struct answer *reserve(int64_t id, uint64_t ttl_ms) {
+    struct txn_op op = {.kind = TXN_OP_ADD, .key = S("z"), .delta = 1, .maximum = INT64_MAX};
+    const struct txn_command command = {.op_count = 1, .ops = &op};
+    return SUBMIT(HOLD_RESERVE, .id = id, .ttl_ms = ttl_ms, .command = &command);
+}
+
+Test(renewals, a_crowd_of_locked_timers_hides_no_others) {
+    static struct slice keys[CROWD];
+    EXPECT(DONE, GRANT, .id = 7, .ttl_ms = 600000);
+    rig_run_ms(1500);
+    for (int i = 0; i < CROWD; i++)
+        keys[i] = lock_timer(LEASE_KIND_HOLD, 2 * i + 2);
+    rig_run_ms(3000);
+    /* A scan takes several seconds here, since each read takes several steps of the rig. */
+    cr_assert_eq(rig_result(reserve(2 * CROWD - 1, 1000)), LEASE_DONE);
+    expect_lease_to_end(8, 30000);
+    cr_assert_str_eq(rig_get("z"), "0");
+    cluster_crash(rig.cluster, leader());
+    rig_run_ms(1000);
+    expect_lease_to_end(9, 30000);
+    for (int i = 0; i < CROWD; i++)
+        cluster_release(rig.cluster, RIG_LAST_RANGE, keys[i], 0);
+    rig_run_ms(2000);
+    expect_lease_to_end(10, 2500);
+}
+
+/* Their confirmations have got stuck just before they lapse. */
+Test(renewals, locked_holds_that_lapse_delay_no_others) {
+    static struct answer *answers[CROWD];
+    for (int i = 0; i < CROWD; i++)
+        answers[i] = reserve(i + 1, 12000);
+    for (int i = 0; i < CROWD; i++)
+        cr_assert_eq(rig_result(answers[i]), LEASE_DONE);
+    cr_assert_eq(rig_result(reserve(CROWD + 1, 20000)), LEASE_DONE);
+    rig_run_ms(1500);
+    for (int i = 0; i < CROWD; i++)
+        lock_timer(LEASE_KIND_HOLD, i + 1);
+    rig_run_ms(20000);
+    cr_assert_str_eq(rig_get("z"), "1100");
+    rig.reaping.requests = 0;
+    rig_run_ms(5000);
+    cr_assert_lt(rig.reaping.requests, 200);
 }
 
 Test(renewals, none_is_noted_past_a_lock) {
@@ -184,11 +230,78 @@ static void expect_end_under_elections(uint64_t ttl_ms, uint64_t last_ms) {
 }
 
 Test(renewals, elections_do_not_keep_a_short_lease) {
-    expect_end_under_elections(5000, 12500);
+    expect_end_under_elections(5000, 17500);
 }
 
 Test(renewals, elections_do_not_keep_a_long_lease) {
-    expect_end_under_elections(40000, 52500);
+    expect_end_under_elections(40000, 55000);
+}
+
+/* Its reaper dies with it. */
+static void kill_leader(void) {
+    uint64_t node = leader();
+    cluster_crash(rig.cluster, node);
+    rig_run_ms(100);
+    cluster_start(rig.cluster, node);
+}
+
+static void expect_end_under_kills(const char *key, uint64_t first_ms, uint64_t last_ms) {
+    uint64_t start_us = cluster_now_us(rig.cluster), ms = 0;
+    for (uint64_t kill_ms = 0; strcmp(rig_get(key), "1") == 0; rig_run_ms(100)) {
+        ms = (cluster_now_us(rig.cluster) - start_us) / 1000;
+        cr_assert_lt(ms, last_ms);
+        if (ms < kill_ms) continue;
+        kill_leader();
+        kill_ms = ms + 4000;
+    }
+    cr_assert_geq(ms, first_ms);
+}
+
+Test(renewals, a_crash_loop_does_not_keep_a_short_lease) {
+    lease_a(10000);
+    keep_alive(8, 3000);
+    expect_end_under_kills("a", 10000, 35000);
+}
+
+Test(renewals, a_crash_loop_does_not_keep_a_long_lease) {
+    lease_a(20000);
+    expect_end_under_kills("a", 30000, 40000);
+}
+
+Test(renewals, a_crash_loop_does_not_keep_a_hold) {
+    cr_assert_eq(rig_result(reserve(7, 8000)), LEASE_DONE);
+    expect_end_under_kills("z", 8000, 23000);
+}
+
+Test(renewals, a_crash_loop_ends_no_lease_that_is_renewed) {
+    lease_a(6000);
+    for (int i = 0; i < 12; i++) {
+        kill_leader();
+        keep_alive(1, 5000);
+    }
+    cr_assert_str_eq(rig_get("a"), "1");
+}
+
+Test(renewals, one_election_sends_no_renewal_through_the_log) {
+    lease_a(9000);
+    keep_alive(8, 3000);
+    rig.client.writes = rig.reaping.writes = 0;
+    kill_leader();
+    keep_alive(3, 6000);
+    cr_assert_eq(rig.client.writes + rig.reaping.writes, 0);
+}
+
+Test(renewals, an_outage_renews_a_grace_that_was_almost_used_up) {
+    lease_a(12000);
+    rig_run_ms(11000);
+    kill_leader();
+    rig_run_ms(9000);
+    for (uint64_t node = 1; node <= RIG_NODES; node++)
+        cluster_crash(rig.cluster, node);
+    rig_run_ms(11000);
+    for (uint64_t node = 1; node <= RIG_NODES; node++)
+        cluster_start(rig.cluster, node);
+    expect_end_between(10000, 15000);
 }
 
 static void set_room(enum range_room room) {
@@ -291,7 +404,19 @@ Test(renewals, leases_end_together_and_spare_the_keys_that_left_them) {
     cr_assert_leq(rig.reaping.writes, 15);
 }
 
-/* ---- the message ---- */
+/* ---- encodings ---- */
+
+Test(renewals, stretches_survive_encoding) {
+    struct lease_stretches stretches = {0}, back;
+    while (stretches.count < LEASE_STRETCHES_MAX) {
+        stretches.ts[stretches.count++] = prng_next(cluster_prng(rig.cluster));
+        struct slice bytes = lease_stretches_encode(&rig.arena, &stretches);
+        cr_assert(lease_stretches_decode(bytes, &back) && back.count == stretches.count);
+        cr_assert(memcmp(back.ts, stretches.ts, sizeof(back.ts)) == 0);
+        bytes.len -= 1 + prng_below(cluster_prng(rig.cluster), 7);
+        cr_assert(!lease_stretches_decode(bytes, &back));
+    }
+}
 
 Test(renewals, messages_survive_encoding_and_no_prefix_decodes) {
     struct prng *prng = cluster_prng(rig.cluster);

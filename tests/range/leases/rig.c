@@ -1,6 +1,8 @@
 #include "tests/range/leases/rig.h"
 
 #include "base/log.h"
+#include "range/leases/rows.h"
+#include "txn/reserved.h"
 
 #define STEP_US 2000U
 
@@ -49,13 +51,18 @@ static bool is_prewrite(struct slice encoded) {
     return prewrites;
 }
 
-/* A reaper's pulse changes nothing, so it is neither counted nor delayed as a write. */
+static bool is_stretches(struct slice key) {
+    return txn_key_is_reserved(key) && txn_reserved_name(key).data[0] == LEASE_ROW_STRETCHES;
+}
+
+/* A reaper's pulses and stretches change no timer, so they are not counted or delayed as writes. */
 static bool is_pulse(struct slice encoded) {
     struct arena arena = {0};
     struct txn_command command;
     cr_assert_eq(txn_command_decode(encoded, &arena, &command), STATUS_OK);
+    bool pulse = !command.part && (command.op_count == 0 || is_stretches(command.ops[0].key));
     arena_done(&arena);
-    return !command.part && command.op_count == 0;
+    return pulse;
 }
 
 static enum status pass_requests(void *ctx, uint64_t node_id, struct slice frame) {
@@ -203,7 +210,8 @@ static void router_answered(void *ctx, const struct router_reply *reply) {
     struct answer *answer = ctx;
     cr_assert_eq(reply->code, ROUTER_OK, "%s", arena_copy_text(&rig.arena, reply->text));
     answer->done = true;
-    answer->rows = reply->row_count;
+    for (uint32_t i = 0; i < reply->row_count; i++)
+        answer->rows += !is_stretches(reply->rows[i].key);
     if (reply->row_count > 0) answer->value = arena_copy_text(&rig.arena, reply->rows[0].value);
     if (reply->outcome) answer->outcome = reply->outcome->result;
 }

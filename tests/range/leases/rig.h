@@ -55,6 +55,6 @@ enum lease_result rig_result(struct answer *answer); /* awaits OK */
 enum txn_result rig_write(struct txn_op *ops, uint32_t count); /* attaches to leases */
 enum txn_result rig_put(const char *key, const char *value, int64_t lease);
 const char *rig_get(const char *key); /* "": absent */
-uint32_t rig_rows(void);              /* reserved ones too */
+uint32_t rig_rows(void);              /* reserved ones too, except stretches */
 
 #endif
