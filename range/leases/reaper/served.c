@@ -89,17 +89,13 @@ static void was_written(void *ctx, const struct router_reply *reply) {
     span->served.next_us = 0;
 }
 
-static void append(struct lease_span *span, uint64_t now) {
-    struct lease_stretches stretches = span->served.stretches;
-    if (stretches.count == LEASE_STRETCHES_MAX) keep_last(&stretches, LEASE_STRETCHES_MAX - 1);
-    stretches.ts[stretches.count++] = span->served.began_ts;
-    span->served.began_ts = 0;
+static void put(struct lease_span *span, const struct lease_stretches *stretches, uint64_t now) {
     struct arena arena = {0};
     struct txn_op op =
-        lease_op_put(key_of(span, &arena), lease_stretches_encode(&arena, &stretches));
+        lease_op_put(key_of(span, &arena), lease_stretches_encode(&arena, stretches));
     struct txn_guard guard = lease_guard_version(op.key, span->served.version);
     const struct txn_command command = {
-        .guard_count = 1, .guards = &guard, .op_count = 1, .ops = &op};
+        .guard_count = stretches->count > 0, .guards = &guard, .op_count = 1, .ops = &op};
     const struct router_request request = {
         .op = ROUTER_WRITE, .deadline_us = now + SPAN_OUTAGE_US, .command = &command};
     span->calls++;
@@ -107,15 +103,34 @@ static void append(struct lease_span *span, uint64_t now) {
     arena_done(&arena);
 }
 
-/* A span that lasts for longer than the grace ends the overdue timers itself. */
+static void append(struct lease_span *span, uint64_t now) {
+    struct lease_stretches stretches = span->served.stretches;
+    if (stretches.count == LEASE_STRETCHES_MAX) keep_last(&stretches, LEASE_STRETCHES_MAX - 1);
+    stretches.ts[stretches.count++] = span->served.began_ts;
+    span->served.began_ts = 0;
+    put(span, &stretches, now);
+}
+
+/* A span that outlasts the grace ends the overdue timers itself. It empties the row, so that the
+ * next election causes no early checkpoints. */
+static void clear(struct lease_span *span, uint64_t now) {
+    if (span->served.stretches.count == 0) return;
+    span->served.stretches.count = 0;
+    span->served.busy = true;
+    put(span, &span->served.stretches, now);
+}
+
 void lease_span_record_served(struct lease_span *span) {
     struct lease_served *served = &span->served;
     uint64_t now = lease_span_now_us(span);
     if (served->until_us == 0) served->until_us = now + LEASE_GRACE_MS * 1000;
     if (now >= span->served_until_us) served->began_ts = 0;
-    if (!span->records || served->busy || now < served->next_us || now >= served->until_us ||
-        now >= span->served_until_us)
+    if (!span->records || served->busy) return;
+    if (now >= served->until_us) {
+        clear(span, now);
         return;
+    }
+    if (now < served->next_us || now >= span->served_until_us) return;
     served->busy = true;
     served->next_us = now + LEASE_STRETCH_MS * UINT64_C(1000); /* if a read fails */
     if (served->began_ts > 0)

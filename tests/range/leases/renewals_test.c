@@ -284,9 +284,9 @@ Test(renewals, a_crash_loop_ends_no_lease_that_is_renewed) {
 
 Test(renewals, one_election_sends_no_renewal_through_the_log) {
     lease_a(9000);
-    keep_alive(8, 3000);
+    keep_alive(4, 3000);
     rig.client.writes = rig.reaping.writes = 0;
-    kill_leader();
+    elect_another();
     keep_alive(3, 6000);
     cr_assert_eq(rig.client.writes + rig.reaping.writes, 0);
 }
