@@ -46,18 +46,23 @@ static struct slice key_of(const struct lease_span *span, struct arena *arena) {
     return lease_stretches_key(arena, slice_from_buf(&span->start), slice_from_buf(&span->end));
 }
 
+/* The second key is no timer's. Reading it waits until their range has applied all earlier writes.
+ */
 void lease_span_read_served(struct lease_span *span, router_done_fn *done) {
     struct arena arena = {0};
-    const struct slice key = key_of(span, &arena);
+    struct buf within = buf_from_slice(slice_from_buf(&span->start));
+    encode_u8(&within, 0);
+    const struct slice keys[] = {key_of(span, &arena), slice_from_buf(&within)};
     uint64_t now = lease_span_now_us(span);
     const struct router_request request = {.op = ROUTER_GET,
                                            .read_mode = RANGE_READ_AT,
                                            .at = RANGE_AT_NOW,
                                            .deadline_us = now + SPAN_OUTAGE_US,
-                                           .key_count = 1,
-                                           .keys = &key};
+                                           .key_count = 2,
+                                           .keys = keys};
     span->calls++;
     router_submit(span->env.router, &request, now, done, span);
+    buf_done(&within);
     arena_done(&arena);
 }
 
@@ -77,7 +82,7 @@ static void was_read(void *ctx, const struct router_reply *reply) {
     span->served.busy = false;
     if (reply->code != ROUTER_OK) return;
     lease_span_take_served(span, reply);
-    span->served.began_ts = span->progress;
+    span->served.began_ts = reply->as_of;
     span->served.next_us = lease_span_now_us(span) + LEASE_STRETCH_MS * UINT64_C(1000);
 }
 

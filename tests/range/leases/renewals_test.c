@@ -273,6 +273,16 @@ Test(renewals, a_crash_loop_does_not_keep_a_hold) {
     expect_end_under_kills("z", 8000, 23000);
 }
 
+Test(renewals, leads_of_almost_the_grace_do_not_keep_a_lease) {
+    lease_a(12000);
+    for (int i = 0; i < 4; i++) {
+        rig_run_ms(9700);
+        kill_leader();
+        ASK(TIME_TO_LIVE, .id = 7); /* waits for the next leader */
+    }
+    cr_assert_eq(rig_rows(), 0);
+}
+
 Test(renewals, a_crash_loop_ends_no_lease_that_is_renewed) {
     lease_a(6000);
     for (int i = 0; i < 12; i++) {
