@@ -26,6 +26,7 @@ base_sources = files(
   'config/config_yaml.c',
   'config/quantity.c',
   'containers/arena.c',
+  'containers/padded.c',
   'containers/hashmap.c',
   'containers/heap.c',
   'containers/mailbox.c',

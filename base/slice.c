@@ -5,25 +5,42 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/containers/padded.h"
 #include "base/memory.h"
 
 #define BUF_FIRST_CAP 64u
 
+/* Apart, so that short keys pay one comparison for it. */
+static __attribute__((noinline)) int compare_long(struct slice a, struct slice b, size_t len) {
+    size_t a_known = padded_known_bytes(a), b_known = padded_known_bytes(b);
+    if (a_known == 0 && b_known == 0) return memcmp(a.data, b.data, len);
+    /* The padding itself is more likely to be in the processor's cache than that of a slot. */
+    int order = a_known == b_known ? 0
+                                   : memcmp(a_known > 0 ? padded_padding : a.data,
+                                            b_known > 0 ? padded_padding : b.data, PADDING_BYTES);
+    if (order != 0) return order;
+    return memcmp(a.data + PADDING_BYTES, b.data + PADDING_BYTES, len - PADDING_BYTES);
+}
+
+/* Of the first `len` bytes. memcmp must not see NULL, not even for zero bytes. */
+static inline int compare(struct slice a, struct slice b, size_t len) {
+    if (len >= PADDING_BYTES) return compare_long(a, b, len);
+    return len > 0 ? memcmp(a.data, b.data, len) : 0;
+}
+
 int slice_compare(struct slice a, struct slice b) {
-    size_t shared = a.len < b.len ? a.len : b.len;
-    /* memcmp must not see NULL, not even for zero bytes. */
-    int order = shared > 0 ? memcmp(a.data, b.data, shared) : 0;
+    int order = compare(a, b, a.len < b.len ? a.len : b.len);
     if (order != 0) return order < 0 ? -1 : 1;
     if (a.len == b.len) return 0;
     return a.len < b.len ? -1 : 1;
 }
 
 bool slice_equal(struct slice a, struct slice b) {
-    return a.len == b.len && (a.len == 0 || memcmp(a.data, b.data, a.len) == 0);
+    return a.len == b.len && compare(a, b, a.len) == 0;
 }
 
 bool slice_has_prefix(struct slice s, struct slice prefix) {
-    return s.len >= prefix.len && (prefix.len == 0 || memcmp(s.data, prefix.data, prefix.len) == 0);
+    return s.len >= prefix.len && compare(s, prefix, prefix.len) == 0;
 }
 
 bool slice_is_printable(struct slice s) {

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
+#include "base/containers/padded.h"
 #include "base/memory.h"
 #include "storage/limits.h"
 
@@ -62,6 +63,11 @@ static uint64_t decode_version(const uint8_t in[MVCC_VERSION_BYTES]) {
 }
 
 void mvcc_encode_key(struct buf *out, struct slice user_key) {
+    if (padded_known_bytes(user_key) > 0) {
+        buf_reserve(out, PADDING_BYTES + encoded_bytes_max(padded_tail(user_key)));
+        buf_append(out, slice_make(padded_padding, PADDING_BYTES));
+        user_key = padded_tail(user_key);
+    }
     buf_reserve(out, encoded_bytes_max(user_key));
     out->len += encode_key(out->data + out->len, user_key);
 }
@@ -118,19 +124,33 @@ void mvcc_span_bounds(enum storage_family family, struct slice start, struct sli
 struct version_key {
     uint8_t *data;
     size_t len;
+    struct padded_chain slot;
     uint8_t stack[512];
 };
 
+/* False: there is no slot for it. */
+static bool version_key_pad(struct version_key *key, struct slice tail) {
+    key->data = padded_take(&key->slot, encoded_bytes_max(tail) + MVCC_VERSION_BYTES);
+    if (key->data) key->len = PADDING_BYTES + encode_key(key->data + PADDING_BYTES, tail);
+    return key->data != NULL;
+}
+
 static void version_key_init(struct version_key *key, struct slice user_key, uint64_t ts) {
     size_t bytes_max = encoded_bytes_max(user_key) + MVCC_VERSION_BYTES;
-    key->data = bytes_max <= sizeof(key->stack) ? key->stack : memory_alloc(bytes_max);
-    key->len = encode_key(key->data, user_key);
+    key->slot = (struct padded_chain){0};
+    if (!padded_is(user_key) || !version_key_pad(key, padded_tail(user_key))) {
+        key->data = bytes_max <= sizeof(key->stack) ? key->stack : memory_alloc(bytes_max);
+        key->len = encode_key(key->data, user_key);
+    }
     encode_version(key->data + key->len, ts);
     key->len += MVCC_VERSION_BYTES;
 }
 
 static void version_key_done(struct version_key *key) {
-    if (key->data != key->stack) memory_free(key->data);
+    if (key->slot.first != 0)
+        padded_give_back(&key->slot);
+    else if (key->data != key->stack)
+        memory_free(key->data);
 }
 
 static struct slice version_key_slice(const struct version_key *key) {

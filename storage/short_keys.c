@@ -1,13 +1,13 @@
 #include "storage/short_keys.h"
 
 #include "base/assert.h"
+#include "base/containers/padded.h"
 #include "storage/engine_impl.h"
 #include "storage/limits.h"
 
 #define RUN_MIN 2U
 #define RUN_BIAS 0x200U
 #define MARK_BYTES 5U /* that stand for the run */
-#define BLOCK_BYTES 512U
 
 _Static_assert(RUN_BIAS + STORAGE_KEY_BYTES_MAX < 0xff00, "0x00 0xff would be an escaped zero");
 
@@ -17,10 +17,8 @@ static size_t head_bytes(enum storage_family family) {
 
 /* What follows the run of a key. */
 static struct slice rest_of(enum storage_family family, struct slice key) {
-    __extension__ static const uint8_t block[BLOCK_BYTES] = {[0 ... BLOCK_BYTES - 1] = 0xff};
     size_t at = head_bytes(family);
-    while (key.len - at >= BLOCK_BYTES && memcmp(key.data + at, block, BLOCK_BYTES) == 0)
-        at += BLOCK_BYTES;
+    if (padded_is(slice_make(key.data + at, key.len - at))) at += PADDING_BYTES;
     while (at < key.len && key.data[at] == 0xff)
         at++;
     return slice_make(key.data + at, key.len - at);

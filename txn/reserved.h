@@ -4,6 +4,7 @@
  *   name  kind u8 (a letter) ‖ whatever its owner chooses
  *
  * From cluster version 6, messages, the log and locks leave the prefix out (reserved/short_form.h).
+ * While a request is served, its keys borrow the prefix of a slot (base/containers/padded.h).
  *
  * They are longer than any user's key, and sort behind all of those. On the wire and in the log,
  * only a request that says `reserved` reads or writes them. Without the flag, scans and watches end
@@ -26,13 +27,19 @@
 #define TXN_RESERVED_NAME_BYTES_MAX (TXN_KEY_BYTES_MAX + 64U) /* it may hold a user's key */
 #define TXN_RESERVED_KEY_BYTES_MAX (TXN_RESERVED_PREFIX_BYTES + TXN_RESERVED_NAME_BYTES_MAX)
 
-/* Both are static. */
-struct slice txn_reserved_prefix(void);
-struct slice txn_reserved_start(void); /* the least key behind all keys of users */
+_Static_assert(TXN_RESERVED_PREFIX_BYTES == PADDING_BYTES, "reserved keys are padded bytes");
+
+static inline struct slice txn_reserved_prefix(void) {
+    return slice_make(padded_padding, PADDING_BYTES);
+}
+
+/* The least key behind all keys of users. */
+static inline struct slice txn_reserved_start(void) {
+    return slice_make(padded_padding, PADDING_BYTES + 1);
+}
 
 static inline bool txn_key_is_reserved(struct slice key) {
-    return key.len > TXN_RESERVED_PREFIX_BYTES &&
-           memcmp(key.data, txn_reserved_prefix().data, TXN_RESERVED_PREFIX_BYTES) == 0;
+    return key.len > TXN_RESERVED_PREFIX_BYTES && padded_is(key);
 }
 
 /* Whether a request, which says `reserved` or not, may name so long a key or bound. */

@@ -95,7 +95,7 @@ void txn_each_want(struct txn_apply *apply, const struct txn_span *span,
 bool txn_want_is_cached(const struct txn_apply *apply, const struct txn_want *want) {
     struct mvcc_version version;
     return want->kind == TXN_WANT_NEWEST &&
-           txn_cache_get(&apply->overlay.cache, checksum64(want->key), want->key, &version);
+           txn_cache_get(&apply->overlay.cache, bytesmap_hash(want->key), want->key, &version);
 }
 
 /* ---- reading ---- */

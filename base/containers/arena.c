@@ -42,6 +42,7 @@ void arena_init(struct arena *arena, size_t block_bytes) {
 }
 
 void arena_done(struct arena *arena) {
+    if (arena->slots.first != 0) padded_give_back(&arena->slots);
     blocks_free(arena->first);
     *arena = (struct arena){.block_bytes = arena->block_bytes};
 }
@@ -65,6 +66,7 @@ static __attribute__((noinline)) void rewind_blocks(struct arena *arena) {
 
 void arena_reset(struct arena *arena) {
     struct arena_block *first = arena->first;
+    if (arena->slots.first != 0) padded_give_back(&arena->slots);
     arena->used_bytes = 0;
     if (first && !first->next && first->cap <= ARENA_KEPT_BYTES_MAX)
         first->used = 0;
@@ -112,8 +114,20 @@ void *arena_alloc(struct arena *arena, size_t bytes) {
     return take(arena, block, bytes);
 }
 
+struct slice arena_pad(struct arena *arena, struct slice tail) {
+    size_t len = PADDING_BYTES + tail.len;
+    uint8_t *bytes = padded_take(&arena->slots, tail.len);
+    if (bytes)
+        arena->used_bytes += round_up(len); /* as if there had been no slot */
+    else
+        bytes = memset(arena_alloc(arena, len), 0xff, PADDING_BYTES);
+    if (tail.len > 0) memcpy(bytes + PADDING_BYTES, tail.data, tail.len);
+    return slice_make(bytes, len);
+}
+
 struct slice arena_copy(struct arena *arena, struct slice bytes) {
     if (bytes.len == 0) return SLICE_EMPTY;
+    if (padded_is(bytes)) return arena_pad(arena, padded_tail(bytes));
     void *copy = arena_alloc(arena, bytes.len);
     memcpy(copy, bytes.data, bytes.len);
     return slice_make(copy, bytes.len);

@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-#include "base/slice.h"
+#include "base/containers/padded.h"
 
 struct arena_block;
 
@@ -13,6 +13,7 @@ struct arena {
     struct arena_block *current;
     size_t used_bytes;  /* since the last reset */
     size_t block_bytes; /* size of a fresh block; 0 means 64 KiB */
+    struct padded_chain slots;
 };
 
 void arena_init(struct arena *arena, size_t block_bytes);
@@ -20,6 +21,7 @@ void arena_done(struct arena *arena);
 void arena_reset(struct arena *arena);                /* keeps up to 1 MiB of blocks */
 void *arena_alloc(struct arena *arena, size_t bytes); /* 16-byte aligned, uninitialised */
 struct slice arena_copy(struct arena *arena, struct slice bytes);
+struct slice arena_pad(struct arena *arena, struct slice tail); /* a copy behind the padding */
 char *arena_copy_text(struct arena *arena, struct slice bytes); /* with a NUL behind them */
 
 #define ARENA_NEW_ARRAY(arena, type, count) ((type *)arena_alloc((arena), sizeof(type) * (count)))

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
+#include "base/containers/padded.h"
 #include "base/memory.h"
 
 #define MAP_FIRST_BUCKETS 16u
@@ -92,6 +93,14 @@ struct idmap_node *idmap_next(const struct idmap *map, const struct idmap_node *
     return NULL;
 }
 
+/* The key of a record has one byte before the padding, so that byte may be any. */
+uint64_t bytesmap_hash(struct slice key) {
+    bool is_padded = key.len >= PADDING_BYTES &&
+                     (padded_known_bytes(key) > 0 ||
+                      memcmp(key.data + 1, padded_padding, PADDING_BYTES - 1) == 0);
+    return is_padded ? checksum64_seeded(padded_tail(key), key.data[0]) : checksum64(key);
+}
+
 static struct bytesmap_node **bytes_bucket(const struct bytesmap *map, uint64_t hash) {
     return &map->buckets[hash & (map->bucket_count - 1)];
 }
@@ -128,12 +137,12 @@ void bytesmap_done(struct bytesmap *map) {
 }
 
 struct bytesmap_node *bytesmap_get(const struct bytesmap *map, struct slice key) {
-    return map->count > 0 ? *bytes_link(map, key, checksum64(key)) : NULL;
+    return map->count > 0 ? *bytes_link(map, key, bytesmap_hash(key)) : NULL;
 }
 
 void bytesmap_put(struct bytesmap *map, struct bytesmap_node *node, struct slice key) {
     if (map->count >= map->bucket_count) bytesmap_grow(map);
-    uint64_t hash = checksum64(key);
+    uint64_t hash = bytesmap_hash(key);
     struct bytesmap_node **link = bytes_link(map, key, hash);
     ASSERT(*link == NULL);
     *node = (struct bytesmap_node){.hash = hash, .key = key};
@@ -143,7 +152,7 @@ void bytesmap_put(struct bytesmap *map, struct bytesmap_node *node, struct slice
 
 struct bytesmap_node *bytesmap_remove(struct bytesmap *map, struct slice key) {
     if (map->count == 0) return NULL;
-    struct bytesmap_node **link = bytes_link(map, key, checksum64(key));
+    struct bytesmap_node **link = bytes_link(map, key, bytesmap_hash(key));
     struct bytesmap_node *node = *link;
     if (!node) return NULL;
     *link = node->next;

@@ -35,6 +35,7 @@ struct bytesmap {
     size_t bucket_count, count;
 };
 
+uint64_t bytesmap_hash(struct slice key); /* that of its node; it is never stored */
 void bytesmap_done(struct bytesmap *map);
 struct bytesmap_node *bytesmap_get(const struct bytesmap *map, struct slice key);
 void bytesmap_put(struct bytesmap *map, struct bytesmap_node *node, struct slice key);

@@ -12,16 +12,14 @@
 
 struct slice lease_row_key(struct arena *arena, enum lease_row row, struct lease_name name,
                            struct slice suffix) {
-    struct slice prefix = txn_reserved_prefix();
-    size_t len = prefix.len + NAME_BYTES + suffix.len;
-    uint8_t *key = arena_alloc(arena, len), *at = key + prefix.len;
-    memcpy(key, prefix.data, prefix.len);
+    uint8_t bytes[TXN_RESERVED_NAME_BYTES_MAX + 1], *at = bytes; /* a bound has one more */
+    ASSERT_CMP(NAME_BYTES + suffix.len, <=, sizeof(bytes));
     *at++ = (uint8_t)row;
     *at++ = (uint8_t)name.kind;
     for (int shift = 56; shift >= 0; shift -= 8)
         *at++ = (uint8_t)((uint64_t)name.id >> shift);
     if (suffix.len > 0) memcpy(at, suffix.data, suffix.len);
-    return slice_make(key, len);
+    return txn_reserved_key(arena, slice_make(bytes, NAME_BYTES + suffix.len));
 }
 
 struct slice lease_row_end(struct arena *arena, enum lease_row row, struct lease_name name) {

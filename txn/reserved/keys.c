@@ -8,24 +8,9 @@ _Static_assert(TXN_RESERVED_PREFIX_BYTES + 2 * TXN_RESERVED_NAME_BYTES_MAX + 102
                    STORAGE_KEY_BYTES_MAX,
                "the engine takes a name of zeros, which it stores twice as long");
 
-__extension__ static const uint8_t start[TXN_RESERVED_PREFIX_BYTES + 1] = {
-    [0 ... TXN_RESERVED_PREFIX_BYTES - 1] = 0xff};
-
-struct slice txn_reserved_prefix(void) {
-    return slice_make(start, TXN_RESERVED_PREFIX_BYTES);
-}
-
-struct slice txn_reserved_start(void) {
-    return slice_make(start, sizeof(start));
-}
-
 struct slice txn_reserved_key(struct arena *arena, struct slice name) {
     ASSERT_CMP(name.len, >, 0);
-    size_t len = TXN_RESERVED_PREFIX_BYTES + name.len;
-    uint8_t *key = ARENA_NEW_ARRAY(arena, uint8_t, len);
-    memcpy(key, start, TXN_RESERVED_PREFIX_BYTES);
-    memcpy(key + TXN_RESERVED_PREFIX_BYTES, name.data, name.len);
-    return slice_make(key, len);
+    return arena_pad(arena, name);
 }
 
 struct slice txn_reserved_name(struct slice key) {

@@ -8,11 +8,7 @@
 /* ---- keys ---- */
 
 struct slice txn_key_lengthen(struct arena *arena, struct txn_short_key key) {
-    if (!key.prefixed) return arena_copy(arena, key.rest);
-    uint8_t *bytes = arena_alloc(arena, PREFIX_BYTES + key.rest.len);
-    memcpy(bytes, txn_reserved_prefix().data, PREFIX_BYTES);
-    if (key.rest.len > 0) memcpy(bytes + PREFIX_BYTES, key.rest.data, key.rest.len);
-    return slice_make(bytes, PREFIX_BYTES + key.rest.len);
+    return key.prefixed ? arena_pad(arena, key.rest) : arena_copy(arena, key.rest);
 }
 
 struct slice txn_key_whole(struct txn_short_key key, struct buf *scratch) {

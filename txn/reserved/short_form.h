@@ -25,10 +25,8 @@ struct txn_short_key {
 
 /* Borrows. */
 static inline struct txn_short_key txn_key_shorten(struct slice key) {
-    const size_t prefix = TXN_RESERVED_PREFIX_BYTES;
-    if (key.len < prefix || memcmp(key.data, txn_reserved_prefix().data, prefix) != 0)
-        return (struct txn_short_key){.rest = key};
-    return (struct txn_short_key){slice_make(key.data + prefix, key.len - prefix), true};
+    if (!padded_is(key)) return (struct txn_short_key){.rest = key};
+    return (struct txn_short_key){padded_tail(key), true};
 }
 
 /* The order of the keys themselves. */
