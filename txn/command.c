@@ -13,7 +13,7 @@
  *
  *   guard      kind u8 ‖ key (varint length, bytes) ‖ by kind:
  *     EXISTS, ABSENT   nothing
- *     EQUALS           value (varint length, bytes)
+ *     EQUALS           value (varint length, bytes). If it is `presumed`, its kind is 8
  *     VERSION, ANCHOR  version varint
  *     UNCHANGED        end (varint length, bytes; empty: just the key) ‖ version varint
  *     COMPARE          target u8 ‖ relation u8 ‖ value (varint length, bytes) or number (zigzag)
@@ -85,6 +85,7 @@
 #define PHASE_FLAG_GROUP 0x80u
 #define PHASE_FLAG_EARLY 0x40u
 #define PHASE_FLAG_UNMARKED 0x20u
+#define GUARD_PRESUMED 8U
 #define OP_ADD_ESCROW 5u
 #define OP_PUT_TRACKED 6u
 #define OP_ADD_TO_KEY 7U
@@ -110,7 +111,8 @@ static void encode_others(struct buf *out, const struct txn_part *part, bool sho
 }
 
 static void encode_guard(struct buf *out, const struct txn_guard *guard, bool short_keys) {
-    encode_u8(out, (uint8_t)guard->kind);
+    ASSERT(!guard->presumed || guard->kind == TXN_GUARD_EQUALS);
+    encode_u8(out, guard->presumed ? GUARD_PRESUMED : (uint8_t)guard->kind);
     encode_key(out, guard->key, short_keys);
     switch (guard->kind) {
     case TXN_GUARD_EXISTS:
@@ -276,7 +278,9 @@ static void decode_compare(struct decoder *in, struct txn_guard *guard) {
 }
 
 static void decode_guard(struct decoder *in, struct key_reader *keys, struct txn_guard *guard) {
-    *guard = (struct txn_guard){.kind = (enum txn_guard_kind)decode_u8(in)};
+    uint8_t kind = decode_u8(in);
+    *guard = kind == GUARD_PRESUMED ? (struct txn_guard){.kind = TXN_GUARD_EQUALS, .presumed = true}
+                                    : (struct txn_guard){.kind = (enum txn_guard_kind)kind};
     guard->key = decode_key(in, keys);
     switch (guard->kind) {
     case TXN_GUARD_EXISTS:
@@ -701,6 +705,8 @@ bool txn_command_has_escrow(const struct txn_command *command) {
 bool txn_command_needs_version_6(const struct txn_command *command) {
     for (uint32_t i = 0; i < command->op_count; i++)
         if (command->ops[i].needs_key) return true;
+    for (uint32_t i = 0; i < command->guard_count; i++)
+        if (command->guards[i].presumed) return true;
     bool has_members = command->part && command->part->members > 0;
     return command->short_keys || command->fingerprint != 0 ||
            (has_members && (command->guard_count > 0 || command->reserved));

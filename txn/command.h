@@ -43,6 +43,9 @@ enum txn_relation { TXN_EQUAL = 1, TXN_NOT_EQUAL, TXN_LESS, TXN_GREATER };
 struct txn_guard {
     enum txn_guard_kind kind;
     uint8_t target, relation; /* COMPARE: enum txn_compare_target, enum txn_relation */
+    /* EQUALS: the sender has guessed the value. The refusal is not recorded, so the request may be
+     * put differently under the same id. Since cluster version 6. */
+    bool presumed;
     struct slice key;
     struct slice end;   /* UNCHANGED: exclusive; empty: just `key` */
     struct slice value; /* EQUALS; COMPARE of the value */
@@ -254,6 +257,12 @@ bool txn_command_has_escrow(const struct txn_command *command);
 bool txn_command_needs_version_6(const struct txn_command *command);
 /* It has a tracked put or a COMPARE guard. */
 bool txn_command_uses_meta(const struct txn_command *command);
+
+static inline bool txn_guess_was_wrong(const struct txn_command *command,
+                                       const struct txn_outcome *outcome) {
+    return outcome->result == TXN_REFUSED_GUARD && outcome->index < command->guard_count &&
+           command->guards[outcome->index].presumed;
+}
 
 static inline bool txn_op_is_blind_put(const struct txn_op *op) {
     return op->kind == TXN_OP_PUT && !op->tracked;

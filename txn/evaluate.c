@@ -80,6 +80,7 @@ void txn_apply_end(struct txn_apply *apply) {
     ASSERT_CMP(apply->lock_change_count, ==, 0); /* txn_apply_flush */
     ASSERT(!apply->changed_part_rows);
     if (apply->part_rows.count > 0) bytesmap_clear(&apply->part_rows);
+    apply->last_part_row = NULL;
     txn_overlay_reset(&apply->overlay);
     apply->batch = NULL;
 }
@@ -164,7 +165,7 @@ enum status txn_evaluate(struct txn_apply *apply, const struct txn_span *span, s
     if (outcome.result == TXN_LOCKED) goto out;
     status = decide(&eval);
     if (outcome.result == TXN_LOCKED) goto out; /* by escrows that may go either way */
-    if (status == STATUS_OK && idempotent)
+    if (status == STATUS_OK && idempotent && !txn_guess_was_wrong(command, &outcome))
         txn_evaluation_remember(&eval, txn_marks_record_plain(command));
 out:
     apply->overlay.observer = NULL;

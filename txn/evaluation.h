@@ -22,7 +22,8 @@ struct txn_apply {
     struct txn_lock_change *lock_changes;
     size_t lock_change_count, lock_change_cap;
     struct txn_part_row *changed_part_rows;
-    struct bytesmap part_rows;    /* that the round knows (locks/part_rows.h) */
+    struct bytesmap part_rows;          /* that the round knows (locks/part_rows.h) */
+    struct txn_part_row *last_part_row; /* that was found among them; NULL: none */
     struct txn_part_row *packing; /* takes the locks of the prewrite at hand; NULL: none does */
     struct buf part_row;          /* part_rows.c */
     struct buf members;           /* group/ */

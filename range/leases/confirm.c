@@ -8,11 +8,16 @@
  * its fingerprint, its anchor, and the index of the marker's guard.
  *
  * A refusal uses the request id up, so the guard must fail only if the hold has ended. It is
- * therefore on the marker, which an extension leaves alone. */
+ * therefore on the marker, which an extension leaves alone.
+ *
+ * A confirmation that brings nothing of its own first *guesses* the timer: that of the caller's own
+ * hold, without steps. The marker's guard proves the guess. A wrong one leaves the request id
+ * unused, and the timer is read after all. */
 #include "range/leases/holds.h"
 
 #include <inttypes.h>
 
+#include "base/assert.h"
 #include "base/log.h"
 
 /* No row has this version. */
@@ -224,7 +229,7 @@ static void rows_read(struct lease_call *call, const struct router_reply *reply)
 }
 
 /* The read needs no timestamp, and so no round trip to placement. */
-void lease_hold_confirm(struct lease_call *call) {
+static void read_rows(struct lease_call *call) {
     const struct slice keys[] = {call->timer_key, call->marker_key};
     const struct router_request request = {.op = ROUTER_GET,
                                            .user = call->request.user,
@@ -232,4 +237,30 @@ void lease_hold_confirm(struct lease_call *call) {
                                            .key_count = is_partial(call) ? 2 : 1,
                                            .keys = keys};
     lease_call_submit(call, request, rows_read);
+}
+
+static void guessed(struct lease_call *call, const struct router_reply *reply) {
+    if (reply->outcome->result != TXN_REFUSED_GUARD || reply->outcome->replayed) {
+        written(call, reply);
+        return;
+    }
+    call->has_guessed = true;
+    read_rows(call);
+}
+
+static void guess(struct lease_call *call) {
+    struct buf error = {0};
+    call->timer = (struct lease_timer){.owner = call->request.user};
+    call->version = VERSION_OF_NOTHING;
+    ASSERT(make_command(call, 0, &call->sent, &error)); /* only amounts and steps can be wrong */
+    call->sent.guards->presumed = true;
+    lease_call_write(call, call->sent, call->request.user, guessed);
+}
+
+void lease_hold_confirm(struct lease_call *call) {
+    const struct txn_command *own = call->request.command;
+    if (own->guard_count + own->op_count == 0 && !is_partial(call) && lease_hold_records_ends(call))
+        guess(call);
+    else
+        read_rows(call);
 }

@@ -20,7 +20,7 @@ uint32_t txn_group_guarded_op(const struct txn_command *command, const struct tx
 
 /* A guard takes no lock of its own. That of the write keeps it true, unless it is an escrow. */
 static bool admits_guard(const struct txn_command *command, const struct txn_guard *guard) {
-    if (guard->kind > TXN_GUARD_VERSION) return false;
+    if (guard->kind > TXN_GUARD_VERSION || guard->presumed) return false;
     uint32_t at = txn_group_guarded_op(command, guard);
     return at < command->op_count && command->ops[at].kind != TXN_OP_ADD;
 }

@@ -179,7 +179,8 @@ static void ask_to_finish(struct router_transaction *transaction, bool early) {
         command.guard_count = 1;
     }
     struct buf outcome = {0};
-    if (transaction->outcome) txn_outcome_encode(&outcome, transaction->outcome);
+    if (transaction->outcome && !transaction->guessed_wrong)
+        txn_outcome_encode(&outcome, transaction->outcome);
     header.outcome = slice_from_buf(&outcome);
     ask(transaction->participants, TXN_FINISH, &header, &command);
     buf_done(&outcome);
@@ -415,6 +416,7 @@ static void keep_outcome(struct router_transaction *transaction,
     struct txn_outcome *kept = transaction->outcome =
         arena_alloc(&transaction->arena, sizeof(*kept));
     *kept = *outcome;
+    transaction->guessed_wrong = false;
     kept->detail = SLICE_EMPTY;
     kept->numbers = copy_numbers(transaction, outcome);
 }
@@ -428,6 +430,7 @@ static void keep_refusal(struct participant *participant, const struct txn_outco
     bool precedes = guards && !transaction->participants->recorded;
     if (transaction->outcome && (!precedes || is_of_a_guard(transaction->outcome))) return;
     keep_outcome(transaction, outcome);
+    transaction->guessed_wrong = txn_guess_was_wrong(&participant->command, outcome);
     if (outcome->result == TXN_REFUSED_WORK)
         transaction->outcome->index =
             index < guard_count

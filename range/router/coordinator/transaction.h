@@ -116,6 +116,7 @@ struct router_transaction {
     /* ---- what became of it ---- */
     uint64_t commit_ts;          /* 0: not committed, as far as is known */
     struct txn_outcome *outcome; /* a commit, or a refusal for good; NULL: none to tell */
+    bool guessed_wrong;          /* that refusal is told, but not recorded */
     enum router_code failed;     /* a participant could not be asked; OK: all could */
     struct buf why;
     /* ---- of an owner ---- */

@@ -6,8 +6,8 @@
  * 2. A run that is refused inserts the row with its refusal before anybody hears of that. Its own
  *    write can no longer be done, because its request id has recorded the refusal.
  * 3. A run that finds the row answers with what the row says, whatever has refused its own steps.
- * 4. A conflict, which is a failed guard of an attempt, is told only if the row is absent. It is
- *    not recorded.
+ * 4. A conflict, which is a failed guard of an attempt or a wrong guess, is told only if the row
+ *    is absent. It is not recorded.
  * 5. A row is never changed. It is deleted when the window of request ids has passed.
  *
  *   [a user's: look_among_plaintext] ─▶ send_write ─ done ──────────────────────────▶ answer
@@ -48,6 +48,7 @@ struct run {
     step_fn *then;    /* gets the next reply, if that is OK */
     bool has_written; /* its write was answered */
     bool released;
+    bool guesses; /* its only guard is presumed */
     /* What it tells if the row is absent, or after the sums were asked for. */
     struct txn_outcome outcome;
     struct router_once_reply told;
@@ -261,7 +262,7 @@ static void on_written(struct run *run, const struct router_reply *reply) {
     run->outcome = (struct txn_outcome){
         .result = outcome.result, .index = callers_index(run, &outcome), .number = outcome.number};
     bool row_exists = outcome.result == TXN_REFUSED_EXISTS && outcome.index == 0;
-    bool conflict = run->own.attempt && is_of_guard(outcome.result);
+    bool conflict = (run->own.attempt || run->guesses) && is_of_guard(outcome.result);
     if (row_exists || conflict || outcome.result == TXN_REFUSED_REQUEST_ID_REUSED)
         read_row(run, on_row);
     else
@@ -279,7 +280,10 @@ static bool has_sums(const struct txn_command *command) {
 static void send_write(struct run *run, struct txn_command command, struct arena *scratch) {
     struct txn_op *ops = ARENA_NEW_ARRAY(scratch, struct txn_op, (size_t)command.op_count + 1);
     struct router_once_record record = run->own;
-    if (!record.attempt) command.request_id = draw_id(run, scratch);
+    if (!record.attempt) {
+        command.request_id = draw_id(run, scratch);
+        command.fingerprint = record.steps | 1; /* any will do for a new id, and spares a hash */
+    }
     if (has_sums(&command)) record.request_id = command.request_id;
     run->owner = run->request.user;
     ops[0] = insertion(run, &record, scratch);
@@ -372,6 +376,7 @@ static struct run *run_new(struct router *router, const struct router_request *r
                                            .result = arena_copy(arena, once->result)};
     run->told.label = run->own.label;
     run->guard_count = command->guard_count;
+    run->guesses = command->guard_count == 1 && command->guards->presumed;
     return run;
 }
 

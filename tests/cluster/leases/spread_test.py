@@ -9,6 +9,7 @@ import unittest
 from cluster import Cluster, run, wait_until
 from spreading import RESERVED, reserved_ranges, shell, split_reserved
 
+TICKETS = 8
 HOLDS = 12
 PAYMENTS = 8
 
@@ -18,10 +19,16 @@ class Spread(unittest.TestCase):
         c = self.enterContext(Cluster(nodes=2, split_keys="m", secure=False))
         shell(c, "put", "seats", 100)
         holds = [shell(c, "hold", "reserve", "1h", "--add", "seats -1 min 0") for _ in range(HOLDS)]
+        tickets = [shell(c, "hold", "reserve", "1h", "--add", "seats 0", "--on-confirm",
+                         "add tickets 1") for _ in range(TICKETS)]
         lease = shell(c, "lease", "grant", "1h")
         shell(c, "put", "z/leased", "v", "--lease", lease)
         first, second = split_reserved(c, 2)
 
+        for hold in tickets:  # most have their rows in both ranges
+            shell(c, "hold", "confirm", hold)
+        self.assertEqual(shell(c, "get", "tickets"), str(TICKETS))
+        shell(c, "delete", "tickets")
         self.assertEqual(len(shell(c, "hold", "list", "--json").splitlines()), HOLDS)
         self.assertEqual(shell(c, "scan", "--keys-only").split(), ["seats", "z/leased"])
         self.assertEqual(shell(c, "scan", "--keys-only", "--reverse").split(),

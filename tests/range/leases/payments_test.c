@@ -243,6 +243,30 @@ Test(payments, steps_are_done_by_the_confirmation_alone_and_once) {
     cr_assert_eq(rig_rows(), 5);
 }
 
+Test(payments, a_plain_confirmation_is_one_request) {
+    int64_t hold = TOLD(DONE, OPEN, RESERVE, .ttl_ms = LONG_MS, .command = debit(30, "ask"));
+    rig_run_ms(500);
+    uint32_t requests = rig.client.requests;
+    TOLD(DONE, CONFIRMED, CONFIRM, .id = hold, .command = only("pay"));
+    cr_assert_eq(rig.client.requests - requests, 1);
+    cr_assert_eq(rig_rows(), 2);
+}
+
+Test(payments, a_wrong_guess_of_the_timer_leaves_the_request_unused) {
+    const struct router_once key = {.key = S("order-7")};
+    const struct txn_op steps[] = {add(PAYEE, 30)};
+    int64_t by_id = transfer("ask", LONG_MS);
+    int64_t by_key = TOLD(DONE, OPEN, RESERVE, .ttl_ms = LONG_MS, .command = debit(30, ""),
+                          .step_count = 1, .steps = steps);
+    for (int i = 0; i < 2; i++) {
+        TOLD(DONE, CONFIRMED, CONFIRM, .id = by_id, .command = only("pay"));
+        cr_assert_eq(outcome.replayed, i > 0);
+        TOLD(DONE, CONFIRMED, CONFIRM, .id = by_key, .command = only(""), .once = &key);
+        cr_assert_eq(outcome.replayed, i > 0);
+    }
+    expect_balances("40", "60");
+}
+
 Test(payments, a_refused_step_leaves_the_hold_open) {
     int64_t hold = transfer("", LONG_MS);
     cr_assert_eq(rig_put(PAYEE, "990", 0), TXN_DONE);

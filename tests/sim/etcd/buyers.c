@@ -1,10 +1,12 @@
-/* A hold adds to one counter, and its confirmation adds as much to another. Some holds are left to
- * lapse, and some are confirmed by two buyers. Each request is repeated until it is answered. */
+/* A hold adds to one counter, and its confirmation adds as much to another, itself or by a
+ * step of the hold. Some holds are left to lapse, and some are confirmed by two buyers. Each
+ * request is repeated until it is answered. */
 #include "tests/sim/etcd/buyers.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "range/store.h"
 #include "tests/sim/etcd/tenant.h"
 #include "txn/number.h"
 
@@ -19,7 +21,7 @@
 struct buyer {
     struct buyers *all;
     enum { IDLE, RESERVING, CONFIRMING } step;
-    bool asking, escrow;
+    bool asking, escrow, by_step;
     uint32_t request; /* its id */
     int64_t hold, seats;
 };
@@ -34,11 +36,12 @@ struct buyers {
     bool counting, done;
 };
 
-static void begin_confirming(struct buyer *buyer, int64_t hold, int64_t seats) {
+static void begin_confirming(struct buyer *buyer, int64_t hold, const struct buyer *reserver) {
     buyer->step = CONFIRMING;
     buyer->request = ++buyer->all->requests;
     buyer->hold = hold;
-    buyer->seats = seats;
+    buyer->seats = reserver->seats;
+    buyer->by_step = reserver->by_step;
 }
 
 static void on_answer(void *ctx, const struct lease_reply *reply) {
@@ -49,14 +52,17 @@ static void on_answer(void *ctx, const struct lease_reply *reply) {
     bool reserved = buyer->step == RESERVING;
     buyer->step = IDLE;
     if (reply->result != LEASE_DONE) {
+        if (!reserved && reply->state == LEASE_HOLD_OPEN)
+            sim_broken(all->sim, RULE_ONCE, "request %u could not confirm an open hold",
+                       buyer->request);
         if (reply->result != (reserved ? LEASE_REFUSED : LEASE_NOT_FOUND))
             sim_broken(all->sim, RULE_ONCE, "request %u heard %d", buyer->request, reply->result);
     } else if (!reserved) {
         all->sold += buyer->seats;
     } else if (sim_chance(all->sim, 600)) {
         struct buyer *rival = &all->buyers[prng_below(&all->sim->prng, BUYERS)];
-        begin_confirming(buyer, reply->lease.id, buyer->seats);
-        if (rival->step == IDLE) begin_confirming(rival, reply->lease.id, buyer->seats);
+        begin_confirming(buyer, reply->lease.id, buyer);
+        if (rival->step == IDLE) begin_confirming(rival, reply->lease.id, buyer);
     }
 }
 
@@ -70,12 +76,16 @@ static void ask(struct buyer *buyer, struct sim_router *router) {
                          .delta = buyer->seats,
                          .maximum = reserves ? SEATS : INT64_MAX};
     const struct txn_command command = {
-        .request_id = slice_from_text(id), .op_count = 1, .ops = &add};
+        .request_id = slice_from_text(id), .op_count = reserves || !buyer->by_step, .ops = &add};
+    const struct txn_op step = {
+        .kind = TXN_OP_ADD, .key = SOLD, .delta = buyer->seats, .maximum = INT64_MAX};
     const struct lease_env env = tenant_env(router);
     const struct lease_request request = {.op = reserves ? LEASE_HOLD_RESERVE : LEASE_HOLD_CONFIRM,
                                           .id = reserves ? 0 : buyer->hold,
                                           .ttl_ms = LEASE_TTL_MS_MIN,
-                                          .command = &command};
+                                          .command = &command,
+                                          .step_count = reserves && buyer->by_step,
+                                          .steps = &step};
     buyer->asking = true;
     lease_submit(&env, &request, on_answer, buyer);
 }
@@ -113,11 +123,13 @@ static void wave(struct sim *sim, struct sim_timer *timer) {
     bool idle = true;
     sim_timer_start(sim, timer, sim->now_us + prng_between(&sim->prng, TTL_US / 5, TTL_US * 6 / 5));
     if (!router->host.up || router->host.paused) return;
+    bool has_steps = router_cluster_version(router->router) >= RANGE_VERSION_SCALE_OUT;
     for (struct buyer *buyer = all->buyers; buyer < all->buyers + BUYERS; buyer++) {
         if (buyer->step == IDLE && sim->hurting && sim_chance(sim, 700))
             *buyer = (struct buyer){.all = all,
                                     .step = RESERVING,
                                     .escrow = sim_chance(sim, all->escrows_per_mille),
+                                    .by_step = has_steps && sim_chance(sim, 300),
                                     .request = ++all->requests,
                                     .seats = (int64_t)prng_between(&sim->prng, 1, 3)};
         idle &= buyer->step == IDLE;
