@@ -47,6 +47,7 @@ static void append_lock(struct txn_part_row *row, struct arena *arena,
         if (row->lock_count > 0) memcpy(grown, row->locks, row->lock_count * sizeof(*grown));
         row->locks = grown;
     }
+    lock.hash = checksum64(lock.key.rest);
     row->locks[row->lock_count++] = lock;
 }
 
@@ -68,13 +69,17 @@ enum status txn_part_row_decode(struct slice value, struct arena *arena,
     return decoder_finished(&in) && !is_empty(ret_row) ? STATUS_OK : STATUS_CORRUPTION;
 }
 
-/* Leaves the row's key in apply->part_row. */
+/* If it finds none, it leaves the row's key in apply->part_row. */
 struct txn_part_row *txn_part_row_find(struct txn_apply *apply, struct slice part,
                                        const struct txn_id *id) {
+    struct txn_part_row *last = apply->last_part_row;
+    if (last && memcmp(&last->id, id, sizeof(*id)) == 0 && slice_equal(last->part, part))
+        return last;
     buf_clear(&apply->part_row);
     txn_part_row_encode_key(&apply->part_row, part, id);
     struct bytesmap_node *node = bytesmap_get(&apply->part_rows, slice_from_buf(&apply->part_row));
-    return node ? CONTAINER_OF(node, struct txn_part_row, node) : NULL;
+    apply->last_part_row = node ? CONTAINER_OF(node, struct txn_part_row, node) : NULL;
+    return apply->last_part_row;
 }
 
 enum status txn_part_row_load(struct txn_apply *apply, struct slice part, const struct txn_id *id,
@@ -88,6 +93,8 @@ enum status txn_part_row_load(struct txn_apply *apply, struct slice part, const 
         enum status status = txn_overlay_read_lock(&apply->overlay, key, &value);
         if (status == STATUS_OK && value.len > 0) status = txn_part_row_decode(value, arena, row);
         if (status != STATUS_OK) return status;
+        row->part = arena_copy(arena, part);
+        row->id = *id;
         bytesmap_put(&apply->part_rows, &row->node, key);
     }
     *ret_row = row;
@@ -112,7 +119,8 @@ void txn_part_row_set_record(struct txn_apply *apply, struct txn_part_row *row,
 void txn_part_row_add_lock(struct txn_apply *apply, struct txn_part_row *row,
                            struct txn_lock_row lock) {
     struct arena *arena = &apply->overlay.arena;
-    struct txn_packed_lock packed = {txn_key_shorten(lock.key), arena_copy(arena, lock.value)};
+    struct txn_packed_lock packed = {.key = txn_key_shorten(lock.key),
+                                     .value = arena_copy(arena, lock.value)};
     packed.key.rest = arena_copy(arena, packed.key.rest);
     append_lock(row, arena, packed);
     note_change(apply, row);
@@ -120,10 +128,10 @@ void txn_part_row_add_lock(struct txn_apply *apply, struct txn_part_row *row,
 
 struct txn_packed_lock *txn_part_row_lock(struct txn_part_row *row, struct slice lock_key) {
     const struct txn_short_key key = txn_key_shorten(lock_key);
+    uint64_t hash = checksum64(key.rest);
     for (uint32_t i = 0; i < row->lock_count; i++) {
         struct txn_packed_lock *lock = &row->locks[i];
-        if (lock->key.prefixed == key.prefixed && slice_equal(lock->key.rest, key.rest))
-            return lock;
+        if (lock->hash == hash && txn_short_key_compare(lock->key, key) == 0) return lock;
     }
     return NULL;
 }

@@ -35,11 +35,14 @@ struct txn_lock_row {
 struct txn_packed_lock {
     struct txn_short_key key;
     struct slice value;
+    uint64_t hash; /* of the key, so that a search of hundreds compares few */
 };
 
 /* Within a round its bytes lie in the round's arena. */
 struct txn_part_row {
     struct bytesmap_node node; /* txn_apply.part_rows, by the row's key */
+    struct slice part;         /* that key is made of these two */
+    struct txn_id id;
     struct slice record;
     uint32_t lock_count, lock_cap;
     struct txn_packed_lock *locks;
