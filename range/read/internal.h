@@ -195,6 +195,7 @@ struct range_replica_watches {
     struct tree exporting;    /* in place of `index`, for those that export */
     struct idmap by_call;     /* all of them, by their sessions and call ids */
     uint64_t sleepers_total;
+    uint32_t behind_locks;       /* sleepers */
     struct list_node in_changed; /* worker->watches->changed */
 };
 

@@ -52,6 +52,8 @@ void range_watch_sleep(struct range_pending *pending, const struct range_request
     uint64_t id = id_of_call(pending->client->session, pending->call_id);
     if (!idmap_get(&watches->by_call, id)) idmap_put(&watches->by_call, &sleeper->by_call, id);
     pending->sleeper = sleeper;
+    watches->behind_locks += behind_lock;
+    if (behind_lock) range_gather_hurry(pending->replica); /* a release may be waiting */
     list_remove(&pending->link);
     list_push_back(&watches->asleep, &pending->link);
 }
@@ -60,6 +62,7 @@ static void wake(struct range_sleeper *sleeper, uint64_t unchanged_ts) {
     struct range_pending *pending = sleeper->pending;
     struct range_replica_watches *watches = pending->replica->watches;
     if (!sleeper->behind_lock && pending->seen < unchanged_ts) pending->seen = unchanged_ts;
+    watches->behind_locks -= sleeper->behind_lock;
     tree_remove(sleeper->index, &sleeper->keys.node);
     if (idmap_get(&watches->by_call, sleeper->by_call.id) == &sleeper->by_call)
         idmap_remove(&watches->by_call, sleeper->by_call.id);

@@ -260,7 +260,7 @@ static uint32_t version_needed(const struct txn_command *command) {
  * requests that wait for a lock are not kept waiting. */
 static bool may_defer(const struct range_replica *replica, const struct txn_part *part) {
     return part && part->phase == TXN_RELEASE && txn_part_is_of_group(part) &&
-           replica->watches->by_call.count == 0 &&
+           replica->watches->behind_locks == 0 &&
            list_empty(&replica->lock_waits->behind_locks.requests);
 }
 

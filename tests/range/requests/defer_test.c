@@ -74,7 +74,16 @@ Test(range_defer, a_release_is_not_deferred_behind_a_read_that_waits) {
     SOLO_EXPECT(read, RANGE_REPLY_OK);
 }
 
-Test(range_defer, a_release_is_not_deferred_in_a_watched_range) {
-    SOLO_EXPECT(solo_ask(solo_watch("b", "c", commit_ts)), SOLO_WAITS);
+Test(range_defer, a_release_is_not_deferred_if_its_keys_are_watched) {
+    SOLO_EXPECT(solo_ask(solo_watch("a", "b", commit_ts - 1)), SOLO_WAITS);
     SOLO_EXPECT(release(), RANGE_REPLY_OK);
+}
+
+Test(range_defer, only_a_watch_of_its_keys_ends_the_wait) {
+    SOLO_EXPECT(solo_ask(solo_watch("b", "c", commit_ts)), SOLO_WAITS);
+    const struct range_reply *reply = release();
+    SOLO_EXPECT(reply, SOLO_WAITS);
+    const struct range_reply *watch = solo_ask(solo_watch("a", "b", commit_ts - 1));
+    SOLO_EXPECT(reply, RANGE_REPLY_OK);
+    SOLO_EXPECT(watch, RANGE_REPLY_OK);
 }
