@@ -4,8 +4,8 @@
 //	lease_load expire ENDPOINTS LEASES SECONDS
 //
 // renew keeps leases of 10 s alive. It prints "measuring", and SECONDS later the number of renewals
-// in between. expire grants leases, each with a key, that end together after SECONDS. It prints how
-// many seconds later the last key was gone.
+// in between and that of all leases that were lost. expire grants leases, each with a key, that end
+// together after SECONDS. It prints how many seconds later the last key was gone.
 package main
 
 import (
@@ -51,7 +51,7 @@ func forEach(clients []*clientv3.Client, count int, do func(*clientv3.Client, in
 }
 
 func renew(clients []*clientv3.Client, count int, measured time.Duration) {
-	var renewals int64
+	var renewals, lost int64
 	forEach(clients, count, func(client *clientv3.Client, _ int) {
 		lease, err := client.Grant(context.Background(), ttlS)
 		check(err)
@@ -61,14 +61,14 @@ func renew(clients []*clientv3.Client, count int, measured time.Duration) {
 			for range answers {
 				atomic.AddInt64(&renewals, 1)
 			}
-			log.Fatalf("lease %d has ended although it was kept alive", lease.ID)
+			atomic.AddInt64(&lost, 1)
 		}()
 	})
-	time.Sleep(ttlS * time.Second / 2) // the grants leave work behind
+	time.Sleep(ttlS * time.Second) // the grants leave work behind, and so do lost leases
 	fmt.Println("measuring")
 	before := atomic.LoadInt64(&renewals)
 	time.Sleep(measured)
-	fmt.Println(atomic.LoadInt64(&renewals) - before)
+	fmt.Println(atomic.LoadInt64(&renewals)-before, atomic.LoadInt64(&lost))
 }
 
 func expire(clients []*clientv3.Client, count int, wait time.Duration) {

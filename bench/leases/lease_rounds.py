@@ -45,29 +45,31 @@ def load_on(system: Any, load: str, count: int, seconds: int) -> list[str]:
     return [go_program(), load, ",".join(etcd_api.endpoints(system)), str(count), str(seconds)]
 
 
-def renewal_costs(kind: Any, count: int, seconds: int) -> tuple[float, float]:
-    """Microseconds of all servers, and bytes that one of them writes."""
+def renewal_costs(kind: Any, count: int, seconds: int) -> tuple[float, float, int]:
+    """Microseconds of all servers, bytes that one of them writes, and leases that were lost."""
     with started(kind) as system, subprocess.Popen(load_on(system, "renew", count, seconds),
                                                    stdout=subprocess.PIPE, text=True) as load:
         assert load.stdout
         pids = {role: process.child.pid for role, process in system.processes().items()}
         load.stdout.readline()
         before = measure.accounts(pids)
-        renewals = int(load.stdout.readline() or 0)
+        renewals, lost = map(int, (load.stdout.readline() or "0 0").split())
         spent = measure.spent(before, measure.accounts(pids), renewals)
     if load.returncode != 0 or renewals == 0:
         raise measure.Failed(f"the renewals at {kind.__name__} ended with {load.returncode}")
     return (1000 * measure.server_sum(spent, "cpu_s_per_1000"),
-            measure.server_sum(spent, "written_bytes_per_operation") / systems.MEMBERS)
+            measure.server_sum(spent, "written_bytes_per_operation") / systems.MEMBERS, lost)
 
 
 def renew(options: argparse.Namespace) -> list[Figure]:
     count = int(RENEWED_LEASES * options.scale)
-    ours_us, written = renewal_costs(etcd_api.Gateway, count, options.seconds)
-    theirs_us, _ = renewal_costs(systems.Etcd, count, options.seconds)
+    ours_us, written, lost = renewal_costs(etcd_api.Gateway, count, options.seconds)
+    theirs_us, _, theirs_lost = renewal_costs(systems.Etcd, count, options.seconds)
     return [Figure("renew", f"Processor time of a renewal among {count:,} leases: {ours_us:.0f} µs "
                    f"against etcd's {theirs_us:.0f} µs", ours_us / theirs_us, floor=1.25, goal=0.5),
-            Figure("renew_bytes", "Bytes that a node writes for each", written, floor=50, goal=0)]
+            Figure("renew_bytes", "Bytes that a node writes for each", written, floor=50, goal=0),
+            Figure("renew_lost", f"Leases lost meanwhile (etcd lost {theirs_lost:,})", lost,
+                   floor=0, goal=0)]
 
 
 def expire(options: argparse.Namespace) -> list[Figure]:
