@@ -256,6 +256,20 @@ static bool is_prewrite(const struct range_pending *pending) {
            txn_command_peek_part(pending->bytes, &part);
 }
 
+/* The clients of a group on a hot key have just been answered, and their next group is about to
+ * come. It would wait behind the sync of a FINISH that went ahead. */
+static void await_successor(struct range_replica *replica, const struct txn_part *finish) {
+    struct range_worker *worker = replica->worker;
+    struct txn_lock lock;
+    replica->lock_waits->finishing = finish->id;
+    if (finish->decision.len > 0 && list_empty(&replica->lock_waits->behind_locks.requests) &&
+        txn_locks_first_of(worker->store->locks, slice_from_buf(&replica->descriptor.start),
+                           slice_from_buf(&replica->descriptor.end), &finish->id, &worker->arena,
+                           &lock) &&
+        lock.age == TXN_AGE_PAST_WAITING)
+        range_gather_linger(replica);
+}
+
 /* One-range writes leave the key free, so they all go ahead of the next prewrite. */
 void range_lock_wait_hand_over(struct range_replica *replica, const struct txn_part *finish) {
     struct range_waiters *waiters = &replica->lock_waits->behind_locks;
@@ -277,7 +291,7 @@ void range_lock_wait_hand_over(struct range_replica *replica, const struct txn_p
     if (next)
         go_on(next);
     else
-        replica->lock_waits->finishing = finish->id;
+        await_successor(replica, finish);
     if (list_empty(&waiters->requests)) list_remove(&waiters->in_worker);
 }
 
