@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/containers/list.h"
 #include "base/memory.h"
+#include "storage/short_keys.h"
 #include "txn/request_record.h"
 #include "txn/reserved.h"
 
@@ -29,6 +30,7 @@ void txn_overlay_done(struct txn_overlay *overlay) {
     bytesmap_done(&overlay->locks);
     arena_done(&overlay->arena);
     buf_done(&overlay->scratch);
+    buf_done(&overlay->short_key);
     memory_free(overlay->sorted);
 }
 
@@ -290,6 +292,15 @@ enum status txn_overlay_each_newest(struct txn_overlay *overlay, struct slice st
     return status;
 }
 
+/* Records are known by their short keys. Valid until the next call. */
+static struct slice name_of(struct txn_overlay *overlay, const struct bytesmap *map,
+                            struct slice record_key) {
+    enum storage_family family = map == &overlay->locks ? STORAGE_LOCK : STORAGE_META;
+    if (!storage_key_has_run(family, record_key)) return record_key;
+    storage_key_shorten(family, record_key, &overlay->short_key);
+    return slice_from_buf(&overlay->short_key);
+}
+
 static struct txn_overlay_record *add_record(struct txn_overlay *overlay, struct bytesmap *map,
                                              struct slice record_key, struct slice value) {
     struct txn_overlay_record *record = arena_alloc(&overlay->arena, sizeof(*record));
@@ -306,13 +317,14 @@ static struct txn_overlay_record *find_record(const struct bytesmap *map, struct
 static enum status read_record(struct txn_overlay *overlay, struct bytesmap *map,
                                enum storage_family family, struct slice record_key,
                                struct slice *ret_value) {
-    struct txn_overlay_record *record = find_record(map, record_key);
+    struct slice name = name_of(overlay, map, record_key);
+    struct txn_overlay_record *record = find_record(map, name);
     if (!record) {
         enum status status =
             storage_get(overlay->reader.engine, NULL, family, record_key, &overlay->scratch);
         if (status != STATUS_OK && status != STATUS_NOT_FOUND) return status;
         struct slice value = status == STATUS_OK ? slice_from_buf(&overlay->scratch) : SLICE_EMPTY;
-        record = add_record(overlay, map, record_key, value);
+        record = add_record(overlay, map, name, value);
     }
     *ret_value = record->value;
     return STATUS_OK;
@@ -320,11 +332,12 @@ static enum status read_record(struct txn_overlay *overlay, struct bytesmap *map
 
 static void know_record(struct txn_overlay *overlay, struct bytesmap *map, struct slice record_key,
                         struct slice value) {
-    struct txn_overlay_record *record = find_record(map, record_key);
+    struct slice name = name_of(overlay, map, record_key);
+    struct txn_overlay_record *record = find_record(map, name);
     if (record) {
         record->value = arena_copy(&overlay->arena, value);
     } else {
-        (void)add_record(overlay, map, record_key, value); /* Only the entry in the map counts. */
+        (void)add_record(overlay, map, name, value); /* Only the entry in the map counts. */
     }
 }
 

@@ -47,6 +47,7 @@ struct txn_overlay {
     struct bytesmap records;         /* struct txn_overlay_record, of `meta` */
     struct bytesmap locks;           /* the same, of `lock` */
     struct buf scratch;              /* for reads from the engine */
+    struct buf short_key;            /* of the record at hand */
     struct txn_overlay_key *written; /* the youngest first */
     /* Those that were written up to `sorted_until` (NULL: none), by key. */
     struct txn_overlay_key **sorted;
