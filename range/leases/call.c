@@ -104,12 +104,12 @@ void lease_call_send(struct lease_call *call, struct router_request request, lea
 void lease_call_write(struct lease_call *call, struct txn_command command, struct slice user,
                       lease_reply_fn *then) {
     ASSERT_CMP(command.guard_count, >, 0); /* so a slow or deposed writer is harmless */
-    uint64_t id[2];
     /* With a request id or an idempotency key, the router sees it through an election. */
     if (command.request_id.len == 0 && !call->request.once) {
-        id[0] = call->env.random(call->env.ctx);
-        id[1] = call->env.random(call->env.ctx);
-        command.request_id = slice_make(id, sizeof(id));
+        /* What follows a guess has its id, and so settles what became of it. */
+        for (size_t i = 0; i < 2 && !call->has_guessed; i++)
+            call->drawn_id[i] = call->env.random(call->env.ctx);
+        command.request_id = slice_make(call->drawn_id, sizeof(call->drawn_id));
         command.short_lived = true;
     }
     const struct router_request request = {

@@ -257,9 +257,18 @@ static void guess(struct lease_call *call) {
     lease_call_write(call, call->sent, call->request.user, guessed);
 }
 
+/* Over several ranges a guess could join no group. The marker lies between these two rows. */
+static bool rows_share_a_range(struct lease_call *call) {
+    uint64_t leader;
+    struct slice end = lease_row_key(&call->scratch, LEASE_ROW_END, call->name, SLICE_EMPTY);
+    return router_range_of(call->env.router, end, &leader) ==
+           router_range_of(call->env.router, call->timer_key, &leader);
+}
+
 void lease_hold_confirm(struct lease_call *call) {
     const struct txn_command *own = call->request.command;
-    if (own->guard_count + own->op_count == 0 && !is_partial(call) && lease_hold_records_ends(call))
+    if (own->guard_count + own->op_count == 0 && !is_partial(call) &&
+        lease_hold_records_ends(call) && rows_share_a_range(call))
         guess(call);
     else
         read_rows(call);

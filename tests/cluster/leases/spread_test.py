@@ -25,7 +25,7 @@ class Spread(unittest.TestCase):
         shell(c, "put", "z/leased", "v", "--lease", lease)
         first, second = split_reserved(c, 2)
 
-        for hold in tickets:  # most have their rows in both ranges
+        for hold in tickets:
             shell(c, "hold", "confirm", hold)
         self.assertEqual(shell(c, "get", "tickets"), str(TICKETS))
         shell(c, "delete", "tickets")
