@@ -127,6 +127,7 @@ static void loaded(void *ctx, const struct router_reply *reply) {
     if (span->loaded_us == 0) {
         span->loaded_ts = reply->as_of;
         span->loaded_us = lease_span_now_us(span);
+        lease_span_begin_serving(span);
     }
     for (uint32_t i = 0; i < reply->row_count; i++)
         lease_span_note(span, &reply->rows[i]);
@@ -178,7 +179,6 @@ static void served_read(void *ctx, const struct router_reply *reply) {
     span->reading = false;
     if (!lease_span_return(span) || span->phase == SPAN_OVER) return;
     if (reply->code == ROUTER_OK) lease_span_take_served(span, reply);
-    span->served.follows_another = span->served.stretches.count > 0;
     load(span);
 }
 

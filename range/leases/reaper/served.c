@@ -13,6 +13,7 @@
 
 /* So long a time without a stretch is an outage, after which the grace begins anew. */
 #define OUTAGE_TS (LEASE_GRACE_MS << MVCC_TS_COUNTER_BITS)
+#define BACKLOG_US UINT64_C(60000000) /* holds of an unavailable range may wait for ever */
 
 _Static_assert(LEASE_STRETCHES_MAX == LEASE_GRACE_MS / LEASE_STRETCH_MS, "they cover the grace");
 
@@ -40,6 +41,11 @@ static void drop_before_outage(struct lease_stretches *stretches, uint64_t now_t
     for (uint64_t ts = now_ts; first > 0 && ts - min_u64(ts, stretches->ts[first - 1]) < OUTAGE_TS;)
         ts = stretches->ts[--first];
     keep_last(stretches, stretches->count - first);
+}
+
+void lease_span_begin_serving(struct lease_span *span) {
+    drop_before_outage(&span->served.stretches, span->loaded_ts);
+    span->served.follows_another = span->served.stretches.count > 0;
 }
 
 static struct slice key_of(const struct lease_span *span, struct arena *arena) {
@@ -125,13 +131,24 @@ static void clear(struct lease_span *span, uint64_t now) {
     put(span, &span->served.stretches, now);
 }
 
+/* If it died now, its successor would give the rest the whole grace again. */
+static bool has_backlog(const struct lease_span *span, uint64_t now) {
+    for (uint32_t queue = LEASE_LOGGED; queue < LEASE_QUEUES; queue++) {
+        const struct heap_node *first = heap_min(&span->queues[queue]);
+        if (first && first->key <= now) return true;
+    }
+    return span->finishes + span->expiries > 0 || lease_give_backs_count(span->give_backs) > 0;
+}
+
 void lease_span_record_served(struct lease_span *span) {
     struct lease_served *served = &span->served;
     uint64_t now = lease_span_now_us(span);
     if (served->until_us == 0) served->until_us = now + LEASE_GRACE_MS * 1000;
     if (now >= span->served_until_us) served->began_ts = 0;
     if (!span->records || served->busy) return;
-    if (now >= served->until_us) {
+    bool goes_on = served->stretches.count > 0 && now < served->until_us + BACKLOG_US &&
+                   has_backlog(span, now);
+    if (now >= served->until_us && !goes_on) {
         clear(span, now);
         return;
     }

@@ -62,7 +62,7 @@ struct lease_served {
     bool busy;                        /* the row is being read or written */
     uint64_t began_ts;                /* names the stretch under way; 0: none is */
     uint64_t next_us;                 /* of the next read or write */
-    uint64_t until_us;                /* none is recorded after that; 0: before the first turn */
+    uint64_t until_us; /* then it records only for a backlog; 0: before the first turn */
 };
 
 struct lease_span {
@@ -128,6 +128,7 @@ uint64_t lease_span_wait_ms(const struct lease_span *span, const struct lease_ti
 /* Begins a call of the span. `done` hands a reply that is OK to the next function. */
 void lease_span_read_served(struct lease_span *span, router_done_fn *done);
 void lease_span_take_served(struct lease_span *span, const struct router_reply *reply);
+void lease_span_begin_serving(struct lease_span *span); /* at its first page */
 void lease_span_record_served(struct lease_span *span); /* in each turn while it is FOLLOWING */
 
 /* ---- entries.c ---- */
