@@ -95,9 +95,9 @@ struct idmap_node *idmap_next(const struct idmap *map, const struct idmap_node *
 
 /* The key of a record has one byte before the padding, so that byte may be any. */
 uint64_t bytesmap_hash(struct slice key) {
-    bool is_padded = key.len >= PADDING_BYTES &&
-                     (padded_known_bytes(key) > 0 ||
-                      memcmp(key.data + 1, padded_padding, PADDING_BYTES - 1) == 0);
+    bool is_padded =
+        key.len >= PADDING_BYTES && (padded_known_bytes(key) > 0 ||
+                                     memcmp(key.data + 1, padded_padding, PADDING_BYTES - 1) == 0);
     return is_padded ? checksum64_seeded(padded_tail(key), key.data[0]) : checksum64(key);
 }
 

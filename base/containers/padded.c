@@ -38,7 +38,8 @@ static uint32_t take_unused(void) {
 static uint32_t take_free(void) {
     uint64_t top = atomic_load(&free_top);
     while ((uint32_t)top != 0 &&
-           !atomic_compare_exchange_weak(&free_top, &top, top_after(top, next((uint32_t)top)))) {}
+           !atomic_compare_exchange_weak(&free_top, &top, top_after(top, next((uint32_t)top)))) {
+    }
     return (uint32_t)top;
 }
 

@@ -8,7 +8,8 @@
 #include "base/slice.h"
 
 #define PADDING_BYTES 4096U
-#define PADDED_TAIL_BYTES_MAX 192U /* an odd number of cache lines, so tails fill all cache sets */
+#define PADDED_TAIL_BYTES_MAX 192U /* an odd number of cache lines, so tails fill all cache sets \
+                                    */
 #define PADDED_SLOT_BYTES (PADDING_BYTES + PADDED_TAIL_BYTES_MAX)
 #define PADDED_SLOTS 4096U /* they take memory from their first use on: 17 MB at most */
 
@@ -35,8 +36,8 @@ static inline size_t padded_known_bytes(struct slice bytes) {
 }
 
 static inline bool padded_is(struct slice bytes) {
-    return bytes.len >= PADDING_BYTES &&
-           (padded_known_bytes(bytes) > 0 || memcmp(bytes.data, padded_padding, PADDING_BYTES) == 0);
+    return bytes.len >= PADDING_BYTES && (padded_known_bytes(bytes) > 0 ||
+                                          memcmp(bytes.data, padded_padding, PADDING_BYTES) == 0);
 }
 
 static inline struct slice padded_tail(struct slice padded) {

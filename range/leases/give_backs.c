@@ -15,6 +15,7 @@
 #include "range/leases/give_backs.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "base/assert.h"
 #include "base/containers/hashmap.h"
@@ -25,10 +26,11 @@
 #include "range/leases/give_back_batch.h"
 #include "range/store.h"
 
-#define BATCH_HOLDS_MAX 128U          /* its locks fit into the row of their part */
+#define BATCH_HOLDS_MAX 256U          /* its locks fit into the row of their part */
 #define BATCH_HOLDS_LONG_KEYS_MAX 16U /* before cluster version 6, each takes 12 KiB of the log */
 #define BATCHED_HOLDS_MAX 1024U       /* no batch begins while the others have so many */
 #define BATCHES_MAX 128U
+#define ORDERED_HOLDS_MAX 16384U
 #define CHECKS_MAX 256U
 #define PROBES_MAX 16U
 #define QUEUE_BYTES_MAX (1U << 20) /* of those that are doubted, and again of the others */
@@ -58,6 +60,7 @@ struct queue {
     struct list_node link, holds;
     enum queue_state state;
     uint32_t batch_max; /* halved by a refusal or failure, doubled by a success */
+    uint32_t ordered;   /* about so many of the first holds are in the order of their ids */
     /* What its own last request has shown. Without one, the router's knowledge counts. */
     enum { UNTRIED, FAILED, ANSWERED } trial;
     uint64_t probe_us; /* not before then */
@@ -421,6 +424,27 @@ static void reread(void *ctx, const struct router_reply *reply) {
         end_job(job, next);
 }
 
+static int compare_ids(const void *a, const void *b) {
+    const struct idmap_node *left = a, *right = b;
+    return (left->id > right->id) - (left->id < right->id);
+}
+
+/* The engine finds and inserts neighbouring rows much faster than scattered ones. */
+static void order_first_holds(struct queue *queue) {
+    struct idmap_node *ids = NULL; /* each points to the node of its hold */
+    size_t count = 0, cap = 0;
+    for (; count < ORDERED_HOLDS_MAX && !list_empty(&queue->holds); count++) {
+        struct hold *hold = hold_of(list_pop_front(&queue->holds));
+        MEMORY_RESERVE(ids, cap, count + 1);
+        ids[count] = (struct idmap_node){&hold->by_id, hold->by_id.id};
+    }
+    qsort(ids, count, sizeof(*ids), compare_ids);
+    queue->ordered = (uint32_t)count;
+    while (count-- > 0)
+        list_push_front(&queue->holds, &CONTAINER_OF(ids[count].next, struct hold, by_id)->link);
+    memory_free(ids);
+}
+
 static void start_batch(struct lease_give_backs *all, struct queue *queue) {
     ASSERT(queue->state == READY && !list_empty(&queue->holds));
     if (may_be_unavailable(all, queue)) {
@@ -428,9 +452,11 @@ static void start_batch(struct lease_give_backs *all, struct queue *queue) {
         return;
     }
     uint64_t count_max = records_ends(all) ? BATCH_HOLDS_MAX : BATCH_HOLDS_LONG_KEYS_MAX;
+    if (queue->ordered == 0) order_first_holds(queue);
     struct job *job =
         new_job(all, BATCH, &queue->holds, (uint32_t)min_u64(queue->batch_max, count_max));
     job->queue = queue;
+    queue->ordered -= (uint32_t)min_u64(queue->ordered, job->first_count);
     queue->trial = UNTRIED;
     enter(all, queue, BATCHING);
     read_timers(job, reread);

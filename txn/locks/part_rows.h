@@ -24,8 +24,8 @@
 #define TXN_PART_ROW_COMMAND_BYTES_MAX 2048u
 /* The same for a command with `short_keys`, whose locks would cost much more in rows of their own.
  */
-#define TXN_PART_ROW_SHORT_LOCKS_MAX 640U
-#define TXN_PART_ROW_SHORT_COMMAND_BYTES_MAX 32768U
+#define TXN_PART_ROW_SHORT_LOCKS_MAX 1280U
+#define TXN_PART_ROW_SHORT_COMMAND_BYTES_MAX 65536U
 
 struct txn_lock_row {
     struct slice key, value;

@@ -269,7 +269,7 @@ Test(sale, no_write_begins_for_a_hold_that_was_withdrawn) {
         rig_run_ms(1);
     lease_give_backs_withdraw(give_backs);
     run_ms(500);
-    cr_assert(fates[LEASE_GIVE_BACK_DONE] == 128 && fates[LEASE_GIVE_BACK_WITHDRAWN] == 172);
+    cr_assert(fates[LEASE_GIVE_BACK_DONE] == 256 && fates[LEASE_GIVE_BACK_WITHDRAWN] == 44);
     cr_assert_str_eq(rig_get("free"), "828");
 }
 
