@@ -8,8 +8,9 @@
 #include "base/slice.h"
 
 #define PADDING_BYTES 4096U
-#define PADDED_TAIL_BYTES_MAX 192U /* an odd number of cache lines, so tails fill all cache sets \
-                                    */
+#define PADDED_TAIL_BYTES_MAX                                          \
+    192U /* an odd number of cache lines, so tails fill all cache sets \
+          */
 #define PADDED_SLOT_BYTES (PADDING_BYTES + PADDED_TAIL_BYTES_MAX)
 #define PADDED_SLOTS 4096U /* they take memory from their first use on: 17 MB at most */
 
