@@ -129,8 +129,9 @@ struct range_worker {
     bool log_needs_pause; /* something other than a ready work waits for that sync */
 
     struct {
-        enum range_room room; /* of the disk */
-        struct buf text;      /* what writers are told when it is not ROOMY */
+        enum range_room room;          /* of the disk */
+        struct buf text;               /* what writers are told when it is not ROOMY */
+        struct range_reserve *reserve; /* NULL: no disk has been short yet (worker/reserve.c) */
     } room;
 
     /* What the timestamp oracle has told this worker. propose.c asks it. */
