@@ -72,6 +72,7 @@ rpc_sources = files(
   'grpc/server/server_share.c',
   'grpc/server/server_stream.c',
   'grpc/server/server_unread.c',
+  'grpc/server/silence.c',
   'kv/client/pending.c',
   'kv/client/pipe.c',
   'kv/hint.c',

@@ -4,7 +4,11 @@
  *   NEW ──begin──▶ IDLE ◀──▶ BUSY        the router has a read or the commit; the stream is held
  *                    └─────────┴──▶ OVER  the outcome is sent; the stream ends when that has left
  *
- * A timer ends every state but BUSY, which the router's deadline ends. */
+ * A timer ends every state but BUSY, which the router's deadline ends.
+ *
+ * The session renews the locks for update while its client's connection shows life. A silent client
+ * loses them, but may only be late: its transaction stays open, and the locks are claimed again
+ * when it is heard. The commit's guards decide whether that was in time. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -12,11 +16,15 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "range/router/interactive/interactive.h"
+#include "rpc/grpc/server/silence.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/service_internal.h"
+#include "rpc/limits.h"
 
 /* For a client to begin, and to read its outcome. */
 #define PATIENCE_US 30000000u
+/* The connection was pinged, and the answer is overdue. */
+#define SILENCE_US ((RPC_KEEPALIVE_TIME_MS + RPC_KEEPALIVE_TIMEOUT_MS) * UINT64_C(1000))
 #define QUEUE_BYTES_MAX (8u << 20)
 #define STEP(name) FLOTILLA__V1__TRANSACT_REQUEST__STEP_##name
 #define SAME(name) ((int)FLOTILLA__V1__OUTCOME__STATE__##name == (int)ROUTER_TXN_##name)
@@ -25,8 +33,10 @@ _Static_assert(SAME(OPEN) && SAME(COMMITTED) && SAME(UNKNOWN) && SAME(CONFLICT) 
                    SAME(UNAVAILABLE) && SAME(ABORTED) && SAME(REFUSED) && SAME(DEADLINE) &&
                    SAME(TOO_LARGE) && SAME(INVALID) && SAME(DENIED),
                "outcomes have the same numbers inside and outside");
+_Static_assert(SILENCE_US + RANGE_CLAIM_RENEW_US < 5000000, "the manual promises five seconds");
 
 struct txn_service {
+    const struct rpc_server *server;
     struct kv_backend backend;
     struct rpc_method methods[2];
     struct arena request_arena, reply_arena;
@@ -44,6 +54,11 @@ struct session {
     struct rpc_timer timer;
     struct rpc_timer renewal; /* runs from its first lock on */
     bool locks;
+    bool awaits_lock;  /* BUSY with a read for update */
+    bool commits;      /* BUSY with the commit */
+    bool released;     /* its locks, because the client is silent */
+    uint64_t heard_us; /* the client's last message */
+    struct rpc_silence silence;
     kv_request_case read_case;
     size_t bytes; /* charged to ACCOUNT_STATE */
 };
@@ -97,6 +112,7 @@ static void answer(struct session *session, const struct router_txn_outcome *out
     bool sent = rpc_stream_send_message(session->stream, &response.base) == STATUS_OK;
     if (!sent) /* or the stream is over already */
         rpc_stream_close(session->stream, RPC_CANCELLED, "the client does not read its answers");
+    session->awaits_lock = false;
     session->state = sent && outcome->state == ROUTER_TXN_OPEN ? IDLE : OVER;
     if (session->state == OVER) {
         router_txn_free(session->txn);
@@ -108,7 +124,8 @@ static void answer(struct session *session, const struct router_txn_outcome *out
 }
 
 static void end(struct session *session, enum router_txn_state state, struct slice text) {
-    ASSERT(session->state == NEW || session->state == IDLE); /* so no commit was sent */
+    /* So no commit was sent. */
+    ASSERT(session->state == NEW || session->state == IDLE || session->awaits_lock);
     const struct router_txn_outcome outcome = {.state = state, .text = text};
     answer(session, &outcome, NULL);
 }
@@ -167,11 +184,39 @@ static void renew_later(struct session *session) {
     rpc_timer_start(loop, &session->renewal, rpc_loop_now_us(loop) + RANGE_CLAIM_RENEW_US);
 }
 
+static bool is_silent(struct session *session) {
+    const struct txn_service *service = session->service;
+    return rpc_loop_now_us(service->backend.loop) >= session->heard_us + SILENCE_US &&
+           rpc_silence_us(&session->silence, service->server, session->stream) >= SILENCE_US;
+}
+
+/* Their time to live would keep the waiters for three more seconds. */
+static void release_locks(struct session *session) {
+    struct router_request request = router_txn_renewal(session->txn);
+    if (session->released || request.key_count == 0) return;
+    struct range_claim claim = *request.claim;
+    claim.action = RANGE_CLAIM_RELEASE;
+    request.claim = &claim;
+    session->released = true;
+    router_txn_notify(&session->port, request);
+}
+
+/* A commit needs no client, so it keeps its locks. A silent waiter must leave the queue: each of a
+ * frozen process's many waiters would otherwise hold the key in turn. */
 static void on_renewal(struct rpc_timer *timer) {
     struct session *session = CONTAINER_OF(timer, struct session, renewal);
     if (!session->txn) return;
     renew_later(session);
-    router_txn_notify(&session->port, router_txn_renewal(session->txn));
+    if (session->commits || !is_silent(session)) {
+        session->released = false;
+        router_txn_notify(&session->port, router_txn_renewal(session->txn));
+    } else if (session->awaits_lock) {
+        end(session, ROUTER_TXN_UNAVAILABLE,
+            SLICE_LITERAL("the client answered no ping while it waited for a lock; run the "
+                          "transaction again"));
+    } else {
+        release_locks(session);
+    }
 }
 
 static void read_or_write(struct session *session, const Flotilla__V1__TransactRequest *step,
@@ -193,6 +238,7 @@ static void read_or_write(struct session *session, const Flotilla__V1__TransactR
         wait_for_router(session);
         if (step->for_update && request.op == ROUTER_GET) {
             if (!session->locks) renew_later(session);
+            session->awaits_lock = true;
             router_txn_lock(session->txn, &request, on_read, session);
         } else {
             router_txn_read(session->txn, &request, step->for_update, on_read, session);
@@ -220,6 +266,7 @@ static void take_step(struct session *session, const Flotilla__V1__TransactReque
         if (step->commit->result.len > 0)
             router_txn_set_result(session->txn, rpc_slice_from_bytes(step->commit->result));
         wait_for_router(session);
+        session->commits = true;
         router_txn_commit(session->txn, on_committed, session);
     } else if (step->step_case == STEP(ROLL_BACK_TO)) {
         router_txn_roll_back_to(session->txn, step->roll_back_to);
@@ -244,6 +291,7 @@ static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes)
     ProtobufCMessage *message = NULL;
     ASSERT(session->state != BUSY);
     if (session->state == OVER) return;
+    session->heard_us = rpc_loop_now_us(session->service->backend.loop);
     arena_reset(arena);
     if (rpc_message_unpack_request(arena, &flotilla__v1__transact_request__descriptor, bytes,
                                    &error, &message) == STATUS_OK)
@@ -356,6 +404,7 @@ struct txn_service *txn_service_new(struct rpc_loop *loop, struct rpc_server *se
                                 .hold_back = true,
                                 .queue_bytes_max = QUEUE_BYTES_MAX}},
                     {RPC_METHOD(KV_METHOD("Status"), RPC_ROLE_USER), .unary = on_status}}};
+    service->server = server;
     rpc_server_add(server, service->methods, 2, service);
     return service;
 }

@@ -19,6 +19,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/resources/descriptors.h"
+#include "rpc/grpc/server/silence.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
 #include "rpc/replaced_functions/pacing.h"
@@ -110,6 +111,7 @@ __attribute__((used)) int accept4(int listener, struct sockaddr *address, sockle
         int fd = accept_raw(listener, address, address_len, flags);
         if (fd >= 0 && (uint32_t)fd < descriptors_connection_end()) {
             say_room(fd);
+            rpc_silence_accepted(fd, room >= sizeof(struct sockaddr) ? address : NULL);
             if (dual_port_divert(fd)) {
                 errno = EINTR; /* The core asks again. */
                 return -1;

@@ -28,17 +28,28 @@ static struct slice format_peer(const struct sockaddr_in6 *address, char text[PE
     return slice_from_text(text);
 }
 
-static bool is_meant(int fd, const struct bytesmap *peers, uint16_t port) {
+/* False: it is no connection at `port`. */
+static bool read_peer(int fd, struct sockaddr_in6 *ret_peer, uint16_t port) {
     struct sockaddr_in6 local = {0};
-    struct sockaddr_in6 peer = {0};
     socklen_t local_len = sizeof(local);
-    socklen_t peer_len = sizeof(peer);
-    char text[PEER_BYTES_MAX];
-    return getpeername(fd, (struct sockaddr *)&peer, &peer_len) == 0 &&
+    socklen_t peer_len = sizeof(*ret_peer);
+    return getpeername(fd, (struct sockaddr *)ret_peer, &peer_len) == 0 &&
            getsockname(fd, (struct sockaddr *)&local, &local_len) == 0 &&
            (local.sin6_family == AF_INET || local.sin6_family == AF_INET6) &&
-           ntohs(local.sin6_port) == port &&
-           (!peers || bytesmap_get(peers, format_peer(&peer, text)));
+           ntohs(local.sin6_port) == port;
+}
+
+static bool is_meant(int fd, const struct bytesmap *peers, uint16_t port) {
+    struct sockaddr_in6 peer = {0};
+    char text[PEER_BYTES_MAX];
+    return read_peer(fd, &peer, port) && (!peers || bytesmap_get(peers, format_peer(&peer, text)));
+}
+
+bool rpc_server_socket_is_from(int fd, uint16_t port, const char *peer) {
+    struct sockaddr_in6 address = {0};
+    char text[PEER_BYTES_MAX];
+    return read_peer(fd, &address, port) &&
+           slice_equal(format_peer(&address, text), slice_from_text(peer));
 }
 
 void rpc_server_disconnect(uint16_t port, const struct bytesmap *peers) {

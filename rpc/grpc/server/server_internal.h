@@ -159,5 +159,7 @@ uint32_t rpc_server_count_awaited_calls(const struct rpc_server *server);
  * grpc_call_get_peer names them, or with NULL all. Their descriptors stay the core's. Without /proc
  * it does nothing. Any thread. */
 void rpc_server_disconnect(uint16_t port, const struct bytesmap *peers);
+/* Whether `fd` is such a connection from `peer` at this moment. Any thread. */
+bool rpc_server_socket_is_from(int fd, uint16_t port, const char *peer);
 
 #endif
