@@ -18,6 +18,7 @@ placement_sources = files(
   'report/holds.c',
   'report/inspect.c',
   'report/majority.c',
+  'report/stalls.c',
   'report/status_print.c',
   'report/upgrade.c',
   'service/alarms.c',

@@ -5,6 +5,7 @@
 #define FLOTILLA_PLACEMENT_MESSAGES_H
 
 #include "base/codec.h"
+#include "base/control/stall.h"
 #include "base/status.h"
 #include "placement/limits.h"
 
@@ -161,6 +162,7 @@ struct placement_store_figures {
     uint64_t capacity_bytes, available_bytes; /* of the file system; capacity 0: not known */
     uint64_t data_bytes;                      /* of its replicas' rows, approximate */
     uint32_t replica_count, leader_count;
+    struct stalls stalls;               /* from cluster version 6 */
     uint32_t writes_per_s, reads_per_s; /* of the ranges that it leads, as in the reports */
     uint32_t sync_us; /* mean of its latest syncs of the log; 0: there were none */
     /* Told only while it takes timestamps: how many, and how far the members are that answer it. */

@@ -188,6 +188,7 @@ range_sources = files(
   'stats/partners.c',
   'stats/rates.c',
   'stats/stages.c',
+  'stats/stalls.c',
   'stats/status.c',
   'stats/work.c',
   'worker/admit.c',

@@ -129,6 +129,7 @@ rpc_sources = files(
   'placement/placement_roster.c',
   'placement/placement_service.c',
   'placement/planner_thread.c',
+  'placement/stall_messages.c',
   'placement/timestamp_probe.c',
   'replaced_functions/accept4.c',
   'replaced_functions/check.c',

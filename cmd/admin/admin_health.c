@@ -110,12 +110,21 @@ static void judge_node(struct verdict *verdict, const cJSON *node) {
                   "start it if it has stopped; else check whether its machine is overloaded");
     else if (admin_item(node, "problem"))
         find(verdict, node, "does not serve clients", NULL,
-             "start it if it has stopped; else check whether its machine is overloaded, read its "
-             "log, and check its --advertise and the network to it");
+             "placement still hears it, so do not restart it yet: check whether its machine is "
+             "overloaded, read its log, and check its --advertise and the network to it");
     if (admin_number(node, "disk_free_bytes") <
         admin_number(node, "disk_bytes") / 100 * PLACEMENT_DISK_FREE_PERCENT_MIN)
         find(verdict, node, "has a disk that is nearly full", admin_item(node, "disk_full_ms"),
              "free space, or add a node");
+}
+
+static void judge_stalls(struct verdict *verdict, const cJSON *node) {
+    const cJSON *stall;
+    cJSON_ArrayForEach(stall, admin_item(node, "stalls")) {
+        if (cJSON_IsTrue(admin_item(stall, "unhealthy")))
+            find(verdict, node, admin_text(stall, "what"), admin_item(stall, "since_ms_ago"),
+                 admin_text(stall, "advice"));
+    }
 }
 
 /* Only the leading member knows. */
@@ -204,6 +213,26 @@ static void judge_damage(struct verdict *verdict, const cJSON *status) {
     if (unnamed) find(verdict, NULL, what, NULL, "`flotilla admin ranges --problems` lists them");
 }
 
+static void note(const cJSON *node, const char *what, const char *advice, cJSON *notes,
+                 struct buf *lines) {
+    uint64_t id = admin_number(node, "id");
+    cJSON *object = json_add_object(notes, NULL);
+    json_add_u64(object, "node", id);
+    json_add_text(object, "what", what);
+    json_add_text(object, "advice", advice);
+    buf_printf(lines, "NOTE: node %" PRIu64 " (%s) %s\n  %s\n", id, admin_text(node, "name"), what,
+               advice);
+}
+
+/* A client that keeps others waiting within its rights is no fault of the cluster. */
+static void note_stalls(const cJSON *node, cJSON *notes, struct buf *lines) {
+    const cJSON *stall;
+    cJSON_ArrayForEach(stall, admin_item(node, "stalls")) {
+        if (!cJSON_IsTrue(admin_item(stall, "unhealthy")))
+            note(node, admin_text(stall, "what"), admin_text(stall, "advice"), notes, lines);
+    }
+}
+
 /* A drain outlasts restarts and is easily forgotten. It is no finding, because a rolling restart
  * waits for health before it undrains. */
 static void note_drained(const cJSON *node, cJSON *notes, struct buf *lines) {
@@ -217,12 +246,7 @@ static void note_drained(const cJSON *node, cJSON *notes, struct buf *lines) {
     buf_printf(&advice, "`flotilla admin node undrain %" PRIu64 "` returns it to service", id);
     if (removing)
         buf_printf(&advice, "; `flotilla admin node decommission %" PRIu64 "` retires it", id);
-    cJSON *object = json_add_object(notes, NULL);
-    json_add_u64(object, "node", id);
-    json_add_text(object, "what", what);
-    json_add_text(object, "advice", buf_text(&advice));
-    buf_printf(lines, "NOTE: node %" PRIu64 " (%s) %s\n  %s\n", id, admin_text(node, "name"), what,
-               buf_text(&advice));
+    note(node, what, buf_text(&advice), notes, lines);
     buf_done(&advice);
 }
 
@@ -256,6 +280,7 @@ void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *
         judge_majority(&verdict, status);
         cJSON_ArrayForEach(node, admin_item(status, "nodes")) {
             judge_node(&verdict, node);
+            judge_stalls(&verdict, node);
         }
         judge_counts(&verdict, status);
         judge_damage(&verdict, status);
@@ -272,6 +297,7 @@ void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *
     cJSON *notes = json_add_array(status, "notes");
     cJSON_ArrayForEach(node, admin_item(status, "nodes")) {
         note_drained(node, notes, lines);
+        note_stalls(node, notes, lines);
     }
     bool healthy = cJSON_GetArraySize(verdict.findings) == 0;
     json_add_bool(status, "healthy", healthy);

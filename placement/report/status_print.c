@@ -16,6 +16,7 @@
  *   ranges_oversized (they have twice the size of a range, and are not cut),
  *   ranges_damaged, ranges_never_compared, oldest_comparison_ms_ago (null: there was none),
  *   damaged: [{range, unreadable_node (0: the replicas differ), since_ms_ago}]
+ *   stalls.h has the field `stalls` of each node
  *   restoring, and the fields of holds.h and majority.h
  * Not the ranges: there may be any number of them, and placement tells them in pages.
  * Keys are text in which any byte but printable ASCII, and the backslash, is \xHH. Whole numbers
@@ -28,6 +29,7 @@
 #include "base/table.h"
 #include "placement/placement.h"
 #include "placement/report/majority.h"
+#include "placement/report/stalls.h"
 #include "placement/state/cluster_version.h"
 
 /* The version of ranges from which they compare their replicas (range/store.h). */
@@ -293,6 +295,7 @@ void placement_status_add_node(const struct placement_status *status,
     json_add_known(object, "reads_per_s", node->alive ? node->reads_per_s : UINT64_MAX);
     json_add_u64(object, "set_back_ms", node->set_back_ms);
     json_add_u64(object, "disk_full_ms", node->disk_full_ms);
+    placement_stalls_add_json(node, object);
     add_problems(status, node->node_id, json_add_array(object, "problems"));
 }
 

@@ -17,6 +17,7 @@ leases_sources = files(
   'reaper/entries.c',
   'reaper/finish.c',
   'reaper/follow.c',
+  'reaper/overdue.c',
   'reaper/reap.c',
   'reaper/served.c',
   'renew.c',

@@ -98,6 +98,13 @@ static void look(struct lease_reaper *reaper, struct range_store *store, uint64_
     }
 }
 
+static void report_overdue(struct lease_reaper *reaper, struct range_store *store) {
+    struct range_overdue overdue = {0};
+    LIST_FOR_EACH (link, &reaper->spans)
+        if (span_of(link)->is_led) lease_span_add_overdue(span_of(link), &overdue);
+    range_store_set_overdue(store, overdue);
+}
+
 /* ---- turns ---- */
 
 /* The process has stood still, and so has served no renewals. */
@@ -114,6 +121,7 @@ uint64_t lease_reaper_turn(struct lease_reaper *reaper, struct range_store *stor
     if (reaper->turn_us > 0 && now >= reaper->turn_us + SPAN_OUTAGE_US) note_pause(reaper, now);
     if (now >= reaper->look_us) {
         look(reaper, store, now);
+        report_overdue(reaper, store);
         reaper->look_us = now + LOOK_US;
     }
     bool works = false;

@@ -64,6 +64,8 @@ void range_lock_refuse(struct range_pending *pending, struct slice detail) {
     uint64_t old_ts = orphans_ts(worker);
     struct txn_lock met;
     struct buf text = {0};
+    if (pending->state != RANGE_PENDING_LOCKED_READ)
+        range_stalls_note_lock(replica, detail, STALL_LOCK);
     if (!range_may_see_locks(worker, pending->client)) detail = SLICE_EMPTY;
     buf_append(&text, detail);
     if (worker->now_us >= replica->lock_waits->orphans_due_us &&

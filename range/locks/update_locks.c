@@ -21,6 +21,7 @@
 #include "range/inbox/inbox.h"
 #include "range/metrics.h"
 #include "range/requests/requests.h"
+#include "range/stats/stats.h"
 #include "txn/status_probe.h"
 
 /* Well below the time after which a router takes a leader for silent. */
@@ -156,6 +157,7 @@ static void answer(struct range_pending *pending, enum range_claim_answer next) 
 }
 
 static void send_back(struct range_pending *pending) {
+    range_stalls_note_lock(pending->replica, range_item_bytes(pending->lock), STALL_UPDATE_LOCK);
     if (pending->state == RANGE_PENDING_CLAIM) {
         answer(pending, RANGE_CLAIM_WAITING);
         return;

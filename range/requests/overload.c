@@ -19,6 +19,7 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "base/resources/reached.h"
+#include "range/stats/stats.h"
 
 static uint64_t work_of(size_t command_bytes) {
     return command_bytes + RANGE_WORK_PER_COMMAND;
@@ -157,6 +158,7 @@ static uint32_t retry_after_us(struct range_replica *replica) {
 void range_overload_refuse(struct range_replica *replica, struct range_client *client,
                            uint64_t call_id) {
     limit_reached(LIMIT_RANGE_REQUESTS);
+    range_stalls_note(replica, STALL_OVERLOAD);
     range_refuse_busy(replica->worker, client, call_id, retry_after_us(replica));
 }
 

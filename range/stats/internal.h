@@ -2,6 +2,7 @@
 #ifndef FLOTILLA_RANGE_STATS_INTERNAL_H
 #define FLOTILLA_RANGE_STATS_INTERNAL_H
 
+#include "range/stalls.h"
 #include "range/stats/stats.h"
 
 /* ---- activity.c ---- */
@@ -145,6 +146,18 @@ struct range_replica_stages {
     struct metric *write_latency;      /* of this range; NULL: none of its own */
 };
 
+/* ---- stalls.c ---- */
+
+/* Of a worker. */
+struct range_worker_stalls {
+    struct idmap ranges, holders; /* that have held up writes of late */
+    uint64_t roomy_us;            /* when the disk was last seen to have room */
+    /* Written under published_lock: */
+    uint64_t looked_us; /* 0: never */
+    struct stalls published;
+    struct range_overdue overdue; /* the first worker keeps it for the node */
+};
+
 /* ---- status.c ---- */
 
 /* Of a replica. */
@@ -159,6 +172,7 @@ struct range_worker_report {
     struct list_node published; /* struct range_published */
     struct list_node stale;     /* replicas to be told of at the end of the turn; the holder's */
     struct list_node *sampled;  /* replica that was looked after last, in `all`; the holder's */
+    struct range_worker_stalls stalls;
 };
 
 #endif

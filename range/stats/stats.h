@@ -2,6 +2,7 @@
 #ifndef FLOTILLA_RANGE_STATS_H
 #define FLOTILLA_RANGE_STATS_H
 
+#include "base/control/stall.h"
 #include "range/activity.h"
 #include "range/core/core.h"
 
@@ -87,6 +88,16 @@ void range_stages_follow(struct range_replica *replica);  /* no longer, or going
 void range_stages_changed(struct range_replica *replica); /* the descriptor's places have changed */
 void range_stages_append(struct range_replica *replica, const struct raft_message *message);
 void range_stages_acknowledged(struct range_replica *replica, const struct raft_message *message);
+
+/* ---- stalls.c ---- */
+
+/* A write was turned away or has waited in vain, through no fault of its own. */
+void range_stalls_note(const struct range_replica *replica, enum stall_cause cause);
+/* Likewise for a lock, given as txn_lock_encode writes it. */
+void range_stalls_note_lock(const struct range_replica *replica, struct slice encoded,
+                            enum stall_cause cause);
+void range_stalls_tick(struct range_worker *worker);
+void range_stalls_done(struct range_worker *worker);
 
 /* ---- status.c ---- */
 

@@ -30,6 +30,10 @@ static void refuse(const struct admission *call, enum range_reply_code code) {
     range_refuse(call->worker, call->client, call->request.call_id, code);
 }
 
+static void note_stall(const struct admission *call, enum stall_cause cause) {
+    if (call->request.kind == RANGE_WRITE) range_stalls_note(call->replica, cause);
+}
+
 static void refuse_invalid(const struct admission *call, struct buf *text) {
     range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_INVALID,
                       slice_from_buf(text));
@@ -79,6 +83,7 @@ static bool check_span(const struct admission *call) {
 
 static bool check_leader(const struct admission *call) {
     if (call->replica->leads) return true;
+    note_stall(call, STALL_ELECTIONS);
     range_refuse_not_leader(call->replica, call->client, call->request.call_id);
     return false;
 }
@@ -87,6 +92,7 @@ static bool check_leader(const struct admission *call) {
 static bool check_frozen(const struct admission *call) {
     if (call->replica->range_state.freeze.left_id == 0 || call->request.kind == RANGE_TRANSFER)
         return true;
+    note_stall(call, STALL_FROZEN);
     refuse(call, RANGE_REPLY_BUSY);
     return false;
 }
@@ -94,6 +100,7 @@ static bool check_frozen(const struct admission *call) {
 /* A leader that unsafe recovery has forced may still have keys that a newer range serves. */
 static bool check_recovered(const struct admission *call) {
     if (!range_unsafe_recovery_pending(call->replica)) return true;
+    note_stall(call, STALL_RECOVERY);
     refuse(call, RANGE_REPLY_BUSY);
     return false;
 }
@@ -294,7 +301,10 @@ static void admit_write(struct admission *call) {
     bool is_step = command.part != NULL;
     if (!check_command(call, &command) || !check_room_for(call, bytes.len, is_step)) return;
     if (!check_time(call, is_step)) return;
-    if (!range_lock_room_check(call->worker, call->client, call->request.call_id, &command)) return;
+    if (!range_lock_room_check(call->worker, call->client, call->request.call_id, &command)) {
+        note_stall(call, STALL_OVERLOAD);
+        return;
+    }
     struct slice lock;
     if (command.part && range_lock_wait_bars(call->replica, &command, &lock)) {
         range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_LOCKED,

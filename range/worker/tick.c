@@ -17,6 +17,8 @@ static void expire_requests(struct range_worker *worker) {
         }
         metric_add(&metric_range_expired_total, 1);
         range_stages_expired(pending);
+        if (pending->state == RANGE_PENDING_WAITING || pending->state == RANGE_PENDING_PROPOSED)
+            range_stalls_note(pending->replica, STALL_OTHER);
         range_pending_refuse(pending, range_pending_in_log(pending) ? RANGE_REPLY_UNKNOWN
                                                                     : RANGE_REPLY_TIMEOUT);
     }
@@ -102,6 +104,7 @@ void range_tick(struct range_worker *worker) {
     range_closing_tick(worker);
     range_lock_wait_tick(worker);
     look_at_load(worker);
+    range_stalls_tick(worker);
     range_snapshot_expire_receives(worker);
     range_early_tick(worker);
     range_merge_tick(worker);

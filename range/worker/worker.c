@@ -154,6 +154,7 @@ void range_worker_free(struct range_worker *worker) {
     buf_done(&worker->lock_waits->published);
     range_positions_done(&worker->applying->positions);
     range_stages_done(worker->stages);
+    range_stalls_done(worker);
     range_worker_activity_done(worker->activity);
     buf_done(&worker->room.text);
     buf_done(&worker->scratch);

@@ -11,7 +11,9 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "placement/forgotten.h"
+#include "range/stalls.h"
 #include "rpc/placement/placement_client_internal.h"
+#include "rpc/placement/stall_messages.h"
 #include "rpc/security/authenticate.h"
 #include "storage/disk_space.h"
 
@@ -183,6 +185,13 @@ static void add_history(const struct range_store *store, Flotilla__V1__Heartbeat
     request->restore_phase = range_store_restore_phase(store);
 }
 
+static void add_stalls(struct range_store *store, struct arena *arena,
+                       Flotilla__V1__HeartbeatRequest *request) {
+    if (range_store_version(store) < RANGE_VERSION_SCALE_OUT) return;
+    const struct stalls stalls = range_store_stalls(store);
+    placement_stalls_to_proto(arena, &stalls, request);
+}
+
 /* One that gets lost with this heartbeat comes again when placement repeats the order. */
 static void add_refusals(struct range_store *store, struct arena *arena,
                          Flotilla__V1__HeartbeatRequest *request) {
@@ -268,6 +277,7 @@ static void send_heartbeat(struct placement_client *client, bool leaving) {
     request.reads_per_s = at_most_u32(list.reads_per_s);
     request.n_reports = list.count;
     request.reports = list.items;
+    add_stalls(heartbeats->node.store, &list.arena, &request);
     add_refusals(heartbeats->node.store, &list.arena, &request);
     add_disk(heartbeats, &request);
     add_history(heartbeats->node.store, &request);

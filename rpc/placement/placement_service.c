@@ -8,6 +8,7 @@
 #include "rpc/limits.h"
 #include "rpc/link/other_protocol.h"
 #include "rpc/placement/placement_messages.h"
+#include "rpc/placement/stall_messages.h"
 #include "rpc/security/admin_guard.h"
 
 /* Asks that one stream may have outstanding: what a client within its rights never reaches. */
@@ -267,6 +268,7 @@ static void serve_heartbeat(void *ctx, struct rpc_call *call, struct slice bytes
         .reports = reports,
         .certified = slice_from_text(rpc_call_principal(call)->name),
     };
+    request.figures.stalls = placement_stalls_from_proto(message);
     read_refusals(&service->arena, message, &request);
     read_distances(message, &request.figures);
     struct placement_heartbeat_reply reply;

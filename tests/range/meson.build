@@ -100,6 +100,7 @@ test_sources = files(
   'stats/activity_test.c',
   'stats/partners_test.c',
   'stats/stages_test.c',
+  'stats/stalls_test.c',
   'worker/admission_test.c',
   'worker/applying_test.c',
   'worker/migration_test.c',

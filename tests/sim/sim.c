@@ -20,6 +20,7 @@
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/clients/transactions.h"
 #include "tests/sim/etcd/etcd.h"
+#include "tests/sim/rules/rules_health.h"
 #include "tests/sim/trace.h"
 #include "tests/sim/world.h"
 
@@ -384,6 +385,7 @@ static void run_phases(struct sim *sim, struct sim_result *ret_result) {
     lose_a_leader(sim);
     sim_clients_judge(sim, &ret_result->histories, &ret_result->undecided);
     ret_result->operations = sim_clients_decided(sim);
+    sim_rules_try_half_failure(sim);
 }
 
 void sim_run(const struct sim_options *options, struct sim_result *ret_result) {

@@ -464,6 +464,7 @@ struct sim {
     /* When the newest frame of each stream arrives: what is sent later comes later. */
     uint64_t arrives_us[SIM_HOSTS_MAX][SIM_HOSTS_MAX][SIM_STREAM_DOWN];
     uint32_t loss_per_mille, duplicate_per_mille;
+    uint32_t muted_kinds;     /* bits by sim_message_kind: all of these are lost */
     uint64_t extra_delay_us;  /* up to so much on top */
     uint64_t ways_changed_us; /* when SIM_FAULT_LOST_WAY or its end last changed who is cut off */
     uint64_t messages_under_way;

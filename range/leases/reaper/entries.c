@@ -38,6 +38,8 @@ static void count(const struct lease_entry *entry, int64_t change) {
 }
 
 static void forget(struct lease_span *span, struct lease_entry *entry) {
+    lease_span_note_not_due(span, entry);
+    span->lateness.refused -= entry->refused;
     idmap_remove(entry->is_hold ? &span->holds : &span->leases, entry->by_id.id);
     heap_remove(queue_of(span, entry), &entry->by_time);
     count(entry, -1);
@@ -67,6 +69,7 @@ static uint32_t now_s(const struct lease_span *span) {
 
 /* One lease is tidied at a time. Any other that is due waits for its next renewal. */
 void lease_span_renewed(struct lease_span *span, struct lease_entry *entry) {
+    lease_span_note_not_due(span, entry);
     if (entry->is_hold || span->untidy_id != 0) return;
     if (((now_s(span) - entry->tidied_s) & TIDIED_MASK) < TIDY_TTLS * entry->ttl_s) return;
     span->untidy_id = (int64_t)entry->by_id.id;
@@ -101,7 +104,10 @@ static void update(struct lease_span *span, struct lease_entry *entry, const str
     entry->ttl_s = (uint16_t)min_u64((timer->ttl_ms + 999) / 1000, UINT16_MAX);
     entry->in_memory = !entry->is_hold && row->meta.lease == RANGE_TIMER_IN_MEMORY;
     entry->closed = timer->closed;
+    span->lateness.refused -= entry->refused;
     entry->refused = timer->refusal != TXN_DONE;
+    span->lateness.refused += entry->refused;
+    if (entry->refused) lease_span_note_not_due(span, entry);
     entry->alone = false;
     count(entry, 1);
     if (!timer->closed) lease_span_renewed(span, entry);

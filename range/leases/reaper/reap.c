@@ -97,6 +97,7 @@ static struct lease_entry *take_due(struct lease_span *span, enum lease_queue qu
             heap_push(heap, &entry->by_time, grace_us);
             continue;
         }
+        lease_span_note_due(span, entry);
         const struct lease_name name = {entry->is_hold ? LEASE_KIND_HOLD : LEASE_KIND_LEASE,
                                         (int64_t)entry->by_id.id};
         if (lease_names_have(&span->stuck, name)) { /* it would hold up its batch */

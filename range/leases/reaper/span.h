@@ -6,6 +6,7 @@
  *   reap.c       begins work on those that are due, while pulses show that renewals are served
  *   checkpoint.c, finish.c, batch.c   take leases to their end, many at a time
  *   entries.c    the timers in memory
+ *   overdue.c    how late the span is
  *   served.c     how long a timer has to wait, and the record that carries that over elections
  *
  * Invariants:
@@ -24,10 +25,11 @@
 #include "range/leases/give_backs.h"
 #include "range/leases/reaper.h"
 #include "range/router/watch.h"
+#include "range/stalls.h"
 
 #define SPAN_OUTAGE_US UINT64_C(2000000) /* a pulse may take so long, and counts for so long */
 #define SPAN_BATCH_LEASES 128U
-#define SPAN_TIDIED_BITS 26U
+#define SPAN_TIDIED_BITS 24U
 
 struct lease_entry {
     struct idmap_node by_id;
@@ -42,6 +44,8 @@ struct lease_entry {
     uint32_t refused : 1; /* a hold that waits for its operator */
     uint32_t alone : 1;   /* a lease that a batch could not finish */
     uint32_t busy : 1;    /* a batch, a call or the give-backs have it */
+    uint32_t is_due : 1;  /* work on it has begun, and it has not been renewed since */
+    uint32_t cohort : 1;  /* if it is due (overdue.c) */
 };
 
 /* By what is done when they are due. */
@@ -65,6 +69,14 @@ struct lease_served {
     uint64_t until_us; /* then it records only for a backlog; 0: before the first turn */
 };
 
+struct lease_lateness {
+    uint64_t members[2];      /* of each cohort */
+    bool open;                /* the cohort that timers join */
+    uint64_t closed_us;       /* when the other one was closed */
+    uint64_t refused;         /* holds; entries.c counts them */
+    uint64_t none_refused_us; /* when there was last seen to be none */
+};
+
 struct lease_span {
     struct lease_env env;
     enum lease_span_phase phase;
@@ -81,6 +93,8 @@ struct lease_span {
     struct heap queues[LEASE_QUEUES];
     struct arena scratch;
     int64_t untidy_id; /* of the next lease to be tidied; 0: none */
+    /* ---- overdue.c ---- */
+    struct lease_lateness lateness;
     /* ---- served.c ---- */
     struct lease_served served;
     /* ---- follow.c ---- */
@@ -130,6 +144,13 @@ void lease_span_read_served(struct lease_span *span, router_done_fn *done);
 void lease_span_take_served(struct lease_span *span, const struct router_reply *reply);
 void lease_span_begin_serving(struct lease_span *span); /* at its first page */
 void lease_span_record_served(struct lease_span *span); /* in each turn while it is FOLLOWING */
+
+/* ---- overdue.c ---- */
+
+void lease_span_note_due(struct lease_span *span, struct lease_entry *entry);
+void lease_span_note_not_due(struct lease_span *span, struct lease_entry *entry);
+/* Raises each figure to the span's own. Once a second. */
+void lease_span_add_overdue(struct lease_span *span, struct range_overdue *overdue);
 
 /* ---- entries.c ---- */
 

@@ -1,5 +1,5 @@
 test('range_leases', executable('test_range_leases', 'holds_test.c', 'leases_test.c', 'rig.c',
-  'payments_test.c',
+  'overdue_test.c', 'payments_test.c',
   'sale_test.c',
   'renewals_test.c', '../harness/cluster_locks.c',
   'lock_queue_test.c',

@@ -318,14 +318,14 @@ static bool play_point(struct sim *sim, const struct crash_case *play, uint32_t 
 /* ---- a stalled range ---- */
 
 /* The coordinator does not get through to one range. */
-struct stall {
+struct stalled_range {
     uint64_t range_id;
     enum sim_message_kind lost; /* if its replies are, all parts are locked */
     bool loses_heartbeats;      /* so that a recovery races with the coordinator */
     bool spares_prewrites;
 };
 
-static bool is_lost(const struct sim *sim, const struct stall *stall,
+static bool is_lost(const struct sim *sim, const struct stalled_range *stall,
                     const struct sim_message *message) {
     struct arena arena = {0};
     struct range_descriptor descriptor = {0};
@@ -355,7 +355,7 @@ static bool is_lost(const struct sim *sim, const struct stall *stall,
     return !spared && message->kind == stall->lost && part->range_id == stall->range_id;
 }
 
-static void run_stalled(struct sim *sim, const struct stall *stall, uint64_t until_us) {
+static void run_stalled(struct sim *sim, const struct stalled_range *stall, uint64_t until_us) {
     while (sim->now_us < until_us) {
         LIST_FOR_EACH_SAFE (link, &sim->gate->held) {
             struct sim_message *message = CONTAINER_OF(link, struct sim_message, in_backlog);
@@ -386,7 +386,7 @@ static void require_unlocked(struct sim *sim, struct slice key, const char *when
 }
 
 /* The key beside the locked one is written, and read from any replica. */
-static void check_neighbour(struct sim *sim, const struct stall *stall) {
+static void check_neighbour(struct sim *sim, const struct stalled_range *stall) {
     const struct sim_program *writer = sim_program_start(sim, "write put:b", OTHER_ROUTER);
     run_stalled(sim, stall, sim->now_us + SIM_SECOND_US / 2);
     const struct sim_program *reader = sim_program_start(sim, "stale get:b", OTHER_ROUTER);
@@ -411,9 +411,9 @@ static void play_stall(struct sim *sim) {
     sim->gate = &gate;
     sim_run_until(sim, holds_or_is_over, "a coordinator goes on");
     const uint64_t began_us = sim->now_us;
-    struct stall stall = {.range_id = range_of(sim, sim_program_key(8)),
-                          .lost = sim_chance(sim, 500) ? SIM_REQUESTS : SIM_REPLIES,
-                          .loses_heartbeats = sim_chance(sim, 500)};
+    struct stalled_range stall = {.range_id = range_of(sim, sim_program_key(8)),
+                                  .lost = sim_chance(sim, 500) ? SIM_REQUESTS : SIM_REPLIES,
+                                  .loses_heartbeats = sim_chance(sim, 500)};
     if (stall.range_id == range_of(sim, slice_from_buf(&program->anchor)))
         stall.range_id = range_of(sim, sim_program_key(4));
     run_stalled(sim, &stall, began_us + 4 * ROUND_US);
@@ -478,9 +478,10 @@ static void play_hand_over(struct sim *sim) {
         sim_program_start(sim, "serializable claim:ae put:a put:e", COORDINATOR);
     program->request_id[1] = 'l';
     struct sim_gate gate = {.program = program};
-    const struct stall stall = {.range_id = range_of(sim, slice_from_text(program->request_id)),
-                                .lost = SIM_REQUESTS,
-                                .spares_prewrites = true};
+    const struct stalled_range stall = {.range_id =
+                                            range_of(sim, slice_from_text(program->request_id)),
+                                        .lost = SIM_REQUESTS,
+                                        .spares_prewrites = true};
     list_init(&gate.held);
     sim->gate = &gate;
     sim_run_until(sim, holds_or_is_over, "a coordinator goes on");

@@ -26,6 +26,7 @@ uint64_t sim_stream_turn(struct sim *sim, const struct sim_message *message, uin
 
 /* Where nothing gets through, also not by a detour. */
 static bool is_cut(const struct sim *sim, enum sim_message_kind kind, uint32_t from, uint32_t to) {
+    if (sim->muted_kinds >> kind & 1) return true;
     if (!sim->cut[from][to]) return false;
     const struct sim_host *via = sim_detour(sim, kind, from, to);
     return !via || !via->up || sim->cut[from][via->index] || sim->cut[via->index][to];

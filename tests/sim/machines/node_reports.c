@@ -1,6 +1,7 @@
 /* Which replicas a heartbeat names, as in rpc/placement/placement_heartbeat.c: all in a complete
  * round, else those that changed or are gone. A round may take several heartbeats. After a
  * heartbeat without an answer a complete round begins. */
+#include "range/stalls.h"
 #include "tests/sim/world.h"
 
 struct report_list {
@@ -138,6 +139,8 @@ void sim_reports_fill(struct sim_node *node, struct sim_body *heartbeat) {
     heartbeat->part = (uint32_t)(reports->beat - reports->round_beat);
     range_store_status(node->store, report_range, &list);
     report_gone(reports, heartbeat);
+    if (range_store_version(node->store) >= RANGE_VERSION_SCALE_OUT)
+        heartbeat->figures.stalls = range_store_stalls(node->store);
     if (!heartbeat->more) reports->round_beat = 0;
 }
 

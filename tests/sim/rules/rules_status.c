@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "placement/driver.h"
+#include "placement/report/stalls.h"
 #include "tests/sim/rules/rules.h"
 
 #define LOOK_US 100000u
@@ -72,6 +73,8 @@ static void compare_node(struct comparison *comparison, const struct placement_n
     expect(comparison, "alive, node", shown->alive, node->host.up);
     expect(comparison, "down, node", shown->down, !node->host.up);
     expect(comparison, "set back, node", shown->set_back, false);
+    for (enum stall_cause cause = STALL_OTHER; cause < STALL_CAUSES; cause++)
+        expect(comparison, "a stall of node", placement_stall_of(shown, cause) != NULL, false);
     expect(comparison, "replicas of node", shown->replicas, replicas);
     expect(comparison, "leaders of node", shown->leaders, leaders);
     /* Not how much: nodes report at different moments, and ranges write of their own accord. */
