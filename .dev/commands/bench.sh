@@ -76,6 +76,14 @@ Measures against floors: holds on one hot counter beside PostgreSQL, 100,000 hol
 together, renewals and expiries beside etcd, the hand-over of a lock, and idempotency keys against
 request ids. Takes about five minutes a round. Exit code 1 when a floor is missed.
 
+./dev bench faults [--groups LIST] [--systems LIST] [--rounds N] [--seconds S] [--rate N]
+                   [--publish]
+
+Offers puts at a third of capacity, and brings one fault at a time, beside etcd: a full disk, a
+lossy link, slow disks, large writes on slow links, a rolling restart, a flood and an import. Works
+in network and mount namespaces of its own, which need root or user namespaces. Takes about nine
+minutes a round, or five with --systems flotilla. Exit code 1 when a floor is missed.
+
 ./dev bench scale [--groups LIST] [--rounds N] [--minutes M] [--resume] [--out DIR]
 
 Measures puts against the number of ranges (1 to 1,024), the size of values (16 B to 64 KiB) and the
@@ -209,7 +217,7 @@ TEXT
 }
 
 is_experiment() { # name
-    [[ $1 == soak || $1 == leases || -x bench/experiments/${1//-/_}.py ]]
+    [[ $1 == soak || $1 == leases || $1 == faults || -x bench/experiments/${1//-/_}.py ]]
 }
 
 build_simulators() {
@@ -230,6 +238,8 @@ run_experiment() { # the name of one in bench/experiments/, options...
     [[ $1 != soak ]] || program=bench/soak/soak.py packages="$packages_split gnuplot-nox"
     [[ $1 != leases ]] || program=bench/leases/leases.py \
         packages="$packages_split etcd-server $packages_etcd_go $packages_postgresql"
+    [[ $1 != faults ]] || program=bench/faults/faults.py \
+        packages="$packages_split etcd-server gcc libc6-dev iproute2 nftables"
     [[ $1 != placement ]] || packages=$packages_placement
     [[ $1 != clients ]] || packages="$packages_split etcd-server python3-etcd3"
     shift

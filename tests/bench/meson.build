@@ -17,6 +17,7 @@ if not sanitized
   test('compare', find_program('compare_test.py'), suite: 'program')
   test('experiments', find_program('experiments_test.py'), suite: 'program')
   test('scale_out', find_program('scale_out_test.py'), suite: 'program')
+  test('bench_faults', find_program('faults_test.py'), suite: 'program')
   test('soak', find_program('soak_test.py'), suite: 'program')
   test('disaster_verdict', find_program('verdict_test.py'), suite: 'program')
   test('sale_accounts', find_program('accounts_test.py'), suite: 'program')
