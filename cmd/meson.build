@@ -19,6 +19,7 @@ cmd_sources = files(
   'admin/admin_security.c',
   'admin/admin_split.c',
   'admin/admin_status.c',
+  'admin/status/clients.c',
   'admin/admin_status_limits.c',
   'admin/admin_status_node.c',
   'admin/admin_unsafe_recover.c',

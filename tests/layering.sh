@@ -38,7 +38,7 @@ range_order="formats core apply node inbox disk requests stats snapshot peers lo
     compare size gc import split_merge admin replica repair worker"
 range_orchestrators="replica worker"
 # Sub-folders of which only the order is checked. "." stands for the sources directly in the folder.
-declare -A orders=([range/router]="claims core coordinator once watching . interactive"
+declare -A orders=([range/router]="claims fair core coordinator once watching . interactive"
     [backup]=". archive agent restore feed io"
     [placement]="plan state oracle view service . report driver")
 SOURCES_PER_FOLDER_MAX=32

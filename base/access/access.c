@@ -3,6 +3,7 @@
 
 #include <stdatomic.h>
 
+#include "base/access/access_limits.h"
 #include "base/access/access_rows.h"
 #include "base/codec.h"
 #include "base/memory.h"
@@ -99,13 +100,22 @@ struct slice access_policy_bytes(const struct access_policy *policy) {
     return slice_from_buf(&policy->bytes);
 }
 
-void access_policy_encode_public(struct buf *out, const struct access_policy *policy) {
+static void encode_public(struct buf *out, const struct access_policy *policy,
+                          enum access_row_kind last) {
     encode_u8(out, ACCESS_POLICY_VERSION);
-    for (size_t i = 0; i < policy->row_count; i++) {
+    for (size_t i = 0; i < policy->row_count && policy->rows[i].kind <= last; i++) {
         struct access_row row = policy->rows[i];
         if (row.kind == ACCESS_ROW_USER && row.value.len) row.value.len = ACCESS_PUBLIC_KEY_BYTES;
         access_row_encode(out, &row);
     }
+}
+
+void access_policy_encode_public(struct buf *out, const struct access_policy *policy) {
+    encode_public(out, policy, ACCESS_ROW_LIMITS);
+}
+
+void access_policy_encode_released(struct buf *out, const struct access_policy *policy) {
+    encode_public(out, policy, ACCESS_ROW_GRANT);
 }
 
 /* `rank`: how many rows of its kind and name come before it. */
@@ -122,6 +132,8 @@ static bool row_valid(const struct access_row *row, size_t rank) {
     case ACCESS_ROW_GRANT:
         return rank < ACCESS_ROLE_GRANTS_MAX && row->item.len <= ACCESS_PREFIX_BYTES_MAX &&
                row->value.len == 1 && row->value.data[0] && row->value.data[0] <= ACCESS_ALL;
+    case ACCESS_ROW_LIMITS:
+        return !row->item.len && row->value.len == ACCESS_LIMITS_BYTES;
     }
     return false;
 }

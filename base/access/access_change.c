@@ -1,6 +1,7 @@
 /* Each change puts or deletes one row (base/access/access_rows.h) of a copy. */
 #include "base/access/access_change.h"
 
+#include "base/access/access_limits.h"
 #include "base/access/access_rows.h"
 #include "base/assert.h"
 
@@ -21,10 +22,11 @@ static const struct {
     [ACCESS_ROLE_REMOVE] = {"role remove", ACCESS_ROW_ROLE, true},
     [ACCESS_ROLE_GRANT] = {"role grant", ACCESS_ROW_GRANT, false},
     [ACCESS_ROLE_REVOKE] = {"role revoke", ACCESS_ROW_GRANT, true},
+    [ACCESS_USER_LIMIT] = {"user limit", ACCESS_ROW_LIMITS, false},
 };
 
 static bool is_kind(enum access_change_kind kind) {
-    return kind >= ACCESS_USER_ADD && kind <= ACCESS_ROLE_REVOKE;
+    return kind >= ACCESS_USER_ADD && kind <= ACCESS_USER_LIMIT;
 }
 
 const char *access_change_name(enum access_change_kind kind) {
@@ -38,6 +40,7 @@ void access_change_encode(struct buf *out, const struct access_change *change) {
     encode_bytes(out, change->role);
     encode_bytes(out, change->prefix);
     encode_bytes(out, change->verifier);
+    if (change->kind == ACCESS_USER_LIMIT) encode_bytes(out, change->limits);
 }
 
 void access_change_decode(struct decoder *in, struct access_change *ret_change) {
@@ -47,6 +50,7 @@ void access_change_decode(struct decoder *in, struct access_change *ret_change) 
     ret_change->role = decode_bytes(in);
     ret_change->prefix = decode_bytes(in);
     ret_change->verifier = decode_bytes(in);
+    ret_change->limits = ret_change->kind == ACCESS_USER_LIMIT ? decode_bytes(in) : SLICE_EMPTY;
     if (!is_kind(ret_change->kind)) in->failed = true;
 }
 
@@ -79,7 +83,8 @@ struct access_policy *access_policy_new(void) {
 /* A grant's value is left out: it depends on the old one. */
 static struct access_row row_of(const struct access_change *change) {
     struct access_row row = {.kind = kinds[change->kind].row};
-    row.name = row.kind <= ACCESS_ROW_MEMBER ? change->user : change->role;
+    row.name = access_row_is_of_user(row.kind) ? change->user : change->role;
+    if (row.kind == ACCESS_ROW_LIMITS) row.value = change->limits;
     if (row.kind == ACCESS_ROW_USER) row.value = change->verifier;
     if (row.kind == ACCESS_ROW_MEMBER) row.item = change->role;
     if (row.kind == ACCESS_ROW_GRANT) row.item = change->prefix;
@@ -97,8 +102,11 @@ static bool is_built_in(struct slice name) {
 static bool is_well_formed(const struct access_change *change) {
     if (!is_kind(change->kind)) return false;
     enum access_row_kind row = kinds[change->kind].row;
-    if (row == ACCESS_ROW_USER && change->role.len) return false;
-    if (row >= ACCESS_ROW_ROLE && change->user.len) return false;
+    if ((row == ACCESS_ROW_USER || row == ACCESS_ROW_LIMITS) && change->role.len) return false;
+    if (!access_row_is_of_user(row) && change->user.len) return false;
+    if (change->limits.len &&
+        (row != ACCESS_ROW_LIMITS || change->limits.len != ACCESS_LIMITS_BYTES))
+        return false;
     if (change->verifier.len && (change->kind != ACCESS_USER_PASSWORD ||
                                  change->verifier.len != sizeof(struct access_verifier)))
         return false;
@@ -163,7 +171,7 @@ static const struct access_row *find(const struct access_policy *policy,
 /* Such rows go with it, so that a later user or role of the same name inherits nothing. */
 static bool refers_to(const struct access_row *row, const struct access_row *deleted) {
     if (deleted->kind == ACCESS_ROW_USER)
-        return row->kind == ACCESS_ROW_MEMBER && slice_equal(row->name, deleted->name);
+        return access_row_is_of_user(row->kind) && slice_equal(row->name, deleted->name);
     if (deleted->kind != ACCESS_ROW_ROLE) return false;
     return (row->kind == ACCESS_ROW_MEMBER && slice_equal(row->item, deleted->name)) ||
            (row->kind == ACCESS_ROW_GRANT && slice_equal(row->name, deleted->name));
@@ -199,7 +207,7 @@ static enum status encode_changed(struct buf *out, const struct access_policy *p
     if (!old && check_room(policy, &row, error)) return STATUS_TOO_LARGE;
     if (kept) row.value = slice_make(&kept, 1);
     encode_u8(out, ACCESS_POLICY_VERSION);
-    if (removes && !kept)
+    if ((removes && !kept) || (row.kind == ACCESS_ROW_LIMITS && !row.value.len))
         encode_without(out, access_rows_all(policy), &row);
     else
         encode_with(out, access_rows_all(policy), &row);

@@ -19,6 +19,7 @@ enum access_change_kind {
     ACCESS_ROLE_REMOVE = 7,   /* role; its users lose it */
     ACCESS_ROLE_GRANT = 8,    /* role, prefix, permissions */
     ACCESS_ROLE_REVOKE = 9,   /* role, prefix, permissions */
+    ACCESS_USER_LIMIT = 10,   /* user, limits; since cluster version 6 */
 };
 
 struct access_change {
@@ -27,6 +28,7 @@ struct access_change {
     struct slice prefix;   /* empty: every key, and the cluster itself */
     uint32_t permissions;  /* of enum access_permission */
     struct slice verifier; /* a struct access_verifier; empty: no password */
+    struct slice limits;   /* encoded (access_limits.h); empty: none */
 };
 
 /* With the built-in users and roles only. The caller owns one reference. */
@@ -39,7 +41,8 @@ enum status access_policy_change(struct access_policy **policy, const struct acc
 /* The checks that need no policy. INVALID, with a sentence. */
 enum status access_change_check(const struct access_change *change, struct buf *error) MUST_CHECK;
 
-/* kind u8 ‖ permissions u8 ‖ user, role, prefix, verifier: varint length ‖ bytes, each */
+/* kind u8 ‖ permissions u8 ‖ user, role, prefix, verifier: varint length ‖ bytes, each ‖
+ * limits likewise, only of USER_LIMIT */
 void access_change_encode(struct buf *out, const struct access_change *change);
 /* Borrows. A failure sticks to the decoder. */
 void access_change_decode(struct decoder *in, struct access_change *ret_change);

@@ -6,6 +6,7 @@
  *   MEMBER  user  role
  *   ROLE    role
  *   GRANT   role  prefix  permissions u8
+ *   LIMITS  user          see access_limits.h; since cluster version 6
  *
  * Encoded: version u8 = 1 ‖ (kind u8 ‖ name, item, value: varint length ‖ bytes, each)*
  *
@@ -30,7 +31,17 @@ struct access_verifier {
     uint8_t salt[16]; /* stays in placement: without it no guess can be tested */
 };
 
-enum access_row_kind { ACCESS_ROW_USER = 1, ACCESS_ROW_MEMBER, ACCESS_ROW_ROLE, ACCESS_ROW_GRANT };
+enum access_row_kind {
+    ACCESS_ROW_USER = 1,
+    ACCESS_ROW_MEMBER,
+    ACCESS_ROW_ROLE,
+    ACCESS_ROW_GRANT,
+    ACCESS_ROW_LIMITS
+};
+
+static inline bool access_row_is_of_user(enum access_row_kind kind) {
+    return kind <= ACCESS_ROW_MEMBER || kind == ACCESS_ROW_LIMITS;
+}
 
 struct access_row {
     enum access_row_kind kind;
@@ -55,5 +66,7 @@ struct slice access_verifier_of(const struct access_policy *policy, struct slice
 /* For access_policy_decode: all of it, and without the salts. */
 struct slice access_policy_bytes(const struct access_policy *policy);
 void access_policy_encode_public(struct buf *out, const struct access_policy *policy);
+/* Without the limits too: release 0.2.0 would refuse the whole policy for them. */
+void access_policy_encode_released(struct buf *out, const struct access_policy *policy);
 
 #endif

@@ -9,6 +9,7 @@
 #include "base/mutex.h"
 #include "base/numbers.h"
 #include "base/resources/reached.h"
+#include "base/resources/tenants.h"
 
 #define WHOLE_PERCENT 100U
 #define STREAMS_MIN 1024U
@@ -33,6 +34,7 @@ struct client_share {
     struct usage usage;
     pthread_mutex_t mutex; /* over `users` */
     struct bytesmap users;
+    struct tenants *tenants;
 };
 
 struct account {
@@ -40,6 +42,8 @@ struct account {
     struct client_share *share; /* counted */
     struct user *user;          /* NULL: only the share's own limits apply */
     enum account_place place;   /* ACCOUNT_PLACES: none */
+    struct tenant *tenant;      /* NULL: it was not identified */
+    struct account_party party;
     _Atomic uint64_t bytes[ACCOUNT_POOLS];
 };
 
@@ -68,6 +72,7 @@ struct client_share *client_share_new(const struct client_share_config *config) 
     uint64_t affordable = config->bytes / ACCOUNT_STREAM_BYTES;
     atomic_init(&share->refs, 1);
     share->config = *config;
+    share->tenants = tenants_new();
     share->places_max[ACCOUNT_STREAM] = max_u64(affordable / 8, STREAMS_MIN);
     share->places_max[ACCOUNT_WATCH] = max_u64(affordable * 2 / 3, 1);
     share->places_max[ACCOUNT_TRANSACTION] = ACCOUNT_TRANSACTIONS_MAX;
@@ -84,6 +89,7 @@ void client_share_unref(struct client_share *share) {
     if (!share || atomic_fetch_sub(&share->refs, 1) > 1) return;
     ASSERT(pthread_mutex_destroy(&share->mutex) == 0);
     bytesmap_done(&share->users);
+    tenants_free(share->tenants);
     memory_free(share);
 }
 
@@ -163,8 +169,29 @@ void account_unref(struct account *account) {
     for (enum account_pool pool = 0; pool < ACCOUNT_POOLS; pool++)
         account_release(account, pool, atomic_load(&account->bytes[pool]));
     if (account->user) user_leave(account->share, account->user);
+    tenant_leave(account->tenant);
     client_share_unref(account->share);
     memory_free(account);
+}
+
+/* ---- who it is of ---- */
+
+struct tenants *client_share_tenants(const struct client_share *share) {
+    return share->tenants;
+}
+
+void account_identify(struct account *account, struct slice tenant, struct account_party party) {
+    ASSERT(!account->tenant);
+    account->tenant = tenant_join(account->share->tenants, tenant);
+    account->party = party;
+}
+
+struct tenant *account_tenant(const struct account *account) {
+    return account ? account->tenant : NULL;
+}
+
+struct account_party account_party(const struct account *account) {
+    return account->party;
 }
 
 /* ---- places ---- */

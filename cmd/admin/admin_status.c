@@ -18,6 +18,7 @@
 #include "base/memory.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
+#include "cmd/admin/status/clients.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "range/replica_goal.h"
@@ -127,6 +128,7 @@ static void node_answered(void *ctx, const struct rpc_status *status,
     asked->state = admin_node_state(node);
     if (node->state != RPC_NODE_SERVING) buf_printf(&asked->problem, "it is %s", asked->state);
     admin_add_limits(asked->json, node);
+    admin_add_clients(asked->json, node);
     if (!asked->command->options.node[0]) {
         admin_print_limits(node, LIMITS_RECENT_MS, &asked->text);
         return;
@@ -318,6 +320,7 @@ static void run_cluster(struct status_command *command, struct admin_last_look *
                           asked->problem.len == 0);
     }
     struct buf verdict = {0};
+    admin_sum_clients(command->json, &verdict);
     admin_security_report(command->loop, ASK_TIMEOUT_US_MAX, command->json, &verdict);
     admin_judge_health(command->json, rpc_loop_now_us(command->loop) / 1000, last, &verdict);
     if (command->options.check && !cJSON_IsTrue(admin_item(command->json, "healthy")))

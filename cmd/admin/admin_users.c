@@ -2,6 +2,7 @@
  * password is hashed here, and only its verifier is sent. */
 #include <stdio.h>
 
+#include "base/access/access_limits.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/cli/password.h"
@@ -14,6 +15,7 @@ struct user_options {
     struct common_options common;
     char *placement, *new_password_file;
     uint64_t timeout_ms;
+    struct access_limits limits;
     bool json, hex, none;
     struct config_list operands;
 };
@@ -33,13 +35,20 @@ static const struct config_option password_options[] = {
     OPTION("new-password-file", CONFIG_PATH, new_password_file, "",
            "read the new password from the first line of this file instead of the terminal"),
     OPTION("none", CONFIG_BOOL, none, "false", "remove the password"), SHARED};
+static const struct config_option limit_options[] = {
+    OPTION_OF(struct user_options, "requests-per-s", CONFIG_U64, limits.requests_per_s, "0", "", 0,
+              1000000000, "most requests per second at each server; 0: no limit"),
+    OPTION_OF(struct user_options, "bytes-per-s", CONFIG_U64, limits.bytes_per_s, "0", "bytes/s", 0,
+              UINT64_C(1) << 40,
+              "most bytes written and read per second at each server; 0: no limit"),
+    SHARED};
 
 /* A request, and what its slices point to. */
 struct session {
     struct user_options options;
     struct placement_admin_request request;
     struct access_verifier verifier;
-    struct buf prefix, error;
+    struct buf prefix, limits, error;
 };
 
 static const char *operand(const struct session *session, size_t idx) {
@@ -96,12 +105,19 @@ out:
     secret_done(&again);
 }
 
+static void read_limits(struct session *session) {
+    struct access_limits limits = session->options.limits;
+    if (limits.requests_per_s > 0 || limits.bytes_per_s > 0)
+        access_limits_encode(&session->limits, limits);
+    session->request.access.limits = slice_from_buf(&session->limits);
+}
+
 static void read_operands(struct session *session) {
     struct access_change *change = &session->request.access;
     struct slice name = slice_from_text(operand(session, 0));
     if (!change->kind) {
         session->request.key = name;
-    } else if (change->kind < ACCESS_ROLE_ADD) {
+    } else if (change->kind < ACCESS_ROLE_ADD || change->kind == ACCESS_USER_LIMIT) {
         change->user = name;
         change->role = slice_from_text(operand(session, 1));
     } else {
@@ -109,6 +125,7 @@ static void read_operands(struct session *session) {
     }
     if (change->kind == ACCESS_ROLE_GRANT || change->kind == ACCESS_ROLE_REVOKE)
         read_grant(session);
+    if (change->kind == ACCESS_USER_LIMIT) read_limits(session);
     if (change->kind == ACCESS_USER_PASSWORD && !session->options.none) read_new_password(session);
 }
 
@@ -137,6 +154,7 @@ static int run(const struct config_table *table, const struct placement_admin_re
     if (session.error.len) common_complain(table->command, &session.error);
     int exit_code = session.error.len ? CMD_USAGE : ask(table->command, &session);
     buf_done(&session.prefix);
+    buf_done(&session.limits);
     buf_done(&session.error);
     config_free_values(table, &session.options);
     return exit_code;
@@ -182,6 +200,12 @@ COMMAND(user, grant, CHANGE(ACCESS_USER_GRANT), plain_options, OPERANDS("USER RO
         "Grants a role to a user. The roles root and monitor are built in.", "ada shop");
 COMMAND(user, revoke, CHANGE(ACCESS_USER_REVOKE), plain_options, OPERANDS("USER ROLE", 2, 2),
         "revoke a role from a user", "Revokes a role from a user.", "ada shop");
+COMMAND(user, limit, CHANGE(ACCESS_USER_LIMIT), limit_options, OPERANDS("USER", 1, 1),
+        "limit a user's requests and bytes per second",
+        "Replaces both limits of a user; without options it removes them. Each node and router "
+        "counts for itself. A request over a limit waits for up to a second, or is told when to "
+        "retry.",
+        "ada --requests-per-s 1000 --bytes-per-s 10MiB");
 
 COMMAND(role, list, LIST(PLACEMENT_ADMIN_ROLES), plain_options, OPERANDS("[ROLE]", 0, 1),
         "list roles and their permissions",
@@ -199,8 +223,9 @@ COMMAND(role, revoke, CHANGE(ACCESS_ROLE_REVOKE), grant_options,
         OPERANDS("ROLE PERMISSIONS PREFIX", 3, 3), "revoke permissions from a role",
         "Revokes permissions that a role was granted on exactly this prefix.", "shop write shop/");
 
-static const struct command *const user_parts[] = {
-    &user_list, &user_add, &user_remove, &user_password, &user_grant, &user_revoke, NULL};
+static const struct command *const user_parts[] = {&user_list,     &user_add,   &user_remove,
+                                                   &user_password, &user_grant, &user_revoke,
+                                                   &user_limit,    NULL};
 const struct command command_admin_user = {
     .name = "user", .help = "manage users, their passwords and roles", .parts = user_parts};
 

@@ -1,7 +1,17 @@
 #include "placement/report/admin_access.h"
 
+#include <inttypes.h>
+
+#include "base/access/access_limits.h"
 #include "base/printable.h"
 #include "placement/driver.h"
+
+static void add_limit(const char *name, const char *unit, uint64_t per_s, cJSON *object,
+                      struct buf *lines) {
+    if (per_s == 0) return;
+    json_add_u64(object, name, per_s);
+    buf_printf(lines, "; at most %" PRIu64 " %s/s per server", per_s, unit);
+}
 
 static void add_user(const struct access_policy *policy, const struct access_row *user,
                      cJSON *object, struct buf *lines) {
@@ -15,6 +25,9 @@ static void add_user(const struct access_policy *policy, const struct access_row
         buf_append_byte(lines, ' ');
         buf_append(lines, roles.items[i].item);
     }
+    struct access_limits limits = access_limits_of(policy, user->name);
+    add_limit("requests_per_s", "requests", limits.requests_per_s, object, lines);
+    add_limit("bytes_per_s", "bytes", limits.bytes_per_s, object, lines);
 }
 
 static void add_role(const struct access_policy *policy, const struct access_row *role,

@@ -38,6 +38,8 @@ uint32_t placement_command_version(const struct placement_command *command) {
     if (command->kind == PLACEMENT_JOIN_TOKEN) return PLACEMENT_COMMAND_VERSION_JOIN_TOKEN;
     if (command->kind == PLACEMENT_RULE_SET && command->rule.followers_only)
         return PLACEMENT_COMMAND_VERSION_FOLLOWERS;
+    if (command->kind == PLACEMENT_ACCESS && command->access.kind == ACCESS_USER_LIMIT)
+        return PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_CLUSTER_VERSION_SCALE_OUT);
     if (command->kind == PLACEMENT_ACCESS) return PLACEMENT_COMMAND_VERSION_ACCESS;
     bool first = command->kind < PLACEMENT_NODE_SET || command->kind > PLACEMENT_RULE_SET;
     if (command->kind == PLACEMENT_REGISTER &&

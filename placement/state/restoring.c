@@ -28,7 +28,8 @@ static void configuration_done(struct configuration *configuration) {
 
 /* Whether `policy` has the user or role that the row belongs to. */
 static bool has_subject(const struct access_policy *policy, const struct access_row *row) {
-    enum access_row_kind kind = row->kind <= ACCESS_ROW_MEMBER ? ACCESS_ROW_USER : ACCESS_ROW_ROLE;
+    enum access_row_kind kind =
+        access_row_is_of_user(row->kind) ? ACCESS_ROW_USER : ACCESS_ROW_ROLE;
     return access_rows_of(policy, kind, row->name).count > 0;
 }
 

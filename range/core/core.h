@@ -64,6 +64,7 @@ struct range_store {
     _Atomic bool visit_waits;       /* one worker waits for another (neighbour.c) */
     _Atomic uint64_t history_held;  /* no safe point passes it; UINT64_MAX: nobody holds it */
     _Atomic uint64_t restore_phase; /* range_store_set_restore_phase */
+    _Atomic uint64_t plea, plea_us; /* packed, or 0; and when it came (requests/pleas.c) */
     /* Held while a replica changes its worker, and while all are counted. */
     pthread_mutex_t migrating;
     uint32_t worker_count;

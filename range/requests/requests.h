@@ -234,4 +234,12 @@ bool range_ride_suits(const struct txn_part *part);
 /* A group has lined up for a key in this turn, so the holder's FINISH is expected. */
 void range_ride_offer(struct range_worker *worker);
 
+/* ---- pleas.c ---- */
+
+/* True: the request was a plea (range/plea.h), and is dealt with. */
+bool range_pleas_take(struct range_worker *worker, struct range_client *client,
+                      const struct range_request *request);
+/* A client has just found this node slow, so background work should yield. */
+bool range_pleas_are_fresh(const struct range_worker *worker);
+
 #endif

@@ -63,6 +63,8 @@
 
 /* What a client is told to wait when the router's own bounds are reached. */
 #define ROUTER_RETRY_AFTER_US 10000u
+/* Likewise, at most, when it has waited in vain for its share of a node (core/seat/). */
+#define ROUTER_DOOR_RETRY_US 200000u
 
 /* A node is given less time than the client by a sixteenth, at most by this: so that it can still
  * say "nothing was proposed" where the router alone would have to say "unknown". */

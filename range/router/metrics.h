@@ -10,6 +10,10 @@
     X(router_stage_retry_us, HISTOGRAM, "us", "time from a write's first attempt to its last")  \
     X(router_stage_node_us, HISTOGRAM, "us", "time from a write's last attempt to its outcome") \
     X(router_stage_total_us, HISTOGRAM, "us", "total time of a write at the router")            \
+    X(router_requests_held_back_total, COUNTER, "requests",                                     \
+      "requests of heavy clients, and bulk requests, that waited for the sake of others")       \
+    X(router_requests_limited_total, COUNTER, "requests",                                       \
+      "requests that waited or were refused at their user's limit")                             \
     X(router_transactions_total, COUNTER, "transactions", "writes that span several ranges")    \
     X(router_groups_total, COUNTER, "groups", "transactions that multi-range writes shared")    \
     X(router_group_members_total, COUNTER, "writes", "writes that shared a transaction")        \

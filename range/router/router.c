@@ -29,7 +29,7 @@ static void dispatch(struct router *router, struct router_part *part) {
     struct router_call *call = part->call;
     struct route *route = router_part_route(part);
     struct txn_command command;
-    if (!route) return;
+    if (!route || !router_seat_pass(part, route)) return;
     if (call->op == ROUTER_WRITE) router_coordinator_on_attempt(call);
     bool fits = call->op != ROUTER_WRITE || router_write_fits(part, route, &command);
     if (fits && call->op == ROUTER_WRITE && router_coordinator_hold(router->coordinator, call))

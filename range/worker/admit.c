@@ -610,6 +610,7 @@ static void admit_call(struct admission *call) {
         return;
     }
     if (!range_authorize(call->worker, call->client, &call->request)) return;
+    if (range_pleas_take(call->worker, call->client, &call->request)) return;
     if (!check_open(call)) return;
     if (call->request.kind == RANGE_CLOSE) {
         admit_close(call);

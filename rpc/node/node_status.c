@@ -1,6 +1,8 @@
 /* What a node knows: told by the node itself, so that there is a status while placement is away. */
 #include "rpc/node/node_status.h"
 
+#include <stdio.h>
+
 #include "base/memory.h"
 #include "base/telemetry/metrics.h"
 #include "flotilla/v1/node.pb-c.h"
@@ -11,6 +13,7 @@
 #include "rpc/security/viewer.h"
 
 #define STATUS_METHOD "/flotilla.v1.Node/Status"
+#define BUSIEST_CLIENTS_MAX 8U
 
 /* ---- answering ---- */
 
@@ -135,6 +138,23 @@ static void add_limits(const struct rpc_node *node, struct arena *arena,
     }
 }
 
+static void add_clients(const struct rpc_node *node, struct arena *arena,
+                        Flotilla__V1__StatusResponse *response) {
+    struct tenant_load *loads = ARENA_NEW_ARRAY(arena, struct tenant_load, BUSIEST_CLIENTS_MAX);
+    size_t count = tenants_busiest(client_share_tenants(rpc_server_client_share(node->server)),
+                                   rpc_loop_now_us(node->loop), loads, BUSIEST_CLIENTS_MAX);
+    response->busiest_clients = ARENA_NEW_ARRAY(arena, Flotilla__V1__ClientLoad *, count);
+    for (size_t i = 0; i < count; i++) {
+        Flotilla__V1__ClientLoad *load = arena_alloc(arena, sizeof(*load));
+        flotilla__v1__client_load__init(load);
+        load->name = loads[i].name;
+        load->requests_per_s = loads[i].requests_per_s;
+        load->bytes_per_s = loads[i].bytes_per_s;
+        load->limited_per_s = loads[i].limited_per_s;
+        response->busiest_clients[response->n_busiest_clients++] = load;
+    }
+}
+
 static void add_other_protocol(const struct rpc_node *node, struct arena *arena,
                                Flotilla__V1__StatusResponse *response) {
     struct buf text = {0};
@@ -176,6 +196,7 @@ void rpc_node_answer_status(void *ctx, struct rpc_call *call, struct slice reque
         response.node_id = node->identity.node_id;
         add_facts(node, &answer.arena, &response);
         add_limits(node, &answer.arena, &response);
+        add_clients(node, &answer.arena, &response);
         add_other_protocol(node, &answer.arena, &response);
         if (!asked->brief) answer_in_full(node, &answer, &response, &text);
         rpc_call_reply_message(call, &response.base);
@@ -251,6 +272,21 @@ static void read_limits(struct arena *arena, const Flotilla__V1__StatusResponse 
     node->client_used_bytes = response->client_used_bytes;
 }
 
+static void read_clients(struct arena *arena, const Flotilla__V1__StatusResponse *response,
+                         struct rpc_node_status *node) {
+    struct tenant_load *loads =
+        ARENA_NEW_ARRAY(arena, struct tenant_load, response->n_busiest_clients);
+    for (size_t i = 0; i < response->n_busiest_clients; i++) {
+        const Flotilla__V1__ClientLoad *from = response->busiest_clients[i];
+        loads[i] = (struct tenant_load){.requests_per_s = from->requests_per_s,
+                                        .bytes_per_s = from->bytes_per_s,
+                                        .limited_per_s = from->limited_per_s};
+        (void)snprintf(loads[i].name, sizeof(loads[i].name), "%s", from->name); /* or cut */
+    }
+    node->clients = loads;
+    node->client_count = (uint32_t)response->n_busiest_clients;
+}
+
 static struct budget read_budget(const Flotilla__V1__NodeBudget *from) {
     if (!from) return (struct budget){0};
     return (struct budget){.memory_bytes = from->memory_bytes,
@@ -288,6 +324,7 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice by
         read_lists(&arena, response, &node);
         read_waits(&arena, response, &node);
         read_limits(&arena, response, &node);
+        read_clients(&arena, response, &node);
     }
     question->done(question->ctx, &seen, response ? &node : NULL);
     arena_done(&arena);

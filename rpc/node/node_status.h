@@ -4,6 +4,7 @@
 #define FLOTILLA_RPC_NODE_STATUS_H
 
 #include "base/resources/reached.h"
+#include "base/resources/tenants.h"
 #include "range/contention.h"
 #include "range/store.h"
 #include "rpc/grpc/client.h"
@@ -40,6 +41,8 @@ struct rpc_node_status {
     uint64_t client_used_bytes; /* of the budget's client_bytes */
     uint32_t limit_count;       /* of those that it has reached */
     const struct limit_report *limits;
+    uint32_t client_count;
+    const struct tenant_load *clients; /* the busiest */
     struct slice other_protocol; /* a sentence on a peer that speaks one; empty: there is none */
 };
 

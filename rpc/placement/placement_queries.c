@@ -218,6 +218,7 @@ static Flotilla__V1__AccessChange *change_to_proto(struct arena *arena,
     to->prefix = rpc_bytes_from_slice(from->prefix);
     to->permissions = from->permissions;
     to->verifier = rpc_bytes_from_slice(from->verifier);
+    to->limits = rpc_bytes_from_slice(from->limits);
     return to;
 }
 

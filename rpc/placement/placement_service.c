@@ -405,6 +405,7 @@ static void serve_admin(void *ctx, struct rpc_call *call, struct slice bytes) {
             .prefix = rpc_slice_from_bytes(access->prefix),
             .permissions = access->permissions,
             .verifier = rpc_slice_from_bytes(access->verifier),
+            .limits = rpc_slice_from_bytes(access->limits),
         };
     struct admin_record record;
     if (!admin_guard_admit(rpc_server_policy(service->server), call, &request, &record)) return;

@@ -2,6 +2,8 @@
 
 #include <inttypes.h>
 
+#include "base/access/access_limits.h"
+
 #define FIELD_BYTES_MAX 256u
 
 struct admin_command {
@@ -62,6 +64,10 @@ static void describe_change(const struct access_change *change, struct admin_rec
     add_text(&record->detail, "user", change->user);
     add_text(&record->detail, "role", change->role);
     add_text(&record->detail, "permissions", slice_from_buf(&permissions));
+    struct access_limits limits = access_limits_decode(change->limits);
+    if (change->kind == ACCESS_USER_LIMIT)
+        buf_printf(&record->detail, " requests_per_s=%" PRIu64 " bytes_per_s=%" PRIu64,
+                   limits.requests_per_s, limits.bytes_per_s);
     buf_assign(&record->key, change->prefix);
     buf_done(&permissions);
 }

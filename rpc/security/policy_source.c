@@ -7,24 +7,32 @@
 #include "rpc/security/login/login_service.h"
 #include "rpc/security/tls/tls.h"
 
+/* The server's policy without its salts. */
+struct edition {
+    struct buf bytes;
+    uint64_t checksum;
+};
+
 struct policy_source {
     struct rpc_loop *loop;
     struct rpc_server *server;
     struct placement_driver *driver;
     const struct clock *clock;
     struct rpc_turn_hook hook;
-    struct buf public_bytes;      /* the server's policy without its salts */
-    uint64_t checksum;            /* of those */
-    struct arena arena;           /* of the request at hand */
-    struct login_service *logins; /* both NULL without TLS */
+    struct edition full, released; /* the second is for routers of release 0.2.0 */
+    struct arena arena;            /* of the request at hand */
+    struct login_service *logins;  /* both NULL without TLS */
     struct password_checker *checker;
 };
 
 static void publish(struct policy_source *source, struct access_policy *policy) {
     rpc_server_set_policy(source->server, policy);
-    buf_clear(&source->public_bytes);
-    access_policy_encode_public(&source->public_bytes, policy);
-    source->checksum = checksum64(slice_from_buf(&source->public_bytes));
+    buf_clear(&source->full.bytes);
+    access_policy_encode_public(&source->full.bytes, policy);
+    source->full.checksum = checksum64(slice_from_buf(&source->full.bytes));
+    buf_clear(&source->released.bytes);
+    access_policy_encode_released(&source->released.bytes, policy);
+    source->released.checksum = checksum64(slice_from_buf(&source->released.bytes));
 }
 
 /* After the driver's turn, so before any call sees what it has applied. */
@@ -42,8 +50,9 @@ static void reply_policy(struct policy_source *source, struct rpc_call *call,
     response.outcome = placement_outcome_of(
         &source->arena, source->driver, current ? STATUS_OK : STATUS_NOT_LEADER,
         current ? SLICE_EMPTY : placement_driver_not_leader_text(source->driver), 0);
-    if (current && request->checksum != source->checksum)
-        response.policy = rpc_bytes_from_slice(slice_from_buf(&source->public_bytes));
+    const struct edition *edition = rpc_call_is_released(call) ? &source->released : &source->full;
+    if (current && request->checksum != edition->checksum)
+        response.policy = rpc_bytes_from_slice(slice_from_buf(&edition->bytes));
     rpc_call_reply_message(call, &response.base);
 }
 
@@ -87,7 +96,8 @@ void policy_source_free(struct policy_source *source) {
     if (source->checker) password_checker_free(source->checker);
     if (source->logins) login_service_free(source->logins);
     rpc_loop_remove_hook(source->loop, &source->hook);
-    buf_done(&source->public_bytes);
+    buf_done(&source->full.bytes);
+    buf_done(&source->released.bytes);
     arena_done(&source->arena);
     memory_free(source);
 }

@@ -122,6 +122,8 @@ if not threads_only
   test('range_spread', executable('test_range_spread', 'split_merge/spread_test.c',
     'harness/solo.c', 'harness/router_wire.c',
     dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 300)
+  test('range_fair', executable('test_range_fair', 'router/fair/door_test.c',
+    dependencies: [criterion_dep, range_dep]), timeout: 300)
   test('range_restoring', executable('test_range_restoring', 'gc/restoring_test.c', 'harness/solo.c',
     dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 300)
   subdir('tracked')

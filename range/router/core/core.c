@@ -173,6 +173,7 @@ struct router_call *router_call_start(struct router *router, const struct router
     call->ctx = ctx;
     if (!call_begin(call, request) || !router_room_begin(call, request->account)) return NULL;
     if (!of_watch) router_call_charge(call);
+    router_seat_begin(call, request);
     uint64_t deadline_us = request->deadline_us > 0
                                ? request->deadline_us
                                : router->now_us + pause_us + config->default_timeout_us;

@@ -9,6 +9,7 @@ struct router_node *router_node(struct router *router, uint64_t node_id) {
     list_init(&node->framed);
     list_init(&node->sent);
     list_init(&node->in_unflushed);
+    router_door_init(&node->door, router);
     idmap_put(&router->nodes, &node->by_id, node_id);
     return node;
 }
@@ -19,6 +20,7 @@ void router_nodes_done(struct router *router) {
         struct router_node *node = CONTAINER_OF(each, struct router_node, by_id);
         each = idmap_next(&router->nodes, each);
         ASSERT(list_empty(&node->framed) && list_empty(&node->sent));
+        router_door_done(&node->door);
         buf_done(&node->frame);
         memory_free(node);
     }
@@ -66,6 +68,7 @@ static void unsend(struct router_part *part, bool node_busy) {
 
 /* Hands the frame over. The parts of a frame that was not taken become ready again, or wait. */
 void router_node_send(struct router *router, struct router_node *node) {
+    router_door_tell(&node->door, &node->frame);
     enum status status =
         router->io.send(router->io.ctx, node->by_id.id, slice_from_buf(&node->frame));
     frame_drop(node);

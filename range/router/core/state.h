@@ -35,6 +35,7 @@
 #include "base/pace.h"
 #include "base/prng.h"
 #include "base/telemetry/round_trip.h"
+#include "range/router/fair/door.h"
 #include "range/router/limits.h"
 #include "range/router/router.h"
 
@@ -91,6 +92,13 @@ struct route_cache {
     struct idmap by_id;
 };
 
+/* Where heavy clients wait for one node (seat.c). */
+struct router_door {
+    struct router *router;
+    struct fair_door fair;
+    struct router_alarm alarm; /* set while somebody waits */
+};
+
 struct router_node {
     struct idmap_node by_id;
     bool down;
@@ -101,6 +109,7 @@ struct router_node {
     struct list_node framed; /* parts in the frame */
     struct list_node sent;   /* parts that wait for its answer */
     struct list_node in_unflushed;
+    struct router_door door;
     /* ---- nearby.c ---- */
     struct round_trip trip;
     uint64_t probe_id; /* that is under way; 0: none */
@@ -180,6 +189,17 @@ struct router_room {
     size_t needed_bytes;     /* by rows that were dropped; reserved before they are asked again */
 };
 
+/* A client's call on its way in (seat.c). Until it has passed it has one part, PAUSED if it waits.
+ */
+struct router_seat {
+    enum { SEAT_PASSED, SEAT_NEW, SEAT_PAID, SEAT_AT_DOOR } stage;
+    struct account *account;  /* counted, or NULL */
+    struct router_door *door; /* NULL: it has no ticket */
+    struct fair_ticket ticket;
+    uint64_t bytes;    /* of its request */
+    uint64_t until_us; /* AT_DOOR: the end of its patience */
+};
+
 struct router_call {
     struct router *router;
     struct list_node in_router;
@@ -197,6 +217,7 @@ struct router_call {
     struct arena arena;  /* everything that the call owns */
     size_t charged_bytes;
     struct router_room room;
+    struct router_seat seat;
     uint32_t retry_after_us; /* last said by a node that was BUSY */
     /* The transaction whose lock it met last. The coordinator keeps this for `router.blame`. */
     struct {

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/resources/reached.h"
+#include "base/resources/tenants.h"
 #include "rpc/grpc/server/server_internal.h"
 #include "rpc/link/other_protocol.h"
 #include "rpc/security/tls/tls.h"
@@ -25,6 +26,8 @@ void rpc_server_set_policy(struct rpc_server *server, struct access_policy *poli
     struct access_policy *before = server->authorizer.policy;
     server->authorizer.policy = access_policy_ref(policy);
     access_policy_unref(before);
+    if (server->first == server)
+        tenants_set_policy(client_share_tenants(server->config.share), policy);
     rpc_server_each_branch(server, follow_policy, NULL);
     if (server->policy_borrower) rpc_server_set_policy(server->policy_borrower, policy);
 }

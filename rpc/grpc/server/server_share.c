@@ -1,4 +1,9 @@
 /* Whether a caller is a client or one of the cluster's processes, and what it may take. */
+#include <grpc/support/alloc.h>
+#include <stdio.h>
+
+#include "base/codec.h"
+#include "base/resources/tenants.h"
 #include "rpc/grpc/server/server_internal.h"
 
 /* Which methods there are is not told to anonymous callers. */
@@ -32,6 +37,39 @@ size_t rpc_server_share(const struct rpc_accept *accept, size_t bound) {
     return rpc_server_is_client(accept) ? bound - reserve : bound;
 }
 
+/* Of a peer like "ipv4:127.0.0.1:41234". */
+static struct slice host_of(const char *peer) {
+    const char *host =
+        strncmp(peer, "ipv", 3) == 0 && strchr(peer, ':') ? strchr(peer, ':') + 1 : peer;
+    const char *port = strrchr(host, ':');
+    return slice_make(host, port ? (size_t)(port - host) : strlen(host));
+}
+
+static bool is_loopback(struct slice host) {
+    return slice_has_prefix(host, SLICE_LITERAL("127.")) ||
+           slice_equal(host, SLICE_LITERAL("[::1]")) ||
+           slice_equal(host, SLICE_LITERAL("%5B::1%5D"));
+}
+
+/* Many programs may call as root, or without a name, so their hosts are the parties. Loopback tells
+ * no programs apart; there the connections are. The space keeps a host's name from any user's. */
+static void identify(struct account *account, const struct rpc_accept *accept) {
+    const struct principal *principal = rpc_credentials_principal(&accept->credentials);
+    struct slice user = slice_from_text(principal->kind == PRINCIPAL_USER ? principal->name : "");
+    if (user.len > 0 && !slice_equal(user, SLICE_LITERAL(ACCESS_ROOT))) {
+        account_identify(account, user, (struct account_party){.hash = (uint32_t)checksum64(user)});
+        return;
+    }
+    char *peer = rpc_carrier_get_peer(accept->call), name[TENANT_NAME_BYTES_MAX + 1];
+    struct slice host = host_of(peer);
+    struct account_party party = {.is_connection = is_loopback(host)};
+    party.hash = (uint32_t)checksum64(party.is_connection ? slice_from_text(peer) : host);
+    (void)snprintf(name, sizeof(name), "host %.*s", (int)host.len,
+                   (const char *)host.data); /* or cut */
+    account_identify(account, slice_from_text(name), party);
+    gpr_free(peer);
+}
+
 /* What a node sends to routers is their clients' answers. */
 struct account *rpc_server_open_account(const struct rpc_server *server,
                                         const struct rpc_accept *accept) {
@@ -40,6 +78,8 @@ struct account *rpc_server_open_account(const struct rpc_server *server,
     if (!rpc_server_is_client(accept) && role != RPC_ROLE_REQUESTER && role != RPC_ROLE_ROUTER)
         return NULL;
     bool limited = principal->kind == PRINCIPAL_USER && strcmp(principal->name, ACCESS_ROOT) != 0;
-    return account_open(server->config.share,
-                        limited ? slice_from_text(principal->name) : SLICE_EMPTY);
+    struct account *account = account_open(
+        server->config.share, limited ? slice_from_text(principal->name) : SLICE_EMPTY);
+    if (role == RPC_ROLE_USER) identify(account, accept);
+    return account;
 }

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "range/router/metrics.h"
+#include "tests/sim/clients/flood.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/rules/rules.h"
 #include "txn/number.h"
@@ -233,6 +234,7 @@ uint64_t sim_overload_run(struct sim *sim) {
     run->patience_us = prng_between(&sim->prng, SIM_SECOND_US, UINT64_C(5) * SIM_SECOND_US);
     sim_run_until(sim, sim_rules_led, "ranges get leaders");
     sim_orphans_start(sim);
+    if (sim->options.seed % 4 == 0) sim_flood_run(sim);
     if (sim->config.faultless)
         load_without_faults(run);
     else

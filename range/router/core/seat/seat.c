@@ -1,0 +1,206 @@
+/* A client's call on its way in: past its user's limits (base/resources/tenants.h), and through the
+ * door of the node that leads its first key (range/router/fair/door.h).
+ *
+ * Both come before its first attempt, so a refusal here has changed nothing. A call that keeps or
+ * frees locks waits for neither, since others may be waiting for those locks. */
+#include <inttypes.h>
+
+#include "base/numbers.h"
+#include "base/resources/tenants.h"
+#include "range/router/core/operations.h"
+#include "range/router/metrics.h"
+#include "range/store.h"
+
+/* A user who is over its limit by more than this is told when to retry. */
+#define LIMIT_WAIT_US_MAX 1000000U
+/* A call that has locks is refused only when its user is over by so much. */
+#define LIMIT_OVERDRAFT_US 10000000U
+
+static bool is_of_client(const struct router_call *call) {
+    if (call->service != CALL_CLIENT) return false;
+    if (call->op == ROUTER_EXPORT || call->op == ROUTER_IMPORT) return true;
+    bool is_data = call->op == ROUTER_GET || call->op == ROUTER_SCAN || call->op == ROUTER_WRITE;
+    return is_data && (call->narrowed || call->seat.account);
+}
+
+static bool has_locks(const struct router_call *call) {
+    const struct range_claim *claim = call->claim;
+    return call->holds_claims ||
+           (claim && (claim->action != RANGE_CLAIM_ACQUIRE || claim->holds_others));
+}
+
+void router_seat_begin(struct router_call *call, const struct router_request *request) {
+    struct router_seat *seat = &call->seat;
+    seat->account = account_ref(request->account);
+    if (!is_of_client(call)) return;
+    seat->stage = SEAT_NEW;
+    seat->bytes = call->command.len + request->import.len;
+    for (uint32_t i = 0; call->op == ROUTER_GET && i < call->key_count; i++)
+        seat->bytes += call->keys[i].len;
+    if (call->op == ROUTER_WRITE)
+        seat->ticket.work = fair_work(request->command->op_count, seat->bytes);
+    else if (call->op == ROUTER_GET)
+        seat->ticket.work = fair_work(call->key_count, seat->bytes);
+    else if (call->op == ROUTER_IMPORT)
+        seat->ticket.work = FAIR_BULK_WORK;
+}
+
+static uint64_t patience_us(const struct router_call *call) {
+    uint64_t now_us = call->router->now_us, deadline_us = call->deadline.node.key;
+    return deadline_us > now_us ? (deadline_us - now_us) / 2 : 0;
+}
+
+/* ---- limits ---- */
+
+static void refuse_at_limit(struct router_call *call, const struct tenant_delay *delay) {
+    struct buf text = {0};
+    call->retry_after_us = (uint32_t)min_u64(delay->wait_us, UINT32_MAX);
+    buf_printf(&text,
+               "this user is over its limit of %" PRIu64 " %s per second at this server; retry in "
+               "%" PRIu64 " ms",
+               delay->limit, delay->unit, delay->wait_us / 1000 + 1);
+    router_call_fail(call, ROUTER_BUSY, slice_from_buf(&text));
+    buf_done(&text);
+}
+
+static bool pass_limits(struct router_part *part) {
+    struct router_call *call = part->call;
+    struct tenant *tenant = account_tenant(call->seat.account);
+    if (!tenant) return true;
+    const struct tenant_request request = {
+        .bytes = call->seat.bytes,
+        .now_us = call->router->now_us,
+        .wait_us_max =
+            has_locks(call) ? LIMIT_OVERDRAFT_US : min_u64(patience_us(call), LIMIT_WAIT_US_MAX)};
+    struct tenant_delay delay = tenant_admit(tenant, &request);
+    bool is_refused = delay.wait_us > request.wait_us_max;
+    if (delay.wait_us == 0 || (has_locks(call) && !is_refused)) return true;
+    metric_add(&metric_router_requests_limited_total, 1);
+    if (is_refused)
+        refuse_at_limit(call, &delay);
+    else
+        router_part_pause(part, delay.wait_us);
+    return false;
+}
+
+/* ---- doors ---- */
+
+static void let_in(struct fair_ticket *ticket) {
+    struct router_call *call = CONTAINER_OF(ticket, struct router_call, seat.ticket);
+    call->seat.stage = SEAT_PASSED;
+    router_part_ready(router_call_part(call));
+}
+
+static void review(struct router_door *door) {
+    uint64_t next_us = fair_review(&door->fair, door->router->now_us);
+    if (next_us == UINT64_MAX)
+        router_timer_clear(door->router, &door->alarm.timer);
+    else
+        router_timer_set(door->router, &door->alarm.timer, next_us);
+}
+
+static void on_alarm(struct router_alarm *alarm) {
+    review(CONTAINER_OF(alarm, struct router_door, alarm));
+}
+
+void router_door_init(struct router_door *door, struct router *router) {
+    uint32_t window_min = router->config.window_min;
+    bool is_narrow = window_min > 0 && window_min < FAIR_FLOOR_DEFAULT;
+    *door = (struct router_door){.router = router, .alarm.fire = on_alarm};
+    fair_door_init(&door->fair, is_narrow ? window_min : FAIR_FLOOR_DEFAULT, let_in);
+}
+
+void router_door_done(struct router_door *door) {
+    router_timer_clear(door->router, &door->alarm.timer);
+    fair_door_done(&door->fair);
+}
+
+void router_door_tell(struct router_door *door, struct buf *frame) {
+    struct range_plea plea;
+    if (door->router->cluster_version < RANGE_VERSION_SCALE_OUT ||
+        !fair_tell(&door->fair, door->router->now_us, &plea))
+        return;
+    range_request_encode(frame, &(struct range_request){.call_id = range_plea_pack(plea),
+                                                        .kind = RANGE_GET,
+                                                        .range_id = RANGE_PLEA_RANGE_ID,
+                                                        .read_mode = RANGE_READ_STALE});
+}
+
+/* A program with a router of its own is one party. */
+static uint32_t party_of(const struct router_call *call) {
+    uint64_t seed = call->router->config.seed;
+    if (!call->seat.account) return (uint32_t)(seed ^ seed >> 32) << 1 | FAIR_PARTY_IS_PART;
+    struct account_party party = account_party(call->seat.account);
+    return party.hash << 1 | (party.is_connection ? FAIR_PARTY_IS_PART : 0);
+}
+
+static void refuse_at_door(struct router_call *call) {
+    call->retry_after_us =
+        (uint32_t)prng_between(&call->router->prng, ROUTER_DOOR_RETRY_US / 2, ROUTER_DOOR_RETRY_US);
+    router_call_fail(call, ROUTER_BUSY,
+                     SLICE_LITERAL("this client asks for more than its share of a busy node; send "
+                                   "less at once, and retry after a pause"));
+}
+
+/* Bulk work always advances, so it goes in when its patience ends. Those who wait leave half of the
+ * router to the others. */
+static bool wait_at_door(struct router_part *part) {
+    struct router_call *call = part->call;
+    struct router_seat *seat = &call->seat;
+    struct router *router = call->router;
+    bool is_crowded = router->outstanding > router->config.outstanding_max / 2 ||
+                      router->outstanding_bytes > router->config.outstanding_bytes_max / 2;
+    if (router->now_us < seat->until_us && !is_crowded) {
+        router_part_pause(part, seat->until_us - router->now_us);
+        review(seat->door);
+        return false;
+    }
+    if (seat->ticket.work < FAIR_BULK_WORK) {
+        refuse_at_door(call);
+        return false;
+    }
+    fair_force(&seat->ticket, router->now_us);
+    seat->stage = SEAT_PASSED;
+    return true;
+}
+
+/* A lock for update may be waited for at the node, which says nothing of the node's queues. */
+static bool enter_door(struct router_part *part, const struct route *route) {
+    struct router_call *call = part->call;
+    struct router_seat *seat = &call->seat;
+    struct router *router = call->router;
+    seat->stage = SEAT_PASSED;
+    if (route->leader_node == 0 || route->searching || call->claim || call->holds_claims)
+        return true;
+    seat->door = &router_node(router, route->leader_node)->door;
+    if (fair_enter(&seat->door->fair, &seat->ticket, party_of(call), router->now_us)) return true;
+    metric_add(&metric_router_requests_held_back_total, 1);
+    seat->stage = SEAT_AT_DOOR;
+    seat->until_us = router->now_us + patience_us(call);
+    return wait_at_door(part);
+}
+
+bool router_seat_pass(struct router_part *part, const struct route *route) {
+    struct router_seat *seat = &part->call->seat;
+    if (seat->stage == SEAT_PASSED) return true;
+    if (seat->stage == SEAT_AT_DOOR) return wait_at_door(part);
+    bool is_new = seat->stage == SEAT_NEW;
+    seat->stage = SEAT_PAID;
+    return (!is_new || pass_limits(part)) && enter_door(part, route);
+}
+
+void router_seat_end(struct router_call *call, const struct router_reply *reply) {
+    struct router_seat *seat = &call->seat;
+    struct tenant *tenant = account_tenant(seat->account);
+    bool is_served = reply->code == ROUTER_OK;
+    if (tenant && is_served && call->row_bytes > 0)
+        tenant_charge(tenant, call->row_bytes, call->router->now_us);
+    if (seat->door) {
+        size_t bytes = call->row_bytes + (reply->export ? reply->export->rows.len : 0);
+        uint32_t work = is_served ? fair_work(reply->row_count, bytes) : 0;
+        fair_leave(&seat->door->fair, &seat->ticket, work, call->router->now_us);
+        review(seat->door);
+    }
+    account_unref(seat->account);
+    *seat = (struct router_seat){0};
+}

@@ -1,0 +1,65 @@
+#!/usr/bin/python3
+"""A flood waits for a light client of another node, and a user's limit holds."""
+# Takes about 15 s.
+
+import json
+import signal
+import time
+import unittest
+
+import cluster
+from cluster import Cluster, run, wait_until
+from metrics import Growth
+
+LIMIT = 50
+
+
+class FairShares(unittest.TestCase):
+    def test_only_a_lighter_client_makes_a_flood_wait(self):
+        with Cluster(nodes=1, ranges=2) as c:
+            node = c.nodes[0]
+            held = Growth("router_requests_held_back_total", c.router)
+            flood = c.bench("put", "--clients", 1, "--in-flight", 500, "--duration-s", 600,
+                            "--leaders", "off", "--timeout-ms", 30000, "--no-verify")
+            Growth("range_requests_total", node).wait(3000)
+            self.assertEqual(held.so_far(), 0)
+            code, _, error = run(["bench", "put", "--clients", 1, "--in-flight", 1,
+                                  "--duration-s", 2, "--no-verify", "--timeout-ms", 30000,
+                                  "--router", f"127.0.0.1:{node.port}"])
+            self.assertEqual(code, 0, error)
+            held.wait()
+            self.assertEqual(c.status()["busiest_clients"][0]["name"], "host 127.0.0.1")
+            self.assertEqual(flood.stop(number=signal.SIGINT), 0, flood.tail())
+
+    def test_a_user_is_held_to_its_limits(self):
+        with Cluster(nodes=1, ranges=1, secure=True) as c:
+            c.admin("user", "add", "ada")
+            c.admin("user", "grant", "ada", "root")
+            ada = ["--certs-dir", c.issue("ada", "user:ada"),
+                   "--router", f"127.0.0.1:{c.nodes[0].port}"]
+            c.admin("user", "limit", "ada", "--bytes-per-s", 100)
+
+            def is_refused():
+                _, _, error = run(["put", "k", "v" * 5000, "--timeout-ms", 1000, *ada])
+                return "over its limit of 100 bytes per second" in error
+            wait_until("the limit of bytes refuses", is_refused, 60)
+            self.assertEqual(run(["put", "k", "v" * 5000, "--router", ada[-1],
+                                  "--certs-dir", c.certs("root")])[0], 0)
+
+            c.admin("user", "limit", "ada", "--requests-per-s", LIMIT)
+            wait_until("the new limits replace it", lambda: run(["get", "k", *ada])[0] == 0, 60)
+            for way in "--unary", "--no-unary":
+                began = time.monotonic()
+                code, _, error = run(["bench", "put", "--clients", 2, "--in-flight", 8, way,
+                                      "--count", 2 * LIMIT, "--duration-s", 0, "--no-verify", *ada])
+                self.assertEqual(code, 0, error)
+                self.assertGreater(time.monotonic() - began, 0.9)  # one second is saved up
+            busiest = c.status()["busiest_clients"][0]
+            self.assertEqual(busiest["name"], "ada")
+            self.assertGreater(busiest["limited_per_s"], 0)
+            self.assertIn(f'"requests_per_s": {LIMIT}', json.dumps(c.admin("user", "list", "ada")))
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    unittest.main()
