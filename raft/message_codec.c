@@ -80,6 +80,15 @@ void raft_encode_message(struct buf *out, const struct raft_message *message) {
     if (message->snapshot) encode_snapshot(out, message->snapshot);
 }
 
+enum raft_precedence raft_encoded_precedence(struct slice message) {
+    struct decoder in = decoder_make(message);
+    uint8_t kind = decode_u8(&in);
+    uint8_t flags = decode_u8(&in);
+    if (kind == RAFT_MSG_APPEND) return RAFT_IS_DATA;
+    return kind == RAFT_MSG_TIMEOUT_NOW || (flags & FLAG_QUIESCE) ? RAFT_FOLLOWS_DATA
+                                                                  : RAFT_OVERTAKES;
+}
+
 void raft_encode_entry(struct buf *out, const struct raft_entry *entry) {
     encode_u8(out, (uint8_t)entry->kind);
     encode_varint(out, entry->id.term);

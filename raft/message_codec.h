@@ -14,6 +14,14 @@ enum status raft_decode_message(struct decoder *in, struct arena *arena,
                                 struct raft_message *ret_message) MUST_CHECK;
 void raft_message_done(struct raft_message *message);
 
+/* For a transport that queues appends. Any order is safe; this one avoids needless work. */
+enum raft_precedence {
+    RAFT_IS_DATA,      /* an append; those of a group keep their order */
+    RAFT_FOLLOWS_DATA, /* going quiet, or a transfer's order: behind the appends of its group */
+    RAFT_OVERTAKES,    /* heartbeats, votes, reads and all answers */
+};
+enum raft_precedence raft_encoded_precedence(struct slice message);
+
 /* A stored log entry: term, kind, payload (its index is in its key). */
 void raft_encode_entry(struct buf *out, const struct raft_entry *entry);
 enum status raft_decode_entry(struct slice bytes, uint64_t index,

@@ -5,6 +5,10 @@
 #include "base/numbers.h"
 #include "raft/limits.h"
 
+/* The answer to a heartbeat does not show that a probe is lost: the heartbeat may have overtaken
+ * it. So a probe of more than this is not sent twice. An empty one behind it finds out. */
+#define RAFT_REPEATED_PROBE_BYTES_MAX 1024U
+
 /* Rings start empty and double: thousands of groups per process never fill their windows. */
 static void grow_ring(struct raft_inflights *inflights) {
     uint32_t cap = inflights->cap ? inflights->cap * 2 : 4;
@@ -80,7 +84,7 @@ void raft_progress_reset(struct raft_progress *progress, uint64_t next) {
 
 static void enter_state(struct raft_progress *progress, enum raft_progress_state state) {
     progress->state = state;
-    progress->paused = false;
+    progress->paused = progress->large_probe = false;
     progress->pending_snapshot = 0;
     raft_inflights_clear(&progress->inflights);
 }
@@ -112,7 +116,8 @@ bool raft_progress_paused(const struct raft_progress *progress) {
 void raft_progress_sent_entries(struct raft_progress *progress, uint32_t count, uint64_t bytes) {
     ASSERT(progress->state != RAFT_PROGRESS_SNAPSHOT);
     if (progress->state == RAFT_PROGRESS_PROBE) {
-        if (count > 0) progress->paused = true;
+        if (bytes > RAFT_REPEATED_PROBE_BYTES_MAX) progress->large_probe = true;
+        if (count > 0 || progress->large_probe) progress->paused = true;
         return;
     }
     if (count > 0) {
@@ -153,6 +158,6 @@ bool raft_progress_rejected(struct raft_progress *progress, uint64_t rejected, u
     if (progress->next - 1 != rejected) return false;
     progress->next = max_u64(min_u64(rejected, hint + 1), progress->match + 1);
     progress->commit_sent = min_u64(progress->commit_sent, progress->next - 1);
-    progress->paused = false;
+    progress->paused = progress->large_probe = false;
     return true;
 }

@@ -60,6 +60,7 @@ struct raft_progress {
     bool left_behind;     /* the group is quiet although this replica lacks something */
     bool log_lost;        /* it denied what it had acknowledged: raft_progress_denies */
     bool paused;          /* probe on its way, or window full: wait for a response */
+    bool large_probe;     /* one has left from `next`: it is repeated without its entries */
     struct raft_inflights inflights;
 };
 

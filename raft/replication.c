@@ -117,7 +117,8 @@ static size_t append_bytes_max(const struct raft *raft, const struct raft_progre
 /* Sends what the follower lacks, within its window; an append without entries only `if_empty`. */
 bool raft_maybe_send_append(struct raft *raft, struct raft_progress *progress, bool if_empty) {
     if (raft_progress_paused(progress)) return false;
-    bool has_room = progress->state != RAFT_PROGRESS_REPLICATE || !window_full(raft, progress);
+    bool has_room = progress->state == RAFT_PROGRESS_REPLICATE ? !window_full(raft, progress)
+                                                               : !progress->large_probe;
     if (!raft_core_log_at_hand(&raft->log, progress->next, has_room ? raft->log.last.index : 0,
                                append_bytes_max(raft, progress), RAFT_APPEND_ENTRIES_MAX))
         return false;

@@ -107,6 +107,7 @@ rpc_sources = files(
   'node/lock_waits.c',
   'node/node_activity.c',
   'node/node_maintenance.c',
+  'node/node_lanes.c',
   'node/node_peers.c',
   'node/node_relays.c',
   'node/node_service.c',

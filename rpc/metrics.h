@@ -57,6 +57,7 @@
     X(rpc_relay_down_total, COUNTER, "relays", "relays that were lost")                           \
     X(rpc_node_raft_frames_dropped_total, COUNTER, "frames",                                      \
       "Raft frames dropped for lack of a stream to their node")                                   \
+    X(rpc_node_raft_queued_bytes, GAUGE, "bytes", "Raft entries that wait for a link to a node")  \
     X(rpc_node_snapshot_frames_dropped_total, COUNTER, "frames",                                  \
       "snapshot frames dropped for lack of a stream to their node")                               \
     X(rpc_member_frames_dropped_total, COUNTER, "frames",                                         \

@@ -34,7 +34,7 @@ allowed_for() {
 # The components of a node's store, from low to high. Each includes only those before it, by their
 # one header range/NAME/NAME.h; formats/ has no state, and a header for each format. Only the two
 # that orchestrate include the state of others. Headers directly in range/ are everybody's.
-range_order="formats core apply node inbox disk requests stats snapshot peers locks renewals read
+range_order="formats lanes core apply node inbox disk requests stats snapshot peers locks renewals read
     compare size gc import split_merge admin replica repair worker"
 range_orchestrators="replica worker"
 # Sub-folders of which only the order is checked. "." stands for the sources directly in the folder.
@@ -114,6 +114,8 @@ check_range() { # file included
     [[ ! $1 =~ ^range/([a-z_]+)/ ]] || own=${BASH_REMATCH[1]}
     ! contains "$inner_folders" "range/$theirs" || return 0 # check_own covers these libraries
     [[ $theirs != router ]] || ! contains "$inner_folders" "range/$own" || return 0
+    # The lanes hold no state of a store: transports run them, and routers share their time-outs.
+    [[ $2 != range/lanes/lanes.h || $own == formats ]] || return 0
     if [[ $own == "$theirs" || ($theirs == router && $1 != range/*) ]]; then
         return 0
     elif ! is_below "$theirs" "$own" "$range_order"; then

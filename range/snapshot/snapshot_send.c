@@ -24,6 +24,7 @@
 #include "base/memory.h"
 #include "raft/message_codec.h"
 #include "range/formats/snapshot.h"
+#include "range/lanes/lanes.h"
 #include "range/metrics.h"
 #include "range/requests/requests.h"
 
@@ -344,6 +345,16 @@ static bool has_caught_up(const struct snapshot_send *send) {
            progress->match >= send->state.applied.index;
 }
 
+/* Chunks that are only slow must not be sent again. A broken stream does not wait for this. */
+static bool is_overdue(const struct snapshot_send *send) {
+    uint64_t bytes = 0;
+    for (uint64_t i = send->acknowledged; i < send->next; i++)
+        bytes += send->window[i % RANGE_SNAPSHOT_WINDOW].len;
+    uint64_t transfer_us = send->sent_us > 0 ? range_lanes_allowance_us(bytes) : 0;
+    return bytes > 0 &&
+           send->worker->now_us >= send->sent_us + RANGE_SNAPSHOT_RESEND_US + transfer_us;
+}
+
 static void pump_one(struct snapshot_send *send) {
     struct range_worker *worker = send->worker;
     if (!send->replica) return;
@@ -356,8 +367,7 @@ static void pump_one(struct snapshot_send *send) {
         finish(send, false);
         return;
     }
-    if (send->acknowledged < send->next &&
-        worker->now_us >= send->sent_us + RANGE_SNAPSHOT_RESEND_US) {
+    if (is_overdue(send)) {
         for (uint64_t i = send->acknowledged; i < send->next && worker->snapshots->tokens > 0; i++)
             transmit(send, i);
     }

@@ -7,6 +7,7 @@
 #include "base/containers/list.h"
 #include "base/telemetry/metrics.h"
 #include "rpc/link/peers.h"
+#include "rpc/node/node_lanes.h"
 #include "rpc/node/node_service.h"
 
 /* Totals as of the last TakeActivity (node_activity.c). */
@@ -31,6 +32,7 @@ struct rpc_node {
     rpc_node_facts_fn *facts; /* NULL: none */
     void *facts_ctx;
     struct rpc_peers peers;
+    struct rpc_node_lanes *lanes;
     struct list_node doors;  /* struct node_door (node_sessions.c), one for each loop */
     struct list_node relays; /* struct node_relay; loop thread */
     uint32_t relay_count;

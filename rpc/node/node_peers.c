@@ -8,13 +8,14 @@ static enum status take_frame(void *ctx, uint64_t from, enum rpc_channel_kind ki
     struct rpc_node *node = ctx;
     struct range_store *store = atomic_load(&node->store);
     if (!store) return STATUS_OK;
-    return kind == RPC_CHANNEL_RAFT ? range_store_raft_frame(store, from, frame)
+    return kind == RPC_CHANNEL_RAFT ? rpc_node_lanes_receive(node->lanes, store, from, frame)
                                     : range_store_snapshot_frame(store, from, frame);
 }
 
 static void unreachable(void *ctx, uint64_t peer) {
     struct rpc_node *node = ctx;
     struct range_store *store = atomic_load(&node->store);
+    rpc_node_lanes_lost(node->lanes, peer);
     if (store) range_store_unreachable(store, peer);
 }
 
@@ -42,6 +43,7 @@ void rpc_node_peers_init(struct rpc_node *node) {
         .ctx = node,
     };
     rpc_peers_init(&node->peers, &config);
+    node->lanes = rpc_node_lanes_new(&node->peers);
 }
 
 void rpc_node_open_raft(void *ctx, struct rpc_stream *stream) {

@@ -7,7 +7,12 @@
 #include "rpc/node/node_internal.h"
 
 static void send_raft(void *ctx, uint64_t to_node, struct slice frame) {
-    rpc_peers_send(&((struct rpc_node *)ctx)->peers, to_node, RPC_CHANNEL_RAFT, frame);
+    struct rpc_node *node = ctx;
+    struct range_store *store = atomic_load(&node->store);
+    if (store && range_store_version(store) >= RANGE_VERSION_SCALE_OUT)
+        rpc_node_lanes_send(node->lanes, to_node, frame);
+    else
+        rpc_peers_send(&node->peers, to_node, RPC_CHANNEL_RAFT, frame);
 }
 
 static void send_snapshot(void *ctx, uint64_t to_node, struct slice frame) {
@@ -62,6 +67,7 @@ void rpc_node_free(struct rpc_node *node) {
     if (!node) return;
     ASSERT(atomic_load(&node->store) == NULL && list_empty(&node->relays));
     rpc_node_sessions_done(node);
+    rpc_node_lanes_free(node->lanes);
     rpc_peers_done(&node->peers);
     memory_free(node);
 }

@@ -149,3 +149,28 @@ Test(raft_heartbeat, leads_to_a_probe_when_nothing_moves) {
     cr_expect_eq(probes(group, 2), 1, "nothing moved between two answers");
     group_free(group);
 }
+
+/* Heartbeats overtake appends, so an answer does not show that a probe is lost. If it is, the empty
+ * probes behind it find out. */
+Test(raft_heartbeat, answer_repeats_no_large_probe) {
+    struct group *group = sparing_group();
+    char large[2000] = {0};
+    memset(large, 'x', sizeof(large) - 1);
+    raft_report_unreachable(group->nodes[1].raft, 2);
+    cr_assert_eq(group_propose(group, 1, large), STATUS_OK);
+    group_drain(group, 1);
+    cr_assert_eq(group_find(group, RAFT_MSG_APPEND, 1, 2)->entry_count, 1);
+    for (int round = 0; round < 2; round++) {
+        group_drop_messages(group);
+        group_tick(group, 1, 3);
+        group_drain(group, 1);
+        cr_assert(group_deliver(group, 2, RAFT_MSG_HEARTBEAT));
+        group_drain(group, 2);
+        cr_assert(group_deliver(group, 1, RAFT_MSG_HEARTBEAT_RESPONSE));
+        group_drain(group, 1);
+        cr_assert_eq(group_find(group, RAFT_MSG_APPEND, 1, 2)->entry_count, 0);
+    }
+    group_settle(group);
+    cr_expect_eq(group_progress(group, 1, 2).match, group_view(group, 1).last_index);
+    group_free(group);
+}

@@ -167,6 +167,9 @@ static const struct scenario scenarios[] = {
     {.name = "overload",
      .what = "30 times the transfers that saturate the nodes; in odd seeds under any fault",
      .programs = SIM_PROGRAMS_OVERLOAD},
+    {.name = "bulk",
+     .what = "large writes over links of 32 to 100 Mbit/s, and no other fault",
+     .programs = SIM_PROGRAMS_BULK},
     {"oracle", "trouble at placement and with its clocks",
      BIT(PLACEMENT) | BIT(MOVE) | BIT(CLOCK) | BIT(PAUSE) | BIT(KILL) | BIT(SYNC_FAILURE) |
          BIT(DISK_FULL) | BIT(READ_ERROR),
@@ -439,6 +442,16 @@ static void choose_overload(struct sim *sim) {
     if (!config->faultless) choose_weights(sim, EVERYTHING);
 }
 
+static void choose_bulk(struct sim *sim) {
+    struct sim_config *config = &sim->config;
+    config->raft_in_order = true;
+    config->finalized_us = 0;
+    config->request_window_ms = TXN_REQUEST_WINDOW_MS;
+    config->attempt_life_ms = TXN_ATTEMPT_LIFE_MS;
+    config->append_bytes_max = config->catch_up_bytes = config->log_work_min = 0;
+    config->log_entries_kept = 20000;
+}
+
 void sim_config_make(struct sim *sim) {
     const struct scenario *scenario = find(sim->options.scenario);
     struct sim_config *config = &sim->config;
@@ -497,6 +510,7 @@ void sim_config_make(struct sim *sim) {
     if (scenario->programs == SIM_PROGRAMS_BACKUP) choose_backup(sim);
     if (scenario->programs == SIM_PROGRAMS_ETCD) choose_etcd(sim);
     if (scenario->programs == SIM_PROGRAMS_OVERLOAD) choose_overload(sim);
+    if (scenario->programs == SIM_PROGRAMS_BULK) choose_bulk(sim);
     if (scenario->plans) choose_fates(sim);
     if (scenario->commands) choose_commands(sim);
     if (!scenario->members) return;

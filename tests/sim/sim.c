@@ -16,10 +16,12 @@
 
 #include "range/metrics.h"
 #include "tests/sim/backup/backup.h"
+#include "tests/sim/clients/bulk.h"
 #include "tests/sim/clients/overload.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/clients/transactions.h"
 #include "tests/sim/etcd/etcd.h"
+#include "tests/sim/machines/links.h"
 #include "tests/sim/rules/rules_health.h"
 #include "tests/sim/trace.h"
 #include "tests/sim/world.h"
@@ -240,6 +242,7 @@ static void create(struct sim *sim) {
     sim_config_make(sim);
     note_config(sim);
     sim_trace_cluster(sim);
+    sim_links_new(sim);
     sim_rules_new(sim);
     sim->range_count = sim->config.ranges;
     for (uint32_t i = 0; i < sim->config.nodes; i++) {
@@ -285,6 +288,7 @@ static void destroy(struct sim *sim) {
     for (uint32_t i = 0; i < SIM_ROUTERS; i++)
         sim_watcher_free(&sim->routers[i]);
     sim_rules_free(sim);
+    sim_links_free(sim);
 }
 
 void sim_replace_cluster(struct sim *sim) {
@@ -405,6 +409,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
         ret_result->operations = sim_etcd_run(sim);
     else if (sim->config.programs == SIM_PROGRAMS_OVERLOAD)
         ret_result->operations = sim_overload_run(sim);
+    else if (sim->config.programs == SIM_PROGRAMS_BULK)
+        ret_result->operations = sim_bulk_run(sim);
     else
         run_phases(sim, ret_result);
     ret_result->trace_hash = sim->trace_hash;

@@ -4,6 +4,7 @@
 
 #include "base/json.h"
 #include "raft/message_codec.h"
+#include "range/formats/lane_frame.h"
 #include "range/formats/raft_frame.h"
 #include "range/request.h"
 #include "range/worker/worker.h"
@@ -124,7 +125,10 @@ static void write_raft(struct arrival *arrival, const struct range_raft_envelope
 static void write_raft_frame(struct arrival *arrival) {
     struct decoder messages;
     struct range_raft_envelope envelope;
-    ASSERT(range_raft_frame_open(slice_from_buf(&arrival->message->frame), &messages) == STATUS_OK);
+    struct range_lane_frame frame;
+    ASSERT(range_lane_frame_decode(slice_from_buf(&arrival->message->frame), &frame) == STATUS_OK);
+    if (frame.whole.len == 0) return; /* a receipt, or a piece of an append */
+    ASSERT(range_raft_frame_open(frame.whole, &messages) == STATUS_OK);
     while (range_raft_frame_next(&messages, &envelope))
         if (envelope.range_id != 0 && !envelope.removed && !envelope.answer)
             write_raft(arrival, &envelope);

@@ -361,6 +361,7 @@ enum sim_programs_kind {
     SIM_PROGRAMS_CRASH_POINTS,
     SIM_PROGRAMS_BACKUP,   /* their keys only, for the clients of backup/ */
     SIM_PROGRAMS_ETCD,     /* likewise, of etcd/ */
+    SIM_PROGRAMS_BULK,     /* likewise, of bulk.c */
     SIM_PROGRAMS_OVERLOAD, /* likewise, of overload.c; each key begins a range */
 };
 
@@ -467,6 +468,7 @@ struct sim {
     uint32_t muted_kinds;     /* bits by sim_message_kind: all of these are lost */
     uint64_t extra_delay_us;  /* up to so much on top */
     uint64_t ways_changed_us; /* when SIM_FAULT_LOST_WAY or its end last changed who is cut off */
+    struct sim_links *links;  /* machines/links.h */
     uint64_t messages_under_way;
     uint64_t memory_seen_us; /* when its use was looked at last */
 

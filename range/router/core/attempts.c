@@ -1,4 +1,5 @@
 /* An attempt of a part: how it is encoded for a node, and how long its answer is waited for. */
+#include "range/lanes/lanes.h"
 #include "range/router/core/operations.h"
 #include "range/store.h"
 #include "txn/reserved.h"
@@ -119,11 +120,16 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
     range_request_encode(frame, &request);
 }
 
+uint64_t router_part_transfer_us(const struct router_part *part) {
+    return range_lanes_allowance_us(part->call->command.len);
+}
+
 static uint64_t patience_us(const struct router_part *part) {
     uint64_t patience_us = router_part_bypasses_leader(part)
                                ? ROUTER_SEARCH_PATIENCE_US
                                : part->call->router->config.attempt_timeout_us;
-    return patience_us << (part->silences < DOUBLINGS_MAX ? part->silences : DOUBLINGS_MAX);
+    patience_us <<= part->silences < DOUBLINGS_MAX ? part->silences : DOUBLINGS_MAX;
+    return patience_us + router_part_transfer_us(part);
 }
 
 /* Silence is only watched where something can be done about it. */

@@ -72,6 +72,9 @@ void router_part_give_up(struct router_part *part, const char *why);
 enum range_request_kind router_request_kind(enum router_op op);
 /* Encodes an attempt into the frame for the node. */
 void router_part_send(struct router_part *part, struct route *route, uint64_t node_id);
+/* What slow links may need to carry its command to the leader, and on to the followers. Silence
+ * counts only after that, because another attempt would stand behind this one. */
+uint64_t router_part_transfer_us(const struct router_part *part);
 void router_part_timer(struct router_part *part);
 
 /* ---- overdue.c ---- */

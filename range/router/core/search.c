@@ -78,7 +78,8 @@ static void search_step(struct router *router, struct route *route) {
     }
     uint32_t silences = probe->silences < 4 ? probe->silences : 4;
     router_timer_set(router, &route->timer,
-                     router->now_us + ((uint64_t)ROUTER_SEARCH_PATIENCE_US << silences));
+                     router->now_us + ((uint64_t)ROUTER_SEARCH_PATIENCE_US << silences) +
+                         router_part_transfer_us(probe));
     router->retries_total++;
     route->probe_id = router->next_attempt_id; /* before it can fail */
     router_part_detach(probe);

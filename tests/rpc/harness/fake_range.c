@@ -20,7 +20,8 @@ enum status range_store_raft_frame(struct range_store *store, uint64_t from_node
     atomic_fetch_add(&store->raft_frames, 1);
     if (frame.len >= 8) {
         memcpy(&number, frame.data, 8);
-        if (store->next_number[from_node]++ != number) atomic_fetch_add(&store->out_of_order, 1);
+        if (store->next_number[from_node]++ != number >> 8)
+            atomic_fetch_add(&store->out_of_order, 1);
     }
     return store->answer;
 }

@@ -168,7 +168,8 @@ static void *send_volume(void *ctx) {
     const struct range_transport *transport = volume->from->transport;
     uint8_t frame[300] = {0};
     for (uint64_t i = 0; i < VOLUME; i++) {
-        memcpy(frame, &i, 8);
+        uint64_t number = i << 8; /* a first byte of 0 is no frame of the lanes */
+        memcpy(frame, &number, 8);
         transport->send_raft(transport->ctx, volume->to, slice_make(frame, 8 + (size_t)(i % 292)));
     }
     return NULL;

@@ -1,6 +1,7 @@
 /* Messages between hosts. What is lost, delayed, repeated or cut is decided when it is sent; what
  * arrives at a paused process waits there in order, as in its sockets. */
 #include "tests/sim/clients/programs.h"
+#include "tests/sim/machines/links.h"
 #include "tests/sim/trace.h"
 #include "tests/sim/world.h"
 
@@ -114,7 +115,8 @@ static void start_message(struct sim *sim, struct sim_message *message) {
     uint64_t delay_us =
         prng_between(&sim->prng, sim->config.delay_min_us, sim->config.delay_max_us);
     if (sim->extra_delay_us) delay_us += prng_below(&sim->prng, sim->extra_delay_us);
-    uint64_t at_us = sim->now_us + delay_us + sim->slow_us[message->from][message->to];
+    uint64_t at_us =
+        sim_links_depart_us(sim, message) + delay_us + sim->slow_us[message->from][message->to];
     uint64_t clogged_us = sim->clogged_until_us[message->from][message->to];
     if (at_us < clogged_us) at_us = clogged_us;
     at_us = sim_stream_turn(sim, message, at_us);

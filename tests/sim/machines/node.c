@@ -6,6 +6,7 @@
 #include "range/metrics.h"
 #include "range/worker/worker.h"
 #include "tests/sim/clients/programs.h"
+#include "tests/sim/machines/links.h"
 #include "tests/sim/rules/rules.h"
 #include "tests/sim/trace.h"
 
@@ -74,7 +75,7 @@ static struct sim_session *session_of(struct sim_node *node, const struct sim_ho
 static void find_no_way(struct sim_node *node, uint64_t node_id) {
     if (node->host.sim->now_us < node->unreachable_us) return;
     node->unreachable_us = node->host.sim->now_us + DROP_REPORT_US;
-    range_store_unreachable(node->store, node_id);
+    sim_lanes_unreachable(node, node_id);
 }
 
 static void send_to_node(void *ctx, enum sim_message_kind kind, uint64_t node_id,
@@ -88,7 +89,10 @@ static void send_to_node(void *ctx, enum sim_message_kind kind, uint64_t node_id
         return;
     }
     if (kind == SIM_RAFT) sim_rules_raft_frame(node->host.sim, &node->host, &to->host, frame);
-    sim_send(node->host.sim, kind, node->host.index, to->host.index, frame, NULL, 0);
+    if (kind == SIM_RAFT)
+        sim_lanes_send(node, to, frame);
+    else
+        sim_send(node->host.sim, kind, node->host.index, to->host.index, frame, NULL, 0);
 }
 
 static void send_raft(void *ctx, uint64_t to_node, struct slice frame) {
@@ -220,6 +224,7 @@ void sim_node_stop(struct sim_node *node, enum sim_end end) {
         range_store_free(node->store);
     }
     node->store = NULL;
+    sim_lanes_stop(node);
     for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
         if (node->sessions[i]) session_release(&node->sessions[i]->base);
         node->sessions[i] = NULL;
@@ -459,14 +464,15 @@ void sim_node_receive(struct sim_node *node, struct sim_message *message) {
     uint64_t from_node =
         from->kind == SIM_NODE ? CONTAINER_OF(from, struct sim_node, host)->node_id : 0;
     if (message->kind == SIM_RAFT)
-        status = range_store_raft_frame(node->store, from_node, slice_from_buf(&message->frame));
+        status = sim_lanes_receive(node, CONTAINER_OF(from, struct sim_node, host),
+                                   slice_from_buf(&message->frame));
     else if (message->kind == SIM_SNAPSHOT)
         status =
             range_store_snapshot_frame(node->store, from_node, slice_from_buf(&message->frame));
     else if (message->kind == SIM_REQUESTS)
         receive_requests(node, message);
     else if (message->kind == SIM_STREAM_DOWN)
-        range_store_unreachable(node->store, from_node);
+        sim_lanes_unreachable(node, from_node);
     if (status != STATUS_OK && status != STATUS_BUSY)
         sim_broken(sim, "nodes send frames that nodes understand", "from node %u to node %u: %s",
                    from->number, node->host.number, status_name(status));

@@ -1,0 +1,56 @@
+#!/usr/bin/python3
+"""A write that occupies its leader's link for three election time-outs deposes no leader, and goes
+to each follower once."""
+
+import os
+import shutil
+import subprocess
+
+import cluster
+import zones
+from cluster import Cluster
+
+MIB = 1 << 20
+WRITE_MIB = 4
+
+
+def elections(c):
+    return sum(node.log().count(" range_leader ") for node in c.nodes)
+
+
+def sent_bytes(places):
+    with open("/proc/net/dev", encoding="ascii") as lines:
+        received = {line.split(":")[0].strip(): line.split(":")[-1].split() for line in lines}
+    return sum(int(received[place.name][0]) for place in places)
+
+
+def write_over_slow_links(c, places):
+    kv, services = cluster.generated_client(c.directory)
+    store = services.KeyValueStub(cluster.grpc_channel(c.router_address))
+    c.wait_led()
+    store.Put(kv.PutRequest(key=b"large", value=b"the router knows the leader"), timeout=30)
+    for place in places:
+        subprocess.run([*place.wrapper, "tc", "qdisc", "add", "dev", "eth0", "root", "tbf", "rate",
+                        "36mbit", "burst", "128k", "latency", "50ms"], check=True)
+    values = {b"large/%d" % i: os.urandom(MIB) for i in range(WRITE_MIB)}
+    operations = [kv.Operation(key=key, put=value)
+                  for key, value in values.items()]
+    elected, sent = elections(c), sent_bytes(places)
+    store.Write(kv.WriteRequest(request_id=b"large", operations=operations), timeout=30)
+    assert elections(c) == elected, f"{elections(c) - elected} elections"
+    assert sent_bytes(places) - sent < 2.9 * WRITE_MIB * MIB, sent_bytes(places) - sent
+    assert store.Get(kv.GetRequest(key=b"large/3"), timeout=30).value == values[b"large/3"]
+
+
+def main():
+    if not zones.enter() or not shutil.which("tc"):
+        cluster.skip("links of a limited speed cannot be made here (iproute2, unshare)")
+    c = Cluster(nodes=3, ranges=6, node_options=["--election-timeout-ms", 600])
+    places = [zones.Zone(number, c.directory) for number in (1, 2, 3)]
+    zones.place(c, dict(zip(c.nodes, places)))
+    with c:
+        write_over_slow_links(c, places)
+
+
+if __name__ == "__main__":
+    main()
