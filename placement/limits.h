@@ -37,6 +37,11 @@
 #define PLACEMENT_ORDERS_MAX 256u
 #define PLACEMENT_REFUSALS_MAX 256u
 
+/* As range/fitness.h has them; rpc/ asserts that they agree. */
+#define PLACEMENT_LINKS_MAX 32u
+#define PLACEMENT_LATE_S_MAX 12u
+#define PLACEMENT_UNFIT_MAX 64u /* that nodes are told of; the schedulers obey for all */
+
 /* Ids of ranges that are taken through the log at a time, for all nodes, and that one answer to a
  * heartbeat gives. */
 #define PLACEMENT_RANGE_IDS_BATCH 4096u

@@ -54,9 +54,9 @@ placement_sources = files(
   'state/state_records.c',
   'view/damage.c',
   'view/partners.c',
-  'view/slow.c',
   'view/spans.c',
   'view/survey.c',
+  'view/symptoms.c',
   'view/view.c',
 )
 

@@ -158,6 +158,12 @@ struct placement_distance {
 /* Voters, standbys and those on their way in or out; a node's further ones are ignored. */
 #define PLACEMENT_DISTANCES_MAX (2u * PLACEMENT_MEMBERS_MAX)
 
+/* From a peer to the node that reports it (range/fitness.h). */
+struct placement_link {
+    uint64_t node_id;
+    uint32_t late_s;
+};
+
 struct placement_store_figures {
     uint64_t capacity_bytes, available_bytes; /* of the file system; capacity 0: not known */
     uint64_t data_bytes;                      /* of its replicas' rows, approximate */
@@ -168,6 +174,11 @@ struct placement_store_figures {
     /* Told only while it takes timestamps: how many, and how far the members are that answer it. */
     uint32_t timestamps_per_s, distance_count;
     struct placement_distance distances[PLACEMENT_DISTANCES_MAX];
+    /* From cluster version 6. */
+    bool full;                  /* its disk is down to its reserve */
+    uint32_t unapplied_entries; /* committed, of the replica that has most */
+    uint32_t link_count;
+    struct placement_link links[PLACEMENT_LINKS_MAX];
 };
 
 /* ---- orders: what placement wants of a range, told to the node that leads it ---- */
@@ -231,6 +242,13 @@ struct placement_create {
     bool campaign; /* this replica is meant to lead first */
 };
 
+/* The nodes that are judged unfit (plan/fitness.h). */
+struct placement_unfit {
+    uint32_t count;
+    uint32_t full_count; /* so many of the first lack room */
+    uint64_t node_ids[PLACEMENT_UNFIT_MAX];
+};
+
 /* Everything pointed at is borrowed from the driver until its next call. */
 struct placement_heartbeat_reply {
     /* OK; MISMATCH: not this cluster or not a registered node; EXISTS: another process has taken
@@ -257,6 +275,7 @@ struct placement_heartbeat_reply {
     const uint64_t *wanted;
     uint32_t order_count; /* for ranges that this node leads */
     const struct placement_order *orders;
+    struct placement_unfit unfit; /* from cluster version 6 */
 };
 
 /* ---- range map ---- */
@@ -344,6 +363,8 @@ struct placement_node_status {
     struct placement_store_figures figures; /* as last reported; old ones unless alive */
     uint64_t writes_per_s, reads_per_s;     /* of the ranges that it leads */
     uint64_t set_back_ms, disk_full_ms;     /* for how long, as far as this leader has seen */
+    uint32_t ailment;                       /* enum plan_ailment: why it is unfit; 0: it is fit */
+    uint64_t unfit_ms;
 };
 
 /* Borrowed from the driver until its next call. */

@@ -2,6 +2,7 @@
  */
 #include "base/assert.h"
 #include "raft/internal.h"
+#include "raft/reluctance.h"
 
 static void become_candidate(struct raft *raft) {
     ASSERT(raft->role != RAFT_LEADER);
@@ -100,11 +101,20 @@ enum status raft_campaign(struct raft *raft) {
                                raft->config.pre_vote ? RAFT_CAMPAIGN_PRE_VOTE : RAFT_CAMPAIGN_VOTE);
 }
 
+void raft_set_reluctant(struct raft *raft, bool reluctant) {
+    raft->reluctant = reluctant;
+}
+
 void raft_tick_election(struct raft *raft) {
     raft->election_elapsed++;
     if (raft->election_elapsed < raft->election_timeout) return;
     if (!raft_promotable(raft)) {
         raft_miss_leader(raft);
+        return;
+    }
+    uint32_t late_ticks = raft->election_elapsed - raft->election_timeout;
+    if (raft->reluctant && late_ticks < RAFT_RELUCTANT_ELECTIONS * raft->config.election_ticks) {
+        raft_miss_leader(raft); /* the others may be quiet, and have to wake to stand */
         return;
     }
     /* Several late ticks at once are no silence of the leader: the clock has the last word. */

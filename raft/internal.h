@@ -61,6 +61,7 @@ struct raft {
     uint64_t read_us;      /* of the last read, leaders only; 0: none */
     bool leader_unheard;   /* woke without its leader, which was not heard since */
     bool declines;         /* stands for no election any more */
+    bool reluctant;        /* reluctance.h */
     bool forced;           /* force.c: `lost` leaves the configuration without a majority */
 
     uint64_t leader_truncated; /* the highest that an append said */

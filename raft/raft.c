@@ -317,6 +317,7 @@ static enum status step_follower(struct raft *raft, const struct raft_message *m
     case RAFT_MSG_TIMEOUT_NOW:
         /* Its leader's to say: nobody else has given up a lease for it. */
         if (message->from != raft->leader) return STATUS_OK;
+        if (raft->reluctant) return STATUS_OK;
         /* No pre-vote: this is no recovery from a partition (3.10). Refusals are the transfer's
          * time-out to notice. */
         (void)raft_start_election(raft, RAFT_CAMPAIGN_TRANSFER);

@@ -10,6 +10,7 @@
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/removal.h"
+#include "placement/plan/plan.h"
 #include "rpc/link/other_protocol.h"
 
 /* What placement notices so soon after an election may be older than its leader: nodes count as
@@ -93,6 +94,16 @@ static void find_lost(struct verdict *verdict, const cJSON *node, const char *wh
                    admin_number(node, "id"));
     find(verdict, node, what, since_ms_ago, buf_text(&advice));
     buf_done(&advice);
+}
+
+static void judge_fitness(struct verdict *verdict, const cJSON *node) {
+    for (enum plan_ailment ailment = PLAN_FIT + 1; ailment < PLAN_AILMENTS; ailment++) {
+        const struct plan_ailment_words *words = plan_ailment_words(ailment);
+        char what[PLAN_REASON_BYTES_MAX];
+        if (strcmp(admin_text(node, "unfit"), words->name) != 0) continue;
+        (void)snprintf(what, sizeof(what), "is unfit: %s", words->what); /* it fits */
+        find(verdict, node, what, admin_item(node, "unfit_ms"), words->advice);
+    }
 }
 
 static void judge_node(struct verdict *verdict, const cJSON *node) {
@@ -281,6 +292,7 @@ void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *
         cJSON_ArrayForEach(node, admin_item(status, "nodes")) {
             judge_node(&verdict, node);
             judge_stalls(&verdict, node);
+            judge_fitness(&verdict, node);
         }
         judge_counts(&verdict, status);
         judge_damage(&verdict, status);

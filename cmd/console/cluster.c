@@ -200,7 +200,7 @@ void console_add_nodes(const struct console_status *status, uint64_t node_id,
         "id",       "name",    "address",        "labels",     "version",    "state",
         "alive",    "down",    "seen_ms_ago",    "answers",    "problem",    "problems",
         "replicas", "leaders", "behind_entries", "data_bytes", "disk_bytes", "disk_free_bytes",
-        "activity", NULL};
+        "activity", "unfit",   "unfit_ms",       NULL};
     cJSON *list = json_add_array(object, "nodes");
     const cJSON *node;
     uint64_t count = 0;

@@ -121,7 +121,7 @@ static struct plan_conduct *conduct_of(struct plan_memory *memory, const struct 
 bool plan_memory_watch(struct plan_memory *memory, const struct plan_node *node, uint64_t now_ms) {
     uint64_t started_ms = now_ms > node->started_ms_ago ? now_ms - node->started_ms_ago : 0;
     struct plan_conduct *conduct = conduct_of(memory, node, started_ms);
-    bool well = node->alive && !node->slow;
+    bool well = node->alive && !node->ailment;
     bool restarted = node->alive && started_ms > conduct->started_ms + PLAN_RESTART_MARGIN_MS;
     if (conduct->faults > 0 && now_ms - conduct->fault_ms >= PLAN_FAULT_MS) conduct->faults = 0;
     if (node->state == PLAN_NODE_UP && conduct->was_well && (!well || restarted)) conduct->faults++;

@@ -32,7 +32,7 @@ struct plan_left {
     uint64_t left_ms;
 };
 
-/* A node that fell silent, restarted unasked or was slow more than once within the hour leads
+/* A node that fell silent, restarted unasked or was unfit more than once within the hour leads
  * nothing for 5 minutes after it, then 10, and so on up to 30: each leadership costs writes a
  * time-out when it ends that way. */
 #define PLAN_FAULT_MS (3600u * 1000u)

@@ -2,6 +2,7 @@
 # base/ only.
 plan_sources = files(
   'balance.c',
+  'fitness.c',
   'follow.c',
   'heat.c',
   'memory.c',

@@ -40,6 +40,14 @@ enum plan_node_state {
     PLAN_NODE_REMOVING, /* shall have no replica either, and is forgotten then */
 };
 
+/* Why a node is judged unfit (fitness.h). */
+enum plan_ailment { PLAN_FIT, PLAN_FULL, PLAN_SLOW_DISK, PLAN_BAD_LINK, PLAN_LAG, PLAN_AILMENTS };
+
+struct plan_ailment_words {
+    const char *name, *what, *advice; /* a word for programs, and two clauses for people */
+};
+const struct plan_ailment_words *plan_ailment_words(enum plan_ailment ailment);
+
 struct plan_node {
     uint64_t node_id;
     enum plan_node_state state;
@@ -50,9 +58,8 @@ struct plan_node {
     /* Where it is, from the widest level to the narrowest (settings.levels): equal numbers are the
      * same place within the same wider one; 0: not said. */
     uint32_t places[PLAN_LEVELS_MAX];
-    uint64_t started_ms_ago; /* a node that has just come gets its leaders back slowly */
-    /* Its disk answers much later than others': it leads nothing, and gets nothing. */
-    bool slow;
+    uint64_t started_ms_ago;   /* a node that has just come gets its leaders back slowly */
+    enum plan_ailment ailment; /* with one, it leads nothing and gets nothing */
 };
 
 enum plan_role { PLAN_VOTER, PLAN_LEARNER, PLAN_CHANGING /* of a joint configuration */ };

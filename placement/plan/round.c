@@ -104,11 +104,11 @@ static void classify(struct plan_round *round, uint32_t node) {
     bool answers = row->alive && !row->unfit;
     bool away = !row->alive && row->silent_ms < round->view->settings.replace_after_ms;
     tally->stays = row->state != PLAN_NODE_REMOVING && !row->unfit && (row->alive || away);
-    tally->takes = answers && row->state == PLAN_NODE_UP && !row->slow;
-    if (answers && row->slow)
+    tally->takes = answers && row->state == PLAN_NODE_UP && !row->ailment;
+    if (answers && row->ailment)
         plan_problem(round->planner, row->node_id, 0,
-                     "its disk is much slower than the others', so it gets no leaders and no new "
-                     "replicas: check the disk, or remove the node");
+                     "%s, so it gets no leaders and no new replicas",
+                     plan_ailment_words(row->ailment)->what);
     bool trusted = plan_memory_watch(&round->planner->memory, row, round->view->now_ms);
     bool settled = row->started_ms_ago >= round->view->settings.leaders_after_ms;
     tally->reliable = tally->takes && trusted;

@@ -73,6 +73,9 @@ static enum plan_verdict judge_lead(const struct plan_view *view,
     const struct plan_node *node = &view->nodes[to];
     if (!node->alive || node->unfit || node->state != PLAN_NODE_UP)
         return pointless(why, "node %" PRIu64 " should no longer lead", node_id);
+    /* A drain takes an unfit heir if it has no other. */
+    if (node->ailment && operator_->scheduler != PLAN_DRAIN)
+        return pointless(why, "node %" PRIu64 " has become unfit", node_id);
     return PLAN_STEP_UNDER_WAY;
 }
 

@@ -134,7 +134,7 @@ void plan_obstacles_print(const struct plan_obstacles *obstacles,
         {obstacles->crowded, "sharing a location with a replica"},
         {obstacles->full, "over 85% full"},
         {obstacles->elsewhere, "excluded by the rule"},
-        {obstacles->away, "down, slow, draining or being removed"},
+        {obstacles->away, "down, unfit, draining or being removed"},
     };
     size_t len = 0;
     text[0] = 0;
@@ -172,6 +172,7 @@ uint32_t plan_heir(const struct plan_round *round, uint32_t range) {
         /* Rather one that has just started, or is elsewhere, than none. */
         if (!round->tallies[node].leads) rank += 1e6;
         if (!plan_is_wanted_leader(round, range, node)) rank += 1e7;
+        if (round->view->nodes[node].ailment) rank += 1e8;
         if (best != PLAN_NOWHERE && rank >= best_rank) continue;
         best = node;
         best_rank = rank;

@@ -9,7 +9,8 @@
  *   nodes:  [{id, name, labels, state (up, draining, removing), address, version, range_version,
  * alive, down (neither: late, may be either), set_back, seen_ms_ago (null: never), replicas,
  * leaders, behind_entries, data_bytes, disk_free_bytes, disk_bytes, writes_per_s, reads_per_s
- * (null: not known), set_back_ms, disk_full_ms (for how long), problems}],
+ * (null: not known), set_back_ms, disk_full_ms (for how long), problems,
+ * unfit (full, slow-disk, bad-link or lag; empty: it is fit), unfit_ms}],
  *   leader_ms (for how long leader_member has been what it is),
  *   serves (this member leads and holds its lease),
  *   alarms_ms: {name of a count: for how long it has been above 0}
@@ -297,6 +298,8 @@ void placement_status_add_node(const struct placement_status *status,
     json_add_u64(object, "disk_full_ms", node->disk_full_ms);
     placement_stalls_add_json(node, object);
     add_problems(status, node->node_id, json_add_array(object, "problems"));
+    json_add_text(object, "unfit", plan_ailment_words((enum plan_ailment)node->ailment)->name);
+    json_add_u64(object, "unfit_ms", node->unfit_ms);
 }
 
 static void add_alarms(const struct placement_status *status, cJSON *object) {

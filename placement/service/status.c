@@ -178,6 +178,8 @@ static void node_status(const struct placement_driver *driver, const struct plac
     ret->set_back = seen->set_back;
     ret->set_back_ms = placement_alarm_ms(driver, seen->set_back_us);
     ret->disk_full_ms = placement_alarm_ms(driver, seen->disk_full_us);
+    ret->ailment = seen->ailment;
+    ret->unfit_ms = placement_alarm_ms(driver, seen->unfit_us);
     if (!seen->seen) return;
     ret->seen_ms_ago = (driver->now_us - seen->seen_us) / 1000;
     ret->alive = !ret->down && ret->seen_ms_ago <= 2 * driver->config.node_heartbeat_ms;

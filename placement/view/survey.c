@@ -260,7 +260,7 @@ void placement_survey_begin(struct placement_survey *survey, const struct placem
     arena_reset(&survey->borders);
     make_room(survey, view->spans.count);
     placement_survey_nodes(survey, state, view, settings, now_us, silence_us);
-    placement_slow_judge(survey->nodes, survey->view.node_count, view, elapsed_ms);
+    placement_symptoms_judge(survey, view, elapsed_ms);
 }
 
 static void conclude(struct placement_survey *survey, const struct placement_state *state,

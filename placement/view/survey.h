@@ -69,12 +69,9 @@ bool placement_survey_range(const struct placement_survey *survey,
 bool placement_survey_place(const struct placement_settings *settings, struct slice label,
                             uint32_t *ret_level, uint32_t *ret_place);
 
-/* slow.c: which nodes are slow: those whose syncs have long taken several times as long as most
- * others'. The measure is the median, so that an overloaded cluster has no slow nodes, and at most
- * half of the nodes look slow at a time. Volatile; on the driver's thread. */
-
-/* Sets `slow` in `nodes`, and keeps their history in `view`. `elapsed_ms`: since the last call. */
-void placement_slow_judge(struct plan_node *nodes, uint32_t count, struct placement_view *view,
-                          uint64_t elapsed_ms);
+/* symptoms.c: sets the ailments of the survey's nodes, and keeps them and their history in `view`.
+ * `elapsed_ms`: since the last call. */
+void placement_symptoms_judge(struct placement_survey *survey, struct placement_view *view,
+                              uint64_t elapsed_ms);
 
 #endif

@@ -16,6 +16,7 @@
 
 #include "base/containers/hashmap.h"
 #include "base/containers/list.h"
+#include "placement/plan/fitness.h"
 #include "placement/view/partners.h"
 #include "placement/view/spans.h"
 
@@ -71,8 +72,9 @@ struct placement_view_node {
     uint64_t restore_phase;   /* as its last heartbeat had it */
     struct placement_heard_clock clock;
     struct placement_store_figures figures;
-    bool slow; /* slow.c writes both */
-    uint32_t slow_score_ms;
+    struct plan_fitness fitness; /* symptoms.c writes these three */
+    enum plan_ailment ailment;
+    uint64_t unfit_us;                  /* since when it has that ailment; 0: it has none */
     uint64_t set_back_us, disk_full_us; /* since when (alarms.c); 0: it is not */
     bool told_down;                     /* as the last event of the node said (events.c) */
     uint8_t told_state;                 /* likewise: enum plan_node_state */
@@ -87,6 +89,7 @@ struct placement_view {
     uint64_t beats, registered_beats;      /* heartbeats; of them, before the last registration */
     struct placement_range_entry *entries; /* of the last answer */
     uint32_t entry_cap;
+    struct placement_unfit unfit; /* as last judged */
 };
 
 void placement_view_init(struct placement_view *view, uint64_t now_us);

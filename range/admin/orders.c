@@ -200,7 +200,8 @@ static enum outcome move(struct range_standing_order *standing, struct buf *text
         listen(replica);
         return GOES_ON;
     case RANGE_STEP_TRANSFER:
-        range_transfer_to_node(replica->worker, range_replica_id(replica), step.transfer_to);
+        range_transfer_to_node(replica->worker, range_replica_id(replica),
+                               range_transfer_fit_heir(replica, step.transfer_to));
         standing->look_us = replica->worker->now_us + SLOW_LOOK_US;
         return GOES_ON;
     case RANGE_STEP_CHANGE:
@@ -219,6 +220,11 @@ static enum outcome lead(struct range_standing_order *standing, struct buf *text
     if (!to || !range_replica_stays_voter(to)) {
         buf_printf(text, "node %" PRIu64 " has no voting replica, so it cannot lead", node_id);
         return REFUSED;
+    }
+    if (range_unfit_is_shunned(replica, node_id)) {
+        buf_printf(text, "node %" PRIu64 " is unfit to lead; `flotilla admin status` says why",
+                   node_id);
+        return HINDERED;
     }
     range_change_look(replica, progress, &known);
     const struct range_replica_progress *its = range_replica_progress_of(&known, to);

@@ -184,6 +184,7 @@ static bool take_beats(struct range_store *store, uint64_t from_node, struct dec
     struct range_raft_envelope envelope;
     bool more = false;
     while (range_raft_frame_next(&messages, &envelope)) {
+        if (is_beat(&envelope)) range_fitness_hear(store, from_node, envelope.beat.incarnation);
         if (is_beat(&envelope))
             range_beats_arrive(store->beats, &(struct range_arrived_beat){from_node, envelope.beat,
                                                                           envelope.echo});

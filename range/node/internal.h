@@ -25,6 +25,16 @@ struct range_fence {
     uint64_t node_ids[RANGE_FENCED_MAX];
 };
 
+/* ---- fitness.c ---- */
+
+struct range_fitness {
+    _Atomic bool full;
+    _Atomic uint64_t verdict_until_us; /* by the store's clock; 0: nobody is unfit */
+    pthread_mutex_t lock;              /* of all below */
+    struct idmap links;                /* by the id of the node whose beats arrive */
+    struct range_unfit_nodes verdict;
+};
+
 /* ---- ids.c ---- */
 
 /* Asked for again when fewer are left. Enough for the splits of a node between two heartbeats. */

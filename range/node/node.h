@@ -1,9 +1,10 @@
 /* Tables that all workers of a node share: owners of ranges, held spans, ids, promises, fences,
- * beats. */
+ * beats, fitness. */
 #ifndef FLOTILLA_RANGE_NODE_H
 #define FLOTILLA_RANGE_NODE_H
 
 #include "range/core/core.h"
+#include "range/fitness.h"
 #include "range/formats/raft_frame.h"
 
 /* ---- beats.c ---- */
@@ -59,6 +60,17 @@ bool range_fence_takes_majority(const struct range_fence *fence,
 /* If all that survives of a joint configuration is outgoing, makes that voters, and says so. */
 bool range_fence_keep_survivors(const struct range_fence *fence,
                                 struct range_descriptor *descriptor);
+
+/* ---- fitness.c; any thread ---- */
+
+void range_fitness_init(struct range_fitness *fitness);
+void range_fitness_done(struct range_fitness *fitness);
+/* A beat of that run of the node has just arrived. */
+void range_fitness_hear(struct range_store *store, uint64_t from_node, uint64_t incarnation);
+void range_fitness_set_full(struct range_fitness *fitness, bool full);
+/* Placement's last one; empty once it is too old. */
+void range_fitness_verdict(struct range_fitness *fitness, uint64_t now_us,
+                           struct range_unfit_nodes *ret_verdict);
 
 /* ---- ids.c ---- */
 

@@ -40,6 +40,8 @@ struct range_worker_liveness {
     uint64_t review_us;                /* when it next looks which nodes it shares ranges with */
     struct range_heard_node *heard;    /* of each shared peer; under published_lock */
     uint32_t heard_count, heard_cap;
+    struct range_unfit_nodes verdict; /* as of the last tick (unfit.c) */
+    bool unfit;                       /* it names this node */
 };
 
 void range_liveness_beat(struct range_worker *worker, const struct range_arrived_beat *arrived);
@@ -82,5 +84,14 @@ struct range_replica_transfer {
     uint32_t returned; /* draining: bits, as in figures.drain_offered, of those that led and did not
                           keep it */
 };
+
+/* ---- unfit.c ---- */
+
+/* One bit for each replica, by its place in the descriptor. */
+struct range_unfit_voters {
+    uint32_t unfit, full, shunned;
+};
+
+struct range_unfit_voters range_unfit_voters(const struct range_replica *replica);
 
 #endif

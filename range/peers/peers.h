@@ -59,6 +59,8 @@ void range_resting_tick(struct range_worker *worker);
 
 void range_transfer_request(struct range_pending *pending);
 void range_transfer_to_node(struct range_worker *worker, uint64_t range_id, uint64_t to_node);
+/* `node_id`, unless it is shunned and a fit voter answers: then that one's node. */
+uint64_t range_transfer_fit_heir(const struct range_replica *replica, uint64_t node_id);
 void range_transfer_drain(struct range_worker *worker);
 /* All may be asked again to lead, also those who handed it back. */
 void range_transfer_forget_returns(struct range_worker *worker);
@@ -73,5 +75,14 @@ void range_transfer_attach(struct range_replica *replica);
 void range_transfer_lead(struct range_replica *replica);
 void range_transfer_step_down(struct range_replica *replica);
 void range_transfer_detach(struct range_replica *replica);
+
+/* ---- unfit.c ---- */
+
+/* Takes in placement's verdict. Returns whether this node is unfit. */
+bool range_unfit_tick(struct range_worker *worker);
+/* The replica has come from a worker that may have held another verdict. */
+void range_unfit_follow(struct range_replica *replica);
+/* Whether the range's leadership is kept away from that node. */
+bool range_unfit_is_shunned(const struct range_replica *replica, uint64_t node_id);
 
 #endif

@@ -1,10 +1,14 @@
-/* Leadership to other nodes: asked for by a client or the operator, or because the node drains. */
+/* Leadership to other nodes: asked for by a client or the operator, or because the node drains, is
+ * full, or is unfit. */
 #include "range/peers/internal.h"
 
 #include <inttypes.h>
 
 #include "base/log.h"
 #include "range/requests/requests.h"
+
+/* Writes wait while a transfer fails, and an unfit leader may stay for long. */
+#define UNFIT_RETRY_ELECTIONS 10u
 
 static void reply_done(struct range_pending *pending) {
     struct range_reply reply = {
@@ -14,6 +18,7 @@ static void reply_done(struct range_pending *pending) {
 }
 
 static enum status begin(struct range_replica *replica, const struct range_replica_ref *to) {
+    if (range_unfit_is_shunned(replica, to->node_id)) return STATUS_BUSY;
     range_replica_touch(replica);
     enum status status = raft_transfer_leader(replica->raft, to->replica_id);
     if (status == STATUS_OK) replica->offered_to_node = to->node_id;
@@ -62,6 +67,7 @@ void range_transfer_regain_lease(struct range_replica *replica) {
     if (worker->draining || worker->room.room != RANGE_ROOM_ROOMY ||
         !list_empty(&replica->transfer->requests))
         return;
+    if (range_unfit_is_shunned(replica, worker->store->config.node_id)) return;
     struct raft_view view;
     raft_view(replica->raft, &view);
     if (view.applied == view.last_index) raft_regain_lease(replica->raft);
@@ -108,11 +114,41 @@ static void note_return(struct range_replica *replica) {
     replica->transfer->returned |= replica->figures.drain_offered;
 }
 
-/* Nobody who handed it back; and who did not take it at all only if there is no other. */
-static const struct range_replica_ref *drain_successor(const struct range_replica *replica) {
+/* Who did not take it the last time only if there is no other. */
+static const struct range_replica_ref *next_successor(const struct range_replica *replica,
+                                                      uint32_t avoided) {
     const struct range_replica_ref *fresh =
-        best_successor(replica, replica->transfer->returned | replica->figures.drain_offered);
-    return fresh ? fresh : best_successor(replica, replica->transfer->returned);
+        best_successor(replica, avoided | replica->figures.drain_offered);
+    return fresh ? fresh : best_successor(replica, avoided);
+}
+
+/* Nobody who handed it back, and an unfit node only if there is no other. Between two full nodes a
+ * transfer gains nothing, unless this one stops. */
+static const struct range_replica_ref *drain_successor(const struct range_replica *replica) {
+    struct range_unfit_voters voters = range_unfit_voters(replica);
+    uint32_t returned = replica->transfer->returned;
+    const struct range_replica_ref *fit = next_successor(replica, returned | voters.unfit);
+    if (fit || voters.unfit == 0) return fit;
+    return next_successor(replica, returned | voters.shunned |
+                                       (replica->worker->draining ? 0 : voters.full));
+}
+
+uint64_t range_transfer_fit_heir(const struct range_replica *replica, uint64_t node_id) {
+    if (!range_unfit_is_shunned(replica, node_id)) return node_id;
+    const struct range_replica_ref *fit =
+        best_successor(replica, range_unfit_voters(replica).unfit);
+    return fit ? fit->node_id : node_id;
+}
+
+/* A shunned leader never gives up: the others know the verdict, and do not hand the range back. */
+static void hand_to_fit(struct range_replica *replica) {
+    const struct range_store_config *config = &replica->worker->store->config;
+    const struct range_replica_ref *to = next_successor(replica, range_unfit_voters(replica).unfit);
+    if (!to) return; /* asked again at the next tick */
+    replica->transfer->retry_us =
+        replica->worker->now_us + UNFIT_RETRY_ELECTIONS * config->election_ticks * config->tick_us;
+    if (begin(replica, to) == STATUS_OK)
+        replica->figures.drain_offered = bit_of(&replica->descriptor, to);
 }
 
 static bool all_returned(const struct range_replica *replica) {
@@ -153,7 +189,10 @@ void range_transfer_drain(struct range_worker *worker) {
     LIST_FOR_EACH (node, &worker->all) {
         struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_all);
         if (!replica->leads || worker->now_us < replica->transfer->retry_us) continue;
-        drain_one(replica, retry_us);
+        if (!worker->draining && range_unfit_is_shunned(replica, config->node_id))
+            hand_to_fit(replica);
+        else if (worker->draining || worker->room.room != RANGE_ROOM_ROOMY)
+            drain_one(replica, retry_us);
     }
 }
 
@@ -183,7 +222,10 @@ void range_transfer_lead(struct range_replica *replica) {
     replica->offered_to_node = 0;
     replica->transfer->retry_us = 0;
     replica->transfer->leads_since_us = replica->worker->now_us;
-    note_return(replica);
+    /* An unfit node is not handed leaderships back; it has won an election. */
+    if (replica->worker->draining ||
+        !range_unfit_is_shunned(replica, replica->worker->store->config.node_id))
+        note_return(replica);
 }
 
 void range_transfer_step_down(struct range_replica *replica) {

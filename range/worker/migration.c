@@ -130,6 +130,7 @@ static void arrive(struct range_replica *replica, struct range_worker *to) {
     txn_apply_forget(to->apply.txn);
     range_liveness_watch(replica);
     range_liveness_look_again(replica);
+    range_unfit_follow(replica);
     range_replica_touch(replica);
     range_watch_changed(replica);
     range_status_publish(replica);

@@ -20,6 +20,7 @@
 void range_room_set(struct range_worker *worker, enum range_room room, struct slice text) {
     ASSERT_CMP(room, <=, RANGE_ROOM_NONE);
     worker->room.room = room;
+    range_fitness_set_full(worker->store->fitness, room != RANGE_ROOM_ROOMY);
     buf_assign(&worker->room.text, text);
     if (room != RANGE_ROOM_ROOMY) range_snapshot_refuse_staged(worker);
     /* Whoever handed leaderships back may have room by now. */

@@ -34,6 +34,7 @@ static struct range_store *allocate(void) {
     store->ids = &whole->ids;
     store->fence = &whole->fence;
     store->beats = &whole->beats;
+    store->fitness = &whole->fitness;
     store->background = &whole->background;
     store->authorizer = &whole->authorizer;
     store->checksums = &whole->checksums;
@@ -63,6 +64,7 @@ enum status range_store_open(const struct range_store_config *config, struct sto
     range_authorizer_init(store->authorizer);
     range_ids_init(store->ids);
     range_beats_init(store->beats);
+    range_fitness_init(store->fitness);
     range_checksums_init(store->checksums, clock_monotonic_us(store->clock));
     range_orders_init(store->order_reports);
     range_background_init(store->background);
@@ -95,6 +97,7 @@ void range_store_free(struct range_store *store) {
     range_authorizer_done(store->authorizer);
     range_ids_done(store->ids);
     range_beats_done(store->beats);
+    range_fitness_done(store->fitness);
     range_orders_done(store->order_reports);
     range_background_done(store->background);
     txn_locks_free(store->locks);

@@ -113,6 +113,7 @@ void range_tick(struct range_worker *worker) {
     struct range_replica *measured = range_size_tick(worker);
     if (measured) range_split_when_large(measured);
     range_compare_tick(worker);
-    if (worker->draining || worker->room.room != RANGE_ROOM_ROOMY) range_transfer_drain(worker);
+    if (range_unfit_tick(worker) || worker->draining || worker->room.room != RANGE_ROOM_ROOMY)
+        range_transfer_drain(worker);
     if (worker->ticks % SAMPLE_TICKS == 0) look_after_one(worker);
 }

@@ -174,6 +174,7 @@ struct range_whole_store {
     struct range_ids ids;
     struct range_fence fence;
     struct range_beats beats;
+    struct range_fitness fitness;
     struct range_background background;
     struct range_authorizer authorizer;
     struct range_checksums checksums;

@@ -10,7 +10,9 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "placement/forgotten.h"
+#include "range/fitness.h"
 #include "range/stalls.h"
 #include "rpc/placement/placement_client_internal.h"
 #include "rpc/placement/stall_messages.h"
@@ -24,8 +26,9 @@
 #define REPLICAS_PER_PARTIAL_ROUND 100u
 /* Keys in the descriptors of one heartbeat, about. */
 #define KEY_BYTES_MAX (256u << 10)
-/* A disk that has finished no sync for so long is idle, and its last mean says nothing. */
-#define SYNC_MEAN_AGE_US_MAX 5000000u
+/* A disk that has finished no sync for so long is idle, and its last mean says nothing. One slow
+ * sync must not be reported for as long as it takes to condemn a node. */
+#define SYNC_MEAN_AGE_US_MAX 1500000u
 #define NEXT_MS_DEFAULT 1000u
 
 #define TOLD_OF(node) CONTAINER_OF(node, struct placement_told, by_id)
@@ -41,6 +44,7 @@ struct report_list {
     struct buf gone; /* range ids, u64 of this machine */
     uint32_t replicas, leaders;
     uint64_t data_bytes, writes_per_s, reads_per_s;
+    uint64_t unapplied_entries; /* of the replica that has most */
 };
 
 static Flotilla__V1__ReplicaReport *add_report(struct report_list *list) {
@@ -119,6 +123,8 @@ static void report_range(void *ctx, const struct range_status *status) {
     if (status->leads) list->leaders++;
     list->writes_per_s += status->writes_per_s;
     list->reads_per_s += status->reads_per_s;
+    if (status->commit_index > status->applied_index + list->unapplied_entries)
+        list->unapplied_entries = status->commit_index - status->applied_index;
     bool describes = must_describe(heartbeats, told, status);
     if (told->reported >= heartbeats->round) return;
     if (!heartbeats->round_complete && !describes && !has_changed(told, status)) return;
@@ -212,6 +218,27 @@ static uint32_t at_most_u32(uint64_t value) {
     return value > UINT32_MAX ? UINT32_MAX : (uint32_t)value;
 }
 
+_Static_assert(RANGE_LINKS_MAX == PLACEMENT_LINKS_MAX && RANGE_UNFIT_MAX == PLACEMENT_UNFIT_MAX &&
+                   RANGE_LINK_WINDOW_S == PLACEMENT_LATE_S_MAX,
+               "nodes and placement mean the same by fitness");
+
+static void add_symptoms(struct report_list *list, Flotilla__V1__HeartbeatRequest *request) {
+    struct range_store *store = list->heartbeats->node.store;
+    struct range_symptoms symptoms;
+    range_store_symptoms(store, &symptoms);
+    if (range_store_version(store) < RANGE_VERSION_SCALE_OUT) return;
+    request->full = symptoms.full;
+    request->unapplied_entries = at_most_u32(list->unapplied_entries);
+    request->n_links = symptoms.link_count;
+    request->links = ARENA_NEW_ARRAY(&list->arena, Flotilla__V1__PeerLink *, request->n_links);
+    for (size_t i = 0; i < request->n_links; i++) {
+        request->links[i] = arena_alloc(&list->arena, sizeof(*request->links[i]));
+        flotilla__v1__peer_link__init(request->links[i]);
+        request->links[i]->node_id = symptoms.links[i].node_id;
+        request->links[i]->late_s = symptoms.links[i].late_s;
+    }
+}
+
 static enum placement_verdict on_answer(void *ctx, enum status status, struct slice text,
                                         struct slice response, bool last);
 
@@ -280,6 +307,7 @@ static void send_heartbeat(struct placement_client *client, bool leaving) {
     add_stalls(heartbeats->node.store, &list.arena, &request);
     add_refusals(heartbeats->node.store, &list.arena, &request);
     add_disk(heartbeats, &request);
+    add_symptoms(&list, &request);
     add_history(heartbeats->node.store, &request);
     placement_distances_report(client, &list.arena, &request);
     heartbeats->in_flight = true;
@@ -357,6 +385,16 @@ static void follow_history(struct range_store *store,
     range_store_hold_history(store, none_yet ? RANGE_HISTORY_ALL : response->permitted_ts);
 }
 
+static void follow_verdict(struct range_store *store,
+                           const Flotilla__V1__HeartbeatResponse *response) {
+    struct range_unfit_nodes verdict = {
+        .count = (uint32_t)min_u64(response->n_unfit_nodes, RANGE_UNFIT_MAX)};
+    verdict.full_count = (uint32_t)min_u64(response->full_count, verdict.count);
+    for (uint32_t i = 0; i < verdict.count; i++)
+        verdict.node_ids[i] = response->unfit_nodes[i];
+    range_store_set_verdict(store, &verdict);
+}
+
 static void follow_answer(struct placement_client *client,
                           const Flotilla__V1__HeartbeatResponse *response) {
     struct placement_heartbeats *heartbeats = &client->heartbeats;
@@ -367,6 +405,7 @@ static void follow_answer(struct placement_client *client,
     if (response->want_complete) heartbeats->want_complete = true;
     if (heartbeats->more && !heartbeats->left) heartbeats->again = true;
     follow_history(heartbeats->node.store, response);
+    follow_verdict(heartbeats->node.store, response);
     range_store_set_version(heartbeats->node.store, response->range_version);
     range_store_set_spreading(heartbeats->node.store, response->spreading);
     follow_addresses(client, response); /* the version says which of them are dialled */

@@ -207,6 +207,9 @@ static void reply_heartbeat(struct placement_service *service, struct rpc_call *
         create->campaign = reply->creates[i].campaign;
         response.creates[i] = create;
     }
+    response.n_unfit_nodes = reply->unfit.count;
+    response.unfit_nodes = (uint64_t *)reply->unfit.node_ids; /* only read when packed */
+    response.full_count = reply->unfit.full_count;
     response.n_wanted = reply->wanted_count;
     response.wanted = (uint64_t *)reply->wanted; /* only read when packed */
     response.n_orders = reply->order_count;
@@ -221,6 +224,15 @@ static void read_distances(const Flotilla__V1__HeartbeatRequest *message,
         figures->distances[figures->distance_count++] =
             (struct placement_distance){.member_id = message->distances[i]->member_id,
                                         .round_trip_us = message->distances[i]->round_trip_us};
+}
+
+static void read_symptoms(const Flotilla__V1__HeartbeatRequest *message,
+                          struct placement_store_figures *figures) {
+    figures->full = message->full;
+    figures->unapplied_entries = message->unapplied_entries;
+    for (size_t i = 0; i < message->n_links && i < PLACEMENT_LINKS_MAX; i++)
+        figures->links[figures->link_count++] = (struct placement_link){
+            .node_id = message->links[i]->node_id, .late_s = message->links[i]->late_s};
 }
 
 static void serve_heartbeat(void *ctx, struct rpc_call *call, struct slice bytes) {
@@ -271,6 +283,7 @@ static void serve_heartbeat(void *ctx, struct rpc_call *call, struct slice bytes
     request.figures.stalls = placement_stalls_from_proto(message);
     read_refusals(&service->arena, message, &request);
     read_distances(message, &request.figures);
+    read_symptoms(message, &request.figures);
     struct placement_heartbeat_reply reply;
     placement_driver_heartbeat(service->driver, &request, now_us(service), &reply);
     if (reply.wrong_certificate) audit_wrong_certificate(call, reply.text);

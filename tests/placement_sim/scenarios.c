@@ -1,6 +1,9 @@
 /* What happens to the cluster. docs/internals/placement.md explains the lower bounds. */
 #include "tests/placement_sim/cluster.h"
 
+#include "base/memory.h"
+#include "placement/plan/fitness.h"
+
 #define ALL_RACKS (CLUSTER_ZONES * CLUSTER_RACKS) /* nodes so far apart share a rack */
 
 static void begin(struct cluster *cluster, uint32_t nodes) {
@@ -80,9 +83,63 @@ static void unequal_disks(struct cluster *cluster) {
 
 static void slow_node(struct cluster *cluster) {
     begin(cluster, cluster->size);
-    cluster->nodes[0].slow = true;
+    cluster->nodes[0].ailment = PLAN_SLOW_DISK;
     cluster_settle(cluster);
-    cluster->nodes[0].slow = false;
+    cluster->nodes[0].ailment = PLAN_FIT;
+    cluster_settle(cluster);
+}
+
+/* What the judgement has made of the nodes' symptoms, second by second. */
+struct clinic {
+    struct plan_fitness fitness[CLUSTER_NODES_MAX], *rows[CLUSTER_NODES_MAX];
+    uint64_t judged_s;
+    uint32_t verdicts, returns; /* changes for the first node; how often it got leaders back */
+    bool leads;
+};
+
+/* Each disk stalls for two seconds in every minute. The first node's link is bad for twenty in
+ * every two minutes, unless all links are bad all the time. */
+static void judge_second(struct cluster *cluster, struct clinic *clinic, bool all_bad) {
+    uint64_t second = ++clinic->judged_s;
+    enum plan_ailment before = cluster->nodes[0].ailment;
+    for (uint32_t i = 0; i < cluster->size; i++) {
+        uint32_t *symptoms = clinic->fitness[i].symptoms;
+        clinic->rows[i] = &clinic->fitness[i];
+        symptoms[PLAN_SLOW_DISK] = (second + i) % 60 < 2 ? 200000 : 1000;
+        symptoms[PLAN_BAD_LINK] = (uint32_t)prng_below(&cluster->prng, 2);
+        if (all_bad || (i == 0 && second % 120 < 20)) symptoms[PLAN_BAD_LINK] += 8;
+    }
+    plan_fitness_judge(cluster->nodes, clinic->rows, cluster->size, 1000);
+    clinic->verdicts += cluster->nodes[0].ailment != before;
+    for (uint32_t i = all_bad ? 0 : 1; i < cluster->size; i++)
+        cluster_expect(cluster, !cluster->nodes[i].ailment, "a node like the others is unfit");
+}
+
+static void run_judged(struct cluster *cluster, struct clinic *clinic, uint64_t ms, bool all_bad) {
+    for (uint64_t end_ms = cluster->view.now_ms + ms; cluster->view.now_ms < end_ms;) {
+        bool led = clinic->leads;
+        cluster_run(cluster, 1);
+        while (clinic->judged_s < cluster->view.now_ms / 1000)
+            judge_second(cluster, clinic, all_bad);
+        clinic->leads = false;
+        for (uint32_t i = 0; i < cluster->view.range_count; i++)
+            if (cluster->ranges[i].leader == 0) clinic->leads = true;
+        clinic->returns += clinic->leads && !led;
+    }
+}
+
+static void fickle_link(struct cluster *cluster) {
+    begin(cluster, cluster->size);
+    struct clinic *clinic = MEMORY_NEW(struct clinic);
+    clinic->judged_s = cluster->view.now_ms / 1000;
+    clinic->leads = true;
+    run_judged(cluster, clinic, 10 * CLUSTER_MINUTE_MS, true);
+    cluster_expect(cluster, cluster->figures.operators == 0, "leaders move though all are alike");
+    run_judged(cluster, clinic, 60 * CLUSTER_MINUTE_MS, false);
+    cluster_expect(cluster, clinic->verdicts <= 7, "the verdict flaps");
+    cluster_expect(cluster, !clinic->leads && clinic->returns <= 1, "leaders keep coming back");
+    memory_free(clinic);
+    cluster->nodes[0].ailment = PLAN_FIT;
     cluster_settle(cluster);
 }
 
@@ -207,6 +264,7 @@ const struct cluster_scenario cluster_scenarios[] = {
     {"hot-spots", hot_spots},
     {"unequal-disks", unequal_disks},
     {"slow-node", slow_node},
+    {"fickle-link", fickle_link},
     {"mass-split", mass_split},
     {"flapping-node", flapping_node},
     {"rolling-restart", rolling_restart},

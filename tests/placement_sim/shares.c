@@ -14,7 +14,7 @@ static bool holds(const struct plan_node *node) {
 }
 
 static bool leads(const struct plan_node *node) {
-    return holds(node) && !node->slow;
+    return holds(node) && !node->ailment;
 }
 
 static struct totals count(const struct cluster *cluster, struct cluster_shares *shares) {

@@ -37,6 +37,7 @@ test_sources = files(
   'node/promise_test.c',
   'peers/beats_test.c',
   'peers/peers_test.c',
+  'peers/unfit_test.c',
   'peers/quiet_test.c',
   'read/deleted_keys_test.c',
   'read/read_at_test.c',

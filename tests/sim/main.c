@@ -39,11 +39,11 @@ static const char *const usage =
     "Scenarios:\n";
 
 static const char *const every_scenario[] = {
-    "mixed",       "calm",      "network", "machines",     "disks",     "leases",
-    "snapshots",   "placement", "oracle",  "elections",    "handovers", "clocks",
-    "overdrawn",   "members",   "nights",  "backlogs",     "detours",   "splits",
-    "merges",      "retention", "life",    "transactions", "workloads", "contention",
-    "crashpoints", "commands",  "backup",  "etcd",         "overload",  "bulk"};
+    "mixed",        "calm",      "network",    "machines",    "disks",    "leases",    "snapshots",
+    "placement",    "oracle",    "elections",  "handovers",   "clocks",   "overdrawn", "members",
+    "nights",       "backlogs",  "detours",    "splits",      "merges",   "retention", "life",
+    "transactions", "workloads", "contention", "crashpoints", "commands", "backup",    "etcd",
+    "overload",     "bulk",      "fitness"};
 
 struct arguments {
     uint64_t seeds, from, minutes, seconds, jobs;

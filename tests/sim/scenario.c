@@ -42,6 +42,7 @@ struct scenario {
     bool transactions;    /* interactive ones, between whose keys ranges are split */
     bool plans;           /* placement moves replicas and leaders; nodes come and go for good */
     bool commands;        /* admin commands fail midway */
+    bool unfit;           /* a node half fails */
     bool large;           /* in every seventh seed: 24 to 48 ranges on 6 to 9 nodes */
     enum sim_programs_kind programs;
 };
@@ -156,6 +157,9 @@ static const struct scenario scenarios[] = {
     {.name = "commands",
      .what = "each admin command's target or leader dies or pauses midway; service is demanded",
      .commands = true},
+    {.name = "fitness",
+     .what = "placement plans while one disk is full, one link is lossy, or all links are",
+     .unfit = true},
     {.name = "backup",
      .what = "backups and a feed under any fault; then a restore, and every request once more",
      .faults = EVERYTHING,
@@ -294,6 +298,18 @@ static void choose_commands(struct sim *sim) {
     config->nodes = 4;
     config->ranges = config->clients = 4;
     config->groups = 16;
+    config->replace_after_ms = 60000;
+    config->think_us *= 3;
+}
+
+/* Links are judged by beats, which only nodes with quiet ranges send. */
+static void choose_unfit(struct sim *sim) {
+    struct sim_config *config = &sim->config;
+    config->unfit = config->plans = true;
+    config->ranges = config->groups = 8;
+    config->clients = 4;
+    config->quiesce_ticks = 15;
+    config->finalized_us = 0;
     config->replace_after_ms = 60000;
     config->think_us *= 3;
 }
@@ -494,7 +510,8 @@ void sim_config_make(struct sim *sim) {
     }
     config->programs = scenario->programs;
     config->faultless = scenario->faults == 0;
-    if (!speed && !scenario->commands && !(config->programs && config->faultless))
+    if (!speed && !scenario->commands && !scenario->unfit &&
+        !(config->programs && config->faultless))
         choose_limits(sim, scenario);
     /* Beside an old node, without quiet ranges, and with them. */
     config->watchers = !speed && sim->options.seed % 4 < 3;
@@ -513,6 +530,7 @@ void sim_config_make(struct sim *sim) {
     if (scenario->programs == SIM_PROGRAMS_BULK) choose_bulk(sim);
     if (scenario->plans) choose_fates(sim);
     if (scenario->commands) choose_commands(sim);
+    if (scenario->unfit) choose_unfit(sim);
     if (!scenario->members) return;
     config->order_pause_us = prng_between(&sim->prng, 10000, 200000);
     if (scenario->merges) { /* neighbours have to stay on the same nodes for a while */

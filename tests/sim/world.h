@@ -134,6 +134,7 @@ struct sim_body {
     bool complete, more;
     uint32_t part, gone_count;
     struct placement_store_figures figures;
+    struct placement_unfit unfit; /* HEARTBEAT_ANSWER */
 
     uint32_t address_count;  /* HEARTBEAT_ANSWER, MAP */
     struct sim_lists *lists; /* owned; NULL: all counts are 0 */
@@ -367,6 +368,7 @@ enum sim_programs_kind {
 
 struct sim_config {
     enum sim_programs_kind programs; /* who starts those of programs.h */
+    bool unfit;                      /* a node half fails, and nothing else is hurt */
     bool commands;                   /* admin commands fail midway, and nothing else is hurt */
     bool faultless;                  /* nothing is hurt at random */
     uint32_t nodes, members, ranges, workers, clients;

@@ -15,6 +15,9 @@ function state(node) {
   if (node.down) return [badge("bad", "Down"), h("small", heard)];
   if (!node.alive) return [badge("warn", "Late"), h("small", heard)];
   if (node.problem) return [badge("bad", "Does not serve"), h("small.reason", node.problem)];
+  if (node.unfit && node.state === "up") {
+    return [badge("warn", "Unfit"), h("small", `for ${format.duration(node.unfit_ms)}`)];
+  }
   return [
     node.state === "up" ? badge("good", "Up") : badge("info", format.sentence(node.state)),
     node.activity?.insecure && h("small", "accepts plaintext"),

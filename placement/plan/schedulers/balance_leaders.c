@@ -5,21 +5,23 @@
 #include "placement/plan/target.h"
 
 /* The last one too, which evenness would not care about. */
-static void evict_from_slow_nodes(struct plan_round *round) {
+static void evict_from_unfit_nodes(struct plan_round *round) {
     const struct plan_view *view = round->view;
     for (uint32_t i = 0; i < view->range_count; i++) {
         uint32_t from = view->ranges[i].leader;
-        if (from == PLAN_NOWHERE || !view->nodes[from].slow || !plan_range_free(round, i)) continue;
+        if (from == PLAN_NOWHERE || !view->nodes[from].ailment || !plan_range_free(round, i))
+            continue;
         uint32_t to = plan_heir(round, i);
         if (to == PLAN_NOWHERE || !plan_may_lead(round, i, to)) continue;
-        if (!plan_transfer(round, PLAN_BALANCE_LEADERS, i, to, "node %" PRIu64 " is slow",
-                           view->nodes[from].node_id))
+        if (!plan_transfer(round, PLAN_BALANCE_LEADERS, i, to, "node %" PRIu64 " is unfit: %s",
+                           view->nodes[from].node_id,
+                           plan_ailment_words(view->nodes[from].ailment)->what))
             return;
     }
 }
 
 void plan_balance_leaders(struct plan_round *round) {
     if (plan_paused(round, PLAN_BALANCE_LEADERS)) return;
-    evict_from_slow_nodes(round);
+    evict_from_unfit_nodes(round);
     plan_level(round, PLAN_BALANCE_LEADERS, PLAN_MEASURE_LEADERS);
 }

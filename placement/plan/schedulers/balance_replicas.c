@@ -8,6 +8,7 @@
 #define OVERFULL_FRACTION 0.95
 
 static bool is_overfull(const struct plan_node *node) {
+    if (node->alive && node->ailment == PLAN_FULL) return true; /* its reserve may be larger */
     return node->capacity_bytes > 0 && node->alive &&
            (double)node->available_bytes < (1 - OVERFULL_FRACTION) * (double)node->capacity_bytes;
 }
@@ -27,12 +28,12 @@ static bool relieve(struct plan_round *round, uint32_t node) {
     uint32_t to = plan_target(round, largest, node, &obstacles);
     if (to != PLAN_NOWHERE)
         return plan_move(round, PLAN_BALANCE_REPLICAS, largest, to, node,
-                         "node %" PRIu64 " is over 95%% full", view->nodes[node].node_id);
+                         "node %" PRIu64 " is nearly full", view->nodes[node].node_id);
     if (!obstacles.busy) {
         char why[PLAN_REASON_BYTES_MAX];
         plan_obstacles_print(&obstacles, why);
         plan_problem(round->planner, view->nodes[node].node_id, view->ranges[largest].range_id,
-                     "its disk is over 95%% full, and no replica can move: %s", why);
+                     "its disk is nearly full, and no replica can move: %s", why);
     }
     return false;
 }

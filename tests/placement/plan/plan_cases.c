@@ -7,7 +7,7 @@ struct cluster given;
 static void describe_node(struct plan_node *node, char letter) {
     node->alive = !strchr("alx", letter);
     node->unfit = letter == 'f';
-    node->slow = letter == 's';
+    node->ailment = letter == 's' ? PLAN_SLOW_DISK : letter == 'F' ? PLAN_FULL : PLAN_FIT;
     if (letter == 'l') node->silent_ms = given.view.settings.replace_after_ms;
     if (letter == 'n') node->started_ms_ago = 0;
     if (letter == 'd') node->state = PLAN_NODE_DRAINING;

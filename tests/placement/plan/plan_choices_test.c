@@ -282,11 +282,9 @@ Test(plan_choices, a_slow_node_hands_over_only_to_one_that_may_lead) {
 }
 
 Test(plan_choices, an_overfull_disk_gives_its_largest_healthy_replica_first) {
-    static const struct choice choices[] = {{"uuou", "123", "1:+4-3"},
-                                            {"uuo", "123", "", 1},
-                                            {"uaou", "123", ""},
-                                            {"uuou", "123", "", 1, "1231"},
-                                            {"uuouaa", "123 156", "", 1}};
+    static const struct choice choices[] = {
+        {"uuou", "123", "1:+4-3"}, {"uuFu", "123", "1:+4-3", 1},   {"uuo", "123", "", 1},
+        {"uaou", "123", ""},       {"uuou", "123", "", 1, "1231"}, {"uuouaa", "123 156", "", 1}};
     check(PLAN_BALANCE_REPLICAS, NULL, choices, COUNT(choices));
     give(PLAN_BALANCE_REPLICAS, "uuou", "123 123 123");
     given.ranges[1].bytes += 2;

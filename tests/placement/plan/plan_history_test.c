@@ -153,12 +153,12 @@ static uint32_t probation_after(enum fault fault) {
     uint32_t minutes = 0;
     pass_ms(MINUTE_MS);
     node->alive = fault != SILENT;
-    node->slow = fault == SLOW;
+    node->ailment = fault == SLOW ? PLAN_SLOW_DISK : PLAN_FIT;
     if (fault == RESTART) node->started_ms_ago = 0;
     pass_ms(1);
     pass_ms(1);
     node->alive = true;
-    node->slow = false;
+    node->ailment = PLAN_FIT;
     for (; minutes < 100 && !plan_memory_watch(memory, node, given.view.now_ms); minutes++)
         pass_ms(MINUTE_MS);
     return minutes;

@@ -200,19 +200,78 @@ Test(placement_survey, slow_is_measured_against_the_median_of_living_writers) {
         for (uint32_t node = 0; node < NODES; node++)
             BEAT(.node_id = node + 1, .figures.sync_us = cases[i].sync_us[node],
                  .leaving = cases[i].dead >> node & 1);
+        placement_view_node(&view, 1)->fitness = (struct plan_fitness){0};
         for (int round = 0; round < 8; round++)
             after_ms(2000);
-        cr_assert_eq(survey.nodes[0].slow, cases[i].first_is_slow, "case %zu", i);
+        cr_assert_eq(survey.nodes[0].ailment == PLAN_SLOW_DISK, cases[i].first_is_slow, "case %zu",
+                     i);
     }
 }
 
-Test(placement_survey, slowness_begins_and_ends_after_fifteen_seconds) {
+/* Seconds until the first node's verdict changes, after its syncs have come to take so long. */
+static int seconds_to_change(uint32_t sync_us) {
+    enum plan_ailment before = after_ms(0)->nodes[0].ailment;
+    int seconds = 0;
+    do {
+        for (uint64_t id = 1; id <= NODES; id++)
+            BEAT(.node_id = id, .figures.sync_us = id == 1 ? sync_us : 1000);
+    } while (++seconds < 1000 && after_ms(1000)->nodes[0].ailment == before);
+    return seconds;
+}
+
+Test(placement_survey, condemning_is_quick_and_acquitting_slower_after_each_relapse) {
+    static const int acquit_s[] = {15, 30, 60, 120, 240, 480, 480};
+    for (size_t i = 0; i < COUNT(acquit_s); i++) {
+        cr_assert_eq(seconds_to_change(50000), 4);
+        cr_assert_eq(seconds_to_change(1000), acquit_s[i]);
+    }
+    for (int i = 0; i < 4; i++)
+        cr_assert_eq(seconds_to_change(1000), 1000);
+    cr_assert(seconds_to_change(50000) == 4 && seconds_to_change(1000) == 15);
+}
+
+Test(placement_survey, a_pause_of_placement_condemns_nobody) {
     for (uint64_t id = 1; id <= NODES; id++)
         BEAT(.node_id = id, .figures.sync_us = id == 1 ? 50000 : 1000);
-    after_ms(30000); /* a pause of placement counts as two seconds */
-    for (int second = 3; second <= 20; second++)
-        cr_assert_eq(after_ms(1000)->nodes[0].slow, second >= 15);
-    BEAT(.node_id = 1, .figures.sync_us = 1000);
-    for (int second = 1; second <= 20; second++)
-        cr_assert_eq(after_ms(1000)->nodes[0].slow, second < 15);
+    cr_assert_eq(after_ms(30000)->nodes[0].ailment, PLAN_FIT);
+}
+
+/* Bit i of the result: node i + 1 is unfit. Links from `senders` to `receivers` are late. */
+static uint32_t unfit_by_links(uint32_t senders, uint32_t receivers) {
+    uint32_t unfit = 0;
+    for (uint32_t to = 0; to < NODES; to++) {
+        struct placement_store_figures figures = {0};
+        for (uint32_t from = 0; from < NODES; from++) {
+            bool late = (senders >> from & 1) && (receivers >> to & 1);
+            figures.links[figures.link_count++] =
+                (struct placement_link){from + 1, late ? UINT32_MAX : 0};
+        }
+        BEAT(.node_id = to + 1, .figures = figures);
+        placement_view_node(&view, to + 1)->fitness = (struct plan_fitness){0};
+    }
+    after_ms(1000);
+    for (uint32_t i = 0; i < NODES; i++)
+        if (survey.nodes[i].ailment == PLAN_BAD_LINK) unfit |= 1u << i;
+    return unfit;
+}
+
+Test(placement_survey, the_node_that_bad_links_have_in_common_is_blamed) {
+    cr_assert_eq(unfit_by_links(4, 0x1f), 4);
+    cr_assert_eq(unfit_by_links(0x1f, 2), 2);
+    cr_assert_eq(unfit_by_links(3, 3), 0, "one pair");
+    cr_assert_eq(unfit_by_links(0x1f, 0x1f), 0, "all alike");
+}
+
+Test(placement_survey, only_the_full_can_be_more_than_a_minority) {
+    BEAT(.node_id = 1, .figures.unapplied_entries = 5000);
+    BEAT(.node_id = 2, .figures.unapplied_entries = 5000);
+    BEAT(.node_id = 5, .figures.full = true);
+    for (int round = 0; round < 5; round++)
+        after_ms(2000);
+    cr_assert(survey.nodes[0].ailment == PLAN_LAG && view.unfit.count == 2);
+    cr_assert(view.unfit.full_count == 1 && view.unfit.node_ids[0] == 5);
+    for (uint64_t id = 3; id <= 4; id++)
+        BEAT(.node_id = id, .figures.full = true);
+    after_ms(1);
+    cr_assert(view.unfit.count == 3 && view.unfit.full_count == 3);
 }

@@ -335,6 +335,7 @@ static void receive_heartbeat(struct sim_member *member, const struct sim_messag
         body->permitted_ts = reply.permitted_ts;
         body->restore_phase = reply.restore_phase;
         body->all_current = reply.all_current;
+        body->unfit = reply.unfit;
         body->range_version = reply.range_version;
         sim_rules_range_ids(member->host.sim, reply.range_ids_first, reply.range_ids_count);
         body->create_count = reply.create_count;

@@ -3,6 +3,7 @@
 #include "placement/oracle/timestamps.h"
 #include <stdio.h>
 
+#include "range/fitness.h"
 #include "tests/sim/world.h"
 
 #define STEP_US 50000u
@@ -28,7 +29,8 @@ static uint64_t incarnation(const struct sim_node *node) {
  * what it would not understand. */
 static bool is_old(const struct sim_node *node) {
     return node->host.sim->options.seed % 4 == 0 && node->host.number == 1 &&
-           node->host.incarnation == 1 && !node->host.sim->config.programs;
+           node->host.incarnation == 1 && !node->host.sim->config.programs &&
+           !node->host.sim->config.unfit;
 }
 
 static uint32_t range_version(const struct sim_node *node) {
@@ -168,6 +170,12 @@ static void follow_history(struct sim_node *node, const struct sim_body *body) {
                              body->permitted_ts ? body->permitted_ts : RANGE_HISTORY_ALL);
 }
 
+static void follow_verdict(struct sim_node *node, const struct placement_unfit *unfit) {
+    struct range_unfit_nodes verdict = {.count = unfit->count, .full_count = unfit->full_count};
+    memcpy(verdict.node_ids, unfit->node_ids, sizeof(verdict.node_ids));
+    range_store_set_verdict(node->store, &verdict);
+}
+
 static void registered(struct sim_node *node, const struct sim_message *message) {
     const struct sim_body *body = message->body;
     if (node->store || message->to_incarnation != node->host.incarnation) return;
@@ -220,6 +228,7 @@ static void heartbeat_answered(struct sim_node *node, const struct sim_message *
                            body->lists->creates[i].campaign);
     range_store_set_version(node->store, version_in_force(node->host.sim, body->range_version));
     range_store_set_spreading(node->store, sim->config.spreading);
+    follow_verdict(node, &body->unfit);
     follow_history(node, body);
     if (body->all_current) range_store_all_current(node->store);
     range_store_give_ids(node->store, body->range_ids_first, body->range_ids_count);

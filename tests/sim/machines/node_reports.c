@@ -1,6 +1,7 @@
 /* Which replicas a heartbeat names, as in rpc/placement/placement_heartbeat.c: all in a complete
  * round, else those that changed or are gone. A round may take several heartbeats. After a
  * heartbeat without an answer a complete round begins. */
+#include "range/fitness.h"
 #include "range/stalls.h"
 #include "tests/sim/world.h"
 
@@ -61,7 +62,7 @@ static bool must_describe(const struct report_list *list, const struct sim_repor
            (list->reports->describes || !same_epoch(epoch, reported->described));
 }
 
-/* Of the node's disk nothing is said. */
+/* The size of the node's disk is not told. */
 static void add_figures(struct placement_store_figures *figures,
                         const struct placement_replica_report *report) {
     figures->replica_count++;
@@ -121,6 +122,17 @@ static void report_gone(struct sim_reports *reports, struct sim_body *body) {
     }
 }
 
+static void add_symptoms(struct range_store *store, struct placement_store_figures *figures) {
+    struct range_symptoms symptoms;
+    range_store_symptoms(store, &symptoms);
+    if (range_store_version(store) < RANGE_VERSION_SCALE_OUT) return;
+    figures->full = symptoms.full;
+    figures->link_count = symptoms.link_count;
+    for (uint32_t i = 0; i < symptoms.link_count; i++)
+        figures->links[i] =
+            (struct placement_link){symptoms.links[i].node_id, symptoms.links[i].late_s};
+}
+
 static void begin_round(struct sim_reports *reports, const struct sim_config *config) {
     reports->round_beat = reports->beat;
     reports->describes = !reports->acknowledged;
@@ -141,6 +153,7 @@ void sim_reports_fill(struct sim_node *node, struct sim_body *heartbeat) {
     report_gone(reports, heartbeat);
     if (range_store_version(node->store) >= RANGE_VERSION_SCALE_OUT)
         heartbeat->figures.stalls = range_store_stalls(node->store);
+    add_symptoms(node->store, &heartbeat->figures);
     if (!heartbeat->more) reports->round_beat = 0;
 }
 

@@ -39,6 +39,18 @@ void sim_rules_heard(struct sim *sim, const struct sim_node *node) {
     placed->heard_us[at] = sim->now_us;
 }
 
+/* Each time that a node becomes unfit counts towards its probation, as a silence does. */
+static void note_unfit(struct sim *sim, const struct placement_unfit *unfit) {
+    struct placed_rules *placed = &sim->rules->placed;
+    for (uint32_t at = 0; at < sim->config.nodes; at++) {
+        bool named = false;
+        for (uint32_t i = 0; i < unfit->count; i++)
+            if (unfit->node_ids[i] == sim->nodes[at].node_id) named = true;
+        placed->faults[at] += named && !placed->unfit[at];
+        placed->unfit[at] = named;
+    }
+}
+
 static bool was_lost(const struct sim *sim, const struct sim_node *node, uint64_t within_us) {
     const struct placed_rules *placed = &sim->rules->placed;
     uint32_t at = node->host.number - 1;
@@ -104,6 +116,7 @@ void sim_rules_planned(struct sim *sim, const struct sim_member *member) {
 
 void sim_rules_orders(struct sim *sim, const struct sim_member *member,
                       const struct placement_heartbeat_reply *reply) {
+    if (reply->status == STATUS_OK) note_unfit(sim, &reply->unfit);
     struct placed_rules *placed = &sim->rules->placed;
     uint64_t term = raft_term(member->driver->raft);
     if (reply->order_count == 0 && reply->range_ids_count == 0) return;
@@ -230,7 +243,8 @@ void sim_rules_spread(struct sim *sim) {
         for (uint32_t j = 0; j < sim->config.nodes; j++) {
             const struct sim_node *a = &sim->nodes[i], *b = &sim->nodes[j];
             if (a->fate != SIM_LIVES || b->fate != SIM_LIVES) continue;
-            if (!sim->config.zones || sim_zone(a) == sim_zone(b))
+            /* Replicas that have left a full disk do not return within the hour. */
+            if (!sim->config.unfit && (!sim->config.zones || sim_zone(a) == sim_zone(b)))
                 check_even(sim, "replicas", a, shares[i].replicas, b, shares[j].replicas);
             if (may_lead(sim, i) && may_lead(sim, j) && shares[i].can_hand_over)
                 check_even(sim, "leaders", a, shares[i].leaders, b, shares[j].leaders);

@@ -1,0 +1,110 @@
+/* The node's symptoms and placement's verdict, between the workers and the heartbeats.
+ *
+ * A link is measured where beats arrive, before any queue of this node. Over TCP a lost packet
+ * shows as a pause of the stream, and so does a broken stream or a peer that is starved of time. */
+#include "range/node/internal.h"
+
+#include "base/memory.h"
+#include "base/mutex.h"
+
+#define SECOND_US UINT64_C(1000000)
+#define WINDOW_BITS ((1u << RANGE_LINK_WINDOW_S) - 1)
+#define LINKS_KEPT_MAX 4096u
+
+struct link {
+    struct idmap_node by_node;
+    uint64_t incarnation, heard_us; /* of its last beat */
+    uint32_t late;                  /* bit i: the second i before that of `heard_us` */
+};
+
+void range_fitness_init(struct range_fitness *fitness) {
+    ASSERT(pthread_mutex_init(&fitness->lock, NULL) == 0);
+}
+
+void range_fitness_done(struct range_fitness *fitness) {
+    struct idmap_node *node;
+    while ((node = idmap_next(&fitness->links, NULL)) != NULL)
+        memory_free(idmap_remove(&fitness->links, node->id));
+    idmap_done(&fitness->links);
+    ASSERT(pthread_mutex_destroy(&fitness->lock) == 0);
+}
+
+/* ---- symptoms ---- */
+
+static uint32_t late_as_of(const struct link *link, uint64_t now_us) {
+    uint64_t passed_s = now_us / SECOND_US - link->heard_us / SECOND_US;
+    return passed_s < RANGE_LINK_WINDOW_S ? link->late << passed_s & WINDOW_BITS : 0;
+}
+
+static struct link *link_of(struct range_fitness *fitness, uint64_t node_id) {
+    struct link *link = (struct link *)idmap_get(&fitness->links, node_id);
+    if (link || fitness->links.count == LINKS_KEPT_MAX) return link;
+    link = MEMORY_NEW(struct link);
+    idmap_put(&fitness->links, &link->by_node, node_id);
+    return link;
+}
+
+/* The time for which a node was stopped says nothing about its link. */
+static void note_beat(struct link *link, const struct range_store_config *config,
+                      uint64_t incarnation, uint64_t now_us) {
+    bool same_run = link->incarnation == incarnation;
+    uint64_t pause_us = now_us - link->heard_us;
+    link->late = same_run ? late_as_of(link, now_us) : 0;
+    if (same_run && pause_us >= config->election_ticks * config->tick_us)
+        link->late |= pause_us >= SECOND_US ? 3 : 1;
+    link->incarnation = incarnation;
+    link->heard_us = now_us;
+}
+
+void range_fitness_hear(struct range_store *store, uint64_t from_node, uint64_t incarnation) {
+    struct range_fitness *fitness = store->fitness;
+    mutex_lock(&fitness->lock);
+    struct link *link = link_of(fitness, from_node);
+    if (link) note_beat(link, &store->config, incarnation, clock_monotonic_us(store->clock));
+    mutex_unlock(&fitness->lock);
+}
+
+void range_fitness_set_full(struct range_fitness *fitness, bool full) {
+    atomic_store(&fitness->full, full);
+}
+
+void range_store_symptoms(struct range_store *store, struct range_symptoms *ret_symptoms) {
+    struct range_fitness *fitness = store->fitness;
+    *ret_symptoms = (struct range_symptoms){.full = atomic_load(&fitness->full)};
+    mutex_lock(&fitness->lock);
+    uint64_t now_us = clock_monotonic_us(store->clock);
+    struct idmap_node *next = idmap_next(&fitness->links, NULL);
+    while (next) {
+        const struct link *link = (const struct link *)next;
+        uint64_t node_id = next->id;
+        next = idmap_next(&fitness->links, next);
+        if (now_us - link->heard_us >= RANGE_LINK_WINDOW_S * SECOND_US)
+            memory_free(idmap_remove(&fitness->links, node_id));
+        else if (ret_symptoms->link_count < RANGE_LINKS_MAX)
+            ret_symptoms->links[ret_symptoms->link_count++] = (struct range_link){
+                node_id, (uint32_t)__builtin_popcount(late_as_of(link, now_us))};
+    }
+    mutex_unlock(&fitness->lock);
+}
+
+/* ---- the verdict ---- */
+
+void range_store_set_verdict(struct range_store *store, const struct range_unfit_nodes *verdict) {
+    struct range_fitness *fitness = store->fitness;
+    ASSERT_CMP(verdict->count, <=, RANGE_UNFIT_MAX);
+    ASSERT_CMP(verdict->full_count, <=, verdict->count);
+    mutex_lock(&fitness->lock);
+    fitness->verdict = *verdict;
+    atomic_store(&fitness->verdict_until_us,
+                 verdict->count > 0 ? clock_monotonic_us(store->clock) + RANGE_VERDICT_US : 0);
+    mutex_unlock(&fitness->lock);
+}
+
+void range_fitness_verdict(struct range_fitness *fitness, uint64_t now_us,
+                           struct range_unfit_nodes *ret_verdict) {
+    ret_verdict->count = ret_verdict->full_count = 0;
+    if (now_us >= atomic_load(&fitness->verdict_until_us)) return;
+    mutex_lock(&fitness->lock);
+    *ret_verdict = fitness->verdict;
+    mutex_unlock(&fitness->lock);
+}
