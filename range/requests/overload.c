@@ -19,7 +19,6 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "base/resources/reached.h"
-#include "range/stats/stats.h"
 
 static uint64_t work_of(size_t command_bytes) {
     return command_bytes + RANGE_WORK_PER_COMMAND;
@@ -35,6 +34,10 @@ bool range_overload_admits(const struct range_replica *replica, uint64_t deadlin
 
 bool range_overload_has_commands(const struct range_worker *worker) {
     return worker->load->pace.queued > 0;
+}
+
+bool range_overload_replica_has_commands(const struct range_replica *replica) {
+    return replica->load->pace.queued > 0;
 }
 
 static void enter_paces(struct range_replica *replica, uint64_t work) {
@@ -158,7 +161,6 @@ static uint32_t retry_after_us(struct range_replica *replica) {
 void range_overload_refuse(struct range_replica *replica, struct range_client *client,
                            uint64_t call_id) {
     limit_reached(LIMIT_RANGE_REQUESTS);
-    range_stalls_note(replica, STALL_OVERLOAD);
     range_refuse_busy(replica->worker, client, call_id, retry_after_us(replica));
 }
 

@@ -62,6 +62,11 @@ void range_propose_enqueue(struct range_pending *pending) {
     range_gather_enqueued(pending);
 }
 
+uint64_t range_propose_oracle_wait_us(const struct range_worker *worker) {
+    if (worker->oracle.answered == worker->oracle.asked) return 0;
+    return worker->now_us - range_ask_of(worker, worker->oracle.answered + 1)->asked_us;
+}
+
 bool range_propose_oracle_late(const struct range_worker *worker, struct buf *why) {
     if (worker->oracle.answered == worker->oracle.asked) return false;
     uint64_t waited_us =

@@ -192,6 +192,7 @@ void range_gather_forget_oracle(struct range_worker *worker);
 bool range_overload_admits(const struct range_replica *replica, uint64_t deadline_us);
 /* Whether any command of the worker waits, or is in a log and not applied. */
 bool range_overload_has_commands(const struct range_worker *worker);
+bool range_overload_replica_has_commands(const struct range_replica *replica);
 void range_overload_apply(struct range_replica *replica, const struct raft_entry *entry,
                           size_t command_bytes);
 void range_overload_answer(const struct range_pending *pending);
@@ -211,6 +212,8 @@ void range_overload_refuse(struct range_replica *replica, struct range_client *c
     "down"
 
 void range_propose_enqueue(struct range_pending *pending);
+/* For how long the oldest ask of the oracle has had no answer; 0: none is under way. */
+uint64_t range_propose_oracle_wait_us(const struct range_worker *worker);
 void range_propose_ask(struct range_worker *worker);
 /* Whether the oracle's answer is overdue. If so, appends to `why` what clients are told. */
 bool range_propose_oracle_late(const struct range_worker *worker, struct buf *why);

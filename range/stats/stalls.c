@@ -12,7 +12,7 @@
 #include "base/memory.h"
 #include "base/mutex.h"
 #include "range/node/node.h"
-#include "range/requests/internal.h"
+#include "range/requests/requests.h"
 #include "range/stats/internal.h"
 
 #define LOOK_US UINT64_C(1000000)
@@ -84,24 +84,19 @@ static bool is_frozen(const struct range_replica *replica) {
 static void note_waiting(struct range_worker *worker) {
     LIST_FOR_EACH (node, &worker->awake) {
         const struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_awake);
-        if (replica->leads && (replica->load->pace.queued > 0 || is_frozen(replica)))
+        if (replica->leads && (range_overload_replica_has_commands(replica) || is_frozen(replica)))
             range_stalls_note(replica, STALL_OTHER);
     }
 }
 
 /* ---- the judgement ---- */
 
-static uint64_t oracle_wait_us(const struct range_worker *worker) {
-    if (worker->oracle.answered == worker->oracle.asked) return 0;
-    return worker->now_us - range_ask_of(worker, worker->oracle.answered + 1)->asked_us;
-}
-
 /* A full queue is mostly the effect of another cause, so what was noted comes last. */
 static enum stall_cause diagnose(const struct range_replica *leader, enum stall_cause noted) {
     uint64_t commit_index = raft_commit_index(leader->raft);
     if (is_frozen(leader)) return STALL_FROZEN;
     if (range_unsafe_recovery_pending(leader)) return STALL_RECOVERY;
-    if (oracle_wait_us(leader->worker) >= LOOK_US) return STALL_TIMESTAMPS;
+    if (range_propose_oracle_wait_us(leader->worker) >= LOOK_US) return STALL_TIMESTAMPS;
     if (commit_index > leader->applied.applied.index) return STALL_APPLY;
     if (raft_last_id(leader->raft).index > commit_index) return STALL_QUORUM;
     return noted == STALL_FROZEN || noted == STALL_RECOVERY ? STALL_OTHER : noted;
@@ -136,7 +131,7 @@ static void judge_worker(struct range_worker *worker, struct stalls *found) {
         stalls->roomy_us = worker->now_us;
     if (atomic_load(&worker->leader_count) == 0) return;
     add_if_long(found, STALL_NO_ROOM, worker->now_us - stalls->roomy_us);
-    add_if_long(found, STALL_TIMESTAMPS, oracle_wait_us(worker));
+    add_if_long(found, STALL_TIMESTAMPS, range_propose_oracle_wait_us(worker));
 }
 
 void range_stalls_tick(struct range_worker *worker) {

@@ -154,6 +154,7 @@ static bool check_room_for(const struct admission *call, size_t bytes, bool is_s
         /* A command larger than the bound is let in when it is alone. */
         (replica->commands->pending_bytes > 0 &&
          replica->commands->pending_bytes + bytes > bound_for(is_step, RANGE_PENDING_BYTES_MAX));
+    if (full) note_stall(call, STALL_OVERLOAD);
     if (full) range_overload_refuse(call->replica, call->client, call->request.call_id);
     return !full;
 }
@@ -172,6 +173,7 @@ static bool check_time(const struct admission *call, bool is_step) {
     }
     if (is_step || range_overload_admits(call->replica, deadline_us)) return true;
     metric_add(&metric_range_refused_late_total, 1);
+    note_stall(call, STALL_OVERLOAD);
     range_overload_refuse(call->replica, call->client, call->request.call_id);
     return false;
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""A client of the stream that freezes loses its locks for update, and its places in their queues. One
-that only thinks keeps them, and status says who waits."""
+"""A client of the stream that freezes loses its locks for update, and its places in their queues.
+One that only thinks keeps them, and status says who waits."""
 
 # Takes about 15 s.
 
