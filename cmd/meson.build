@@ -31,6 +31,7 @@ cmd_sources = files(
   'admin/print.c',
   'admin/refused.c',
   'admin/removal.c',
+  'admin/way_out/way_out.c',
   'bench/bench.c',
   'bench/bench_append.c',
   'bench/bench_hot_issuer.c',

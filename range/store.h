@@ -342,7 +342,7 @@ struct range_status {
     /* Ids of the ranges that it often commits with, then zeros. */
     uint64_t partners[RANGE_PARTNERS_MAX];
     uint64_t followers_behind; /* leads: committed entries that its slowest replica may lack */
-    /* Leads: replicas by their places in the descriptor, as bits (range/lag.h). The first are
+    /* Leads: replicas by their places in the descriptor, as bits (range/drain.h). The first are
      * among the second. */
     uint16_t lagging, unconfirmed;
     struct range_compared compared;

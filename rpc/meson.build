@@ -113,6 +113,7 @@ rpc_sources = files(
   'node/node_service.c',
   'node/node_sessions.c',
   'node/node_status.c',
+  'node/node_lag.c',
   'placement/console_service.c',
   'placement/router_report.c',
   'placement/member_requests.c',

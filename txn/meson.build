@@ -5,6 +5,7 @@ txn_sources = files(
   'compare.c',
   'evaluate.c',
   'evaluation.c',
+  'reserved/frugal.c',
   'group/commit.c',
   'group/decision.c',
   'group/judge.c',

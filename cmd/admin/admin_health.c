@@ -10,6 +10,7 @@
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/removal.h"
+#include "cmd/admin/way_out/way_out.h"
 #include "placement/plan/plan.h"
 #include "rpc/link/other_protocol.h"
 
@@ -60,6 +61,10 @@ static void find(struct verdict *verdict, const cJSON *node, const char *what,
     else
         buf_printf(verdict->lines, ", for an unknown time (--watch counts from now)");
     buf_printf(verdict->lines, "\n  what to do: %s\n", advice);
+}
+
+static void find_way_out(void *ctx, const cJSON *node, const char *what, const char *advice) {
+    find(ctx, node, what, NULL, advice);
 }
 
 static bool lacks_majority(const cJSON *status) {
@@ -296,6 +301,7 @@ void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *
         }
         judge_counts(&verdict, status);
         judge_damage(&verdict, status);
+        admin_find_ways_out(status, find_way_out, &verdict);
     }
     if (cJSON_IsTrue(admin_item(status, "restoring")))
         find(&verdict, NULL, "the cluster is being restored and serves no clients", NULL,

@@ -12,6 +12,7 @@
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/print.h"
 #include "cmd/admin/removal.h"
+#include "cmd/admin/way_out/way_out.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "placement/state/settings.h"
@@ -193,6 +194,15 @@ static enum progress judge_quorum(const cJSON *json, struct buf *out) {
     return UNDER_WAY;
 }
 
+static enum progress judge_lag(const struct admin_asker *asker, struct buf *out) {
+    struct buf why = {0};
+    bool may =
+        admin_may_stop_node(asker, admin_number(admin_first(asker->json, "nodes"), "id"), &why);
+    if (!may) buf_printf(out, NEXT_LINE "%s", buf_text(&why));
+    buf_done(&why);
+    return may ? REACHED : UNDER_WAY;
+}
+
 static enum progress judge_operator(const cJSON *operator_, struct buf *out) {
     const char *outcome = admin_text(operator_, "outcome");
     buf_printf(out, "operator %" PRIu64 ": step %" PRIu64 " of %d", admin_number(operator_, "id"),
@@ -221,8 +231,9 @@ static enum progress judge(struct session *session) {
         buf_printf(&line, "placement does not know yet which nodes have which replicas");
     } else {
         progress = judge_node(admin_first(json, "nodes"), goal, &line);
-        if (progress == REACHED && goal == LEADS_NOTHING && !session->options.force)
-            progress = judge_quorum(json, &line);
+        bool stops = goal == LEADS_NOTHING && !session->options.force;
+        if (progress == REACHED && stops) progress = judge_quorum(json, &line);
+        if (progress == REACHED && stops) progress = judge_lag(&session->asker, &line);
     }
     if (!session->options.json &&
         !slice_equal(slice_from_buf(&line), slice_from_buf(&session->told))) {

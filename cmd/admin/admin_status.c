@@ -19,6 +19,7 @@
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/status/clients.h"
+#include "cmd/admin/way_out/way_out.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "range/replica_goal.h"
@@ -129,6 +130,7 @@ static void node_answered(void *ctx, const struct rpc_status *status,
     if (node->state != RPC_NODE_SERVING) buf_printf(&asked->problem, "it is %s", asked->state);
     admin_add_limits(asked->json, node);
     admin_add_clients(asked->json, node);
+    admin_add_way_out(asked->json, node);
     if (!asked->command->options.node[0]) {
         admin_print_limits(node, LIMITS_RECENT_MS, &asked->text);
         return;

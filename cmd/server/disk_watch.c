@@ -40,7 +40,7 @@ static void tell(struct disk_watch *watch, const struct disk_space *space, uint6
 static void log_room(const struct disk_watch *watch, const struct disk_space *space) {
     static const char *const consequences[] = {
         [RANGE_ROOM_ROOMY] = "writes are accepted again",
-        [RANGE_ROOM_SCARCE] = "writes are refused, and leaderships move to other nodes",
+        [RANGE_ROOM_SCARCE] = "new data is refused, and leaderships move to other nodes",
         [RANGE_ROOM_NONE] = "writes and the entries of other leaders are refused",
     };
     log_warn("disk_room",

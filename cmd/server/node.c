@@ -33,6 +33,7 @@
 #include "range/router/metrics.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/node/node_activity.h"
+#include "rpc/node/node_lag.h"
 #include "rpc/node/node_maintenance.h"
 #include "rpc/node/node_service.h"
 #include "rpc/placement/placement_client.h"
@@ -152,8 +153,8 @@ static const struct config_option node_option_table[] = {
     NODE_U64("min-free-bytes", min_free_bytes, "67108864", "bytes", 0, UINT64_C(1) << 50,
              "refuse to start with less free disk space than this"),
     NODE_U64("reserve-free-bytes", reserve_free_bytes, "1073741824", "bytes", 0, UINT64_C(1) << 50,
-             "refuse writes and hand over leaderships below this much free disk space, capped at a "
-             "quarter of the disk; 0: never"),
+             "refuse new data and hand over leaderships below this much free disk space, capped at "
+             "a quarter of the disk; 0: never"),
     DAEMON_OPTIONS(struct node_options),
     DAEMON_ETCD_OPTIONS(struct node_options),
     DAEMON_TRACE_OPTIONS(struct node_options),
@@ -196,6 +197,7 @@ struct node_process {
     pthread_t syncer;     /* range_store_run_syncs */
     uint32_t worker_count;
     struct disk_watch disk;
+    struct rpc_catch_up *catch_up; /* from the first address book on */
     struct rpc_timer drain_timer;
     struct range_drain drain;
 };
@@ -272,7 +274,10 @@ static void address_known(void *ctx, const struct placement_node_address *node) 
 }
 
 static void end_book(void *ctx) {
-    rpc_node_end_book(((struct node_process *)ctx)->node);
+    struct node_process *process = ctx;
+    rpc_node_end_book(process->node);
+    if (!process->catch_up && process->daemon.state <= DAEMON_SERVING)
+        process->catch_up = rpc_catch_up_new(process->node);
 }
 
 static void fenced(void *ctx, struct slice text) {
@@ -523,6 +528,7 @@ static void tell_facts(void *ctx, struct rpc_node_facts *ret_facts) {
                                              placement_client_answered_us(process->placement),
                                          .disk_bytes = space.total_bytes,
                                          .disk_free_bytes = space.free_bytes,
+                                         .disk_at_reserve = process->disk.room != RANGE_ROOM_ROOMY,
                                          .budget = process->daemon.budget};
 }
 
@@ -570,6 +576,7 @@ static void explain_unready(void *ctx, struct buf *reason) {
                    placement, silent_us / 1000000);
     else if (process->options.serve_clients)
         router_runtime_explain_unmapped(process->router, reason);
+    if (reason->len == 0) rpc_catch_up_explain(process->catch_up, reason);
 }
 
 static enum status check_options(const struct node_options *options, struct buf *error) {
@@ -659,6 +666,8 @@ static void end(void *ctx) {
     struct node_process *process = ctx;
     if (process->daemon.loop) rpc_timer_stop(process->daemon.loop, &process->drain_timer);
     disk_watch_stop(&process->disk);
+    rpc_catch_up_free(process->catch_up);
+    process->catch_up = NULL;
 }
 
 static void close_node(void *ctx) {

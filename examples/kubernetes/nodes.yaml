@@ -120,8 +120,8 @@ spec:
           readinessProbe:
             exec: {command: [flotilla-probe, readyz]}
             timeoutSeconds: 5
-            # The next pod may stop once this one is ready. DNS may give out the old address for
-            # 30 seconds, and then this pod must catch up. Evictions ignore minReadySeconds.
+            # The next pod may stop once this one is ready, which is when it has caught up. DNS may
+            # give out its old address for 30 seconds. Evictions ignore minReadySeconds.
             initialDelaySeconds: 60
           securityContext:
             allowPrivilegeEscalation: false

@@ -16,7 +16,7 @@ static const struct {
     [STALL_WORKER] = {"worker", "has a worker that stands still",
                       "check whether its disk answers, and whether its machine is short of memory "
                       "or processor time"},
-    [STALL_NO_ROOM] = {"no_room", "leads ranges and refuses their writes, as its disk is full",
+    [STALL_NO_ROOM] = {"no_room", "leads ranges and refuses their writes, as disks are full",
                        "free space, delete data, or add a node"},
     [STALL_TIMESTAMPS] = {"timestamps", "gets no timestamps, so its writes wait",
                           "check placement's leader and its disk, and the network between the two"},

@@ -4,7 +4,12 @@
  *   probe   := 0 u8 ‖ id ‖ count varint ‖ (range id varint ‖ replica id varint ‖ term varint)*
  *   vouches := 1 u8 ‖ id ‖ count varint ‖ (count + 7) / 8 bytes: bit i % 8 of byte i / 8 is set for
  *              each replica i of the probe that has been in no higher term
- *   id      := worker varint ‖ number varint ‖ timestamp varint */
+ *   id      := worker varint ‖ number varint ‖ timestamp varint
+ *
+ * The notice that the sender's disk is down to its reserve (range/worker/reserve.c) takes the same
+ * way to every worker, from cluster version 6 on.
+ *
+ *   no room := 2 u8 */
 #ifndef FLOTILLA_RANGE_PROBE_H
 #define FLOTILLA_RANGE_PROBE_H
 
@@ -22,6 +27,7 @@ struct range_probed {
 
 struct range_probe {
     bool is_answer;
+    bool no_room; /* it is that notice, and all else is 0 */
     struct range_probe_id id;
     uint32_t count;
     struct slice items; /* range_probed_encode of each; in an answer, their bits */

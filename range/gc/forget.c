@@ -130,7 +130,11 @@ void range_forget_follow(struct range_replica *replica) {
     bool begins = list_empty(&forgetting->in_due) && has_history(replica);
     if (!begins || replica->worker->store->config.retention_ms == 0) return;
     forgetting->since_ts = replica->range_state.safe_point;
-    enter_due(replica);
+    /* Among full disks a leadership may be passed on again before a whole step is over. */
+    if (replica->worker->room.room == RANGE_ROOM_ROOMY)
+        enter_due(replica);
+    else
+        enter_busy(replica, 0);
 }
 
 void range_forget_gained(struct range_replica *replica) {

@@ -54,6 +54,11 @@ struct range_replica_heat {
     struct range_heat_log *hot; /* NULL: it has little to do */
 };
 
+/* ---- lag.c ---- */
+
+/* Sets `lagging` and `unconfirmed`, which are 0 before. */
+void range_lag_describe(const struct range_replica *replica, struct range_status *status);
+
 /* ---- partners.c ---- */
 
 #define RANGE_PARTNER_SLOTS 16u

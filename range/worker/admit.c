@@ -10,6 +10,7 @@
 #include "range/import/import.h"
 #include "range/metrics.h"
 #include "range/requests/released.h"
+#include "range/worker/reserve.h"
 #include "txn/reserved.h"
 
 /* Of one session in one turn: some 60,000 reserved keys. A byte of a request can stand for the
@@ -211,14 +212,8 @@ static bool check_command(const struct admission *call, const struct txn_command
     return false;
 }
 
-/* Says which disk is full. Whoever retries finds another leader, if there is one. */
-static bool check_disk(const struct admission *call) {
-    const struct range_worker *worker = call->worker;
-    if (worker->room.room == RANGE_ROOM_ROOMY) return true;
-    metric_add(&metric_range_refused_no_space_total, 1);
-    range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_UNAVAILABLE,
-                      slice_from_buf(&worker->room.text));
-    return false;
+static bool check_disk(const struct admission *call, const struct txn_command *command) {
+    return range_reserve_admits(call->replica, call->client, call->request.call_id, command);
 }
 
 /* INVALID, as a node of an older program says: routers then do without (coordinator/recovery.c). */
@@ -275,7 +270,6 @@ static bool may_defer(const struct range_replica *replica, const struct txn_part
 
 /* What reaches the log is evaluated by every replica, so it is decoded and checked in full here. */
 static void admit_write(struct admission *call) {
-    if (!check_disk(call)) return;
     struct slice bytes = call->request.command;
     struct buf text = {0};
     struct txn_command command;
@@ -291,6 +285,7 @@ static void admit_write(struct admission *call) {
         return;
     }
     call->client->takes_short_keys |= command.short_keys;
+    if (!check_disk(call, &command)) return;
     if (range_store_version(call->worker->store) < version_needed(&command)) {
         range_refuse_text(
             call->worker, call->client, call->request.call_id, RANGE_REPLY_UNAVAILABLE,
@@ -540,7 +535,7 @@ static enum status propose_admin(const struct admission *call, struct buf *text,
 static void admit_admin(const struct admission *call) {
     struct buf text = {0};
     struct raft_log_id id;
-    if (call->request.kind == RANGE_IMPORT && !check_disk(call)) return;
+    if (call->request.kind == RANGE_IMPORT && !check_disk(call, NULL)) return;
     if (!check_room(call)) return;
     enum status status = propose_admin(call, &text, &id);
     if (status == STATUS_INVALID) {

@@ -11,6 +11,7 @@
 #include "range/formats/raft_frame.h"
 #include "range/formats/verdict.h"
 #include "range/metrics.h"
+#include "range/worker/reserve.h"
 
 /* Not for this replica, or not from the replica that the sender's node holds: left over from an
  * earlier life of either side. */
@@ -179,7 +180,10 @@ static void step_for_all_ranges(struct range_worker *worker, uint64_t from_node,
     struct range_probe probe;
     enum status status = range_probe_decode(envelope->message, &probe);
     ASSERT(status == STATUS_OK); /* checked on arrival */
-    range_closing_hear(worker, from_node, &probe);
+    if (probe.no_room)
+        range_reserve_hear(worker, from_node);
+    else
+        range_closing_hear(worker, from_node, &probe);
 }
 
 void range_step_frame(struct range_worker *worker, uint64_t from_node, struct slice frame) {

@@ -2,6 +2,7 @@
 #include "range/worker/worker.h"
 
 #include "range/metrics.h"
+#include "range/worker/reserve.h"
 
 /* Every so many ticks one range is looked after: its size, and whether it still is one. */
 #define SAMPLE_TICKS 10u
@@ -109,6 +110,7 @@ void range_tick(struct range_worker *worker) {
     range_early_tick(worker);
     range_merge_tick(worker);
     range_orders_tick(worker);
+    range_reserve_tick(worker);
     range_forget_tick(worker);
     struct range_replica *measured = range_size_tick(worker);
     if (measured) range_split_when_large(measured);

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "range/metrics.h"
+#include "range/worker/reserve.h"
 #include "storage/engine_impl.h"
 #include "storage/shared_log.h"
 #include "txn/evaluate.h"
@@ -157,6 +158,7 @@ void range_worker_free(struct range_worker *worker) {
     range_stalls_done(worker);
     range_worker_activity_done(worker->activity);
     buf_done(&worker->room.text);
+    range_reserve_free(worker);
     buf_done(&worker->scratch);
     arena_done(&worker->arena);
     ASSERT(pthread_mutex_destroy(&worker->published_lock) == 0);

@@ -60,4 +60,10 @@ static inline bool rpc_node_serving(struct rpc_node *node, struct rpc_stream *st
     return false;
 }
 
+/* node_lag.c */
+struct Flotilla__V1__StatusResponse;
+void rpc_node_add_lags(struct rpc_node *node, struct arena *arena,
+                       struct Flotilla__V1__StatusResponse *response);
+void rpc_node_answer_lag(void *ctx, struct rpc_call *call, struct slice request);
+
 #endif

@@ -47,6 +47,8 @@ static const struct rpc_method node_methods[] = {
      .stream = {.hold_back = true, .queue_bytes_max = RPC_RELAY_QUEUE_BYTES_MAX}},
     {RPC_METHOD("/flotilla.v1.Node/Status", RPC_ROLE_MONITOR), .unary = rpc_node_answer_status,
      .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX},
+    {RPC_METHOD("/flotilla.v1.Node/Lag", RPC_ROLE_NODE), .unary = rpc_node_answer_lag,
+     .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX},
 };
 
 struct rpc_node *rpc_node_new(struct rpc_loop *loop, struct rpc_server *server) {

@@ -116,6 +116,7 @@ static void add_facts(const struct rpc_node *node, struct arena *arena,
             (rpc_loop_now_us(node->loop) - facts.placement_answered_us) / 1000;
     response->disk_bytes = facts.disk_bytes;
     response->disk_free_bytes = facts.disk_free_bytes;
+    response->disk_at_reserve = facts.disk_at_reserve;
     response->budget = pack_budget(arena, &facts.budget);
 }
 
@@ -197,6 +198,7 @@ void rpc_node_answer_status(void *ctx, struct rpc_call *call, struct slice reque
         add_facts(node, &answer.arena, &response);
         add_limits(node, &answer.arena, &response);
         add_clients(node, &answer.arena, &response);
+        rpc_node_add_lags(node, &answer.arena, &response);
         add_other_protocol(node, &answer.arena, &response);
         if (!asked->brief) answer_in_full(node, &answer, &response, &text);
         rpc_call_reply_message(call, &response.base);
@@ -287,6 +289,20 @@ static void read_clients(struct arena *arena, const Flotilla__V1__StatusResponse
     node->client_count = (uint32_t)response->n_busiest_clients;
 }
 
+static void read_lags(struct arena *arena, const Flotilla__V1__StatusResponse *response,
+                      struct rpc_node_status *node) {
+    struct range_lag *lags = ARENA_NEW_ARRAY(arena, struct range_lag, response->n_lags);
+    for (size_t i = 0; i < response->n_lags; i++) {
+        const Flotilla__V1__NodeLag *from = response->lags[i];
+        lags[i] = (struct range_lag){.node_id = from->node_id,
+                                     .lagging = from->lagging,
+                                     .unconfirmed = from->unconfirmed,
+                                     .needed = from->needed};
+    }
+    node->lags = lags;
+    node->lag_count = (uint32_t)response->n_lags;
+}
+
 static struct budget read_budget(const Flotilla__V1__NodeBudget *from) {
     if (!from) return (struct budget){0};
     return (struct budget){.memory_bytes = from->memory_bytes,
@@ -319,9 +335,11 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice by
                 response->placement_answered ? response->placement_answered_ms : UINT64_MAX,
             .other_protocol = slice_from_text(response->other_protocol),
             .disk_bytes = response->disk_bytes,
+            .disk_at_reserve = response->disk_at_reserve,
             .disk_free_bytes = response->disk_free_bytes,
             .budget = read_budget(response->budget)};
         read_lists(&arena, response, &node);
+        read_lags(&arena, response, &node);
         read_waits(&arena, response, &node);
         read_limits(&arena, response, &node);
         read_clients(&arena, response, &node);

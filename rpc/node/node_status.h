@@ -6,6 +6,7 @@
 #include "base/resources/reached.h"
 #include "base/resources/tenants.h"
 #include "range/contention.h"
+#include "range/drain.h"
 #include "range/store.h"
 #include "rpc/grpc/client.h"
 #include "rpc/node/node_service.h"
@@ -32,7 +33,10 @@ struct rpc_node_status {
     struct slice advertise_client;        /* empty: none */
     uint64_t placement_answered_ms;       /* ago; UINT64_MAX: never */
     uint64_t disk_bytes, disk_free_bytes; /* disk_bytes 0: not known */
-    uint32_t peer_count, replica_count;   /* 0 when brief */
+    bool disk_at_reserve;
+    uint32_t lag_count; /* of the ranges that it leads */
+    const struct range_lag *lags;
+    uint32_t peer_count, replica_count; /* 0 when brief */
     const struct rpc_node_peer *peers;
     const struct rpc_node_replica *replicas;
     uint32_t lock_wait_count; /* 0 when brief */

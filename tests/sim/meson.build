@@ -23,6 +23,7 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
   'clients/workloads.c',
   'faults/crash_points.c',
   'faults/detours.c',
+  'faults/full.c',
   'faults/nemesis.c',
   'faults/nemesis_members.c',
   'faults/operator.c',

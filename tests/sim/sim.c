@@ -21,6 +21,7 @@
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/clients/transactions.h"
 #include "tests/sim/etcd/etcd.h"
+#include "tests/sim/faults/full.h"
 #include "tests/sim/faults/unfit.h"
 #include "tests/sim/machines/links.h"
 #include "tests/sim/rules/rules_health.h"
@@ -392,6 +393,8 @@ static void run_phases(struct sim *sim, struct sim_result *ret_result) {
     lose_a_leader(sim);
     sim_clients_judge(sim, &ret_result->histories, &ret_result->undecided);
     ret_result->operations = sim_clients_decided(sim);
+    if (sim->config.retention_ms > 0 && !sim->config.programs && sim->options.seed % 2 == 1)
+        sim_full_run(sim);
     sim_rules_try_half_failure(sim);
 }
 

@@ -1,11 +1,16 @@
 /* Begins work on the timers that are due. Nothing ends unless a recent *pulse* has shown that its
- * renewal would have been served. After an outage, each timer gets the grace. */
+ * renewal would have been served. After an outage, each timer gets the grace.
+ *
+ * A renewal may use the reserve of full disks, but a hold's confirmation may not. So a pulse that
+ * serves holds asks for more. If it fails, the holds are *barred* until a pulse of their own
+ * succeeds, and the leases go on without them. */
 #include "range/leases/reaper/span.h"
 
 #include <stdlib.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "range/store.h"
 
 #define PULSE_US UINT64_C(500000)
@@ -34,6 +39,10 @@ static void pulsed(void *ctx, const struct router_reply *reply) {
         span->failing_us = span->pulse_us;
         if (span->holds.count > 0) lease_give_backs_withdraw(span->give_backs);
     }
+    if (span->pulse_for_holds && reply->code == ROUTER_OK)
+        span->holds_until_us = span->pulse_us + SPAN_OUTAGE_US;
+    else if (span->pulse_for_holds)
+        span->barred_us = span->pulse_us;
     span->failed_pulses += reply->code != ROUTER_OK;
     span->served_until_us = reply->code == ROUTER_OK ? span->pulse_us + SPAN_OUTAGE_US : 0;
     reap(span, false);
@@ -45,15 +54,45 @@ static bool is_near(const struct lease_span *span, enum lease_queue queue, uint6
 }
 
 /* Holds that the give-backs have are in no heap. */
-static bool needs_the_log(const struct lease_span *span, uint64_t now) {
-    return is_near(span, LEASE_LOGGED, now) || is_near(span, LEASE_ALONE, now) ||
-           is_near(span, LEASE_HOLDS, now) || span->finishes > 0 ||
+static bool has_holds_near(const struct lease_span *span, uint64_t now) {
+    return is_near(span, LEASE_HOLDS, now) ||
            (span->holds.count > 0 && lease_give_backs_count(span->give_backs) > 0);
 }
 
-/* A read at a new timestamp needs the oracle and the range's leader. A write also needs room on the
- * disks. It has only a guard, on a key that is no timer's. An outage only matters to timers that
- * are due within the grace. */
+static bool needs_the_log(const struct lease_span *span, uint64_t now) {
+    return is_near(span, LEASE_LOGGED, now) || is_near(span, LEASE_ALONE, now) ||
+           span->finishes > 0 || has_holds_near(span, now);
+}
+
+enum pulse_kind { READS, WRITES, INSERTS };
+
+/* A read at a new timestamp needs the oracle and the range's leader. A write also needs the disks'
+ * reserve, and an insert more room than that (txn/reserved/frugal.h). The key is no timer's, and
+ * never exists, so the insert is refused by its guard. */
+static void send_pulse(struct lease_span *span, enum pulse_kind kind, router_done_fn *done) {
+    uint64_t now = lease_span_now_us(span);
+    span->calls++;
+    struct buf bytes = buf_from_slice(slice_from_buf(&span->start));
+    encode_u8(&bytes, 0);
+    struct slice key = slice_from_buf(&bytes);
+    struct txn_guard guard = {.kind = kind == INSERTS ? TXN_GUARD_EXISTS : TXN_GUARD_ABSENT,
+                              .key = key};
+    struct txn_op op = {.kind = TXN_OP_INSERT, .key = key};
+    const struct txn_command command = {
+        .guard_count = 1, .guards = &guard, .op_count = kind == INSERTS, .ops = &op};
+    struct router_request request = {.op = ROUTER_GET,
+                                     .read_mode = RANGE_READ_AT,
+                                     .at = RANGE_AT_NOW,
+                                     .key_count = 1,
+                                     .keys = &key};
+    if (kind != READS && router_cluster_version(span->env.router) >= RANGE_VERSION_SCALE_OUT)
+        request = (struct router_request){.op = ROUTER_WRITE, .command = &command};
+    request.deadline_us = now + SPAN_OUTAGE_US;
+    router_submit(span->env.router, &request, now, done, span);
+    buf_done(&bytes);
+}
+
+/* An outage only matters to timers that are due within the grace. */
 static void pulse(struct lease_span *span, uint64_t now) {
     /* A checkpoint that waits for long may be waiting out a full disk. */
     bool writes = needs_the_log(span, now) || span->checkpoints > 0 ||
@@ -63,23 +102,28 @@ static void pulse(struct lease_span *span, uint64_t now) {
     if (!matters || span->pulsing || now < span->pulse_us + PULSE_US) return;
     span->pulse_us = now;
     span->pulse_writes = writes;
+    span->pulse_for_holds = span->barred_us == 0 && has_holds_near(span, now);
     span->pulsing = true;
-    span->calls++;
-    struct buf bytes = buf_from_slice(slice_from_buf(&span->start));
-    encode_u8(&bytes, 0);
-    struct slice key = slice_from_buf(&bytes);
-    struct txn_guard guard = {.kind = TXN_GUARD_ABSENT, .key = key};
-    const struct txn_command command = {.guard_count = 1, .guards = &guard};
-    struct router_request request = {.op = ROUTER_GET,
-                                     .read_mode = RANGE_READ_AT,
-                                     .at = RANGE_AT_NOW,
-                                     .key_count = 1,
-                                     .keys = &key};
-    if (writes && router_cluster_version(span->env.router) >= RANGE_VERSION_SCALE_OUT)
-        request = (struct router_request){.op = ROUTER_WRITE, .command = &command};
-    request.deadline_us = now + SPAN_OUTAGE_US;
-    router_submit(span->env.router, &request, now, pulsed, span);
-    buf_done(&bytes);
+    send_pulse(span, span->pulse_for_holds ? INSERTS : writes ? WRITES : READS, pulsed);
+}
+
+static void barred_pulsed(void *ctx, const struct router_reply *reply) {
+    struct lease_span *span = ctx;
+    if (!lease_span_return(span)) return;
+    uint64_t now = lease_span_now_us(span);
+    span->barred_pulsing = false;
+    if (reply->code != ROUTER_OK) return;
+    if (now >= span->barred_us + SPAN_OUTAGE_US) span->holds_outage_us = now;
+    span->barred_us = 0;
+    span->holds_until_us = span->barred_pulse_us + SPAN_OUTAGE_US;
+}
+
+static void pulse_for_barred(struct lease_span *span, uint64_t now) {
+    if (span->barred_us == 0 || span->barred_pulsing || now < span->barred_pulse_us + PULSE_US)
+        return;
+    span->barred_pulse_us = now;
+    span->barred_pulsing = true;
+    send_pulse(span, INSERTS, barred_pulsed);
 }
 
 /* ---- what is due ---- */
@@ -88,12 +132,17 @@ static void pulse(struct lease_span *span, uint64_t now) {
 static struct lease_entry *take_due(struct lease_span *span, enum lease_queue queue) {
     struct heap *heap = &span->queues[queue];
     uint64_t now = lease_span_now_us(span);
+    uint64_t outage_us = span->outage_us;
     if (now >= span->served_until_us) return NULL;
+    if (queue == LEASE_HOLDS) {
+        if (span->barred_us > 0 || now >= span->holds_until_us) return NULL;
+        outage_us = max_u64(outage_us, span->holds_outage_us);
+    }
     while (heap_min(heap) && heap_min(heap)->key <= now) {
         struct lease_entry *entry = CONTAINER_OF(heap_pop(heap), struct lease_entry, by_time);
         ASSERT(!entry->busy && !entry->refused);
-        uint64_t grace_us = span->outage_us + entry->grace_ms * UINT64_C(1000);
-        if (span->outage_us > 0 && grace_us > now) {
+        uint64_t grace_us = outage_us + entry->grace_ms * UINT64_C(1000);
+        if (outage_us > 0 && grace_us > now) {
             heap_push(heap, &entry->by_time, grace_us);
             continue;
         }
@@ -249,6 +298,7 @@ static void tidied(void *ctx, const struct lease_reply *reply) {
 void lease_span_reap(struct lease_span *span) {
     span->turn_us = lease_span_now_us(span);
     pulse(span, span->turn_us);
+    pulse_for_barred(span, span->turn_us);
     lease_span_record_served(span);
     reap(span, true);
     hand_in_holds(span);

@@ -144,7 +144,8 @@ void lease_span_record_served(struct lease_span *span) {
     struct lease_served *served = &span->served;
     uint64_t now = lease_span_now_us(span);
     if (served->until_us == 0) served->until_us = now + LEASE_GRACE_MS * 1000;
-    if (now >= span->served_until_us) served->began_ts = 0;
+    bool serves = now < span->served_until_us && span->barred_us == 0;
+    if (!serves) served->began_ts = 0;
     if (!span->records || served->busy) return;
     bool goes_on = served->stretches.count > 0 && now < served->until_us + BACKLOG_US &&
                    has_backlog(span, now);
@@ -152,7 +153,7 @@ void lease_span_record_served(struct lease_span *span) {
         clear(span, now);
         return;
     }
-    if (now < served->next_us || now >= span->served_until_us) return;
+    if (now < served->next_us || !serves) return;
     served->busy = true;
     served->next_us = now + LEASE_STRETCH_MS * UINT64_C(1000); /* if a read fails */
     if (served->began_ts > 0)

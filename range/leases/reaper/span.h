@@ -124,6 +124,12 @@ struct lease_span {
     uint64_t outage_us;       /* when the last outage was seen to end; 0: there was none */
     uint64_t failing_us;      /* when the first of the pulses that failed was sent; 0: none did */
     uint64_t failed_pulses;   /* ever */
+    /* The same for holds, on top of that. */
+    bool pulse_for_holds; /* the last one was */
+    uint64_t holds_until_us, holds_outage_us;
+    uint64_t barred_us;       /* when the pulse was sent that has barred them; 0: they are not */
+    uint64_t barred_pulse_us; /* when their own last pulse was sent */
+    bool barred_pulsing;
 };
 
 static inline uint64_t lease_span_now_us(const struct lease_span *span) {

@@ -43,6 +43,7 @@ ALLOWED = {
     "Member/Remove": ADMINS,
     "Member/TransferLead": ADMINS,
     "Metrics/Read": MONITORS,
+    "Node/Lag": NODES,
     "Node/Maintain": ADMINS,
     "Node/Raft": NODES,
     "Node/Relay": ROUTERS,

@@ -328,10 +328,42 @@ Test(renewals, a_short_lease_is_renewed_on_full_disks) {
     expect_end_between(2900, 3500);
 }
 
+Test(renewals, a_long_lease_is_renewed_and_ends_in_the_reserve_but_none_begins) {
+    lease_a(12000);
+    set_room(RANGE_ROOM_SCARCE);
+    cr_assert_neq(ASK(GRANT, .id = 8, .ttl_ms = 5000)->reply.code, ROUTER_OK);
+    keep_alive(1, 0);
+    keep_alive(5, 4000);
+    expect_end_between(11900, 12500);
+}
+
+static void hold_a_seat(int64_t id, uint64_t ttl_ms) {
+    struct txn_op add = {
+        .kind = TXN_OP_ADD, .key = S("held"), .delta = 1, .minimum = 0, .maximum = 9};
+    const struct txn_command command = {.op_count = 1, .ops = &add};
+    EXPECT(DONE, HOLD_RESERVE, .id = id, .ttl_ms = ttl_ms, .command = &command);
+}
+
+Test(renewals, in_the_reserve_a_hold_is_released_but_does_not_lapse_while_leases_do) {
+    lease_a(12000);
+    hold_a_seat(1, 12000);
+    hold_a_seat(2, 12000);
+    rig_run_ms(11500);
+    set_room(RANGE_ROOM_SCARCE);
+    EXPECT(DONE, HOLD_RELEASE, .id = 1);
+    rig_run_ms(40000);
+    cr_assert_str_eq(rig_get("a"), "");
+    set_room(RANGE_ROOM_ROOMY);
+    rig_run_ms(9500);
+    cr_assert_str_eq(rig_get("held"), "1");
+    rig_run_ms(5000);
+    cr_assert_str_eq(rig_get("held"), "0");
+}
+
 Test(renewals, a_long_lease_gets_the_grace_after_full_disks) {
     lease_a(12000);
     rig_run_ms(3000);
-    set_room(RANGE_ROOM_SCARCE);
+    set_room(RANGE_ROOM_NONE);
     cr_assert_neq(ASK(KEEP_ALIVE, .id = 7)->reply.code, ROUTER_OK);
     rig_run_ms(40000);
     set_room(RANGE_ROOM_ROOMY);

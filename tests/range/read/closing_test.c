@@ -203,6 +203,17 @@ Test(range_closing, an_older_cluster_refuses) {
     SOLO_EXPECT(ask_to_close(0), RANGE_REPLY_INVALID);
 }
 
+Test(range_closing, only_one_byte_is_the_notice_of_a_full_disk) {
+    struct buf bytes = {0};
+    struct range_probe got;
+    range_probe_encode(&bytes, &(struct range_probe){.no_room = true});
+    cr_assert(slice_equal(slice_from_buf(&bytes), SLICE_LITERAL("\x02")));
+    cr_assert(range_probe_decode(slice_from_buf(&bytes), &got) == STATUS_OK && got.no_room);
+    buf_append_byte(&bytes, 0);
+    cr_assert_eq(range_probe_decode(slice_from_buf(&bytes), &got), STATUS_CORRUPTION);
+    buf_done(&bytes);
+}
+
 Test(range_closing, a_probe_keeps_its_fields_and_no_other_length_is_taken) {
     struct prng prng;
     prng_init(&prng, 1);

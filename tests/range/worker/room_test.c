@@ -62,6 +62,7 @@ Test(range_room, leaders_go_to_who_has_room_and_may_come_back) {
         if (other != node) set_room(cluster, other, RANGE_ROOM_SCARCE);
     cluster_run_us(cluster, SECOND);
     cr_assert_eq(cluster_leader(cluster, 1), node);
+    set_room(cluster, node % 3 + 1, RANGE_ROOM_ROOMY);
     put(cluster, "back");
     cluster_free(cluster);
 }
@@ -86,6 +87,7 @@ Test(range_room, nobody_with_room_refuses_writes_with_the_reason) {
         if (node != roomy) set_room(cluster, node, RANGE_ROOM_SCARCE);
     cluster_run_us(cluster, SECOND);
     cr_assert_eq(cluster_leader(cluster, 1), roomy);
+    set_room(cluster, roomy % 3 + 1, RANGE_ROOM_ROOMY);
     put(cluster, "after");
     cluster_free(cluster);
 }

@@ -1,6 +1,7 @@
 /* The stand-in for the store. Only what rpc/ calls is here: what it must not call does not link. */
 #include "tests/rpc/harness/fake_range.h"
 #include "range/contention.h"
+#include "range/drain.h"
 
 void fake_store_done(struct range_store *store) {
     if (store->session) store->session->release(store->session);
@@ -71,6 +72,12 @@ void range_store_status(struct range_store *store, range_status_fn *each, void *
                                   .approximate_bytes = 4096};
     each(ctx, &status);
 }
+
+struct range_lags range_store_lags(struct range_store *store) {
+    return (struct range_lags){0};
+}
+
+void range_lags_done(struct range_lags *lags) {}
 
 uint32_t range_store_version(const struct range_store *store) {
     return store->version;

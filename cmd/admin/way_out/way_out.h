@@ -1,0 +1,23 @@
+/* What `flotilla admin` asks the nodes themselves about full disks and replicas that are behind.
+ *
+ * In the JSON of a status, each node that answers has disk_at_reserve, and followers_lagging:
+ * [{node, ranges}] of the ranges that it leads. */
+#ifndef FLOTILLA_CMD_ADMIN_WAY_OUT_H
+#define FLOTILLA_CMD_ADMIN_WAY_OUT_H
+
+#include "cmd/admin/admin_ask.h"
+#include "rpc/node/node_status.h"
+
+void admin_add_way_out(cJSON *object, const struct rpc_node_status *node);
+
+/* `node` is NULL if the finding concerns no node in particular. */
+typedef void admin_way_out_fn(void *ctx, const cJSON *node, const char *what, const char *advice);
+/* Tells each finding of a status. */
+void admin_find_ways_out(const cJSON *status, admin_way_out_fn *found, void *ctx);
+
+/* Whether every range keeps a quorum of caught-up voters without that node. If not, or if that is
+ * not known, a sentence is appended to `why`. It blocks for a few seconds at most, and leaves the
+ * asker's last answer as it is. */
+bool admin_may_stop_node(const struct admin_asker *asker, uint64_t node_id, struct buf *why);
+
+#endif

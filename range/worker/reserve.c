@@ -1,0 +1,129 @@
+/* The upper half of a disk's reserve is the way out of a full cluster.
+ *
+ * A frugal command (txn/reserved/frugal.h) may use it. Any other write needs room at the leader and
+ * at a majority of the voters. Otherwise a leader with a larger disk would write on until its
+ * followers take no entries at all (room.c), and then no deletion could commit either.
+ *
+ * So a node that is short of room says so to the nodes that share its ranges, again and again, from
+ * cluster version 6 on. When the notices stop, it has room again, or is gone. A lost notice costs
+ * only space. */
+#include "range/worker/reserve.h"
+
+#include <inttypes.h>
+
+#include "base/memory.h"
+#include "range/formats/probe.h"
+#include "range/metrics.h"
+#include "range/peers/peers.h"
+#include "range/requests/requests.h"
+#include "range/stats/stats.h"
+#include "txn/reserved/frugal.h"
+
+#define NOTICE_US 500000U
+#define NOTICE_LASTS_US (4 * NOTICE_US)
+
+struct peer {
+    uint64_t node_id;
+    uint64_t short_until_us; /* its last notice holds so long */
+    uint64_t told_us;        /* when this worker last sent it one */
+};
+
+struct range_reserve {
+    uint64_t notice_us;      /* when the next ones are due */
+    uint64_t short_until_us; /* the latest of all peers */
+    uint32_t count, cap;     /* at most the nodes of the cluster */
+    struct peer *peers;
+};
+
+static struct range_reserve *reserve_of(struct range_worker *worker) {
+    if (!worker->room.reserve) worker->room.reserve = MEMORY_NEW(struct range_reserve);
+    return worker->room.reserve;
+}
+
+static struct peer *peer_of(struct range_reserve *reserve, uint64_t node_id) {
+    for (uint32_t i = 0; i < reserve->count; i++)
+        if (reserve->peers[i].node_id == node_id) return &reserve->peers[i];
+    MEMORY_RESERVE(reserve->peers, reserve->cap, reserve->count + 1);
+    reserve->peers[reserve->count] = (struct peer){.node_id = node_id};
+    return &reserve->peers[reserve->count++];
+}
+
+void range_reserve_free(struct range_worker *worker) {
+    if (worker->room.reserve) memory_free(worker->room.reserve->peers);
+    memory_free(worker->room.reserve);
+}
+
+/* ---- notices ---- */
+
+void range_reserve_hear(struct range_worker *worker, uint64_t node_id) {
+    struct range_reserve *reserve = reserve_of(worker);
+    reserve->short_until_us = worker->now_us + NOTICE_LASTS_US;
+    peer_of(reserve, node_id)->short_until_us = reserve->short_until_us;
+}
+
+static void tell_peers(struct range_worker *worker, const struct range_descriptor *descriptor) {
+    for (uint32_t i = 0; i < descriptor->replica_count; i++) {
+        uint64_t node_id = descriptor->replicas[i].node_id;
+        if (node_id == worker->store->config.node_id) continue;
+        struct peer *peer = peer_of(worker->room.reserve, node_id);
+        if (peer->told_us == worker->now_us) continue;
+        peer->told_us = worker->now_us;
+        range_outbox_add_probe(worker, node_id, &(struct range_probe){.no_room = true});
+    }
+}
+
+void range_reserve_tick(struct range_worker *worker) {
+    if (worker->room.room == RANGE_ROOM_ROOMY) return;
+    if (range_store_version(worker->store) < RANGE_VERSION_SCALE_OUT) return;
+    struct range_reserve *reserve = reserve_of(worker);
+    if (worker->now_us < reserve->notice_us) return;
+    reserve->notice_us = worker->now_us + NOTICE_US;
+    LIST_FOR_EACH (node, &worker->all) {
+        const struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_all);
+        if (replica->raft) tell_peers(worker, &replica->descriptor);
+    }
+}
+
+/* ---- admission ---- */
+
+/* One of the voters that leave the range without a majority that has room; 0: it has one. */
+static uint64_t short_follower(const struct range_replica *replica) {
+    const struct range_worker *worker = replica->worker;
+    const struct range_descriptor *descriptor = &replica->descriptor;
+    struct range_reserve *reserve = worker->room.reserve;
+    if (!reserve || worker->now_us >= reserve->short_until_us) return 0;
+    uint32_t voters = 0, roomy = 0;
+    uint64_t found = 0;
+    for (uint32_t i = 0; i < descriptor->replica_count; i++) {
+        const struct range_replica_ref *ref = &descriptor->replicas[i];
+        if (!range_replica_stays_voter(ref)) continue;
+        voters++;
+        if (worker->now_us < peer_of(reserve, ref->node_id)->short_until_us)
+            found = ref->node_id;
+        else
+            roomy++;
+    }
+    return roomy > voters / 2 ? 0 : found;
+}
+
+/* Whoever retries finds another leader, if there is one. */
+bool range_reserve_admits(struct range_replica *replica, struct range_client *client,
+                          uint64_t call_id, const struct txn_command *command) {
+    struct range_worker *worker = replica->worker;
+    enum range_room room = worker->room.room;
+    uint64_t follower = room == RANGE_ROOM_ROOMY ? short_follower(replica) : 0;
+    if (room == RANGE_ROOM_ROOMY && follower == 0) return true;
+    if (room != RANGE_ROOM_NONE && command && txn_command_is_frugal(command)) return true;
+    struct buf text = {0};
+    if (follower)
+        buf_printf(&text,
+                   "no space left for writes on a majority of the replicas, such as on the disk of "
+                   "node %" PRIu64 " (NO_SPACE); free space there, or delete keys",
+                   follower);
+    if (follower) range_stalls_note(replica, STALL_NO_ROOM);
+    metric_add(&metric_range_refused_no_space_total, 1);
+    range_refuse_text(worker, client, call_id, RANGE_REPLY_UNAVAILABLE,
+                      slice_from_buf(follower ? &text : &worker->room.text));
+    buf_done(&text);
+    return false;
+}

@@ -1,0 +1,88 @@
+/* What leaders tell of followers that are not caught up (range/drain.h). */
+#include <criterion/criterion.h>
+
+#include "base/log.h"
+#include "range/drain.h"
+#include "tests/range/harness/cluster.h"
+
+#define SECOND UINT64_C(1000000)
+
+static struct cluster *cluster;
+
+static void start(uint32_t nodes) {
+    struct cluster_config config = cluster_config_default(7);
+    config.nodes = nodes;
+    config.quiesce_ticks = 20;
+    config.log_entries_kept = 4;
+    config.log_compact_step = 1;
+    log_set_level(LOG_NONE);
+    cluster = cluster_new(&config);
+    cr_assert_neq(cluster_wait_leader(cluster, 1), 0);
+}
+
+static void stop(void) {
+    cluster_free(cluster);
+}
+
+TestSuite(range_lag, .fini = stop, .timeout = 60);
+
+static void write_many(void) {
+    struct buf command = cluster_put(SLICE_LITERAL("key"), SLICE_LITERAL("value"));
+    for (int i = 0; i < 30; i++)
+        cr_assert_eq(cluster_write(cluster, 1, slice_from_buf(&command)).result, TXN_DONE);
+    buf_done(&command);
+}
+
+static struct range_lag lag_of(uint64_t node) {
+    struct range_lags lags = range_store_lags(cluster_store(cluster, cluster_leader(cluster, 1)));
+    struct range_lag found = {0};
+    for (uint32_t i = 0; i < lags.count; i++)
+        if (lags.items[i].node_id == node) found = lags.items[i];
+    range_lags_done(&lags);
+    return found;
+}
+
+/* A follower is back, and its snapshot does not arrive. */
+static uint64_t leave_one_behind(void) {
+    uint64_t node = cluster_leader(cluster, 1) % 3 + 1;
+    cluster_kill(cluster, node);
+    write_many();
+    cluster_drop_snapshots(cluster, true);
+    cluster_start(cluster, node);
+    cluster_run_us(cluster, SECOND);
+    return node;
+}
+
+Test(range_lag, the_others_are_needed_until_a_snapshot_is_in) {
+    start(3);
+    write_many();
+    for (uint64_t node = 1; node <= 3; node++)
+        cr_assert_eq(lag_of(node).node_id, 0);
+    uint64_t behind = leave_one_behind();
+    for (int round = 0; round < 2; round++) { /* also under a leader that never knew its log */
+        for (uint64_t node = 1; node <= 3; node++) {
+            cr_assert_eq(lag_of(node).lagging, node == behind);
+            cr_assert_eq(lag_of(node).needed, node != behind);
+        }
+        uint64_t leader = cluster_leader(cluster, 1);
+        range_store_transfer(cluster_store(cluster, leader), 1, 6 - leader - behind);
+        cluster_run_us(cluster, SECOND);
+        cr_assert_neq(cluster_leader(cluster, 1), leader);
+    }
+    cluster_drop_snapshots(cluster, false);
+    cr_assert(cluster_converge(cluster, 30 * SECOND));
+    cluster_run_us(cluster, SECOND);
+    for (uint64_t node = 1; node <= 3; node++)
+        cr_assert_eq(lag_of(node).node_id, 0);
+}
+
+Test(range_lag, five_voters_spare_one_more_unless_another_is_silent) {
+    start(5);
+    uint64_t behind = leave_one_behind(), leader = cluster_leader(cluster, 1);
+    cr_assert(lag_of(behind).lagging == 1 && lag_of(leader).needed == 0);
+    uint64_t silent = leader == 5 ? 4 : 5;
+    cluster_kill(cluster, silent);
+    cluster_run_us(cluster, SECOND);
+    cr_assert(lag_of(silent).lagging == 0 && lag_of(silent).unconfirmed == 1);
+    cr_assert_eq(lag_of(leader).needed, 1);
+}
