@@ -228,6 +228,8 @@ static enum outcome lead(struct range_standing_order *standing, struct buf *text
     }
     range_change_look(replica, progress, &known);
     const struct range_replica_progress *its = range_replica_progress_of(&known, to);
+    /* A refusal would hold a drain up for minutes, and a transfer would stop the writes in vain. */
+    if (its && its->gets_snapshot && !range_liveness_away(replica->worker, node_id)) return GOES_ON;
     /* A quiet leader still takes a node for active that has died since; trying costs an election.
      */
     if (!its || !its->active || range_liveness_away(replica->worker, node_id) ||

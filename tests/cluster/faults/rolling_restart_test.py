@@ -31,7 +31,7 @@ class RollingRestart(unittest.TestCase):
     def test_everything_waits_for_a_snapshot(self):
         with Cluster(nodes=3, split_keys="", node_options=[*SLOW, *SHORT_LOG, *LISTEN]) as c:
             c.admin("schedulers", "resume", "drain")
-            first, second_id = c.nodes[0], c.node_id(1)
+            first = c.nodes[0]
             first.stop()
             c.finish_bench(c.bench("put", "--value-bytes", 100000, "--keys", 80, "--count", 80,
                                    "--distribution", "sequential", "--duration-s", 0,
@@ -42,9 +42,13 @@ class RollingRestart(unittest.TestCase):
             code, text = admin(c, "status", "--check")
             self.assertEqual(code, 1)
             self.assertIn("need a snapshot", text)
-            code, text = admin(c, "node", "drain", second_id, "--timeout-s", 40)
-            self.assertEqual(code, 0, text)
+            follower_id = next(c.node_id(i) for i in (1, 2) if i != c.leader_of("")[1])
+            code, text = admin(c, "node", "drain", follower_id, "--timeout-s", 1)
+            self.assertEqual(code, 1, text)
             self.assertIn(f"need it until node {c.node_id(0)} has caught up", text)
+            leader_id = c.status()["ranges"][0]["leader_node"]
+            code, text = admin(c, "node", "drain", leader_id, "--timeout-s", 40)
+            self.assertEqual(code, 0, text)
             self.assertEqual(admin(c, "status", "--check")[0], 0)
             wait_ready(first)
 

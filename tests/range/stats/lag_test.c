@@ -76,6 +76,22 @@ Test(range_lag, the_others_are_needed_until_a_snapshot_is_in) {
         cr_assert_eq(lag_of(node).node_id, 0);
 }
 
+/* Placement does not know of the snapshot when it chooses the heir of a drained node. */
+Test(range_lag, an_order_to_lead_waits_for_the_snapshot) {
+    struct range_refusal refusals[RANGE_REFUSALS_MAX];
+    start(3);
+    const struct range_order order = {
+        .operator_id = 1, .range_id = 1, .kind = RANGE_ORDER_LEAD, .to_node = leave_one_behind()};
+    struct range_store *leader = cluster_store(cluster, cluster_leader(cluster, 1));
+    for (int second = 0; second < 40 && cluster_leader(cluster, 1) != order.to_node; second++) {
+        cluster_drop_snapshots(cluster, second < 6);
+        range_store_order(leader, &order);
+        cluster_run_us(cluster, SECOND);
+        cr_assert_eq(range_store_take_refusals(leader, refusals), 0, "%s", refusals[0].text);
+    }
+    cr_assert_eq(cluster_leader(cluster, 1), order.to_node);
+}
+
 Test(range_lag, five_voters_spare_one_more_unless_another_is_silent) {
     start(5);
     uint64_t behind = leave_one_behind(), leader = cluster_leader(cluster, 1);
