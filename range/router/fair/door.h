@@ -6,7 +6,7 @@
  *
  * 1. Nobody waits without the plea of another party. So a lone party is never held back.
  * 2. After a plea, a party with a quarter more load than the pleader is *governed*: it may have
- * only a window of work open. The window is halved while that shortens its answers, which finds
+ * only a window of work open. The window is cut while that shortens its answers, which finds
  * their latency without a queue. It then grows until they take a quarter longer.
  * 3. A window is never smaller than the pleader's load, so its party keeps an equal share. Nor is a
  *    party governed below the door's floor, which all windows together also have at least.

@@ -3,9 +3,10 @@
 #include "base/numbers.h"
 #include "range/plea.h"
 
-/* A period lasts two latencies, and at least this. */
+#define DESCENT_DIVISOR 4U
+/* A period lasts two latencies, and at least this. In a descent, the first answers end it. */
 #define PERIOD_US_MIN 10000U
-/* Below this latency a descent goes on to the floor, because noise hides what a halving gains.
+/* Below this latency a descent goes on to the floor, because noise hides what a step gains.
  * Above it, distance or a slow disk may be the cause, and then the floor would starve the party. */
 #define LONG_US 20000U
 #define JITTER_US 300U
@@ -23,11 +24,12 @@ static void begin_period(struct fair_window *window, uint64_t now_us) {
 
 void fair_window_descend(struct fair_window *window, uint64_t latency_us,
                          const struct fair_answer *answer) {
-    uint64_t size = max_u64(window->size / 2, answer->size_min);
+    uint64_t size = max_u64(window->size / DESCENT_DIVISOR, answer->size_min);
     window->has_shrunk = 4 * size <= 3 * window->size;
     if (!window->descending || 8 * size <= 7 * window->size) window->shrunk_us = answer->now_us;
     window->descending = true;
     window->before_us = latency_us;
+    window->size_before = window->size;
     window->size = size;
     begin_period(window, answer->now_us);
 }
@@ -39,7 +41,7 @@ static void go_on_descending(struct fair_window *window, uint64_t mean_us,
         fair_window_descend(window, mean_us, answer);
         return;
     }
-    if (in_vain) window->size *= 2;
+    if (in_vain) window->size = window->size_before;
     window->descending = false;
     window->base_us = mean_us;
     window->descend_us = answer->now_us + max_u64(RETEST_US_MIN, RETEST_LATENCIES * mean_us);
@@ -66,7 +68,8 @@ void fair_window_note(struct fair_window *window, const struct fair_answer *answ
     if (answer->opened_us < window->since_us) return;
     window->total_us += answer->now_us - answer->opened_us;
     uint64_t mean_us = max_u64(window->total_us / ++window->answers, 1);
-    if (answer->now_us < window->since_us + max_u64(2 * mean_us, PERIOD_US_MIN)) return;
+    uint64_t period_us = max_u64(window->descending ? mean_us : 2 * mean_us, PERIOD_US_MIN);
+    if (answer->now_us < window->since_us + period_us) return;
     if (window->descending)
         go_on_descending(window, mean_us, answer);
     else

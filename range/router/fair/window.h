@@ -7,11 +7,11 @@
 #include <stdint.h>
 
 struct fair_window {
-    uint64_t size;
+    uint64_t size, size_before;
     bool descending;
-    bool has_shrunk;     /* descending: the minimum has left most of the last halving */
+    bool has_shrunk;     /* descending: the minimum has left most of the last step */
     uint64_t shrunk_us;  /* when that was last so */
-    uint64_t before_us;  /* descending: the latency before the last halving */
+    uint64_t before_us;  /* descending: the latency before the last step */
     uint64_t base_us;    /* the latency without a queue; 0: not found yet */
     uint64_t descend_us; /* when a long `base_us` is tested again */
     /* ---- the period under way; only requests that were opened in it count ---- */
@@ -29,7 +29,7 @@ struct fair_answer {
 /* After so long without a plea, a window grows whatever the latency. */
 #define FAIR_CALM_US 2000000U
 
-/* Halves `size`, at which answers took `latency_us`, and goes on from there. */
+/* Cuts `size`, at which answers took `latency_us`, and goes on from there. */
 void fair_window_descend(struct fair_window *window, uint64_t latency_us,
                          const struct fair_answer *answer);
 void fair_window_note(struct fair_window *window, const struct fair_answer *answer);

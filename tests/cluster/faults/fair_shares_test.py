@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """A flood waits for a light client of another node, and a user's limit holds."""
-# Takes about 15 s.
+# Takes about 8 s.
 
 import json
 import signal
@@ -19,17 +19,18 @@ class FairShares(unittest.TestCase):
         with Cluster(nodes=1, ranges=2) as c:
             node = c.nodes[0]
             held = Growth("router_requests_held_back_total", c.router)
-            flood = c.bench("put", "--clients", 1, "--in-flight", 500, "--duration-s", 600,
+            flood = c.bench("put", "--clients", 1, "--in-flight", 3000, "--duration-s", 600,
                             "--leaders", "off", "--timeout-ms", 30000, "--no-verify")
-            Growth("range_requests_total", node).wait(3000)
+            Growth("range_requests_total", node).wait(10000)
             self.assertEqual(held.so_far(), 0)
-            code, _, error = run(["bench", "put", "--clients", 1, "--in-flight", 1,
-                                  "--duration-s", 2, "--no-verify", "--timeout-ms", 30000,
-                                  "--router", f"127.0.0.1:{node.port}"])
-            self.assertEqual(code, 0, error)
+            light = cluster.Process("light", c.directory, [
+                "bench", "put", "--clients", 1, "--in-flight", 1, "--duration-s", 600,
+                "--no-verify", "--timeout-ms", 30000, "--router", f"127.0.0.1:{node.port}"])
+            light.launch()
             held.wait()
             self.assertEqual(c.status()["busiest_clients"][0]["name"], "host 127.0.0.1")
-            self.assertEqual(flood.stop(number=signal.SIGINT), 0, flood.tail())
+            for load in light, flood:
+                self.assertEqual(load.stop(number=signal.SIGINT), 0, load.tail())
 
     def test_a_user_is_held_to_its_limits(self):
         with Cluster(nodes=1, ranges=1, secure=True) as c:
