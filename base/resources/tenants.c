@@ -190,7 +190,8 @@ static struct tenant_load load_of(struct tenant *tenant, uint64_t now_us) {
     memcpy(load.name, tenant->name, sizeof(load.name));
     mutex_lock(&tenant->mutex);
     const struct tally *current = tally_at(tenant, now_us), *before = &tenant->before;
-    uint64_t span_us = max_u64(now_us, tenant->before_us + SECOND_US) - tenant->before_us;
+    uint64_t span_us = now_us - min_u64(now_us, tenant->before_us);
+    if (span_us < SECOND_US) span_us = SECOND_US;
     load.requests_per_s = (before->requests + current->requests) * SECOND_US / span_us;
     load.bytes_per_s = (before->bytes + current->bytes) * SECOND_US / span_us;
     load.limited_per_s = (before->limited + current->limited) * SECOND_US / span_us;

@@ -9,7 +9,6 @@
 #include "base/resources/tenants.h"
 #include "range/router/core/operations.h"
 #include "range/router/metrics.h"
-#include "range/store.h"
 
 /* A user who is over its limit by more than this is told when to retry. */
 #define LIMIT_WAIT_US_MAX 1000000U
@@ -85,47 +84,6 @@ static bool pass_limits(struct router_part *part) {
 
 /* ---- doors ---- */
 
-static void let_in(struct fair_ticket *ticket) {
-    struct router_call *call = CONTAINER_OF(ticket, struct router_call, seat.ticket);
-    call->seat.stage = SEAT_PASSED;
-    router_part_ready(router_call_part(call));
-}
-
-static void review(struct router_door *door) {
-    uint64_t next_us = fair_review(&door->fair, door->router->now_us);
-    if (next_us == UINT64_MAX)
-        router_timer_clear(door->router, &door->alarm.timer);
-    else
-        router_timer_set(door->router, &door->alarm.timer, next_us);
-}
-
-static void on_alarm(struct router_alarm *alarm) {
-    review(CONTAINER_OF(alarm, struct router_door, alarm));
-}
-
-void router_door_init(struct router_door *door, struct router *router) {
-    uint32_t window_min = router->config.window_min;
-    bool is_narrow = window_min > 0 && window_min < FAIR_FLOOR_DEFAULT;
-    *door = (struct router_door){.router = router, .alarm.fire = on_alarm};
-    fair_door_init(&door->fair, is_narrow ? window_min : FAIR_FLOOR_DEFAULT, let_in);
-}
-
-void router_door_done(struct router_door *door) {
-    router_timer_clear(door->router, &door->alarm.timer);
-    fair_door_done(&door->fair);
-}
-
-void router_door_tell(struct router_door *door, struct buf *frame) {
-    struct range_plea plea;
-    if (door->router->cluster_version < RANGE_VERSION_SCALE_OUT ||
-        !fair_tell(&door->fair, door->router->now_us, &plea))
-        return;
-    range_request_encode(frame, &(struct range_request){.call_id = range_plea_pack(plea),
-                                                        .kind = RANGE_GET,
-                                                        .range_id = RANGE_PLEA_RANGE_ID,
-                                                        .read_mode = RANGE_READ_STALE});
-}
-
 /* A program with a router of its own is one party. */
 static uint32_t party_of(const struct router_call *call) {
     uint64_t seed = call->router->config.seed;
@@ -152,7 +110,7 @@ static bool wait_at_door(struct router_part *part) {
                       router->outstanding_bytes > router->config.outstanding_bytes_max / 2;
     if (router->now_us < seat->until_us && !is_crowded) {
         router_part_pause(part, seat->until_us - router->now_us);
-        review(seat->door);
+        router_door_review(seat->door);
         return false;
     }
     if (seat->ticket.work < FAIR_BULK_WORK) {
@@ -187,20 +145,4 @@ bool router_seat_pass(struct router_part *part, const struct route *route) {
     bool is_new = seat->stage == SEAT_NEW;
     seat->stage = SEAT_PAID;
     return (!is_new || pass_limits(part)) && enter_door(part, route);
-}
-
-void router_seat_end(struct router_call *call, const struct router_reply *reply) {
-    struct router_seat *seat = &call->seat;
-    struct tenant *tenant = account_tenant(seat->account);
-    bool is_served = reply->code == ROUTER_OK;
-    if (tenant && is_served && call->row_bytes > 0)
-        tenant_charge(tenant, call->row_bytes, call->router->now_us);
-    if (seat->door) {
-        size_t bytes = call->row_bytes + (reply->export ? reply->export->rows.len : 0);
-        uint32_t work = is_served ? fair_work(reply->row_count, bytes) : 0;
-        fair_leave(&seat->door->fair, &seat->ticket, work, call->router->now_us);
-        review(seat->door);
-    }
-    account_unref(seat->account);
-    *seat = (struct router_seat){0};
 }
