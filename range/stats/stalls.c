@@ -11,6 +11,7 @@
 
 #include "base/memory.h"
 #include "base/mutex.h"
+#include "base/numbers.h"
 #include "range/node/node.h"
 #include "range/requests/requests.h"
 #include "range/stats/internal.h"
@@ -54,7 +55,7 @@ void range_stalls_note(const struct range_replica *replica, enum stall_cause cau
     struct idmap *ranges = &replica->worker->report->stalls.ranges;
     struct suspect *suspect = suspect_of(idmap_get(ranges, range_replica_id(replica)));
     if (!suspect) suspect = add_suspect(ranges, range_replica_id(replica), replica);
-    suspect->last_us = replica->worker->now_us;
+    suspect->last_us = max_u64(suspect->last_us, replica->worker->now_us);
     if (cause != STALL_OTHER) suspect->cause = cause;
     if (suspect->writes_total == replica->figures.writes_total) return;
     suspect->writes_total = replica->figures.writes_total;
@@ -70,9 +71,9 @@ void range_stalls_note_lock(const struct range_replica *replica, struct slice en
     uint64_t id = checksum64_seeded(slice_make(lock.id.bytes, sizeof(lock.id.bytes)),
                                     range_replica_id(replica));
     struct suspect *suspect = suspect_of(idmap_get(holders, id));
-    if (!suspect && holders->count == HOLDERS_MAX) return;
+    if (!suspect && holders->count >= HOLDERS_MAX) return;
     if (!suspect) suspect = add_suspect(holders, id, replica);
-    suspect->last_us = replica->worker->now_us;
+    suspect->last_us = max_u64(suspect->last_us, replica->worker->now_us);
     suspect->cause = cause;
 }
 
@@ -146,6 +147,25 @@ void range_stalls_tick(struct range_worker *worker) {
     stalls->published = found;
     stalls->looked_us = worker->now_us;
     mutex_unlock(&worker->published_lock);
+}
+
+static void move_suspect(struct idmap *from, struct suspect *suspect, struct idmap *to) {
+    uint64_t id = suspect->by_id.id;
+    if (idmap_get(to, id)) return; /* two hashes are equal; this one lapses */
+    idmap_remove(from, id);
+    idmap_put(to, &suspect->by_id, id);
+}
+
+void range_stalls_move(const struct range_replica *replica, struct range_worker *to) {
+    struct range_worker_stalls *from = &replica->worker->report->stalls;
+    struct suspect *suspect = suspect_of(idmap_get(&from->ranges, range_replica_id(replica)));
+    if (suspect) move_suspect(&from->ranges, suspect, &to->report->stalls.ranges);
+    for (struct idmap_node *node = idmap_next(&from->holders, NULL); node;) {
+        suspect = suspect_of(node);
+        node = idmap_next(&from->holders, node);
+        if (suspect->range_id == range_replica_id(replica))
+            move_suspect(&from->holders, suspect, &to->report->stalls.holders);
+    }
 }
 
 static void forget_all(struct idmap *map) {

@@ -97,6 +97,8 @@ void range_stalls_note(const struct range_replica *replica, enum stall_cause cau
 void range_stalls_note_lock(const struct range_replica *replica, struct slice encoded,
                             enum stall_cause cause);
 void range_stalls_tick(struct range_worker *worker);
+/* The replica goes to another worker, which is held. */
+void range_stalls_move(const struct range_replica *replica, struct range_worker *to);
 void range_stalls_done(struct range_worker *worker);
 
 /* ---- status.c ---- */

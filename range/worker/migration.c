@@ -141,6 +141,7 @@ static void migrate(struct range_replica *replica, struct range_worker *to) {
     uint64_t range_id = range_replica_id(replica);
     move_requests(replica, to);
     move_places(replica, to);
+    range_stalls_move(replica, to);
     range_overload_move(replica, to);
     range_size_move(replica, to);
     range_forget_move(replica, to);

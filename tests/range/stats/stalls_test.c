@@ -48,6 +48,16 @@ Test(range_stalls, followers_that_answer_only_heartbeats) {
     cr_assert_eq(causes(), 0);
 }
 
+Test(range_stalls, a_move_to_another_worker_does_not_begin_the_count_anew) {
+    solo.config.workers = 2;
+    solo_start();
+    solo_ignore(RAFT_MSG_APPEND);
+    try_for_s(4, "h", NULL);
+    solo_migrate(SOLO_MIDDLE);
+    try_for_s(3, "h", NULL);
+    cr_assert_eq(causes(), 1U << STALL_QUORUM);
+}
+
 Test(range_stalls, an_oracle_that_does_not_answer) {
     solo_start();
     solo.oracle_held = true;
