@@ -13,8 +13,9 @@
 #define TRIALS_PER_MILLE 200U
 #define LOOK_US 250000U
 #define SECOND_US ((uint64_t)SIM_SECOND_US)
-/* On top of the node's own patience: its look, its heartbeat, and the client's last success. */
-#define REPORT_US (3 * SECOND_US)
+/* On top of the node's own patience, up to a second each: the client's pause, the first look, the
+ * last look, one more after a change of workers, and the heartbeat. */
+#define REPORT_US (5 * SECOND_US)
 /* Leaders that come and go may hide a stall for so long. */
 #define GAP_US (2 * SECOND_US)
 #define RECOVERY_US (30 * SECOND_US)
