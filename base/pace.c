@@ -64,6 +64,12 @@ void pace_serve(struct pace *pace, uint64_t work, uint64_t now_us) {
         end_short_sample(pace, work);
 }
 
+void pace_allow_for_bursts(struct pace *pace, uint64_t round_us) {
+    if (round_us <= PACE_SAMPLE_US || pace->rate_per_s == 0) return;
+    uint64_t rate = rate_of(pace->done, round_us);
+    if (rate > pace->rate_per_s) pace->rate_per_s = rate;
+}
+
 uint64_t pace_wait_us(const struct pace *pace, uint64_t now_us) {
     if (pace->queued == 0) return 0;
     uint64_t wait_us = 0;

@@ -39,6 +39,9 @@ struct pace {
 void pace_enter(struct pace *pace, uint64_t work, uint64_t now_us);
 /* One request was served: its work leaves, done. */
 void pace_serve(struct pace *pace, uint64_t work, uint64_t now_us);
+/* After pace_serve, for a server that serves in bursts, one in `round_us` at least, as a slow disk
+ * does. The first request of a burst ends a while alone, and makes the server look far too slow. */
+void pace_allow_for_bursts(struct pace *pace, uint64_t round_us);
 /* It leaves undone. */
 void pace_withdraw(struct pace *pace, uint64_t work);
 /* Nothing waits any more, whatever it was. The rate stays. */

@@ -119,6 +119,7 @@ void raft_tick_election(struct raft *raft) {
     }
     /* Several late ticks at once are no silence of the leader: the clock has the last word. */
     if (raft_guards_by_clock(raft)) return;
+    if (raft->election_elapsed < raft_election_patience(raft)) return;
     raft->election_elapsed = 0;
     /* Not promotable after all: the next time-out asks again. */
     (void)raft_start_election(raft,

@@ -78,6 +78,10 @@ struct raft {
     uint64_t pending_conf_index; /* no conf change may be proposed until this is applied */
     size_t uncommitted_bytes;    /* payload of the leader's tail that is not applied */
 
+    bool allows_for_syncs;  /* slow_sync.c: the owner says how long they take */
+    uint32_t sync_ticks;    /* that a promise may wait for a disk */
+    uint64_t transfer_tick; /* `ticks` when the transfer began */
+
     struct raft_reads reads;
     struct raft_reads early_reads; /* before the first commit of the leader's term */
     bool appends_wanted;           /* coalesce_appends: broadcast when the ready work is taken */
@@ -114,6 +118,10 @@ struct raft_hard_state raft_hard_state_now(const struct raft *raft);
 /* Whether this replica may lead: a voter of the configuration, with its snapshot installed. */
 bool raft_promotable(const struct raft *raft);
 void raft_set_election_timeout(struct raft *raft, uint32_t ticks); /* tests */
+
+/* slow_sync.c */
+uint32_t raft_election_patience(const struct raft *raft); /* in ticks; the time-out at least */
+bool raft_transfer_waits_for_syncs(const struct raft *raft);
 
 /* force.c */
 void raft_update_forced(struct raft *raft);

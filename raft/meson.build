@@ -14,6 +14,7 @@ raft_sources = files(
   'read_index.c',
   'ready.c',
   'replication.c',
+  'slow_sync.c',
   'transfer.c',
   'view.c',
   'membership/conf_change.c',

@@ -415,7 +415,8 @@ static void tick_leader(struct raft *raft) {
         raft->election_elapsed = 0;
         if (raft->config.check_quorum) raft_check_quorum(raft);
         /* A transfer that takes this long has failed (3.10). */
-        if (raft->role == RAFT_LEADER) raft_abort_transfer(raft);
+        if (raft->role == RAFT_LEADER && !raft_transfer_waits_for_syncs(raft))
+            raft_abort_transfer(raft);
     }
     if (raft->role != RAFT_LEADER || raft_maybe_quiesce(raft)) return;
     if (raft->heartbeat_elapsed >= raft->config.heartbeat_ticks) raft_beat(raft);

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "raft/internal.h"
+#include "raft/slow_sync.h"
 
 /* ---- works ---- */
 
@@ -254,6 +255,13 @@ void raft_ready(struct raft *raft, struct raft_ready *ret_ready) {
     /* Before the unstable entries are taken: what is committed does not depend on that. */
     show_apply_work(raft, ret_ready);
     show_append_work(raft, ret_ready);
+    show_messages(raft, ret_ready);
+}
+
+void raft_ready_messages(struct raft *raft, struct raft_ready *ret_ready) {
+    if (raft->appends_wanted) raft_broadcast_append(raft);
+    if (raft->reads.round_wanted) raft_broadcast_heartbeat(raft);
+    *ret_ready = (struct raft_ready){0};
     show_messages(raft, ret_ready);
 }
 

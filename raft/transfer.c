@@ -20,6 +20,7 @@ void raft_begin_transfer(struct raft *raft, struct raft_progress *progress) {
     if (progress->id == raft->config.id) return;
     raft->election_elapsed = 0; /* the time-out starts now */
     raft->transfer_target = progress->id;
+    raft->transfer_tick = raft->ticks;
     if (progress->match == raft->log.last.index) {
         send_timeout_now(raft, progress->id);
     } else {

@@ -208,6 +208,7 @@ range_sources = files(
   'worker/check.c',
   'worker/entry_check.c',
   'worker/entry_kinds.c',
+  'worker/long_sync.c',
   'worker/look_ahead.c',
   'worker/migration.c',
   'worker/prefetch.c',

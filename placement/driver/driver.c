@@ -11,10 +11,13 @@
 #include "raft/membership/configuration.h"
 #include "raft/message_codec.h"
 #include "raft/peer.h"
+#include "raft/slow_sync.h"
 
 /* A thread that was held up delivers at most so many ticks at once: a burst of them would make a
  * follower call an election before it has looked at the messages that waited. */
 #define LATE_TICKS_MAX 3u
+/* One stall of a member's disk must not hold up its next election for as long. */
+#define ALLOWED_SYNC_US_MAX 1000000U
 
 void placement_config_defaults(struct placement_config *config) {
     *config = (struct placement_config){
@@ -379,6 +382,9 @@ struct storage_batch *placement_driver_batch(struct placement_driver *driver) {
 
 void placement_driver_synced(struct placement_driver *driver, uint64_t now_us) {
     ASSERT(driver->sync_needed);
+    /* The driver's time is still that of the turn. */
+    raft_allow_for_syncs(driver->raft,
+                         min_u64(now_us - min_u64(driver->now_us, now_us), ALLOWED_SYNC_US_MAX));
     placement_driver_set_now(driver, now_us);
     storage_batch_clear(driver->batch);
     driver->sync_needed = false;

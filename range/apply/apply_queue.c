@@ -43,11 +43,17 @@ bool range_apply_is_due(const struct range_worker *worker) {
             apply->gathered_bytes >= worker->store->config.gather_apply_bytes);
 }
 
+/* The entry with which a leader begins its term changes nothing. */
+static bool is_admin(const struct raft_entry *entry) {
+    bool empty = entry->kind == RAFT_ENTRY_NORMAL && payload_slice(entry->payload).len == 0;
+    return !empty && !holds_commands(entry);
+}
+
 bool range_apply_has_only_commands(const struct range_worker *worker) {
     const struct range_worker_applying *apply = worker->applying;
     for (size_t j = 0; j < apply->job_count; j++)
         for (uint32_t i = 0; i < apply->jobs[j].count; i++)
-            if (!holds_commands(&apply->jobs[j].entries[i])) return false;
+            if (is_admin(&apply->jobs[j].entries[i])) return false;
     return true;
 }
 

@@ -65,6 +65,7 @@ struct range_store {
     _Atomic uint64_t history_held;  /* no safe point passes it; UINT64_MAX: nobody holds it */
     _Atomic uint64_t restore_phase; /* range_store_set_restore_phase */
     _Atomic uint64_t plea, plea_us; /* packed, or 0; and when it came (requests/pleas.c) */
+    _Atomic uint64_t long_sync_us;  /* of any worker's last sync, if it outlasted a tick; or 0 */
     /* Held while a replica changes its worker, and while all are counted. */
     pthread_mutex_t migrating;
     uint32_t worker_count;
@@ -178,6 +179,7 @@ struct range_worker {
     struct range_worker_removals *removals;
     struct range_worker_migrations *migrations; /* worker/ */
     struct range_worker_balance *balance;
+    struct range_worker_long_sync *long_sync;
 };
 
 struct range_replica {
@@ -282,7 +284,15 @@ static inline bool range_worker_syncs_slowly(const struct range_worker *worker) 
     return worker->sync_us > RANGE_SLOW_SYNC_US;
 }
 
-/* For what is told of a sync by other means than a ready work: that sync is never detached. */
+/* How long the next sync may take. What is timed by disks adds a multiple of this. */
+static inline uint64_t range_worker_expected_sync_us(const struct range_worker *worker) {
+    uint64_t last_us = atomic_load(&worker->store->long_sync_us);
+    uint64_t sync_us = last_us > worker->sync_us ? last_us : worker->sync_us;
+    return sync_us < RANGE_HUNG_SYNC_US ? sync_us : RANGE_HUNG_SYNC_US;
+}
+
+/* For what is told of a sync by other means than a ready work: nothing is written beside that sync.
+ */
 static inline void range_worker_require_sync(struct range_worker *worker) {
     worker->log_needs_sync = worker->log_needs_pause = true;
 }

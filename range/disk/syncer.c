@@ -1,5 +1,8 @@
 #include "range/disk/syncer.h"
 
+#include <errno.h>
+#include <time.h>
+
 #include "base/memory.h"
 #include "base/mutex.h"
 
@@ -17,7 +20,11 @@ struct range_syncer *range_syncer_new(void) {
     struct range_syncer *syncer = MEMORY_NEW(struct range_syncer);
     ASSERT(pthread_mutex_init(&syncer->lock, NULL) == 0);
     ASSERT(pthread_cond_init(&syncer->asked, NULL) == 0);
-    ASSERT(pthread_cond_init(&syncer->done, NULL) == 0);
+    pthread_condattr_t monotonic;
+    ASSERT(pthread_condattr_init(&monotonic) == 0);
+    ASSERT(pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC) == 0);
+    ASSERT(pthread_cond_init(&syncer->done, &monotonic) == 0);
+    ASSERT(pthread_condattr_destroy(&monotonic) == 0);
     return syncer;
 }
 
@@ -59,6 +66,21 @@ uint64_t range_syncer_wait(const struct range_worker *worker) {
         ASSERT(pthread_cond_wait(&syncer->done, &syncer->lock) == 0);
     mutex_unlock(&syncer->lock);
     return range_syncer_done_us(worker);
+}
+
+void range_syncer_wait_for(const struct range_worker *worker, uint64_t timeout_us) {
+    struct range_syncer *syncer = worker->store->syncer;
+    struct timespec until;
+    ASSERT(clock_gettime(CLOCK_MONOTONIC, &until) == 0);
+    uint64_t ns = (uint64_t)until.tv_nsec + timeout_us * 1000;
+    until.tv_sec += (time_t)(ns / 1000000000);
+    until.tv_nsec = (long)(ns % 1000000000);
+    mutex_lock(&syncer->lock);
+    if (range_syncer_done_us(worker) == 0) {
+        int error = pthread_cond_timedwait(&syncer->done, &syncer->lock, &until);
+        ASSERT(error == 0 || error == ETIMEDOUT);
+    }
+    mutex_unlock(&syncer->lock);
 }
 
 /* Returns the set of workers that the next sync is for; 0: it has stopped. */

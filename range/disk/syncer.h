@@ -17,5 +17,7 @@ bool range_syncer_ask(const struct range_worker *worker);
 uint64_t range_syncer_done_us(const struct range_worker *worker);
 /* Likewise, but waits for it. */
 uint64_t range_syncer_wait(const struct range_worker *worker);
+/* Waits for it so long at most. It may return sooner. */
+void range_syncer_wait_for(const struct range_worker *worker, uint64_t timeout_us);
 
 #endif

@@ -54,8 +54,10 @@ void range_lock_reload(struct range_worker *worker, const struct range_descripto
 static uint64_t orphans_ts(const struct range_worker *worker) {
     uint64_t now_ms = (worker->oracle.newest_ts >> MVCC_TS_COUNTER_BITS) +
                       (worker->now_us - worker->oracle.newest_us) / 1000;
-    if (worker->oracle.newest_ts == 0 || now_ms < RANGE_ORPHAN_AGE_MS) return 0;
-    return (now_ms - RANGE_ORPHAN_AGE_MS) << MVCC_TS_COUNTER_BITS;
+    /* A prewrite and a release take up to two syncs each. */
+    uint64_t age_ms = RANGE_ORPHAN_AGE_MS + 4 * range_worker_expected_sync_us(worker) / 1000;
+    if (worker->oracle.newest_ts == 0 || now_ms < age_ms) return 0;
+    return (now_ms - age_ms) << MVCC_TS_COUNTER_BITS;
 }
 
 void range_lock_refuse(struct range_pending *pending, struct slice detail) {

@@ -119,8 +119,8 @@ void range_stray_message(struct range_worker *worker, uint64_t from_node,
         (void)range_early_keep(worker, from_node, envelope); /* else it will be asked again */
         return;
     }
-    if (held && held->life < RANGE_DELETING) return; /* being deleted: it will be asked again */
-    if (envelope->removed) return;                   /* it is known */
+    if (held && held->life < RANGE_TOMBSTONE) return; /* being deleted: it will be asked again */
+    if (envelope->removed) return;                    /* it is known */
     if (raft_decode_message(&in, &worker->arena, &message) != STATUS_OK) return;
     bool has_term = message.term > 0 || message.kind == RAFT_MSG_READ_INDEX; /* that needs none */
     bool sound = decoder_finished(&in) && has_term && message.from != RAFT_NO_REPLICA;

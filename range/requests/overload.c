@@ -5,8 +5,8 @@
  *
  *   - a command is refused at once, BUSY, when what is there already takes half of the time that it
  *     has (the rest is for what the estimate does not know);
- *   - the log is given only what it does in half an election time-out: what waits for it can still
- * be refused for certain, what is in it ends as UNKNOWN when it is late;
+ *   - the log is given only what it does in half an election time-out, or in two syncs: what waits
+ *     for it can still be refused for certain, what is in it ends as UNKNOWN when it is late;
  *   - a command that would be late in the log is refused before it gets there;
  *   - the steps of transactions pass the commands that wait for room, and have as much room again.
  *     They keep locks in other ranges, which would expire. Their routers bound their number, and
@@ -19,6 +19,9 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "base/resources/reached.h"
+
+/* An entry waits for the sync that is under way, and then for its own. */
+#define SYNCS_IN_LOG 2U
 
 static uint64_t work_of(size_t command_bytes) {
     return command_bytes + RANGE_WORK_PER_COMMAND;
@@ -78,12 +81,17 @@ void range_overload_propose(const struct range_pending *pending) {
         stop_waiting(pending, work_of(pending->bytes.len));
 }
 
+static void serve(const struct range_worker *worker, struct pace *pace, uint64_t work) {
+    pace_serve(pace, work, worker->now_us);
+    pace_allow_for_bursts(pace, range_worker_expected_sync_us(worker));
+}
+
 void range_overload_apply(struct range_replica *replica, const struct raft_entry *entry,
                           size_t command_bytes) {
     /* What earlier leaders left behind is in nobody's account. */
     if (!replica->leads || entry->id.term != replica->lead_term) return;
-    pace_serve(&replica->load->pace, work_of(command_bytes), replica->worker->now_us);
-    pace_serve(&replica->worker->load->pace, work_of(command_bytes), replica->worker->now_us);
+    serve(replica->worker, &replica->load->pace, work_of(command_bytes));
+    serve(replica->worker, &replica->worker->load->pace, work_of(command_bytes));
 }
 
 void range_overload_answer(const struct range_pending *pending) {
@@ -121,6 +129,7 @@ static uint64_t room_of(const struct range_worker *worker, const struct range_lo
     bool measured = load->pace.rate_per_s > 0;
     uint64_t log_us =
         (uint64_t)config->election_ticks * config->tick_us / RANGE_LOG_ELECTIONS_DIVISOR;
+    log_us = max_u64(log_us, SYNCS_IN_LOG * range_worker_expected_sync_us(worker));
     uint64_t most = range_limit(config->log_work_min,
                                 measured ? RANGE_LOG_WORK_MIN : RANGE_LOG_WORK_UNMEASURED);
     uint64_t there = in_log(&load->pace, load->waiting_work);

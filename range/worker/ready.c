@@ -20,6 +20,7 @@
 #include "range/worker/worker.h"
 
 #include "base/assert.h"
+#include "raft/slow_sync.h"
 #include "range/metrics.h"
 #include "storage/engine_impl.h"
 
@@ -37,6 +38,19 @@ static void release(const struct range_work *work) {
         range_work_release(work);
 }
 
+/* What of a ready work needs no disk. */
+static void pass_on(struct range_replica *replica, const struct raft_ready *ready) {
+    send_messages(replica, ready->messages, ready->message_count);
+    for (uint32_t i = 0; i < ready->read_state_count; i++)
+        range_read_indexed(replica, &ready->read_states[i]);
+}
+
+static void take_messages(struct range_replica *replica) {
+    struct raft_ready ready;
+    raft_ready_messages(replica->raft, &ready);
+    pass_on(replica, &ready);
+}
+
 static void take_work(struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
     struct raft_ready ready;
@@ -44,9 +58,7 @@ static void take_work(struct range_replica *replica) {
                                                 ? RANGE_CACHE_RESTORING_BYTES_MAX
                                                 : RANGE_CACHE_BYTES_MAX);
     raft_ready(replica->raft, &ready);
-    send_messages(replica, ready.messages, ready.message_count);
-    for (uint32_t i = 0; i < ready.read_state_count; i++)
-        range_read_indexed(replica, &ready.read_states[i]);
+    pass_on(replica, &ready);
     struct range_work work = {.replica = replica,
                               .append = ready.append,
                               .messages = ready.messages_after_append,
@@ -87,6 +99,10 @@ void range_ready_take(struct range_worker *worker) {
         prefetch_touched(worker, node_next);
         for (uint32_t i = 0; i < RANGE_READY_ROUNDS_MAX; i++) {
             if (replica->life == RANGE_INSTALLING || !raft_has_ready(replica->raft)) break;
+            if (worker->long_sync->exclusive) {
+                take_messages(replica);
+                break;
+            }
             if (replica->snapshots->receive && !range_snapshot_has_way(replica)) break;
             take_work(replica);
         }

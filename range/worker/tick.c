@@ -1,6 +1,7 @@
 /* Time, into the Raft cores and into every part that waits for it. */
 #include "range/worker/worker.h"
 
+#include "raft/slow_sync.h"
 #include "range/metrics.h"
 #include "range/worker/reserve.h"
 
@@ -35,6 +36,7 @@ static void tick_ranges(struct range_worker *worker, uint32_t missed_ticks) {
         if (missed_ticks > 0) raft_miss_ticks(replica->raft, missed_ticks);
         if (!replica->descriptor.joint && raft_tick_if_uneventful(replica->raft)) continue;
         range_resting_offer(replica);
+        raft_allow_for_syncs(replica->raft, range_worker_expected_sync_us(worker));
         raft_tick(replica->raft);
         range_transfer_regain_lease(replica);
         range_replica_follow_role(replica);
@@ -84,22 +86,34 @@ static uint32_t take_ticks(struct range_worker *worker, uint32_t *ret_missed) {
     return (uint32_t)(due - missed);
 }
 
-/* After a pause (a stopped process, a slow disk, a long turn) most ticks are missed: delivered at
+/* After a pause (a stopped process, a long turn) most ticks are missed: delivered at
  * once they would let a follower believe that its leader was silent all the time, while the
  * leader's messages are waiting in the mailbox behind them. But what this node owes to others goes
  * by all of them: a node whose turns are long must not look as if it were gone. */
-void range_tick(struct range_worker *worker) {
+static bool deliver_ticks(struct range_worker *worker) {
     uint32_t missed;
     uint32_t due = take_ticks(worker, &missed);
-    if (due == 0) return;
     worker->liveness->beat_elapsed += missed;
     for (uint32_t i = 0; i < due; i++) {
         worker->ticks++;
         range_liveness_tick(worker);
         range_beating_tick(worker);
-        range_promise_tick(worker);
         tick_ranges(worker, i == 0 ? missed : 0);
     }
+    return due > 0;
+}
+
+void range_tick_interim(struct range_worker *worker) {
+    if (!deliver_ticks(worker)) return;
+    worker->long_sync->tick_owed = true;
+    range_long_sync_tick(worker);
+    expire_requests(worker);
+}
+
+void range_tick(struct range_worker *worker) {
+    if (!deliver_ticks(worker) && !worker->long_sync->tick_owed) return;
+    worker->long_sync->tick_owed = false;
+    range_promise_tick(worker);
     range_resting_tick(worker);
     expire_requests(worker);
     range_closing_tick(worker);

@@ -40,6 +40,7 @@ static struct range_worker *allocate(void) {
     worker->removals = &whole->removals;
     worker->migrations = &whole->migrations;
     worker->balance = &whole->balance;
+    worker->long_sync = &whole->long_sync;
     return worker;
 }
 
@@ -412,18 +413,27 @@ static void start_next_batch(struct range_worker *worker) {
     if (status != STATUS_OK) range_worker_fatal(worker, "write of the log", 0, status);
 }
 
-/* Only ready works may wait for a detached sync. Admin entries and migrations need a moment at
- * which nothing is unsynced. */
+/* Admin entries need a moment at which nothing is unsynced. So does whatever waits for a sync by
+ * other means than a ready work. */
+static bool needs_exclusive_sync(const struct range_worker *worker) {
+    return worker->log_needs_pause || !list_empty(&worker->forgetting->unsynced) ||
+           !range_apply_has_only_commands(worker);
+}
+
+/* A migration needs such a moment too, but is not worth a silence of many ticks: it waits. */
 static bool may_detach(const struct range_worker *worker) {
-    return worker->sync_us > RANGE_DETACHED_SYNC_US && !worker->log_needs_pause &&
-           !worker->stopped && list_empty(&worker->forgetting->unsynced) &&
-           worker->migrations->wanted == 0 && worker->migrations->followed == 0 &&
-           range_apply_has_only_commands(worker);
+    uint64_t sync_us = range_worker_expected_sync_us(worker);
+    if (sync_us <= RANGE_DETACHED_SYNC_US || worker->stopped || worker->long_sync->must_block)
+        return false;
+    if (sync_us > worker->store->config.tick_us) return true;
+    return worker->migrations->wanted == 0 && worker->migrations->followed == 0 &&
+           !needs_exclusive_sync(worker);
 }
 
 bool range_worker_detach_sync(struct range_worker *worker) {
     ASSERT(worker->syncing && !worker->detached);
     if (!may_detach(worker)) return false;
+    range_long_sync_begin(worker, needs_exclusive_sync(worker));
     enum status status = storage_write(worker->store->engine, worker->log_batch, STORAGE_BUFFERED);
     if (status != STATUS_OK) range_worker_fatal(worker, "write of the log", 0, status);
     start_next_batch(worker);
@@ -434,14 +444,15 @@ bool range_worker_detach_sync(struct range_worker *worker) {
 
 bool range_worker_takes_interim_turn(const struct range_worker *worker) {
     return worker->detached && worker->interim_turns < RANGE_INTERIM_TURNS_MAX &&
-           !worker->log_needs_pause && !worker->stopped;
+           !worker->log_needs_pause && !worker->long_sync->exclusive && !worker->stopped;
 }
 
 void range_worker_interim_turn(struct range_worker *worker, uint64_t now_us) {
-    ASSERT(range_worker_takes_interim_turn(worker));
+    ASSERT(worker->detached);
     worker->interim_turns++;
     metric_add(&metric_range_interim_turns_total, 1);
     begin_turn(worker, now_us);
+    if (worker->now_us >= range_worker_interim_tick_us(worker)) range_tick_interim(worker);
     take_ready(worker);
     answer_before_sync(worker);
     pause_work(worker);
@@ -457,16 +468,36 @@ static void release_all(struct range_worker *worker) {
     range_remove_durable(worker);
 }
 
+/* The admin entries go first, because the Raft cores have gathered work for the next sync. If
+ * something new waits beside the ready works, it cannot be told from what is durable by now, and
+ * all of it waits for one more sync. */
+static void end_exclusive_sync(struct range_worker *worker) {
+    worker->long_sync->exclusive = false;
+    worker->long_sync->must_block = worker->log_needs_pause;
+    if (worker->long_sync->must_block) {
+        range_ready_synced(worker);
+        return;
+    }
+    release_all(worker);
+    for (uint32_t i = 0; i < RANGE_APPLY_ROUNDS_MAX && !range_apply_has_only_commands(worker); i++)
+        (void)range_apply_round(worker); /* the rest is for the next such sync */
+}
+
 void range_worker_synced(struct range_worker *worker, uint64_t now_us) {
     ASSERT(worker->syncing);
     begin_work(worker);
     worker->syncing = false;
-    worker->sync_us += (now_us - min_u64(worker->sync_began_us, now_us)) / 8 - worker->sync_us / 8;
+    uint64_t took_us = now_us - min_u64(worker->sync_began_us, now_us);
+    worker->sync_us += took_us / 8 - worker->sync_us / 8;
+    range_long_sync_end(worker, took_us);
+    worker->long_sync->must_block = false;
     if (!worker->detached) start_next_batch(worker);
     if (worker->now_us < now_us) worker->now_us = now_us;
     range_stages_synced(worker);
     renew_time(worker);
-    if (worker->detached)
+    if (worker->long_sync->exclusive)
+        end_exclusive_sync(worker);
+    else if (worker->detached)
         range_ready_synced(worker);
     else
         release_all(worker);

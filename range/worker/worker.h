@@ -10,7 +10,7 @@
  *   read.c      reads get an index, or are served
  *   ready.c     ready work of every touched range: messages out, entries into the log batch
  *   apply.c     on a slow disk: commands that are committed already
- *   ---- the driver syncs the log batch; interim turns repeat the above, without tick.c ----
+ *   ---- the driver syncs the log batch; interim turns repeat the above (long_sync.c) ----
  *   ready.c     promises out, self-addressed messages stepped
  *   apply.c     what is committed: effects of all ranges in one batch, buffered
  *   read.c      reads whose index is applied
@@ -90,6 +90,26 @@ struct range_entry_type {
 /* NULL: commands, or a kind that this program does not know. */
 const struct range_entry_type *range_entry_type(enum range_entry_kind kind);
 
+/* ---- long_sync.c ---- */
+
+/* Of a worker. */
+struct range_worker_long_sync {
+    /* The detached sync is one after which nothing may be unsynced. So its interim turns take only
+     * messages from the Raft cores, and leave them what has to be written. */
+    bool exclusive;
+    bool must_block;    /* the last exclusive sync did not get there: the next is not detached */
+    bool tick_owed;     /* interim ticks have left out what only a whole turn may do */
+    uint64_t sealed_us; /* the time of the turn whose batch is being synced */
+    uint64_t others_us; /* the shortest time in which followers have committed an entry since */
+};
+
+void range_long_sync_begin(struct range_worker *worker, bool exclusive); /* it is detached */
+void range_long_sync_tick(struct range_worker *worker);
+void range_long_sync_end(struct range_worker *worker, uint64_t took_us); /* after any sync */
+/* When the driver owes an interim turn, even if range_worker_takes_interim_turn says no and nothing
+ * has come. UINT64_MAX: not before the sync ends. */
+uint64_t range_worker_interim_tick_us(const struct range_worker *worker);
+
 /* ---- look_ahead.c ---- */
 
 /* Before each command that is evaluated. BUSY: it has to wait for range_look_ahead_fetch. */
@@ -162,6 +182,8 @@ void range_step_early(struct range_worker *worker, uint64_t range_id);
 
 /* Delivers the ticks that are due; once a turn. */
 void range_tick(struct range_worker *worker);
+/* In an interim turn: only to the Raft cores, the beats and the deadlines of requests. */
+void range_tick_interim(struct range_worker *worker);
 
 /* ---- worker.c ---- */
 
@@ -212,6 +234,7 @@ struct range_whole_worker {
     struct range_worker_removals removals;
     struct range_worker_migrations migrations;
     struct range_worker_balance balance;
+    struct range_worker_long_sync long_sync;
 };
 
 /* The bound of one of its queues, which is `most` if memory is plentiful (limits.h). */

@@ -4,6 +4,7 @@
 #include "range/worker/worker.h"
 
 #include "base/mutex.h"
+#include "base/numbers.h"
 #include "range/metrics.h"
 
 /* Such a turn serves few: more requests under way, or larger frames, are worth a thread that works
@@ -30,11 +31,17 @@ static uint64_t sync_here(struct range_worker *worker) {
 
 static uint64_t turn_beside_sync(struct range_worker *worker) {
     atomic_store(&worker->listens, true);
-    while (range_syncer_done_us(worker) == 0 && range_worker_takes_interim_turn(worker)) {
-        if (atomic_load(&worker->queued) > 0)
-            range_worker_interim_turn(worker, clock_monotonic_us(worker->store->clock));
+    while (range_syncer_done_us(worker) == 0) {
+        bool takes_input = range_worker_takes_interim_turn(worker);
+        uint64_t tick_us = range_worker_interim_tick_us(worker);
+        if (!takes_input && tick_us == UINT64_MAX) break;
+        uint64_t now_us = clock_monotonic_us(worker->store->clock);
+        if (now_us >= tick_us || (takes_input && atomic_load(&worker->queued) > 0))
+            range_worker_interim_turn(worker, now_us);
+        else if (takes_input)
+            mailbox_wait(worker->mailbox, min_u64(tick_us - now_us, INTERIM_WAIT_US));
         else
-            mailbox_wait(worker->mailbox, INTERIM_WAIT_US);
+            range_syncer_wait_for(worker, tick_us - now_us);
     }
     atomic_store(&worker->listens, false);
     return range_syncer_wait(worker);
@@ -84,7 +91,8 @@ static bool worth_running_inline(const struct range_worker *worker) {
     uint32_t active = worker->clients->pending_count - range_pending_lock_wait_count(worker);
     return !worker->stopped && active <= INLINE_PENDING_MAX &&
            atomic_load(&worker->queued_bytes) <= INLINE_BYTES_MAX &&
-           worker->last_sync_us <= INLINE_SYNC_US_MAX;
+           worker->last_sync_us <= INLINE_SYNC_US_MAX &&
+           atomic_load(&worker->store->long_sync_us) == 0;
 }
 
 static void run_inline(struct range_worker *worker) {

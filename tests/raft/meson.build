@@ -13,6 +13,7 @@ test_sources = files(
   'read_test.c',
   'ready_test.c',
   'replication_test.c',
+  'slow_sync_test.c',
   'snapshot_test.c',
   'subject.c',
   'trace_commands.c',

@@ -29,6 +29,7 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
   'faults/operator.c',
   'faults/operator_errands.c',
   'faults/operator_machines.c',
+  'faults/spikes.c',
   'faults/unfit.c',
   'machines/addresses.c',
   'machines/disk.c',

@@ -4,6 +4,7 @@
 
 #include "range/limits.h"
 #include "tests/sim/clients/programs.h"
+#include "tests/sim/faults/spikes.h"
 #include "tests/sim/world.h"
 
 #define BIT(fault) (1u << SIM_FAULT_##fault)
@@ -42,6 +43,7 @@ struct scenario {
     bool transactions;    /* interactive ones, between whose keys ranges are split */
     bool plans;           /* placement moves replicas and leaders; nodes come and go for good */
     bool commands;        /* admin commands fail midway */
+    bool spikes;          /* all disks are slow at once */
     bool unfit;           /* a node half fails */
     bool large;           /* in every seventh seed: 24 to 48 ranges on 6 to 9 nodes */
     enum sim_programs_kind programs;
@@ -105,6 +107,10 @@ static const struct scenario scenarios[] = {
      .what =
          "routers that lose the way to a leader, which everybody else reaches, and nothing else",
      .faults = BIT(LOST_WAY)},
+    {.name = "spikes",
+     .what = "syncs of 200 to 400 ms on all nodes; writes and elections are demanded",
+     .faults = BIT(SLOW_DISK),
+     .spikes = true},
     {.name = "nights",
      .what = "everything is off for a day or a weekend; request ids are remembered, or forgotten",
      .faults = BIT(CRASH) | BIT(KILL) | BIT(PAUSE) | BIT(CLOCK) | BIT(PLACEMENT) | BIT(TRANSFER),
@@ -510,7 +516,7 @@ void sim_config_make(struct sim *sim) {
     }
     config->programs = scenario->programs;
     config->faultless = scenario->faults == 0;
-    if (!speed && !scenario->commands && !scenario->unfit &&
+    if (!speed && !scenario->commands && !scenario->unfit && !scenario->spikes &&
         !(config->programs && config->faultless))
         choose_limits(sim, scenario);
     /* Beside an old node, without quiet ranges, and with them. */
@@ -530,6 +536,7 @@ void sim_config_make(struct sim *sim) {
     if (scenario->programs == SIM_PROGRAMS_BULK) choose_bulk(sim);
     if (scenario->plans) choose_fates(sim);
     if (scenario->commands) choose_commands(sim);
+    if (scenario->spikes) sim_spikes_configure(sim);
     if (scenario->unfit) choose_unfit(sim);
     if (!scenario->members) return;
     config->order_pause_us = prng_between(&sim->prng, 10000, 200000);

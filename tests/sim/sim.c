@@ -22,6 +22,7 @@
 #include "tests/sim/clients/transactions.h"
 #include "tests/sim/etcd/etcd.h"
 #include "tests/sim/faults/full.h"
+#include "tests/sim/faults/spikes.h"
 #include "tests/sim/faults/unfit.h"
 #include "tests/sim/machines/links.h"
 #include "tests/sim/rules/rules_health.h"
@@ -349,6 +350,8 @@ static void run_phases(struct sim *sim, struct sim_result *ret_result) {
         sim_crash_points_run(sim);
     else if (sim->config.commands)
         sim_commands_run(sim);
+    else if (sim->config.spikes)
+        sim_spikes_run(sim);
     else if (sim->config.unfit)
         sim_unfit_run(sim);
     else

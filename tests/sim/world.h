@@ -422,6 +422,7 @@ struct sim_config {
     uint32_t stall_per_mille;  /* of the turns on a slow disk: sim_disk_stall_time */
     bool transactions;         /* interactive ones */
     bool bank;                 /* transfers over several ranges */
+    bool spikes;               /* faults/spikes.h */
     bool only_lost_ways;       /* nothing else is hurt: check_served, in clients.c */
     uint64_t order_pause_us;   /* of the operator between two orders, about; 0: there is none */
     uint32_t night_hours;      /* all machines are off for so long, once; 0: never */

@@ -2,11 +2,16 @@
  * (txn/participant/transaction.h). Most transactions end before their first one.
  *
  * The transactions that are anchored in one range beat together, in one command. The next round
- * follows a pause after the answer, so a slow range gets fewer commands, and not more. */
+ * follows a pause after the answer, so a slow range gets fewer commands, and not more. A heartbeat
+ * counts from its timestamp, but is answered only after two syncs. So a few small rounds may
+ * overlap, or locks would expire on a slow disk although their coordinator lives. */
 #include "range/router/coordinator/transaction.h"
 
 /* A younger transaction is left to the next round, which it may not live to see. */
 #define FIRST_BEAT_US_MIN (ROUTER_HEARTBEAT_US / 2)
+/* An unanswered round is followed after this, unless so many commands are unanswered. */
+#define OVERLAP_US (TXN_LOCK_TTL_MS * 1000U * 3 / 5)
+#define OVERLAP_COMMANDS_MAX 8U
 /* Before cluster version 5 each transaction needs a command. A batch is tried again after this. */
 #define SINGLY_US 60000000u
 
@@ -14,9 +19,9 @@
 struct router_heartbeat {
     struct idmap_node by_range; /* coordinator.heartbeats */
     struct router_coordinator *coordinator;
-    struct router_alarm alarm; /* when the next round is due; not set while one is under way */
+    struct router_alarm alarm; /* when the next round is due */
     struct list_node transactions;
-    uint32_t open; /* commands of the round that are not answered */
+    uint32_t open; /* commands that are not answered */
     bool batched;  /* the round has a batch */
 };
 
@@ -129,6 +134,8 @@ static void beat(struct router_alarm *alarm) {
     }
     send_round(heartbeat, slice_from_buf(&beats));
     buf_done(&beats);
+    if (heartbeat->open <= OVERLAP_COMMANDS_MAX && !list_empty(&heartbeat->transactions))
+        router_timer_set(heartbeat->coordinator->router, &alarm->timer, now_us + OVERLAP_US);
     close_one(heartbeat, oldest_us + ROUTER_HEARTBEAT_US);
 }
 

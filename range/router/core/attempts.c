@@ -1,4 +1,5 @@
 /* An attempt of a part: how it is encoded for a node, and how long its answer is waited for. */
+#include "base/numbers.h"
 #include "range/lanes/lanes.h"
 #include "range/router/core/operations.h"
 #include "range/store.h"
@@ -128,8 +129,9 @@ static uint64_t patience_us(const struct router_part *part) {
     uint64_t patience_us = router_part_bypasses_leader(part)
                                ? ROUTER_SEARCH_PATIENCE_US
                                : part->call->router->config.attempt_timeout_us;
-    patience_us <<= part->silences < DOUBLINGS_MAX ? part->silences : DOUBLINGS_MAX;
-    return patience_us + router_part_transfer_us(part);
+    uint64_t doubled_us = patience_us << min_u64(part->silences, DOUBLINGS_MAX);
+    return max_u64(doubled_us, router_overload_patience_us(part, part->node_id)) +
+           router_part_transfer_us(part);
 }
 
 /* Silence is only watched where something can be done about it. */

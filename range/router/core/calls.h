@@ -90,6 +90,8 @@ struct router_part *router_overdue_answered(struct router *router, uint64_t node
 void router_overload_send(struct router_part *part, struct route *route);
 void router_overload_leave(struct router_part *part);
 void router_overload_served(struct router_part *part);
+/* A write waits so long for that node at least, going by its recent ones. 0 for other parts. */
+uint64_t router_overload_patience_us(const struct router_part *part, uint64_t node_id);
 /* True: the range cannot do it in time, and call.retry_after_us is set. */
 bool router_overload_refuses(struct router_part *part, struct route *route);
 bool router_overload_persists(const struct router_part *part); /* it waits rather than fails */

@@ -8,9 +8,16 @@
  *     tenth of an attempt more. So attempts exceed requests by a tenth at most, whatever happens.
  *   - A node that answers others of the range is not silent: who waits in its queue is not sent
  *     once more (router_part_timer). Nor is one that does writes of other ranges after a long
- *     wait, since its ranges take turns. */
+ *     wait, since its ranges take turns.
+ *   - A node whose writes all take long has a slow disk. A write waits twice that long for it. */
 #include "base/numbers.h"
 #include "range/router/core/routes.h"
+
+/* A rate is learnt only from writes that are served. After a stall it may be so low that one write
+ * shuts out all others. If that one's client is too impatient, the rate would never rise again. */
+#define RATE_PER_S_MIN (UINT64_C(10) * ROUTER_WORK_PER_WRITE)
+#define WRITE_US_AGE_MAX 10000000U
+#define PATIENCE_ATTEMPTS_MAX 4U
 
 static uint64_t left_us(const struct router_call *call) {
     uint64_t now_us = call->router->now_us, deadline_us = call->deadline.node.key;
@@ -58,12 +65,39 @@ void router_overload_leave(struct router_part *part) {
     part->work = 0;
 }
 
+static uint64_t usual_write_us(const struct router *router, const struct router_node *node) {
+    return router->now_us < node->wrote_us + WRITE_US_AGE_MAX ? node->write_us : 0;
+}
+
+uint64_t router_overload_patience_us(const struct router_part *part, uint64_t node_id) {
+    const struct router *router = part->call->router;
+    struct idmap_node *node = idmap_get(&router->nodes, node_id);
+    if (part->call->op != ROUTER_WRITE || !node) return 0;
+    return min_u64(2 * usual_write_us(router, CONTAINER_OF(node, struct router_node, by_id)),
+                   PATIENCE_ATTEMPTS_MAX * router->config.attempt_timeout_us);
+}
+
+/* It rises by halves and falls by eighths, so that a few writes are enough to show a slow disk. */
+static void time_write(const struct router_part *part) {
+    const struct router *router = part->call->router;
+    struct router_node *node = node_of(part);
+    uint64_t took_us = router->now_us - min_u64(part->call->last_sent_us, router->now_us);
+    uint64_t usual_us = usual_write_us(router, node);
+    node->write_us = took_us > usual_us ? usual_us + (took_us - usual_us) / 2
+                                        : usual_us - (usual_us - took_us) / 8;
+    node->wrote_us = router->now_us;
+}
+
 void router_overload_served(struct router_part *part) {
+    if (part->call->op == ROUTER_WRITE) time_write(part);
     struct route *route = router_part_last_route(part);
     if (route && route->retry_credit < ROUTER_RETRY_CREDIT_MAX) route->retry_credit++;
     route = route_of(part);
     if (part->work == 0 || !route) return;
     pace_serve(&route->pace, part->work, part->call->router->now_us);
+    pace_allow_for_bursts(&route->pace, node_of(part)->write_us);
+    if (route->pace.rate_per_s > 0)
+        route->pace.rate_per_s = max_u64(route->pace.rate_per_s, RATE_PER_S_MIN);
     part->work = 0;
     struct router *router = part->call->router;
     if (router->now_us > part->call->last_sent_us + router->config.attempt_timeout_us / 2)

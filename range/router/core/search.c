@@ -8,6 +8,7 @@
  *
  * A replica that keeps silent holds the search up for ROUTER_SEARCH_PATIENCE_US; then the next one
  * is asked, with another waiting part or, if it may run twice, with the same one. */
+#include "base/numbers.h"
 #include "range/router/core/routes.h"
 
 /* The node to ask next; 0: this round is over. */
@@ -77,9 +78,10 @@ static void search_step(struct router *router, struct route *route) {
         return;
     }
     uint32_t silences = probe->silences < 4 ? probe->silences : 4;
+    uint64_t patience_us = max_u64((uint64_t)ROUTER_SEARCH_PATIENCE_US << silences,
+                                   router_overload_patience_us(probe, node_id));
     router_timer_set(router, &route->timer,
-                     router->now_us + ((uint64_t)ROUTER_SEARCH_PATIENCE_US << silences) +
-                         router_part_transfer_us(probe));
+                     router->now_us + patience_us + router_part_transfer_us(probe));
     router->retries_total++;
     route->probe_id = router->next_attempt_id; /* before it can fail */
     router_part_detach(probe);

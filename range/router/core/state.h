@@ -105,6 +105,8 @@ struct router_node {
     bool silent;             /* has let the time of a stale read pass, and said nothing since */
     uint64_t retry_at_us;    /* when a node that is down may be tried all the same */
     uint64_t queues_us;      /* when it last did a write that had waited for long; 0: never */
+    uint64_t write_us;       /* how long its writes take of late (overload.c) */
+    uint64_t wrote_us;       /* when it last did one */
     struct buf frame;        /* empty: nothing to send */
     struct list_node framed; /* parts in the frame */
     struct list_node sent;   /* parts that wait for its answer */

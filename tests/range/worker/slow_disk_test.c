@@ -115,14 +115,80 @@ Test(range_slow_disk, interim_turns_are_bounded) {
     end_detached_sync();
 }
 
-Test(range_slow_disk, only_a_slow_sync_of_entries_is_detached) {
+Test(range_slow_disk, a_sync_within_a_tick_is_detached_only_if_slow_and_of_entries) {
     start_with_syncs_of(RANGE_DETACHED_SYNC_US);
     solo_propose(SOLO_RIGHT, SLICE_EMPTY);
     cr_assert(range_worker_turn(solo.worker, solo.now_us));
     cr_assert_not(range_worker_detach_sync(solo.worker));
-    end_turn_after(UINT64_C(8) * SLOW_US);
+    end_turn_after(UINT64_C(4) * SLOW_US);
     range_worker_require_sync(solo.worker);
     cr_assert(range_worker_turn(solo.worker, solo.now_us));
     cr_assert_not(range_worker_detach_sync(solo.worker));
     end_turn_after(SLOW_US);
+}
+
+/* ---- syncs that outlast a tick ---- */
+
+#define LONG_US UINT64_C(400000)
+
+/* As a driver does. Returns how many heartbeats node 2 has got meanwhile. */
+static uint32_t tick_meanwhile(uint64_t us) {
+    uint32_t before = solo.peers[2].got[RAFT_MSG_HEARTBEAT];
+    for (uint64_t end_us = solo.now_us + us; solo.now_us < end_us;) {
+        solo.now_us += SOLO_TICK_US;
+        solo_deliver();
+        if (solo.now_us >= range_worker_interim_tick_us(solo.worker))
+            range_worker_interim_turn(solo.worker, solo.now_us);
+    }
+    return solo.peers[2].got[RAFT_MSG_HEARTBEAT] - before;
+}
+
+static void start_with_long_syncs(void) {
+    solo.config.quiesce_ticks = 0;
+    start_with_syncs_of(2 * SOLO_TICK_US);
+}
+
+Test(range_slow_disk, heartbeats_go_on_during_a_sync_until_it_hangs) {
+    start_with_long_syncs();
+    begin_detached_sync();
+    cr_assert_gt(tick_meanwhile(RANGE_HUNG_SYNC_US - LONG_US), 0);
+    cr_assert_gt(tick_meanwhile(LONG_US), 0);
+    cr_assert(solo_replica(SOLO_LEFT)->leads);
+    cr_assert_eq(tick_meanwhile(LONG_US), 0);
+    end_detached_sync();
+}
+
+Test(range_slow_disk, a_leader_falls_silent_if_its_followers_are_much_faster) {
+    start_with_long_syncs();
+    begin_detached_sync();
+    (void)solo_send(solo_put("a", "1"));
+    cr_assert_gt(tick_meanwhile(solo.config.election_ticks * SOLO_TICK_US), 0);
+    cr_assert_eq(tick_meanwhile(LONG_US), 0);
+    end_detached_sync();
+}
+
+Test(range_slow_disk, nothing_is_written_beside_a_sync_that_needs_a_pause) {
+    start_with_long_syncs();
+    range_worker_require_sync(solo.worker);
+    begin_detached_sync();
+    solo_ignore(RAFT_MSG_APPEND);
+    const struct range_reply *write = solo_send(solo_put("a", "1"));
+    cr_assert_gt(tick_meanwhile(LONG_US), 0);
+    cr_assert_eq(solo_replica(SOLO_LEFT)->commands->pending_count, 1);
+    cr_assert_not(solo.worker->log_needs_sync);
+    end_detached_sync();
+    solo_resume();
+    solo_run_us(LONG_US);
+    SOLO_EXPECT(write, RANGE_REPLY_OK);
+}
+
+Test(range_slow_disk, a_pause_that_is_wanted_meanwhile_gets_a_sync_of_its_own) {
+    start_with_long_syncs();
+    range_worker_require_sync(solo.worker);
+    begin_detached_sync();
+    range_worker_require_sync(solo.worker);
+    end_detached_sync();
+    cr_assert(range_worker_turn(solo.worker, solo.now_us));
+    cr_assert_not(range_worker_detach_sync(solo.worker));
+    end_turn_after(LONG_US);
 }

@@ -304,7 +304,9 @@ static uint64_t worker_due_us(const struct sim_node *node, uint32_t index) {
     struct range_worker *worker = range_store_worker(node->store, index);
     if (driver->syncing) {
         bool interim = range_worker_takes_interim_turn(worker) && atomic_load(&worker->queued) > 0;
-        return max_u64(driver->rest_until_us, interim ? 0 : driver->sync_done_us);
+        uint64_t tick_us = range_worker_interim_tick_us(worker);
+        if (tick_us != UINT64_MAX) tick_us = sim_host_when(&node->host, tick_us);
+        return max_u64(driver->rest_until_us, interim ? 0 : min_u64(tick_us, driver->sync_done_us));
     }
     uint64_t due_us = range_worker_pending(worker)
                           ? node->host.sim->now_us
