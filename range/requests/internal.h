@@ -69,6 +69,9 @@ struct range_load {
     struct pace pace;      /* waiting commands, and those in this leadership's log */
     uint64_t waiting_work; /* of it: of the waiting commands */
     uint64_t log_us;       /* of a replica: from proposal to answer, of late (a moving average) */
+    /* Large commands. A replica counts them above as well, whereas a worker has them only here. */
+    uint64_t large_work, large_waiting_work; /* of a replica */
+    struct pace large_pace;                  /* of a worker */
 };
 
 /* A command's way: it waits; and is taken back, or goes into the log; and is applied there, whether

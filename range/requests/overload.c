@@ -13,7 +13,10 @@
  *     the first command that waits is not passed after three quarters of its time.
  *
  * Estimates are made from the work that was applied of late (base/pace.h), by the range and by its
- * worker: the first knows a hot range, the second that many ranges share a disk. */
+ * worker: the first knows a hot range, the second that many ranges share a disk.
+ *
+ * A worker measures large commands apart. They spend their time on a link, where the commands of
+ * other ranges overtake them (range/lanes/), so those must not be refused for them. */
 #include "range/requests/internal.h"
 
 #include "base/assert.h"
@@ -22,9 +25,25 @@
 
 /* An entry waits for the sync that is under way, and then for its own. */
 #define SYNCS_IN_LOG 2U
+#define LARGE_WORK (128U << 10)
 
 static uint64_t work_of(size_t command_bytes) {
     return command_bytes + RANGE_WORK_PER_COMMAND;
+}
+
+static uint64_t if_large(uint64_t work) {
+    return work >= LARGE_WORK ? work : 0;
+}
+
+static struct pace *common_pace(const struct range_worker *worker, uint64_t work) {
+    return if_large(work) ? &worker->load->large_pace : &worker->load->pace;
+}
+
+bool range_overload_admits_large(const struct range_worker *worker, size_t command_bytes,
+                                 uint64_t deadline_us) {
+    if (!if_large(work_of(command_bytes))) return true;
+    return worker->now_us + 2 * pace_wait_us(&worker->load->large_pace, worker->now_us) <=
+           deadline_us;
 }
 
 bool range_overload_admits(const struct range_replica *replica, uint64_t deadline_us) {
@@ -36,7 +55,7 @@ bool range_overload_admits(const struct range_replica *replica, uint64_t deadlin
 }
 
 bool range_overload_has_commands(const struct range_worker *worker) {
-    return worker->load->pace.queued > 0;
+    return worker->load->pace.queued > 0 || worker->load->large_pace.queued > 0;
 }
 
 bool range_overload_replica_has_commands(const struct range_replica *replica) {
@@ -46,7 +65,8 @@ bool range_overload_replica_has_commands(const struct range_replica *replica) {
 static void enter_paces(struct range_replica *replica, uint64_t work) {
     struct range_worker *worker = replica->worker;
     pace_enter(&replica->load->pace, work, worker->now_us);
-    pace_enter(&worker->load->pace, work, worker->now_us);
+    pace_enter(common_pace(worker, work), work, worker->now_us);
+    replica->load->large_work += if_large(work);
 }
 
 /* A command that is deferred counts only once it is proposed: its wait says nothing of the pace. */
@@ -57,13 +77,15 @@ void range_overload_enter(const struct range_pending *pending) {
     if (pending->may_defer) return;
     enter_paces(replica, work);
     replica->load->waiting_work += work;
-    worker->load->waiting_work += work;
+    replica->load->large_waiting_work += if_large(work);
+    worker->load->waiting_work += work - if_large(work);
 }
 
 static void stop_waiting(const struct range_pending *pending, uint64_t work) {
     ASSERT_CMP(pending->replica->load->waiting_work, >=, work);
     pending->replica->load->waiting_work -= work;
-    pending->replica->worker->load->waiting_work -= work;
+    pending->replica->load->large_waiting_work -= if_large(work);
+    pending->replica->worker->load->waiting_work -= work - if_large(work);
 }
 
 void range_overload_withdraw(const struct range_pending *pending) {
@@ -71,7 +93,8 @@ void range_overload_withdraw(const struct range_pending *pending) {
     if (pending->may_defer) return;
     stop_waiting(pending, work);
     pace_withdraw(&pending->replica->load->pace, work);
-    pace_withdraw(&pending->replica->worker->load->pace, work);
+    pace_withdraw(common_pace(pending->replica->worker, work), work);
+    pending->replica->load->large_work -= if_large(work);
 }
 
 void range_overload_propose(const struct range_pending *pending) {
@@ -90,8 +113,10 @@ void range_overload_apply(struct range_replica *replica, const struct raft_entry
                           size_t command_bytes) {
     /* What earlier leaders left behind is in nobody's account. */
     if (!replica->leads || entry->id.term != replica->lead_term) return;
-    serve(replica->worker, &replica->load->pace, work_of(command_bytes));
-    serve(replica->worker, &replica->worker->load->pace, work_of(command_bytes));
+    uint64_t work = work_of(command_bytes);
+    serve(replica->worker, &replica->load->pace, work);
+    serve(replica->worker, common_pace(replica->worker, work), work);
+    replica->load->large_work -= if_large(work);
 }
 
 void range_overload_answer(const struct range_pending *pending) {
@@ -103,17 +128,24 @@ void range_overload_answer(const struct range_pending *pending) {
 
 void range_overload_forget(struct range_replica *replica) {
     ASSERT_CMP(replica->load->waiting_work, ==, 0);
-    pace_withdraw(&replica->worker->load->pace, replica->load->pace.queued);
+    uint64_t large = replica->load->large_work;
+    pace_withdraw(&replica->worker->load->pace, replica->load->pace.queued - large);
+    pace_withdraw(&replica->worker->load->large_pace, large);
+    replica->load->large_work = 0;
     pace_clear(&replica->load->pace);
 }
 
 void range_overload_move(struct range_replica *replica, struct range_worker *to) {
     struct range_worker *from = replica->worker;
-    uint64_t queued = replica->load->pace.queued;
+    uint64_t large = replica->load->large_work;
+    uint64_t queued = replica->load->pace.queued - large;
+    uint64_t waiting = replica->load->waiting_work - replica->load->large_waiting_work;
+    pace_withdraw(&from->load->large_pace, large);
+    if (large > 0) pace_enter(&to->load->large_pace, large, to->now_us);
     pace_withdraw(&from->load->pace, queued);
-    from->load->waiting_work -= replica->load->waiting_work;
+    from->load->waiting_work -= waiting;
     if (queued > 0) pace_enter(&to->load->pace, queued, to->now_us);
-    to->load->waiting_work += replica->load->waiting_work;
+    to->load->waiting_work += waiting;
 }
 
 /* ---- the log ---- */

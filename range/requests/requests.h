@@ -190,6 +190,9 @@ void range_gather_forget_oracle(struct range_worker *worker);
 
 /* Whether there is time enough for a command, as far as can be known. */
 bool range_overload_admits(const struct range_replica *replica, uint64_t deadline_us);
+/* A large command also waits for the large ones of other ranges. True for any other. */
+bool range_overload_admits_large(const struct range_worker *worker, size_t command_bytes,
+                                 uint64_t deadline_us);
 /* Whether any command of the worker waits, or is in a log and not applied. */
 bool range_overload_has_commands(const struct range_worker *worker);
 bool range_overload_replica_has_commands(const struct range_replica *replica);

@@ -172,7 +172,10 @@ static bool check_time(const struct admission *call, bool is_step) {
         refuse(call, RANGE_REPLY_TIMEOUT);
         return false;
     }
-    if (is_step || range_overload_admits(call->replica, deadline_us)) return true;
+    if (is_step) return true;
+    if (range_overload_admits(call->replica, deadline_us) &&
+        range_overload_admits_large(call->worker, call->request.command.len, deadline_us))
+        return true;
     metric_add(&metric_range_refused_late_total, 1);
     note_stall(call, STALL_OVERLOAD);
     range_overload_refuse(call->replica, call->client, call->request.call_id);

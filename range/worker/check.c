@@ -151,7 +151,7 @@ static void check_steps(const struct range_worker *worker) {
 
 void range_worker_check(const struct range_worker *worker) {
     size_t bytes = 0;
-    uint64_t work = 0, waiting_work = 0;
+    uint64_t work = 0, waiting_work = 0, large_work = 0;
     uint32_t leaders = 0;
     LIST_FOR_EACH (node, &worker->all) {
         const struct range_replica *replica = CONTAINER_OF(node, struct range_replica, in_all);
@@ -161,11 +161,13 @@ void range_worker_check(const struct range_worker *worker) {
         range_check(replica);
         bytes += replica->commands->pending_bytes;
         work += replica->load->pace.queued;
-        waiting_work += replica->load->waiting_work;
+        waiting_work += replica->load->waiting_work - replica->load->large_waiting_work;
+        large_work += replica->load->large_work;
         leaders += replica->leads ? 1 : 0;
     }
     ASSERT_CMP(worker->clients->pending_bytes, ==, bytes);
-    ASSERT_CMP(worker->load->pace.queued, ==, work);
+    ASSERT_CMP(worker->load->pace.queued, ==, work - large_work);
+    ASSERT_CMP(worker->load->large_pace.queued, ==, large_work);
     ASSERT_CMP(worker->load->waiting_work, ==, waiting_work);
     ASSERT_CMP(worker->clients->pending_count, ==, worker->clients->deadlines.count);
     if (worker->clients->pending_count == 0) ASSERT_CMP(worker->clients->held_bytes, ==, 0);

@@ -72,12 +72,16 @@ static void write_small_beside_large(struct run *run, uint64_t bytes_per_s) {
     write_values(run, 0, LARGE_VALUES, VALUE_BYTES);
     uint64_t copy_us = (uint64_t)LARGE_VALUES * VALUE_BYTES * SIM_SECOND_US / bytes_per_s;
     sim_run_us(sim, copy_us + SIM_TICK_US);
-    for (uint32_t key = SIM_PROGRAM_RANGE_KEYS; key < SERIAL_KEYS; key += SIM_PROGRAM_RANGE_KEYS)
-        write_values(run, key, 1, 1);
-    sim_run_us(sim, copy_us); /* half of what the leader needs for two followers */
-    if (run->begun - run->done > 1)
-        sim_broken(sim, "a large write holds up no other range", "%u writes are under way",
-                   run->begun - run->done);
+    /* The leader needs twice that for two followers. */
+    for (int round = 0; round < 2; round++) {
+        for (uint32_t key = SIM_PROGRAM_RANGE_KEYS; key < SERIAL_KEYS;
+             key += SIM_PROGRAM_RANGE_KEYS)
+            write_values(run, key, 1, 1);
+        sim_run_us(sim, copy_us);
+        if (run->begun - run->done > 1)
+            sim_broken(sim, "a large write holds up no other range", "%u writes are under way",
+                       run->begun - run->done);
+    }
     await_writes(run);
 }
 
