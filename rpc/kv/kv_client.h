@@ -80,7 +80,8 @@ uint32_t kv_client_outstanding(const struct kv_client *client);
 /* ---- guests: requests that travel by the pipe of another client ---- */
 
 /* A pipe is silent when it has served nothing for so long, or for half the time of a guest,
- * although a guest was sent. A router has the same patience with a node. */
+ * although a guest was sent. A router has the same patience with a node. A large guest adds
+ * the time that slow links may need for it. */
 #define KV_CLIENT_SILENCE_US 500000u
 
 /* As kv_client_submit at `home`, but by the pipe of `via`, unless that is backed up. `via` is

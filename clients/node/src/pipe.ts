@@ -66,10 +66,12 @@ export class Pipe {
     this.ended = this.receive();
   }
 
-  call(call: PipeCall, timeoutMs: number): Promise<PipeReply> {
+  call(call: PipeCall, timeoutMs: number, onSize?: (bytes: number) => void): Promise<PipeReply> {
     const id = call.id = ++this.lastId;
     call.timeoutUs = timeoutMs * 1000;
-    this.unsent.set(id, encodeCall(call));
+    const encoded = encodeCall(call);
+    this.unsent.set(id, encoded);
+    onSize?.(encoded.length);
     if (!this.sending) setImmediate(() => this.send());
     this.sending = true;
     return new Promise((resolve, reject) => {

@@ -7,6 +7,9 @@ import type { PipeCall, PipeReply } from "./wire";
 const SILENCE_MS = 500; // a router has the same patience with a node
 const SILENCE_MIN_MS = 50; // one impatient call must not condemn a healthy node
 const LATE_MS = 100;
+// Silence begins when slow links could have carried a large call.
+const LARGE_BYTES = 65_536;
+const BYTES_PER_MS = 1000;
 const REST_MS_MIN = 1000;
 const REST_MS_MAX = 32_000;
 
@@ -26,6 +29,7 @@ export class Way {
   private restUntil = 0;
   private calls = 0;
   private silentAt = 0; // unless it serves a call before; 0: none waits for that
+  private carriedAt = 0; // it is not silent before
   private silentAfter = -1; // so many messages of the pipe
   private timer?: NodeJS.Timeout;
 
@@ -68,7 +72,7 @@ export class Way {
       this.watch();
     }
     try {
-      const reply = await this.pipe.call(call, timeoutMs);
+      const reply = await this.pipe.call(call, timeoutMs, (bytes) => this.allow(bytes, timeoutMs));
       this.served();
       return reply;
     } catch (error) {
@@ -78,6 +82,12 @@ export class Way {
     } finally {
       this.calls--;
     }
+  }
+
+  private allow(bytes: number, timeoutMs: number): void {
+    if (bytes < LARGE_BYTES) return;
+    const allowanceMs = Math.min(SILENCE_MS + bytes / BYTES_PER_MS, timeoutMs);
+    this.carriedAt = Math.max(this.carriedAt, performance.now() + allowanceMs);
   }
 
   private served(): void {
@@ -99,6 +109,7 @@ export class Way {
     const now = performance.now();
     // This program stood still, and replies may be waiting.
     if (now > this.silentAt + LATE_MS) this.silentAt = now + LATE_MS;
+    this.silentAt = Math.max(this.silentAt, this.carriedAt);
     if (now < this.silentAt) return this.watch();
     this.silentAt = 0;
     this.silentAfter = this.calls > 0 ? this.pipe.messages : -1;

@@ -12,6 +12,7 @@ from .v1 import kv_pb2 as kv
 SILENCE_S = 0.5  # a router has the same patience with a node
 SILENCE_MIN_S = 0.05  # one impatient call must not condemn a healthy node
 LATE_S = 0.1
+LARGE_BYTES, BYTE_S = 65536, 1e-6  # silence begins when slow links could have carried a large call
 REST_S_MIN, REST_S_MAX = 1.0, 32.0
 
 
@@ -29,6 +30,7 @@ class Way:
         self._rest_s = self._rest_until = 0.0
         self._calls = 0
         self._silent_at = 0.0  # unless it serves a call before; 0: none waits for that
+        self._carried_at = 0.0  # it is not silent before
         self._silent_after = -1  # so many messages of the pipe
         self._timer: asyncio.TimerHandle | None = None
 
@@ -60,6 +62,9 @@ class Way:
     async def call(self, call: kv.PipeCall, timeout_s: float) -> kv.PipeReply:
         assert self.pipe
         self._calls += 1
+        if (size := call.ByteSize()) >= LARGE_BYTES:
+            allowance_s = min(SILENCE_S + size * BYTE_S, timeout_s)
+            self._carried_at = max(self._carried_at, time.monotonic() + allowance_s)
         if not self._silent_at:
             self._silent_at = time.monotonic() + min(SILENCE_S, max(timeout_s, SILENCE_MIN_S))
             self._watch()
@@ -95,6 +100,7 @@ class Way:
         now = time.monotonic()
         if now > self._silent_at + LATE_S:  # this program stood still, and replies may be waiting
             self._silent_at = now + LATE_S
+        self._silent_at = max(self._silent_at, self._carried_at)
         if now < self._silent_at:
             self._watch()
             return

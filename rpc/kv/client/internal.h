@@ -77,7 +77,8 @@ struct kv_client {
     struct buf out;
     uint32_t guests_sent;
     uint64_t silent_at_us; /* unless the pipe serves a request before; 0: no guest waits for that */
-    bool silent;           /* and nothing has come since */
+    uint64_t carried_at_us; /* it is not silent before: a large guest may still be on its way */
+    bool silent;            /* and nothing has come since */
     struct rpc_timer silence_timer;
 };
 

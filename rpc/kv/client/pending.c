@@ -1,6 +1,7 @@
 /* A request from its submission to its answer: its lists, its deadline, and a guest's way home. */
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "range/lanes/lanes.h"
 #include "rpc/kv/client/internal.h"
 
 #define SPARE_MAX 4096U
@@ -113,6 +114,10 @@ void kv_guest_note_sent(struct kv_client *client, const struct pending *pending,
     uint64_t at_us = now_us + min_u64(max_u64(half_us, RETURN_US_MIN), KV_CLIENT_SILENCE_US);
     if (client->silent_at_us == 0 || at_us < client->silent_at_us) client->silent_at_us = at_us;
     client->guests_sent++;
+    uint64_t allowance_us = range_lanes_allowance_us(pending->packed.len);
+    if (allowance_us == 0) return;
+    at_us = now_us + min_u64(KV_CLIENT_SILENCE_US + allowance_us, half_us);
+    client->carried_at_us = max_u64(client->carried_at_us, at_us);
 }
 
 void kv_guests_note_served(struct kv_client *client) {
@@ -128,6 +133,8 @@ void kv_silence_arm(struct kv_client *client) {
 
 void kv_silence_fire(struct rpc_timer *timer) {
     struct kv_client *client = CONTAINER_OF(timer, struct kv_client, silence_timer);
+    if (client->silent_at_us > 0)
+        client->silent_at_us = max_u64(client->silent_at_us, client->carried_at_us);
     if (client->silent_at_us == 0 || client->silent_at_us > rpc_loop_now_us(client->loop)) return;
     client->silent_at_us = 0;
     client->silent = client->guests_sent > 0;

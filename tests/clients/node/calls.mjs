@@ -8,6 +8,7 @@ import {
   remove,
 } from "../../../clients/node/dist/index.js";
 import { Spans, SPANS_MAX } from "../../../clients/node/dist/spans.js";
+import { Way } from "../../../clients/node/dist/way.js";
 
 const range = (count) => [...Array(count).keys()];
 let tests = 0;
@@ -261,4 +262,17 @@ test("the spans of hints are bounded", () => {
     for (const at of range(most + 100)) spans.put(key(at), key(at + 1), "1");
     assert.equal(spans.size, most);
   }
+});
+
+test("a way is not silent while a slow link may carry a large call", async () => {
+  const began = performance.now();
+  const silent = new Promise((resolve) => {
+    const way = new Way({}, true, () => resolve(performance.now() - began));
+    const call = (_call, _timeoutMs, onSize) => new Promise(() => onSize(600_000));
+    way.use({ call, failAll() {}, link: { failure() {} } });
+    void way.call({}, 10_000);
+  });
+  const alive = setTimeout(() => {}, 10_000); // the way's own timer keeps no process running
+  assert.ok(await silent > 1000);
+  clearTimeout(alive);
 });

@@ -13,6 +13,8 @@ import flotilla
 from flotilla import add, if_absent, if_equals, if_exists, if_unchanged, if_version, insert, put
 from flotilla._spans import BYTES_MAX, SPANS_MAX, Spans
 from flotilla._values import to_span
+from flotilla._way import Way
+from flotilla.v1 import kv_pb2
 
 
 class Blocking(unittest.TestCase):
@@ -236,6 +238,14 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
         async with (flotilla.AsyncClient(os.environ["SLOW_ADDRESS"], certs_dir="") as db,
                     db.watch("", after=1) as events, asyncio.timeout(10)):
             self.assertEqual((await anext(events)).key, b"late")
+
+    async def test_a_way_is_not_silent_while_a_slow_link_may_carry_a_large_call(self):
+        silent, loop = asyncio.Event(), asyncio.get_running_loop()
+        way, began = Way(None, True, lambda node: silent.set()), loop.time()
+        way.use(unittest.mock.Mock(call=lambda call, timeout_s: silent.wait()))
+        write = kv_pb2.WriteRequest(operations=[kv_pb2.Operation(key=b"k", put=bytes(600000))])
+        await asyncio.wait_for(way.call(kv_pb2.PipeCall(write=write), 10), 10)
+        self.assertGreater(loop.time() - began, 1)
 
     async def test_a_leader_that_serves_others_keeps_the_call(self):
         async with (flotilla.AsyncClient(os.environ["BUSY_ADDRESS"], certs_dir="") as db,

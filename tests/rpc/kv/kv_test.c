@@ -537,6 +537,37 @@ Test(rpc_kv, a_pipe_is_neither_silent_nor_outdated_while_its_server_does_other_w
     rpc_node_client_free(nodes);
 }
 
+Test(rpc_kv, a_pipe_is_not_silent_while_a_slow_link_may_carry_a_large_write) {
+    static const struct kv_client_events events = {.on_open = ignore_open,
+                                                   .on_hint = ignore_hint,
+                                                   .on_silent = note_silence,
+                                                   .on_close = ignore_close};
+    static uint8_t value[1000000];
+    bool was_silent = false;
+    struct kv_client_config config = {.address = address, .events = &events, .ctx = &was_silent};
+    struct waiting other, guest = {.answer = {.fake = &fake}};
+    fake_lead(&fake, "z", 3);
+    connect_client(false);
+    ask_put("z", "v", &other);
+    struct kv_client *via = kv_client_new(suite_user_loop(loop), &config);
+    while (!kv_client_takes_guests(via))
+        ask_put("a", "v", &other);
+
+    struct txn_op op = put_op("z", "");
+    op.value = slice_make(value, sizeof(value));
+    struct txn_command command = {.ops = &op, .op_count = 1};
+    struct router_request request = {
+        .op = ROUTER_WRITE, .command = &command, .deadline_us = rpc_loop_now_us(loop) + WAIT_US};
+    fake_freeze(&fake, 3);
+    uint64_t began_us = rpc_loop_now_us(loop);
+    kv_client_submit_via(client, via, &request, on_answer, &guest);
+    cr_assert(rpc_loop_run_until(loop, &was_silent, WAIT_US), "the allowance ends");
+    cr_expect_gt(rpc_loop_now_us(loop) - began_us, 2 * KV_CLIENT_SILENCE_US);
+    fake_thaw(&fake, 3);
+    await(&guest);
+    kv_client_free(via);
+}
+
 Test(rpc_kv_messages, priority_travels_with_a_write) {
     struct arena arena;
     struct buf error = {0};
