@@ -466,6 +466,7 @@ static void choose_overload(struct sim *sim) {
 
 static void choose_bulk(struct sim *sim) {
     struct sim_config *config = &sim->config;
+    config->ranges = SERIAL_KEYS;
     config->raft_in_order = true;
     config->finalized_us = 0;
     config->request_window_ms = TXN_REQUEST_WINDOW_MS;

@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 
+#include "range/metrics.h"
 #include "range/worker/worker.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/machines/links.h"
@@ -12,6 +13,7 @@
 #define VALUE_BYTES (64U << 10)
 #define LARGE_VALUES 24U
 #define CROWD 8U
+#define ROUNDS 4U /* of small writes beside the large one */
 
 struct run {
     struct sim *sim;
@@ -72,15 +74,15 @@ static void write_small_beside_large(struct run *run, uint64_t bytes_per_s) {
     write_values(run, 0, LARGE_VALUES, VALUE_BYTES);
     uint64_t copy_us = (uint64_t)LARGE_VALUES * VALUE_BYTES * SIM_SECOND_US / bytes_per_s;
     sim_run_us(sim, copy_us + SIM_TICK_US);
-    /* The leader needs twice that for two followers. */
-    for (int round = 0; round < 2; round++) {
-        for (uint32_t key = SIM_PROGRAM_RANGE_KEYS; key < SERIAL_KEYS;
-             key += SIM_PROGRAM_RANGE_KEYS)
+    int64_t refused = atomic_load(&metric_range_refused_busy_total.value);
+    /* The leader needs twice that time for two followers. */
+    for (uint32_t round = 1; round <= ROUNDS; round++) {
+        for (uint32_t key = 1; key < SERIAL_KEYS; key++)
             write_values(run, key, 1, 1);
-        sim_run_us(sim, copy_us);
-        if (run->begun - run->done > 1)
-            sim_broken(sim, "a large write holds up no other range", "%u writes are under way",
-                       run->begun - run->done);
+        sim_run_us(sim, 2 * copy_us / ROUNDS);
+        bool late = run->begun - run->done > 1 + 2 * SERIAL_KEYS / sim->config.nodes;
+        if (late || atomic_load(&metric_range_refused_busy_total.value) != refused)
+            sim_broken(sim, "a large write holds up no other range", "in round %u", round);
     }
     await_writes(run);
 }
@@ -91,7 +93,7 @@ uint64_t sim_bulk_run(struct sim *sim) {
     run->sim = sim;
     sim_run_until(sim, sim_rules_led, "ranges get leaders");
     sim_run_us(sim, UINT64_C(3) * SIM_SECOND_US); /* nodes hear of the cluster version */
-    for (uint32_t key = 0; key < SERIAL_KEYS; key += SIM_PROGRAM_RANGE_KEYS)
+    for (uint32_t key = 0; key < SERIAL_KEYS; key++)
         write_values(run, key, 1, 1);
     write_values(run, 0, 1, VALUE_BYTES); /* the router of the large write finds its leader */
     await_writes(run);

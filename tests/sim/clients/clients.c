@@ -65,7 +65,8 @@ void sim_clients_split_keys(const struct sim *sim, struct buf *out) {
     uint32_t ranges = sim->config.ranges, groups = sim->config.groups;
     for (uint32_t i = 1; i < ranges; i++) {
         if (i > 1) buf_append_byte(out, ',');
-        if (sim->config.programs == SIM_PROGRAMS_OVERLOAD)
+        if (sim->config.programs == SIM_PROGRAMS_OVERLOAD ||
+            sim->config.programs == SIM_PROGRAMS_BULK)
             buf_append(out, sim_program_key(i));
         else if (sim->config.programs)
             buf_append(out, sim_program_key(i * SIM_PROGRAM_RANGE_KEYS));
