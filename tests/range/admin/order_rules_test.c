@@ -241,6 +241,13 @@ Test(range_order_rules, only_a_leader_transfers_and_only_to_another_voter) {
     cr_assert(leader->offered_to_node == 0 && solo.sent_count == 0);
 }
 
+/* One tick's worth of it: the others stay the script's. */
+static void drain(void) {
+    leader->worker->draining = true;
+    range_transfer_drain(leader->worker);
+    leader->worker->draining = false;
+}
+
 Test(range_order_rules, nobody_who_is_on_the_way_out_is_asked_to_lead) {
     script_reset();
     leader = script_create(script_range(2, "c", "m", "vodi"));
@@ -252,14 +259,14 @@ Test(range_order_rules, nobody_who_is_on_the_way_out_is_asked_to_lead) {
         script_progress(leader, node)->recently_active = true;
     range_transfer_to_node(leader->worker, 2, 2);
     cr_assert(leader->descriptor.joint && leader->offered_to_node == 0);
-    range_transfer_drain(leader->worker);
+    drain();
     cr_assert_eq(leader->offered_to_node, 4);
 }
 
 /* ---- draining ---- */
 
 static uint64_t drain_once(void) {
-    range_transfer_drain(leader->worker);
+    drain();
     return offered_to();
 }
 
