@@ -1,9 +1,9 @@
 range_sources = files(
-  'close_message.c',
+  'formats/close_message.c',
   'descriptor.c',
   'drain.c',
   'export_message.c',
-  'import_message.c',
+  'formats/import_message.c',
   'metrics.c',
   'permissions.c',
   'replica_goal.c',
