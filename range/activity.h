@@ -8,6 +8,7 @@
 #ifndef FLOTILLA_RANGE_ACTIVITY_H
 #define FLOTILLA_RANGE_ACTIVITY_H
 
+#include "base/control/stall.h"
 #include "base/telemetry/key_counts.h"
 
 struct range_store;
@@ -44,5 +45,21 @@ struct range_activity {
 /* Any thread. The result needs range_activity_done. */
 void range_store_take_activity(struct range_store *store, struct range_activity *ret_activity);
 void range_activity_done(struct range_activity *activity);
+
+/* ---- what keeps writes from going through, for heartbeats; any thread ---- */
+
+/* Nothing is reported before it has lasted so long. */
+#define RANGE_STALL_MS UINT64_C(5000)
+#define RANGE_STALL_LOCK_MS UINT64_C(10000)
+#define RANGE_STALL_EXPIRY_MS UINT64_C(30000)
+
+/* About a second old. It waits for no turn, so it also tells of a worker that stands still. */
+struct stalls range_store_stalls(struct range_store *store);
+
+/* For how long the node's reaper has been late; 0: it is not. */
+struct range_overdue {
+    uint64_t expiry_ms, refused_holds_ms;
+};
+void range_store_set_overdue(struct range_store *store, struct range_overdue overdue);
 
 #endif

@@ -1,5 +1,5 @@
 /* Why writes do not go through on a node, or what is long overdue there. Nodes find it out
- * (range/stalls.h), and placement puts it into words (placement/report/stalls.h). */
+ * (range/activity.h), and placement puts it into words (placement/report/stalls.h). */
 #ifndef FLOTILLA_BASE_CONTROL_STALL_H
 #define FLOTILLA_BASE_CONTROL_STALL_H
 

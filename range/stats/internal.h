@@ -2,7 +2,6 @@
 #ifndef FLOTILLA_RANGE_STATS_INTERNAL_H
 #define FLOTILLA_RANGE_STATS_INTERNAL_H
 
-#include "range/stalls.h"
 #include "range/stats/stats.h"
 
 /* ---- activity.c ---- */

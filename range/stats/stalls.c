@@ -1,4 +1,4 @@
-/* Finds the writes that do not go through, whatever the cause (range/stalls.h).
+/* Finds the writes that do not go through, whatever the cause (range/activity.h).
  *
  * A range is stalled while writes wait there or are turned away, and none is applied. That test
  * needs no cause. The cause is read from the leader's state afterwards, so an unforeseen one is
@@ -7,7 +7,7 @@
  *
  * A lock stops some keys while others are written, so each holder that turns writes away is
  * followed by itself. Writes that go through cost nothing here. */
-#include "range/stalls.h"
+#include "range/activity.h"
 
 #include "base/memory.h"
 #include "base/mutex.h"

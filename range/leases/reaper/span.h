@@ -21,11 +21,11 @@
 #include "base/containers/hashmap.h"
 #include "base/containers/heap.h"
 #include "base/containers/list.h"
+#include "range/activity.h"
 #include "range/leases/call.h"
 #include "range/leases/give_backs.h"
 #include "range/leases/reaper.h"
 #include "range/router/watch.h"
-#include "range/stalls.h"
 
 #define SPAN_OUTAGE_US UINT64_C(2000000) /* a pulse may take so long, and counts for so long */
 #define SPAN_BATCH_LEASES 128U

@@ -1,5 +1,5 @@
 /* Leases and holds that do not end when their time is up are reported, and no others. */
-#include "range/stalls.h"
+#include "range/activity.h"
 #include "tests/range/leases/rig.h"
 
 static void start(void) {

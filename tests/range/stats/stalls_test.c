@@ -1,5 +1,5 @@
 /* A node tells which writes do not go through, and why; and tells nothing while they do. */
-#include "range/stalls.h"
+#include "range/activity.h"
 #include "tests/range/harness/solo.h"
 
 SOLO_SUITE(range_stalls);

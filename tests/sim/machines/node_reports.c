@@ -1,8 +1,8 @@
 /* Which replicas a heartbeat names, as in rpc/placement/placement_heartbeat.c: all in a complete
  * round, else those that changed or are gone. A round may take several heartbeats. After a
  * heartbeat without an answer a complete round begins. */
+#include "range/activity.h"
 #include "range/fitness.h"
-#include "range/stalls.h"
 #include "tests/sim/world.h"
 
 struct report_list {

@@ -7,7 +7,7 @@
 #include "base/numbers.h"
 #include "placement/driver.h"
 #include "placement/report/stalls.h"
-#include "range/stalls.h"
+#include "range/activity.h"
 #include "tests/sim/rules/rules.h"
 
 #define TRIALS_PER_MILLE 200U
