@@ -316,9 +316,9 @@ Test(placement_plans, a_slow_disk_loses_its_leaders) {
     pass(35000, 3);
     cr_assert_eq(group_status(&group).problem_count, 0, "all are equally slow");
     sync_us[1] = sync_us[3] = 1000;
-    pass(10000, 3);
+    pass(2500, 3);
     cr_assert_gt(count_led(2), 0, "it may pass");
-    pass(10000, 3);
+    pass(5000, 3);
     cr_assert_eq(count_led(2), 0);
     cr_assert_eq(group_status(&group).problem_count, 1);
     sync_us[2] = 1000;
