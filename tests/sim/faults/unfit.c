@@ -8,6 +8,7 @@
 #include "tests/sim/world.h"
 
 #define STEP_US 100000u
+#define LOOK_US 2000u /* a leadership that it hands on at once must show, too */
 #define STALL_PER_MILLE 250u /* of the steps, for each stream */
 #define NOTICE_US (10 * SIM_SECOND_US)
 #define WATCH_US (4 * SIM_SECOND_US)
@@ -79,9 +80,11 @@ static void suffer(const struct trial *trial, uint64_t us, bool noticed) {
     for (uint64_t end_us = trial->sim->now_us + us; trial->sim->now_us < end_us;) {
         if (trial->fault != FULL_DISK) stall_streams(trial);
         if (noticed) tempt(trial);
-        sim_run_us(trial->sim, STEP_US);
+        for (uint32_t look = 0; look < STEP_US / LOOK_US; look++) {
+            sim_run_us(trial->sim, LOOK_US);
+            if (noticed) check_victim(trial);
+        }
         check_witnesses(trial);
-        if (noticed) check_victim(trial);
     }
 }
 
