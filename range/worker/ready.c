@@ -108,6 +108,8 @@ void range_ready_take(struct range_worker *worker) {
         }
         range_replica_follow_quiet(replica);
         range_status_stale(replica);
+        /* A snapshot may have ended the neighbour that came next, and taken it off this list. */
+        if (node_next != &worker->touched) node_next = node->next;
         /* One that installs a snapshot is touched when it is in. */
         if (replica->life == RANGE_INSTALLING || !raft_has_ready(replica->raft)) list_remove(node);
     }

@@ -8,7 +8,7 @@
 #include "tests/sim/world.h"
 
 #define STEP_US 100000u
-#define LOOK_US 2000u /* a leadership that it hands on at once must show, too */
+#define LOOK_US 2000u        /* a leadership that it hands on at once must show, too */
 #define STALL_PER_MILLE 250u /* of the steps, for each stream */
 #define NOTICE_US (10 * SIM_SECOND_US)
 #define WATCH_US (4 * SIM_SECOND_US)
