@@ -151,3 +151,16 @@ Test(base_pace, who_is_refused_comes_back_later_the_more_there_are) {
     cr_assert_lt(pace_refuse(&pace, now_us), PACE_RETRY_US_MAX / 100);
     cr_assert_eq(pace_refuse(&pace, now_us + 60 * SECOND), PACE_RETRY_US_MIN);
 }
+
+/* Protects writes on a slow disk: a burst counts whole, and not only its first request. */
+Test(base_pace, a_burst_is_not_taken_for_one_request) {
+    struct pace pace = {0};
+    for (int i = 0; i < 50; i++)
+        pace_enter(&pace, 100, SECOND);
+    for (int i = 0; i < 50; i++) {
+        pace_serve(&pace, 100, 2 * SECOND);
+        pace_allow_for_bursts(&pace, SECOND);
+    }
+    cr_assert_geq(pace_work_in(&pace, SECOND), 4900);
+    cr_assert_leq(pace_work_in(&pace, SECOND), 5000);
+}

@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "tests/sim/clients/programs.h"
-#include "tests/sim/faults/spikes.h"
 
 #define RETRY_US 20000u
 /* Of a page's limit, about (range/request.h): key, value, what is around them. */
@@ -261,8 +260,6 @@ static void done(void *ctx, const struct router_reply *reply) {
     ASSERT(client->waiting && client->busy);
     client->waiting = false;
     check_served(client, reply);
-    if (reply->code != ROUTER_OK && client_writes(&client->operation))
-        sim_spikes_write_failed(client->sim, client->sent_us, reply);
     client_told(client, reply);
     uint64_t pause_us = client->busy ? RETRY_US : client->sim->config.think_us;
     sim_timer_start(client->sim, &client->timer,

@@ -7,7 +7,5 @@
 void sim_spikes_configure(struct sim *sim);
 /* Runs the time of faults. The disks are still slow when it returns. */
 void sim_spikes_run(struct sim *sim);
-/* A client's write that was sent then has failed. */
-void sim_spikes_write_failed(struct sim *sim, uint64_t sent_us, const struct router_reply *reply);
 
 #endif

@@ -445,6 +445,14 @@ Test(router_coordinator, heartbeats_go_one_at_a_time_until_the_client_is_answere
     ASKED("finish a 20");
 }
 
+Test(router_coordinator, a_heartbeat_that_waits_for_a_slow_disk_is_followed_in_time) {
+    begin("id");
+    leader_pass(ROUTER_HEARTBEAT_US);
+    ASKED("heartbeat a");
+    leader_pass(TXN_LOCK_TTL_MS * 1000 * 3 / 5);
+    ASKED("heartbeat a");
+}
+
 Test(router_coordinator, no_heartbeat_follows_one_that_was_answered_before_the_commit) {
     begin("id");
     leader_pass(ROUTER_HEARTBEAT_US);

@@ -154,3 +154,21 @@ Test(router, does_not_resend_to_a_node_that_works_off_a_long_queue) {
     fake_done(&fake);
     memory_free(others);
 }
+
+/* A node whose writes take longer than an attempt is not sent each of them twice. */
+Test(router, learns_how_long_a_slow_disk_takes) {
+    struct fake fake;
+    struct answer answer;
+    fake_start_warm(&fake, 1);
+    fake.delay_min_us = fake.delay_max_us = 350000;
+    uint64_t attempts = 0;
+    for (int i = 0; i < 3; i++) {
+        uint64_t before = fake_requests(&fake);
+        fake_put(&fake, "h", "v", (const char *[]){"a", "b", "c"}[i], &answer);
+        fake_run(&fake, fake.now_us + 5 * FAKE_SECOND);
+        cr_assert(answer.times == 1 && answer.code == ROUTER_OK, "%d: %s", i, answer.text);
+        attempts = fake_requests(&fake) - before;
+    }
+    cr_assert_eq(attempts, 1);
+    fake_done(&fake);
+}
