@@ -117,6 +117,16 @@ static struct plan_conduct *conduct_of(struct plan_memory *memory, const struct 
     return conduct;
 }
 
+/* A restart may have changed the node's setting. No reserve is above a quarter of its disk, but a
+ * node goes on saying that it is full for a moment after it has room. */
+static void note_reserve(struct plan_conduct *conduct, const struct plan_node *node,
+                         bool restarted) {
+    bool full = node->ailment == PLAN_FULL && node->available_bytes <= node->capacity_bytes / 4;
+    if (restarted) conduct->reserve_bytes = 0;
+    if (full && (restarted || !conduct->was_full)) conduct->reserve_bytes = node->available_bytes;
+    conduct->was_full = full;
+}
+
 /* What happens while a node is drained was asked for. */
 bool plan_memory_watch(struct plan_memory *memory, const struct plan_node *node, uint64_t now_ms) {
     uint64_t started_ms = now_ms > node->started_ms_ago ? now_ms - node->started_ms_ago : 0;
@@ -128,12 +138,20 @@ bool plan_memory_watch(struct plan_memory *memory, const struct plan_node *node,
     if (node->state == PLAN_NODE_UP && (!well || restarted)) conduct->fault_ms = now_ms;
     if (restarted) conduct->started_ms = started_ms;
     conduct->was_well = well;
+    note_reserve(conduct, node, restarted);
     if (conduct->faults < 2) return true;
     uint64_t probation_ms = PLAN_PROBATION_MS;
     for (uint32_t i = 2; i < conduct->faults && probation_ms < PLAN_PROBATION_MS_MAX; i++)
         probation_ms *= 2;
     if (probation_ms > PLAN_PROBATION_MS_MAX) probation_ms = PLAN_PROBATION_MS_MAX;
     return now_ms - conduct->fault_ms >= probation_ms;
+}
+
+uint64_t plan_memory_reserve_bytes(const struct plan_memory *memory, const struct plan_node *node) {
+    const struct plan_conduct *conduct =
+        (const struct plan_conduct *)idmap_get(&memory->conducts, node->node_id);
+    ASSERT(conduct);
+    return conduct->reserve_bytes;
 }
 
 void plan_memory_receives(struct plan_memory *memory, const struct plan_node *node,

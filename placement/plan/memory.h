@@ -43,7 +43,8 @@ struct plan_left {
 
 struct plan_conduct {
     struct idmap_node by_node;
-    bool was_well;
+    bool was_well, was_full;
+    uint64_t reserve_bytes; /* free when it last became full, in this run; 0: it has not */
     uint32_t faults;
     uint64_t fault_ms; /* when it was unwell last */
     uint64_t started_ms;
@@ -82,6 +83,9 @@ bool plan_memory_forget_outdated(struct plan_memory *memory);
 
 /* To be called once in a round for each node. True: it may be given leaders. */
 bool plan_memory_watch(struct plan_memory *memory, const struct plan_node *node, uint64_t now_ms);
+
+/* About how much of a watched node's disk is its reserve; 0: not known. */
+uint64_t plan_memory_reserve_bytes(const struct plan_memory *memory, const struct plan_node *node);
 
 /* Balancing begins to send a replica to a node that is watched. */
 void plan_memory_receives(struct plan_memory *memory, const struct plan_node *node,

@@ -110,6 +110,7 @@ static void classify(struct plan_round *round, uint32_t node) {
                      "%s, so it gets no leaders and no new replicas",
                      plan_ailment_words(row->ailment)->what);
     bool trusted = plan_memory_watch(&round->planner->memory, row, round->view->now_ms);
+    tally->reserve_bytes = (double)plan_memory_reserve_bytes(&round->planner->memory, row);
     bool settled = row->started_ms_ago >= round->view->settings.leaders_after_ms;
     tally->reliable = tally->takes && trusted;
     tally->leads = tally->reliable && settled;

@@ -22,6 +22,7 @@ struct plan_tally {
     double scale[PLAN_MEASURES]; /* in which a distance from what is due is measured; above 0 */
     double present_bytes;        /* of its replicas, without what is under way */
     double coming_bytes;
+    double reserve_bytes;     /* of its disk, as far as that is known */
     double hot_key_load;      /* requests per s, of the hot keys that it leads */
     double held_load;         /* the same of the held ranges that it leads */
     uint32_t coming, leaving; /* replicas on their way */

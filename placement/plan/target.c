@@ -7,6 +7,8 @@
 
 /* A disk that is fuller gets nothing more. */
 #define FULL_FRACTION 0.85
+/* A reserve may begin before that. A disk that was relieved is not filled up to it again. */
+#define RESERVE_MARGIN_FRACTION 0.05
 /* A node that would get an unwelcome peer counts as so much fuller. */
 #define NEW_PEER_FULLNESS 0.01
 
@@ -46,7 +48,9 @@ static bool has_room(const struct plan_round *round, uint32_t node, uint64_t byt
     if (row->capacity_bytes == 0) return true;
     double used = (double)row->capacity_bytes - (double)row->available_bytes;
     used += round->tallies[node].coming_bytes + (double)bytes;
-    return used <= FULL_FRACTION * (double)row->capacity_bytes;
+    double capacity = (double)row->capacity_bytes;
+    return used <= FULL_FRACTION * capacity &&
+           used + round->tallies[node].reserve_bytes <= (1 - RESERVE_MARGIN_FRACTION) * capacity;
 }
 
 bool plan_may_take(const struct plan_round *round, uint32_t range, uint32_t node, uint32_t from,
@@ -132,7 +136,7 @@ void plan_obstacles_print(const struct plan_obstacles *obstacles,
         const char *what;
     } rows[] = {
         {obstacles->crowded, "sharing a location with a replica"},
-        {obstacles->full, "over 85% full"},
+        {obstacles->full, "over 85% full or near the reserve"},
         {obstacles->elsewhere, "excluded by the rule"},
         {obstacles->away, "down, unfit, draining or being removed"},
     };

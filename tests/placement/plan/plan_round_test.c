@@ -184,6 +184,22 @@ Test(plan_round, the_target_has_most_room_and_was_not_left_lately) {
     cr_assert_eq(now.searches, 0);
 }
 
+Test(plan_round, a_relieved_disk_is_not_filled_up_to_its_reserve_again) {
+    struct plan_obstacles obstacles;
+    give(PLAN_BY_HAND, "uF", "1");
+    struct plan_node *node = &given.nodes[1];
+    node->available_bytes = node->capacity_bytes / 100 * 25;
+    begin_round();
+    node->ailment = PLAN_FIT;
+    node->available_bytes = node->capacity_bytes / 100 * 27;
+    begin_round();
+    cr_assert_eq(plan_target(&now, 0, 0, &obstacles), PLAN_NOWHERE);
+    cr_assert_eq(obstacles.full, 1);
+    node->available_bytes = node->capacity_bytes / 100 * 35;
+    begin_round();
+    cr_assert_eq(plan_target(&now, 0, 0, &obstacles), 1);
+}
+
 Test(plan_round, a_round_stops_searching_after_many_failures) {
     for (int drain = 0; drain <= 1; drain++) {
         given_done();
