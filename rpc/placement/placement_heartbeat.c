@@ -27,7 +27,8 @@
 /* Keys in the descriptors of one heartbeat, about. */
 #define KEY_BYTES_MAX (256u << 10)
 /* A disk that has finished no sync for so long is idle, and its last mean says nothing. One slow
- * sync must not be reported for as long as it takes to condemn a node. */
+ * sync must not be reported for as long as it takes to condemn a node, unless it took that long:
+ * the next one may take as long, and the slowest disks would pass for idle ones. */
 #define SYNC_MEAN_AGE_US_MAX 1500000u
 #define NEXT_MS_DEFAULT 1000u
 
@@ -251,7 +252,8 @@ static uint32_t mean_sync_us(struct placement_heartbeats *heartbeats) {
         heartbeats->syncs = now;
         heartbeats->syncs_read_us = now_us;
     }
-    return now_us - heartbeats->syncs_read_us < SYNC_MEAN_AGE_US_MAX ? heartbeats->sync_mean_us : 0;
+    uint64_t holds_us = max_u64(SYNC_MEAN_AGE_US_MAX, heartbeats->sync_mean_us);
+    return now_us - heartbeats->syncs_read_us < holds_us ? heartbeats->sync_mean_us : 0;
 }
 
 /* Goes on with the round that is under way, or begins one. */
