@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "flotilla/v1/node.pb-c.h"
 #include "range/drain.h"
 #include "rpc/grpc/message.h"
@@ -12,6 +13,8 @@
 #define ASK_TIMEOUT_US 1000000U
 #define SOON_US 100000U
 #define PAUSE_US 1000000U
+/* A round dials every node, and after a cold start every node asks. */
+#define PAUSE_PER_NODE_US UINT64_C(50000)
 /* A leadership that moves during a round may be missed by it. */
 #define CLEAN_ROUNDS 2U
 /* A silent node may still answer, and know better. */
@@ -77,7 +80,8 @@ static void end_round(struct rpc_catch_up *catch_up) {
     catch_up->over = catch_up->clean_rounds >= CLEAN_ROUNDS &&
                      (round->silent == 0 || now_us - catch_up->began_us >= SILENCE_PATIENCE_US);
     bool soon = catch_up->over || catch_up->clean_rounds == 1;
-    rpc_timer_start(catch_up->node->loop, &catch_up->timer, now_us + (soon ? SOON_US : PAUSE_US));
+    uint64_t pause_us = soon ? SOON_US : max_u64(PAUSE_US, catch_up->count * PAUSE_PER_NODE_US);
+    rpc_timer_start(catch_up->node->loop, &catch_up->timer, now_us + pause_us);
 }
 
 static void answered(void *ctx, const struct rpc_status *status, struct slice bytes) {
