@@ -54,18 +54,19 @@ static void find_stopped_feeds(const cJSON *status, admin_way_out_fn *found, voi
 
 void admin_find_ways_out(const cJSON *status, admin_way_out_fn *found, void *ctx) {
     const cJSON *node;
-    uint32_t full = 0, answering = 0;
+    uint32_t full = 0, running = 0; /* a node that this program cannot reach may have room */
     cJSON_ArrayForEach(node, admin_item(status, "nodes")) {
-        answering += cJSON_IsTrue(admin_item(node, "answers")) != 0;
+        running +=
+            cJSON_IsTrue(admin_item(node, "answers")) || cJSON_IsTrue(admin_item(node, "alive"));
         full += cJSON_IsTrue(admin_item(node, "disk_at_reserve")) != 0;
     }
-    if (full > 0 && full == answering)
+    if (full > 0 && full == running)
         found(ctx, NULL, "the cluster is full, and takes no new data",
               "enlarge the disks, or delete keys (`flotilla delete-span`) and wait for the "
               "retention; `flotilla admin holds` shows what keeps old versions for longer");
     cJSON_ArrayForEach(node, admin_item(status, "nodes")) {
         bool named = strcmp(admin_text(node, "unfit"), "full") == 0; /* by placement */
-        if (full < answering && !named && cJSON_IsTrue(admin_item(node, "disk_at_reserve")))
+        if (full < running && !named && cJSON_IsTrue(admin_item(node, "disk_at_reserve")))
             found(ctx, node, "is down to the reserve of its disk",
                   "enlarge the disk, add a node, or delete keys and wait for the retention");
         if (cJSON_IsTrue(admin_item(node, "alive")) && lags(status, admin_number(node, "id")))
