@@ -236,6 +236,10 @@ static void complete(struct range_snapshot_receive *receive) {
         give_birth(receive);
     else if (!step_raft_message(receive->replica, slice_from_buf(&receive->raft_message)))
         refuse(receive);
+    else if (raft_snapshot_waits(receive->replica->raft))
+        /* The core has the snapshot's configuration already, and the installation may wait for a
+         * long sync or a neighbour. No older entry may be applied meanwhile. */
+        range_apply_skip(receive->replica);
 }
 
 static void stage_arrived(struct range_snapshot_receive *receive);

@@ -621,3 +621,32 @@ Test(range_receive_rules, a_complete_one_of_a_leader_deposed_meanwhile_changes_n
     cr_assert(receives() == 0 && replica->life == RANGE_ACTIVE);
     cr_assert(replica->applied.applied.index < INDEX && !script_has_rows("c", "m"));
 }
+
+static void begin_long_sync(struct range_worker *worker) {
+    atomic_store(&solo.store->long_sync_us, SECOND_US);
+    range_worker_require_sync(worker);
+    cr_assert(range_worker_turn(worker, solo.now_us) && range_worker_detach_sync(worker));
+}
+
+Test(range_receive_rules, one_that_is_whole_during_a_long_sync_is_followed_by_no_older_change) {
+    struct range_replica *replica = script_follower(2, "c", "m");
+    struct range_worker *worker = replica->worker;
+    begin(2, "c", "m");
+    solo.background_held = true;
+    cr_assert_eq(finish(), NO_ANSWER);
+    script_stall(0, true);
+    script_change(replica, (struct range_replica_change){RANGE_ADD_LEARNER, 4}, CONF);
+    script_stall(0, false);
+    begin_long_sync(worker);
+    if (!range_apply_waits(replica)) {
+        range_worker_synced(worker, solo.now_us);
+        begin_long_sync(worker);
+    }
+    cr_assert(range_apply_waits(replica) && range_store_work(solo.store));
+    range_worker_interim_turn(worker, solo.now_us);
+    cr_assert(raft_snapshot_waits(replica->raft));
+    range_worker_synced(worker, solo.now_us);
+    solo.background_held = false;
+    cr_assert_eq(answer(), RANGE_SNAPSHOT_INSTALLED);
+    cr_assert_eq(replica->raft->progress.count, 3);
+}
