@@ -77,7 +77,8 @@ uint64_t router_overload_patience_us(const struct router_part *part, uint64_t no
                    PATIENCE_ATTEMPTS_MAX * router->config.attempt_timeout_us);
 }
 
-/* It rises by halves and falls by eighths, so that a few writes are enough to show a slow disk. */
+/* It rises by halves and falls by eighths, so that a few writes are enough to show a slow disk.
+ * A large write shows the link instead, and has an allowance of its own. */
 static void time_write(const struct router_part *part) {
     const struct router *router = part->call->router;
     struct router_node *node = node_of(part);
@@ -89,7 +90,7 @@ static void time_write(const struct router_part *part) {
 }
 
 void router_overload_served(struct router_part *part) {
-    if (part->call->op == ROUTER_WRITE) time_write(part);
+    if (part->call->op == ROUTER_WRITE && router_part_transfer_us(part) == 0) time_write(part);
     struct route *route = router_part_last_route(part);
     if (route && route->retry_credit < ROUTER_RETRY_CREDIT_MAX) route->retry_credit++;
     route = route_of(part);
