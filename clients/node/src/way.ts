@@ -29,7 +29,7 @@ export class Way {
   private restUntil = 0;
   private calls = 0;
   private silentAt = 0; // unless it serves a call before; 0: none waits for that
-  private carriedAt = 0; // it is not silent before
+  private carriedAt = new Map<PipeCall, number>(); // of open large calls; the first one counts
   private silentAfter = -1; // so many messages of the pipe
   private timer?: NodeJS.Timeout;
 
@@ -72,7 +72,8 @@ export class Way {
       this.watch();
     }
     try {
-      const reply = await this.pipe.call(call, timeoutMs, (bytes) => this.allow(bytes, timeoutMs));
+      const onSize = (bytes: number): void => this.allow(call, bytes, timeoutMs);
+      const reply = await this.pipe.call(call, timeoutMs, onSize);
       this.served();
       return reply;
     } catch (error) {
@@ -81,13 +82,14 @@ export class Way {
       throw error;
     } finally {
       this.calls--;
+      this.carriedAt.delete(call);
     }
   }
 
-  private allow(bytes: number, timeoutMs: number): void {
+  private allow(call: PipeCall, bytes: number, timeoutMs: number): void {
     if (bytes < LARGE_BYTES) return;
     const allowanceMs = Math.min(SILENCE_MS + bytes / BYTES_PER_MS, timeoutMs);
-    this.carriedAt = Math.max(this.carriedAt, performance.now() + allowanceMs);
+    this.carriedAt.set(call, performance.now() + allowanceMs);
   }
 
   private served(): void {
@@ -109,7 +111,9 @@ export class Way {
     const now = performance.now();
     // This program stood still, and replies may be waiting.
     if (now > this.silentAt + LATE_MS) this.silentAt = now + LATE_MS;
-    this.silentAt = Math.max(this.silentAt, this.carriedAt);
+    // In steps, since that call may be answered meanwhile.
+    const [carriedAt = 0] = this.carriedAt.values();
+    this.silentAt = Math.max(this.silentAt, Math.min(carriedAt, now + SILENCE_MS));
     if (now < this.silentAt) return this.watch();
     this.silentAt = 0;
     this.silentAfter = this.calls > 0 ? this.pipe.messages : -1;

@@ -30,7 +30,7 @@ class Way:
         self._rest_s = self._rest_until = 0.0
         self._calls = 0
         self._silent_at = 0.0  # unless it serves a call before; 0: none waits for that
-        self._carried_at = 0.0  # it is not silent before
+        self._carried_at: list[float] = []  # of open large calls; it is not silent before the first
         self._silent_after = -1  # so many messages of the pipe
         self._timer: asyncio.TimerHandle | None = None
 
@@ -62,9 +62,10 @@ class Way:
     async def call(self, call: kv.PipeCall, timeout_s: float) -> kv.PipeReply:
         assert self.pipe
         self._calls += 1
+        carried_at = 0.0
         if (size := call.ByteSize()) >= LARGE_BYTES:
-            allowance_s = min(SILENCE_S + size * BYTE_S, timeout_s)
-            self._carried_at = max(self._carried_at, time.monotonic() + allowance_s)
+            carried_at = time.monotonic() + min(SILENCE_S + size * BYTE_S, timeout_s)
+            self._carried_at.append(carried_at)
         if not self._silent_at:
             self._silent_at = time.monotonic() + min(SILENCE_S, max(timeout_s, SILENCE_MIN_S))
             self._watch()
@@ -79,6 +80,8 @@ class Way:
             return reply
         finally:
             self._calls -= 1
+            if carried_at:
+                self._carried_at.remove(carried_at)
 
     def _served(self) -> None:
         self._silent_at = time.monotonic() + SILENCE_S if self._calls > 1 and self._timer else 0
@@ -100,7 +103,8 @@ class Way:
         now = time.monotonic()
         if now > self._silent_at + LATE_S:  # this program stood still, and replies may be waiting
             self._silent_at = now + LATE_S
-        self._silent_at = max(self._silent_at, self._carried_at)
+        if self._carried_at:  # in steps, since that call may be answered meanwhile
+            self._silent_at = max(self._silent_at, min(self._carried_at[0], now + SILENCE_S))
         if now < self._silent_at:
             self._watch()
             return

@@ -40,6 +40,7 @@ struct pending {
     bool repeatable; /* a read, or a write with a request id */
     bool in_doubt;   /* a write that may have been done as a guest */
     uint64_t id, deadline_us;
+    uint64_t carried_at_us; /* of a large guest that was sent: until then it may be on its way */
     struct buf packed; /* PipeCall, but for its id and timeout_us, which are known when it leaves */
     router_done_fn *done;
     void *ctx;
@@ -77,8 +78,7 @@ struct kv_client {
     struct buf out;
     uint32_t guests_sent;
     uint64_t silent_at_us; /* unless the pipe serves a request before; 0: no guest waits for that */
-    uint64_t carried_at_us; /* it is not silent before: a large guest may still be on its way */
-    bool silent;            /* and nothing has come since */
+    bool silent;           /* and nothing has come since */
     struct rpc_timer silence_timer;
 };
 
@@ -98,7 +98,7 @@ void kv_pending_finish_unconnected(struct pending *pending, enum router_code cod
 /* `may_have_run`: its server has it, or had it. False: it is no guest, or cannot return. */
 bool kv_guest_return(struct pending *pending, bool may_have_run);
 void kv_guests_return(struct list_node *pendings, bool were_sent);
-void kv_guest_note_sent(struct kv_client *client, const struct pending *pending, uint64_t now_us);
+void kv_guest_note_sent(struct kv_client *client, struct pending *pending, uint64_t now_us);
 void kv_guests_note_served(struct kv_client *client);
 
 /* The timer is moved only to make it earlier, since every reply would move it. */

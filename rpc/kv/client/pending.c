@@ -109,15 +109,24 @@ void kv_guests_return(struct list_node *pendings, bool were_sent) {
     }
 }
 
-void kv_guest_note_sent(struct kv_client *client, const struct pending *pending, uint64_t now_us) {
+void kv_guest_note_sent(struct kv_client *client, struct pending *pending, uint64_t now_us) {
     uint64_t half_us = pending->deadline_us > now_us ? (pending->deadline_us - now_us) / 2 : 0;
     uint64_t at_us = now_us + min_u64(max_u64(half_us, RETURN_US_MIN), KV_CLIENT_SILENCE_US);
     if (client->silent_at_us == 0 || at_us < client->silent_at_us) client->silent_at_us = at_us;
     client->guests_sent++;
     uint64_t allowance_us = range_lanes_allowance_us(pending->packed.len);
     if (allowance_us == 0) return;
-    at_us = now_us + min_u64(KV_CLIENT_SILENCE_US + allowance_us, half_us);
-    client->carried_at_us = max_u64(client->carried_at_us, at_us);
+    pending->carried_at_us = now_us + min_u64(KV_CLIENT_SILENCE_US + allowance_us, half_us);
+}
+
+/* Only the oldest open one counts, or a stream of large guests would hide a dead node for good. */
+static uint64_t large_guest_carried_at_us(const struct kv_client *client) {
+    LIST_FOR_EACH (link, &client->sent) {
+        const struct pending *pending = CONTAINER_OF(link, struct pending, link);
+        if (kv_pending_is_guest(pending) && pending->carried_at_us > 0)
+            return pending->carried_at_us;
+    }
+    return 0;
 }
 
 void kv_guests_note_served(struct kv_client *client) {
@@ -134,7 +143,7 @@ void kv_silence_arm(struct kv_client *client) {
 void kv_silence_fire(struct rpc_timer *timer) {
     struct kv_client *client = CONTAINER_OF(timer, struct kv_client, silence_timer);
     if (client->silent_at_us > 0)
-        client->silent_at_us = max_u64(client->silent_at_us, client->carried_at_us);
+        client->silent_at_us = max_u64(client->silent_at_us, large_guest_carried_at_us(client));
     if (client->silent_at_us == 0 || client->silent_at_us > rpc_loop_now_us(client->loop)) return;
     client->silent_at_us = 0;
     client->silent = client->guests_sent > 0;

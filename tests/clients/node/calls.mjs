@@ -276,3 +276,18 @@ test("a way is not silent while a slow link may carry a large call", async () =>
   assert.ok(await silent > 1000);
   clearTimeout(alive);
 });
+
+test("large calls hide no dead node when answered, or when more follow", async () => {
+  let silent = false;
+  const way = new Way({}, true, () => { silent = true; });
+  const pipe = { failAll() {}, link: { failure() {} } };
+  pipe.call = async (_call, _timeoutMs, onSize) => onSize(8_000_000);
+  way.use(pipe);
+  await way.call({}, 60_000);
+  pipe.call = (_call, _timeoutMs, onSize) => new Promise(() => onSize(70_000));
+  for (let i = 0; i < 50 && !silent; i++) {
+    void way.call({}, 60_000);
+    await new Promise((resolve) => setTimeout(resolve, 100));
+  }
+  assert.ok(silent);
+});

@@ -247,6 +247,21 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
         await asyncio.wait_for(way.call(kv_pb2.PipeCall(write=write), 10), 10)
         self.assertGreater(loop.time() - began, 1)
 
+    async def test_large_calls_hide_no_dead_node_when_answered_or_when_more_follow(self):
+        def large(size):
+            operation = kv_pb2.Operation(key=b"k", put=bytes(size))
+            return kv_pb2.PipeCall(write=kv_pb2.WriteRequest(operations=[operation]))
+
+        silent = asyncio.Event()
+        way = Way(None, True, lambda node: silent.set())
+        way.use(unittest.mock.Mock(call=unittest.mock.AsyncMock()))
+        await way.call(large(8000000), 60)
+        way.pipe.call = lambda call, timeout_s: silent.wait()
+        async with asyncio.timeout(5), asyncio.TaskGroup() as calls:
+            while not silent.is_set():
+                calls.create_task(way.call(large(70000), 60))
+                await asyncio.sleep(0.1)
+
     async def test_a_leader_that_serves_others_keeps_the_call(self):
         async with (flotilla.AsyncClient(os.environ["BUSY_ADDRESS"], certs_dir="") as db,
                     asyncio.timeout(30)):
