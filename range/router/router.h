@@ -142,7 +142,7 @@ struct router_request {
     const struct router_once *once;    /* WRITE; NULL: it has no idempotency key */
     enum txn_priority priority;        /* WRITE over several ranges */
     /* WRITE; not 0: the claim of this age and the command's request id holds the keys that it
-     * writes. */
+     * writes. GET, SCAN: its transaction holds locks; this is not sent to another router. */
     uint64_t claim_age;
     uint64_t range_id; /* operators */
     uint64_t to_node;  /* TRANSFER, CLOSE */

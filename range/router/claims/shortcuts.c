@@ -112,6 +112,7 @@ static void go_on(struct shortcut *shortcut) {
         request.key_count -= shortcut->held;
     } else {
         request.claim = NULL;
+        request.claim_age = shortcut->claim.age;
         request.read_mode = RANGE_READ_AT;
         request.at = RANGE_AT_NOW;
     }

@@ -283,7 +283,8 @@ static void note_served(struct fair_door *door, const struct fair_ticket *ticket
                                                .now_us = now_us,
                                                .size_min = window_min(door),
                                                .plea_age_us = plea_age_us(door, line, now_us)});
-    else if (latency_us > FAIR_SLOW_US && now_us >= line->born_us + PLEADING_AGE_US)
+    else if (latency_us > FAIR_SLOW_US && !ticket->is_slow_by_itself &&
+             now_us >= line->born_us + PLEADING_AGE_US)
         plead(door, line, now_us);
 }
 
@@ -292,6 +293,7 @@ void fair_leave(struct fair_door *door, struct fair_ticket *ticket, uint32_t wor
     struct fair_line *line = ticket->line;
     ASSERT(ticket->state != FAIR_OUTSIDE);
     unlist(ticket, now_us);
+    ticket->is_slow_by_itself |= work_done >= FAIR_BULK_WORK;
     if (work_done > 0 && ticket->state != FAIR_WAITING) note_served(door, ticket, now_us);
     if (work_done > 0 && ticket->guessed)
         use_line(door, line->party, false, now_us)->guess = work_done;

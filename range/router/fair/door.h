@@ -40,7 +40,8 @@ struct fair_ticket {
     struct list_node link;
     enum { FAIR_OUTSIDE, FAIR_WAITING, FAIR_OPEN, FAIR_OVERDUE } state;
     uint32_t work;
-    bool guessed; /* its work is that of the party's last such request */
+    bool guessed;           /* its work is that of the party's last such request */
+    bool is_slow_by_itself; /* the caller may set this before it leaves; then it does not plead */
     uint64_t opened_us;
 };
 

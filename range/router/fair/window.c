@@ -15,6 +15,8 @@
 #define FOLLOW_US 300000U
 #define RETEST_US_MIN 1000000U
 #define RETEST_LATENCIES 16U
+/* Far more than the quarter that others' windows add, or they would raise each other's bases. */
+#define OUTDATED_FACTOR 3U
 
 static void begin_period(struct fair_window *window, uint64_t now_us) {
     window->since_us = now_us;
@@ -44,11 +46,21 @@ static void go_on_descending(struct fair_window *window, uint64_t mean_us,
     if (in_vain) window->size = window->size_before;
     window->descending = false;
     window->base_us = mean_us;
+    window->plausible_us = answer->now_us;
     window->descend_us = answer->now_us + max_u64(RETEST_US_MIN, RETEST_LATENCIES * mean_us);
 }
 
+/* Answers that stay slow at the smallest window do not wait in this party's queue. */
+static void follow_base(struct fair_window *window, uint64_t mean_us,
+                        const struct fair_answer *answer) {
+    if (window->size > answer->size_min || mean_us < OUTDATED_FACTOR * window->base_us)
+        window->plausible_us = answer->now_us;
+    if (mean_us < window->base_us || answer->now_us >= window->plausible_us + RETEST_US_MIN)
+        window->base_us = mean_us;
+}
+
 static void adjust(struct fair_window *window, uint64_t mean_us, const struct fair_answer *answer) {
-    window->base_us = min_u64(window->base_us, mean_us);
+    follow_base(window, mean_us, answer);
     uint64_t base_us = window->base_us;
     bool is_pleaded = answer->plea_age_us < RANGE_PLEA_FRESH_US;
     bool is_queued = mean_us > base_us + base_us / 4 + JITTER_US;

@@ -9,11 +9,12 @@
 struct fair_window {
     uint64_t size, size_before;
     bool descending;
-    bool has_shrunk;     /* descending: the minimum has left most of the last step */
-    uint64_t shrunk_us;  /* when that was last so */
-    uint64_t before_us;  /* descending: the latency before the last step */
-    uint64_t base_us;    /* the latency without a queue; 0: not found yet */
-    uint64_t descend_us; /* when a long `base_us` is tested again */
+    bool has_shrunk;       /* descending: the minimum has left most of the last step */
+    uint64_t shrunk_us;    /* when that was last so */
+    uint64_t before_us;    /* descending: the latency before the last step */
+    uint64_t base_us;      /* the latency without a queue; 0: not found yet */
+    uint64_t plausible_us; /* when nothing last spoke against it */
+    uint64_t descend_us;   /* when a long `base_us` is tested again */
     /* ---- the period under way; only requests that were opened in it count ---- */
     uint64_t since_us, total_us, answers;
     bool was_full;

@@ -322,6 +322,11 @@ static void on_read(void *ctx, const struct router_reply *stored) {
     if (take_answer(ctx)) take_read(ctx, stored);
 }
 
+static void send_read(struct router_txn *txn) {
+    txn->read.claim_age = txn->locks.held > 0 ? txn->locks.claim.age : 0;
+    submit(txn, txn->read, on_read);
+}
+
 static void keep_request(struct router_txn *txn, const struct router_request *request) {
     struct arena *arena = &txn->call_arena;
     struct slice *keys = ARENA_NEW_ARRAY(arena, struct slice, (size_t)request->key_count + 1);
@@ -350,7 +355,7 @@ void router_txn_read(struct router_txn *txn, const struct router_request *reques
     txn->under_lock = false;
     txn->read_done = done;
     txn->ctx = ctx;
-    submit(txn, txn->read, on_read);
+    send_read(txn);
 }
 
 /* ---- locks for update ---- */
@@ -441,7 +446,7 @@ static void on_acquired(void *ctx, const struct router_reply *reply) {
 static void read_locked(struct router_txn *txn) {
     if (is_open(txn)) {
         txn->read.at = RANGE_AT_NOW;
-        submit(txn, txn->read, on_read);
+        send_read(txn);
         return;
     }
     struct router_reply reply = reply_of_ended(txn);

@@ -1,9 +1,10 @@
 #!/usr/bin/python3
 """A flood waits for a light client of another node, and a user's limit holds."""
-# Takes about 8 s.
+# Takes about 16 s.
 
 import json
 import signal
+import subprocess
 import time
 import unittest
 
@@ -41,7 +42,7 @@ class FairShares(unittest.TestCase):
             c.admin("user", "limit", "ada", "--bytes-per-s", 100)
 
             def is_refused():
-                _, _, error = run(["put", "k", "v" * 5000, "--timeout-ms", 1000, *ada])
+                _, _, error = run(["put", "other", "v" * 5000, "--timeout-ms", 1000, *ada])
                 return "over its limit of 100 bytes per second" in error
             wait_until("the limit of bytes refuses", is_refused, 60)
             self.assertEqual(run(["put", "k", "v" * 5000, "--router", ada[-1],
@@ -59,6 +60,17 @@ class FairShares(unittest.TestCase):
             self.assertEqual(busiest["name"], "ada")
             self.assertGreater(busiest["limited_per_s"], 0)
             self.assertIn(f'"requests_per_s": {LIMIT}', json.dumps(c.admin("user", "list", "ada")))
+
+            # Far over its limit, it keeps a lock for longer than the lock's time to live.
+            c.admin("user", "limit", "ada", "--bytes-per-s", 100)
+            with subprocess.Popen([cluster.BIN, "txn", *ada], stdin=subprocess.PIPE, text=True,
+                                  stdout=subprocess.PIPE, env=cluster.environment()) as holder:
+                print("lock k", file=holder.stdin, flush=True)
+                self.assertIn("v" * 5000, holder.stdout.readline())
+                wait_until("it is over its limit", is_refused, 60)
+                code, _, error = run(["put", "k", "w", "--router", ada[-1], "--timeout-ms", 4500,
+                                      "--certs-dir", c.certs("root")])
+                self.assertEqual(code, 3, error)
 
 
 if __name__ == "__main__":

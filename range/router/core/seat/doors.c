@@ -45,6 +45,15 @@ void router_door_tell(struct router_door *door, struct buf *frame) {
                                                         .read_mode = RANGE_READ_STALE});
 }
 
+/* An export or a count may pass many keys for a small answer. */
+static bool is_slow_by_itself(const struct router_call *call) {
+    if (call->op == ROUTER_EXPORT || call->count_only || call->holder.anchor_range_id != 0)
+        return true;
+    LIST_FOR_EACH (link, &call->parts)
+        if (CONTAINER_OF(link, struct router_part, in_call)->locks_met > 0) return true;
+    return false;
+}
+
 void router_seat_end(struct router_call *call, const struct router_reply *reply) {
     struct router_seat *seat = &call->seat;
     struct tenant *tenant = account_tenant(seat->account);
@@ -54,6 +63,7 @@ void router_seat_end(struct router_call *call, const struct router_reply *reply)
     if (seat->door) {
         size_t bytes = call->row_bytes + (reply->export ? reply->export->rows.len : 0);
         uint32_t work = is_served ? fair_work(reply->row_count, bytes) : 0;
+        seat->ticket.is_slow_by_itself = is_slow_by_itself(call);
         fair_leave(&seat->door->fair, &seat->ticket, work, call->router->now_us);
         router_door_review(seat->door);
     }

@@ -1,8 +1,8 @@
 /* A client's call on its way in: past its user's limits (base/resources/tenants.h), and through the
  * door of the node that leads its first key (range/router/fair/door.h).
  *
- * Both come before its first attempt, so a refusal here has changed nothing. A call that keeps or
- * frees locks waits for neither, since others may be waiting for those locks. */
+ * Both come before its first attempt, so a refusal here has changed nothing. A call whose
+ * transaction has locks waits for neither, since others may be waiting for those locks. */
 #include <inttypes.h>
 
 #include "base/numbers.h"
@@ -23,15 +23,19 @@ static bool is_of_client(const struct router_call *call) {
 }
 
 static bool has_locks(const struct router_call *call) {
-    const struct range_claim *claim = call->claim;
-    return call->holds_claims ||
-           (claim && (claim->action != RANGE_CLAIM_ACQUIRE || claim->holds_others));
+    return call->holds_claims || (call->claim && call->claim->holds_others);
+}
+
+/* A limit must neither take a living client's locks, nor keep them from others. */
+static bool keeps_or_frees_locks(const struct router_call *call) {
+    return call->claim && call->claim->action != RANGE_CLAIM_ACQUIRE;
 }
 
 void router_seat_begin(struct router_call *call, const struct router_request *request) {
     struct router_seat *seat = &call->seat;
     seat->account = account_ref(request->account);
-    if (!is_of_client(call)) return;
+    if (!is_of_client(call) || keeps_or_frees_locks(call)) return;
+    if (call->op != ROUTER_WRITE) call->holds_claims = request->claim_age > 0;
     seat->stage = SEAT_NEW;
     seat->bytes = call->command.len + request->import.len;
     for (uint32_t i = 0; call->op == ROUTER_GET && i < call->key_count; i++)

@@ -24,7 +24,7 @@ struct caller {
     struct party *party;
     struct fair_door *door;
     uint32_t work;
-    bool guesses, is_stuck;
+    bool guesses, is_stuck, is_slow_by_itself;
     uint64_t every_us; /* it sends at most so often */
     bool is_thinking;
     uint64_t sent_us;
@@ -86,6 +86,7 @@ static void answer(struct caller *caller) {
     party->done++;
     party->total_us += now_us - caller->sent_us;
     party->worst_us = max_u64(party->worst_us, now_us - caller->sent_us);
+    caller->ticket.is_slow_by_itself = caller->is_slow_by_itself;
     fair_leave(caller->door, &caller->ticket, caller->work, now_us);
     caller->is_thinking = true;
     heap_push(&answers, &caller->answer, caller->sent_us + caller->every_us);
@@ -189,6 +190,37 @@ Test(fair_door, a_slow_disk_is_not_taken_for_a_queue) {
     add_callers(1, (struct caller){.party = &light, .door = &doors[0]});
     run(10);
     cr_assert_geq(heavy.done, 10 * SECOND_US / delay_us * 2000 * 3 / 4, "%lu", heavy.done);
+}
+
+Test(fair_door, a_disk_that_becomes_slower_keeps_nobody_at_the_floor) {
+    add_callers(2000, (struct caller){.party = &heavy, .door = &doors[0]});
+    add_callers(1, (struct caller){.party = &light, .door = &doors[0]});
+    run(2);
+    delay_us = 8000;
+    run(4);
+    run(1);
+    cr_assert_geq(heavy.done, SECOND_US / SERVICE_US * 3 / 4, "%lu", heavy.done);
+    cr_assert_leq(light.worst_us, 2 * delay_us);
+}
+
+Test(fair_door, floods_that_begin_one_by_one_do_not_raise_each_other) {
+    static struct party floods[6];
+    add_callers(1, (struct caller){.party = &light, .door = &doors[0]});
+    for (uint32_t i = 0; i < 6; i++) {
+        floods[i].id = 10 + 2 * i;
+        add_callers(1000, (struct caller){.party = &floods[i], .door = &doors[i % DOORS]});
+        run(2);
+    }
+    run(10);
+    run(2);
+    cr_assert_leq(light.total_us / light.done, 5 * delay_us, "%lu", light.total_us / light.done);
+}
+
+Test(fair_door, what_is_slow_by_itself_holds_nobody_back) {
+    add_callers(2000, (struct caller){.party = &heavy, .door = &doors[0]});
+    add_callers(1, (struct caller){.party = &light, .door = &doors[0], .is_slow_by_itself = true});
+    run(2);
+    cr_assert(light.done > 0 && heavy.waited == 0);
 }
 
 Test(fair_door, requests_that_are_stuck_free_their_places) {
