@@ -154,7 +154,8 @@ Test(base_pace, who_is_refused_comes_back_later_the_more_there_are) {
 
 /* Protects writes on a slow disk: a burst counts whole, and not only its first request. */
 Test(base_pace, a_burst_is_not_taken_for_one_request) {
-    struct pace pace = {0};
+    struct pace pace = {.rate_per_s =
+                            100}; /* as the first request of an earlier burst has left it */
     for (int i = 0; i < 50; i++)
         pace_enter(&pace, 100, SECOND);
     for (int i = 0; i < 50; i++) {
