@@ -100,7 +100,8 @@ static uint64_t short_follower(const struct range_replica *replica) {
         voters++;
         if (worker->now_us < peer_of(reserve, ref->node_id)->short_until_us)
             found = ref->node_id;
-        else
+        else if (ref->replica_id == replica->replica_id ||
+                 !range_liveness_away(worker, ref->node_id))
             roomy++;
     }
     return roomy > voters / 2 ? 0 : found;
