@@ -59,7 +59,8 @@ void lease_call_fail(struct lease_call *call, enum router_code code, struct slic
         call->reply.code = ROUTER_UNKNOWN;
         call->reply.text = SLICE_LITERAL("the lease is revoked, but some of its keys may remain "
                                          "for now; revoke it again to wait for their deletion");
-    } else if (call->has_guessed && code != ROUTER_DENIED && code != ROUTER_INVALID) {
+    } else if (call->has_guessed && !call->guess_is_void && code != ROUTER_DENIED &&
+               code != ROUTER_INVALID) {
         call->reply.code = ROUTER_UNKNOWN; /* no record keeps out a late copy of the guess */
         call->reply.text = SLICE_LITERAL("the hold's range has stopped answering; repeat the "
                                          "confirmation to learn its outcome");

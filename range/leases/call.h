@@ -38,6 +38,7 @@ struct lease_call {
     const char *denial; /* replaces the text of a denial, which may name a key; NULL: it does not */
     bool has_result;    /* `reply` has it, and stands even if a further request fails */
     bool has_guessed;   /* a confirmation has been sent before its timer was read */
+    bool guess_is_void; /* the hold has turned out to be another than was guessed */
     uint64_t drawn_id[2]; /* of its last write, if the caller gave none */
     /* ---- the timer, as last read ---- */
     lease_step_fn *decide; /* follows each read */

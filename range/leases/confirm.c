@@ -218,6 +218,7 @@ static void rows_read(struct lease_call *call, const struct router_reply *reply)
         return;
     }
     struct buf error = {0};
+    call->guess_is_void = call->timer.step_count > 0 || call->timer.closed;
     uint64_t marker_version = is_partial(call) ? reply->rows[1].version : 0;
     if (call->version != 0 && !lease_call_owns(call, &call->timer))
         lease_call_deny(call);
