@@ -480,11 +480,13 @@ static int fail_transfer(const struct session *session, const char *told) {
         (void)snprintf(why, sizeof(why),
                        "node %" PRIu64 " has no voting replica, so it cannot lead", to_node);
     else
-        (void)snprintf(why, sizeof(why), "node %" PRIu64 " still leads: node %" PRIu64 " %s%s%s%s",
-                       session->now.leader_node, to_node,
-                       progress && !progress->active ? "does not answer it"
-                                                     : "did not take over in time",
-                       *told ? " (" : "", told, *told ? ")" : "");
+        (void)snprintf(
+            why, sizeof(why), "node %" PRIu64 " still leads: node %" PRIu64 " %s%s%s%s",
+            session->now.leader_node, to_node,
+            progress && !progress->active
+                ? "does not answer it"
+                : "did not take over in time; `flotilla admin status` tells if it is unfit",
+            *told ? " (" : "", told, *told ? ")" : "");
     return fail(session, why, false);
 }
 

@@ -1,11 +1,10 @@
 /* What a worker does about the nodes that placement has judged unfit (range/fitness.h).
  *
  *  U1  A voter is *shunned* if its node is unfit, and the range's unfit voters are a minority.
- *      Where most are unfit, nobody is shunned, so a range never waits for a leader on that
- * account. U2  A shunned replica hands the leadership to a fit one, for as long as it leads
- * (transfer.c). U3  It ignores a transfer, and stands for election late. It does stand: its log may
- * be needed. U4  No leader begins a transfer to a shunned replica, since writes wait while one
- * fails.
+ *      Where most are unfit, nobody is shunned, so no range waits for a leader on that account.
+ *  U2  A shunned replica hands the leadership to a fit one, for as long as it leads (transfer.c).
+ *  U3  It ignores a transfer, and stands for election late. It does stand: its log may be needed.
+ *  U4  No leader begins a transfer to a shunned replica, since writes wait while one fails.
  *
  * Nodes may hold different verdicts for a while. That costs a transfer, and never safety. */
 #include "range/peers/internal.h"

@@ -64,6 +64,7 @@ void admin_sum_clients(cJSON *status, struct buf *lines) {
     add_loads(status, sums.loads, sums.count);
     for (size_t i = 0; i < sums.count && i < SHOWN_MAX; i++) {
         const struct tenant_load *load = &sums.loads[i];
+        if (load->requests_per_s + load->limited_per_s + (load->bytes_per_s >> 10) == 0) break;
         buf_printf(lines, "%s  %s: %" PRIu64 " requests/s, %" PRIu64 " KiB/s%s\n",
                    i == 0 ? "busiest clients of the nodes:\n" : "", load->name,
                    load->requests_per_s, load->bytes_per_s >> 10,

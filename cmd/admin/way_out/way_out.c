@@ -63,7 +63,7 @@ void admin_find_ways_out(const cJSON *status, admin_way_out_fn *found, void *ctx
     if (full > 0 && full == running)
         found(ctx, NULL, "the cluster is full, and takes no new data",
               "enlarge the disks, or delete keys (`flotilla delete-span`) and wait for the "
-              "retention; `flotilla admin holds` shows what keeps old versions for longer");
+              "retention; `flotilla admin holds list` shows what keeps old versions longer");
     cJSON_ArrayForEach(node, admin_item(status, "nodes")) {
         bool named = strcmp(admin_text(node, "unfit"), "full") == 0; /* by placement */
         if (full < running && !named && cJSON_IsTrue(admin_item(node, "disk_at_reserve")))
