@@ -93,6 +93,16 @@ Test(range_reserve, a_leader_with_room_spares_the_reserve_of_a_majority) {
     cr_assert_eq(ask(TXN_OP_PUT), RANGE_REPLY_OK);
 }
 
+Test(range_reserve, a_silent_voter_has_no_room) {
+    start(RANGE_VERSION_NEWEST, 0);
+    uint64_t first = cluster_leader(cluster, 1) % 3 + 1;
+    set_room(first, RANGE_ROOM_SCARCE);
+    cluster_kill(cluster, first % 3 + 1);
+    cluster_run_us(cluster, SECOND);
+    cr_assert_eq(ask(TXN_OP_PUT), RANGE_REPLY_UNAVAILABLE);
+    cr_assert_eq(ask(TXN_OP_DELETE), RANGE_REPLY_OK);
+}
+
 /* Release 0.2.0 would close the stream. */
 Test(range_reserve, no_notice_is_sent_before_version_6) {
     start(RANGE_VERSION_FINALIZED, 0);
