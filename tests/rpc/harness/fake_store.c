@@ -3,6 +3,8 @@
 #include <time.h>
 
 #include "base/assert.h"
+#include "range/activity.h"
+#include "range/fitness.h"
 
 void fake_store_init(struct range_store *store) {
     *store = (struct range_store){.term = 6};
@@ -102,6 +104,17 @@ uint32_t range_store_version(const struct range_store *store) {
 }
 
 void range_store_set_spreading(struct range_store *store, bool on) {} /* it never splits */
+
+/* Nothing is ever wrong with it. */
+struct stalls range_store_stalls(struct range_store *store) {
+    return (struct stalls){0};
+}
+
+void range_store_symptoms(struct range_store *store, struct range_symptoms *ret_symptoms) {
+    *ret_symptoms = (struct range_symptoms){0};
+}
+
+void range_store_set_verdict(struct range_store *store, const struct range_unfit_nodes *verdict) {}
 
 void range_store_hold_history(struct range_store *store, uint64_t commit_ts) {
     store->history_held = commit_ts;
