@@ -1,6 +1,5 @@
 /* An attempt of a part: how it is encoded for a node, and how long its answer is waited for. */
 #include "base/numbers.h"
-#include "range/lanes/lanes.h"
 #include "range/router/core/operations.h"
 #include "range/store.h"
 #include "txn/reserved.h"
@@ -119,10 +118,6 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
     request.reserved = !call->narrowed && reaches_reserved_rows(&request);
     request.short_keys = wants_short_keys(call->router, &request);
     range_request_encode(frame, &request);
-}
-
-uint64_t router_part_transfer_us(const struct router_part *part) {
-    return range_lanes_allowance_us(part->call->command.len);
 }
 
 static uint64_t patience_us(const struct router_part *part) {

@@ -11,6 +11,7 @@
  *     wait, since its ranges take turns.
  *   - A node whose writes all take long has a slow disk. A write waits twice that long for it. */
 #include "base/numbers.h"
+#include "range/lanes/lanes.h"
 #include "range/router/core/routes.h"
 
 /* A rate is learnt only from writes that are served. After a stall it may be so low that one write
@@ -63,6 +64,10 @@ void router_overload_leave(struct router_part *part) {
     }
     part->is_open_write = false;
     part->work = 0;
+}
+
+uint64_t router_part_transfer_us(const struct router_part *part) {
+    return range_lanes_allowance_us(part->call->command.len);
 }
 
 static uint64_t usual_write_us(const struct router *router, const struct router_node *node) {
