@@ -147,9 +147,9 @@ Test(payments, only_the_owner_learns_the_state) {
     TOLD(DONE, CONFIRMED, GET, .id = 7, .user = S("ann"));
 }
 
-/* A call looks at the clock before each request. */
+/* A call looks at the clock before each request. Its first write is a guess. */
 static uint64_t stop_oracle_after_a_write(void *ctx) {
-    if (rig.client.writes > 0) cluster_stop_oracle(rig.cluster, true);
+    if (rig.client.writes > 1) cluster_stop_oracle(rig.cluster, true);
     return cluster_now_us(rig.cluster);
 }
 
@@ -304,7 +304,8 @@ Test(payments, a_confirmation_does_not_reach_a_later_hold_with_the_id) {
     TOLD_BY(reaping, DONE, RELEASED, RELEASE, .id = 7);
     TOLD_BY(reaping, DONE, OPEN, RESERVE, .id = 7, .ttl_ms = LONG_MS, .command = debit(2, ""));
     go_on(part, LEASE_NOT_FOUND, LEASE_HOLD_OPEN);
-    struct answer *whole = delay(SEND(client, CONFIRM, .id = 7));
+    struct answer *whole =
+        delay(SEND(client, CONFIRM, .id = 7, .command = with(add("fees", 1), only(""))));
     TOLD_BY(reaping, DONE, RELEASED, RELEASE, .id = 7);
     TOLD_BY(reaping, DONE, OPEN, RESERVE, .id = 7, .ttl_ms = LONG_MS, .command = debit(10, ""),
             .step_count = 1, .steps = &credit);

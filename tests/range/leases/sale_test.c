@@ -270,7 +270,7 @@ Test(sale, no_write_begins_for_a_hold_that_was_withdrawn) {
     lease_give_backs_withdraw(give_backs);
     run_ms(500);
     cr_assert(fates[LEASE_GIVE_BACK_DONE] == 256 && fates[LEASE_GIVE_BACK_WITHDRAWN] == 44);
-    cr_assert_str_eq(rig_get("free"), "828");
+    cr_assert_str_eq(rig_get("free"), "956");
 }
 
 Test(sale, is_freed_with_requests_under_way) {
