@@ -269,7 +269,8 @@ static void check_content(struct sim *sim, struct sim_node *node,
 /* ---- leaders ---- */
 
 /* What was committed in its term or before, it has. (What a later leader has committed meanwhile, a
- * leader that does not know of its end yet may lack.) */
+ * leader that does not know of its end yet may lack.) Its own entries need not be on its disk: the
+ * followers may commit them during its sync. */
 static void check_complete(struct sim *sim, struct sim_node *node, uint64_t range_id,
                            const struct raft_view *view) {
     struct range_rules *rules = &sim->rules->ranges[sim_range_slot(sim, range_id)];
@@ -278,8 +279,13 @@ static void check_complete(struct sim *sim, struct sim_node *node, uint64_t rang
                                           applied_slot(rules, last)->term > view->term))
         last--;
     if (last == RANGE_INITIAL_INDEX) return;
+    uint64_t inherited = last;
+    while (inherited > RANGE_INITIAL_INDEX && (applied_slot(rules, inherited)->checksum == 0 ||
+                                               applied_slot(rules, inherited)->term >= view->term))
+        inherited--;
     if (view->last_index < last ||
-        !sim_rules_on_disk(node, range_id, last, applied_slot(rules, last)->checksum))
+        (inherited > RANGE_INITIAL_INDEX &&
+         !sim_rules_on_disk(node, range_id, inherited, applied_slot(rules, inherited)->checksum)))
         sim_broken(sim, "a leader has every committed entry",
                    "node %u leads range %" PRIu64 " in term %" PRIu64 " without index %" PRIu64,
                    node->host.number, range_id, view->term, last);
