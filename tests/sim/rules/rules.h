@@ -98,6 +98,7 @@ struct placed_rules {
     uint64_t heard_us[SIM_NODES_MAX];     /* the node's last heartbeat */
     uint64_t lost_us[SIM_NODES_MAX];      /* that one ended so long a silence; 0: none did */
     uint32_t faults[SIM_NODES_MAX];       /* starts of its process, and silences */
+    uint32_t evicted[SIM_NODES_MAX];      /* replicas that were ordered off it by hand */
     bool unfit[SIM_NODES_MAX];            /* as the last answer to a heartbeat had it */
     uint64_t incarnations[SIM_NODES_MAX]; /* of the process that was heard */
     uint64_t term, ordered_operator;      /* newest that gave orders, and the highest id in them */

@@ -93,8 +93,10 @@ static void check_new(struct sim *sim, const struct sim_member *member,
     sim->life.operators++;
     if (operator_->scheduler != PLAN_BY_HAND) check_epoch(sim, member, operator_);
     if (step->to) check_target_lives(sim, member, step->to);
+    const struct sim_node *from = step->from ? sim_node_by_id(sim, step->from) : NULL;
+    if (operator_->scheduler == PLAN_BY_HAND && from)
+        sim->rules->placed.evicted[from->host.number - 1]++;
     if (operator_->scheduler != PLAN_REPAIR || !step->to || !step->from) return;
-    const struct sim_node *from = sim_node_by_id(sim, step->from);
     if (!was_lost(sim, from, 2 * SIM_SECOND_US))
         sim_broken(sim, "a node is replaced after the time that was set",
                    "node %u was heard %" PRIu64 " ms ago", from->host.number,
@@ -243,9 +245,10 @@ void sim_rules_spread(struct sim *sim) {
         for (uint32_t j = 0; j < sim->config.nodes; j++) {
             const struct sim_node *a = &sim->nodes[i], *b = &sim->nodes[j];
             if (a->fate != SIM_LIVES || b->fate != SIM_LIVES) continue;
-            /* Replicas that have left a full disk do not return within the hour. */
+            /* Replicas that have left a full disk, or by hand, do not return within the hour. */
             if (!sim->config.unfit && (!sim->config.zones || sim_zone(a) == sim_zone(b)))
-                check_even(sim, "replicas", a, shares[i].replicas, b, shares[j].replicas);
+                check_even(sim, "replicas", a, shares[i].replicas, b,
+                           shares[j].replicas + sim->rules->placed.evicted[j]);
             if (may_lead(sim, i) && may_lead(sim, j) && shares[i].can_hand_over)
                 check_even(sim, "leaders", a, shares[i].leaders, b, shares[j].leaders);
         }
