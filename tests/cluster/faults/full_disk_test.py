@@ -152,8 +152,8 @@ class FullDisk(unittest.TestCase):
         keys, error = self.write_until_refused()
         self.assertGreater(len(keys), 10)
         self.assertEqual(error.code(), grpc.StatusCode.UNAVAILABLE)
-        for word in ("disk of", c.directory, "nothing was changed"):
-            self.assertIn(word, error.details())
+        # The last node with room names a follower's disk, and a full leader its own.
+        self.assertRegex(error.details(), rf"disk of (node \d|.*{c.directory}).*nothing was changed")
         for key in keys:
             self.assertTrue(self.get(key) == VALUE, key)
         for node in c.nodes:
