@@ -438,7 +438,7 @@ static void order_first_holds(struct queue *queue) {
         MEMORY_RESERVE(ids, cap, count + 1);
         ids[count] = (struct idmap_node){&hold->by_id, hold->by_id.id};
     }
-    qsort(ids, count, sizeof(*ids), compare_ids);
+    if (count > 1) qsort(ids, count, sizeof(*ids), compare_ids);
     queue->ordered = (uint32_t)count;
     while (count-- > 0)
         list_push_front(&queue->holds, &CONTAINER_OF(ids[count].next, struct hold, by_id)->link);

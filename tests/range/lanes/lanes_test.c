@@ -84,9 +84,8 @@ static void set_up(void) {
 TestSuite(lanes, .init = set_up, .fini = stop);
 
 static struct buf content(uint64_t number) {
-    struct buf bytes = {0};
-    buf_reserve(&bytes, sent[number].bytes + 1);
-    bytes.len = sent[number].bytes;
+    size_t len = sent[number].bytes;
+    struct buf bytes = {.data = memory_alloc(len + 1), .len = len, .cap = len + 1};
     memset(bytes.data, (int)number, bytes.len);
     for (size_t at = 0; at < bytes.len; at += 61)
         bytes.data[at] = (uint8_t)(at / 61);
