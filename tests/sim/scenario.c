@@ -475,6 +475,19 @@ static void choose_bulk(struct sim *sim) {
     config->log_entries_kept = 20000;
 }
 
+static void choose_member_changes(struct sim *sim, const struct scenario *scenario) {
+    struct sim_config *config = &sim->config;
+    config->order_pause_us = prng_between(&sim->prng, 10000, 200000);
+    if (scenario->merges) { /* neighbours have to stay on the same nodes for a while */
+        config->order_pause_us *= 10;
+        config->split_pause_us /= 4;
+        config->workers = 2;
+    }
+    config->careful_operator = sim_chance(sim, 500);
+    if (sim_chance(sim, 300)) config->weights[SIM_FAULT_STRAND] = 20;
+    if (!scenario->backlogs && sim_chance(sim, 500)) config->weights[SIM_FAULT_INTERRUPT] = 30;
+}
+
 void sim_config_make(struct sim *sim) {
     const struct scenario *scenario = find(sim->options.scenario);
     struct sim_config *config = &sim->config;
@@ -539,14 +552,5 @@ void sim_config_make(struct sim *sim) {
     if (scenario->commands) choose_commands(sim);
     if (scenario->spikes) sim_spikes_configure(sim);
     if (scenario->unfit) choose_unfit(sim);
-    if (!scenario->members) return;
-    config->order_pause_us = prng_between(&sim->prng, 10000, 200000);
-    if (scenario->merges) { /* neighbours have to stay on the same nodes for a while */
-        config->order_pause_us *= 10;
-        config->split_pause_us /= 4;
-        config->workers = 2;
-    }
-    config->careful_operator = sim_chance(sim, 500);
-    if (sim_chance(sim, 300)) config->weights[SIM_FAULT_STRAND] = 20;
-    if (!scenario->backlogs && sim_chance(sim, 500)) config->weights[SIM_FAULT_INTERRUPT] = 30;
+    if (scenario->members) choose_member_changes(sim, scenario);
 }
