@@ -20,6 +20,8 @@
 #define PIPE_KEPT_BYTES_MAX (64u * 1024u)
 /* Well below the time after which a client takes a pipe for silent (kv_client.h). */
 #define SERVING_PERIOD_US 150000u
+/* For the calls that a client has sent before it hears that the server stops. */
+#define LEAVING_US 200000u
 #define SPARE_MAX 4096u
 
 struct kv_pipe {
@@ -32,6 +34,7 @@ struct kv_pipe {
     bool half_closed; /* the client sends nothing more */
     bool stopping;    /* the server drains: nothing more is read */
     struct buf out;   /* packed PipeResponse fields; dirty when not empty */
+    struct rpc_timer leave_timer;
     struct list_node in_service;
     struct list_node in_dirty;
 };
@@ -381,16 +384,32 @@ static void on_pipe_half_close(void *ctx, struct rpc_stream *stream) {
     if (pipe->outstanding == 0) pipe_flush(pipe);
 }
 
+static void stop_reading(struct rpc_timer *timer) {
+    struct kv_pipe *pipe = CONTAINER_OF(timer, struct kv_pipe, leave_timer);
+    pipe->stopping = true;
+    rpc_stream_hold(pipe->stream, true);
+    if (pipe->outstanding == 0) pipe_flush(pipe);
+}
+
+/* Calls that are on their way when the pipe ends would have an unknown outcome. So a client that
+ * takes hints is warned, and has time to fall silent. */
 static void on_pipe_stopping(void *ctx, struct rpc_stream *stream) {
     struct kv_pipe *pipe = ctx;
-    pipe->stopping = true;
-    rpc_stream_hold(stream, true);
-    if (pipe->outstanding == 0) pipe_flush(pipe);
+    struct rpc_loop *loop = pipe->service->backend.loop;
+    if (!pipe->hinter) {
+        stop_reading(&pipe->leave_timer);
+        return;
+    }
+    rpc_timer_start(loop, &pipe->leave_timer, rpc_loop_now_us(loop) + LEAVING_US);
+    encode_u8(&pipe->out, (3 << 3) | PROTOBUF_C_WIRE_TYPE_VARINT); /* leaving = 3 */
+    encode_u8(&pipe->out, 1);
+    pipe_flush(pipe);
 }
 
 static void on_pipe_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
     struct kv_pipe *pipe = ctx;
     pipe->stream = NULL;
+    rpc_timer_stop(pipe->service->backend.loop, &pipe->leave_timer);
     kv_intake_drop(&pipe->service->intake, &pipe->parked);
     pipe_release(pipe);
 }
@@ -422,6 +441,7 @@ static void on_pipe_open(void *ctx, struct rpc_stream *stream) {
     pipe->stream = stream;
     pipe->caller = kv_caller_of_stream(&service->backend, stream);
     pipe->hinter = kv_hinter_new(&pipe->caller, service->nodes);
+    pipe->leave_timer.fire = stop_reading;
     list_init(&pipe->in_dirty);
     list_push_back(&service->pipes, &pipe->in_service);
     rpc_stream_accept(stream, &pipe_events, pipe);

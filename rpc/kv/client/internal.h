@@ -63,6 +63,7 @@ struct kv_client {
     struct rpc_stream *pipe; /* NULL: being reopened, or unary */
     bool pipe_open;          /* the router has taken it */
     bool pipe_outdated;      /* a certificate that it began with has been renewed */
+    bool pipe_leaving;       /* its server is about to stop */
     uint64_t pipe_login;     /* generation of the token that it was opened with */
     bool closing;
     uint64_t reopen_us;

@@ -87,8 +87,17 @@ static bool has_newest_credentials(const struct kv_client *client) {
            client->pipe_login == rpc_login_generation(rpc_loop_login(client->loop));
 }
 
+/* What is unsent waits for the next server, and the pipe ends when it owes no answer. */
+static void leave(struct kv_client *client) {
+    kv_guests_return(&client->unsent, false);
+    if (list_empty(&client->sent))
+        rpc_stream_close(client->pipe, RPC_UNAVAILABLE, "the server is shutting down");
+}
+
 void kv_client_flush(struct kv_client *client) {
-    if (client->pipe_open && (client->once || !list_empty(&client->unsent))) {
+    if (client->pipe_open && client->pipe_leaving) {
+        leave(client);
+    } else if (client->pipe_open && (client->once || !list_empty(&client->unsent))) {
         /* A pipe ends with its credentials, so it is drained and replaced while they hold. */
         if (has_newest_credentials(client))
             flush(client);
@@ -103,7 +112,7 @@ static void on_pipe_up(void *ctx, struct rpc_stream *stream) {
     struct kv_client *client = ctx;
     rpc_failover_taken(client->routers);
     client->pipe_open = true;
-    client->pipe_outdated = false;
+    client->pipe_outdated = client->pipe_leaving = false;
     client->reopen_us = 0;
     /* How long it was away says nothing about how fast it is. */
     uint64_t waiting = client->pace.queued;
@@ -188,6 +197,7 @@ static void on_pipe_message(void *ctx, struct rpc_stream *stream, struct slice b
         (const Flotilla__V1__PipeResponse *)(void *)message;
     bool served = response->serving;
     client->silent = false;
+    client->pipe_leaving |= response->leaving;
     for (size_t i = 0; i < response->n_replies; i++)
         served |= on_reply(client, response->replies[i]);
     if (served) kv_guests_note_served(client);
@@ -289,6 +299,6 @@ enum router_code kv_client_failure(const struct kv_client *client, struct buf *w
 }
 
 bool kv_client_takes_guests(const struct kv_client *client) {
-    return client->pipe_open && !client->closing && !client->silent &&
+    return client->pipe_open && !client->pipe_leaving && !client->closing && !client->silent &&
            has_newest_credentials(client);
 }

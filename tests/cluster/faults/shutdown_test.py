@@ -93,6 +93,18 @@ class Shutdown(unittest.TestCase):
                 self.read_until_stop(stream)
             self.assertNotIn("rpc_drain_incomplete", server.log())
 
+    def test_a_pipe_that_takes_hints_is_warned(self):
+        node = self.c.nodes[0]
+        requests = queue.Queue()
+        self.addCleanup(requests.put, None)
+        pipe = self.connect(node)[1].Pipe(iter(requests.get, None), timeout=60,
+                                          metadata=[("flotilla-hints", "all")])
+        requests.put(self.piped_put(b"k"))
+        self.assertFalse(next(pipe).leaving)
+        self.assertEqual(node.stop(), 0)
+        self.assertIn(True, [message.leaving for message in self.read_until_stop(pipe)])
+        self.assertNotIn("rpc_drain_incomplete", node.log())
+
     def test_calls_in_flight_finish_and_new_ones_are_refused(self):
         router = self.c.router
         channel, store, unary, pipe, health = self.stall_writes(router)

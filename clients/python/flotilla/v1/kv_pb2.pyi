@@ -460,12 +460,14 @@ class PipeRequest(_message.Message):
     def __init__(self, calls: _Optional[_Iterable[_Union[PipeCall, _Mapping]]] = ...) -> None: ...
 
 class PipeResponse(_message.Message):
-    __slots__ = ["replies", "serving"]
+    __slots__ = ["leaving", "replies", "serving"]
+    LEAVING_FIELD_NUMBER: _ClassVar[int]
     REPLIES_FIELD_NUMBER: _ClassVar[int]
     SERVING_FIELD_NUMBER: _ClassVar[int]
+    leaving: bool
     replies: _containers.RepeatedCompositeFieldContainer[PipeReply]
     serving: bool
-    def __init__(self, replies: _Optional[_Iterable[_Union[PipeReply, _Mapping]]] = ..., serving: bool = ...) -> None: ...
+    def __init__(self, replies: _Optional[_Iterable[_Union[PipeReply, _Mapping]]] = ..., serving: bool = ..., leaving: bool = ...) -> None: ...
 
 class PutRequest(_message.Message):
     __slots__ = ["key", "request_id", "value"]
