@@ -1,9 +1,10 @@
-/* Reads whose node was slow rather than gone.
+/* Attempts whose node was slow rather than gone.
  *
- * Silence cannot tell the two apart, so a read is asked again, here or elsewhere. If only the last
- * attempt counted, a read that needs longer than the router's patience would never end. So a part
- * remembers the attempts that it has stopped waiting for, and takes the first rows that any of them
- * brings. Each was sent after the call began, and so keeps the promise of its read mode.
+ * Silence cannot tell the two apart, so a part is sent again, here or elsewhere. If only the last
+ * attempt counted, one that needs longer than the router's patience would never end. So a part
+ * remembers the attempts that it has stopped waiting for, and takes the first answer that any of
+ * them brings. A read was sent after its call began, and so keeps the promise of its read mode. The
+ * attempts of a write are copies, which a range may see in any order anyway.
  *
  * They are forgotten when the part takes an answer, because its next question is another one. */
 #include "range/router/core/routes.h"
@@ -16,7 +17,7 @@ struct overdue {
     struct idmap_node by_id;  /* router.overdue */
     struct list_node in_part; /* part.overdue */
     struct router_part *part;
-    uint64_t node_id, range_id;
+    uint64_t node_id, range_id, sent_us;
     struct range_epoch sent;
     bool at_follower, too_old;
     uint32_t last;                       /* GET */
@@ -46,12 +47,14 @@ void router_overdue_note(struct router_part *part) {
     bool reads = call->op == ROUTER_GET || call->op == ROUTER_SCAN || call->op == ROUTER_EXPORT ||
                  call->op == ROUTER_RENEW;
     /* A claim changes the node's queues, so only the answer to its last attempt is true. */
-    if (!reads || call->claim) return;
+    if ((!reads && call->op != ROUTER_WRITE) || call->claim) return;
+    if (!router_part_repeatable(part)) return; /* it ends here */
     if (part->overdue_count == OVERDUE_MAX) forget_oldest(part);
     struct overdue *overdue = MEMORY_NEW(struct overdue);
     *overdue = (struct overdue){.part = part,
                                 .node_id = part->node_id,
                                 .range_id = part->range_id,
+                                .sent_us = call->last_sent_us,
                                 .sent = part->sent,
                                 .at_follower = part->at_follower,
                                 .too_old = part->too_old,
@@ -71,6 +74,7 @@ static void go_back_to(const struct overdue *overdue) {
     if (route) route_probe_failed(part->call->router, route, part->attempt.id);
     part->node_id = overdue->node_id;
     part->range_id = overdue->range_id;
+    part->call->last_sent_us = overdue->sent_us;
     part->sent = overdue->sent;
     part->at_follower = overdue->at_follower;
     part->too_old = overdue->too_old;

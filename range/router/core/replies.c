@@ -306,6 +306,7 @@ enum status router_on_reply(struct router *router, uint64_t node_id,
         return STATUS_OK;
     case RANGE_REPLY_LOCKED:
         hear_leader(part);
+        if (part->call->op == ROUTER_WRITE) router_overdue_forget(part); /* it may be cut anew */
         *ret_locked = part;
         return STATUS_OK;
     }

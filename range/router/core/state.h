@@ -16,7 +16,7 @@
  * 1. A call has its deadline in the timer heap; it is answered exactly once, then gone with all its
  *    parts.
  * 2. FRAMED and SENT parts, and no others, are in router.attempts under an id never used before; so
- *    an answer to an attempt that was given up finds nothing there. Reads go on in overdue.c.
+ *    an answer to an attempt that was given up finds nothing there. It goes on in overdue.c.
  * 3. A write that was SENT and then given up without an answer, or answered UNKNOWN, is
  *    `uncertain` for ever. An uncertain part is dispatched again only if it may run twice (reads;
  *    writes with a request id), and its call never ends as "nothing changed" unless a later attempt
@@ -162,7 +162,7 @@ struct router_part {
     uint64_t route_serial, work; /* FRAMED, SENT: what it counts in which route's pace; 0: not */
     bool is_open_write;          /* it counts in writes_open of that route */
     uint32_t first, last;        /* GET: positions [first, last) of call.order */
-    struct list_node overdue;    /* earlier attempts whose rows it would take (overdue.c) */
+    struct list_node overdue;    /* earlier attempts whose answer it would take (overdue.c) */
     uint32_t overdue_count;
 };
 

@@ -295,6 +295,21 @@ Test(router_search, a_lone_silent_write_is_uncertain_or_stays) {
     ENDED(put, OK, "");
 }
 
+/* On a slow disk, every attempt may take longer than the router's patience. */
+Test(router_search, the_late_answer_of_a_write_ends_it_and_the_search) {
+    struct result *put = wire_put("a", "id");
+    struct sent *first = TAKE(1);
+    wire_await();
+    TAKE(2);
+    cr_assert(wire_route(1)->searching);
+    wire_ok(first);
+    ENDED(put, OK, "");
+    cr_assert(!wire_route(1)->searching);
+    wire_put("a", "next");
+    TAKE(1);
+    SENT_AFTER(1000 * MS / 2, 1000 * MS);
+}
+
 Test(router_search, a_probe_that_has_not_left_is_not_silent) {
     wire_get("a");
     wire.unflushed = true;
