@@ -5,9 +5,11 @@
 #include "base/numbers.h"
 #include "range/router/fair/window.h"
 
-/* A line's load is measured over so long, and its peak over one or two spans of PEAK_US. */
+/* A line's load is measured over so long. Its peak is that of one or two spans of PEAK_US, and its
+ * trough the least load of one or two spans of TROUGH_US. */
 #define LOAD_US 40000U
 #define PEAK_US 500000U
+#define TROUGH_US 1500000U
 #define WINDOW_MIN 4U
 /* A younger party has not shown its load yet, and does not plead. */
 #define PLEADING_AGE_US 200000U
@@ -31,7 +33,7 @@ struct fair_line {
     uint32_t guess;   /* the work of its last request whose work was not known before */
     uint64_t born_us, used_us;
     uint64_t peak, peak_before, peak_until_us;
-    uint64_t load;
+    uint64_t load, trough, trough_before, trough_until_us; /* 0: not measured yet */
     uint64_t work_us, summed_from_us,
         summed_us;       /* the integral of `open_work`, for the next load */
     uint64_t latency_us; /* a moving mean */
@@ -58,6 +60,12 @@ static void measure_load(struct fair_line *line, uint64_t now_us) {
     line->load = line->work_us / (now_us - line->summed_from_us) + 1;
     line->work_us = 0;
     line->summed_from_us = now_us;
+    if (now_us >= line->trough_until_us) {
+        line->trough_before = line->trough > 0 ? line->trough : line->load;
+        line->trough = line->load;
+        line->trough_until_us = now_us + TROUGH_US;
+    }
+    line->trough = min_u64(line->trough, line->load);
 }
 
 static void line_free(struct fair_door *door, struct fair_line *line) {
@@ -133,10 +141,11 @@ bool fair_tell(struct fair_door *door, uint64_t now_us, struct range_plea *ret_p
     return true;
 }
 
+/* A steady party's load swells with the queue. If windows followed it, the queue would stay. */
 static void plead(struct fair_door *door, const struct fair_line *line, uint64_t now_us) {
     uint64_t load = line->party & FAIR_PARTY_IS_PART
                         ? FAIR_PART_LOAD_FACTOR * max_u64(line->peak, line->peak_before)
-                        : line->load;
+                        : min_u64(line->trough, line->trough_before);
     const struct range_plea plea = {line->party, (uint32_t)min_u64(load, RANGE_PLEA_LOAD_MAX)};
     fair_hear(door, plea, now_us);
     if (range_plea_replaces(plea, door->untold, 0)) door->untold = plea;

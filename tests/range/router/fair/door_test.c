@@ -27,6 +27,7 @@ struct caller {
     bool guesses, is_stuck, is_slow_by_itself;
     uint64_t every_us; /* it sends at most so often */
     bool is_thinking;
+    bool catches_up; /* its latency counts from when a request was due */
     uint64_t sent_us;
 };
 
@@ -34,20 +35,20 @@ static struct fair_door doors[DOORS];
 static struct caller callers[CALLERS_MAX];
 static uint32_t caller_count;
 static struct heap answers;
-static uint64_t now_us, busy_until_us, delay_us, plea_us;
+static uint64_t now_us, busy_until_us, delay_us, service_us, plea_us;
 static struct range_plea plea;
 static struct party light = {.id = 2}, heavy = {.id = 4}, other = {.id = 6};
 
 static void serve(struct fair_ticket *ticket) {
     struct caller *caller = CONTAINER_OF(ticket, struct caller, ticket);
     if (caller->is_stuck) return;
-    busy_until_us = max_u64(busy_until_us, now_us) + caller->work * SERVICE_US;
+    busy_until_us = max_u64(busy_until_us, now_us) + caller->work * service_us;
     heap_push(&answers, &caller->answer, busy_until_us + delay_us);
 }
 
 static void send_next(struct caller *caller) {
     caller->is_thinking = false;
-    caller->sent_us = now_us;
+    caller->sent_us = caller->catches_up ? caller->answer.key : now_us;
     caller->ticket.work = caller->guesses ? 0 : caller->work;
     if (fair_enter(caller->door, &caller->ticket, caller->party->id, now_us))
         serve(&caller->ticket);
@@ -110,6 +111,7 @@ static void run(uint64_t seconds) {
 static void set_up(void) {
     now_us = SECOND_US;
     delay_us = 1000;
+    service_us = SERVICE_US;
     for (uint32_t i = 0; i < DOORS; i++)
         fair_door_init(&doors[i], FAIR_FLOOR_DEFAULT, serve);
 }
@@ -181,6 +183,24 @@ Test(fair_door, a_steady_third_of_the_capacity_is_spared) {
     run(5);
     cr_assert_leq(light.total_us / light.done, 4 * delay_us, "%lu", light.total_us / light.done);
     cr_assert_geq(heavy.done, light.done);
+}
+
+/* Its load swells while the node is slow. If the flood's window followed, the queue would stay. */
+Test(fair_door, a_steady_third_is_spared_when_the_node_falters) {
+    service_us = 40;
+    delay_us = 4000;
+    add_callers(1300, (struct caller){.party = &heavy, .door = &doors[1]});
+    add_callers(
+        333,
+        (struct caller){.party = &light, .door = &doors[0], .every_us = 40000, .catches_up = true});
+    run(3);
+    for (uint32_t round = 0; round < 10; round++) {
+        service_us = round % 2 == 0 ? 56 : 40;
+        busy_until_us += round * 5000;
+        run(1);
+        cr_assert_leq(light.total_us / light.done, 5 * delay_us / 2, "round %u", round);
+        cr_assert_geq(heavy.done, light.done * 3 / 4);
+    }
 }
 
 /* The floor would allow 160 requests a second. */
