@@ -252,7 +252,7 @@ static enum status find_cut(const struct range_standing_order *standing, struct 
         range_size_measure_since(standing->replica, standing->began_us);
     if (!measure) return STATUS_BUSY;
     if (measure->unreadable) return STATUS_IO;
-    const struct range_cut *cut = range_split_spreads(standing->replica, measure)
+    const struct range_cut *cut = range_size_spreads(standing->replica, measure)
                                       ? &measure->between_keys
                                       : &measure->between_groups;
     buf_assign(ret_key, slice_from_buf(&cut->key));

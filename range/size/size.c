@@ -19,6 +19,7 @@
 #include "range/metrics.h"
 #include "range/stats/stats.h"
 #include "storage/mvcc.h"
+#include "txn/reserved.h"
 
 #define KIB UINT64_C(1024)
 #define MIB (KIB * KIB)
@@ -28,6 +29,7 @@
 #define STEP_WORK_MIN (256 * KIB)   /* what a step counts as, however little it reads */
 #define SMALL_DISK_BYTES MIB        /* such a range is read at the first look */
 #define CHANGE_BYTES_MIN (64 * KIB) /* less is not worth a survey */
+#define RESERVED_DIVISOR 4U
 #define GROWTH_DIVISOR 8u           /* of split_bytes: written between two urgent surveys */
 #define GARBAGE_BYTES_MIN (4 * MIB) /* worth a compaction */
 #define RESTING_GARBAGE_BYTES_MIN (64 * KIB) /* the same where no more will come */
@@ -79,7 +81,7 @@ static bool has_changed(const struct range_replica_size *size, uint64_t split_by
 
 void range_size_look(struct range_replica *replica) {
     const struct range_replica_size *size = replica->size;
-    uint64_t split_bytes = replica->worker->store->config.split_bytes;
+    uint64_t split_bytes = range_size_split_bytes(replica);
     uint64_t quarter = size->measure.bytes / 4;
     bool measured = size->knowledge == RANGE_SIZE_MEASURED;
     bool outgrown =
@@ -142,6 +144,18 @@ const struct range_measure *range_size_measure_since(struct range_replica *repli
     if (measure && replica->size->measured_us >= since_us) return measure;
     hurry(replica);
     return NULL;
+}
+
+bool range_size_spreads(const struct range_replica *replica, const struct range_measure *measure) {
+    struct slice middle = slice_from_buf(&measure->between_keys.key);
+    return txn_key_is_reserved(middle) && range_may_begin_at(replica->worker->store, middle);
+}
+
+uint64_t range_size_split_bytes(const struct range_replica *replica) {
+    uint64_t split_bytes = replica->worker->store->config.split_bytes;
+    const struct range_measure *measure = range_size_measure(replica);
+    bool spreads = measure && range_size_spreads(replica, measure);
+    return spreads ? (split_bytes + RESERVED_DIVISOR - 1) / RESERVED_DIVISOR : split_bytes;
 }
 
 /* ---- garbage ---- */

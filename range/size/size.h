@@ -36,6 +36,11 @@ void range_size_look(struct range_replica *replica);
 
 /* The last measure of its present span, valid in this turn. NULL: there is none yet. */
 const struct range_measure *range_size_measure(const struct range_replica *replica);
+/* Whether the middle of its bytes lies among reserved keys, and it may be cut there. */
+bool range_size_spreads(const struct range_replica *replica, const struct range_measure *measure);
+/* The size at which it splits: split_bytes, or a quarter of that if it spreads. Reserved rows are
+ * small, and each is work for its leader, so one range would take a million holds otherwise. */
+uint64_t range_size_split_bytes(const struct range_replica *replica);
 /* One that was begun at `since_us` or later. NULL: it is being made; ask again. */
 const struct range_measure *range_size_measure_since(struct range_replica *replica,
                                                      uint64_t since_us);

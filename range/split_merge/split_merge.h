@@ -78,7 +78,5 @@ void range_split_load_look(struct range_replica *replica); /* behind range_rates
 
 /* A leader splits if its last measure is more than a range shall have. */
 void range_split_when_large(struct range_replica *replica);
-/* Whether the middle of its bytes lies among reserved keys, and it may be cut there. */
-bool range_split_spreads(const struct range_replica *replica, const struct range_measure *measure);
 
 #endif

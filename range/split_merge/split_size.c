@@ -5,7 +5,7 @@
  * ranges. Routers merge those from cluster version 5 on, so no group is cut before.
  *
  * The reserved keys are one group, too. While the cluster spreads them, it is cut as soon as its
- * range has split_bytes; otherwise never. */
+ * range has range_size_split_bytes; otherwise never. */
 #include "range/split_merge/internal.h"
 
 #include <inttypes.h>
@@ -15,18 +15,12 @@
 #include "range/metrics.h"
 #include "range/size/size.h"
 #include "range/stats/stats.h"
-#include "txn/reserved.h"
 
 /* The smaller part gets this much of split_bytes at least. So each split makes progress, and the
  * splits end. */
 #define PART_DIVISOR 16u
 #define RETRY_US 1000000u
 #define WARN_AGAIN_US 600000000u
-
-bool range_split_spreads(const struct range_replica *replica, const struct range_measure *measure) {
-    struct slice middle = slice_from_buf(&measure->between_keys.key);
-    return txn_key_is_reserved(middle) && range_may_begin_at(replica->worker->store, middle);
-}
 
 /* Why the largest group is not cut. NULL: it is. */
 static const char *objection(const struct range_replica *replica,
@@ -63,15 +57,15 @@ static void warn(struct range_replica *replica, const char *reason) {
 static const struct range_cut *choose_cut(const struct range_replica *replica,
                                           const struct range_measure *measure,
                                           const char **ret_objection) {
-    uint64_t split_bytes = replica->worker->store->config.split_bytes;
+    uint64_t split_bytes = range_size_split_bytes(replica);
     uint64_t bytes = min_u64(measure->bytes, replica->figures.approximate_bytes);
     if (split_bytes == 0 || bytes < split_bytes) return NULL;
     if (measure->between_groups.smaller_bytes > split_bytes / PART_DIVISOR)
         return &measure->between_groups;
-    if (range_split_spreads(replica, measure) &&
+    if (range_size_spreads(replica, measure) &&
         measure->between_keys.smaller_bytes > split_bytes / PART_DIVISOR)
         return &measure->between_keys;
-    if (bytes < RANGE_GROUP_BYTES_FACTOR * split_bytes) return NULL;
+    if (bytes < RANGE_GROUP_BYTES_FACTOR * replica->worker->store->config.split_bytes) return NULL;
     *ret_objection = objection(replica, measure);
     return *ret_objection ? NULL : &measure->between_keys;
 }
@@ -92,7 +86,7 @@ void range_split_when_large(struct range_replica *replica) {
     replica->splits->retry_us = worker->now_us + RETRY_US;
     if (range_split_propose(replica, slice_from_buf(&cut->key), &text, &id) != STATUS_OK)
         log_info("range_split_later", "%s", replica->log_prefix);
-    else if (cut == &measure->between_keys && !range_split_spreads(replica, measure))
+    else if (cut == &measure->between_keys && !range_size_spreads(replica, measure))
         metric_add(&metric_range_groups_cut_total, 1);
     buf_done(&text);
 }
