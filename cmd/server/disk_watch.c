@@ -7,11 +7,13 @@
 #include "storage/disk_space.h"
 
 /* Below half of the reserve there is no room even for the entries of others: what is left is for
- * flushes and compactions of what is there. */
+ * flushes and compactions of what is there. Deletions stop short of that, since their space comes
+ * back only if the ranges go on. */
 static enum range_room judge(const struct disk_watch *watch, const struct disk_space *space) {
     uint64_t reserve = space->total_bytes / DISK_WATCH_RESERVE_DIVISOR;
     if (reserve > watch->reserve_bytes) reserve = watch->reserve_bytes;
     if (space->free_bytes < reserve / 2) return RANGE_ROOM_NONE;
+    if (space->free_bytes < reserve / 8 * 5) return RANGE_ROOM_TIGHT;
     return space->free_bytes < reserve ? RANGE_ROOM_SCARCE : RANGE_ROOM_ROOMY;
 }
 
@@ -33,21 +35,28 @@ static void tell(struct disk_watch *watch, const struct disk_space *space, uint6
                    "no space left for writes on the disk of %s (NO_SPACE): %" PRIu64
                    " MB of %" PRIu64 " are free",
                    watch->directory, space->free_bytes / 1000000, space->total_bytes / 1000000);
+    if (watch->room == RANGE_ROOM_TIGHT)
+        buf_printf(&text, "; deletions wait too, until the retention has passed for earlier ones, "
+                          "or until you free space or lower --reserve-free-bytes");
     range_store_set_room(watch->store, watch->room, slice_from_buf(&text));
     buf_done(&text);
 }
 
 static void log_room(const struct disk_watch *watch, const struct disk_space *space) {
-    static const char *const consequences[] = {
-        [RANGE_ROOM_ROOMY] = "writes are accepted again",
-        [RANGE_ROOM_SCARCE] = "new data is refused, and leaderships move to other nodes",
-        [RANGE_ROOM_NONE] = "writes and the entries of other leaders are refused",
+    static const struct {
+        int number;
+        const char *consequence;
+    } levels[] = {
+        [RANGE_ROOM_ROOMY] = {0, "writes are accepted again"},
+        [RANGE_ROOM_SCARCE] = {1, "new data is refused, and leaderships move to other nodes"},
+        [RANGE_ROOM_TIGHT] = {1, "new data and deletions are refused, and leaderships move"},
+        [RANGE_ROOM_NONE] = {2, "writes and the entries of other leaders are refused"},
     };
     log_warn("disk_room",
              "room=%d consequence=\"%s\" free_bytes=%" PRIu64 " disk_bytes=%" PRIu64
              " directory=%s",
-             (int)watch->room, consequences[watch->room], space->free_bytes, space->total_bytes,
-             watch->directory);
+             levels[watch->room].number, levels[watch->room].consequence, space->free_bytes,
+             space->total_bytes, watch->directory);
 }
 
 static void follow_room(struct disk_watch *watch, const struct disk_space *space) {

@@ -1,8 +1,10 @@
 /* The upper half of a disk's reserve is the way out of a full cluster.
  *
- * A frugal command (txn/reserved/frugal.h) may use it. Any other write needs room at the leader and
- * at a majority of the voters. Otherwise a leader with a larger disk would write on until its
- * followers take no entries at all (room.c), and then no deletion could commit either.
+ * A frugal command (txn/reserved/frugal.h) may use it, but a user's deletion not its last quarter:
+ * leases, transactions and the safe point must go on until the space comes back. Any other write
+ * needs room at the leader and at a majority of the voters. Otherwise a leader with a larger disk
+ * would write on until its followers take no entries at all (room.c), and then no deletion could
+ * commit either.
  *
  * So a node that is short of room says so to the nodes that share its ranges, again and again, from
  * cluster version 6 on. When the notices stop, it has room again, or is gone. A lost notice costs
@@ -107,6 +109,11 @@ static uint64_t short_follower(const struct range_replica *replica) {
     return roomy > voters / 2 ? 0 : found;
 }
 
+static bool may_use_reserve(enum range_room room, const struct txn_command *command) {
+    if (room == RANGE_ROOM_NONE || !txn_command_is_frugal(command)) return false;
+    return room != RANGE_ROOM_TIGHT || txn_command_is_upkeep(command);
+}
+
 /* Whoever retries finds another leader, if there is one. */
 bool range_reserve_admits(struct range_replica *replica, struct range_client *client,
                           uint64_t call_id, const struct txn_command *command) {
@@ -114,7 +121,7 @@ bool range_reserve_admits(struct range_replica *replica, struct range_client *cl
     enum range_room room = worker->room.room;
     uint64_t follower = room == RANGE_ROOM_ROOMY ? short_follower(replica) : 0;
     if (room == RANGE_ROOM_ROOMY && follower == 0) return true;
-    if (room != RANGE_ROOM_NONE && command && txn_command_is_frugal(command)) return true;
+    if (command && may_use_reserve(room, command)) return true;
     struct buf text = {0};
     if (follower)
         buf_printf(&text,

@@ -8,6 +8,7 @@
  *   SCARCE  of the writes of clients only the frugal ones (reserve.c). No snapshots are taken, and
  *           those that are being received are given up, with what is staged of them; leaders are
  *           handed over, as when the node drains, but for as long as it lasts
+ *   TIGHT   the same, but no deletions of users
  *   NONE    no writes, and no entries of other leaders: their appends are dropped, as if they were
  *           lost. Heartbeats pass, so that the replica is no candidate, and with room again
  *           it catches up

@@ -31,3 +31,9 @@ bool txn_command_is_frugal(const struct txn_command *command) {
         if (!is_frugal(&command->ops[i])) return false;
     return true;
 }
+
+bool txn_command_is_upkeep(const struct txn_command *command) {
+    const struct txn_part *part = command->part;
+    if (part && (part->phase != TXN_PREWRITE || txn_key_is_reserved(part->anchor))) return true;
+    return command->op_count == 0 || txn_command_names_reserved(command);
+}

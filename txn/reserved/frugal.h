@@ -7,5 +7,8 @@
 
 /* A write over several ranges is judged part by part. */
 bool txn_command_is_frugal(const struct txn_command *command);
+/* Of a frugal command: it serves a lease, a hold or a transaction's end, and is no user's deletion.
+ */
+bool txn_command_is_upkeep(const struct txn_command *command);
 
 #endif

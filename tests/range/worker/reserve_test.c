@@ -67,10 +67,11 @@ Test(range_reserve, only_deletions_use_its_upper_half_and_nothing_the_lower) {
     buf_done(&value);
 }
 
-Test(range_reserve, a_transaction_ends_on_full_disks) {
+Test(range_reserve, a_transaction_ends_when_deletions_have_used_their_part) {
     start(RANGE_VERSION_NEWEST, 0);
     uint64_t ts = cluster_lock(cluster, 1, SLICE_LITERAL("locked"));
-    set_all(RANGE_ROOM_SCARCE);
+    set_all(RANGE_ROOM_TIGHT);
+    cr_assert_eq(ask(TXN_OP_DELETE), RANGE_REPLY_UNAVAILABLE);
     cluster_release(cluster, 1, SLICE_LITERAL("locked"), ts);
     cr_assert_eq(cluster_read_number(cluster, 1, SLICE_LITERAL("locked")), 1);
 }
