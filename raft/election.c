@@ -30,6 +30,7 @@ static void become_leader(struct raft *raft) {
     struct raft_progress *own = raft_progress_of(raft, raft->config.id);
     raft_progress_become_replicate(own);
     own->recently_active = true;
+    raft->unheard_ticks = 0;
     /* There may be a change in the log already: proposals of changes wait until all of it is
      * applied, which spares a scan. */
     raft->pending_conf_index = raft->log.last.index;
@@ -212,9 +213,20 @@ static enum raft_vote activity_of(const void *ctx, uint64_t id) {
     return progress && progress->recently_active ? RAFT_VOTE_GRANTED : RAFT_VOTE_REJECTED;
 }
 
-/* A leader that no quorum answers steps down, so that its clients look elsewhere (6.2). */
+static enum raft_vote hope_of(const void *ctx, uint64_t id) {
+    const struct raft_progress *progress = raft_progress_of(ctx, id);
+    bool may_answer = progress && !progress->unreachable && !progress->log_lost;
+    return may_answer ? RAFT_VOTE_GRANTED : activity_of(ctx, id);
+}
+
+/* A leader that no quorum answers steps down, so that its clients look elsewhere (6.2). Silence
+ * alone may be a slow link or a busy machine, which an election would not mend. Leases do not
+ * depend on this: they end by the clock. */
 void raft_check_quorum(struct raft *raft) {
-    if (count_votes(raft, activity_of) != RAFT_VOTES_WON) {
+    bool is_heard = count_votes(raft, activity_of) == RAFT_VOTES_WON;
+    raft->unheard_ticks = is_heard ? 0 : raft->unheard_ticks + raft->config.election_ticks;
+    if (!is_heard && (raft->unheard_ticks >= raft->config.quorum_patience_ticks ||
+                      count_votes(raft, hope_of) != RAFT_VOTES_WON)) {
         raft_become_follower(raft, raft->term, RAFT_NO_REPLICA);
     }
     for (uint32_t at = 0; at < raft->progress.count; at++) {

@@ -51,6 +51,7 @@ struct raft {
     uint64_t term, vote, leader;
     enum raft_role role;
     uint32_t election_elapsed; /* ticks since the leader was heard, or since the last check */
+    uint32_t unheard_ticks;    /* leader: that its checks in a row have heard no quorum */
     uint32_t
         heartbeat_elapsed; /* ticks since the longest unheeded follower was told, leaders only */
     uint64_t ticks;        /* ever; those of quiet times are not counted */

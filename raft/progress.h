@@ -57,6 +57,7 @@ struct raft_progress {
     enum raft_vote vote; /* in the election going on, candidates only */
     bool learner;
     bool recently_active; /* heard from since the last check-quorum */
+    bool unreachable;     /* reported so, and not heard from since */
     bool left_behind;     /* the group is quiet although this replica lacks something */
     bool log_lost;        /* it denied what it had acknowledged: raft_progress_denies */
     bool paused;          /* probe on its way, or window full: wait for a response */

@@ -163,6 +163,8 @@ struct raft_config {
     uint64_t tick_us;  /* real length of a tick; lease arithmetic only */
     bool pre_vote;     /* 9.6 */
     bool check_quorum; /* leader steps down without contact to a quorum; stickiness, 6.2 */
+    /* It waits so long for followers that are silent, but not reported unreachable. */
+    uint32_t quorum_patience_ticks;
     enum raft_read_mode read_mode;
     uint32_t lease_drift_ppm; /* bound on clock rate difference between any two replicas */
     /* The longest promise that an earlier life of this replica may have given (raft/README.md, L5):

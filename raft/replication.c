@@ -226,6 +226,7 @@ static void leave_probe_or_snapshot(struct raft *raft, struct raft_progress *pro
 static void note_contact(struct raft *raft, struct raft_progress *progress,
                          const struct raft_message *message) {
     progress->recently_active = true;
+    progress->unreachable = false;
     progress->heard_tick = raft->ticks;
     /* An echo from the future would be a peer's mistake: it must not stretch a lease. */
     if (message->sent_us > raft->now_us) return;
@@ -359,6 +360,7 @@ void raft_report_unreachable(struct raft *raft, uint64_t id) {
     struct raft_progress *progress = raft_progress_of(raft, id);
     /* Of a quiet group nothing is under way but notices, whose loss is noticed where they lack. */
     if (raft->role != RAFT_LEADER || !progress || raft->quiet) return;
+    progress->unreachable = true;
     /* Sent optimistically, lost probably. */
     if (progress->state == RAFT_PROGRESS_REPLICATE) raft_progress_become_probe(progress);
 }

@@ -108,6 +108,8 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
 #define RANGE_INTERIM_TURNS_MAX 4U
 /* A worker whose sync takes longer falls silent, and so loses its leaderships. */
 #define RANGE_HUNG_SYNC_US 3000000U
+/* A leader whose followers are silent, but still connected, steps down after so long. */
+#define RANGE_QUORUM_PATIENCE_MS 2000U
 #define RANGE_DISTANCES 256u /* nodes whose round trips a worker knows */
 #define RANGE_ENTRY_COMMANDS_MAX 512u
 /* Commands are packed together up to here; a larger one has an entry of its own. */

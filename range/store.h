@@ -90,13 +90,14 @@ struct range_store_config {
     uint64_t queue_bytes;  /* for the queues of all workers together; 0: each has its most */
     /* For the newest versions that all workers keep: 512 or more for each, or 0 for a default. */
     uint64_t counter_cache_bytes;
-    uint64_t tick_us;          /* 10,000 */
-    uint32_t heartbeat_ticks;  /* 5: 50 ms */
-    uint32_t election_ticks;   /* 15: time-out 150 to 300 ms */
-    uint32_t quiesce_ticks;    /* 15: a range that was idle so long goes quiet; 0: none does */
-    uint32_t lease_drift_ppm;  /* 10,000: clocks may differ in rate by 1 % */
-    bool lease_reads;          /* false: every linearizable read is a ReadIndex */
-    uint64_t log_entries_kept; /* applied entries kept for slow followers before compaction */
+    uint64_t tick_us;               /* 10,000 */
+    uint32_t heartbeat_ticks;       /* 5: 50 ms */
+    uint32_t election_ticks;        /* 15: time-out 150 to 300 ms */
+    uint32_t quorum_patience_ticks; /* 200: a leader waits so long for a quorum that is silent */
+    uint32_t quiesce_ticks;         /* 15: a range that was idle so long goes quiet; 0: none does */
+    uint32_t lease_drift_ppm;       /* 10,000: clocks may differ in rate by 1 % */
+    bool lease_reads;               /* false: every linearizable read is a ReadIndex */
+    uint64_t log_entries_kept;      /* applied entries kept for slow followers before compaction */
     uint64_t log_bytes_kept;
     /* A worker that leads so many ranges lets them go quiet between writes; 0: none does. */
     uint32_t resting_leads_min;

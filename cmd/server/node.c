@@ -316,6 +316,7 @@ static enum status open_store(struct node_process *process, struct buf *error) {
         .tick_us = options->tick_ms * 1000,
         .heartbeat_ticks = (uint32_t)(options->heartbeat_ms / options->tick_ms),
         .election_ticks = (uint32_t)(options->election_timeout_ms / options->tick_ms),
+        .quorum_patience_ticks = (uint32_t)(RANGE_QUORUM_PATIENCE_MS / options->tick_ms),
         .gather_apply_bytes = RANGE_GATHER_APPLY_BYTES,
         .quiesce_ticks =
             (uint32_t)((options->quiesce_ms + options->tick_ms - 1) / options->tick_ms),

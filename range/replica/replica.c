@@ -198,6 +198,7 @@ static struct raft_config raft_config_of(struct range_replica *replica, bool bou
         .tick_us = config->tick_us,
         .pre_vote = true,
         .check_quorum = true,
+        .quorum_patience_ticks = config->quorum_patience_ticks,
         .read_mode = RAFT_READ_QUORUM, /* leases are asked for read by read: raft_lease_read */
         .lease_drift_ppm = config->lease_drift_ppm,
         .restart_grace_us = bound ? replica->worker->store->promise->grace_us : 0,

@@ -462,6 +462,23 @@ Test(raft_election, steps_down_without_contact_to_a_quorum) {
     group_free(group);
 }
 
+Test(raft_election, waits_for_a_silent_quorum_but_not_for_an_unreachable_one) {
+    struct raft_config config = sticky_config();
+    config.quorum_patience_ticks = 100;
+    for (int reported = 0; reported <= 2; reported++) {
+        struct group *group = group_new(3, &config);
+        group_elect(group, 1);
+        group_isolate(group, 1);
+        for (int follower = 2; follower < 2 + reported; follower++)
+            raft_report_unreachable(group->nodes[1].raft, (uint64_t)follower);
+        group_tick(group, 1, 90);
+        cr_assert_eq(group_view(group, 1).role, reported < 2 ? RAFT_LEADER : RAFT_FOLLOWER);
+        group_tick(group, 1, 30);
+        cr_assert_eq(group_view(group, 1).role, RAFT_FOLLOWER);
+        group_free(group);
+    }
+}
+
 /* A higher term of a replica that stood while cut off makes the leader step down, without pre-vote.
  */
 Test(raft_election, is_disturbed_once_by_a_returning_candidate_without_pre_vote) {
