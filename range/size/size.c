@@ -87,6 +87,7 @@ void range_size_look(struct range_replica *replica) {
     bool outgrown =
         replica->leads && split_bytes > 0 && estimate(size) >= next_bound(size, split_bytes);
     replica->figures.approximate_bytes = estimate(size);
+    replica->figures.split_bytes = split_bytes;
     replica->figures.size_measured = measured;
     if (size->knowledge == RANGE_SIZE_GUESSED ||
         (outgrown && (!measured || size->written_bytes >= split_bytes / GROWTH_DIVISOR)) ||

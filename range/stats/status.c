@@ -4,7 +4,6 @@
 
 #include "base/memory.h"
 #include "base/mutex.h"
-#include "range/size/size.h"
 #include "storage/mvcc.h"
 
 /* A quiet range is not looked at, so its partners lapse after this time. */
@@ -24,7 +23,7 @@ static bool same_epoch(struct range_epoch a, struct range_epoch b) {
 
 /* Its files alone do not tell how large it is: they are compressed. */
 static uint64_t merge_bytes_max(const struct range_replica *replica) {
-    return replica->figures.size_measured ? (range_size_split_bytes(replica) + 1) / 2 : 1;
+    return replica->figures.size_measured ? (replica->figures.split_bytes + 1) / 2 : 1;
 }
 
 /* Under the worker's published_lock. */

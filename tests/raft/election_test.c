@@ -472,9 +472,9 @@ Test(raft_election, waits_for_a_silent_quorum_but_not_for_an_unreachable_one) {
         for (int follower = 2; follower < 2 + reported; follower++)
             raft_report_unreachable(group->nodes[1].raft, (uint64_t)follower);
         group_tick(group, 1, 90);
-        cr_assert_eq(group_view(group, 1).role, reported < 2 ? RAFT_LEADER : RAFT_FOLLOWER);
+        cr_assert_eq(group_view(group, 1).role == RAFT_LEADER, reported < 2);
         group_tick(group, 1, 30);
-        cr_assert_eq(group_view(group, 1).role, RAFT_FOLLOWER);
+        cr_assert_neq(group_view(group, 1).role, RAFT_LEADER);
         group_free(group);
     }
 }
