@@ -34,11 +34,17 @@ void txn_overlay_done(struct txn_overlay *overlay) {
     memory_free(overlay->sorted);
 }
 
+/* The row of an idempotency key ('k') is read only by a repeat, and would push counters out. */
+static bool is_read_soon(const struct txn_overlay_key *key) {
+    if (!txn_key_is_reserved(key->node.key)) return key->replaces;
+    return txn_reserved_name(key->node.key).data[0] != 'k';
+}
+
 void txn_overlay_reset(struct txn_overlay *overlay) {
     ASSERT(!overlay->staged_first);
     for (struct txn_overlay_key *key = overlay->written; key; key = key->next_written)
         txn_cache_update(&overlay->cache, key->node.hash, key->node.key, &key->newest,
-                         key->replaces || txn_key_is_reserved(key->node.key));
+                         is_read_soon(key));
     bytesmap_clear(&overlay->keys);
     bytesmap_clear(&overlay->records);
     bytesmap_clear(&overlay->locks);

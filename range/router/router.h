@@ -141,6 +141,8 @@ struct router_request {
     const struct txn_command *command; /* WRITE */
     const struct router_once *once;    /* WRITE; NULL: it has no idempotency key */
     enum txn_priority priority;        /* WRITE over several ranges */
+    /* WRITE: nobody else knows its request id, which only lets this router send it again. */
+    bool has_private_id;
     /* WRITE; not 0: the claim of this age and the command's request id holds the keys that it
      * writes. GET, SCAN: its transaction holds locks; this is not sent to another router. */
     uint64_t claim_age;

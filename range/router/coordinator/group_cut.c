@@ -91,6 +91,7 @@ static bool take_member(struct cut *cut, struct coordinator_client *client, stru
     }
     for (uint32_t i = 0; i < member->command.guard_count; i++)
         cut->guard_counts[range_of_guard(member, i)]++;
+    if (router_call_part(client->call)->uncertain) client->call->has_private_id = false;
     member->client = client;
     cut->member_count++;
     return true;
@@ -109,6 +110,8 @@ static void take_members(struct cut *cut, struct router_lane *lane) {
     }
 }
 
+/* A member goes on only once its group is known to have left it out. So a private id needs no
+ * record, which spares every replica a lookup. */
 static void deal_shares(const struct cut *cut, uint8_t index) {
     const struct member *member = &cut->members[index];
     struct slice anchor = txn_command_anchor(&member->command);
@@ -121,7 +124,7 @@ static void deal_shares(const struct cut *cut, uint8_t index) {
         share->positions |= (uint8_t)(1U << i);
         part->command.ops[part->command.op_count++] = *op;
         if (router_lane_takes_turns(&member->command, op)) part->patience = TXN_WAITS;
-        if (!slice_equal(op->key, anchor)) continue;
+        if (!slice_equal(op->key, anchor) || member->client->call->has_private_id) continue;
         share->request_id = member->command.request_id;
         share->fingerprint = txn_command_fingerprint(member->client->call->command);
     }

@@ -260,6 +260,7 @@ struct router_call {
     struct slice command, anchor;
     uint64_t age;         /* of all its attempts (txn/locks/priority.h) */
     struct slice missing; /* a key of which no range is known, if not the anchor */
+    bool has_private_id;  /* as in its request, while no attempt with that id is in doubt */
     bool has_request_id;  /* or is a step: it may come twice */
     /* ---- operators ---- */
     uint64_t range_id;

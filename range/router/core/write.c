@@ -32,6 +32,7 @@ bool router_write_begin(struct router_call *call, const struct router_request *r
     call->anchor = arena_copy(&call->arena, txn_command_anchor(command));
     if (call->service == CALL_CLIENT) call->age = txn_age(request->priority, ++router->logical_ts);
     call->holds_claims = request->claim_age > 0;
+    call->has_private_id = request->has_private_id;
     call->has_request_id = command->request_id.len > 0 || call->service != CALL_CLIENT;
     return true;
 }

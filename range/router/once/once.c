@@ -4,7 +4,7 @@
  * 1. A run's first operation inserts the row. So the row commits with the effects, and of any
  *    number of runs, concurrent or not, at most one is done.
  * 2. A run that is refused inserts the row with its refusal before anybody hears of that. Its own
- *    write can no longer be done, because its request id has recorded the refusal.
+ *    write can no longer be done: its request id has recorded the refusal, or it was sent once.
  * 3. A run that finds the row answers with what the row says, whatever has refused its own steps.
  * 4. A conflict, which is a failed guard of an attempt or a wrong guess, is told only if the row
  *    is absent. It is not recorded.
@@ -294,6 +294,7 @@ static void send_write(struct run *run, struct txn_command command, struct arena
     command.short_lived = false;
     struct router_request request = write_of(run, &command);
     request.claim_age = run->claim_age;
+    request.has_private_id = !record.attempt && record.request_id.len == 0;
     submit(run, &request, on_written);
 }
 
