@@ -351,6 +351,12 @@ void range_lock_wait_look(struct range_replica *replica) {
     if (list_empty(&waiters->requests)) list_remove(&waiters->in_worker);
 }
 
+void range_lock_wait_pass_on(struct range_worker *worker) {
+    if (!range_propose_take_lost_passer(worker)) return;
+    LIST_FOR_EACH_SAFE (node, &worker->lock_waits->behind_locks)
+        range_lock_wait_look(CONTAINER_OF(node, struct range_waiters, in_worker)->replica);
+}
+
 /* A step of a transaction stays: its coordinator would send it again at once. */
 static bool is_out_of_time(const struct range_pending *pending) {
     return pending->state == RANGE_PENDING_LOCKED_COMMAND && range_pending_near_deadline(pending) &&

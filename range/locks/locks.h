@@ -49,6 +49,8 @@ void range_lock_wait_hand_over(struct range_replica *replica, const struct txn_p
 bool range_lock_wait_in_line(struct range_pending *pending, const struct txn_command *command);
 /* Something was applied or installed: whoever finds no lock any more goes on. */
 void range_lock_wait_look(struct range_replica *replica);
+/* Lets the next go on, where a command that was given a free key has been refused. */
+void range_lock_wait_pass_on(struct range_worker *worker);
 void range_lock_wait_tick(struct range_worker *worker);
 /* The leader or the span changes: locks for update go, too. */
 void range_lock_wait_refuse_all(struct range_replica *replica, enum range_reply_code code);

@@ -320,6 +320,8 @@ void range_pending_free(struct range_pending *pending) {
     struct range_worker *worker = pending->replica->worker;
     if (pending->state == RANGE_PENDING_WAITING || pending->state == RANGE_PENDING_PROPOSED)
         uncount_command(pending);
+    if (pending->state == RANGE_PENDING_WAITING && pending->passes)
+        worker->commands->has_lost_passer = true;
     if (pending->state == RANGE_PENDING_WATCH) worker->clients->watch_count--;
     if (pending->lock) range_pending_end_wait(pending);
     if (pending->lock_bytes > 0) txn_locks_unreserve(worker->store->locks, pending->lock_bytes);

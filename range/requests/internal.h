@@ -112,6 +112,7 @@ struct range_worker_commands {
     uint64_t linger_until_us;                     /* the latest of its replicas */
     struct list_node waiting;                     /* replicas with commands that wait */
     struct range_ask asks[RANGE_ORACLE_ASKS_MAX]; /* those under way, by number */
+    bool has_lost_passer;                         /* range_propose_take_lost_passer */
     struct round_trip oracle_trip;
     uint64_t ride_offered_us, ride_until_us; /* the last offer; the end of the first (ride.c) */
     struct range_distance nodes[RANGE_DISTANCES]; /* by node id; one may displace another */

@@ -320,6 +320,12 @@ void range_propose_refuse_waiting(struct range_replica *replica, enum range_repl
     range_pending_refuse_all(&replica->commands->waiting, code);
 }
 
+bool range_propose_take_lost_passer(struct range_worker *worker) {
+    bool has_lost = worker->commands->has_lost_passer;
+    worker->commands->has_lost_passer = false;
+    return has_lost;
+}
+
 void range_propose_only_above(struct range_replica *replica, uint64_t ts) {
     if (ts > replica->commands->last_proposed_ts) replica->commands->last_proposed_ts = ts;
 }

@@ -230,6 +230,8 @@ void range_propose_only_above(struct range_replica *replica, uint64_t ts);
 
 /* With the life and the role of the replica (replica.c). */
 void range_propose_attach(struct range_replica *replica);
+/* Whether a command that `passes` has ended before the log, since this was last asked. */
+bool range_propose_take_lost_passer(struct range_worker *worker);
 void range_propose_lead(struct range_replica *replica);
 void range_propose_step_down(struct range_replica *replica);
 void range_propose_detach(struct range_replica *replica);
