@@ -30,15 +30,24 @@ void fair_window_descend(struct fair_window *window, uint64_t latency_us,
     window->has_shrunk = 4 * size <= 3 * window->size;
     if (!window->descending || 8 * size <= 7 * window->size) window->shrunk_us = answer->now_us;
     window->descending = true;
+    window->was_in_vain = false;
     window->before_us = latency_us;
     window->size_before = window->size;
     window->size = size;
     begin_period(window, answer->now_us);
 }
 
+/* One step may seem in vain because the party's other doors still fill the same nodes. */
 static void go_on_descending(struct fair_window *window, uint64_t mean_us,
                              const struct fair_answer *answer) {
     bool in_vain = window->has_shrunk && mean_us > LONG_US && 8 * mean_us > 7 * window->before_us;
+    if (in_vain && !window->was_in_vain) {
+        uint64_t size = window->size_before, before_us = window->before_us;
+        fair_window_descend(window, before_us, answer);
+        window->size_before = size;
+        window->has_shrunk = window->was_in_vain = true;
+        return;
+    }
     if (!in_vain && (window->has_shrunk || answer->now_us < window->shrunk_us + FOLLOW_US)) {
         fair_window_descend(window, mean_us, answer);
         return;

@@ -10,6 +10,7 @@ struct fair_window {
     uint64_t size, size_before;
     bool descending;
     bool has_shrunk;       /* descending: the minimum has left most of the last step */
+    bool was_in_vain;      /* descending: the last step gained nothing, and this one confirms it */
     uint64_t shrunk_us;    /* when that was last so */
     uint64_t before_us;    /* descending: the latency before the last step */
     uint64_t base_us;      /* the latency without a queue; 0: not found yet */
