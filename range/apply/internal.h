@@ -62,6 +62,7 @@ struct range_worker_applying {
     struct list_node round; /* replicas of the round */
     uint32_t round_commands;
     size_t round_bytes;
+    bool round_has_group; /* a leader has judged the members of a group in it */
     struct range_positions positions;
 };
 

@@ -54,8 +54,12 @@ bool range_overload_admits(const struct range_replica *replica, uint64_t deadlin
     return wait_us <= left_us / 2;
 }
 
+uint64_t range_overload_queued_work(const struct range_worker *worker) {
+    return worker->load->pace.queued + worker->load->large_pace.queued;
+}
+
 bool range_overload_has_commands(const struct range_worker *worker) {
-    return worker->load->pace.queued > 0 || worker->load->large_pace.queued > 0;
+    return range_overload_queued_work(worker) > 0;
 }
 
 bool range_overload_replica_has_commands(const struct range_replica *replica) {

@@ -195,6 +195,8 @@ bool range_overload_admits_large(const struct range_worker *worker, size_t comma
                                  uint64_t deadline_us);
 /* Whether any command of the worker waits, or is in a log and not applied. */
 bool range_overload_has_commands(const struct range_worker *worker);
+/* Their bytes, and RANGE_WORK_PER_COMMAND for each. */
+uint64_t range_overload_queued_work(const struct range_worker *worker);
 bool range_overload_replica_has_commands(const struct range_replica *replica);
 void range_overload_apply(struct range_replica *replica, const struct raft_entry *entry,
                           size_t command_bytes);

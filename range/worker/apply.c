@@ -137,6 +137,8 @@ static bool apply_command(struct range_replica *replica, const struct raft_entry
         return true;
     }
     if (command.part) span->unlocked = false;
+    if (replica->leads && command.part && command.part->members > 0)
+        worker->applying->round_has_group = true;
     status = txn_evaluate(worker->apply.txn, span, encoded, &command, &worker->arena, ret);
     if (status != STATUS_OK)
         range_apply_fail(replica, entry, "the storage engine: %s", status_text(status));
@@ -343,11 +345,20 @@ static void finish_round(struct range_worker *worker) {
     }
 }
 
+/* A group's router has many clients to answer, and can do so while the effects are written. The log
+ * is durable, and whatever those clients ask next waits for this worker. */
+static void apply_and_answer_groups(struct range_worker *worker) {
+    bool has_only_commands = range_apply_has_only_commands(worker);
+    worker->applying->round_has_group = false;
+    apply_jobs(worker);
+    if (has_only_commands && worker->applying->round_has_group) range_clients_flush(worker);
+}
+
 bool range_apply_round(struct range_worker *worker) {
     if (worker->applying->job_count == 0) return true;
     uint64_t begin_us = clock_monotonic_us(worker->store->clock);
     txn_apply_begin(worker->apply.txn, worker->apply.batch);
-    apply_jobs(worker);
+    apply_and_answer_groups(worker);
     txn_apply_flush(worker->apply.txn);
     bool full = round_is_full(worker);
     LIST_FOR_EACH (node, &worker->applying->round) {

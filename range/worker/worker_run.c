@@ -12,6 +12,8 @@
  * the clean-up of earlier ones. Requests that wait for a lock are no work. */
 #define INLINE_PENDING_MAX 6u
 #define INLINE_BYTES_MAX 2048u
+/* One small frame may commit few commands that are large, such as a group's. */
+#define INLINE_WORK_MAX (INLINE_PENDING_MAX * RANGE_WORK_PER_COMMAND + 2 * INLINE_BYTES_MAX)
 /* It holds up the network for as long as its disk write: not on a disk whose last one took
  * longer than this. */
 #define INLINE_SYNC_US_MAX 1000u
@@ -91,6 +93,7 @@ static bool worth_running_inline(const struct range_worker *worker) {
     uint32_t active = worker->clients->pending_count - range_pending_lock_wait_count(worker);
     return !worker->stopped && active <= INLINE_PENDING_MAX &&
            atomic_load(&worker->queued_bytes) <= INLINE_BYTES_MAX &&
+           range_overload_queued_work(worker) <= INLINE_WORK_MAX &&
            worker->last_sync_us <= INLINE_SYNC_US_MAX &&
            atomic_load(&worker->store->long_sync_us) == 0;
 }

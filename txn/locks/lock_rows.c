@@ -53,6 +53,14 @@ struct slice txn_lock_row_key(struct txn_apply *apply, const struct txn_lock *lo
     return slice_from_buf(&apply->lock_key);
 }
 
+/* The short form of txn_lock_row_key, without ever writing a reserved key's prefix. */
+static struct txn_short_key short_row_key(struct txn_apply *apply, const struct txn_lock *lock) {
+    const struct txn_short_key key = txn_key_shorten(lock->key);
+    const struct txn_lock rest = {
+        .key = key.rest, .locked_ts = lock->locked_ts, .kind = lock->kind};
+    return (struct txn_short_key){txn_lock_row_key(apply, &rest), key.prefixed};
+}
+
 static void tell_observer(const struct txn_overlay *overlay, const struct txn_lock *lock) {
     if (!overlay->observer || lock->kind == TXN_LOCK_INTERVAL) return;
     if (lock->kind == TXN_LOCK_READ)
@@ -70,11 +78,13 @@ static void put_own_row(struct txn_apply *apply, enum txn_lock_kind kind, struct
 void txn_lock_put(struct txn_apply *apply, const struct txn_lock *lock) {
     buf_clear(&apply->lock_row);
     txn_lock_encode_row(&apply->lock_row, lock);
-    struct slice key = txn_lock_row_key(apply, lock), row = slice_from_buf(&apply->lock_row);
+    struct slice row = slice_from_buf(&apply->lock_row);
     if (apply->packing)
-        txn_part_row_add_lock(apply, apply->packing, (struct txn_lock_row){key, row});
+        txn_part_row_add_lock(
+            apply, apply->packing,
+            (struct txn_packed_lock){.key = short_row_key(apply, lock), .value = row});
     else
-        put_own_row(apply, lock->kind, (struct txn_lock_row){key, row});
+        put_own_row(apply, lock->kind, (struct txn_lock_row){txn_lock_row_key(apply, lock), row});
     tell_observer(&apply->overlay, lock);
     txn_locks_add(apply->locks, lock);
 }
@@ -88,19 +98,19 @@ enum status txn_lock_locate(struct txn_apply *apply, const struct txn_span *span
 
 /* NULL: the lock has a row of its own. */
 static struct txn_packed_lock *find_packed(struct txn_apply *apply, const struct txn_lock *lock,
-                                           struct slice key, struct txn_part_row **ret_row) {
+                                           struct txn_part_row **ret_row) {
     if (lock->kind == TXN_LOCK_ADDED) return NULL;
     *ret_row = txn_part_row_find(apply, lock->part, &lock->id);
-    return *ret_row ? txn_part_row_lock(*ret_row, key) : NULL;
+    return *ret_row ? txn_part_row_lock(*ret_row, short_row_key(apply, lock)) : NULL;
 }
 
 void txn_lock_delete(struct txn_apply *apply, const struct txn_lock *lock) {
-    struct slice key = txn_lock_row_key(apply, lock);
     struct txn_part_row *part_row = NULL;
-    struct txn_packed_lock *packed = find_packed(apply, lock, key, &part_row);
+    struct txn_packed_lock *packed = find_packed(apply, lock, &part_row);
     if (packed) {
         txn_part_row_remove_lock(apply, part_row, packed);
     } else {
+        struct slice key = txn_lock_row_key(apply, lock);
         if (lock->kind == TXN_LOCK_PUT) txn_row_cache_remove(&apply->overlay.open_locks, key);
         add_change(apply, key, SLICE_EMPTY);
     }
@@ -111,11 +121,12 @@ void txn_lock_delete(struct txn_apply *apply, const struct txn_lock *lock) {
 
 enum status txn_lock_read_value(struct txn_apply *apply, struct txn_lock *lock) {
     struct txn_part_row *part_row = NULL;
-    struct slice key = txn_lock_row_key(apply, lock);
-    const struct txn_packed_lock *packed = find_packed(apply, lock, key, &part_row);
+    const struct txn_packed_lock *packed = find_packed(apply, lock, &part_row);
     struct slice row = packed ? packed->value : SLICE_EMPTY;
     struct txn_lock stored;
-    enum status status = packed ? STATUS_OK : txn_overlay_read_lock(&apply->overlay, key, &row);
+    enum status status =
+        packed ? STATUS_OK
+               : txn_overlay_read_lock(&apply->overlay, txn_lock_row_key(apply, lock), &row);
     if (status == STATUS_OK) status = txn_lock_decode_row(row, &stored);
     if (status != STATUS_OK) return status;
     lock->value = stored.value;

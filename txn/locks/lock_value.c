@@ -7,7 +7,8 @@ static enum status take_value(struct txn_part_row *row, struct arena *arena,
     struct buf key = {0};
     struct txn_lock stored;
     txn_lock_encode_row_key(&key, lock);
-    const struct txn_packed_lock *packed = txn_part_row_lock(row, slice_from_buf(&key));
+    const struct txn_packed_lock *packed =
+        txn_part_row_lock(row, txn_key_shorten(slice_from_buf(&key)));
     buf_done(&key);
     enum status status = packed ? txn_lock_decode_row(packed->value, &stored) : STATUS_NOT_FOUND;
     if (status != STATUS_OK) return status;

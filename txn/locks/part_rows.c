@@ -117,17 +117,15 @@ void txn_part_row_set_record(struct txn_apply *apply, struct txn_part_row *row,
 }
 
 void txn_part_row_add_lock(struct txn_apply *apply, struct txn_part_row *row,
-                           struct txn_lock_row lock) {
+                           struct txn_packed_lock lock) {
     struct arena *arena = &apply->overlay.arena;
-    struct txn_packed_lock packed = {.key = txn_key_shorten(lock.key),
-                                     .value = arena_copy(arena, lock.value)};
-    packed.key.rest = arena_copy(arena, packed.key.rest);
-    append_lock(row, arena, packed);
+    lock.key.rest = arena_copy(arena, lock.key.rest);
+    lock.value = arena_copy(arena, lock.value);
+    append_lock(row, arena, lock);
     note_change(apply, row);
 }
 
-struct txn_packed_lock *txn_part_row_lock(struct txn_part_row *row, struct slice lock_key) {
-    const struct txn_short_key key = txn_key_shorten(lock_key);
+struct txn_packed_lock *txn_part_row_lock(struct txn_part_row *row, struct txn_short_key key) {
     uint64_t hash = checksum64(key.rest);
     for (uint32_t i = 0; i < row->lock_count; i++) {
         struct txn_packed_lock *lock = &row->locks[i];

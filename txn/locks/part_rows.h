@@ -72,9 +72,9 @@ struct txn_part_row *txn_part_row_find(struct txn_apply *apply, struct slice par
 void txn_part_row_set_record(struct txn_apply *apply, struct txn_part_row *row,
                              struct slice record);
 void txn_part_row_add_lock(struct txn_apply *apply, struct txn_part_row *row,
-                           struct txn_lock_row lock);
+                           struct txn_packed_lock lock); /* copies its key and value */
 /* The lock with this row key; NULL: it is not in this row. */
-struct txn_packed_lock *txn_part_row_lock(struct txn_part_row *row, struct slice lock_key);
+struct txn_packed_lock *txn_part_row_lock(struct txn_part_row *row, struct txn_short_key key);
 void txn_part_row_remove_lock(struct txn_apply *apply, struct txn_part_row *row,
                               struct txn_packed_lock *lock);
 /* Adds each row that has changed to the batch, once. */

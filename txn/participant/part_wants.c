@@ -42,7 +42,7 @@ static bool want_for_lock(const struct txn_wants *wants, const struct txn_lock *
         return txn_members_only_put(lock) || want(wants, TXN_WANT_NEWEST, lock->key);
     if (!commits || lock->kind != TXN_LOCK_PUT) return true;
     struct slice key = txn_lock_row_key(eval->apply, lock);
-    return (row && txn_part_row_lock(row, key)) || want(wants, TXN_WANT_LOCK, key);
+    return (row && txn_part_row_lock(row, txn_key_shorten(key))) || want(wants, TXN_WANT_LOCK, key);
 }
 
 /* A key that the transaction has guarded may have its escrow, too. */
