@@ -63,6 +63,9 @@ struct range_worker_applying {
     uint32_t round_commands;
     size_t round_bytes;
     bool round_has_group; /* a leader has judged the members of a group in it */
+    /* Lets other threads have the processor; NULL: there are none. A round does so a few times. */
+    void (*give_way)(void);
+    uint32_t round_ways_left;
     struct range_positions positions;
 };
 

@@ -27,6 +27,8 @@
 #include "range/metrics.h"
 #include "txn/evaluate.h"
 
+#define LONG_COMMAND_BYTES 512U
+#define ROUND_WAYS_MAX 16U
 /* Of the next commands: a small one whole; the rest of a large one follows by itself. */
 #define PREFETCHED_PAYLOAD_BYTES 384u
 
@@ -175,6 +177,16 @@ static uint32_t pass_applied(const struct range_replica *replica, struct range_e
     return applied;
 }
 
+/* Nobody waits for what a follower has gathered, but with groups it is milliseconds of work. A
+ * thread that wakes on this processor meanwhile, such as the network's, would wait for all of it.
+ */
+static void give_way_after(struct range_worker_applying *applying, struct slice command) {
+    if (applying->urgent || command.len < LONG_COMMAND_BYTES || applying->round_ways_left == 0)
+        return;
+    applying->round_ways_left--;
+    applying->give_way();
+}
+
 /* False: there are more, and the round is full or the replica is held. */
 static bool apply_commands(struct range_replica *replica, const struct raft_entry *entry,
                            struct slice body) {
@@ -205,6 +217,7 @@ static bool apply_commands(struct range_replica *replica, const struct raft_entr
             reply_outcome(pending, &outcome);
         worker->applying->round_commands++;
         worker->applying->round_bytes += command.len;
+        give_way_after(worker->applying, command);
         i++;
     } while (i < commands.count && !round_is_full(worker));
     range_size_written(replica, worker->applying->round_bytes - bytes_before);
@@ -298,6 +311,7 @@ static void apply_jobs(struct range_worker *worker) {
     uint32_t done = 0;
     worker->applying->round_commands = 0;
     worker->applying->round_bytes = 0;
+    worker->applying->round_ways_left = worker->applying->give_way ? ROUND_WAYS_MAX : 0;
     while (done < worker->applying->job_count && !round_is_full(worker)) {
         prefetch_jobs(worker, done);
         struct range_apply_job *job = &worker->applying->jobs[done];

@@ -3,6 +3,8 @@
  * thread"). Who turns holds `turn_lock`. */
 #include "range/worker/worker.h"
 
+#include <sched.h>
+
 #include "base/mutex.h"
 #include "base/numbers.h"
 #include "range/metrics.h"
@@ -77,8 +79,15 @@ static uint64_t turn_until_idle(struct range_worker *worker) {
     return sleep_us;
 }
 
+static void give_way(void) {
+    (void)sched_yield(); /* It cannot fail on Linux. */
+}
+
 void range_worker_run(struct range_worker *worker) {
     uint64_t sleep_us;
+    mutex_lock(&worker->turn_lock);
+    worker->applying->give_way = give_way;
+    mutex_unlock(&worker->turn_lock);
     while ((sleep_us = turn_until_idle(worker)) > 0)
         mailbox_wait(worker->mailbox, sleep_us);
     /* The mailbox is closed: one more turn answers what came in before that. */
