@@ -122,6 +122,8 @@ static void replied(void *ctx, const struct router_reply *reply) {
         release(lock);
     } else if (reply->code == ROUTER_OK) {
         on_reply(lock, reply);
+    } else if (reply->code == ROUTER_INVALID && reply->reason == REASON_COMPACTED) {
+        look(lock); /* It has stalled until its snapshot was gone. */
     } else {
         /* No repetition would get further, so the waiter must not hold up the others. */
         if (reply->code == ROUTER_DENIED || reply->code == ROUTER_INVALID) leave_unheard(lock);
