@@ -480,6 +480,8 @@ static void end_exclusive_sync(struct range_worker *worker) {
         return;
     }
     release_all(worker);
+    range_outbox_flush(
+        worker); /* An entry may remove a replica that has just promised something. */
     for (uint32_t i = 0; i < RANGE_APPLY_ROUNDS_MAX && !range_apply_has_only_commands(worker); i++)
         (void)range_apply_round(worker); /* the rest is for the next such sync */
 }
