@@ -14,6 +14,15 @@ void raft_allow_for_syncs(struct raft *raft, uint64_t sync_us) {
     raft->allows_for_syncs = true;
 }
 
+/* Random time-outs differ by far less than a slow vote takes, so the candidates of a split vote
+ * would meet again. They try in the order of their ids instead. */
+static uint32_t turn_ticks(const struct raft *raft) {
+    uint32_t earlier = 0;
+    for (uint32_t i = 0; raft->role == RAFT_CANDIDATE && i < raft->conf.voters.count; i++)
+        earlier += raft->conf.voters.ids[i] < raft->config.id;
+    return earlier * raft->sync_ticks;
+}
+
 /* Every leader begins with an entry, so the log tells how many terms have had none. A pre-candidate
  * needs no more time: late answers still count when it asks again. */
 uint32_t raft_election_patience(const struct raft *raft) {
@@ -21,7 +30,8 @@ uint32_t raft_election_patience(const struct raft *raft) {
                            raft->role != RAFT_PRE_CANDIDATE;
     if (!raft->allows_for_syncs || !votes_under_way) return raft->election_timeout;
     uint64_t failed = raft->role == RAFT_CANDIDATE ? raft->term - raft->log.last.term - 1 : 0;
-    return (raft->election_timeout << min_u64(failed, DOUBLINGS_MAX)) + raft->sync_ticks;
+    return (raft->election_timeout << min_u64(failed, DOUBLINGS_MAX)) + raft->sync_ticks +
+           turn_ticks(raft);
 }
 
 bool raft_transfer_waits_for_syncs(const struct raft *raft) {
