@@ -5,8 +5,8 @@
 #include "tests/sim/rules/rules.h"
 
 #define LOOK_US 50000u
-/* Elections, disk writes and the silence of a node, several times over. */
-#define STEP_DOWN_US (2 * SIM_SECOND_US)
+/* A leader's patience, and three of the longest election time-outs. */
+#define STEP_DOWN_US (RANGE_QUORUM_PATIENCE_MS * UINT64_C(1000) + 1200000U)
 #define SYNC_US_MAX 20000u
 
 /* Its leader reaches nobody who votes: neither those of the configuration, nor, in a joint one,
@@ -111,7 +111,7 @@ static bool strand(struct sim *sim, uint64_t range_id) {
     *kept = stranding;
     kept->timer.fire = look;
     kept->timer.drop = drop_stranding;
-    kept->until_us = sim->now_us + prng_between(&sim->prng, 200000, 3000000);
+    kept->until_us = sim->now_us + prng_between(&sim->prng, 200000, STEP_DOWN_US + SIM_SECOND_US);
     set_cuts(sim, kept, true);
     if (sim_chance(sim, 333) && !leader->host.paused) {
         kept->paused_until_us = sim->now_us + prng_between(&sim->prng, 200000, 800000);
