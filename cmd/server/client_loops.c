@@ -3,15 +3,17 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/prng.h"
+#include "etcd/server/gateway.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/security/login/login_service.h"
 #include "rpc/security/tls/tls.h"
 
 struct client_loop {
     struct rpc_loop *loop;
-    struct router_runtime *runtime; /* NULL, as is `service`, in a node that serves only routers */
-    struct kv_service *service;
-    struct login_tokens *tokens; /* NULL without TLS */
+    struct router_runtime *runtime; /* NULL in a node that serves only routers */
+    struct kv_service *service;     /* NULL there, and where the only clients are etcd's */
+    struct gateway *gateway;        /* a branch; NULL until etcd's API is served */
+    struct login_tokens *tokens;    /* NULL without TLS */
 };
 
 /* What a loop is told; each function reads its own part. */
@@ -20,6 +22,7 @@ struct errand {
     struct slice text;
     uint64_t node_id;
     struct range_store *store;
+    struct gateway *gateway;
 };
 
 static struct router_runtime *new_router(struct rpc_loop *loop,
@@ -46,6 +49,7 @@ static void open_loop(struct client_loop *client, const struct client_loops_firs
     if (first->node) rpc_node_serve_requests(first->node, client->loop, branch);
     if (!first->router) return;
     client->runtime = new_router(client->loop, first->router);
+    if (first->only_etcd) return;
     client->service = kv_service_new(client->loop, branch, router_runtime_router(client->runtime));
     kv_service_give_hints(client->service, router_runtime_nodes(client->runtime));
     kv_service_set_ready(client->service, !first->router->beside_store);
@@ -68,6 +72,7 @@ void client_loops_done(struct client_loops *loops) {
         rpc_loop_join(client->loop);
         router_runtime_free(client->runtime);
         kv_service_free(client->service);
+        gateway_free(client->gateway);
         login_tokens_free(client->tokens);
         rpc_loop_free(client->loop);
     }
@@ -97,7 +102,7 @@ void client_loops_recall(struct client_loops *loops, struct slice line) {
 
 static void refuse_streams(void *ctx) {
     const struct errand *errand = ctx;
-    kv_service_refuse_streams(errand->client->service, errand->text);
+    if (errand->client->service) kv_service_refuse_streams(errand->client->service, errand->text);
 }
 
 void client_loops_refuse_streams(struct client_loops *loops, struct slice why) {
@@ -107,7 +112,7 @@ void client_loops_refuse_streams(struct client_loops *loops, struct slice why) {
 static void set_store(void *ctx) {
     const struct errand *errand = ctx;
     router_runtime_use_store(errand->client->runtime, errand->node_id, errand->store);
-    kv_service_set_ready(errand->client->service, true);
+    if (errand->client->service) kv_service_set_ready(errand->client->service, true);
 }
 
 void client_loops_set_store(struct client_loops *loops, uint64_t node_id,
@@ -122,4 +127,15 @@ static void unset_store(void *ctx) {
 
 void client_loops_unset_store(struct client_loops *loops) {
     tell_all(loops, unset_store, (struct errand){0});
+}
+
+static void branch_gateway(void *ctx) {
+    const struct errand *errand = ctx;
+    struct client_loop *client = errand->client;
+    client->gateway =
+        gateway_new_branch(errand->gateway, client->loop, router_runtime_router(client->runtime));
+}
+
+void client_loops_serve_etcd(struct client_loops *loops, struct gateway *first) {
+    tell_all(loops, branch_gateway, (struct errand){.gateway = first});
 }

@@ -2,8 +2,8 @@
  *
  * Each has a thread, a branch of the server, the service flotilla.v1.KeyValue, and a router with
  * its own range map and connections. To the cluster it is one more router, so no request's state is
- * shared between threads. In a node it also takes other routers' requests. All other services stay
- * on the first loop.
+ * shared between threads. In a node it also takes other routers' requests, and with --etcd-listen
+ * it has a branch of the gateway. All other services stay on the first loop.
  *
  * Each router has the whole bounds on requests in progress, because one connection may bring all
  * the load. What bounds them together is the clients' share of memory.
@@ -16,6 +16,8 @@
 #include "rpc/grpc/server/server.h"
 #include "rpc/node/node_service.h"
 #include "rpc/router/router_runtime.h"
+
+struct gateway;
 
 /* Entry of an option table whose struct has `uint64_t loop_threads`. */
 #define CLIENT_LOOPS_OPTION(type, rule)                                                          \
@@ -35,7 +37,8 @@ struct client_loops {
 struct client_loops_first {
     struct rpc_loop *loop;
     struct rpc_server *server;
-    const struct router_runtime_config *router; /* NULL: it does not serve flotilla.v1.KeyValue */
+    const struct router_runtime_config *router; /* NULL: it serves no clients */
+    bool only_etcd;                             /* the router is for the gateway alone */
     struct rpc_node *node;                      /* NULL in a router */
 };
 
@@ -53,5 +56,7 @@ void client_loops_refuse_streams(struct client_loops *loops, struct slice why);
 void client_loops_set_store(struct client_loops *loops, uint64_t node_id,
                             struct range_store *store);
 void client_loops_unset_store(struct client_loops *loops);
+/* Gives each loop a branch of this gateway, which has not started yet. */
+void client_loops_serve_etcd(struct client_loops *loops, struct gateway *first);
 
 #endif

@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/resources/reached.h"
 #include "base/telemetry/trace_file.h"
+#include "cmd/server/client_loops.h"
 #include "cmd/server/startup.h"
 #include "cmd/signals.h"
 #include "etcd/json/api.h"
@@ -238,6 +239,7 @@ static enum status serve_etcd(struct daemon *daemon, struct buf *error) {
     if (!config.listen || !config.listen[0]) return STATUS_OK;
     ASSERT(!daemon->gateway);
     daemon->gateway = gateway_new(&config);
+    client_loops_serve_etcd(daemon->loops, daemon->gateway);
     enum status status = gateway_start(daemon->gateway, error);
     if (status != STATUS_OK) buf_printf(error, " (--etcd-listen)");
     return status == STATUS_OK ? serve_etcd_json(daemon, error) : status;

@@ -111,6 +111,7 @@ struct daemon {
     struct http_monitoring monitoring;
     struct router *router; /* for the gateway, as is `logins`; both are set by `open` */
     struct login_service *logins;
+    struct client_loops *loops;         /* likewise */
     struct gateway *gateway;            /* with --etcd-listen, from daemon_ready on */
     struct etcd_json_server *etcd_json; /* likewise, with --etcd-http-listen */
 };

@@ -505,9 +505,11 @@ static enum status open_router(struct node_process *process, struct buf *error) 
          * that is known, nor before the store is there. */
         kv_service_set_ready(process->service, false);
     }
+    bool routes = process->service || process->options.daemon.etcd_listen[0];
     const struct client_loops_first first = {.loop = process->daemon.loop,
                                              .server = process->daemon.server,
-                                             .router = process->service ? &config : NULL,
+                                             .router = routes ? &config : NULL,
+                                             .only_etcd = !process->service,
                                              .node = process->node};
     client_loops_start(&process->loops, process->daemon.budget.loop_threads, &first);
     return STATUS_OK;
@@ -551,6 +553,7 @@ static enum status open_node(void *ctx, struct buf *error) {
     if (status == STATUS_OK) status = daemon_listen(&process->daemon, error);
     if (status != STATUS_OK) return status;
     process->daemon.router = router_runtime_router(process->router);
+    process->daemon.loops = &process->loops;
     process->daemon.logins = policy_feed_logins(process->policy);
     roster_file_start(&process->roster, process->options.data_dir, process->placement,
                       process->policy);

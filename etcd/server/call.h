@@ -18,8 +18,10 @@
 #define GATEWAY_REQUEST_BYTES_MAX ETCD_REQUEST_BYTES_MAX
 #define GATEWAY_ANSWER_BYTES_MAX ETCD_ANSWER_BYTES_MAX
 
+/* One for each loop thread. They share no state. */
 struct gateway {
-    struct kv_backend backend; /* its server is the gateway's own */
+    struct gateway *next_branch; /* a list that begins at the first; its thread owns the links */
+    struct kv_backend backend;   /* its server is the gateway's own */
     struct prng prng;
     uint64_t member_id;
     struct buf address; /* the bound one */

@@ -15,6 +15,36 @@ static enum rpc_code reword(enum rpc_code code, bool has_token, bool anonymous, 
     return has_token ? RPC_UNAUTHENTICATED : RPC_INVALID_ARGUMENT;
 }
 
+/* Status names this gateway as the leader, and clients look for that in the member list. One that
+ * listens on a wildcard address cannot tell which member it is, and speaks as the first. */
+static struct slice listed_address(const struct gateway_config *config, struct slice own) {
+    const char *list = config->advertise;
+    for (const char *at = list; *at; at += strspn(at, ", ")) {
+        size_t len = strcspn(at, ", ");
+        if (slice_equal(own, slice_make(at, len))) return own;
+        at += len;
+    }
+    return list[0] ? slice_make(list, strcspn(list, ", ")) : own;
+}
+
+/* What every loop has. */
+static struct gateway *new_on_server(const struct gateway_config *config,
+                                     struct rpc_server *server) {
+    struct gateway *gateway = MEMORY_NEW(struct gateway);
+    gateway->config = *config;
+    gateway->backend =
+        (struct kv_backend){.loop = config->loop, .server = server, .router = config->router};
+    prng_init(&gateway->prng, prng_seed_from_system());
+    if (config->logins) gateway->tokens = login_tokens_new(server);
+    gateway->counts = etcd_counts_new();
+    gateway_serve_election(gateway);
+    gateway_serve_kv(gateway);
+    gateway_serve_lease(gateway);
+    gateway->keepers = gateway_keepers_new(gateway);
+    gateway->watches = gateway_watches_new(gateway);
+    return gateway;
+}
+
 struct gateway *gateway_new(const struct gateway_config *config) {
     static const struct rpc_dialect dialect = {
         .token_key = "token",
@@ -27,42 +57,44 @@ struct gateway *gateway_new(const struct gateway_config *config) {
                                                     .answer_bytes_max = GATEWAY_ANSWER_BYTES_MAX,
                                                     .dialect = &dialect};
     struct rpc_server *server = rpc_server_new(config->loop, &server_config);
-    struct gateway *gateway = MEMORY_NEW(struct gateway);
-    gateway->config = *config;
-    gateway->backend =
-        (struct kv_backend){.loop = config->loop, .server = server, .router = config->router};
-    prng_init(&gateway->prng, prng_seed_from_system());
     rpc_server_lend_policy(config->native, server);
-    if (config->logins) gateway->tokens = login_tokens_new(server);
-    gateway->counts = etcd_counts_new();
+    struct gateway *gateway = new_on_server(config, server);
     gateway_serve_auth(gateway);
-    gateway_serve_election(gateway);
     gateway_serve_cluster(gateway);
-    gateway_serve_kv(gateway);
-    gateway_serve_lease(gateway);
-    gateway->keepers = gateway_keepers_new(gateway);
-    gateway->watches = gateway_watches_new(gateway);
     return gateway;
 }
 
-/* Status names this gateway as the leader, and clients look for that in the member list. One that
- * listens on a wildcard address cannot tell which member it is, and speaks as the first. */
-static struct slice listed_address(const struct gateway *gateway) {
-    const char *list = gateway->config.advertise;
-    struct slice own = slice_from_buf(&gateway->address);
-    for (const char *at = list; *at; at += strspn(at, ", ")) {
-        size_t len = strcspn(at, ", ");
-        if (slice_equal(own, slice_make(at, len))) return own;
-        at += len;
-    }
-    return list[0] ? slice_make(list, strcspn(list, ", ")) : own;
+struct gateway *gateway_new_branch(struct gateway *first, struct rpc_loop *loop,
+                                   struct router *router) {
+    struct gateway_config config = first->config;
+    config.loop = loop;
+    config.router = router;
+    struct gateway *branch =
+        new_on_server(&config, rpc_server_new_branch(first->backend.server, loop));
+    branch->next_branch = first->next_branch;
+    first->next_branch = branch;
+    return branch;
+}
+
+static void each_branch(struct gateway *first, void (*run)(void *branch)) {
+    for (struct gateway *branch = first->next_branch; branch; branch = branch->next_branch)
+        rpc_loop_call_and_wait(branch->backend.loop, run, branch);
+}
+
+static void name_member(void *ctx) {
+    struct gateway *gateway = ctx;
+    struct buf own = {0};
+    rpc_server_address(gateway->backend.server, &own);
+    gateway->member_id = gateway_member_id(listed_address(&gateway->config, slice_from_buf(&own)));
+    buf_done(&own);
 }
 
 enum status gateway_start(struct gateway *gateway, struct buf *error) {
     enum status status = rpc_server_start(gateway->backend.server, error);
     if (status != STATUS_OK) return status;
     rpc_server_address(gateway->backend.server, &gateway->address);
-    gateway->member_id = gateway_member_id(listed_address(gateway));
+    name_member(gateway);
+    each_branch(gateway, name_member);
     log_info("etcd_listening", "address=%s", buf_text(&gateway->address));
     return STATUS_OK;
 }
@@ -79,11 +111,16 @@ void gateway_drain(struct gateway *gateway, void (*done)(void *ctx), void *ctx) 
     rpc_server_drain(gateway->backend.server, RPC_SERVER_DRAIN_US, done, ctx);
 }
 
+static void forget_server(void *ctx) {
+    ((struct gateway *)ctx)->backend.server = NULL;
+}
+
 void gateway_close(struct gateway *gateway) {
     if (!gateway) return;
     rpc_server_lend_policy(gateway->config.native, NULL);
     rpc_server_free(gateway->backend.server);
-    gateway->backend.server = NULL;
+    forget_server(gateway);
+    each_branch(gateway, forget_server);
 }
 
 void gateway_free(struct gateway *gateway) {

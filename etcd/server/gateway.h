@@ -2,7 +2,7 @@
  *
  *   order at stop:  gateway_close → policy_feed_free → router_free → gateway_free
  *
- * Threads: the loop thread, which also owns the router. */
+ * Threads: the first loop's, which also owns the router. Further loops get a branch each. */
 #ifndef FLOTILLA_ETCD_SERVER_GATEWAY_H
 #define FLOTILLA_ETCD_SERVER_GATEWAY_H
 
@@ -25,6 +25,11 @@ struct gateway_config {
 };
 
 struct gateway *gateway_new(const struct gateway_config *config);
+/* Serves keys, watches, leases and locks on another loop too, with that loop's router. Call it
+ * before the start, on the thread of `loop`, while the first loop waits. `first` starts, drains and
+ * closes the branch. gateway_free takes it after its router is gone, and before its loop is. */
+struct gateway *gateway_new_branch(struct gateway *first, struct rpc_loop *loop,
+                                   struct router *router);
 /* Once the router may be asked. Fails as rpc_server_start does. */
 enum status gateway_start(struct gateway *gateway, struct buf *error) MUST_CHECK;
 /* Both after the start: the server of its methods, until gateway_close, and its member id. */

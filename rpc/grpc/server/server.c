@@ -121,7 +121,7 @@ struct rpc_server *rpc_server_new(struct rpc_loop *loop, const struct rpc_server
 /* ---- branches ---- */
 
 struct rpc_server *rpc_server_new_branch(struct rpc_server *first, struct rpc_loop *loop) {
-    ASSERT(first->first == first && !first->started && !rpc_loop_running(loop));
+    ASSERT(first->first == first && !first->started && rpc_loop_on_thread(loop));
     ASSERT(!rpc_loop_tls(loop) == !rpc_loop_tls(first->loop));
     struct rpc_server *branch = new_on_core(loop, &first->config, first->core);
     branch->first = first;
