@@ -82,6 +82,7 @@ range_sources = files(
   'read/read_index.c',
   'read/rows.c',
   'read/scan_ahead.c',
+  'read/counted.c',
   'read/slow_read.c',
   'read/watch.c',
   'read/watch_events.c',

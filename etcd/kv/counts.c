@@ -43,11 +43,10 @@ void etcd_counts_note_page(struct etcd_counts *counts, const struct etcd_step *s
     slot->count = page->count - (int64_t)page->n_kvs;
 }
 
-int64_t etcd_counts_find(const struct etcd_counts *counts, const struct etcd_step *step) {
-    const struct etcd_span span = step->read.span;
-    const struct slot *slot = &counts->slots[slot_of(span.end, step->range->revision)];
-    bool matches = slot->revision == step->range->revision &&
-                   slice_equal(slice_from_buf(&slot->start), span.key) &&
-                   slice_equal(slice_from_buf(&slot->end), span.end);
-    return matches ? slot->count : 0;
+bool etcd_counts_find(const struct etcd_counts *counts, struct slice end, int64_t revision,
+                      struct etcd_counted *ret_counted) {
+    const struct slot *slot = &counts->slots[slot_of(end, revision)];
+    if (slot->revision != revision || !slice_equal(slice_from_buf(&slot->end), end)) return false;
+    *ret_counted = (struct etcd_counted){slice_from_buf(&slot->start), slot->count};
+    return true;
 }

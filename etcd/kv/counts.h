@@ -4,7 +4,7 @@
 #ifndef FLOTILLA_ETCD_KV_COUNTS_H
 #define FLOTILLA_ETCD_KV_COUNTS_H
 
-#include <stdint.h>
+#include "base/codec.h"
 
 struct etcd_counts;
 struct etcd_step;
@@ -14,7 +14,15 @@ void etcd_counts_free(struct etcd_counts *counts);
 /* Of an answered Range that has read at `revision`, and follows no write. */
 void etcd_counts_note_page(struct etcd_counts *counts, const struct etcd_step *step,
                            int64_t revision);
-/* Of a Range that names its revision. 0: unknown. */
-int64_t etcd_counts_find(const struct etcd_counts *counts, const struct etcd_step *step);
+
+/* So many keys lie between `start` and the end of a list. */
+struct etcd_counted {
+    struct slice start; /* borrowed until the next page is noted */
+    int64_t count;
+};
+
+/* What the last page of the list with this end and revision has left. False: nothing. */
+bool etcd_counts_find(const struct etcd_counts *counts, struct slice end, int64_t revision,
+                      struct etcd_counted *ret_counted);
 
 #endif

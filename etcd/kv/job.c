@@ -6,6 +6,7 @@
 #include "etcd/compaction.h"
 #include "etcd/revision.h"
 #include "range/leases/leases.h"
+#include "txn/reserved.h"
 
 /* A write that is done gets so much for its answer, whatever the room: two of the largest values.
  */
@@ -70,18 +71,33 @@ void etcd_job_fail_router(struct etcd_job *job, enum router_code code, struct sl
 
 /* ---- reads ---- */
 
-static void submit(struct etcd_job *job, struct router_request request, router_done_fn *done) {
+void etcd_job_ask(struct etcd_job *job, struct router_request request, router_done_fn *done,
+                  void *ctx) {
     const struct etcd_kv_call *call = &job->call;
     if (call->caller.io->now_us(call->caller.ctx) >= call->deadline_us) {
-        etcd_job_fail_router(job, ROUTER_TIMEOUT, SLICE_EMPTY);
+        done(ctx, &(struct router_reply){.code = ROUTER_TIMEOUT});
         return;
     }
     request.deadline_us = call->deadline_us;
-    call->caller.io->submit(call->caller.ctx, &request, done, job);
+    etcd_serializable_adapt(job, &request);
+    call->caller.io->submit(call->caller.ctx, &request, done, ctx);
 }
 
-/* False: the job has failed. */
-static bool accept_read(struct etcd_job *job, const struct router_reply *reply) {
+static void submit(struct etcd_job *job, struct router_request request, router_done_fn *done) {
+    etcd_job_ask(job, request, done, job);
+}
+
+struct slice etcd_job_piece_end(struct etcd_job *job, struct slice start, struct slice end) {
+    uint64_t leader_node = 0;
+    const struct range_descriptor *range =
+        router_range_of(job->call.caller.router, start, &leader_node);
+    struct slice last = range ? slice_from_buf(&range->end) : SLICE_EMPTY;
+    bool cuts = last.len > 0 && slice_compare(last, txn_users_end(end)) < 0;
+    return cuts ? arena_copy(&job->attempt.arena, last) : end;
+}
+
+bool etcd_job_accept(struct etcd_job *job, const struct router_reply *reply) {
+    if (reply->code != ROUTER_OK && etcd_serializable_take_failure(job, reply)) return false;
     if (reply->code == ROUTER_INVALID && reply->reason == REASON_COMPACTED) {
         etcd_job_fail(job, ETCD_OUT_OF_RANGE, ETCD_COMPACTED);
         return false;
@@ -123,19 +139,15 @@ static void read_on(struct etcd_job *job, struct slice resume) {
 
 static void on_rows(void *ctx, const struct router_reply *reply) {
     struct etcd_job *job = ctx;
-    if (!accept_read(job, reply)) return;
+    if (!etcd_job_accept(job, reply)) return;
     bool scans = job->read->span.end.len > 0;
-    if (scans && job->read->row_count >= job->read->rows_max)
-        job->read->count += (int64_t)reply->count;
     for (uint32_t i = 0; i < reply->row_count; i++)
         if (reply->rows[i].version > 0) keep_row(job, &reply->rows[i]);
-    bool counted = job->read->known_count > 0 && job->read->row_count >= job->read->rows_max;
-    if (counted) job->read->count = job->read->known_count;
     if (!charge(job, job->attempt.arena.used_bytes))
         etcd_job_fail(job, ETCD_RESOURCE_EXHAUSTED,
                       "this gateway has no memory for so many rows; name fewer keys, or set a "
                       "limit and sort only by key, without filters");
-    else if (scans && reply->more && !counted)
+    else if (scans && reply->more)
         read_on(job, reply->resume);
     else
         job->then(job);
@@ -143,6 +155,10 @@ static void on_rows(void *ctx, const struct router_reply *reply) {
 
 static void read_within(struct etcd_job *job, struct slice start, struct slice end) {
     const struct etcd_read *read = job->read;
+    if (read->span.end.len > 0 && read->row_count >= read->rows_max) {
+        etcd_count_rest(job, start, end);
+        return;
+    }
     struct router_request request = {.read_mode = RANGE_READ_AT, .at = job->read_ts};
     if (read->span.end.len == 0) {
         request.op = ROUTER_GET;
@@ -155,10 +171,9 @@ static void read_within(struct etcd_job *job, struct slice start, struct slice e
         request.reverse = read->reverse;
         request.row_limit =
             (uint32_t)min_u64(read->rows_max - read->row_count, RANGE_SCAN_ROWS_MAX);
-        request.count_only = request.row_limit == 0;
         request.keys_only = read->keys_only;
     }
-    request.with_meta = !request.count_only;
+    request.with_meta = true;
     submit(job, request, on_rows);
 }
 
@@ -175,7 +190,7 @@ void etcd_job_read(struct etcd_job *job, struct etcd_read *read, uint64_t ts, et
 
 static void on_compacted(void *ctx, const struct router_reply *reply) {
     struct etcd_job *job = ctx;
-    if (!accept_read(job, reply)) return;
+    if (!etcd_job_accept(job, reply)) return;
     job->attempt.knows_compacted = true;
     job->attempt.compacted = etcd_compaction_of(&reply->rows[0]);
     job->then(job);
@@ -184,12 +199,14 @@ static void on_compacted(void *ctx, const struct router_reply *reply) {
 void etcd_job_read_compacted(struct etcd_job *job, etcd_job_fn *then) {
     const struct etcd_caller *caller = &job->call.caller;
     const struct slice key = etcd_compaction_key(&job->attempt.arena);
-    const struct router_request request = {.op = ROUTER_GET,
-                                           .deadline_us = job->call.deadline_us,
-                                           .read_mode = RANGE_READ_AT,
-                                           .at = job->attempt.snapshot,
-                                           .key_count = 1,
-                                           .keys = &key};
+    struct router_request request = {.op = ROUTER_GET,
+                                     .deadline_us = job->call.deadline_us,
+                                     .read_mode = RANGE_READ_AT,
+                                     .at = job->attempt.snapshot,
+                                     .key_count = 1,
+                                     .keys = &key};
+    if (job->replicas.serve) request.at = 0; /* its range need not have come as far */
+    etcd_serializable_adapt(job, &request);
     job->then = then;
     router_submit(caller->router, &request, caller->io->now_us(caller->ctx), on_compacted, job);
 }

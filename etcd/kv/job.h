@@ -23,7 +23,6 @@ struct etcd_read {
     Etcdserverpb__KeyValue **rows;
     size_t row_count, row_cap;
     int64_t count;
-    int64_t known_count; /* from an earlier page; 0: the keys must be counted */
 };
 
 /* An operation of the chosen branches. Exactly one of the three requests is set. */
@@ -52,6 +51,16 @@ struct etcd_attempt {
     Etcdserverpb__TxnResponse *response;
 };
 
+/* Of a serializable read (serializable.c). */
+struct etcd_replicas {
+    uint64_t earliest_us; /* it turns to replicas no sooner */
+    bool serve;           /* it has done so */
+    uint64_t ts;          /* the least that they have told so far */
+    size_t spans_begun;
+    struct etcd_span rest;  /* of the span that they are being asked about */
+    struct slice asked_end; /* of the piece of it that is under way */
+};
+
 struct etcd_job;
 typedef void etcd_job_fn(struct etcd_job *job);
 
@@ -66,6 +75,7 @@ struct etcd_job {
     uint32_t compare_count, compare_cap, op_count;
     Etcdserverpb__ResponseHeader header; /* of every response in it */
     struct etcd_attempt attempt;
+    struct etcd_replicas replicas;
     size_t charged_bytes;
     /* The request under way, and what follows it. */
     struct etcd_read *read;
@@ -105,6 +115,28 @@ void etcd_job_read_compacted(struct etcd_job *job, etcd_job_fn *then);
 /* `then` finds a commit_ts, or none if it has to decide again. */
 void etcd_job_write(struct etcd_job *job, struct txn_command command, etcd_job_fn *then);
 
+/* Sends a request within the call's deadline. `done` may be called before this returns. */
+void etcd_job_ask(struct etcd_job *job, struct router_request request, router_done_fn *done,
+                  void *ctx);
+/* Takes the reply to a read. False: the job has failed, or has started over. */
+bool etcd_job_accept(struct etcd_job *job, const struct router_reply *reply);
+/* Where the first range of [start, end) ends, as far as the router knows; `end` at the latest. An
+ * empty end is none. The result lasts as long as the attempt and `end` do. */
+struct slice etcd_job_piece_end(struct etcd_job *job, struct slice start, struct slice end);
+
+/* ---- counting.c ---- */
+
+/* Completes the count of `job->read`, whose rows leave out [start, end), and calls `job->then`. */
+void etcd_count_rest(struct etcd_job *job, struct slice start, struct slice end);
+
+/* ---- serializable.c ---- */
+
+/* For every request, once it has the call's deadline. */
+void etcd_serializable_adapt(struct etcd_job *job, struct router_request *request);
+/* Of a read that has failed. True: the job has started over at replicas, or has ended. */
+bool etcd_serializable_take_failure(struct etcd_job *job, const struct router_reply *reply);
+void etcd_serializable_refuse(struct etcd_job *job); /* replicas cannot serve it; frees the job */
+
 /* ---- rows.c: etcd's meaning of compares and operations ---- */
 
 /* Appends a row, and counts it. */
@@ -123,5 +155,6 @@ void etcd_step_answer(struct etcd_job *job, struct etcd_step *step);
 /* ---- txn.c ---- */
 
 void etcd_txn_run(struct etcd_job *job); /* of a checked request */
+void etcd_txn_run_at(struct etcd_job *job, uint64_t snapshot);
 
 #endif

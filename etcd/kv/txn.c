@@ -135,22 +135,19 @@ static void commit(struct etcd_job *job) {
 
 static void prepare(struct etcd_job *job);
 
-static void read_page(struct etcd_job *job, struct etcd_step *step) {
-    step->read.known_count = etcd_counts_find(job->call.counts, step);
-    etcd_job_read(job, &step->read, etcd_revision_to_ts(step->range->revision), prepare);
-}
-
 /* False: the step needs nothing more. */
 static bool read_past(struct etcd_job *job, struct etcd_step *step) {
     int64_t revision = step->range->revision;
     if (!job->attempt.knows_compacted)
         etcd_job_read_compacted(job, prepare);
+    else if (job->replicas.serve && revision > etcd_revision_from_ts(job->attempt.snapshot))
+        etcd_serializable_refuse(job); /* the replicas may only be behind */
     else if (revision > etcd_revision_from_ts(job->attempt.snapshot))
         etcd_job_fail(job, ETCD_OUT_OF_RANGE, ETCD_FUTURE);
     else if (revision < job->attempt.compacted)
         etcd_job_fail(job, ETCD_OUT_OF_RANGE, ETCD_COMPACTED);
     else if (lacks_rows(step))
-        read_page(job, step);
+        etcd_job_read(job, &step->read, etcd_revision_to_ts(revision), prepare);
     else
         return false;
     return true;
@@ -236,6 +233,10 @@ static void begin_at(struct etcd_job *job, uint64_t snapshot) {
     reset(job);
     job->attempt.snapshot = snapshot;
     decide(job);
+}
+
+void etcd_txn_run_at(struct etcd_job *job, uint64_t snapshot) {
+    begin_at(job, snapshot);
 }
 
 /* Whether the compares can go out as guards of the success branch's writes, before any read. */

@@ -29,6 +29,24 @@ struct range_closings {
     uint32_t question_count;  /* in those that wait */
 };
 
+/* ---- counted.c ---- */
+
+#define RANGE_COUNTED_MAX 32U /* of a worker */
+
+/* The state whose keys are counted. */
+struct range_count_key {
+    uint64_t range_id, replica_id;
+    uint64_t ts; /* 0: the count is not to be remembered */
+};
+
+struct range_counted {
+    struct range_count_key key;
+    struct buf start, end; /* empty end: no end */
+    uint64_t count;
+};
+
+void range_counted_done(struct range_worker *worker);
+
 /* ---- effects.c ---- */
 
 /* Of a worker. */
@@ -121,6 +139,8 @@ struct range_worker_reads {
     struct list_node timed;  /* struct range_pending: wait for the oracle (read_at.c) */
     uint64_t share_until_us; /* snapshot scans keep to RANGE_SCAN_SHARE_STEPS */
     struct range_page_ahead *ahead[RANGE_PAGES_AHEAD_MAX]; /* or NULL (scan_ahead.c) */
+    struct range_counted counted[RANGE_COUNTED_MAX];       /* a ring (counted.c) */
+    uint64_t counted_total;
 };
 
 /* ---- read_at.c ---- */

@@ -212,6 +212,7 @@ static uint32_t get_from_disk(struct range_replica *replica, struct range_client
 struct slow_scan {
     struct range_slow_read read;
     struct range_scan scan;
+    struct range_count_key counted;
     uint64_t steps;
 };
 
@@ -228,6 +229,7 @@ static void send_scan(struct range_disk_read *base, struct range_replica *replic
     struct slow_scan *slow = CONTAINER_OF(base, struct slow_scan, read.base);
     struct range_replica *served = range_worker_find(base->job.worker, base->range_id);
     range_rows_count_page(served, &slow->scan, &slow->read.reply, slow->steps);
+    range_counted_note(base->job.worker, &slow->counted, &slow->scan, &slow->read.reply);
     range_renewals_show(served, NULL, &slow->read.reply);
     range_scan_ahead_begin(base->job.worker, base->range_id, &slow->scan, &slow->read.reply);
     range_slow_read_reply(base, replica);
@@ -249,6 +251,7 @@ static bool scan_from_disk(struct range_replica *replica, struct range_client *c
     slow->read.base.parts = 1;
     slow->read.reply = *reply;
     slow->scan = *scan;
+    if (reply->count_only) slow->counted = range_counted_key(replica, scan);
     slow->scan.start = arena_copy(&slow->read.arena, scan->start);
     slow->scan.end = arena_copy(&slow->read.arena, scan->end);
     range_slow_read_submit(&slow->read, replica, client);
@@ -314,6 +317,12 @@ bool range_rows_scan(struct range_replica *replica, struct range_client *client,
     struct range_reply filled = *reply;
     struct range_scan scan = skip_deleted(worker, *asked);
     if (!reply->count_only && range_scan_ahead_serve(replica, client, reply, &scan)) return true;
+    struct range_count_key counted = {0};
+    if (reply->count_only) counted = range_counted_key(replica, &scan);
+    if (range_counted_find(worker, &counted, &scan, &filled)) {
+        range_client_reply(worker, client, &filled);
+        return true;
+    }
     struct mvcc_dead_run run = txn_dead_run_for(min_u64(scan.at, replica->applied.last_commit_ts));
     uint64_t steps;
     enum status status = scan_page(&reader, &scan, &run, &worker->arena, &filled, &steps);
@@ -324,6 +333,7 @@ bool range_rows_scan(struct range_replica *replica, struct range_client *client,
     if (status == STATUS_BUSY) return scan_from_disk(replica, client, reply, &scan);
     if (status != STATUS_OK) range_worker_fatal(worker, "scan", range_replica_id(replica), status);
     range_rows_count_page(replica, &scan, &filled, steps);
+    range_counted_note(worker, &counted, &scan, &filled);
     range_scan_ahead_begin(worker, range_replica_id(replica), &scan, &filled);
     range_renewals_show(replica, NULL, &filled);
     range_client_reply(worker, client, &filled);

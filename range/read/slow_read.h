@@ -33,6 +33,17 @@ void range_slow_read_require(const struct range_slow_read *read, const char *ope
 void range_slow_read_reply(struct range_disk_read *base, struct range_replica *replica);
 void range_slow_read_done(struct range_slow_read *read);
 
+/* ---- counted.c ---- */
+
+/* Of a scan that only counts, in the turn that checked its locks. */
+struct range_count_key range_counted_key(const struct range_replica *replica,
+                                         const struct range_scan *scan);
+/* True: it has filled the reply's `count`, `more` and `resume`, which lasts until the next note. */
+bool range_counted_find(const struct range_worker *worker, const struct range_count_key *key,
+                        const struct range_scan *scan, struct range_reply *reply);
+void range_counted_note(struct range_worker *worker, const struct range_count_key *key,
+                        const struct range_scan *scan, const struct range_reply *reply);
+
 /* ---- rows.c ---- */
 
 /* Fills the reply's rows, `more` and `resume`, from the arena. Any thread. */

@@ -147,6 +147,7 @@ void range_worker_free(struct range_worker *worker) {
     storage_batch_free(worker->apply.batch);
     txn_apply_free(worker->apply.txn);
     range_effects_done(worker);
+    range_counted_done(worker);
     memory_free(worker->ready->works);
     memory_free(worker->creations->items);
     memory_free(worker->applying->jobs);

@@ -42,6 +42,7 @@ test_sources = files(
   'read/deleted_keys_test.c',
   'read/read_at_test.c',
   'read/scan_ahead_test.c',
+  'read/counted_test.c',
   'read/follower_test.c',
   'read/stale_test.c',
   'read/watch_test.c',

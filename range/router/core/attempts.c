@@ -99,6 +99,10 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
                                     .to_node = call->to_node,
                                     .change_count = call->change_count,
                                     .changes = call->changes};
+    if (call->read_mode == RANGE_READ_STALE && call->follower && call->at > 0) {
+        request.read_mode = RANGE_READ_AT; /* stale.c */
+        request.follower = true;
+    }
     if (call->op == ROUTER_SPLIT || call->op == ROUTER_MERGE) request.split_key = call->anchor;
     if (call->op == ROUTER_CHANGE_REPLICAS) request.epoch = call->epoch;
     if (call->op == ROUTER_SCAN) fill_scan(part, &request);

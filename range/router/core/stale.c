@@ -3,7 +3,10 @@
  * pause. Nothing that comes of it says who leads, and nobody who searches for that is disturbed.
  *
  * With a greatest age, one refusal is enough: the others have heard of writes when that one has, or
- * there were none. From then on it is a read like any other, for the leader. */
+ * there were none. From then on it is a read like any other, for the leader.
+ *
+ * With `follower` and `at`, it is a snapshot at that timestamp. Replicas are asked in the same way,
+ * until one has applied the timestamp and has no lock below it. */
 #include "range/router/core/operations.h"
 
 void router_set_near_node(struct router *router, uint64_t node_id) {

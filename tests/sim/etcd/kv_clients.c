@@ -17,13 +17,15 @@
 #define RULE_SERIAL "etcd transactions are serializable by revision"
 #define RULE_TIME "etcd revisions follow real time"
 #define RULE_REFUSED "a refused etcd transaction changes nothing"
+#define RULE_REPLICAS "replicas serve a serializable read at one revision"
 #define RULE_COMPACTED "compacted etcd revisions are refused"
 
 struct record {
     const Etcdserverpb__RequestOp *op; /* NULL: Compact */
     int64_t floor, compacted; /* the highest that any client had been told before the call */
     int64_t revision;         /* 0: it has neither an answer nor an effect */
-    bool committed;
+    uint64_t stale_us;        /* from then on replicas may serve it; 0: never */
+    bool committed, stale;
     struct buf answer; /* empty: none came */
 };
 
@@ -47,6 +49,7 @@ struct kv_clients {
     struct record *history;
     uint32_t count, cap, calls, reshapes;
     int64_t newest, compacted;
+    int64_t listed; /* the revision of the list that clients page through */
 };
 
 static void pause_client(struct client *client) {
@@ -142,17 +145,18 @@ static void note_answer(struct kv_clients *all, struct record *record,
     record->revision = kv_print(response, &record->answer);
     sim_note(all->sim, "etcd answers at %" PRId64 ": %s", record->revision,
              buf_text(&record->answer));
-    if (record->revision < record->floor + record->committed)
+    if (!record->stale && record->revision < record->floor + record->committed)
         sim_broken(all->sim, RULE_TIME, "%" PRId64 " follows %" PRId64, record->revision,
                    record->floor);
     if (record->revision > all->newest) all->newest = record->revision;
-    if (response->descriptor == &etcdserverpb__range_response__descriptor)
+    if (!record->stale && response->descriptor == &etcdserverpb__range_response__descriptor)
         check_compacted(all->sim, record, record->op->request_range->revision);
 }
 
 static void on_reply(void *ctx, const ProtobufCMessage *response) {
     struct client *client = ctx;
     struct kv_clients *all = client->all;
+    client->record.stale = client->record.stale_us > 0 && now_us(client) >= client->record.stale_us;
     if (client->record.op)
         note_answer(all, &client->record, response);
     else if (client->compaction.revision > all->compacted)
@@ -188,6 +192,22 @@ static void note_read(void *ctx, struct slice key, int64_t revision) {}
 
 /* ---- requests ---- */
 
+/* Pages come in any order, so each finds the count of one before or behind it. */
+static const Etcdserverpb__RequestOp *draw_page(struct client *client, int64_t past) {
+    struct kv_clients *all = client->all;
+    struct sim *sim = all->sim;
+    Etcdserverpb__RequestOp *op = kv_read_all(&all->arena);
+    Etcdserverpb__RangeRequest *range = op->request_range;
+    if (all->listed == 0 || sim_chance(sim, 150)) all->listed = past;
+    range->key = kv_key((uint32_t)prng_below(&sim->prng, KV_KEYS / 2));
+    range->serializable = sim_chance(sim, 600);
+    if (range->serializable) client->record.stale_us = now_us(client) + SIM_SECOND_US;
+    if (range->serializable && sim_chance(sim, 700)) return op;
+    range->limit = 1;
+    range->revision = all->listed;
+    return op;
+}
+
 static const ProtobufCMessage *choose_request(struct client *client) {
     struct kv_clients *all = client->all;
     struct sim *sim = all->sim;
@@ -199,6 +219,10 @@ static const ProtobufCMessage *choose_request(struct client *client) {
         etcdserverpb__compaction_request__init(&client->compaction);
         client->compaction.revision = all->newest;
         return &client->compaction.base;
+    }
+    if (sim->hurting && sim_chance(sim, 300)) {
+        client->record.op = draw_page(client, past);
+        return kv_request_of(client->record.op);
     }
     char value[16];
     (void)snprintf(value, sizeof(value), "%u", ++all->calls * 7 % 10); /* it fits */
@@ -277,7 +301,8 @@ static void judge(struct sim *sim, struct record *record, struct kv_state *state
     kv_model_run(state, record->op, &expected);
     if (record->answer.len > 0 &&
         !slice_equal(slice_from_buf(&expected), slice_from_buf(&record->answer)))
-        sim_broken(sim, RULE_SERIAL, "at %" PRId64 " the answer is %s and not %s", record->revision,
+        sim_broken(sim, record->stale ? RULE_REPLICAS : RULE_SERIAL,
+                   "at %" PRId64 " the answer is %s and not %s", record->revision,
                    buf_text(&record->answer), buf_text(&expected));
     if (record->committed && state->revision == state->before->revision)
         sim_broken(sim, RULE_SERIAL, "two writes share %" PRId64, record->revision);
