@@ -42,7 +42,7 @@ static const struct config_option dev_option_table[] = {
     OPTION("etcd-listen", CONFIG_LISTEN, etcd_listen, "", "", 0, 0,
            "address at which the router serves etcd's v3 API; if empty, it does not"),
     OPTION("etcd-http-listen", CONFIG_LISTEN, etcd_http_listen, "", "", 0, 0,
-           "address at which it serves etcd's JSON API; needs --etcd-listen"),
+           "a second address for etcd's JSON API, without gRPC; needs --etcd-listen"),
     OPTION("data-dir", CONFIG_PATH, data_dir, "", "", 0, 0,
            "directory for data and logs: new, empty, or from an earlier dev-cluster, which "
            "resumes; a temporary one if not given"),

@@ -217,14 +217,18 @@ static enum status check_etcd_json(const struct daemon *daemon, struct buf *erro
 }
 
 static enum status serve_etcd_json(struct daemon *daemon, struct buf *error) {
-    const struct etcd_json_config config = {.listen = daemon->options->etcd_http_listen,
+    const char *listen = daemon->options->etcd_http_listen;
+    const struct etcd_json_config config = {.listen = listen[0] ? listen : NULL,
+                                            .shares_port = !daemon->options->etcd_grpc_only,
                                             .loop = daemon->loop,
+                                            .router = daemon->router,
                                             .gateway = gateway_server(daemon->gateway),
                                             .member_id = gateway_own_member_id(daemon->gateway)};
-    if (!config.listen[0]) return STATUS_OK;
+    if (!config.listen && !config.shares_port) return STATUS_OK;
     daemon->etcd_json = etcd_json_new(&config);
     enum status status = etcd_json_start(daemon->etcd_json, error);
-    if (status != STATUS_OK) buf_printf(error, " (--etcd-http-listen)");
+    if (status != STATUS_OK)
+        buf_printf(error, config.listen ? " (--etcd-http-listen)" : " (--etcd-listen)");
     return status;
 }
 
@@ -240,6 +244,8 @@ static enum status serve_etcd(struct daemon *daemon, struct buf *error) {
     ASSERT(!daemon->gateway);
     daemon->gateway = gateway_new(&config);
     client_loops_serve_etcd(daemon->loops, daemon->gateway);
+    daemon->etcd_health = rpc_health_new(gateway_server(daemon->gateway));
+    rpc_health_set(daemon->etcd_health, "", true);
     enum status status = gateway_start(daemon->gateway, error);
     if (status != STATUS_OK) buf_printf(error, " (--etcd-listen)");
     return status == STATUS_OK ? serve_etcd_json(daemon, error) : status;
@@ -310,6 +316,8 @@ static void signal_caught(void *ctx, uint32_t number) {
              number);
     if (daemon->state >= DAEMON_LEAVING) return;
     rpc_health_end(daemon->health);
+    if (daemon->etcd_health) rpc_health_end(daemon->etcd_health);
+    etcd_json_end_health(daemon->etcd_json);
     if (daemon->state != DAEMON_SERVING || number > 1) {
         daemon_stop(daemon);
         return;
@@ -362,6 +370,7 @@ static void close_all(struct daemon *daemon) {
     rpc_server_free(daemon->server);
     daemon->role->release(daemon);
     gateway_free(daemon->gateway);
+    rpc_health_free(daemon->etcd_health);
     rpc_health_free(daemon->health);
     rpc_reflection_free(daemon->reflection);
     if (daemon->loop) rpc_loop_free(daemon->loop);

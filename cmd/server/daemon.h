@@ -23,6 +23,7 @@ struct daemon_options {
     char *listen, *ready_file; /* each server has entries of its own for these two */
     char *http_listen;
     char *etcd_listen, *etcd_advertise, *etcd_http_listen; /* NULL without DAEMON_ETCD_OPTIONS */
+    bool etcd_grpc_only;
     char *audit_log;
     bool audit_keys;
     uint64_t audit_file_bytes, audit_files_kept;
@@ -67,7 +68,10 @@ struct daemon_options {
     DAEMON_OPTION(type, "etcd-listen", CONFIG_LISTEN, etcd_listen, "", "", 0, 0,                   \
                   "address for clients of etcd's v3 API; if empty, that API is not served"),       \
         DAEMON_OPTION(type, "etcd-http-listen", CONFIG_LISTEN, etcd_http_listen, "", "", 0, 0,     \
-                      "address for etcd's JSON API, which Patroni uses; needs --etcd-listen"),     \
+                      "a second address for etcd's JSON API, without gRPC; needs --etcd-listen"),  \
+        DAEMON_OPTION(                                                                             \
+            type, "etcd-grpc-only", CONFIG_BOOL, etcd_grpc_only, "false", "", 0, 0,                \
+            "serve no HTTP at --etcd-listen, for gRPC clients that also offer http/1.1"),          \
         DAEMON_OPTION(type, "etcd-advertise", CONFIG_ADDRESSES, etcd_advertise, "", "", 0, 0,      \
                       "addresses of all etcd gateways, comma-separated, for clients that ask for " \
                       "the member list; if empty, the bound address")
@@ -113,7 +117,8 @@ struct daemon {
     struct login_service *logins;
     struct client_loops *loops;         /* likewise */
     struct gateway *gateway;            /* with --etcd-listen, from daemon_ready on */
-    struct etcd_json_server *etcd_json; /* likewise, with --etcd-http-listen */
+    struct etcd_json_server *etcd_json; /* likewise, if it serves HTTP */
+    struct rpc_health *etcd_health;     /* of the gateway's port */
 };
 
 /* A step fails with a sentence. SHUTDOWN is no failure: the process ends with exit code 0. */

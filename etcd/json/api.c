@@ -6,10 +6,12 @@
 #include "base/memory.h"
 #include "base/printable.h"
 #include "etcd/json/codec.h"
+#include "etcd/json/health.h"
 #include "etcd/json/limits.h"
 #include "etcd/kv.pb-c.h"
 #include "etcd/server/gateway.h"
 #include "rpc/grpc/server/local.h"
+#include "rpc/grpc/server/shared_port.h"
 #include "rpc/http/api.h"
 #include "rpc/security/tls/tls.h"
 
@@ -50,26 +52,40 @@ static const struct route routes[] = {
     {"/v3/maintenance/status", METHOD("Maintenance/Status", status), UNARY},
 };
 
-struct etcd_json_server {
+/* An HTTP server speaks either plaintext or TLS. */
+struct side {
     struct http_api api; /* first, so that a call finds the rest */
+    struct etcd_json_server *json;
+    struct http_server *server; /* NULL: the TLS mode has no such side */
+};
+
+struct etcd_json_server {
     struct etcd_json_config config;
-    struct http_server *server;
+    struct side plain, secure; /* the first that has a server listens at `config.listen` */
+    struct buf grpc_address;
+    struct rpc_shared_port *shared_port; /* or NULL */
+    struct etcd_health *health;
 };
 
 struct call {
-    struct http_call http;     /* once it is decoded, its upload is the message */
-    const struct route *route; /* NULL: none, or not decoded yet */
-    struct buf malformed;      /* why the body is no such message */
-    struct rpc_local *local;   /* the loop's, as is `writing` */
-    bool writing;              /* the HTTP thread has the last message */
+    struct http_call http;                /* once it is decoded, its upload is the message */
+    const struct route *route;            /* NULL: none, or not decoded yet */
+    struct buf malformed;                 /* why the body is no such message */
+    struct rpc_local *local;              /* the loop's, as is `writing` */
+    bool writing;                         /* the HTTP thread has the last message */
+    struct etcd_health_question question; /* the loop's */
 };
 
 static struct call *call_of(struct http_call *http) {
     return CONTAINER_OF(http, struct call, http);
 }
 
+static struct etcd_json_server *json_of(const struct call *call) {
+    return ((const struct side *)call->http.api)->json;
+}
+
 static const struct etcd_json_config *config_of(const struct call *call) {
-    return &((const struct etcd_json_server *)call->http.api)->config;
+    return &json_of(call)->config;
 }
 
 static bool has_path(const struct call *call, const char *path) {
@@ -152,6 +168,7 @@ static cJSON *version(void) {
 static cJSON *members(const struct call *call) {
     const struct buf *header = &call->http.request.host;
     const char *host = header->len > 0 ? (const char *)header->data : config_of(call)->listen;
+    if (!host) host = buf_text(&json_of(call)->grpc_address);
     struct buf id = {0};
     struct buf url = {0};
     buf_printf(&id, "%" PRIu64, config_of(call)->member_id);
@@ -200,9 +217,10 @@ static bool check_request(struct call *call) {
     if (http->has_origin) {
         code = RPC_PERMISSION_DENIED;
         buf_printf(&why, "web pages may not use this port; send no Origin");
-    } else if (!http->is_post && !has_path(call, "/version")) {
+    } else if (!http->is_post && !has_path(call, "/version") &&
+               !etcd_health_has_path(&http->request)) {
         code = RPC_UNIMPLEMENTED;
-        buf_printf(&why, "use POST, or GET /version");
+        buf_printf(&why, "use POST, or GET /version, /health, /livez or /readyz");
     } else if (http->request.peer.problem) {
         code = RPC_UNAUTHENTICATED;
         buf_printf(&why, "the caller's certificate %s; connect with another one",
@@ -254,6 +272,8 @@ static void serve(struct http_call *http) {
     if (!check_request(call)) return;
     if (has_path(call, "/version"))
         http_answer_json_take(&http->request, 200, version());
+    else if (etcd_health_has_path(&http->request))
+        etcd_health_ask(json_of(call)->health, &http->request, &call->question);
     else if (has_path(call, "/v3/cluster/member/list"))
         http_answer_json_take(&http->request, 200, members(call));
     else if (!call->route)
@@ -271,34 +291,68 @@ static void next(struct http_call *http) {
 }
 
 static void closed(struct http_call *http) {
+    etcd_health_cancel(&call_of(http)->question);
     rpc_local_free(call_of(http)->local);
     buf_done(&call_of(http)->malformed);
 }
 
 /* ---- the port ---- */
 
-struct etcd_json_server *etcd_json_new(const struct etcd_json_config *config) {
-    struct rpc_tls *tls = rpc_loop_tls(config->loop);
-    struct etcd_json_server *json = MEMORY_NEW(struct etcd_json_server);
-    json->config = *config;
-    json->api = (struct http_api){
+static void init_side(struct side *side, struct etcd_json_server *json, struct rpc_tls *tls) {
+    side->json = json;
+    side->api = (struct http_api){
         .call_bytes = sizeof(struct call),
         .upload_bytes_max = ETCD_JSON_BODY_BYTES_MAX,
         .decode = decode,
         .steps = {[HTTP_STEP_VET] = vet, [HTTP_STEP_SERVE] = serve, [HTTP_STEP_NEXT] = next},
         .closed = closed,
-        .share = rpc_server_client_share(config->gateway),
-        .tls = rpc_tls_accepts_plaintext(tls) ? NULL : tls};
-    json->server = http_server_new(config->loop, config->gateway);
-    http_server_set_api(json->server, &json->api);
+        .share = rpc_server_client_share(json->config.gateway),
+        .tls = tls};
+    side->server = http_server_new(json->config.loop, json->config.gateway);
+    http_server_set_api(side->server, &side->api);
+}
+
+struct etcd_json_server *etcd_json_new(const struct etcd_json_config *config) {
+    struct rpc_tls *tls = rpc_loop_tls(config->loop);
+    bool plaintext = rpc_tls_accepts_plaintext(tls);
+    struct etcd_json_server *json = MEMORY_NEW(struct etcd_json_server);
+    json->config = *config;
+    json->health = etcd_health_new(config->loop, config->router);
+    rpc_server_address(config->gateway, &json->grpc_address);
+    if (plaintext) init_side(&json->plain, json, NULL);
+    if (tls && (!plaintext || config->shares_port)) init_side(&json->secure, json, tls);
     return json;
 }
 
+static bool offer(void *ctx, int fd, bool tls) {
+    const struct etcd_json_server *json = ctx;
+    const struct http_server *server = tls ? json->secure.server : json->plain.server;
+    if (server) http_server_adopt(server, fd);
+    return server != NULL;
+}
+
 enum status etcd_json_start(struct etcd_json_server *json, struct buf *error) {
-    return http_server_start(json->server, json->config.listen, error);
+    const struct rpc_shared_port_config shared = {buf_text(&json->grpc_address), offer, json};
+    const char *listen = json->config.listen;
+    enum status status = STATUS_OK;
+    if (json->plain.server) status = http_server_start(json->plain.server, listen, error);
+    if (status == STATUS_OK && json->secure.server)
+        status = http_server_start(json->secure.server, json->plain.server ? NULL : listen, error);
+    if (status == STATUS_OK && json->config.shares_port)
+        status = rpc_shared_port_new(&shared, error, &json->shared_port);
+    return status;
+}
+
+void etcd_json_end_health(struct etcd_json_server *json) {
+    if (json) etcd_health_end(json->health);
 }
 
 void etcd_json_free(struct etcd_json_server *json) {
-    if (json) http_server_free(json->server);
+    if (!json) return;
+    rpc_shared_port_free(json->shared_port);
+    http_server_free(json->plain.server);
+    http_server_free(json->secure.server);
+    etcd_health_free(json->health);
+    buf_done(&json->grpc_address);
     memory_free(json);
 }

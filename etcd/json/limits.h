@@ -6,6 +6,7 @@ enum {
     ETCD_JSON_ANSWER_BYTES_MAX = 16 << 20, /* before it becomes JSON */
     ETCD_JSON_VALUES_MAX = 16384,          /* in one request */
     ETCD_JSON_DEPTH_MAX = 64,
+    ETCD_JSON_HEALTH_READ_US = 3000000, /* longer than an election takes */
 };
 
 #endif

@@ -42,8 +42,12 @@ struct http_api {
     struct rpc_tls *tls; /* NULL: plaintext */
 };
 
-/* Before http_server_start, instead of routes. `api` is borrowed for the server's life. */
+/* Before http_server_start, instead of routes. `api` is borrowed for the server's life. Such a
+ * server may start with a `listen` of NULL, and then serves only what it adopts. */
 void http_server_set_api(struct http_server *server, const struct http_api *api);
+/* Takes a connection that another listener has accepted, and from which nothing has been read. It
+ * is bounded like the server's own. Any thread, between the start and http_server_free. */
+void http_server_adopt(const struct http_server *server, int fd);
 void http_call_read_on(struct http_call *call);
 
 #endif

@@ -49,6 +49,8 @@
 #define HTTP_API_MEMORY_DIVISOR 16U
 /* Of a body, before the handler has checked who sends it. */
 #define HTTP_API_UNVETTED_BYTES_MAX 8192U
+/* Connections from a shared port that the HTTP thread has yet to take. */
+#define HTTP_API_ADOPTED_MAX 256U
 #define HTTP_API_WRITE_BYTES 65536U
 /* A connection that waits so long for its client is closed. */
 #define HTTP_API_IDLE_US 60000000U

@@ -17,12 +17,15 @@ struct http_listener {
     int sockets[RPC_LISTEN_ADDRESSES_MAX];
     uint32_t socket_count;
     uint16_t port;
+    int adopted[2]; /* a pipe of descriptors, with its reading end in the set; or both -1 */
 };
 
-/* As http_server_start. */
-enum status http_listener_open(const char *listen, struct buf *error,
+/* As http_server_start. With `adopts`, it also takes connections from http_listener_adopt. */
+enum status http_listener_open(const char *listen, bool adopts, struct buf *error,
                                struct http_listener *ret_listener) MUST_CHECK;
 void http_listener_close(struct http_listener *listener);
+/* As http_server_adopt. Beside the one thread that accepts. */
+void http_listener_adopt(const struct http_listener *listener, int fd);
 
 struct http_arrival {
     int fd; /* the caller's */

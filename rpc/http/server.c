@@ -94,12 +94,18 @@ void http_server_set_api(struct http_server *server, const struct http_api *api)
 
 enum status http_server_start(struct http_server *server, const char *listen, struct buf *error) {
     ASSERT(!server->thread && rpc_loop_on_thread(server->loop));
-    server->admission.loopback_hosts_only = rpc_all_loopback(listen);
+    ASSERT(listen || server->api);
+    server->admission.loopback_hosts_only = listen && rpc_all_loopback(listen);
     http_exchange_init(&server->exchange, server->loop, &server->task);
     enum status status =
         http_thread_start(&server->exchange, server->api, listen, error, &server->thread);
     if (status != STATUS_OK) http_exchange_done(&server->exchange);
     return status;
+}
+
+void http_server_adopt(const struct http_server *server, int fd) {
+    ASSERT(server->api && server->thread);
+    http_thread_adopt(server->thread, fd);
 }
 
 uint16_t http_server_port(const struct http_server *server) {

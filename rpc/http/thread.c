@@ -256,7 +256,8 @@ static struct MHD_Daemon *start_daemon(struct http_thread *thread) {
 }
 
 static enum status open_port(struct http_thread *thread, const char *listen, struct buf *error) {
-    enum status status = http_listener_open(listen, error, &thread->listener);
+    bool adopts = thread->connections.api != NULL;
+    enum status status = http_listener_open(listen, adopts, error, &thread->listener);
     if (status != STATUS_OK) return status;
     thread->daemon = start_daemon(thread);
     if (thread->daemon) return STATUS_OK;
@@ -287,6 +288,10 @@ enum status http_thread_start(struct http_exchange *exchange, const struct http_
 
 uint16_t http_thread_port(const struct http_thread *thread) {
     return thread->listener.port;
+}
+
+void http_thread_adopt(const struct http_thread *thread, int fd) {
+    http_listener_adopt(&thread->listener, fd);
 }
 
 void http_thread_stop(struct http_thread *thread) {

@@ -15,6 +15,7 @@ enum status http_thread_start(struct http_exchange *exchange, const struct http_
                               const char *listen, struct buf *error,
                               struct http_thread **ret_thread) MUST_CHECK;
 uint16_t http_thread_port(const struct http_thread *thread);
+void http_thread_adopt(const struct http_thread *thread, int fd); /* as http_server_adopt */
 /* Whoever still waits is answered 503. Returns when the thread has ended. NULL is fine. */
 void http_thread_stop(struct http_thread *thread);
 

@@ -5,6 +5,7 @@
  *    to accept and close whoever waits: he is refused, instead of waiting for nothing.
  *  - Errors of the peer's (it hung up meanwhile) are the next one's chance.
  *  - Plaintext at a port that takes TLS too goes another way (dual_port.h).
+ *  - So does HTTP/1 at a port that serves it beside gRPC (shared_port.h).
  *  - A crowd is let in a few at a time (pacing.h, which makes its own edge).
  *
  * The core polls by edges: it must be told "nothing there" only when that is so, else who waits is
@@ -19,6 +20,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/resources/descriptors.h"
+#include "rpc/grpc/server/shared_port.h"
 #include "rpc/grpc/server/silence.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
@@ -108,11 +110,14 @@ __attribute__((used)) int accept4(int listener, struct sockaddr *address, sockle
     for (uint32_t refused = 0; refused < RPC_REFUSALS_PER_TURN; refused++) {
         if (rpc_pacing_defers_accept(listener)) break;
         if (address_len) *address_len = room;
-        int fd = accept_raw(listener, address, address_len, flags);
+        int fd = rpc_shared_port_accept(listener, address, address_len);
+        bool is_sorted = fd >= 0;
+        if (!is_sorted) fd = accept_raw(listener, address, address_len, flags);
         if (fd >= 0 && (uint32_t)fd < descriptors_connection_end()) {
             say_room(fd);
             rpc_silence_accepted(fd, room >= sizeof(struct sockaddr) ? address : NULL);
-            if (dual_port_divert(fd)) {
+            if ((!is_sorted && rpc_shared_port_divert((struct rpc_accepted){listener, fd})) ||
+                dual_port_divert(fd)) {
                 errno = EINTR; /* The core asks again. */
                 return -1;
             }

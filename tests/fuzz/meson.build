@@ -1,5 +1,5 @@
 # One line per fuzz target: [name, dependencies, further sources, include directories]. Its source is fuzz_<name>.c with LLVMFuzzerTestOneInput, its
-# corpus the directory corpus/<name>/ with at least one file. The sources of range_* are in range/, those of txn_* in txn/.
+# corpus the directory corpus/<name>/ with at least one file. The sources of range_*, rpc_* and txn_* are in range/, rpc/ and txn/.
 #
 # Always: fuzz_<name>_replay runs the committed corpus as an ordinary test. With -Dfuzz=true (clang): fuzz_<name>
 # is the libFuzzer program.
@@ -37,6 +37,7 @@ fuzz_targets = [
   ['range_reply', [range_dep]],
   ['range_request', [range_dep]],
   ['row_reader', [cmd_dep]],
+  ['rpc_first_bytes', [rpc_dep]],
   ['rpc_frame', [rpc_dep]],
   ['rpc_message', [rpc_dep]],
   ['shared_log', [memory_engine_dep]],
@@ -50,10 +51,8 @@ fuzz_targets = [
 
 foreach target : fuzz_targets
   name = target[0]
-  folder = name.startswith('range_') ? 'range/' : ''
-  if name.startswith('txn_')
-    folder = 'txn/'
-  endif
+  prefix = name.split('_')[0]
+  folder = prefix in ['range', 'rpc', 'txn'] ? prefix + '/' : ''
   fuzz_source = files(folder + 'fuzz_' + name + '.c') + target.get(2, [])
   if get_option('fuzz')
     executable('fuzz_' + name, fuzz_source, include_directories: target.get(3, []), dependencies: target[1], link_args: '-fsanitize=fuzzer')

@@ -25,6 +25,8 @@ test_rpc_kv = executable('test_rpc_kv', ['harness/certified.c', 'kv/claim_messag
   dependencies: [criterion_dep, rpc_dep])
 # Certificates and their authority, without a network.
 test('rpc_pki', executable('test_rpc_pki', 'security/certificate_test.c', dependencies: [criterion_dep, rpc_dep]))
+# Telling gRPC from HTTP, without a network.
+test('rpc_first_bytes', executable('test_rpc_first_bytes', 'grpc/first_bytes_test.c', dependencies: [criterion_dep, rpc_dep]))
 # Passwords and tokens, without a network.
 test('rpc_login', executable('test_rpc_login', 'security/login_test.c', dependencies: [criterion_dep, rpc_dep]), timeout: 300)
 # The suites that exchange messages, with TLS (certified.h).

@@ -20,7 +20,7 @@ struct rpc_local_events {
 
 struct rpc_local_request {
     const char *method;                    /* the server must have it */
-    const struct certificate *certificate; /* verified, or zeroed */
+    const struct certificate *certificate; /* verified; zeroed: none; INSECURE: no TLS */
     struct slice token;                    /* empty: none */
     const struct slice *message;           /* the only one; NULL: just check the caller */
 };

@@ -94,7 +94,9 @@ static enum rpc_code check_caller(struct rpc_server *server, struct rpc_accept *
     struct rpc_tls_session *session = core ? rpc_tls_session_of(server->loop, core) : NULL;
     if (core) *credentials = (struct rpc_credentials){0};
     accept->has_token = false;
-    if (!session && rpc_tls_accepts_plaintext(rpc_loop_tls(server->loop))) {
+    bool plaintext =
+        core ? !session : credentials->certificate.principal.kind == PRINCIPAL_INSECURE;
+    if (plaintext && rpc_tls_accepts_plaintext(rpc_loop_tls(server->loop))) {
         credentials->certificate.principal.kind = PRINCIPAL_INSECURE;
         return RPC_OK;
     }
