@@ -71,6 +71,20 @@ void etcd_job_fail_router(struct etcd_job *job, enum router_code code, struct sl
 
 /* ---- reads ---- */
 
+/* A serializable read waits for leaders only so long, and then asks replicas. */
+static void direct(const struct etcd_job *job, struct router_request *request) {
+    const struct etcd_caller *caller = &job->call.caller;
+    if (!job->replicas.take_failure) return;
+    ASSERT(request->op == ROUTER_GET || request->op == ROUTER_SCAN);
+    if (job->replicas.serve) {
+        request->read_mode = RANGE_READ_STALE;
+        request->follower = request->at > 0;
+    } else {
+        request->deadline_us = min_u64(request->deadline_us, caller->io->now_us(caller->ctx) +
+                                                                 ETCD_SERIALIZABLE_PATIENCE_US);
+    }
+}
+
 void etcd_job_ask(struct etcd_job *job, struct router_request request, router_done_fn *done,
                   void *ctx) {
     const struct etcd_kv_call *call = &job->call;
@@ -79,7 +93,7 @@ void etcd_job_ask(struct etcd_job *job, struct router_request request, router_do
         return;
     }
     request.deadline_us = call->deadline_us;
-    etcd_serializable_adapt(job, &request);
+    direct(job, &request);
     call->caller.io->submit(call->caller.ctx, &request, done, ctx);
 }
 
@@ -97,7 +111,9 @@ struct slice etcd_job_piece_end(struct etcd_job *job, struct slice start, struct
 }
 
 bool etcd_job_accept(struct etcd_job *job, const struct router_reply *reply) {
-    if (reply->code != ROUTER_OK && etcd_serializable_take_failure(job, reply)) return false;
+    if (reply->code != ROUTER_OK && job->replicas.take_failure &&
+        job->replicas.take_failure(job, reply))
+        return false;
     if (reply->code == ROUTER_INVALID && reply->reason == REASON_COMPACTED) {
         etcd_job_fail(job, ETCD_OUT_OF_RANGE, ETCD_COMPACTED);
         return false;
@@ -206,7 +222,7 @@ void etcd_job_read_compacted(struct etcd_job *job, etcd_job_fn *then) {
                                      .key_count = 1,
                                      .keys = &key};
     if (job->replicas.serve) request.at = 0; /* its range need not have come as far */
-    etcd_serializable_adapt(job, &request);
+    direct(job, &request);
     job->then = then;
     router_submit(caller->router, &request, caller->io->now_us(caller->ctx), on_compacted, job);
 }

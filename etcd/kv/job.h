@@ -51,8 +51,17 @@ struct etcd_attempt {
     Etcdserverpb__TxnResponse *response;
 };
 
-/* Of a serializable read (serializable.c). */
+#define ETCD_SERIALIZABLE_PATIENCE_US 1000000U /* with each request to a leader */
+#define ETCD_NO_COMMON_REVISION                                                                \
+    "no leader answers, and the replicas have no revision in common for this read; retry, or " \
+    "read fewer keys"
+
+struct etcd_job;
+
+/* Of a serializable read (serializable.c); zeros in any other call. */
 struct etcd_replicas {
+    /* Gets a failed read. True: the job has started over at replicas, or has ended. */
+    bool (*take_failure)(struct etcd_job *job, const struct router_reply *reply);
     uint64_t earliest_us; /* it turns to replicas no sooner */
     bool serve;           /* it has done so */
     uint64_t ts;          /* the least that they have told so far */
@@ -61,7 +70,6 @@ struct etcd_replicas {
     struct slice asked_end; /* of the piece of it that is under way */
 };
 
-struct etcd_job;
 typedef void etcd_job_fn(struct etcd_job *job);
 
 struct etcd_job {
@@ -131,11 +139,8 @@ void etcd_count_rest(struct etcd_job *job, struct slice start, struct slice end)
 
 /* ---- serializable.c ---- */
 
-/* For every request, once it has the call's deadline. */
-void etcd_serializable_adapt(struct etcd_job *job, struct router_request *request);
-/* Of a read that has failed. True: the job has started over at replicas, or has ended. */
-bool etcd_serializable_take_failure(struct etcd_job *job, const struct router_reply *reply);
-void etcd_serializable_refuse(struct etcd_job *job); /* replicas cannot serve it; frees the job */
+/* Of a checked request, before it runs. If it is a serializable read, replicas may serve it. */
+void etcd_serializable_begin(struct etcd_job *job);
 
 /* ---- rows.c: etcd's meaning of compares and operations ---- */
 

@@ -12,8 +12,6 @@
 #include "base/numbers.h"
 #include "etcd/kv/job.h"
 
-#define PATIENCE_US 1000000U
-
 /* ---- which calls ---- */
 
 static bool only_reads_serializably(Etcdserverpb__RequestOp *const *ops, size_t count) {
@@ -26,29 +24,13 @@ static bool only_reads_serializably(Etcdserverpb__RequestOp *const *ops, size_t 
 
 static bool is_serializable(const struct etcd_job *job) {
     const Etcdserverpb__TxnRequest *txn = job->txn;
-    return txn && txn->n_success + txn->n_failure > 0 &&
+    return txn->n_success + txn->n_failure > 0 &&
            only_reads_serializably(txn->success, txn->n_success) &&
            only_reads_serializably(txn->failure, txn->n_failure);
 }
 
-void etcd_serializable_adapt(struct etcd_job *job, struct router_request *request) {
-    if (!is_serializable(job)) return;
-    const struct etcd_caller *caller = &job->call.caller;
-    ASSERT(request->op == ROUTER_GET || request->op == ROUTER_SCAN);
-    if (job->replicas.serve) {
-        request->read_mode = RANGE_READ_STALE;
-        request->follower = request->at > 0;
-        return;
-    }
-    uint64_t until_us = caller->io->now_us(caller->ctx) + PATIENCE_US;
-    if (job->replicas.earliest_us == 0) job->replicas.earliest_us = until_us;
-    request->deadline_us = min_u64(request->deadline_us, until_us);
-}
-
-void etcd_serializable_refuse(struct etcd_job *job) {
-    etcd_job_fail_router(job, ROUTER_UNAVAILABLE,
-                         SLICE_LITERAL("no leader answers, and the replicas have no revision in "
-                                       "common for this read; retry, or read fewer keys"));
+static void refuse(struct etcd_job *job) {
+    etcd_job_fail_router(job, ROUTER_UNAVAILABLE, SLICE_LITERAL(ETCD_NO_COMMON_REVISION));
 }
 
 /* ---- the choice of a timestamp ---- */
@@ -117,29 +99,37 @@ static void probe_next_span(struct etcd_job *job) {
         return;
     }
     if (replicas->ts == 0 || replicas->ts == RANGE_AT_NOW)
-        etcd_serializable_refuse(job); /* a range was never written, or it names no key */
+        refuse(job); /* a range was never written, or it names no key */
     else
         etcd_txn_run_at(job, replicas->ts);
 }
 
 /* ---- failures ---- */
 
-bool etcd_serializable_take_failure(struct etcd_job *job, const struct router_reply *reply) {
+static bool take_failure(struct etcd_job *job, const struct router_reply *reply) {
     const struct etcd_caller *caller = &job->call.caller;
     if (job->replicas.serve) {
         /* The client has not named that revision, so "compacted" would mislead it. */
         bool is_gone = reply->code == ROUTER_INVALID && reply->reason == REASON_COMPACTED &&
                        job->read_ts == job->replicas.ts;
-        if (is_gone) etcd_serializable_refuse(job);
+        if (is_gone) refuse(job);
         return is_gone;
     }
     uint64_t now_us = caller->io->now_us(caller->ctx);
     bool unanswered = reply->code == ROUTER_TIMEOUT || reply->code == ROUTER_UNAVAILABLE ||
                       reply->code == ROUTER_BUSY;
-    if (!unanswered || !is_serializable(job) || now_us < job->replicas.earliest_us ||
-        now_us >= job->call.deadline_us)
+    if (!unanswered || now_us < job->replicas.earliest_us || now_us >= job->call.deadline_us)
         return false;
-    job->replicas = (struct etcd_replicas){.serve = true, .ts = RANGE_AT_NOW};
+    job->replicas.serve = true;
     probe_next_span(job);
     return true;
+}
+
+void etcd_serializable_begin(struct etcd_job *job) {
+    const struct etcd_caller *caller = &job->call.caller;
+    if (!is_serializable(job)) return;
+    job->replicas = (struct etcd_replicas){.take_failure = take_failure,
+                                           .earliest_us = caller->io->now_us(caller->ctx) +
+                                                          ETCD_SERIALIZABLE_PATIENCE_US,
+                                           .ts = RANGE_AT_NOW};
 }

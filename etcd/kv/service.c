@@ -172,5 +172,7 @@ void etcd_kv_serve(const struct etcd_kv_call *call) {
         return;
     }
     job->txn = txn_of(job);
-    if (check_txn(job, job->txn)) etcd_txn_run(job);
+    if (!check_txn(job, job->txn)) return;
+    etcd_serializable_begin(job);
+    etcd_txn_run(job);
 }

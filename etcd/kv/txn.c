@@ -141,7 +141,7 @@ static bool read_past(struct etcd_job *job, struct etcd_step *step) {
     if (!job->attempt.knows_compacted)
         etcd_job_read_compacted(job, prepare);
     else if (job->replicas.serve && revision > etcd_revision_from_ts(job->attempt.snapshot))
-        etcd_serializable_refuse(job); /* the replicas may only be behind */
+        etcd_job_fail_router(job, ROUTER_UNAVAILABLE, SLICE_LITERAL(ETCD_NO_COMMON_REVISION));
     else if (revision > etcd_revision_from_ts(job->attempt.snapshot))
         etcd_job_fail(job, ETCD_OUT_OF_RANGE, ETCD_FUTURE);
     else if (revision < job->attempt.compacted)
