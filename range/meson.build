@@ -30,6 +30,7 @@ range_sources = files(
   'disk/pool.c',
   'disk/syncer.c',
   'formats/entry.c',
+  'formats/forgotten.c',
   'formats/maintenance_codec.c',
   'formats/lane_frame.c',
   'formats/probe.c',

@@ -100,6 +100,9 @@ static enum status note_found(struct sweeper *sweeper) {
     struct txn_sweep *sweep = sweeper->sweep;
     enum status status = decode_key(sweeper, &sweep->last);
     if (sweep->found++ == 0) buf_assign(&sweep->first, slice_from_buf(&sweep->last));
+    if (status == STATUS_OK && sweep->on_found)
+        sweep->on_found(sweep->ctx, slice_from_buf(&sweep->last),
+                        mvcc_version_of(storage_iterator_key(sweeper->iterator)));
     return status;
 }
 

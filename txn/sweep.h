@@ -16,6 +16,9 @@ struct txn_sweep {
     uint64_t removed_bytes;    /* of the rows that were deleted one by one */
     struct buf first, last;    /* found > 0: user keys, the first and the last found */
     struct buf next;           /* the first key that was not looked at; empty: there is none */
+    /* Set by the caller, or NULL: hears of each key that is found, and of its deletion's time. */
+    void (*on_found)(void *ctx, struct slice key, uint64_t deleted_ts);
+    void *ctx;
 };
 
 void txn_sweep_done(struct txn_sweep *sweep);

@@ -6,6 +6,7 @@
 #define HAS_SWEPT 8u
 #define HAS_COMPARED 16u
 #define HAS_EXPIRY 32u
+#define HAS_FORGOTTEN 64U
 
 static uint64_t mask_of(const struct range_state *state) {
     bool compared = state->compared.at_ms > 0 || state->compared.damaged_ms > 0;
@@ -13,7 +14,8 @@ static uint64_t mask_of(const struct range_state *state) {
         state->expiry.requests > 0 || state->expiry.attempts > 0 || state->expiry.marks > 0;
     return (state->safe_point > 0 ? HAS_SAFE_POINT : 0) | (state->merge.id > 0 ? HAS_MERGE : 0) |
            (state->freeze.left_id > 0 ? HAS_FREEZE : 0) | (state->swept > 0 ? HAS_SWEPT : 0) |
-           (compared ? HAS_COMPARED : 0) | (expiry ? HAS_EXPIRY : 0);
+           (compared ? HAS_COMPARED : 0) | (expiry ? HAS_EXPIRY : 0) |
+           (state->forgotten.kept ? HAS_FORGOTTEN : 0);
 }
 
 bool range_state_is_empty(const struct range_state *state) {
@@ -24,7 +26,21 @@ struct range_state range_state_inherited(const struct range_state *state) {
     return (struct range_state){.safe_point = state->safe_point,
                                 .swept = state->swept,
                                 .expiry = state->expiry,
-                                .compared = state->compared};
+                                .compared = state->compared,
+                                .forgotten = state->forgotten};
+}
+
+void range_state_join_forgotten(struct range_state *left, const struct range_state *right) {
+    struct range_forgotten *joined = &left->forgotten;
+    if (!right->forgotten.kept) {
+        if (joined->kept) range_forgotten_keep(joined, right->safe_point);
+        return;
+    }
+    if (!joined->kept) range_forgotten_keep(joined, left->safe_point);
+    struct range_forgotten_edit *edit =
+        range_forgotten_edit_begin(joined, (struct range_forgotten_keys){0});
+    range_forgotten_add(edit, &right->forgotten);
+    range_forgotten_edit_end(edit);
 }
 
 void range_state_encode(struct buf *out, const struct range_state *state) {
@@ -55,6 +71,7 @@ void range_state_encode(struct buf *out, const struct range_state *state) {
         encode_varint(out, state->expiry.attempts);
         encode_varint(out, state->expiry.marks);
     }
+    if (mask & HAS_FORGOTTEN) range_forgotten_encode(out, &state->forgotten);
 }
 
 static bool decode_merge(struct decoder *in, struct range_merge *merge) {
@@ -99,6 +116,7 @@ enum status range_state_decode(struct decoder *in, struct range_state *ret_state
         state.expiry.attempts = decode_varint(in);
         state.expiry.marks = decode_varint(in);
     }
+    if (mask & HAS_FORGOTTEN) range_forgotten_decode(in, &state.forgotten);
     sound = sound && state.swept <= state.safe_point;
     if (in->failed || !sound || mask == 0 || mask != mask_of(&state)) return STATUS_CORRUPTION;
     *ret_state = state;

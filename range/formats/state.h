@@ -13,6 +13,7 @@
  *     bit 3   swept u64
  *     bit 4   compared (from RANGE_VERSION_FINALIZED on): at, damaged, unreadable node varints
  *     bit 5   expiry (likewise): requests, attempts, marks varints
+ *     bit 6   what was forgotten (forgotten.h; from RANGE_VERSION_SCALE_OUT on)
  *
  * A field that is zero has no bit and costs nothing; a state without any is not written at all. */
 #ifndef FLOTILLA_RANGE_STATE_H
@@ -23,6 +24,7 @@
 #include "raft/raft.h"
 #include "range/compared.h"
 #include "range/descriptor.h"
+#include "range/formats/forgotten.h"
 #include "txn/expiry.h"
 
 /* The last merge that a range has begun with its right neighbour, unless it has absorbed it
@@ -52,6 +54,7 @@ struct range_state {
     struct range_merge merge;
     struct range_freeze freeze;
     struct range_compared compared;
+    struct range_forgotten forgotten; /* the last field, since it is large and seldom read */
 };
 
 /* Neither its span nor its replicas may change now. */
@@ -64,6 +67,9 @@ static inline struct storage_safe_point range_state_forgettable(const struct ran
 }
 /* What a right half that is split off inherits: what it concerns, too. */
 struct range_state range_state_inherited(const struct range_state *state);
+/* Joins the summaries of two ranges that are merged. Call it before their safe points are joined.
+ */
+void range_state_join_forgotten(struct range_state *left, const struct range_state *right);
 
 bool range_state_is_empty(const struct range_state *state);
 void range_state_encode(struct buf *out, const struct range_state *state);

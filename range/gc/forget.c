@@ -177,7 +177,9 @@ void range_forget_detach(struct range_replica *replica) {
 /* False: the range takes nothing now; it hands its leadership over, or stands still for a merge. */
 static bool propose(struct range_replica *replica, const struct range_safe_point *change) {
     struct raft_log_id id;
-    if (range_safe_point_propose(replica, change, &id) != STATUS_OK) return false;
+    struct range_safe_point entry = *change;
+    entry.summarizes = range_store_version(replica->worker->store) >= RANGE_VERSION_SCALE_OUT;
+    if (range_safe_point_propose(replica, &entry, &id) != STATUS_OK) return false;
     replica->forgetting->proposed_index = id.index;
     return true;
 }

@@ -43,6 +43,7 @@ void range_expiry_tick(struct range_worker *worker);
 struct range_safe_point {
     uint64_t safe_point, swept; /* 0: as they are */
     struct slice first, last;
+    bool summarizes; /* the range keeps a summary of what it removes, from this entry on */
 };
 
 /* BUSY: not now. */

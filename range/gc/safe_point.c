@@ -1,10 +1,14 @@
 /* The safe point of a range: history below it may be gone, on some replicas sooner than on others.
  * An entry of the log raises it, and removes deleted keys.
  *
- *   body := safe point u64 ‖ swept u64 ‖ first key ‖ last key (length-prefixed; both empty: none)
+ *   body := safe point u64 ‖ swept u64 ‖ first key ‖ last key (length-prefixed; both empty: none) ‖
+ *           1 (u8), if it summarizes (from RANGE_VERSION_SCALE_OUT on)
  *
  * Deleted keys from the first to the last one are removed (txn/sweep.h), as far as they are the
- * range's and its safe point allows. `swept`: the leader found no others up to there. */
+ * range's and its safe point allows. `swept`: the leader found no others up to there.
+ *
+ * From the first entry that summarizes, the range notes what any entry removes
+ * (formats/forgotten.h). The note and the removal are one write. */
 #include "range/gc/internal.h"
 
 #include "base/numbers.h"
@@ -23,6 +27,7 @@ enum status range_safe_point_propose(struct range_replica *replica,
     encode_u64(&body, change->swept);
     encode_bytes(&body, change->first);
     encode_bytes(&body, change->last);
+    if (change->summarizes) encode_u8(&body, 1);
     enum status status =
         range_admin_propose(replica, RANGE_ENTRY_SAFE_POINT, slice_from_buf(&body), false, ret_id);
     buf_done(&body);
@@ -37,6 +42,8 @@ static enum status decode(struct slice body, struct range_safe_point *ret_change
     struct range_safe_point change = {.safe_point = decode_u64(&in), .swept = decode_u64(&in)};
     change.first = decode_bytes(&in);
     change.last = decode_bytes(&in);
+    change.summarizes = decoder_left(&in) > 0;
+    if (change.summarizes && decode_u8(&in) != 1) return STATUS_CORRUPTION;
     bool sound = decoder_finished(&in) && txn_key_fits(change.first, true) &&
                  txn_key_fits(change.last, true) &&
                  (change.first.len == 0) == (change.last.len == 0) &&
@@ -81,6 +88,9 @@ static void raise_swept(struct range_replica *replica, uint64_t swept) {
 void range_safe_point_start_at(struct range_replica *replica, uint64_t ts) {
     raise_safe_point(replica, ts);
     raise_swept(replica, ts);
+    if (!replica->range_state.forgotten.kept) return;
+    range_forgotten_keep(&replica->range_state.forgotten, ts);
+    replica->apply.record_changed = true;
 }
 
 /* Where the entry sweeps. The span borrows `behind`. */
@@ -112,9 +122,42 @@ static enum status rehearse(const struct range_store *store, struct storage_engi
     return status;
 }
 
+static void note_removed(void *ctx, struct slice key, uint64_t deleted_ts) {
+    range_forgotten_note(ctx, key, deleted_ts);
+}
+
+/* Sweeps into the round's batch, and notes in the summary what goes. */
+static enum status remove_keys(struct range_replica *replica, const struct txn_span *span,
+                               struct txn_sweep *ret_result) {
+    struct storage_engine *engine = replica->worker->store->engine;
+    struct range_forgotten *summary = &replica->range_state.forgotten;
+    struct range_forgotten_edit *edit = NULL;
+    if (replica->apply.fetched) engine = storage_fetched_player(replica->apply.fetched, engine);
+    if (summary->kept) {
+        const struct range_forgotten_keys own = {slice_from_buf(&replica->descriptor.start),
+                                                 slice_from_buf(&replica->descriptor.end)};
+        edit = range_forgotten_edit_begin(summary, own);
+        replica->apply.record_changed = true;
+    }
+    *ret_result = (struct txn_sweep){.on_found = edit ? note_removed : NULL, .ctx = edit};
+    enum status status =
+        txn_sweep(engine, span, RANGE_SWEEP_APPLIED_MAX, replica->worker->apply.batch, ret_result);
+    if (edit) range_forgotten_edit_end(edit);
+    return status;
+}
+
+/* Whatever the range has dropped so far lies at or below its safe point. */
+static void begin_summary(struct range_replica *replica, const struct range_safe_point *change) {
+    struct range_state *state = &replica->range_state;
+    if (!change->summarizes || state->forgotten.kept) return;
+    range_forgotten_keep(&state->forgotten, state->safe_point);
+    replica->apply.record_changed = true;
+}
+
 /* BUSY: the disk pool fetches its rows. TOO_LARGE: so many keys have come between the first and the
  * last one that some are left. */
-static enum status sweep(struct range_replica *replica, const struct txn_span *span) {
+static enum status sweep(struct range_replica *replica, const struct range_safe_point *change,
+                         const struct txn_span *span) {
     const struct range_store *store = replica->worker->store;
     struct storage_fetched *fetched = replica->apply.fetched;
     struct txn_want want = {TXN_WANT_INTERVAL, span->start, span->end, span->safe_point};
@@ -126,9 +169,9 @@ static enum status sweep(struct range_replica *replica, const struct txn_span *s
         range_fetch_submit(replica, fetch);
     }
     if (status != STATUS_OK) return status;
-    struct txn_sweep result = {0};
-    status = txn_sweep(fetched ? storage_fetched_player(fetched, store->engine) : store->engine,
-                       span, RANGE_SWEEP_APPLIED_MAX, replica->worker->apply.batch, &result);
+    struct txn_sweep result;
+    begin_summary(replica, change);
+    status = remove_keys(replica, span, &result);
     metric_add(&metric_range_keys_swept_total, result.found);
     range_size_swept(replica, result.removed_bytes);
     if (status == STATUS_OK && result.next.len > 0) status = STATUS_TOO_LARGE;
@@ -145,13 +188,14 @@ void range_safe_point_apply(struct range_replica *replica, const struct raft_ent
     if (change.first.len > 0) {
         struct buf behind = {0};
         struct txn_span span = swept_span(replica, &change, &behind);
-        status = sweep(replica, &span);
+        status = sweep(replica, &change, &span);
         buf_done(&behind);
     }
     replica->apply.held = status == STATUS_BUSY;
     if (replica->apply.held) return;
     if (status != STATUS_OK && status != STATUS_TOO_LARGE)
         range_apply_fail(replica, entry, "the storage engine: %s", status_text(status));
+    begin_summary(replica, &change);
     raise_safe_point(replica, change.safe_point);
     if (status == STATUS_OK)
         raise_swept(replica, change.swept);

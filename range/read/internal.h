@@ -194,6 +194,8 @@ struct range_watch_task {
     struct range_watch_position at; /* behind which it is told */
     uint64_t until;                 /* and up to which commit timestamp */
     uint64_t safe_point;
+    /* If `at` is below the safe point: what the range's summary says of the keys that are left. */
+    uint64_t floor, removed_ts;
     const struct range_effect *effects; /* all that lie between them, in order; none: it scans */
     uint32_t effect_count;
 };

@@ -90,6 +90,13 @@ static void tell(struct look *look, uint64_t until, const struct range_effect *e
                                     .safe_point = look->replica->range_state.safe_point,
                                     .effects = effects,
                                     .effect_count = count};
+    if (task.at.after < task.safe_point) {
+        const struct range_forgotten *summary = &look->replica->range_state.forgotten;
+        const struct range_forgotten_keys left = {task.at.until > 0 ? task.at.key : task.start,
+                                                  task.end};
+        task.floor = summary->kept ? summary->floor : task.safe_point;
+        task.removed_ts = range_forgotten_newest(summary, left);
+    }
     look->steps += range_watch_tell(look->pending, &task);
 }
 

@@ -1,8 +1,15 @@
 /* The events of one answer to a watch, read from the versions: by the effects that name them, or by
- * a scan of its keys. What is not cached is read by the disk pool (slow_read.c). */
+ * a scan of its keys. What is not cached is read by the disk pool (slow_read.c).
+ *
+ * A watch from below the safe point goes on if none of its keys changed between its position and
+ * the safe point. The range's summary rules that out for the keys that were removed. Every other
+ * key still has its newest version at or below the safe point, on every replica. If the scan meets
+ * one above the position, others or its previous value may be gone, and the answer is "compacted".
+ * Otherwise each event lies above the safe point, and so has its previous value. */
 #include "range/read/slow_read.h"
 
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "range/metrics.h"
 #include "range/requests/requests.h"
 
@@ -22,6 +29,7 @@ struct telling {
     struct range_event *events; /* those of the answer */
     uint32_t cap;
     size_t bytes;
+    uint64_t doubtful_ts; /* a scan that meets a change up to here answers "compacted" */
     uint64_t steps;
 };
 
@@ -72,7 +80,32 @@ static bool has_its_share(const struct telling *telling) {
 }
 
 static bool take_change(void *ctx, const struct mvcc_change *change) {
-    return !has_its_share(ctx) && add_event(ctx, change);
+    struct telling *telling = ctx;
+    telling->answer.compacted = change->version.commit_ts <= telling->doubtful_ts;
+    return !telling->answer.compacted && !has_its_share(telling) && add_event(telling, change);
+}
+
+/* COMPACTED: the key has no version up to `ts`. */
+static enum status check_key_is_left(const struct telling *telling, struct slice key, uint64_t ts) {
+    struct mvcc_version version;
+    struct buf value = {0};
+    enum status status = mvcc_get(&telling->reader, key, ts, &value, &version);
+    buf_done(&value);
+    return status == STATUS_NOT_FOUND ? STATUS_COMPACTED : status;
+}
+
+static bool is_of_one_key(const struct range_watch_task *task) {
+    return task->end.len == task->start.len + 1 && task->end.data[task->start.len] == 0 &&
+           slice_has_prefix(task->end, task->start);
+}
+
+/* COMPACTED: a key may have been deleted after `after`, and removed. A removal takes all versions
+ * of a key, so one that has an older version was not removed, however coarse the summary is. */
+static enum status check_removals(const struct telling *telling, uint64_t after) {
+    const struct range_watch_task *task = &telling->task;
+    if (after < task->floor) return STATUS_COMPACTED;
+    if (after >= task->removed_ts) return STATUS_OK;
+    return is_of_one_key(task) ? check_key_is_left(telling, task->start, after) : STATUS_COMPACTED;
 }
 
 /* COMPACTED: what the watch needs is forgotten. One of all that is remembered misses nothing,
@@ -82,14 +115,16 @@ static enum status check_history(const struct telling *telling,
                                  const struct range_watch_position *at) {
     uint64_t safe_point = telling->task.safe_point;
     if (at->after != RANGE_WATCH_FROM_OLDEST)
-        return at->after < safe_point ? STATUS_COMPACTED : STATUS_OK;
+        return at->after < safe_point ? check_removals(telling, at->after) : STATUS_OK;
     if (at->until == 0 || at->key_after <= at->after || at->key_after >= safe_point)
         return STATUS_OK;
-    struct mvcc_version version;
-    struct buf value = {0};
-    enum status status = mvcc_get(&telling->reader, at->key, safe_point, &value, &version);
-    buf_done(&value);
-    return status == STATUS_NOT_FOUND ? STATUS_COMPACTED : status;
+    return check_key_is_left(telling, at->key, safe_point);
+}
+
+static enum status answer_compacted(struct telling *telling) {
+    telling->answer =
+        (struct range_watch_answer){.position.after = telling->task.safe_point, .compacted = true};
+    return STATUS_OK;
 }
 
 /* The next part of what happened behind the position and up to `until`. */
@@ -97,18 +132,16 @@ static enum status scan(struct telling *telling, struct range_watch_position at,
     const struct range_watch_task *task = &telling->task;
     struct range_watch_answer *answer = &telling->answer;
     struct mvcc_pace pace = {.steps_left = telling->steps_max};
+    telling->doubtful_ts = at.after == RANGE_WATCH_FROM_OLDEST ? 0 : task->safe_point;
+    /* A version above `until` may have superseded one below it. */
     struct mvcc_history history = {.start = at.until > 0 ? at.key : task->start,
                                    .end = task->end,
                                    .after = at.after,
-                                   .until = until,
+                                   .until = max_u64(until, telling->doubtful_ts),
                                    .start_after = at.until > 0 ? at.key_after : 0};
     telling->bytes = 0;
     enum status status = check_history(telling, &at);
-    if (status == STATUS_COMPACTED) {
-        answer->position.after = task->safe_point;
-        answer->compacted = true;
-        return STATUS_OK;
-    }
+    if (status == STATUS_COMPACTED) return answer_compacted(telling);
     if (status != STATUS_OK) return status;
     status = mvcc_each_change(&telling->reader, &history, take_change, telling, &pace);
     telling->steps += telling->steps_max - pace.steps_left;
@@ -120,7 +153,7 @@ static enum status scan(struct telling *telling, struct range_watch_position at,
             .key = arena_copy(telling->arena, slice_from_buf(&pace.resume)),
             .key_after = history.start_after};
     buf_done(&pace.resume);
-    return status;
+    return status == STATUS_OK && answer->compacted ? answer_compacted(telling) : status;
 }
 
 /* ---- in order of time ---- */

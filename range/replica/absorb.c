@@ -72,6 +72,7 @@ static void take_over(struct range_replica *left, struct range_replica *right) {
         1 + max_u64(descriptor->epoch.span_version, right->descriptor.epoch.span_version);
     buf_assign(&descriptor->end, slice_from_buf(&right->descriptor.end));
     state->last_commit_ts = max_u64(state->last_commit_ts, right->applied.last_commit_ts);
+    range_state_join_forgotten(&left->range_state, &right->range_state);
     left->range_state.safe_point =
         max_u64(left->range_state.safe_point, right->range_state.safe_point);
     if (right->range_state.swept < left->range_state.swept)

@@ -20,7 +20,7 @@ void range_prefetch_lists(const struct range_replica *replica) {
 }
 
 void range_prefetch_applying(const struct range_replica *replica) {
-    memory_prefetch(&replica->range_state, sizeof(replica->range_state));
+    memory_prefetch(&replica->range_state, offsetof(struct range_state, forgotten));
     memory_prefetch(replica->size, sizeof(*replica->size));
     memory_prefetch(replica->watches, sizeof(*replica->watches));
     memory_prefetch(replica->effects, sizeof(*replica->effects));

@@ -130,6 +130,8 @@ if not threads_only
     dependencies: [criterion_dep, range_dep]), timeout: 300)
   test('range_restoring', executable('test_range_restoring', 'gc/restoring_test.c', 'harness/solo.c',
     dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 300)
+  test('range_forgotten', executable('test_range_forgotten', 'gc/forgotten_test.c', 'harness/solo.c',
+    dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 300)
   test('range_lanes', executable('test_range_lanes', 'lanes/lanes_test.c',
     dependencies: [criterion_dep, range_dep]), timeout: 300)
   subdir('tracked')

@@ -54,11 +54,13 @@ def row(kv):
     return kv.key, kv.value, kv.create_revision, kv.mod_revision, kv.version
 
 
-class EtcdWatch(unittest.TestCase):
+class GatewayTest(unittest.TestCase):
+    layout = {"nodes": 3, "split_keys": "a/2,b/2,f/2"}
+
     @classmethod
     def setUpClass(cls):
         address = f"127.0.0.1:{cluster.free_port()}"
-        cls.cluster = cluster.Cluster(nodes=3, split_keys="a/2,b/2,f/2", secure=False)
+        cls.cluster = cluster.Cluster(secure=False, **cls.layout)
         cls.cluster.nodes[0].arguments += ["--etcd-listen", address]
         cls.enterClassContext(cls.cluster)
         cluster.generated_client(cls.cluster.directory)  # skips without the tools
@@ -81,6 +83,8 @@ class EtcdWatch(unittest.TestCase):
     def put(self, key, value=b"v"):
         return self.call("Put", key=key, value=value)
 
+
+class EtcdWatch(GatewayTest):
     def test_events_have_their_rows_and_come_before_progress(self):
         before = self.put(b"a/3", b"old")
         stream = Stream(self)
@@ -195,6 +199,38 @@ class EtcdWatch(unittest.TestCase):
         self.cluster.nodes[1].launch()
         revision = self.put(b"z")
         self.assertEqual([e.kv.mod_revision for e in patient.read().events], [revision])
+
+
+class BeforeTheRetention(GatewayTest):
+    layout = {"nodes": 1, "ranges": 1,
+              "node_options": ["--retention-s", 1, "--testing-short-retention"]}
+
+    def is_too_old(self, revision):
+        try:
+            self.call("Range", key=b"quiet/a", revision=revision)
+        except self.grpc.RpcError as error:
+            return error.code() == self.grpc.StatusCode.OUT_OF_RANGE
+        return False
+
+    def test_only_watchers_of_unchanged_keys_resume_after_a_restart(self):
+        start = self.put(b"quiet/a", b"old") + 1
+        self.put(b"gone/a")
+        self.call("DeleteRange", key=b"gone/a")
+        self.put(b"replaced/a")
+        last = self.put(b"replaced/a")
+        cluster.wait_until("the retention passes", lambda: self.is_too_old(last - 1))
+        self.cluster.nodes[0].kill()
+        self.cluster.nodes[0].start()
+        cluster.wait_until("the channel reconnects", lambda: self.is_too_old(last - 1))
+        changed = self.put(b"quiet/a")
+        for prefix in b"gone", b"replaced":
+            stream = Stream(self)
+            stream.create(prefix + b"/", prefix + b"0", start_revision=start)
+            self.assertGreaterEqual(stream.read().compact_revision, last)
+        stream = Stream(self)
+        stream.create(b"quiet/", b"quiet0", start_revision=start, prev_kv=True)
+        self.assertEqual([(e.kv.mod_revision, e.prev_kv.value) for e in stream.read().events],
+                         [(changed, b"old")])
 
 
 if __name__ == "__main__":

@@ -12,6 +12,7 @@
 #include "tests/sim/etcd/payer.h"
 #include "tests/sim/etcd/queuers.h"
 #include "tests/sim/etcd/repeater.h"
+#include "tests/sim/etcd/returners.h"
 #include "tests/sim/etcd/tenant.h"
 #include "tests/sim/rules/rules.h"
 
@@ -24,6 +25,7 @@ struct gateway {
     struct run *run;
     struct sim_router *router;
     struct follower *follower;
+    struct returners *returners; /* at one gateway, in the end */
     struct lease_reaper *reapers[SIM_NODES_MAX];
     struct lease_sweeper *sweepers[SIM_NODES_MAX];
     struct router_record_gc *collectors[SIM_NODES_MAX];
@@ -114,6 +116,7 @@ static uint64_t turn(struct sim_guest *guest, uint64_t host_us) {
     if (host_us >= gateway->collect_us) turn_collectors(gateway, host_us);
     if (host_us >= gateway->sweep_us) turn_sweepers(gateway, host_us);
     uint64_t next_us = min_u64(min_u64(gateway->reap_us, gateway->collect_us), gateway->sweep_us);
+    if (gateway->returners) next_us = min_u64(next_us, returners_turn(gateway->returners, host_us));
     if (!gateway->follower) return next_us;
     return min_u64(next_us, follower_turn(gateway->follower, host_us));
 }
@@ -121,6 +124,7 @@ static uint64_t turn(struct sim_guest *guest, uint64_t host_us) {
 static void stop(struct sim_guest *guest) {
     struct gateway *gateway = CONTAINER_OF(guest, struct gateway, guest);
     if (gateway->follower) follower_stop(gateway->follower);
+    if (gateway->returners) returners_stop(gateway->returners);
     contest_stop(gateway->run->lock, gateway->router);
     contest_stop(gateway->run->election, gateway->router);
     queuers_stop(gateway->run->queuers, gateway->router);
@@ -196,9 +200,18 @@ static void heal(struct sim *sim, struct run *run) {
     sim_run_until(sim, line_is_empty, "every waiter for a lock gets its turn");
 }
 
+static bool all_have_returned(struct sim *sim) {
+    return returners_are_done(run_of(sim)->gateways[0].returners);
+}
+
 static void judge_followers(struct sim *sim, struct run *run) {
     struct model model;
     model_init(&model, &run->ledger, "reads and results hold at the commit");
+    run->gateways[0].returners = returners_new(&sim->routers[0], &model, run->last_ts);
+    sim_run_until(sim, all_have_returned, "watches tell everything");
+    returners_stop(run->gateways[0].returners);
+    returners_free(run->gateways[0].returners);
+    run->gateways[0].returners = NULL;
     for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
         if (sim->routers[i].host.up) sim_host_stop(&sim->routers[i].host, SIM_END_KILL);
         sim->life.watched += follower_judge(run->gateways[i].follower, &model);
