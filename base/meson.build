@@ -33,6 +33,7 @@ base_sources = files(
   'containers/mailbox.c',
   'containers/tree.c',
   'resources/account.c',
+  'resources/answer_room.c',
   'resources/budget.c',
   'resources/descriptors.c',
   'resources/machine.c',

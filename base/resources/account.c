@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/mutex.h"
 #include "base/numbers.h"
+#include "base/resources/answer_room.h"
 #include "base/resources/reached.h"
 #include "base/resources/tenants.h"
 
@@ -35,6 +36,7 @@ struct client_share {
     pthread_mutex_t mutex; /* over `users` */
     struct bytesmap users;
     struct tenants *tenants;
+    struct answer_room *answers;
 };
 
 struct account {
@@ -73,6 +75,7 @@ struct client_share *client_share_new(const struct client_share_config *config) 
     atomic_init(&share->refs, 1);
     share->config = *config;
     share->tenants = tenants_new();
+    share->answers = answer_room_new(config->bytes);
     share->places_max[ACCOUNT_STREAM] = max_u64(affordable / 8, STREAMS_MIN);
     share->places_max[ACCOUNT_WATCH] = max_u64(affordable * 2 / 3, 1);
     share->places_max[ACCOUNT_TRANSACTION] = ACCOUNT_TRANSACTIONS_MAX;
@@ -90,6 +93,7 @@ void client_share_unref(struct client_share *share) {
     ASSERT(pthread_mutex_destroy(&share->mutex) == 0);
     bytesmap_done(&share->users);
     tenants_free(share->tenants);
+    answer_room_free(share->answers);
     memory_free(share);
 }
 
@@ -103,7 +107,8 @@ static uint64_t used_places(const struct client_share *share) {
 struct client_share_view client_share_view(const struct client_share *share) {
     struct client_share_view view = {.bytes = share->config.bytes,
                                      .used_places = used_places(share)};
-    view.used_bytes = view.used_places * ACCOUNT_STREAM_BYTES;
+    view.used_bytes =
+        view.used_places * ACCOUNT_STREAM_BYTES + answer_room_used_bytes(share->answers);
     for (size_t pool = 0; pool < ACCOUNT_POOLS; pool++)
         view.used_bytes += atomic_load(&share->usage.bytes[pool]);
     for (size_t place = 0; place < ACCOUNT_PLACES; place++)
@@ -238,6 +243,10 @@ void account_leave_place(struct account *account) {
 }
 
 /* ---- bytes ---- */
+
+struct answer_room *account_answer_room(const struct account *account) {
+    return account->share->answers;
+}
 
 void account_charge(struct account *account, enum account_pool pool, size_t bytes) {
     if (!account || bytes == 0) return;

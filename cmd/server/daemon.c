@@ -236,6 +236,7 @@ static enum status serve_etcd_json(struct daemon *daemon, struct buf *error) {
 static enum status serve_etcd(struct daemon *daemon, struct buf *error) {
     const struct gateway_config config = {.listen = daemon->options->etcd_listen,
                                           .advertise = daemon->options->etcd_advertise,
+                                          .short_pages = daemon->options->etcd_short_pages,
                                           .loop = daemon->loop,
                                           .native = daemon->server,
                                           .router = daemon->router,

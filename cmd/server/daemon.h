@@ -23,6 +23,7 @@ struct daemon_options {
     char *listen, *ready_file; /* each server has entries of its own for these two */
     char *http_listen;
     char *etcd_listen, *etcd_advertise, *etcd_http_listen; /* NULL without DAEMON_ETCD_OPTIONS */
+    char *etcd_short_pages;
     bool etcd_grpc_only;
     char *audit_log;
     bool audit_keys;
@@ -67,6 +68,10 @@ struct daemon_options {
 #define DAEMON_ETCD_OPTIONS(type)                                                                  \
     DAEMON_OPTION(type, "etcd-listen", CONFIG_LISTEN, etcd_listen, "", "", 0, 0,                   \
                   "address for clients of etcd's v3 API; if empty, that API is not served"),       \
+        DAEMON_OPTION(                                                                             \
+            type, "etcd-short-pages", CONFIG_TEXT, etcd_short_pages, "/registry/", "", 0, 0,       \
+            "key prefix under which a page that exceeds the memory is shortened instead "          \
+            "of refused; if empty, none is"),                                                      \
         DAEMON_OPTION(type, "etcd-http-listen", CONFIG_LISTEN, etcd_http_listen, "", "", 0, 0,     \
                       "a second address for etcd's JSON API, without gRPC; needs --etcd-listen"),  \
         DAEMON_OPTION(                                                                             \

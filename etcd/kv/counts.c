@@ -33,14 +33,14 @@ void etcd_counts_free(struct etcd_counts *counts) {
 void etcd_counts_note_page(struct etcd_counts *counts, const struct etcd_step *step,
                            int64_t revision) {
     const Etcdserverpb__RangeResponse *page = step->response->response_range;
-    bool has_first_keys = step->read.rows_max != SIZE_MAX && !step->read.reverse;
+    bool has_first_keys = step->read.packs && !step->read.reverse;
     if (!page->more || !has_first_keys) return;
     struct slot *slot = &counts->slots[slot_of(step->read.span.end, revision)];
-    buf_assign(&slot->start, etcd_slice(page->kvs[page->n_kvs - 1]->key));
+    buf_assign(&slot->start, step->read.last_key);
     buf_append_byte(&slot->start, 0);
     buf_assign(&slot->end, step->read.span.end);
     slot->revision = revision;
-    slot->count = page->count - (int64_t)page->n_kvs;
+    slot->count = page->count - (int64_t)step->read.row_count;
 }
 
 bool etcd_counts_find(const struct etcd_counts *counts, struct slice end, int64_t revision,

@@ -2,15 +2,9 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
-#include "base/resources/account.h"
 #include "etcd/compaction.h"
-#include "etcd/revision.h"
 #include "range/leases/leases.h"
 #include "txn/reserved.h"
-
-/* A write that is done gets so much for its answer, whatever the room: two of the largest values.
- */
-#define ASSURED_BYTES ((size_t)2 * ETCD_REQUEST_BYTES_MAX)
 
 /* ---- life ---- */
 
@@ -24,37 +18,24 @@ struct etcd_job *etcd_job_new(const struct etcd_kv_call *call) {
 
 void etcd_job_reset(struct etcd_job *job) {
     ASSERT_CMP(job->attempt.commit_ts, ==, 0); /* A call commits once at most. */
+    etcd_answer_done(&job->answer);
     arena_done(&job->attempt.arena);
     job->attempt = (struct etcd_attempt){.snapshot = RANGE_AT_NOW};
 }
 
-static bool charge(struct etcd_job *job, size_t bytes) {
-    struct account *account = job->call.account;
-    if (bytes <= ACCOUNT_SMALL_BYTES) bytes = 0;
-    bool may_refuse = job->attempt.commit_ts == 0 || bytes > ASSURED_BYTES;
-    if (may_refuse && bytes > job->charged_bytes &&
-        !account_admits(account, ACCOUNT_STATE, bytes - job->charged_bytes))
-        return false;
-    account_recharge(account, ACCOUNT_STATE, &job->charged_bytes, bytes);
-    return bytes <= ETCD_ANSWER_BYTES_MAX;
-}
-
 static void job_free(struct etcd_job *job) {
-    ASSERT_CMP(job->charged_bytes, ==, 0);
+    etcd_answer_done(&job->answer);
     arena_done(&job->attempt.arena);
     memory_free((void *)job->compares);
     memory_free(job);
 }
 
 void etcd_job_reply(struct etcd_job *job, const ProtobufCMessage *response) {
-    charge(job, 0);
-    job->call.caller.io->reply(job->call.caller.ctx, response);
-    job_free(job);
+    if (etcd_answer_send(job, response)) job_free(job);
 }
 
 /* After the commit, no error may say that nothing has changed. */
 void etcd_job_fail(struct etcd_job *job, enum etcd_code code, const char *text) {
-    charge(job, 0);
     if (job->attempt.commit_ts > 0)
         job->call.caller.io->fail_router(job->call.caller.ctx, ROUTER_UNKNOWN, SLICE_EMPTY);
     else
@@ -63,7 +44,6 @@ void etcd_job_fail(struct etcd_job *job, enum etcd_code code, const char *text) 
 }
 
 void etcd_job_fail_router(struct etcd_job *job, enum router_code code, struct slice text) {
-    charge(job, 0);
     if (job->attempt.commit_ts > 0) code = ROUTER_UNKNOWN;
     job->call.caller.io->fail_router(job->call.caller.ctx, code, text);
     job_free(job);
@@ -127,18 +107,6 @@ bool etcd_job_accept(struct etcd_job *job, const struct router_reply *reply) {
     return true;
 }
 
-static void keep_row(struct etcd_job *job, const struct range_row *row) {
-    struct etcd_read *read = job->read;
-    struct arena *arena = &job->attempt.arena;
-    Etcdserverpb__KeyValue *kept = etcd_read_add(read, arena);
-    kept->key = etcd_bytes(read->span.end.len ? arena_copy(arena, row->key) : read->span.key);
-    if (!read->keys_only) kept->value = etcd_bytes(arena_copy(arena, row->value));
-    kept->create_revision = etcd_revision_from_ts(row->meta.create_ts);
-    kept->mod_revision = etcd_revision_from_ts(row->version);
-    kept->version = (int64_t)row->meta.count;
-    kept->lease = row->meta.lease;
-}
-
 static void read_within(struct etcd_job *job, struct slice start, struct slice end);
 
 static struct slice end_of(struct etcd_span span) {
@@ -153,17 +121,25 @@ static void read_on(struct etcd_job *job, struct slice resume) {
         read_within(job, resume, end_of(span));
 }
 
+/* Asks for the rows that were dropped for lack of room. */
+static void read_again(struct etcd_job *job) {
+    const struct etcd_read *read = job->read;
+    if (read->row_count == 0) {
+        read_within(job, read->span.key, end_of(read->span));
+        return;
+    }
+    struct buf resume = buf_from_slice(read->last_key);
+    if (!read->reverse) buf_append_byte(&resume, 0);
+    read_on(job, slice_from_buf(&resume));
+    buf_done(&resume);
+}
+
 static void on_rows(void *ctx, const struct router_reply *reply) {
     struct etcd_job *job = ctx;
     if (!etcd_job_accept(job, reply)) return;
     bool scans = job->read->span.end.len > 0;
-    for (uint32_t i = 0; i < reply->row_count; i++)
-        if (reply->rows[i].version > 0) keep_row(job, &reply->rows[i]);
-    if (!charge(job, job->attempt.arena.used_bytes))
-        etcd_job_fail(job, ETCD_RESOURCE_EXHAUSTED,
-                      "this gateway has no memory for so many rows; name fewer keys, or set a "
-                      "limit and sort only by key, without filters");
-    else if (scans && reply->more)
+    if (!etcd_answer_keep(job, reply, read_again)) return;
+    if (scans && reply->more)
         read_on(job, reply->resume);
     else
         job->then(job);
@@ -198,6 +174,7 @@ void etcd_job_read(struct etcd_job *job, struct etcd_read *read, uint64_t ts, et
     ASSERT(ts != RANGE_AT_NOW || job->attempt.snapshot == RANGE_AT_NOW); /* one snapshot */
     ASSERT(job->attempt.commit_ts == 0 || ts == job->attempt.commit_ts - 1);
     read->begun = true;
+    etcd_answer_plan(job, read);
     job->read = read;
     job->read_ts = ts;
     job->then = then;

@@ -3,6 +3,7 @@
 #define FLOTILLA_ETCD_KV_JOB_H
 
 #include "base/assert.h"
+#include "etcd/kv/answer.h"
 #include "etcd/kv/kv.h"
 
 #define ETCD_COMPACTED "etcdserver: mvcc: required revision has been compacted"
@@ -20,6 +21,8 @@ struct etcd_read {
     bool keys_only;
     bool reverse; /* the rows are the last of the span */
     bool begun;
+    bool packs;            /* its rows go into the answer as they come, and not into `rows` */
+    struct slice last_key; /* of the last row that has come and was kept */
     Etcdserverpb__KeyValue **rows;
     size_t row_count, row_cap;
     int64_t count;
@@ -84,7 +87,7 @@ struct etcd_job {
     Etcdserverpb__ResponseHeader header; /* of every response in it */
     struct etcd_attempt attempt;
     struct etcd_replicas replicas;
-    size_t charged_bytes;
+    struct etcd_answer answer;
     /* The request under way, and what follows it. */
     struct etcd_read *read;
     uint64_t read_ts;
@@ -152,6 +155,8 @@ bool etcd_compare_is_guard(const Etcdserverpb__Compare *compare);
 struct txn_guard etcd_compare_guard(const Etcdserverpb__Compare *compare);
 /* Of an operation that is no Txn. `after_writes`: earlier steps may change what it reads. */
 struct etcd_step etcd_step_of(const Etcdserverpb__RequestOp *op, bool after_writes);
+/* Whether it neither filters its rows, nor sorts them by anything but the key. */
+bool etcd_range_is_plain(const Etcdserverpb__RangeRequest *range);
 bool etcd_step_reads(const struct etcd_step *step);
 bool etcd_step_writes_what_it_reads(const struct etcd_step *step);
 /* Once all steps have their rows, and the job its header. */

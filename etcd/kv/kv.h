@@ -2,24 +2,48 @@
 #ifndef FLOTILLA_ETCD_KV_KV_H
 #define FLOTILLA_ETCD_KV_KV_H
 
+#include "base/resources/answer_room.h"
 #include "etcd/caller.h"
 #include "etcd/kv/counts.h"
 
 #define ETCD_REQUEST_BYTES_MAX (2U << 20)
-#define ETCD_ANSWER_BYTES_MAX (256U << 20)
+#define ETCD_ANSWER_BYTES_MAX 0x7fffffffU /* gRPC's largest message */
+
+/* A packed message, as slices that lie in an arena. */
+struct etcd_parts {
+    struct arena arena;
+    struct slice *slices;
+    size_t count;
+    struct answer_ticket *ticket; /* pays for the arena; NULL: the answer is small */
+};
+
+/* `gone`: the call must end, and the router may not be used. */
+typedef void etcd_resume_fn(void *ctx, bool gone);
+
+/* Both get the caller's `ctx`. */
+struct etcd_answer_io {
+    /* Calls `resume` once, after it has returned: at that time, or earlier with `gone`. */
+    void (*pause)(void *ctx, uint64_t until_us, etcd_resume_fn *resume, void *resume_ctx);
+    /* In place of the caller's `reply`. It may take the arena and the ticket, and zero them. */
+    void (*reply)(void *ctx, struct etcd_parts *parts);
+};
 
 /* What it points to is borrowed until the call ends. */
 struct etcd_kv_call {
     struct etcd_caller caller;
     struct etcd_counts *counts;
     struct account *account; /* pays for the rows that the call keeps; NULL: none */
+    const struct etcd_answer_io *answers;
+    size_t answer_bytes_max;    /* 0: ETCD_ANSWER_BYTES_MAX */
+    struct slice short_pages;   /* the prefix under which a page may end early; empty: none */
+    uint64_t large_deadline_us; /* if later, for a call that reads much or waits for memory */
     uint64_t deadline_us;
     /* Of Range, Put, DeleteRange, Txn or Compact. The owner checks the permission to compact. */
     const ProtobufCMessage *request;
 };
 
 /* The call ends with exactly one of `reply`, `end` and `fail_router`, possibly before this returns.
- * It needs no timer, and router_free ends it. The owner flushes the router. */
+ * router_free ends it, unless it pauses. The owner flushes the router. */
 void etcd_kv_serve(const struct etcd_kv_call *call);
 
 #endif

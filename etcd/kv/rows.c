@@ -115,13 +115,16 @@ static bool descends(const Etcdserverpb__RangeRequest *range) {
     return range->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
 }
 
-/* One row beyond the limit shows that there are more. */
-static size_t rows_needed(const Etcdserverpb__RangeRequest *range) {
+bool etcd_range_is_plain(const Etcdserverpb__RangeRequest *range) {
     bool filters = range->min_mod_revision || range->max_mod_revision ||
                    range->min_create_revision || range->max_create_revision;
-    bool sorts = range->sort_target != SORT_BY(KEY);
+    return !filters && range->sort_target == SORT_BY(KEY);
+}
+
+/* One row beyond the limit shows that there are more. */
+static size_t rows_needed(const Etcdserverpb__RangeRequest *range) {
     if (range->count_only) return 0;
-    return filters || sorts || range->limit <= 0 ? SIZE_MAX : (size_t)range->limit + 1;
+    return !etcd_range_is_plain(range) || range->limit <= 0 ? SIZE_MAX : (size_t)range->limit + 1;
 }
 
 struct etcd_step etcd_step_of(const Etcdserverpb__RequestOp *op, bool after_writes) {
@@ -214,7 +217,7 @@ static void answer_range(struct etcd_job *job, const struct etcd_step *step) {
         ETCD_NEW(&job->attempt.arena, RangeResponse, range_response);
     Etcdserverpb__KeyValue **rows = step->read.rows;
     size_t count = 0;
-    for (size_t i = 0; !range->count_only && i < step->read.row_count; i++)
+    for (size_t i = 0; !range->count_only && !step->read.packs && i < step->read.row_count; i++)
         if (passes(range, rows[i])) rows[count++] = rows[i];
     if (count > 1)
         qsort_r((void *)rows, count, sizeof(Etcdserverpb__KeyValue *), compare_rows, (void *)range);
@@ -225,6 +228,7 @@ static void answer_range(struct etcd_job *job, const struct etcd_step *step) {
     response->more = range->limit > 0 && count > (size_t)range->limit;
     response->n_kvs = response->more ? (size_t)range->limit : count;
     response->kvs = rows;
+    if (step->read.packs) response->more = step->read.count > (int64_t)step->read.row_count;
     step->response->response_case = ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE;
     step->response->response_range = response;
 }

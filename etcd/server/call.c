@@ -21,7 +21,7 @@ static bool is_too_large(const ProtobufCMessageDescriptor *type, struct slice by
     return status == STATUS_TOO_LARGE;
 }
 
-static void call_free(struct gateway_call *call) {
+void gateway_call_free(struct gateway_call *call) {
     access_policy_unref(call->caller.policy);
     arena_done(&call->arena);
     memory_free(call);
@@ -56,12 +56,12 @@ struct gateway_call *gateway_call_new(struct gateway *gateway, struct rpc_call *
 
 void gateway_reply(struct gateway_call *call, const ProtobufCMessage *response) {
     rpc_call_reply_message(call->caller.call, response);
-    call_free(call);
+    gateway_call_free(call);
 }
 
 void gateway_fail(struct gateway_call *call, enum rpc_code code, const char *text) {
     rpc_call_fail(call->caller.call, code, "%s", text);
-    call_free(call);
+    gateway_call_free(call);
 }
 
 void gateway_fail_router(struct gateway_call *call, enum router_code code, struct slice text) {

@@ -30,6 +30,7 @@ struct gateway {
     struct gateway_watches *watches;
     struct gateway_keepers *keepers;
     struct etcd_counts *counts;
+    struct list_node pauses; /* of calls that wait for memory */
 };
 
 struct gateway_call {
@@ -47,6 +48,7 @@ struct gateway_call *gateway_call_new(struct gateway *gateway, struct rpc_call *
 void gateway_reply(struct gateway_call *call, const ProtobufCMessage *response);
 void gateway_fail(struct gateway_call *call, enum rpc_code code, const char *text);
 void gateway_fail_router(struct gateway_call *call, enum router_code code, struct slice text);
+void gateway_call_free(struct gateway_call *call); /* one that was answered otherwise */
 
 struct gateway_error {
     enum rpc_code code;

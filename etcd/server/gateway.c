@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "etcd/kv/counts.h"
+#include "etcd/server/answers.h"
 #include "etcd/server/call.h"
 #include "etcd/server/keep_alive.h"
 #include "etcd/server/watch.h"
@@ -37,6 +38,7 @@ static struct gateway *new_on_server(const struct gateway_config *config,
     prng_init(&gateway->prng, prng_seed_from_system());
     if (config->logins) gateway->tokens = login_tokens_new(server);
     gateway->counts = etcd_counts_new();
+    list_init(&gateway->pauses);
     gateway_serve_election(gateway);
     gateway_serve_kv(gateway);
     gateway_serve_lease(gateway);
@@ -125,6 +127,7 @@ void gateway_close(struct gateway *gateway) {
 
 void gateway_free(struct gateway *gateway) {
     if (!gateway) return;
+    gateway_end_pauses(gateway);
     gateway_watches_free(gateway->watches);
     gateway_keepers_free(gateway->keepers);
     etcd_counts_free(gateway->counts);

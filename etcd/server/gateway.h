@@ -11,13 +11,15 @@
 
 /* From 3.5.13 on Kubernetes lists from its cache. Patroni parses exactly three integers. */
 #define GATEWAY_ETCD_VERSION "3.5.21"
+#define GATEWAY_LOCAL_ANSWER_BYTES_MAX (16U << 20) /* of the service KV, to a local call */
 
 struct gateway;
 
 /* All of it is borrowed for the gateway's life. */
 struct gateway_config {
     const char *listen;
-    const char *advertise; /* the member list, comma-separated; empty: the bound address */
+    const char *advertise;   /* the member list, comma-separated; empty: the bound address */
+    const char *short_pages; /* the prefix under which a page may end early; NULL or empty: none */
     struct rpc_loop *loop;
     struct rpc_server *native; /* lends its policy and the clients' share of memory */
     struct router *router;

@@ -1,4 +1,5 @@
 /* The service KV, over etcd/kv/. */
+#include "etcd/server/answers.h"
 #include "etcd/server/watch.h"
 
 static uint64_t now_us(void *ctx) {
@@ -50,11 +51,11 @@ static void serve(struct gateway *gateway, struct rpc_call *rpc,
     if (type == &etcdserverpb__compaction_request__descriptor && !may_compact(&call->caller))
         gateway_fail_router(call, ROUTER_DENIED, SLICE_EMPTY);
     else
-        etcd_kv_serve(&(struct etcd_kv_call){.caller = gateway_caller(gateway, &io, call),
-                                             .counts = gateway->counts,
-                                             .account = rpc_call_account(rpc),
-                                             .deadline_us = call->deadline_us,
-                                             .request = call->request});
+        gateway_run_kv(call, (struct etcd_kv_call){.caller = gateway_caller(gateway, &io, call),
+                                                   .counts = gateway->counts,
+                                                   .account = rpc_call_account(rpc),
+                                                   .deadline_us = call->deadline_us,
+                                                   .request = call->request});
 }
 
 #define SERVE(type)                                                                 \

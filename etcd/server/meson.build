@@ -1,4 +1,5 @@
 rpc_gateway_sources = files(
+  'answers.c',
   'auth.c',
   'call.c',
   'cluster.c',

@@ -1,5 +1,5 @@
 test('etcd', executable('test_etcd', 'kv/mock.c', 'kv/txn_test.c', 'lock/queue_test.c',
-  'kv/lists_test.c',
+  'kv/answer_test.c', 'kv/lists_test.c',
   implicit_include_directories: false, dependencies: [criterion_dep, etcd_kv_dep, etcd_lock_dep]))
 
 # etcd's messages as JSON.

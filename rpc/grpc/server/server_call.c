@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/resources/reached.h"
 #include "rpc/grpc/message.h"
+#include "rpc/grpc/server/parts.h"
 #include "rpc/grpc/server/server_internal.h"
 #include "rpc/grpc/trailers.h"
 #include "rpc/metrics.h"
@@ -138,6 +139,7 @@ static void answered(struct rpc_tag *tag, bool ok) {
     grpc_byte_buffer_destroy(call->response);
     rpc_carrier_unref(call->call);
     rpc_loop_release(call->loop);
+    answer_ticket_free(call->unread.ticket);
     account_unref(call->account);
     memory_free(call);
 }
@@ -146,7 +148,9 @@ static void list_unread(struct rpc_call *call, grpc_byte_buffer *response) {
     list_init(&call->unread.node);
     if (!call->account) return;
     size_t bytes = response ? grpc_byte_buffer_length(response) : 0;
-    account_charge(call->account, ACCOUNT_ANSWERS, RPC_UNREAD_CALL_BYTES + bytes);
+    account_charge(call->account, ACCOUNT_ANSWERS,
+                   RPC_UNREAD_CALL_BYTES + (call->unread.ticket ? 0 : bytes));
+    call->unread.bytes = bytes;
     if (bytes > ACCOUNT_SMALL_BYTES) call->unread.peer = rpc_carrier_get_peer(call->call);
     call->unread.call = call->call;
     call->unread.account = call->account;
@@ -159,6 +163,7 @@ static void answer(struct rpc_call *call, grpc_byte_buffer *response,
     ASSERT(rpc_loop_on_thread(call->loop));
     if (!call->server) {
         grpc_byte_buffer_destroy(response);
+        answer_ticket_free(call->unread.ticket);
         account_unref(call->account);
         memory_free(call);
         return;
@@ -194,6 +199,30 @@ void rpc_call_reply_slice(struct rpc_call *call, grpc_slice response) {
                &(struct rpc_status){.code = RPC_OK});
     }
     grpc_slice_unref(response);
+}
+
+static void free_arena(void *arena) {
+    arena_done(arena);
+    memory_free(arena);
+}
+
+/* All slices count references to the arena, which the core may hold beyond the call. */
+void rpc_call_reply_parts_take(struct rpc_call *call, const struct slice *parts, size_t count,
+                               struct arena *arena, struct answer_ticket *ticket) {
+    struct arena *owned = MEMORY_NEW(struct arena);
+    *owned = *arena;
+    *arena = (struct arena){0};
+    grpc_slice owner = grpc_slice_new(owned, sizeof(*owned), free_arena);
+    grpc_byte_buffer *response = grpc_raw_byte_buffer_create(NULL, 0);
+    for (size_t i = 0; i < count; i++) {
+        grpc_slice part = grpc_slice_ref(owner);
+        part.data.refcounted.bytes = (uint8_t *)parts[i].data; /* The core only reads it. */
+        part.data.refcounted.length = parts[i].len;
+        grpc_slice_buffer_add(&response->data.raw.slice_buffer, part);
+    }
+    grpc_slice_unref(owner);
+    call->unread.ticket = ticket;
+    answer(call, response, &(struct rpc_status){.code = RPC_OK});
 }
 
 void rpc_call_reply_message(struct rpc_call *call, const ProtobufCMessage *message) {
@@ -243,6 +272,10 @@ const struct principal *rpc_call_principal(const struct rpc_call *call) {
 
 bool rpc_call_is_released(const struct rpc_call *call) {
     return call->released;
+}
+
+bool rpc_call_is_local(const struct rpc_call *call) {
+    return call->call.local != NULL;
 }
 
 struct account *rpc_call_account(const struct rpc_call *call) {

@@ -58,6 +58,8 @@ struct rpc_unread_answer {
     struct rpc_carrier call;
     struct account *account;
     char *peer; /* owned, since a cancelled call forgets it; NULL: not asked for yet */
+    struct answer_ticket *ticket; /* owned; NULL: the pool of answers pays */
+    size_t bytes;
     uint64_t since_us;
     uint64_t ended_us; /* when it was cancelled for being unread; 0: it was not */
 };

@@ -7,11 +7,15 @@
  *
  * Cancelling frees nothing while the peer blocks its socket. If the memory is not back after the
  * same time again, the connection is closed. */
+#include "base/resources/answer_room.h"
 #include "base/resources/reached.h"
 #include "rpc/grpc/server/server_internal.h"
 #include "rpc/metrics.h"
 
 #define UNREAD "the server is short of memory, and this client has stopped reading"
+/* The core does not tell how much of a message it has sent, so a large one gets time by its size.
+ */
+#define LARGE_BYTES_PER_US 8U
 
 struct sweep {
     uint64_t now_us;
@@ -29,11 +33,18 @@ static void note_blocked(struct sweep *sweep, const char *peer) {
                  slice_from_text(peer));
 }
 
+static bool keeps_others_waiting(const struct sweep *sweep,
+                                 const struct rpc_unread_answer *answer) {
+    if (answer->ticket)
+        return has_waited(sweep, answer->since_us + answer->bytes / LARGE_BYTES_PER_US) &&
+               answer_room_is_awaited(answer->account);
+    return has_waited(sweep, answer->since_us) &&
+           account_room(answer->account, ACCOUNT_ANSWERS) == 0;
+}
+
 static void visit_answer(struct sweep *sweep, struct rpc_unread_answer *answer) {
     if (has_waited(sweep, answer->ended_us)) note_blocked(sweep, answer->peer);
-    if (answer->ended_us > 0 || !has_waited(sweep, answer->since_us) ||
-        account_room(answer->account, ACCOUNT_ANSWERS) > 0)
-        return;
+    if (answer->ended_us > 0 || !keeps_others_waiting(sweep, answer)) return;
     answer->ended_us = sweep->now_us;
     if (!answer->peer) answer->peer = rpc_carrier_get_peer(answer->call);
     limit_reached(LIMIT_UNREAD);

@@ -12,6 +12,7 @@ import cluster
 import etcd_stores
 import gateway_test
 from gateway_test import call, free_address, refusal
+from metrics import metric
 
 KEYS = [b"a", b"b", b"c", b"d", b"e", b"f"]
 VALUES = [b"", b"x", b"y"]
@@ -224,15 +225,16 @@ class EtcdKv(unittest.TestCase):
 
 
 class LittleMemory(unittest.TestCase):
-    """The rows under big/ are more than the gateway has room for, beside any other large read."""
+    """The gateway has room for 96 MiB of rows, and there are 40 MiB under big/."""
     BIG = {"key": b"big/", "range_end": b"big0"}
 
     @classmethod
     def setUpClass(cls):
         address = free_address()
-        cls.enterClassContext(cluster.Cluster(
-            nodes=1, split_keys="big/20", secure=False,
-            router_options=["--etcd-listen", address, "--memory", "128MiB"]))
+        cls.cluster = cls.enterClassContext(cluster.Cluster(
+            nodes=1, split_keys="big/20", secure=False, router_options=[
+                "--etcd-listen", address, "--memory", "128MiB", "--etcd-short-pages", "big"]))
+        cls.address = address
         cls.channel = cls.enterClassContext(grpc.insecure_channel(
             address, [("grpc.enable_http_proxy", 0), ("grpc.max_receive_message_length", -1)]))
         for number in range(40):
@@ -249,11 +251,36 @@ class LittleMemory(unittest.TestCase):
                              ([b"big/39"], 40, True))
 
     def test_reads_after_a_commit_are_bounded_too(self):
-        def write_and_read():
-            return refusal(call, self.channel, "KV/Txn", success=[
-                {"request_range": self.BIG}, {"request_put": {"key": b"written"}}])
-        cluster.wait_until("one gives way", lambda: "UNAVAILABLE etcdserver: request timed out"
-                           in self.at_once(write_and_read), 20)
+        reads = [{"request_range": self.BIG}] * 3
+        self.assertEqual(refusal(call, self.channel, "KV/Txn",
+                                 success=[*reads, {"request_put": {"key": b"written"}}]),
+                         "UNAVAILABLE etcdserver: request timed out")
+
+    def test_answers_that_fit_alone_take_turns(self):
+        self.assertEqual(self.at_once(lambda: len(call(self.channel, "KV/Range", **self.BIG).kvs)),
+                         [40] * 3)
+
+    def test_an_unread_answer_gives_way(self):
+        request = gateway_test.pb.RangeRequest(**self.BIG, limit=20).SerializeToString()
+        with cluster.grpc_channel(self.address) as channel:
+            unread = channel.unary_stream("/etcdserverpb.KV/Range")(request)
+            cluster.wait_until("it is built", lambda: metric(
+                self.cluster.router, "rpc_client_memory_bytes") > 20 << 20, 20)
+            answer = call(self.channel, "KV/Txn", success=[{"request_range": self.BIG}] * 2)
+            self.assertEqual([len(one.response_range.kvs) for one in answer.responses], [40, 40])
+            self.assertEqual(metric(self.cluster.router, "limit_unread_reached_total"), 1)
+            unread.cancel()
+
+    def test_only_a_page_under_the_prefix_is_shortened(self):
+        for number in range(60):
+            call(self.channel, "KV/Put", key=b"bigger/%02d" % number, value=bytes(1 << 20))
+        page = call(self.channel, "KV/Range", key=b"big", range_end=b"bih", limit=500)
+        self.assertEqual((len(page.kvs), page.count, page.more), (95, 100, True))
+        rest = call(self.channel, "KV/Range", key=page.kvs[-1].key + b"\0", range_end=b"bih",
+                    limit=500, revision=page.header.revision)
+        self.assertEqual((len(rest.kvs), rest.count, rest.more), (5, 5, False))
+        self.assertIn("RESOURCE_EXHAUSTED this gateway's --memory", refusal(
+            call, self.channel, "KV/Range", key=b"b", range_end=b"c", limit=500))
 
 
 if __name__ == "__main__":

@@ -29,16 +29,15 @@ static void expect_answer(int64_t count, int64_t revision) {
     etcdserverpb__range_response__free_unpacked(response, NULL);
 }
 
-/* Asks for one row from `first` on, and gives it two. */
-static void begin_page(const char *first, const char *second, const char *resume) {
-    const struct range_row rows[] = {{.key = slice_from_text(first), .version = 1},
-                                     {.key = slice_from_text(second), .version = 1}};
+/* Asks for one row from `first` on, and gives it. */
+static void begin_page(const char *first, const char *resume) {
+    const struct range_row rows[] = {{.key = slice_from_text(first), .version = 1}};
     range.key = BYTES(first);
     range.range_end = BYTES("z");
     range.limit = 1;
     mock_serve(&mock, &range.base);
     mock_answer(&mock, (struct router_reply){.rows = rows,
-                                             .row_count = 2,
+                                             .row_count = 1,
                                              .more = true,
                                              .resume = slice_from_text(resume),
                                              .as_of = etcd_revision_to_ts(MOCK_NOW)});
@@ -51,31 +50,30 @@ static void answer_count(struct slice start, struct slice end, uint64_t count) {
 }
 
 Test(etcd_lists, a_later_page_counts_only_the_keys_since_the_last_one) {
-    begin_page("a", "b", "c");
-    answer_count(SLICE_LITERAL("c"), SLICE_LITERAL("z"), 23);
+    begin_page("a", "b");
+    answer_count(SLICE_LITERAL("b"), SLICE_LITERAL("z"), 24);
     expect_answer(25, MOCK_NOW);
-    begin_page("d", "e", "f");
+    begin_page("d", "e");
     answer_count(SLICE_LITERAL("a\0"), SLICE_LITERAL("d"), 2);
     expect_answer(22, MOCK_NOW);
-    begin_page("b", "c", "d");
+    begin_page("b", "c");
     answer_count(SLICE_LITERAL("b"), SLICE_LITERAL("d\0"), 3);
     expect_answer(24, MOCK_NOW);
 }
 
 Test(etcd_lists, a_page_counts_no_keys_that_its_user_may_not_read) {
-    begin_page("a", "b", "c");
-    answer_count(SLICE_LITERAL("c"), SLICE_LITERAL("z"), 23);
+    begin_page("a", "b");
+    answer_count(SLICE_LITERAL("b"), SLICE_LITERAL("z"), 24);
     range.key = BYTES("d");
     mock_serve(&mock, &range.base);
     mock.read_permission = ROUTER_DENIED;
-    const struct range_row rows[] = {{.key = SLICE_LITERAL("d"), .version = 1},
-                                     {.key = SLICE_LITERAL("e"), .version = 1}};
+    const struct range_row rows[] = {{.key = SLICE_LITERAL("d"), .version = 1}};
     mock_answer(&mock, (struct router_reply){.rows = rows,
-                                             .row_count = 2,
+                                             .row_count = 1,
                                              .more = true,
                                              .resume = SLICE_LITERAL("f"),
                                              .as_of = etcd_revision_to_ts(MOCK_NOW)});
-    answer_count(SLICE_LITERAL("f"), SLICE_LITERAL("z"), 20);
+    answer_count(SLICE_LITERAL("f"), SLICE_LITERAL("z"), 21);
     expect_answer(22, MOCK_NOW);
 }
 

@@ -13,6 +13,8 @@ static void submit(void *ctx, const struct router_request *request, router_done_
     struct buf error = {0};
     ASSERT(!mock->done && mock->ends == 0);
     mock->request = *request;
+    buf_assign(&mock->start, request->start);
+    buf_assign(&mock->end, request->end);
     if (request->command) mock->command = *request->command;
     mock->invalid = request->command && txn_command_check(request->command, &error) != STATUS_OK;
     mock->done = done;
@@ -27,6 +29,21 @@ static void on_reply(void *ctx, const ProtobufCMessage *response) {
     buf_assign(&mock->response, slice_make(bytes, protobuf_c_message_pack(response, bytes)));
     mock->replies++;
     arena_done(&arena);
+}
+
+static void on_parts(void *ctx, struct etcd_parts *parts) {
+    struct mock *mock = ctx;
+    buf_clear(&mock->response);
+    for (size_t i = 0; i < parts->count; i++)
+        buf_append(&mock->response, parts->slices[i]);
+    mock->part_count = parts->count;
+    mock->replies++;
+}
+
+static void on_pause(void *ctx, uint64_t until_us, etcd_resume_fn *resume, void *resume_ctx) {
+    struct mock *mock = ctx;
+    mock->resume = resume;
+    mock->resume_ctx = resume_ctx;
 }
 
 static void on_end(void *ctx, enum etcd_code code, const char *text) {
@@ -62,11 +79,13 @@ static void refresh(void *ctx, const struct router_lack *lack) {}
 void mock_init(struct mock *mock) {
     static const struct etcd_io io = {now_us,     submit,     on_reply,  on_end,
                                       on_failure, check_read, note_read, wake_at};
+    static const struct etcd_answer_io answers = {on_pause, on_parts};
     struct router *router =
         router_new(&(struct router_config){0}, &(struct router_io){NULL, send_frame, refresh});
     *mock = (struct mock){
         .call = {.caller = {&io, mock, router, &mock->prng, ETCDSERVERPB__RESPONSE_HEADER__INIT},
                  .counts = etcd_counts_new(),
+                 .answers = &answers,
                  .deadline_us = 1000000}};
     prng_init(&mock->prng, 1);
 }
@@ -77,6 +96,8 @@ void mock_done(struct mock *mock) {
     etcd_counts_free(mock->call.counts);
     buf_done(&mock->response);
     buf_done(&mock->text);
+    buf_done(&mock->start);
+    buf_done(&mock->end);
 }
 
 void mock_serve(struct mock *mock, const ProtobufCMessage *request) {

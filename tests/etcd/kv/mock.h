@@ -14,11 +14,15 @@ struct mock {
     /* The last request. Its pointers are stale. */
     struct router_request request;
     struct txn_command command;
-    bool invalid;         /* a router would refuse its command */
-    router_done_fn *done; /* NULL: it is answered */
+    struct buf start, end; /* copies of its bounds */
+    bool invalid;          /* a router would refuse its command */
+    router_done_fn *done;  /* NULL: it is answered */
     void *done_ctx;
+    etcd_resume_fn *resume; /* NULL: it does not pause */
+    void *resume_ctx;
     /* What the client has heard. */
     uint32_t replies, ends;
+    size_t part_count;
     struct buf response, text;
     enum etcd_code code;
     enum router_code failure;

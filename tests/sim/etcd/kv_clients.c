@@ -13,11 +13,14 @@
 #define CLIENTS 4U
 #define BEAT_US 400000U /* clients begin their calls together, so that they conflict */
 #define RESHAPES 4U
+#define ROOM_BYTES 65536U /* for answers; any one of them fits */
+#define HOGS 3U
 
 #define RULE_SERIAL "etcd transactions are serializable by revision"
 #define RULE_TIME "etcd revisions follow real time"
 #define RULE_REFUSED "a refused etcd transaction changes nothing"
 #define RULE_REPLICAS "replicas serve a serializable read at one revision"
+#define RULE_ROOM "an etcd answer that fits alone is not refused"
 #define RULE_COMPACTED "compacted etcd revisions are refused"
 
 struct record {
@@ -38,6 +41,12 @@ struct client {
     struct txn_command write; /* the call's last */
     router_done_fn *written;
     void *written_ctx;
+    struct { /* of a call that waits for room */
+        struct sim_timer timer;
+        uint64_t incarnation;
+        etcd_resume_fn *resume;
+        void *ctx;
+    } pause;
     bool undecided, audits, done;
 };
 
@@ -45,6 +54,9 @@ struct kv_clients {
     struct sim *sim;
     struct arena arena;
     struct etcd_counts *counts;
+    struct account *account;
+    struct answer_ticket *hogs[HOGS]; /* other clients' answers, which fill the room for a while */
+    struct sim_timer hog_timer;
     struct client clients[CLIENTS];
     struct record *history;
     uint32_t count, cap, calls, reshapes;
@@ -172,6 +184,8 @@ static void check_refusal(const struct client *client) {
 }
 
 static void on_end(void *ctx, enum etcd_code code, const char *text) {
+    const struct client *client = ctx;
+    if (code == ETCD_RESOURCE_EXHAUSTED) sim_broken(client->all->sim, RULE_ROOM, "%s", text);
     ASSERT(code == ETCD_INVALID_ARGUMENT || code == ETCD_OUT_OF_RANGE);
     check_refusal(ctx);
     finish(ctx);
@@ -189,6 +203,67 @@ static enum router_code check_read(void *ctx, const struct router_interval *inte
 }
 
 static void note_read(void *ctx, struct slice key, int64_t revision) {}
+
+/* ---- room for answers ---- */
+
+static void on_parts(void *ctx, struct etcd_parts *parts) {
+    const struct client *client = ctx;
+    const ProtobufCMessageDescriptor *request = kv_request_of(client->record.op)->descriptor;
+    struct buf bytes = {0};
+    for (size_t i = 0; i < parts->count; i++)
+        buf_append(&bytes, parts->slices[i]);
+    ProtobufCMessage *response =
+        protobuf_c_message_unpack(request == &etcdserverpb__range_request__descriptor
+                                      ? &etcdserverpb__range_response__descriptor
+                                      : &etcdserverpb__txn_response__descriptor,
+                                  NULL, bytes.len, bytes.data);
+    on_reply(ctx, response);
+    protobuf_c_message_free_unpacked(response, NULL);
+    buf_done(&bytes);
+}
+
+static void end_pause(struct sim *sim, struct sim_timer *timer) {
+    struct client *client = CONTAINER_OF(timer, struct client, pause.timer);
+    struct sim_router *router = client->router;
+    bool gone = !router->host.up || router->host.incarnation != client->pause.incarnation;
+    if (!gone && router->host.paused) {
+        sim_timer_start(sim, timer, sim->now_us + BEAT_US);
+        return;
+    }
+    client->pause.resume(client->pause.ctx, gone);
+    if (!gone) sim_router_settle(router);
+}
+
+static void begin_pause(void *ctx, uint64_t until_us, etcd_resume_fn *resume, void *resume_ctx) {
+    struct client *client = ctx;
+    struct sim *sim = client->all->sim;
+    client->pause.timer.fire = end_pause;
+    client->pause.incarnation = client->router->host.incarnation;
+    client->pause.resume = resume;
+    client->pause.ctx = resume_ctx;
+    sim_timer_start(sim, &client->pause.timer, sim->now_us + sim_around(sim, 10000));
+}
+
+static void free_hogs(struct kv_clients *all) {
+    for (uint32_t i = 0; i < HOGS; i++) {
+        answer_ticket_free(all->hogs[i]);
+        all->hogs[i] = NULL;
+    }
+}
+
+/* The first two leave the side lane a few rows at most, and the third takes the main lane. */
+static void hog(struct sim *sim, struct sim_timer *timer) {
+    struct kv_clients *all = CONTAINER_OF(timer, struct kv_clients, hog_timer);
+    bool begins = sim->hurting && !all->hogs[0] && sim_chance(sim, 500);
+    free_hogs(all);
+    for (uint32_t i = 0; begins && i < HOGS; i++) {
+        uint64_t pause_us = 0;
+        size_t bytes = i < 2 ? ROOM_BYTES / 8 - prng_below(&sim->prng, 500) : ROOM_BYTES;
+        all->hogs[i] = answer_ticket_new(all->account);
+        (void)answer_ticket_grow(all->hogs[i], bytes, &pause_us); /* In line it hinders too. */
+    }
+    if (sim->hurting) sim_timer_start(sim, timer, sim->now_us + sim_around(sim, BEAT_US / 2));
+}
 
 /* ---- requests ---- */
 
@@ -235,11 +310,14 @@ static const ProtobufCMessage *choose_request(struct client *client) {
 static void call(struct client *client) {
     static const struct etcd_io io = {now_us,     submit,     on_reply,  on_end,
                                       on_failure, check_read, note_read, NULL};
+    static const struct etcd_answer_io answers = {begin_pause, on_parts};
     struct sim *sim = client->all->sim;
     uint64_t timeout_us = sim_around(sim, sim_chance(sim, 150) ? 10000 : 2 * SIM_SECOND_US);
     etcd_kv_serve(&(struct etcd_kv_call){.caller = {&io, client, client->router->router, &sim->prng,
                                                     ETCDSERVERPB__RESPONSE_HEADER__INIT},
                                          .counts = client->all->counts,
+                                         .account = client->all->account,
+                                         .answers = &answers,
                                          .deadline_us = now_us(client) + timeout_us,
                                          .request = choose_request(client)});
 }
@@ -331,6 +409,11 @@ struct kv_clients *kv_clients_new(struct sim *sim) {
     struct kv_clients *all = MEMORY_NEW(struct kv_clients);
     all->sim = sim;
     all->counts = etcd_counts_new();
+    struct client_share *share = client_share_new(&(struct client_share_config){ROOM_BYTES, 100});
+    all->account = account_open(share, SLICE_EMPTY);
+    client_share_unref(share);
+    all->hog_timer.fire = hog;
+    sim_timer_start(sim, &all->hog_timer, sim->now_us + BEAT_US);
     for (uint32_t i = 0; i < CLIENTS; i++) {
         all->clients[i] = (struct client){.all = all, .timer.fire = act};
         pause_client(&all->clients[i]);
@@ -349,6 +432,8 @@ void kv_clients_free(struct kv_clients *clients) {
         buf_done(&clients->history[i].answer);
     memory_free(clients->history);
     etcd_counts_free(clients->counts);
+    free_hogs(clients);
+    account_unref(clients->account);
     arena_done(&clients->arena);
     memory_free(clients);
 }
