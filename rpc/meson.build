@@ -158,6 +158,7 @@ rpc_sources = files(
   'security/login/join_client.c',
   'security/login/join_service.c',
   'security/login/login.c',
+  'security/login/login_queue.c',
   'security/login/login_service.c',
   'security/login/login_throttle.c',
   'security/login/login_token.c',

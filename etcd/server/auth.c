@@ -26,7 +26,9 @@ static void refuse_login(struct rpc_call *call) {
 }
 
 static void serve_authenticate(void *ctx, struct rpc_call *call, struct slice bytes) {
-    static const struct login_answers answers = {.accept = accept_login, .wrong = refuse_login};
+    /* clientv3 logs in for each stream, and gives a watch up after any code but UNAVAILABLE. */
+    static const struct login_answers answers = {
+        .accept = accept_login, .wrong = refuse_login, .busy = RPC_UNAVAILABLE};
     const struct gateway *gateway = ctx;
     if (rpc_call_principal(call)->kind == PRINCIPAL_INSECURE || !gateway->config.logins) {
         rpc_call_fail(call, RPC_FAILED_PRECONDITION, "etcdserver: authentication is not enabled");

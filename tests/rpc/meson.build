@@ -28,7 +28,7 @@ test('rpc_pki', executable('test_rpc_pki', 'security/certificate_test.c', depend
 # Telling gRPC from HTTP, without a network.
 test('rpc_first_bytes', executable('test_rpc_first_bytes', 'grpc/first_bytes_test.c', dependencies: [criterion_dep, rpc_dep]))
 # Passwords and tokens, without a network.
-test('rpc_login', executable('test_rpc_login', 'security/login_test.c', dependencies: [criterion_dep, rpc_dep]), timeout: 300)
+test('rpc_login', executable('test_rpc_login', 'security/login_test.c', 'security/login_queue_test.c', dependencies: [criterion_dep, rpc_dep]), timeout: 300)
 # The suites that exchange messages, with TLS (certified.h).
 with_tls = realtime + {'env': ['FLOTILLA_TEST_SECURE=1']}
 test('rpc_secure', test_rpc, args: ['--filter', 'rpc_@(abuse|branch|link*|standard|stream|unary)/*'],

@@ -159,7 +159,7 @@ static enum rpc_code check_room(const struct rpc_server *server, const struct rp
     if (!server->overdrawn || !rpc_server_is_client(accept)) return RPC_OK;
     limit_reached(LIMIT_ANSWER_MEMORY);
     buf_printf(error, "busy: clients leave too many answers unread; retry after a pause");
-    return RPC_RESOURCE_EXHAUSTED;
+    return rpc_server_busy_code(server, accept);
 }
 
 /* Refuses unless the code is OK. Consumes `error`. */
@@ -213,7 +213,8 @@ static void list_anonymous(struct rpc_server *server, struct awaited_request *aw
         CONTAINER_OF(server->anonymous.next, struct awaited_request, in_anonymous);
     unlist(server, oldest);
     limit_reached(LIMIT_CALLS);
-    rpc_carrier_cancel(oldest->accept.call, GRPC_STATUS_RESOURCE_EXHAUSTED,
+    rpc_carrier_cancel(oldest->accept.call,
+                       (grpc_status_code)rpc_server_busy_code(server, &oldest->accept),
                        "busy: too many anonymous calls; retry after a pause");
 }
 

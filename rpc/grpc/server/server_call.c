@@ -66,7 +66,7 @@ void rpc_server_take_unary(struct rpc_server *server, struct rpc_accept *accept)
     size_t all_bytes = atomic_load(&server->first->request_bytes);
     if (call_count >= calls_max || all_bytes + bytes > all_bytes_max) {
         limit_reached(LIMIT_CALLS);
-        refuse_text(server, accept, RPC_RESOURCE_EXHAUSTED,
+        refuse_text(server, accept, rpc_server_busy_code(server, accept),
                     "busy: %u calls of %zu bytes are being served, at most %zu of %zu bytes; "
                     "retry after a pause",
                     call_count, all_bytes, calls_max, all_bytes_max);

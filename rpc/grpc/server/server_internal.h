@@ -141,6 +141,9 @@ size_t rpc_server_share(const struct rpc_accept *accept, size_t bound);
 /* A new account for the call. NULL: it carries nothing that a client can make grow. */
 struct account *rpc_server_open_account(const struct rpc_server *server,
                                         const struct rpc_accept *accept);
+/* The code that tells this caller to retry, because the server has no room for its call. */
+enum rpc_code rpc_server_busy_code(const struct rpc_server *server,
+                                   const struct rpc_accept *accept);
 /* Whether a client calls, rather than one of the cluster's own processes. */
 bool rpc_server_is_client(const struct rpc_accept *accept);
 

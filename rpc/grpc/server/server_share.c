@@ -37,6 +37,13 @@ size_t rpc_server_share(const struct rpc_accept *accept, size_t bound) {
     return rpc_server_is_client(accept) ? bound - reserve : bound;
 }
 
+/* Another product's client would give up the stream for which it logs in. */
+enum rpc_code rpc_server_busy_code(const struct rpc_server *server,
+                                   const struct rpc_accept *accept) {
+    bool logs_in = server->config.dialect && rpc_server_method_of(accept)->role == RPC_ROLE_ANYONE;
+    return logs_in ? RPC_UNAVAILABLE : RPC_RESOURCE_EXHAUSTED;
+}
+
 /* Of a peer like "ipv4:127.0.0.1:41234". */
 static struct slice host_of(const char *peer) {
     const char *host =

@@ -4,26 +4,28 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "base/prng.h"
 #include "flotilla/v1/auth.pb-c.h"
 #include "rpc/metrics.h"
 #include "rpc/placement/placement_messages.h"
-#include "rpc/security/login/login_throttle.h"
 #include "rpc/security/login/password.h"
 #include "rpc/security/login/token.h"
 
 #define REQUEST_BYTES_MAX (2u * PASSWORD_BYTES_MAX)
-
-_Static_assert(LOGIN_THROTTLE_BURST < LOGIN_ATTEMPTS_MAX, "one host leaves room for others");
+#define WAIT_US_MAX 15000000U
+/* A wait ends before the caller's deadline, in time for a check or for a refusal to be heard. */
+#define MARGIN_DIVISOR 4U
+#define MARGIN_US_MAX 1000000U
 
 struct login_service {
     struct rpc_loop *loop;
     struct rpc_server *server;
     login_check_fn *check;
     void *ctx;
-    uint32_t attempts;  /* under way */
     struct arena arena; /* of the request at hand */
-    struct login_throttle throttle;
+    struct login_queue queue;
+    struct rpc_timer timer; /* of the queue's next turn */
     struct login_tokens *tokens;
 };
 
@@ -39,7 +41,8 @@ static void answer_wrong(struct rpc_call *call) {
                                                     REASON_WRONG_LOGIN});
 }
 
-static const struct login_answers own_answers = {.accept = rpc_call_reply, .wrong = answer_wrong};
+static const struct login_answers own_answers = {
+    .accept = rpc_call_reply, .wrong = answer_wrong, .busy = RPC_RESOURCE_EXHAUSTED};
 
 static void audit(const struct login_attempt *attempt, enum rpc_code code) {
     struct buf detail = {0};
@@ -55,31 +58,67 @@ static void audit(const struct login_attempt *attempt, enum rpc_code code) {
     buf_done(&detail);
 }
 
-static void attempt_free(struct login_attempt *attempt) {
-    attempt->service->attempts--;
+static void attempt_free(struct login_attempt *attempt, bool wrong) {
+    struct login_service *service = attempt->service;
+    if (attempt->ticket.checking) {
+        login_queue_end_check(&service->queue, &attempt->ticket, wrong);
+        rpc_timer_start(service->loop, &service->timer, 0);
+    }
     secret_done(&attempt->password);
     memory_free(attempt);
 }
 
 void login_accept(struct login_attempt *attempt, struct slice response) {
-    login_throttle_refund(&attempt->service->throttle, attempt->address);
     audit(attempt, RPC_OK);
     attempt->answers->accept(attempt->call, response);
-    attempt_free(attempt);
+    attempt_free(attempt, false);
 }
 
 void login_refuse(struct login_attempt *attempt, enum rpc_code code) {
-    const char *text = "placement cannot check the password now; try again";
-    if (code == RPC_RESOURCE_EXHAUSTED) text = "too many logins; try again in a second";
-    /* It was no guess: an outage must not be told as too many logins. */
-    if (code == RPC_UNAVAILABLE)
-        login_throttle_refund(&attempt->service->throttle, attempt->address);
     audit(attempt, code);
     if (code == RPC_UNAUTHENTICATED)
         attempt->answers->wrong(attempt->call);
+    else if (code == RPC_RESOURCE_EXHAUSTED)
+        rpc_call_fail(attempt->call, attempt->answers->busy,
+                      "too many logins; try again in a second");
     else
-        rpc_call_fail(attempt->call, code, "%s", text);
-    attempt_free(attempt);
+        rpc_call_fail(attempt->call, code, "placement cannot check the password now; try again");
+    attempt_free(attempt, code == RPC_UNAUTHENTICATED);
+}
+
+/* ---- the queue ---- */
+
+static struct login_attempt *attempt_of(struct login_ticket *ticket) {
+    return CONTAINER_OF(ticket, struct login_attempt, ticket);
+}
+
+static void refuse_expired(struct login_service *service, uint64_t now_us, enum rpc_code code) {
+    for (struct login_ticket *ticket; (ticket = login_queue_pop_expired(&service->queue, now_us));)
+        login_refuse(attempt_of(ticket), code);
+}
+
+static void check_password(struct login_service *service, struct login_attempt *attempt) {
+    if (rpc_call_is_cut_off(attempt->call))
+        login_refuse(attempt, RPC_UNAVAILABLE);
+    else if (attempt->password.len > PASSWORD_BYTES_MAX)
+        login_refuse(attempt, RPC_UNAUTHENTICATED);
+    else
+        service->check(service->ctx, attempt);
+}
+
+static void turn(struct rpc_timer *timer) {
+    struct login_service *service = CONTAINER_OF(timer, struct login_service, timer);
+    uint64_t now_us = rpc_loop_now_us(service->loop);
+    refuse_expired(service, now_us, RPC_RESOURCE_EXHAUSTED);
+    for (struct login_ticket *ticket; (ticket = login_queue_begin_check(&service->queue, now_us));)
+        check_password(service, attempt_of(ticket));
+    uint64_t due_us = login_queue_due_us(&service->queue);
+    if (due_us != UINT64_MAX) rpc_timer_start(service->loop, timer, due_us);
+}
+
+static uint64_t wait_us(const struct rpc_call *call) {
+    uint64_t timeout_us = rpc_call_timeout_us(call);
+    return min_u64(timeout_us - min_u64(timeout_us / MARGIN_DIVISOR, MARGIN_US_MAX), WAIT_US_MAX);
 }
 
 /* ---- requests ---- */
@@ -93,18 +132,14 @@ static void begin(struct login_service *service, struct rpc_call *call,
     /* What is no name stays empty: no user has that, and nothing odd reaches the audit log. */
     if (access_name_valid(slice_from_text(user))) memcpy(attempt->user, user, strlen(user));
     (void)snprintf(attempt->address, sizeof(attempt->address), "%s", address); /* may be cut */
-    service->attempts++;
-    if (service->attempts > LOGIN_ATTEMPTS_MAX ||
-        !login_throttle_take(&service->throttle, attempt->address,
-                             rpc_loop_now_us(service->loop))) {
-        login_refuse(attempt, RPC_RESOURCE_EXHAUSTED);
-    } else if (password.len > PASSWORD_BYTES_MAX) {
-        login_refuse(attempt, RPC_UNAUTHENTICATED);
-    } else {
+    attempt->ticket.until_us = rpc_loop_now_us(service->loop) + wait_us(call);
+    struct login_ticket *over =
+        login_queue_add(&service->queue, &attempt->ticket, attempt->address);
+    if (over != &attempt->ticket)
         attempt->password = secret_from_slice(rpc_slice_from_bytes(password));
-        service->check(service->ctx, attempt);
-    }
     if (password.len) explicit_bzero(password.data, password.len);
+    if (over) login_refuse(attempt_of(over), RPC_RESOURCE_EXHAUSTED);
+    rpc_timer_start(service->loop, &service->timer, 0);
 }
 
 void login_service_begin(struct login_service *service, struct rpc_call *call,
@@ -172,7 +207,8 @@ struct login_service *login_service_new(struct rpc_loop *loop, struct rpc_server
     service->server = server;
     service->check = check;
     service->ctx = ctx;
-    service->throttle.seed = prng_seed_from_system();
+    login_queue_init(&service->queue, prng_seed_from_system());
+    service->timer.fire = turn;
     service->tokens = login_tokens_new(server);
     rpc_server_add(server, &method, 1, service);
     return service;
@@ -186,7 +222,9 @@ void login_service_serve_forwarded(struct login_service *service) {
 }
 
 void login_service_free(struct login_service *service) {
-    ASSERT_CMP(service->attempts, ==, 0);
+    ASSERT_CMP(service->queue.all.checks, ==, 0);
+    refuse_expired(service, UINT64_MAX, RPC_UNAVAILABLE);
+    rpc_timer_stop(service->loop, &service->timer);
     rpc_server_set_token_verifier(service->server, NULL);
     login_tokens_free(service->tokens);
     arena_done(&service->arena);

@@ -1,6 +1,6 @@
-/* The service flotilla.v1.Auth: it throttles, audits and answers logins, and lets the server accept
- * their tokens. Its owner checks the passwords: placement itself (policy_source.h), others by
- * asking placement (policy_feed.h).
+/* The service flotilla.v1.Auth: it queues, throttles, audits and answers logins, and lets the
+ * server accept their tokens. Its owner checks the passwords: placement itself (policy_source.h),
+ * others by asking placement (policy_feed.h).
  *
  * Threads: the loop thread. */
 #ifndef FLOTILLA_RPC_SECURITY_LOGIN_SERVICE_H
@@ -8,14 +8,13 @@
 
 #include "base/access/secret.h"
 #include "rpc/grpc/server/server.h"
+#include "rpc/security/login/login_queue.h"
 
 #define LOGIN_METHOD "/flotilla.v1.Auth/Login"
 /* Part of the protocol: by this text a router tells placement's verdict on a password from a
  * refusal of its own certificate. Both are UNAUTHENTICATED. */
 #define LOGIN_WRONG "the name or the password is wrong"
 #define LOGIN_TIMEOUT_US (5u * 1000u * 1000u) /* of one attempt */
-/* Under way at one server; more are refused. */
-#define LOGIN_ATTEMPTS_MAX 8u
 
 struct login_service;
 struct login_tokens;
@@ -24,9 +23,11 @@ struct login_tokens;
 struct login_answers {
     void (*accept)(struct rpc_call *call, struct slice response); /* a packed LoginResponse */
     void (*wrong)(struct rpc_call *call);
+    enum rpc_code busy; /* of a login that did not get its turn; the API's clients retry it */
 };
 
 struct login_attempt {
+    struct login_ticket ticket;
     const struct login_answers *answers;
     struct login_service *service;
     struct rpc_call *call;
@@ -47,7 +48,7 @@ void login_service_serve_forwarded(struct login_service *service);
 void login_service_begin(struct login_service *service, struct rpc_call *call,
                          const struct login_answers *answers, const char *user, uint8_t *password,
                          size_t password_len);
-/* When every attempt has ended, and immediately before rpc_server_free. */
+/* When every check has ended, and immediately before rpc_server_free. Refuses those that wait. */
 void login_service_free(struct login_service *service);
 
 /* Both free the attempt. `response`: a packed LoginResponse. `code`: UNAUTHENTICATED for a wrong

@@ -15,22 +15,27 @@ static bool parse_ipv6(const char *address, struct in6_addr *ret_host) {
            inet_pton(AF_INET6, host, ret_host) == 1;
 }
 
-static uint64_t *bucket_of(struct login_throttle *throttle, const char *address) {
+uint32_t login_throttle_bucket(const struct login_throttle *throttle, const char *address) {
     const char *port = strrchr(address, ':');
     struct slice host = slice_make(address, port ? (size_t)(port - address) : 0);
     struct in6_addr ipv6;
     if (parse_ipv6(address, &ipv6)) host = slice_make(&ipv6, IPV6_NETWORK_BYTES);
-    return &throttle->empty_at_us[checksum64_seeded(host, throttle->seed) % LOGIN_THROTTLE_BUCKETS];
+    return (uint32_t)(checksum64_seeded(host, throttle->seed) % LOGIN_THROTTLE_BUCKETS);
 }
 
-bool login_throttle_take(struct login_throttle *throttle, const char *address, uint64_t now_us) {
-    uint64_t *empty_at_us = bucket_of(throttle, address);
-    uint64_t next_us = (*empty_at_us > now_us ? *empty_at_us : now_us) + LOGIN_THROTTLE_INTERVAL_US;
-    if (next_us - now_us > LOGIN_THROTTLE_BURST * LOGIN_THROTTLE_INTERVAL_US) return false;
-    *empty_at_us = next_us;
+uint64_t login_throttle_due_us(const struct login_throttle *throttle, uint32_t bucket) {
+    const uint64_t credit_us = (LOGIN_THROTTLE_BURST - 1) * LOGIN_THROTTLE_INTERVAL_US;
+    uint64_t empty_at_us = throttle->empty_at_us[bucket];
+    return empty_at_us > credit_us ? empty_at_us - credit_us : 0;
+}
+
+bool login_throttle_take(struct login_throttle *throttle, uint32_t bucket, uint64_t now_us) {
+    if (now_us < login_throttle_due_us(throttle, bucket)) return false;
+    uint64_t *empty_at_us = &throttle->empty_at_us[bucket];
+    *empty_at_us = (*empty_at_us > now_us ? *empty_at_us : now_us) + LOGIN_THROTTLE_INTERVAL_US;
     return true;
 }
 
-void login_throttle_refund(struct login_throttle *throttle, const char *address) {
-    *bucket_of(throttle, address) -= LOGIN_THROTTLE_INTERVAL_US;
+void login_throttle_refund(struct login_throttle *throttle, uint32_t bucket) {
+    throttle->empty_at_us[bucket] -= LOGIN_THROTTLE_INTERVAL_US;
 }

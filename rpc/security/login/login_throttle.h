@@ -18,10 +18,13 @@ struct login_throttle {
     uint64_t empty_at_us[LOGIN_THROTTLE_BUCKETS];
 };
 
-/* Counts an attempt as failed in advance. False: there were too many. `address`: as
- * rpc_call_address gives it. */
-bool login_throttle_take(struct login_throttle *throttle, const char *address, uint64_t now_us);
+/* `address`: as rpc_call_address gives it. */
+uint32_t login_throttle_bucket(const struct login_throttle *throttle, const char *address);
+/* From when login_throttle_take succeeds. */
+uint64_t login_throttle_due_us(const struct login_throttle *throttle, uint32_t bucket);
+/* Counts an attempt as failed in advance. False: there were too many. */
+bool login_throttle_take(struct login_throttle *throttle, uint32_t bucket, uint64_t now_us);
 /* An attempt that was taken has succeeded, or could not be checked. */
-void login_throttle_refund(struct login_throttle *throttle, const char *address);
+void login_throttle_refund(struct login_throttle *throttle, uint32_t bucket);
 
 #endif

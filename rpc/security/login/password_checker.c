@@ -74,7 +74,7 @@ struct password_checker *password_checker_new(struct rpc_loop *loop, uint32_t to
     struct password_checker *checker = MEMORY_NEW(struct password_checker);
     checker->loop = loop;
     checker->token_lifetime_s = token_lifetime_s;
-    checker->jobs = mailbox_new(LOGIN_ATTEMPTS_MAX, SIZE_MAX);
+    checker->jobs = mailbox_new(LOGIN_CHECKS_MAX, SIZE_MAX);
     checker->idle = true;
     if (pthread_create(&checker->thread, NULL, run, checker->jobs) != 0)
         fatal("cannot start the thread for logins; raise the limit on threads (ulimit -u)");

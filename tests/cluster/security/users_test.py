@@ -130,11 +130,12 @@ class Users(unittest.TestCase):
     def test_logins_from_many_hosts_are_bounded(self):
         member = c.members[2]
         forward = self.as_router(member, "ForwardLogin")
-        hosts = itertools.count()
+        hosts, pending = itertools.count(), []  # a call that is dropped is cancelled
 
         def overflows():
             calls = [forward.future(placement.ForwardLoginRequest(
-                user="x", address=f"host{next(hosts)}:1").SerializeToString(), 20) for _ in range(64)]
+                user="x", address=f"host{next(hosts)}:1").SerializeToString(), 20) for _ in range(700)]
+            pending.extend(calls)
             return calls[-1].code().name == "RESOURCE_EXHAUSTED"
         wait_until("a login is refused", overflows, 10)
         self.assertEqual(member.stop(), 0)  # while it hashes
@@ -313,11 +314,13 @@ class Users(unittest.TestCase):
         names = "sam", "root", "nobody", "", forgery
         answers = {login(c.router, name, "a guess") for name in names}
         self.assertEqual(answers, {("UNAUTHENTICATED", "the name or the password is wrong")})
-        wait_until("guesses are throttled",
-                   lambda: try_login(c.router, "sam", "a guess")[0] == "RESOURCE_EXHAUSTED", 15)
         began = time.monotonic()
-        codes = [try_login(c.router, "sam", "a guess")[0] for _ in range(40)]
-        self.assertLessEqual(codes.count("UNAUTHENTICATED"), 2 + time.monotonic() - began,
+        request = auth.LoginRequest(user="sam", password=b"a guess").SerializeToString()
+        with cluster.grpc_channel(c.router_address, certs=c.certs("anonymous")) as channel:
+            guess = channel.unary_unary("/flotilla.v1.Auth/Login")
+            codes = [one.code().name for one in [guess.future(request, 4) for _ in range(40)]]
+        self.assertIn("RESOURCE_EXHAUSTED", codes)
+        self.assertLessEqual(codes.count("UNAUTHENTICATED"), 5 + time.monotonic() - began,
                              "a guess that was throttled earns no other")
         self.assertEqual(login(c.router, "sam")[0], "OK")
         wait_audit("user=sam", principal="anonymous", succeeded=True)

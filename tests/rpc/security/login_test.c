@@ -99,7 +99,8 @@ static struct login_throttle throttle;
 
 static unsigned take_all(const char *address, uint64_t now_us) {
     unsigned count = 0;
-    while (count < 100 && login_throttle_take(&throttle, address, now_us))
+    while (count < 100 &&
+           login_throttle_take(&throttle, login_throttle_bucket(&throttle, address), now_us))
         count++;
     return count;
 }
@@ -109,7 +110,7 @@ Test(login_throttle, a_host_has_a_burst_and_then_one_a_second) {
     cr_assert_eq(take_all("ipv4:10.0.0.1:1001", 999999), 0);
     cr_assert_eq(take_all("ipv4:10.0.0.1:1002", 1000000), 1);
     cr_assert_eq(take_all("ipv4:10.0.0.2:1000", 1000000), LOGIN_THROTTLE_BURST);
-    login_throttle_refund(&throttle, "ipv4:10.0.0.1:1002");
+    login_throttle_refund(&throttle, login_throttle_bucket(&throttle, "ipv4:10.0.0.1:1002"));
     cr_assert_eq(take_all("ipv4:10.0.0.1:1003", 1000000), 1);
     cr_assert_eq(take_all("ipv4:10.0.0.1:1004", 99000000), LOGIN_THROTTLE_BURST);
 }
