@@ -24,6 +24,14 @@ struct etcd_lock_call *etcd_lock_open(const struct etcd_caller *caller,
                                       enum etcd_lock_method method,
                                       const ProtobufCMessage *request);
 void etcd_lock_turn(struct etcd_lock_call *call);
+/* What a call that waits relies on: it reads the queue, and has put its own key. */
+struct etcd_lock_keys {
+    struct router_interval queue; /* empty: the call has not looked at one */
+    struct slice own;             /* empty: it does not contend */
+};
+
+/* Borrowed until the close. */
+struct etcd_lock_keys etcd_lock_keys(const struct etcd_lock_call *call);
 /* The call has ended, or its client has given up. No callback follows. Takes NULL. */
 void etcd_lock_close(struct etcd_lock_call *call);
 

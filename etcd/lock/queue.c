@@ -311,6 +311,10 @@ void queue_wait(struct etcd_lock_call *call) {
     wake_at(call, now_us(call));
 }
 
+struct etcd_lock_keys etcd_lock_keys(const struct etcd_lock_call *call) {
+    return (struct etcd_lock_keys){call->span, slice_from_buf(&call->own.key)};
+}
+
 void etcd_lock_close(struct etcd_lock_call *call) {
     if (!call) return;
     call->state = QUEUE_CLOSED;

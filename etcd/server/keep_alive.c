@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "etcd/revision.h"
 #include "range/leases/renew.h"
+#include "rpc/grpc/server/stream_token.h"
 
 #define RENEWALS_MAX                                                            \
     512U /* that one stream has asked for and not heard of; then it is not read \
@@ -202,6 +203,7 @@ static void open_keep_alive(void *ctx, struct rpc_stream *stream) {
     struct keeper *keeper = MEMORY_NEW(struct keeper);
     *keeper = (struct keeper){.all = ((struct gateway *)ctx)->keepers, .stream = stream};
     list_init(&keeper->in_waiting);
+    rpc_stream_outlive_token(stream);
     rpc_stream_accept(stream, &events, keeper);
 }
 

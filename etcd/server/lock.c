@@ -4,6 +4,9 @@
 
 #include "base/memory.h"
 #include "etcd/server/call.h"
+#include "rpc/grpc/server/stream_token.h"
+
+#define RECHECK_US 1000000U /* of the permissions of a call that waits */
 
 struct client {
     struct gateway *gateway;
@@ -11,7 +14,7 @@ struct client {
     enum etcd_lock_method method;
     struct arena arena;          /* holds the request */
     struct etcd_lock_call *call; /* NULL until the request has come */
-    struct rpc_timer timer;
+    struct rpc_timer timer, recheck_timer;
 };
 
 static uint64_t now_us(void *ctx) {
@@ -52,6 +55,43 @@ static void on_timer(struct rpc_timer *timer) {
     etcd_lock_turn(CONTAINER_OF(timer, struct client, timer)->call);
 }
 
+/* While this gateway has no policy, the call goes on. */
+static bool is_denied(const struct kv_caller *caller, const struct etcd_lock_keys *keys) {
+    struct txn_op put = {.kind = TXN_OP_PUT, .tracked = true, .key = keys->own};
+    const struct txn_command entry = {.op_count = 1, .ops = &put};
+    struct buf error = {0};
+    enum router_code code = kv_access_check_watch(caller, &keys->queue, 1, &error);
+    if (code == ROUTER_OK && keys->own.len > 0)
+        code = kv_access_check_write(caller, &entry, &error);
+    buf_done(&error);
+    return code == ROUTER_DENIED;
+}
+
+static void recheck_later(struct client *client) {
+    rpc_timer_start(client->gateway->backend.loop, &client->recheck_timer,
+                    now_us(client) + RECHECK_US);
+}
+
+static void recheck(struct rpc_timer *timer) {
+    struct client *client = CONTAINER_OF(timer, struct client, recheck_timer);
+    const struct kv_caller caller = kv_caller_of_stream(&client->gateway->backend, client->stream);
+    const struct etcd_lock_keys keys = etcd_lock_keys(client->call);
+    if (caller.user.len == 0 || keys.queue.start.len == 0) return;
+    if (is_denied(&caller, &keys))
+        fail_router(client, ROUTER_DENIED, SLICE_EMPTY);
+    else
+        recheck_later(client);
+}
+
+/* Not before the request has come, or a client could keep a stream to write with later. */
+static void begin(struct client *client, const struct etcd_caller *caller,
+                  const ProtobufCMessage *request) {
+    rpc_stream_outlive_token(client->stream);
+    client->call = etcd_lock_open(caller, client->method, request);
+    client->recheck_timer.fire = recheck;
+    recheck_later(client);
+}
+
 static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes) {
     static const struct etcd_io io = {now_us, submit, reply, end, fail_router, .wake_at = wake_at};
     struct client *client = ctx;
@@ -64,7 +104,7 @@ static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes)
                                          bytes, &error, &request) != STATUS_OK)
         fail_router(client, ROUTER_INVALID, slice_from_buf(&error));
     else
-        client->call = etcd_lock_open(&caller, client->method, request);
+        begin(client, &caller, request);
     buf_done(&error);
 }
 
@@ -77,6 +117,7 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
     struct client *client = ctx;
     etcd_lock_close(client->call);
     rpc_timer_stop(client->gateway->backend.loop, &client->timer);
+    rpc_timer_stop(client->gateway->backend.loop, &client->recheck_timer);
     arena_done(&client->arena);
     memory_free(client);
 }

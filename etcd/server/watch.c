@@ -5,6 +5,7 @@
 #include "etcd/revision.h"
 #include "etcd/watch/watch.h"
 #include "rpc/grpc/server/needs_leader.h"
+#include "rpc/grpc/server/stream_token.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/watch_line.h"
 
@@ -14,6 +15,8 @@
 #define REQUEST_BYTES_MAX (64U << 10)
 /* One watcher of a few ranges is part of what any stream costs. */
 #define FREE_STATE_BYTES 8192U
+#define FAREWELL_US 3000000U /* so long a stream that must end waits for its watchers' progress */
+#define TOKEN_EXPIRED "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token"
 
 struct gateway_watches {
     struct gateway *gateway;
@@ -27,12 +30,37 @@ struct client {
     struct kv_caller caller;
     struct etcd_watch_stream *watches;
     struct rpc_timer timer;
+    struct rpc_timer farewell_timer;
+    bool leaving; /* the stream ends after its next progress, so that the client logs in again */
     struct watch_ticket ticket;
     size_t held_bytes, state_bytes; /* charged to the stream's account */
 };
 
 static struct rpc_loop *loop_of(const struct client *client) {
     return client->service->gateway->backend.loop;
+}
+
+/* ---- a new watcher after the token's expiry ---- */
+
+static void end_for_login(const struct client *client) {
+    rpc_stream_end(client->stream, RPC_UNAVAILABLE,
+                   "a new watcher needs a valid token; log in again");
+}
+
+static void on_farewell_timer(struct rpc_timer *timer) {
+    end_for_login(CONTAINER_OF(timer, struct client, farewell_timer));
+}
+
+/* clientv3 would report a refused watcher, and send the next one with the same token. So its stream
+ * ends instead, and it creates all watchers again. They are told their progress first, since a
+ * quiet one would resume at a revision as old as the token. */
+static void leave_for_login(struct client *client) {
+    if (client->leaving) return;
+    client->leaving = true;
+    client->farewell_timer.fire = on_farewell_timer;
+    rpc_timer_start(loop_of(client), &client->farewell_timer,
+                    rpc_loop_now_us(loop_of(client)) + FAREWELL_US);
+    etcd_watch_request_progress(client->watches);
 }
 
 /* ---- responses ---- */
@@ -89,6 +117,8 @@ static void on_send(void *ctx, const struct etcd_watch_response *response) {
                          status == STATUS_TOO_LARGE
                              ? "the events of one revision exceed a message; watch with `fragment`"
                              : "the client does not read its events");
+    if (client->leaving && response->watch_id == ETCD_WATCH_NO_ID && !response->created)
+        end_for_login(client);
     watch_ticket_recount(&client->ticket);
     arena_done(&arena);
 }
@@ -169,7 +199,15 @@ static void create(struct client *client, const Etcdserverpb__WatchCreateRequest
         request.no_delete |=
             message->filters[i] == ETCDSERVERPB__WATCH_CREATE_REQUEST__FILTER_TYPE__NODELETE;
     }
-    etcd_watch_create(client->watches, &request);
+    if (rpc_stream_token_expired(client->stream)) {
+        request.refusal = TOKEN_EXPIRED;
+        rpc_stream_audit(
+            client->stream,
+            &(struct audit_event){.kind = AUDIT_REFUSAL,
+                                  .detail = SLICE_LITERAL("a new watcher needs a valid token")});
+        if (rpc_stream_logs_in_again(client->stream)) leave_for_login(client);
+    }
+    if (!client->leaving) etcd_watch_create(client->watches, &request);
 }
 
 static void serve(struct client *client, const Etcdserverpb__WatchRequest *request) {
@@ -220,6 +258,7 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
     struct client *client = ctx;
     etcd_watch_stream_free(client->watches);
     rpc_timer_stop(loop_of(client), &client->timer);
+    rpc_timer_stop(loop_of(client), &client->farewell_timer);
     watch_ticket_done(&client->ticket);
     account_recharge(rpc_stream_account(stream), ACCOUNT_STATE, &client->state_bytes, 0);
     memory_free(client);
@@ -248,6 +287,7 @@ static void on_open(void *ctx, struct rpc_stream *stream) {
     client->watches = etcd_watch_stream_new(&service->hub, client->caller.user,
                                             rpc_stream_needs_leader(stream), &io, client);
     watch_ticket_init(&client->ticket, &service->line, stream, on_resume);
+    rpc_stream_outlive_token(stream);
     rpc_stream_accept(stream, &events, client);
 }
 

@@ -61,6 +61,7 @@ void etcd_watch_create(struct etcd_watch_stream *stream, const struct etcd_watch
             SLICE_LITERAL("a stream may have at most 10000 watchers; open another one"));
     if (stream->ended) return;
     struct etcd_watcher *watcher = etcd_watcher_new(stream, request);
+    if (request->refusal) watcher->refusal = request->refusal;
     if (!watcher->refusal) assign_id(stream, watcher);
     list_push_back(&stream->creating, &watcher->link);
     stream->creating_count++;

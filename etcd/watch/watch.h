@@ -30,6 +30,7 @@ struct etcd_watch_create {
     struct slice key, range_end;
     int64_t start_revision, watch_id;
     bool progress_notify, no_put, no_delete, prev_kv, fragment;
+    const char *refusal; /* static; not NULL: the owner refuses the watcher, for this reason */
 };
 
 /* The fields of etcd's WatchResponse. */

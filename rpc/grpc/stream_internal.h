@@ -31,6 +31,7 @@ struct rpc_stream {
     struct rpc_stream_options options;  /* constant; bounds filled in */
     struct rpc_handshake handshake;     /* what the peer said; loop thread, constant once open */
     bool needs_leader;                  /* likewise */
+    bool logs_in_again;                 /* likewise */
     struct rpc_credentials credentials; /* what it has proved; likewise */
     const char *path;                   /* server: the method's */
     enum rpc_role role;                 /* likewise */
@@ -70,6 +71,7 @@ struct rpc_stream {
     grpc_slice status_text;                /* client */
     grpc_metadata_array initial, trailing; /* client */
     uint64_t announced_certificate;        /* server: its digest, as the client was told */
+    bool outlives_token;                   /* server: rpc_stream_outlive_token */
     bool unauthorized;                     /* server: closed for that */
     uint64_t cut_us;              /* server: when it was ended for not reading; 0: it was not */
     bool finished;                /* close_tag has come */

@@ -61,11 +61,15 @@ enum rpc_code rpc_verify_token(const struct rpc_authorizer *authorizer, struct s
     return RPC_OK;
 }
 
+bool rpc_token_expired(const struct rpc_token_claims *token) {
+    return token->principal.kind != PRINCIPAL_ANONYMOUS &&
+           (int64_t)(clock_wall_ms(clock_system()) / 1000) > token->not_after_s;
+}
+
 static bool token_has_ended(const struct rpc_token_verifier *tokens,
                             const struct rpc_token_claims *token) {
     if (token->principal.kind == PRINCIPAL_ANONYMOUS) return false;
-    int64_t now_s = (int64_t)(clock_wall_ms(clock_system()) / 1000);
-    return now_s > token->not_after_s || !tokens->holds || !tokens->holds(tokens->ctx, token);
+    return rpc_token_expired(token) || !tokens->holds || !tokens->holds(tokens->ctx, token);
 }
 
 static bool is_unknown_user(const struct access_policy *policy, const struct principal *principal) {

@@ -22,6 +22,9 @@ struct rpc_authorizer *rpc_server_authorizer(struct rpc_server *server);
 enum rpc_code rpc_verify_token(const struct rpc_authorizer *authorizer, struct slice header,
                                struct buf *error, struct rpc_token_claims *ret_claims) MUST_CHECK;
 
+/* False if there is no token. */
+bool rpc_token_expired(const struct rpc_token_claims *token);
+
 /* UNAUTHENTICATED: credentials are missing, valid no longer, or of a user who does not exist.
  * PERMISSION_DENIED: they are valid, but not enough. UNAVAILABLE: no policy is known yet. Each with
  * a text. */

@@ -4,15 +4,17 @@
 #include "base/resources/reached.h"
 #include "rpc/grpc/server/needs_leader.h"
 #include "rpc/grpc/server/server_internal.h"
+#include "rpc/grpc/server/stream_token.h"
 #include "rpc/grpc/trailers.h"
 #include "rpc/metrics.h"
 #include "rpc/security/tls/tls.h"
 
-static bool asks_for_leader(const grpc_metadata_array *metadata) {
+/* Empty: there is no such key. */
+static struct slice metadata_value(const grpc_metadata_array *metadata, const char *key) {
     for (size_t i = 0; i < metadata->count; i++)
-        if (slice_equal(rpc_slice_view(&metadata->metadata[i].key), SLICE_LITERAL("hasleader")))
-            return slice_equal(rpc_slice_view(&metadata->metadata[i].value), SLICE_LITERAL("true"));
-    return false;
+        if (slice_equal(rpc_slice_view(&metadata->metadata[i].key), slice_from_text(key)))
+            return rpc_slice_view(&metadata->metadata[i].value);
+    return SLICE_EMPTY;
 }
 
 bool rpc_stream_needs_leader(const struct rpc_stream *stream) {
@@ -116,7 +118,9 @@ void rpc_server_take_stream(struct rpc_server *server, struct rpc_accept *accept
     stream->account = account;
     if (account) stream->peer = rpc_carrier_get_peer(stream->call);
     stream->handshake = accept->handshake;
-    stream->needs_leader = asks_for_leader(&accept->metadata);
+    stream->needs_leader =
+        slice_equal(metadata_value(&accept->metadata, "hasleader"), SLICE_LITERAL("true"));
+    stream->logs_in_again = metadata_value(&accept->metadata, "client-api-version").len > 0;
     stream->credentials = accept->credentials;
     stream->path = rpc_method_path(method);
     stream->role = method->role;
@@ -201,6 +205,26 @@ void rpc_stream_audit(const struct rpc_stream *stream, const struct audit_event 
                      stream->path, event);
 }
 
+void rpc_stream_outlive_token(struct rpc_stream *stream) {
+    ASSERT(stream->is_server && rpc_loop_on_thread(stream->loop));
+    stream->outlives_token = true;
+}
+
+bool rpc_stream_token_expired(const struct rpc_stream *stream) {
+    return rpc_token_expired(&stream->credentials.token);
+}
+
+bool rpc_stream_logs_in_again(const struct rpc_stream *stream) {
+    return stream->logs_in_again;
+}
+
+static enum rpc_code reauthorize(const struct rpc_server *server, const struct rpc_stream *stream,
+                                 struct buf *why) {
+    struct rpc_credentials credentials = stream->credentials;
+    if (stream->outlives_token) credentials.token.not_after_s = INT64_MAX;
+    return rpc_authorize(&server->authorizer, &credentials, stream->role, why);
+}
+
 void rpc_server_reauthorize_streams(struct rpc_server *server) {
     LIST_FOR_EACH (at, &server->streams) {
         struct rpc_stream *stream = CONTAINER_OF(at, struct rpc_stream, owner_node);
@@ -210,8 +234,7 @@ void rpc_server_reauthorize_streams(struct rpc_server *server) {
             continue;
         }
         struct buf why = {0};
-        enum rpc_code code =
-            rpc_authorize(&server->authorizer, &stream->credentials, stream->role, &why);
+        enum rpc_code code = reauthorize(server, stream, &why);
         if (code == RPC_OK) continue;
         stream->unauthorized = true;
         rpc_stream_audit(
