@@ -2,11 +2,13 @@
 """The port for etcd's JSON API."""
 
 import base64
+import concurrent.futures
 import http.client
 import json
 import os
 import pathlib
 import socket
+import time
 import unittest
 
 import cluster
@@ -240,10 +242,16 @@ class Users(unittest.TestCase):
         self.assertIn("not from a trusted authority", self.put(eve, b"app/e"))
 
     def test_wrong_passwords_are_held_against_their_own_host(self):
-        guesser = self.connect(source="127.0.0.9")
-        cluster.wait_until("the guesser is throttled", lambda: "authentication failed"
-                           not in self.log_in(guesser, "guess")["error"])
-        self.assertIn("token", self.log_in(self.connect()))
+        began = time.monotonic()
+        with concurrent.futures.ThreadPoolExecutor(9) as pool:
+            guesses = [pool.submit(self.log_in, self.connect(source="127.0.0.9"), "guess")
+                       for _ in range(9)]
+            cluster.wait_until("the burst is over", lambda: sum(g.done() for g in guesses) >= 5)
+            self.assertIn("token", self.log_in(self.connect()))
+            self.assertFalse(all(guess.done() for guess in guesses))
+        self.assertGreaterEqual(time.monotonic() - began, 4)
+        for guess in guesses:
+            self.assertIn("authentication failed", guess.result()["error"])
         cluster.wait_until("the audit log names it", lambda: "127.0.0.9" in self.audit.read_text())
 
     def test_strangers_cannot_fill_the_port(self):
