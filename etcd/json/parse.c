@@ -8,6 +8,8 @@
 #include "etcd/json/limits.h"
 #include "rpc/grpc/wire.h"
 
+#define LUA_DIGITS 14
+#define DIGITS_MAX 18 /* any number of so many fits in 63 bits */
 #define BASE64_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 
 /* The length of the string, the number or the single character that `text` begins with. */
@@ -88,6 +90,37 @@ static bool parse_integer(const char *text, int64_t *value) {
     return errno == 0 && end != text && !*end;
 }
 
+/* Lua writes a number with 14 digits, so a revision comes as 1.2834567890123e+14. This finds the
+ * lowest integer that rounds to it, however a tie was broken. Further digits narrow the choice. */
+static bool parse_lowest_rounded(const char *text, int64_t *lowest) {
+    if (*text < '1' || *text > '9') return false;
+    int64_t value = *text++ - '0';
+    int64_t power = 1; /* the least number with as many digits as `value` */
+    int digits = 1;
+    if (*text == '.')
+        for (text++; isdigit((unsigned char)*text) && digits < DIGITS_MAX; digits++, power *= 10)
+            value = value * 10 + (*text++ - '0');
+    int64_t exponent = 0;
+    if (tolower((unsigned char)*text) != 'e' || !parse_integer(text + 1, &exponent) ||
+        exponent < digits - 1 || exponent >= DIGITS_MAX)
+        return false;
+    int64_t unit = 1; /* of the last digit that was kept */
+    bool is_power = value == power;
+    for (; digits <= exponent; digits++) {
+        value *= 10;
+        if (digits >= LUA_DIGITS) unit *= 10;
+    }
+    /* The numbers below a power of ten are a digit shorter, and so are rounded more finely. */
+    *lowest = value - (is_power ? unit / 20 : unit / 2);
+    return true;
+}
+
+/* A watch that starts early only repeats events. Any other number would be a guess. */
+static bool parse_number(const ProtobufCFieldDescriptor *field, const char *text, int64_t *value) {
+    return parse_integer(text, value) ||
+           (strcmp(field->name, "start_revision") == 0 && parse_lowest_rounded(text, value));
+}
+
 static const ProtobufCEnumValue *parse_enum(const ProtobufCEnumDescriptor *type, const char *text) {
     int64_t number = 0;
     if (parse_integer(text, &number) && number >= 0 && number <= INT32_MAX)
@@ -118,8 +151,8 @@ static const char *append_scalar(const ProtobufCFieldDescriptor *field, const cJ
         const ProtobufCEnumValue *named = text ? parse_enum(field->descriptor, text) : NULL;
         if (!named) return "one of the names that etcd defines for it";
         number = named->value;
-    } else if (!text || !parse_integer(text, &number)) {
-        return "an integer of 64 bits";
+    } else if (!text || !parse_number(field, text, &number)) {
+        return "an integer of 64 bits, written with all its digits";
     }
     rpc_wire_append_varint(wire, field->id, (uint64_t)number);
     return NULL;
