@@ -53,6 +53,7 @@ placement_sources = files(
   'state/state_people.c',
   'state/state_records.c',
   'view/damage.c',
+  'view/gateways.c',
   'view/partners.c',
   'view/spans.c',
   'view/survey.c',

@@ -117,6 +117,7 @@ rpc_sources = files(
   'node/node_status.c',
   'node/node_lag.c',
   'placement/console_service.c',
+  'placement/gateway_report.c',
   'placement/router_report.c',
   'placement/member_requests.c',
   'placement/member_service.c',

@@ -186,18 +186,6 @@ static enum status check_etcd(const struct daemon *daemon, struct buf *error) {
     return STATUS_INVALID;
 }
 
-static enum status check_etcd_members(const struct daemon *daemon, struct buf *error) {
-    const char *listen = daemon->options->etcd_listen;
-    if (!listen || !listen[0] || !advertise_is_wildcard(listen) ||
-        daemon->options->etcd_advertise[0])
-        return STATUS_OK;
-    buf_printf(error,
-               "clients cannot connect to --etcd-listen %s, which the member list would name; "
-               "give the gateways' addresses with --etcd-advertise",
-               listen);
-    return STATUS_INVALID;
-}
-
 static enum status check_etcd_json(const struct daemon *daemon, struct buf *error) {
     const struct security_options *security = &daemon->common->security;
     const char *listen = daemon->options->etcd_http_listen;
@@ -232,11 +220,22 @@ static enum status serve_etcd_json(struct daemon *daemon, struct buf *error) {
     return status;
 }
 
+/* On a wildcard address, the gateway is on the host at which the server's other port is reached. */
+static const char *etcd_beside(const struct daemon *daemon) {
+    const char *const known[] = {daemon->options->etcd_listen, daemon->client_address,
+                                 (const char *)daemon->address.data};
+    for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
+        if (known[i] && known[i][0] && !advertise_is_wildcard(known[i])) return known[i];
+    return "";
+}
+
 /* The port opens only when the router can be asked, so that clients go elsewhere until then. */
 static enum status serve_etcd(struct daemon *daemon, struct buf *error) {
     const struct gateway_config config = {.listen = daemon->options->etcd_listen,
                                           .advertise = daemon->options->etcd_advertise,
                                           .short_pages = daemon->options->etcd_short_pages,
+                                          .beside = etcd_beside(daemon),
+                                          .runtime = daemon->runtime,
                                           .loop = daemon->loop,
                                           .native = daemon->server,
                                           .router = daemon->router,
@@ -340,7 +339,6 @@ static enum status open_all(struct daemon *daemon, struct buf *error) {
     if (!status && role->errand) status = role->errand(daemon, error);
     if (!status) status = security_apply_server(&daemon->common->security, role->principal, error);
     if (!status) status = check_etcd(daemon, error);
-    if (!status) status = check_etcd_members(daemon, error);
     if (!status) status = check_etcd_json(daemon, error);
     if (!status) status = role->open_directory(daemon, error);
     if (status) return status;

@@ -79,7 +79,7 @@ struct daemon_options {
             "serve no HTTP at --etcd-listen, for gRPC clients that also offer http/1.1"),          \
         DAEMON_OPTION(type, "etcd-advertise", CONFIG_ADDRESSES, etcd_advertise, "", "", 0, 0,      \
                       "addresses of all etcd gateways, comma-separated, for clients that ask for " \
-                      "the member list; if empty, the bound address")
+                      "the member list; if empty, those that placement knows")
 
 /* And for a server that divides a budget. */
 #define DAEMON_MEMORY_OPTION(type)                                                                \
@@ -121,6 +121,8 @@ struct daemon {
     struct router *router; /* for the gateway, as is `logins`; both are set by `open` */
     struct login_service *logins;
     struct client_loops *loops;         /* likewise */
+    struct router_runtime *runtime;     /* likewise */
+    const char *client_address;         /* likewise: --advertise-client; NULL or empty: none */
     struct gateway *gateway;            /* with --etcd-listen, from daemon_ready on */
     struct etcd_json_server *etcd_json; /* likewise, if it serves HTTP */
     struct rpc_health *etcd_health;     /* of the gateway's port */

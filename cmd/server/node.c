@@ -553,6 +553,8 @@ static enum status open_node(void *ctx, struct buf *error) {
     if (status == STATUS_OK) status = daemon_listen(&process->daemon, error);
     if (status != STATUS_OK) return status;
     process->daemon.router = router_runtime_router(process->router);
+    process->daemon.runtime = process->router;
+    process->daemon.client_address = process->options.advertise_client;
     process->daemon.loops = &process->loops;
     process->daemon.logins = policy_feed_logins(process->policy);
     roster_file_start(&process->roster, process->options.data_dir, process->placement,

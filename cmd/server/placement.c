@@ -19,6 +19,7 @@
 #include "placement/metrics.h"
 #include "placement/report/upgrade.h"
 #include "placement/state/settings.h"
+#include "rpc/placement/gateway_report.h"
 #include "rpc/placement/member_service.h"
 #include "rpc/placement/placement_service.h"
 #include "rpc/placement/planner_thread.h"
@@ -139,6 +140,7 @@ struct placement_process {
     struct member_service *members;
     struct placement_driver *driver;
     struct placement_service *service;
+    struct rpc_gateway_service *gateways;
     struct placement_planner_thread *planner_thread;
     struct join_service join;
     struct policy_source *policy;
@@ -284,6 +286,8 @@ static enum status open_member(void *ctx, struct buf *error) {
     process->planner_thread = placement_planner_thread_new(process->driver);
     process->service = placement_service_new(process->daemon.loop, process->daemon.server,
                                              process->driver, clock_system());
+    process->gateways =
+        rpc_gateway_service_new(process->daemon.loop, process->daemon.server, process->driver);
     process->join = (struct join_service){.loop = process->daemon.loop,
                                           .driver = process->driver,
                                           .clock = clock_system(),
@@ -363,6 +367,7 @@ static void release(void *ctx) {
     placement_planner_thread_free(process->planner_thread);
     placement_driver_free(process->driver);
     placement_service_free(process->service);
+    rpc_gateway_service_free(process->gateways);
     member_service_free(process->members);
 }
 

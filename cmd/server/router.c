@@ -140,6 +140,7 @@ static enum status open_router(void *ctx, struct buf *error) {
     if (status == STATUS_OK && options->state_dir[0]) status = keep_members(process, error);
     if (status != STATUS_OK) return status;
     process->daemon.router = router_runtime_router(process->runtime);
+    process->daemon.runtime = process->runtime;
     process->daemon.loops = &process->loops;
     process->daemon.logins = policy_feed_logins(process->policy);
     process->service = kv_service_new(process->daemon.loop, process->daemon.server,

@@ -26,7 +26,8 @@ struct gateway {
     uint64_t member_id;
     struct buf address; /* the bound one */
     struct gateway_config config;
-    struct login_tokens *tokens; /* NULL without TLS */
+    struct login_tokens *tokens;     /* NULL without TLS */
+    struct gateway_members *members; /* NULL in a branch */
     struct gateway_watches *watches;
     struct gateway_keepers *keepers;
     struct etcd_counts *counts;
@@ -60,7 +61,6 @@ struct gateway_error gateway_error_from_router(struct arena *arena, enum router_
                                                struct slice text);
 Etcdserverpb__ResponseHeader gateway_header(const struct gateway *gateway, int64_t revision);
 struct etcd_caller gateway_caller(struct gateway *gateway, const struct etcd_io *io, void *ctx);
-uint64_t gateway_member_id(struct slice address); /* never 0 */
 struct lease_env gateway_lease_env(struct gateway *gateway);
 void gateway_lease_set_user(const struct gateway *gateway, struct slice user,
                             struct lease_request *request);

@@ -1,52 +1,7 @@
-/* The services Cluster and Maintenance: what clients ask about the servers themselves. */
-#include "base/codec.h"
+/* The service Maintenance: what clients ask about the servers themselves. */
+#include "base/numbers.h"
 #include "etcd/revision.h"
-#include "etcd/server/call.h"
-
-uint64_t gateway_member_id(struct slice address) {
-    return checksum64(address) | 1;
-}
-
-static char *join(struct arena *arena, struct slice head, struct slice tail) {
-    char *text = arena_alloc(arena, head.len + tail.len + 1);
-    memcpy(text, head.data, head.len);
-    memcpy(text + head.len, tail.data, tail.len);
-    text[head.len + tail.len] = '\0';
-    return text;
-}
-
-static Etcdserverpb__Member *member_at(struct gateway_call *call, struct slice address) {
-    bool plaintext = rpc_call_principal(call->caller.call)->kind == PRINCIPAL_INSECURE;
-    struct slice scheme = slice_from_text(plaintext ? "http://" : "https://");
-    Etcdserverpb__Member *member = arena_alloc(&call->arena, sizeof(*member));
-    etcdserverpb__member__init(member);
-    member->id = gateway_member_id(address);
-    member->n_clienturls = 1;
-    member->clienturls = arena_alloc(&call->arena, sizeof(char *));
-    member->clienturls[0] = join(&call->arena, scheme, address);
-    member->name = member->clienturls[0] + scheme.len;
-    return member;
-}
-
-static void serve_member_list(void *ctx, struct rpc_call *rpc, struct slice bytes) {
-    struct gateway *gateway = ctx;
-    struct gateway_call *call =
-        gateway_call_new(gateway, rpc, &etcdserverpb__member_list_request__descriptor, bytes);
-    if (!call) return;
-    const char *list = gateway->config.advertise;
-    if (!list[0]) list = buf_text(&gateway->address);
-    Etcdserverpb__ResponseHeader header = gateway_header(gateway, 0);
-    Etcdserverpb__MemberListResponse response = ETCDSERVERPB__MEMBER_LIST_RESPONSE__INIT;
-    response.header = &header;
-    response.members = arena_alloc(&call->arena, strlen(list) * sizeof(void *));
-    while (*list) {
-        size_t len = strcspn(list, ", ");
-        if (len > 0)
-            response.members[response.n_members++] = member_at(call, slice_make(list, len));
-        list += len > 0 ? len : 1;
-    }
-    gateway_reply(call, &response.base);
-}
+#include "etcd/server/members.h"
 
 static void answer_status(void *ctx, const struct router_reply *reply) {
     struct gateway_call *call = ctx;
@@ -60,6 +15,9 @@ static void answer_status(void *ctx, const struct router_reply *reply) {
     response.header = &header;
     response.version = (char *)GATEWAY_ETCD_VERSION; /* The packer only reads it. */
     response.leader = header.member_id;              /* Every gateway takes writes. */
+    /* etcdctl divides by the size. A difference between the two would invite a Defragment. */
+    response.dbsize = response.dbsizeinuse =
+        (int64_t)max_u64(gateway_members_data_bytes(call->gateway->members), 1);
     response.raftterm = header.raft_term;
     response.raftindex = response.raftappliedindex = (uint64_t)header.revision;
     gateway_reply(call, &response.base);
@@ -113,7 +71,6 @@ static void refuse_snapshot(void *ctx, struct rpc_stream *stream) {
 
 void gateway_serve_cluster(struct gateway *gateway) {
     static const struct rpc_method methods[] = {
-        {GATEWAY_METHOD("Cluster/MemberList"), .unary = serve_member_list},
         {GATEWAY_METHOD("Maintenance/Status"), .unary = serve_status},
         {GATEWAY_METHOD("Maintenance/Alarm"), .unary = serve_alarm},
         {GATEWAY_METHOD("Maintenance/Defragment"), .unary = serve_defragment},

@@ -6,6 +6,7 @@
 #include "etcd/server/answers.h"
 #include "etcd/server/call.h"
 #include "etcd/server/keep_alive.h"
+#include "etcd/server/members.h"
 #include "etcd/server/watch.h"
 
 /* By these texts a client knows that it has to log in, or to log in again. */
@@ -14,18 +15,6 @@ static enum rpc_code reword(enum rpc_code code, bool has_token, bool anonymous, 
     buf_assign(text, slice_from_text(has_token ? "etcdserver: invalid auth token"
                                                : "etcdserver: user name is empty"));
     return has_token ? RPC_UNAUTHENTICATED : RPC_INVALID_ARGUMENT;
-}
-
-/* Status names this gateway as the leader, and clients look for that in the member list. One that
- * listens on a wildcard address cannot tell which member it is, and speaks as the first. */
-static struct slice listed_address(const struct gateway_config *config, struct slice own) {
-    const char *list = config->advertise;
-    for (const char *at = list; *at; at += strspn(at, ", ")) {
-        size_t len = strcspn(at, ", ");
-        if (slice_equal(own, slice_make(at, len))) return own;
-        at += len;
-    }
-    return list[0] ? slice_make(list, strcspn(list, ", ")) : own;
 }
 
 /* What every loop has. */
@@ -63,6 +52,7 @@ struct gateway *gateway_new(const struct gateway_config *config) {
     struct gateway *gateway = new_on_server(config, server);
     gateway_serve_auth(gateway);
     gateway_serve_cluster(gateway);
+    gateway->members = gateway_members_new(gateway);
     return gateway;
 }
 
@@ -71,6 +61,7 @@ struct gateway *gateway_new_branch(struct gateway *first, struct rpc_loop *loop,
     struct gateway_config config = first->config;
     config.loop = loop;
     config.router = router;
+    config.runtime = NULL;
     struct gateway *branch =
         new_on_server(&config, rpc_server_new_branch(first->backend.server, loop));
     branch->next_branch = first->next_branch;
@@ -85,10 +76,7 @@ static void each_branch(struct gateway *first, void (*run)(void *branch)) {
 
 static void name_member(void *ctx) {
     struct gateway *gateway = ctx;
-    struct buf own = {0};
-    rpc_server_address(gateway->backend.server, &own);
-    gateway->member_id = gateway_member_id(listed_address(&gateway->config, slice_from_buf(&own)));
-    buf_done(&own);
+    gateway->member_id = gateway_choose_member_id(gateway);
 }
 
 enum status gateway_start(struct gateway *gateway, struct buf *error) {
@@ -97,6 +85,7 @@ enum status gateway_start(struct gateway *gateway, struct buf *error) {
     rpc_server_address(gateway->backend.server, &gateway->address);
     name_member(gateway);
     each_branch(gateway, name_member);
+    gateway_members_start(gateway->members);
     log_info("etcd_listening", "address=%s", buf_text(&gateway->address));
     return STATUS_OK;
 }
@@ -119,6 +108,7 @@ static void forget_server(void *ctx) {
 
 void gateway_close(struct gateway *gateway) {
     if (!gateway) return;
+    gateway_members_stop(gateway->members);
     rpc_server_lend_policy(gateway->config.native, NULL);
     rpc_server_free(gateway->backend.server);
     forget_server(gateway);
@@ -128,6 +118,7 @@ void gateway_close(struct gateway *gateway) {
 void gateway_free(struct gateway *gateway) {
     if (!gateway) return;
     gateway_end_pauses(gateway);
+    gateway_members_free(gateway->members);
     gateway_watches_free(gateway->watches);
     gateway_keepers_free(gateway->keepers);
     etcd_counts_free(gateway->counts);

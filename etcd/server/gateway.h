@@ -14,16 +14,19 @@
 #define GATEWAY_LOCAL_ANSWER_BYTES_MAX (16U << 20) /* of the service KV, to a local call */
 
 struct gateway;
+struct router_runtime;
 
 /* All of it is borrowed for the gateway's life. */
 struct gateway_config {
     const char *listen;
-    const char *advertise;   /* the member list, comma-separated; empty: the bound address */
     const char *short_pages; /* the prefix under which a page may end early; NULL or empty: none */
+    const char *advertise;   /* the member list, comma-separated; empty: as placement tells */
+    const char *beside;      /* HOST:PORT on the host at which clients reach it; empty: not known */
     struct rpc_loop *loop;
     struct rpc_server *native; /* lends its policy and the clients' share of memory */
     struct router *router;
-    struct login_service *logins; /* NULL without TLS */
+    struct router_runtime *runtime; /* of that router; NULL in a branch */
+    struct login_service *logins;   /* NULL without TLS */
 };
 
 struct gateway *gateway_new(const struct gateway_config *config);

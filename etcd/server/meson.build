@@ -8,6 +8,7 @@ rpc_gateway_sources = files(
   'kv.c',
   'lease.c',
   'lock.c',
+  'members.c',
   'watch.c',
 )
 

@@ -9,6 +9,7 @@
 #include "flotilla/v1/node.pb-c.h"
 #include "flotilla/v1/placement.pb-c.h"
 #include "placement/limits.h"
+#include "placement/view/gateways.h"
 #include "range/activity.h"
 #include "range/limits.h"
 #include "range/router/watch.h"
@@ -120,6 +121,9 @@
     X(console_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                           \
     X(report_router_request, SMALL_BYTES, METRIC_HISTOGRAM_BUCKETS,                                \
       METRIC_HISTOGRAM_BUCKETS + SLACK)                                                            \
+    X(etcd_gateway, SMALL_BYTES, 0, SLACK)                                                         \
+    X(report_gateway_response, 2 * SMALL_BYTES, PLACEMENT_GATEWAYS_MAX + SLACK,                    \
+      4 * PLACEMENT_GATEWAYS_MAX)                                                                  \
     X(take_activity_request, SMALL_BYTES, 0, SLACK)                                                \
     X(take_activity_response, 4 * SMALL_BYTES, ACTIVITY_ELEMENTS, 8 * ACTIVITY_ELEMENTS)           \
     X(maintain_request, SMALL_BYTES, 0, SLACK)                                                     \

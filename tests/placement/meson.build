@@ -37,6 +37,7 @@ test_sources = files(
   'state/people_test.c',
   'state/state_limits_test.c',
   'state/state_test.c',
+  'view/gateways_test.c',
   'view/spans_test.c',
   'view/survey_test.c',
   'view/view_test.c',

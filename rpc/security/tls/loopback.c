@@ -30,3 +30,12 @@ bool rpc_host_is_loopback(const char *host) {
     buf_done(&with_port);
     return loopback;
 }
+
+void rpc_peer_host(const char *peer, struct buf *out) {
+    if (strncmp(peer, "ipv4:", 5) == 0) {
+        buf_append(out, slice_make(peer + 5, strcspn(peer + 5, ":")));
+    } else if (strncmp(peer, "ipv6:[", 6) == 0 || strncmp(peer, "ipv6:%5B", 8) == 0) {
+        const char *host = peer + (peer[5] == '[' ? 6 : 8);
+        buf_printf(out, "[%.*s]", (int)strcspn(host, "%]"), host);
+    }
+}

@@ -62,6 +62,7 @@ ALLOWED = {
     "Placement/Heartbeat": NODES,
     "Placement/IssueCertificate": EVERYONE,
     "Placement/RegisterNode": NODES,
+    "Placement/ReportGateway": ROUTERS,
     "Placement/ReportRouter": ROUTERS,
     "Placement/Status": MONITORS,
     "Placement/Timestamps": NODES | ADMINS,
