@@ -2,12 +2,14 @@
 
 import concurrent.futures
 import contextlib
+import dataclasses
 import functools
 import itertools
 import json
 import os
 import pathlib
 import subprocess
+import sys
 import time
 from typing import Any
 
@@ -20,6 +22,7 @@ import workloads
 from workloads import NO_SQL, VALUE_BYTES, Group, Load, Procedure, Settings
 
 PREFIX = "/registry/"  # of the 256 keys of etcd_load.go
+SIXTEEN_RANGES = ",".join(f"{PREFIX}{n:03}" for n in range(16, 256, 16))
 KUBERNETES_CLIENTS = 16
 
 
@@ -66,16 +69,47 @@ def output_of(command: list[str], timeout_s: int, **environment: str) -> bytes:
 @functools.cache
 def go_program() -> str:
     program = f"{cluster.ROOT}/build/tools/etcd_load"
-    output_of(["go", "build", "-o", program, f"{cluster.ROOT}/bench/compare/etcd_load.go"], 600,
+    sources = [f"{cluster.ROOT}/bench/compare/etcd_{name}.go" for name in ("load", "crowd")]
+    output_of(["go", "build", "-o", program, *sources], 600,
               GO111MODULE="off", CGO_ENABLED="0", GOPATH="/usr/share/gocode")
     return program
 
 
-def go_load(system: Any, settings: Settings, events: bool = False) -> Any:
+def go_load(system: Any, settings: Settings, load: str, everywhere: bool = True) -> Any:
+    addresses = endpoints(system) if everywhere else endpoints(system)[:1]
     return json.loads(output_of(
-        [go_program(), f"-endpoint={endpoints(system)[0]}", f"-events={events}",
-         f"-warm-up={settings.warm_up_s}s", f"-duration={settings.seconds}s"],
-        90 + settings.seconds))
+        [go_program(), f"-endpoints={','.join(addresses)}", f"-load={load}",
+         f"-objects={settings.keys}", f"-warm-up={settings.warm_up_s}s",
+         f"-duration={settings.seconds}s"], 180 + settings.seconds))
+
+
+def fill(system: Any, settings: Settings) -> None:
+    go_load(system, settings, "fill")
+    measure.wait_quiet(system)
+
+
+def paged_lists(system: Any, settings: Settings) -> dict[str, float]:
+    """The processor time of all servers for one whole list. The first list only warms them up."""
+    def cpu_s() -> float:
+        return sum(float(measure.account(process.child.pid)["cpu_s"])
+                   for process in system.processes().values())
+
+    fill(system, settings)
+    go_load(system, dataclasses.replace(settings, warm_up_s=0, seconds=1), "list")
+    before_s = cpu_s()
+    figures = go_load(system, dataclasses.replace(settings, warm_up_s=0), "list")
+    return {"cpu_ms": (cpu_s() - before_s) * 1000 / figures["done"], "p50_ms": figures["p50_ms"]}
+
+
+def updates_in_crowd(system: Any, settings: Settings) -> Any:
+    """etcd may lose leases on a small machine, and is measured all the same."""
+    fill(system, settings)
+    figures = go_load(system, settings, "crowd")
+    beside = f"{figures['pages']:,} pages were listed, and {figures['leases_lost']:,} leases lost"
+    if figures["leases_lost"] and isinstance(system, Gateway):
+        raise measure.Failed(beside)
+    print(f"    {beside}", file=sys.stderr)
+    return figures
 
 
 def create_config_maps(plane: control_plane.ControlPlane, until_s: float, prefix: str) -> int:
@@ -111,14 +145,16 @@ def groups(settings: Settings) -> list[Group]:
     def alone(name: str, run: object, cuts: str = "") -> Group:
         return GatewayGroup(name, [Procedure(name, run)], {"flotilla": {"cuts": cuts}}, spoils=True)
 
-    events = functools.partial(go_load, events=True)
+    at_leader = functools.partial(go_load, everywhere=False)
     gets = Load("gateway-get", "get", ["--keys", settings.keys, "--value-bytes", VALUE_BYTES,
                                        "--no-preload", "--no-verify"], 256, systems=NO_SQL)
     return [
-        alone("gateway-update", go_load),
+        alone("gateway-update", functools.partial(at_leader, load="update")),
         GatewayGroup("gateway-get", [gets], keys=settings.keys),
-        alone("gateway-event-1", events),
-        alone("gateway-event-16", events, ",".join(f"{PREFIX}{n:03}" for n in range(16, 256, 16))),
+        alone("gateway-event-1", functools.partial(at_leader, load="event")),
+        alone("gateway-event-16", functools.partial(go_load, load="event"), SIXTEEN_RANGES),
+        alone("gateway-list", paged_lists, SIXTEEN_RANGES),
+        alone("gateway-crowd", updates_in_crowd, SIXTEEN_RANGES),
         alone("gateway-kubernetes", config_maps),
         alone("gateway-failover", workloads.failover),
         alone("gateway-memory", workloads.memory)]

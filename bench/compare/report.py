@@ -10,7 +10,8 @@ from systems import TLS_SUFFIX
 
 SYSTEM_NAMES = {"flotilla": "Flotilla", "postgresql": "PostgreSQL", "etcd": "etcd", "baseline": "Baseline",
                 "previous": "Last release"}
-UNITS = {"per_s": "/s", "p50_ms": "ms", "gap_ms": "ms", "server_cpu_us": "µs", "leader_mib": "MiB", "ready_s": "s"}
+UNITS = {"per_s": "/s", "p50_ms": "ms", "gap_ms": "ms", "server_cpu_us": "µs", "leader_mib": "MiB", "ready_s": "s",
+         "cpu_ms": "ms"}
 # Beside other load a row must keep this share of its quiet ratio (where less is better: not more than its inverse).
 BESIDE_SHARE_MIN = 0.5
 TLS_SHARE_MIN = 0.8  # the same with TLS, of its plaintext ratio

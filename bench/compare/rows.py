@@ -116,7 +116,10 @@ TABLES = {
             ("gateway-update", "compare and put, 256 clients, per s", 1.5, 3, "per_s"),
             ("gateway-get", "linearizable gets, 256 clients, per s", 1.5, 3, "per_s"),
             ("gateway-event-1", "put to event over one range, median ms", 1.5, 1, "p50_ms"),
-            ("gateway-event-16", "put to event over 16 ranges, median ms", 1.5, 1, "p50_ms"),
+            ("gateway-event-16", "put to event over 16 ranges, median ms", 1.2, 0.8, "p50_ms"),
+            ("gateway-list", "CPU time of a paged list of {keys:,} keys, ms", 1, 0.5, "cpu_ms"),
+            ("gateway-crowd", "compare and put beside 5,000 leases, 5,000 watchers and a lister, "
+             "per s", 2, 4, "per_s"),
             ("gateway-kubernetes", "ConfigMaps created by kube-apiserver, per s", 1, None, "per_s"),
             ("gateway-failover", "longest pause after the leader is killed, ms", 0.25, None,
              "gap_ms"),
