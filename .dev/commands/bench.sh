@@ -40,6 +40,7 @@ details to build/benchmarks/. Exit code 1 when a floor is missed. --rows takes r
     own        snapshot scans against release 0.1.0, which is built once; 1,024 ranges against one;
                a hot issuer that is cut against one that is not
     etcd       gets, pipelined puts, memory, failover and restart, with goals against etcd
+    gateway    etcd's API, with floors against etcd; only when it is named, since it needs Go
 
 --rows wide-slow --rounds 1 takes about two minutes. --publish rewrites the tables of
 docs/performance.md. --regressions compares this tree with the last release instead of the peers.
@@ -125,6 +126,12 @@ target is missed.
 
 Puts 10 GiB through the etcd gateway while a watch follows, then lists all of it in pages. Needs
 about 20 GB of disk for each node. Exit code 1 when a node passes its memory budget.
+
+./dev bench kubernetes-size [--scale 1] [--memory-mib 2048]
+
+Has kube-apiserver list and watch 1 GiB of Secrets and 100,000 ConfigMaps on three nodes, which
+restart in turn. --scale 0.02 uses a fiftieth of that. Exit code 1 when an object or an event is
+wrong, or the API server fills a cache again.
 
 ./dev bench clients [--rounds N] [--seconds S]
 
@@ -217,7 +224,8 @@ TEXT
 }
 
 is_experiment() { # name
-    [[ $1 == soak || $1 == leases || $1 == faults || -x bench/experiments/${1//-/_}.py ]]
+    [[ $1 == soak || $1 == leases || $1 == faults || $1 == kubernetes-size ||
+        -x bench/experiments/${1//-/_}.py ]]
 }
 
 build_simulators() {
@@ -234,6 +242,9 @@ run_experiment() { # the name of one in bench/experiments/, options...
     [[ $1 != split && $1 != merge && $1 != grow && $1 != queue ]] || packages=$packages_split
     [[ $1 != backup ]] || packages="python3 $packages_postgresql"
     [[ $1 != etcd-size ]] || packages=$packages_split
+    [[ $1 != kubernetes-size ]] || program=bench/kubernetes/kubernetes_size.py \
+        packages="python3 python3-grpcio openssl"
+    [[ $1 != kubernetes-size ]] || export PYTHONPATH=$root/bench/harness
     [[ $1 != watch ]] || packages="$packages_split etcd-server"
     [[ $1 != soak ]] || program=bench/soak/soak.py packages="$packages_split gnuplot-nox"
     [[ $1 != leases ]] || program=bench/leases/leases.py \
@@ -245,6 +256,7 @@ run_experiment() { # the name of one in bench/experiments/, options...
     shift
     [[ ${1:-} != --help ]] || exec "$program" --help
     need "$packages"
+    [[ $program != */kubernetes_size.py ]] || want_kubernetes
     if [[ $program == */clients.py ]]; then
         build_node_client
         need_node_etcd3

@@ -1,13 +1,14 @@
-# ./dev etcd-test: run etcd's clients, Patroni and Kubernetes against the etcd gateway
+# ./dev etcd-test: run etcd's clients, Kubernetes and other programs against the etcd gateway
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 command_help() {
     cat <<'TEXT'
 ./dev etcd-test [--against-etcd] [etcdctl] [python] [node] [clientv3] [patroni] [kubernetes]
+                [kubeadm] [seaweedfs] [traefik]
 
 Runs programs that were written for etcd against three Flotilla nodes: those that you name, or all
-of them, which takes about five minutes. The logs are in build/logs/etcd/. Kubernetes comes from
-conda-forge, and is skipped without micromamba.
+of them, which takes about seven minutes. The logs are in build/logs/etcd/. The last four come from
+conda-forge, and are skipped without micromamba.
 
     --against-etcd   run them against a real etcd, to check the tests themselves
 TEXT
@@ -17,7 +18,9 @@ file_of_etcd_test() { # name
     case $1 in
     etcdctl) echo tests/cluster/etcd/etcdctl_test.py ;;
     kubernetes) echo bench/kubernetes/kubernetes_demo.py ;;
-    python | node | clientv3 | patroni) echo "tests/etcd/programs/$1_test.py" ;;
+    python | node | clientv3 | patroni | kubeadm | seaweedfs | traefik)
+        echo "tests/etcd/programs/$1_test.py"
+        ;;
     *) die "etcd-test: unknown argument '$1'; ./dev etcd-test --help lists the tests" ;;
     esac
 }
@@ -27,7 +30,9 @@ install_for_etcd_test() { # name
     python) need "$packages_etcd_python" ;;
     clientv3) need "$packages_etcd_go" ;;
     patroni) need "$packages_patroni" ;;
-    kubernetes) want_kubernetes ;;
+    kubernetes | kubeadm) want_kubernetes ;;
+    seaweedfs) want_from_conda_forge seaweedfs weed seaweedfs=4.18 ;;
+    traefik) want_from_conda_forge traefik traefik traefik=3.7.1 ;;
     node) need_node_etcd3 ;;
     esac
 }
@@ -53,7 +58,8 @@ command_run() {
     for name in "$@"; do
         if [[ $name == --against-etcd ]]; then ETCD_TEST_AGAINST=etcd; else names+=("$name"); fi
     done
-    [[ ${#names[@]} -gt 0 ]] || names=(etcdctl python node clientv3 patroni kubernetes)
+    [[ ${#names[@]} -gt 0 ]] ||
+        names=(etcdctl python node clientv3 patroni kubernetes kubeadm seaweedfs traefik)
     for name in "${names[@]}"; do
         files+=("$(file_of_etcd_test "$name")")
     done

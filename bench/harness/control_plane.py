@@ -2,11 +2,10 @@
 import contextlib
 import http.client
 import json
-import os
 import secrets
-import shutil
 import ssl
 import subprocess
+from collections.abc import Sequence
 from typing import Any
 
 import cluster
@@ -14,12 +13,15 @@ import etcd_stores
 
 COMPACTION_INTERVAL_S = 10
 EVENT_TTL_S = 10
+TEST_OPTIONS = (
+    f"--event-ttl={EVENT_TTL_S}s", f"--etcd-compaction-interval={COMPACTION_INTERVAL_S}s",
+    # Lists and watches of Secrets then reach the store; those of ConfigMaps use the cache.
+    "--watch-cache-sizes=secrets#0")
 CONTROLLERS = "deployment,replicaset,garbagecollector,namespace,serviceaccount"
 
 
 def program(name: str) -> str | None:
-    cache = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
-    return shutil.which(name, path=f"{cache}/flotilla/kubernetes/bin") or shutil.which(name)
+    return etcd_stores.conda_program("kubernetes", name)
 
 
 class ControlPlane(contextlib.ExitStack):
@@ -42,7 +44,7 @@ class ControlPlane(contextlib.ExitStack):
         return self.enter_context(etcd_stores.running(
             cluster.Process(name, self.store.directory, arguments, program=program(name))))
 
-    def start_api_server(self) -> None:
+    def start_api_server(self, options: Sequence[str] = TEST_OPTIONS, timeout_s: int = 120) -> None:
         tokens = self.store.directory / "tokens.csv"
         tokens.write_text(f"{self.token},admin,1,system:masters\n")
         server = self._launch("kube-apiserver", [
@@ -54,10 +56,7 @@ class ControlPlane(contextlib.ExitStack):
             f"--service-account-key-file={self.certificate}",
             f"--service-account-signing-key-file={self.key}",
             f"--service-account-issuer=https://127.0.0.1:{self.port}",
-            "--authorization-mode=RBAC", f"--event-ttl={EVENT_TTL_S}s",
-            f"--etcd-compaction-interval={COMPACTION_INTERVAL_S}s",
-            # Lists and watches of Secrets then reach the store; those of ConfigMaps use the cache.
-            "--watch-cache-sizes=secrets#0"])
+            "--authorization-mode=RBAC", *options])
 
         def ready() -> bool:
             assert server.running(), "kube-apiserver has ended"
@@ -65,7 +64,7 @@ class ControlPlane(contextlib.ExitStack):
                 return self.attempt("GET", "/readyz")[0] == 200
             except OSError:
                 return False
-        cluster.wait_until("kube-apiserver is ready", ready, 120, 0.5)
+        cluster.wait_until("kube-apiserver is ready", ready, timeout_s, 0.5)
 
     def start_controller_manager(self) -> None:
         config = self.store.directory / "kubeconfig"

@@ -10,6 +10,7 @@ import pathlib
 import shutil
 import subprocess
 import tempfile
+from typing import Any
 
 import cluster
 
@@ -43,13 +44,19 @@ def need_program(name: str, package: str) -> None:
         cluster.skip(f"{name} is not installed; it is in the package {package}")
 
 
+def conda_program(directory: str, name: str) -> str | None:
+    """A program that ./dev has put into that directory of its cache, or else one on the PATH."""
+    cache = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
+    return shutil.which(name, path=f"{cache}/flotilla/{directory}/bin") or shutil.which(name)
+
+
 def _addresses() -> list[str]:
     return [f"127.0.0.1:{cluster.free_port()}" for _ in range(SERVERS)]
 
 
 @contextlib.contextmanager
-def _flotilla(split_keys: list[str], secure: bool) -> collections.abc.Iterator[Store]:
-    nodes = cluster.Cluster(nodes=SERVERS, split_keys=",".join(sorted(split_keys)), secure=secure)
+def _flotilla(split_keys: list[str], **options: Any) -> collections.abc.Iterator[Store]:
+    nodes = cluster.Cluster(nodes=SERVERS, split_keys=",".join(sorted(split_keys)), **options)
     store = Store(pathlib.Path(nodes.directory), nodes.nodes, _addresses(), _addresses(), nodes)
     for node, grpc, json in zip(store.servers, store.endpoints, store.json_endpoints):
         node.arguments += ["--etcd-listen", grpc, "--etcd-http-listen", json]
@@ -90,11 +97,14 @@ def running(process: cluster.Process) -> collections.abc.Iterator[cluster.Proces
             process.kill()
 
 
-def start(split_keys: list[str], secure: bool = False) -> contextlib.AbstractContextManager[Store]:
-    """With `secure`, Flotilla's nodes require TLS. etcd's members never do."""
+def start(split_keys: list[str], secure: bool = False,
+          **options: Any) -> contextlib.AbstractContextManager[Store]:
+    """With `secure`, Flotilla's nodes require TLS. etcd's members never do. The other options are
+    those of cluster.Cluster."""
     # The user's settings for these programs must not lead them to a server that is not ours.
     for name in list(os.environ):
-        if name.startswith(("ETCDCTL_", "PATRONI_", "PG")) or name.lower().endswith("_proxy"):
+        if (name.startswith(("ETCDCTL_", "PATRONI_", "PG", "WEED_"))
+                or name.lower().endswith("_proxy")):
             del os.environ[name]
     against_etcd = os.environ.get("ETCD_TEST_AGAINST") == "etcd"
-    return _etcd() if against_etcd else _flotilla(split_keys, secure)
+    return _etcd() if against_etcd else _flotilla(split_keys, secure=secure, **options)
