@@ -182,6 +182,7 @@ range_sources = files(
   'router/watching/held.c',
   'router/watching/pieces.c',
   'router/watching/rounds.c',
+  'router/watching/witnesses.c',
   'size/size.c',
   'size/survey.c',
   'snapshot/compact.c',

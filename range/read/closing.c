@@ -18,6 +18,9 @@
  * side steps a Raft core. A worker with more than two peers begins with as few of them as give each
  * range a majority, and probes the others only if it still waits a tick later.
  *
+ * A request that names ranges to witness leaves C3 to the router (router/watching/witnesses.h). The
+ * worker then only claims the timestamp that was brought, and tells the terms of its own replicas.
+ *
  * A range that fails C1 is being written to, so the timestamp of its last command serves instead. A
  * range without a majority in time may have another leader: its watch goes on as a read, which
  * wakes the range and finds that out. */
@@ -67,6 +70,10 @@ struct closing {
     struct range_close_result *results;
     struct probe *probes;
     uint32_t probe_count, probe_cap;
+    uint64_t claimed;         /* the timestamp that the router proves; 0: probes do */
+    uint32_t witnessed_count; /* of the next two */
+    uint64_t *witnessed;
+    struct range_close_standing *standings;
 };
 
 static struct range_closings *closings_of(const struct range_worker *worker) {
@@ -79,7 +86,8 @@ static struct closing *closing_of(struct list_node *link) {
 
 static void finish(struct range_worker *worker, struct closing *closing) {
     struct range_closings *closings = closings_of(worker);
-    const struct range_close_reply results = {closing->count, closing->results};
+    const struct range_close_reply results = {closing->count, closing->results,
+                                              closing->witnessed_count, closing->standings};
     struct range_client *client = range_client_get(worker, closing->session);
     range_client_reply(worker, client,
                        &(struct range_reply){.call_id = closing->call_id,
@@ -90,7 +98,7 @@ static void finish(struct range_worker *worker, struct closing *closing) {
     closing->session->release(closing->session);
     list_remove(&closing->link);
     idmap_remove(&closings->by_number, closing->by_number.id);
-    closings->question_count -= closing->count;
+    closings->question_count -= closing->count + closing->witnessed_count;
     for (uint32_t i = 0; i < closing->probe_count; i++) {
         buf_done(&closing->probes[i].items);
         memory_free(closing->probes[i].questions);
@@ -98,6 +106,8 @@ static void finish(struct range_worker *worker, struct closing *closing) {
     memory_free(closing->probes);
     memory_free(closing->questions);
     memory_free(closing->results);
+    memory_free(closing->witnessed);
+    memory_free(closing->standings);
     memory_free(closing);
 }
 
@@ -117,11 +127,21 @@ static void wait_for_timestamp(struct range_worker *worker, struct closing *clos
         list_push_back(&closings_of(worker)->timed, &closing->link);
 }
 
+static void keep_witnessed(struct closing *closing, const struct range_close_request *close) {
+    closing->claimed = close->least;
+    closing->witnessed_count = close->witnessed_count;
+    closing->witnessed = memory_alloc(close->witnessed_count * sizeof(*closing->witnessed));
+    memcpy(closing->witnessed, close->witnessed,
+           close->witnessed_count * sizeof(*close->witnessed));
+    closing->standings = memory_zalloc(close->witnessed_count * sizeof(*closing->standings));
+}
+
 void range_closing_begin(struct range_worker *worker, struct range_client *client,
                          const struct range_request *request, uint64_t deadline_us) {
     struct range_closings *closings = closings_of(worker);
     const struct range_close_request *close = request->close;
-    if (closings->question_count + close->count > RANGE_CLOSING_QUESTIONS_MAX) {
+    if (closings->question_count + close->count + close->witnessed_count >
+        RANGE_CLOSING_QUESTIONS_MAX) {
         range_refuse(worker, client, request->call_id, RANGE_REPLY_BUSY);
         return;
     }
@@ -137,7 +157,8 @@ void range_closing_begin(struct range_worker *worker, struct range_client *clien
         closing->questions[i].name = close->questions[i];
         closing->results[i].worker = worker->index;
     }
-    closings->question_count += close->count;
+    if (close->witnessed_count > 0) keep_witnessed(closing, close);
+    closings->question_count += close->count + close->witnessed_count;
     idmap_put(&closings->by_number, &closing->by_number, ++closings->number);
     metric_add(&metric_range_closings_total, 1);
     wait_for_timestamp(worker, closing, close);
@@ -208,6 +229,10 @@ static void look_at(struct range_worker *worker, struct closing *closing, uint32
     result->closed = last;
     range_watch_set_closed_by_rounds(watch, watch->seen <= max_u64(last, closing->ts));
     if (closing->ts <= last || !is_at_rest(replica)) return;
+    if (closing->claimed > 0) {
+        result->claims = closing->claimed > last;
+        return;
+    }
     question->missing = probe_voters(closing, index, replica);
     if (question->missing > 0)
         closing->unproven++;
@@ -259,10 +284,26 @@ static bool send_needed_probes(struct range_worker *worker, struct closing *clos
     return true;
 }
 
+/* As in answer_probe, the term is durable before the replica votes in it. */
+static struct range_close_standing standing_of(const struct range_replica *replica) {
+    const struct range_close_standing none = {0};
+    if (!replica || replica->life != RANGE_ACTIVE || replica->descriptor.joint) return none;
+    const struct range_descriptor *descriptor = &replica->descriptor;
+    const struct range_replica_ref *own = range_descriptor_replica(descriptor, replica->replica_id);
+    if (!own || own->role != RANGE_VOTER || raft_term(replica->raft) == 0) return none;
+    struct range_close_standing standing = {.term = raft_term(replica->raft),
+                                            .conf_version = descriptor->epoch.conf_version};
+    for (uint32_t i = 0; i < descriptor->replica_count; i++)
+        if (descriptor->replicas[i].role == RANGE_VOTER) standing.voters++;
+    return standing;
+}
+
 static void look_at_all(struct range_worker *worker, struct closing *closing) {
     closing->ts = max_u64(worker->oracle.newest_ts, closing->issued);
     for (uint32_t i = 0; i < closing->count; i++)
         look_at(worker, closing, i);
+    for (uint32_t i = 0; i < closing->witnessed_count; i++)
+        closing->standings[i] = standing_of(range_worker_find(worker, closing->witnessed[i]));
     if (closing->unproven == 0) {
         finish(worker, closing);
         return;
@@ -281,7 +322,7 @@ void range_closing_serve(struct range_worker *worker) {
         struct closing *closing = closing_of(link);
         if (closing->answer > worker->oracle.answered) return; /* they came in order */
         if (questions >= RANGE_CLOSING_TURN_QUESTIONS) return;
-        questions += closing->count;
+        questions += closing->count + closing->witnessed_count;
         look_at_all(worker, closing);
     }
 }

@@ -12,6 +12,7 @@
  *   RESTARTS  any node may restart; answers to a probe of an earlier run are still on their way
  *   MEMBERS   node 3 is a learner, and may replace voter 1 or 2
  *   BRINGS    the request brings T, which the oracle has issued to anybody, at any earlier time
+ *   WITNESSES with BRINGS: no probes; the nodes tell the router their terms, before or after the look
  *   MOVES     the key may go to another range, by a split or by a freeze and a merge
  * Each other name is a broken variant: it takes one rule away, and spin must find what happens. */
 
@@ -65,6 +66,10 @@ byte phase, ts, closed, probed_term, probed_voters, vouched;
 bool earlier;           /* a command was waiting for its timestamp when the request came */
 byte untold;            /* lowest version committed that node 0 had not applied when it looked */
 byte early;             /* nodes whose answers to an earlier probe are on their way */
+
+#ifdef WITNESSES
+byte seen_term[NODES], seen_voters[NODES]; /* what each node has told the router */
+#endif
 
 inline check() {
     assert(phase != ANSWERED || untold == 0 || untold > closed);
@@ -132,7 +137,27 @@ inline elect(winner, quorum) {
 #define VOUCH(n) atomic { phase == PROBING && !(vouched & BIT(n)) && VOUCHES(n) -> \
                           vouched = vouched | BIT(n) }
 
-#ifdef LEARNERS_COUNT
+#ifdef WITNESSES
+#ifdef WITNESSES_BEFORE_THE_TIMESTAMP
+#define IS_ASKED (phase != ANSWERED)
+#else
+#define IS_ASKED (phase == STAMPED || phase == PROBING)
+#endif
+/* A witness may not have applied the last change of the voters. */
+#define WITNESS(n, set) atomic { IS_ASKED && seen_term[n] == 0 && (set & BIT(n)) -> \
+                                 seen_term[n] = term[n]; seen_voters[n] = set }
+#ifdef WITNESS_OF_ANY_VOTERS
+#define AGREES(n) true
+#else
+#define AGREES(n) (seen_voters[n] == probed_voters)
+#endif
+#ifdef WITNESS_IN_ANY_TERM
+#define COUNTS(n) (seen_term[n] > 0 && AGREES(n))
+#else
+#define COUNTS(n) (seen_term[n] > 0 && seen_term[n] <= probed_term && AGREES(n))
+#endif
+#define PROVEN (COUNTS(1) || COUNTS(2) || COUNTS(NODES - 1))
+#elif defined(LEARNERS_COUNT)
 #define PROVEN (COUNT(vouched) >= 2)
 #elif defined(NO_PROBE)
 #define PROVEN true
@@ -251,10 +276,20 @@ end:
            :: else -> phase = PROBING
            fi;
            check() }
+#ifdef WITNESSES
+    :: WITNESS(1, 7)
+    :: WITNESS(2, 7)
+    :: WITNESS(1, committed.voters)
+    :: WITNESS(2, committed.voters)
+#ifdef MEMBERS
+    :: WITNESS(3, committed.voters)
+#endif
+#else
     :: VOUCH(1)
     :: VOUCH(2)
 #ifdef MEMBERS
     :: VOUCH(3)
+#endif
 #endif
     :: atomic { phase == PROBING && PROVEN ->
 #ifdef PROBES_BEFORE_THE_TIMESTAMP

@@ -10,6 +10,11 @@ bool router_close_begin(struct router_call *call, const struct router_request *r
     call->close = arena_alloc(&call->arena, sizeof(*call->close));
     *call->close = *close;
     call->close->questions = questions;
+    if (close->witnessed_count > 0) {
+        uint64_t *witnessed = ARENA_NEW_ARRAY(&call->arena, uint64_t, close->witnessed_count);
+        memcpy(witnessed, close->witnessed, close->witnessed_count * sizeof(*witnessed));
+        call->close->witnessed = witnessed;
+    }
     call->range_id = questions[0].range_id; /* it selects the worker */
     call->to_node = request->to_node;
     return true;
@@ -31,7 +36,8 @@ enum status router_close_reply(struct router_part *part, const struct range_repl
                          SLICE_LITERAL("the node has refused to close a timestamp"));
         return STATUS_OK;
     }
-    if (reply->kind != RANGE_CLOSE || reply->close->count != call->close->count)
+    if (reply->kind != RANGE_CLOSE || reply->close->count != call->close->count ||
+        reply->close->standing_count != call->close->witnessed_count)
         return STATUS_CORRUPTION;
     router_call_finish(call, &(struct router_reply){.code = ROUTER_OK, .close = reply->close});
     return STATUS_OK;

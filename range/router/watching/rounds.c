@@ -10,15 +10,18 @@
  * A round for an event brings that event's version, so that no worker has to ask the oracle. If it
  * is wide, it keeps to a pace that all watches of the router share, and that is slower the more
  * nodes it asks. Their rounds then begin together: each node gets one message for all, and sends
- * one to each peer that it probes. */
+ * one to each peer that it probes. A narrow one does without probes if it can (witnesses.h). */
 #include <stdlib.h>
 
 #include "base/numbers.h"
 #include "range/router/watching/watching.h"
+#include "range/router/watching/witnesses.h"
 
 /* Each round ends in a message to a client. So that a crowd of idle watches takes little from
  * writers, those beyond what the shortest pause pays for count so many times. */
 #define CROWD_FACTOR 4U
+/* The nodes of a round may lack the other replicas. Each try then costs an event one more round. */
+#define WITNESS_RETRY_US 10000000U
 
 /* A question that waits at a node. */
 struct member {
@@ -34,13 +37,29 @@ struct round {
     uint32_t count, cap, nodes;
 };
 
+/* What the requests of a round with witnesses share. Its arrays go by the round's members. */
+struct hearing {
+    uint32_t holders, count;
+    uint64_t least;
+    struct member *members;
+    uint64_t *range_ids;
+    struct witnessed_place *places;
+};
+
+/* The members that one worker is asked about. */
+struct share {
+    uint32_t first, count;
+    uint32_t node; /* counted from 0 within the round */
+};
+
 /* One CLOSE of a round. */
 struct round_call {
     struct list_node link; /* watch->rounds.calls */
     struct router_watch *watch;
     struct router_call *call;
-    bool issued; /* it brings its timestamp */
-    uint32_t count;
+    bool issued;             /* it brings its timestamp */
+    struct hearing *hearing; /* NULL: the node probes */
+    struct share share;
     struct member members[];
 };
 
@@ -49,12 +68,60 @@ static bool still_waits(const struct member *member) {
     return part && part->attempt.id == member->question.call_id;
 }
 
+/* ---- witnesses ---- */
+
+static bool brings_timestamp(const struct router_watch *watch, uint64_t least) {
+    const struct router *router = watch->router;
+    return least > 0 && least <= watch->rounds.issued &&
+           router->watching.bring_us <= router->now_us;
+}
+
+/* NULL: the round needs probes. */
+static struct hearing *hearing_new(const struct router_watch *watch, const struct round *round) {
+    if (round->nodes < 2 || round->nodes > ROUTER_WITNESS_NODES_MAX ||
+        round->count > RANGE_CLOSE_WITNESSED_MAX || !brings_timestamp(watch, round->least) ||
+        watch->router->now_us < watch->rounds.witness_us)
+        return NULL;
+    struct hearing *hearing = MEMORY_NEW(struct hearing);
+    *hearing =
+        (struct hearing){.holders = 1,
+                         .count = round->count,
+                         .least = round->least,
+                         .members = memory_alloc(round->count * sizeof(*hearing->members)),
+                         .range_ids = memory_alloc(round->count * sizeof(*hearing->range_ids)),
+                         .places = memory_zalloc(round->count * sizeof(*hearing->places))};
+    for (uint32_t i = 0; i < round->count; i++) {
+        hearing->members[i] = round->members[i];
+        hearing->range_ids[i] = round->members[i].question.range_id;
+    }
+    return hearing;
+}
+
+static void hearing_release(struct router_watch *watch, struct hearing *hearing) {
+    if (!hearing || --hearing->holders > 0) return;
+    for (uint32_t i = 0; i < hearing->count; i++)
+        if (hearing->places[i].claim.term > 0)
+            watch->rounds.witness_us = watch->router->now_us + WITNESS_RETRY_US;
+    memory_free(hearing->members);
+    memory_free(hearing->range_ids);
+    memory_free(hearing->places);
+    memory_free(hearing);
+}
+
+static void on_standings(const struct round_call *call, const struct range_close_reply *reply) {
+    struct hearing *hearing = call->hearing;
+    router_witnesses_hear(hearing->places, call->share.node, call->share.first, reply);
+    for (uint32_t i = 0; i < hearing->count; i++)
+        if (router_witnesses_settle(&hearing->places[i]) && still_waits(&hearing->members[i]))
+            router_piece_close(hearing->members[i].piece, hearing->least);
+}
+
 /* ---- answers ---- */
 
 static void on_results(const struct round_call *call, const struct range_close_reply *reply) {
     struct router_watch *watch = call->watch;
     watch->router->watching.closes = true;
-    for (uint32_t i = 0; i < call->count; i++) {
+    for (uint32_t i = 0; i < call->share.count; i++) {
         const struct member *member = &call->members[i];
         const struct range_close_result *result = &reply->results[i];
         if (result->elsewhere && member->piece->worker != result->worker) watch->rounds.idle_us = 0;
@@ -62,12 +129,13 @@ static void on_results(const struct round_call *call, const struct range_close_r
         if (result->closed > 0 && still_waits(member))
             router_piece_close(member->piece, result->closed);
     }
+    if (call->hearing) on_standings(call, reply);
 }
 
 /* The node is silent. Its questions end as at their deadlines, so their leaders are looked for. */
 static void on_silence(const struct round_call *call) {
     struct router *router = call->watch->router;
-    for (uint32_t i = 0; i < call->count; i++)
+    for (uint32_t i = 0; i < call->share.count; i++)
         if (still_waits(&call->members[i]))
             router_timer_set(router, &call->members[i].piece->question->deadline, router->now_us);
 }
@@ -85,6 +153,7 @@ static void answered(void *ctx, const struct router_reply *reply) {
         router->watching.closes = false;
         router->watching.retry_us = router->now_us + ROUTER_WATCH_WAIT_US_MIN;
     }
+    hearing_release(watch, call->hearing);
     memory_free(call);
     if (list_empty(&watch->rounds.calls)) watch_wake_at(watch, 0);
 }
@@ -97,24 +166,34 @@ void router_rounds_cancel(struct router_watch *watch) {
 
 /* ---- a round ---- */
 
-static void send_close(struct router_watch *watch, const struct member *members, uint32_t count,
-                       uint64_t least) {
+static void send_close(struct router_watch *watch, const struct round *round, struct share share,
+                       struct hearing *hearing) {
     struct router *router = watch->router;
+    const struct member *members = round->members + share.first;
+    uint32_t count = share.count;
     struct round_call *call = memory_alloc(sizeof(*call) + count * sizeof(*members));
     struct range_close_question *questions = memory_alloc(count * sizeof(*questions));
-    bool issued =
-        least > 0 && least <= watch->rounds.issued && router->watching.bring_us <= router->now_us;
-    *call = (struct round_call){.watch = watch, .issued = issued, .count = count};
+    struct range_close_request close = {.least = round->least,
+                                        .count = count,
+                                        .questions = questions,
+                                        .issued = hearing || brings_timestamp(watch, round->least)};
+    if (hearing) {
+        hearing->holders++;
+        close.witnessed_count = hearing->count;
+        close.witnessed = hearing->range_ids;
+    }
+    *call = (struct round_call){
+        .watch = watch, .issued = close.issued, .hearing = hearing, .share = share};
     for (uint32_t i = 0; i < count; i++) {
         call->members[i] = members[i];
         questions[i] = members[i].question;
     }
     list_push_back(&watch->rounds.calls, &call->link);
-    const struct router_request request = {
-        .op = ROUTER_CLOSE,
-        .deadline_us = router->now_us + 2 * router->config.attempt_timeout_us,
-        .to_node = members[0].node_id,
-        .close = &(struct range_close_request){least, count, questions, issued}};
+    const struct router_request request = {.op = ROUTER_CLOSE,
+                                           .deadline_us = router->now_us +
+                                                          2 * router->config.attempt_timeout_us,
+                                           .to_node = members[0].node_id,
+                                           .close = &close};
     struct router_call *started =
         router_call_start(router, &request, CALL_CLIENT, 0, answered, call);
     if (started) call->call = started; /* otherwise it is answered and freed */
@@ -152,12 +231,15 @@ static struct round plan_round(struct router_watch *watch, uint64_t least) {
 }
 
 static void send_round(struct router_watch *watch, const struct round *round) {
-    for (uint32_t first = 0, end = 0; first < round->count; first = end) {
+    struct hearing *hearing = hearing_new(watch, round);
+    for (uint32_t first = 0, end = 0, node = 0; first < round->count; first = end) {
         while (end < round->count && end - first < RANGE_CLOSE_QUESTIONS_MAX &&
                compare_workers(&round->members[first], &round->members[end]) == 0)
             end++;
-        send_close(watch, round->members + first, end - first, round->least);
+        node += first > 0 && round->members[first].node_id != round->members[first - 1].node_id;
+        send_close(watch, round, (struct share){first, end - first, node}, hearing);
     }
+    hearing_release(watch, hearing);
 }
 
 /* ---- when ---- */

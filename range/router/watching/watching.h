@@ -38,6 +38,7 @@ struct watch_rounds {
     uint64_t frontier;      /* when the last round began */
     uint64_t begun_us;      /* of the last round */
     uint64_t idle_us;       /* when the next one is due though nothing is wanted */
+    uint64_t witness_us;    /* witnesses have left a claim open: its rounds use probes until then */
     uint32_t fruitless;     /* rounds in a row after which the frontier was where it had been */
 };
 

@@ -33,7 +33,8 @@ static void feed_router(struct slice frame) {
     struct txn_command command = {.op_count = 1, .ops = &op};
     struct range_replica_change change = {RANGE_REMOVE, 2};
     struct range_watch_question watch = {.position.after = 1};
-    struct range_close_request close = {0, 1, &(struct range_close_question){1, 8}, false};
+    struct range_close_request close = {.count = 1,
+                                        .questions = &(struct range_close_question){1, 8}};
     struct router_request requests[] = {
         {.op = ROUTER_GET, .key_count = 2, .keys = keys},
         {.op = ROUTER_SCAN},

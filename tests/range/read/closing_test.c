@@ -20,7 +20,8 @@ static void start_watching(void) {
 }
 
 static const struct range_reply *ask(uint64_t least, bool issued) {
-    const struct range_close_request close = {least, 1, &question, issued};
+    const struct range_close_request close = {
+        .least = least, .count = 1, .questions = &question, .issued = issued};
     solo.peers[2].probe = solo.peers[3].probe = SLICE_EMPTY;
     return solo_ask(
         (struct range_request){.kind = RANGE_CLOSE, .range_id = SOLO_LEFT, .close = &close});
@@ -139,6 +140,71 @@ Test(range_closing, a_brought_timestamp_waits_for_the_commands_that_have_asked_b
     solo.oracle_held = false;
     solo_settle();
     cr_assert_eq(closed_of(reply), last_ts);
+}
+
+static const struct range_close_reply *ask_to_witness(uint64_t least) {
+    const uint64_t ranges[] = {SOLO_LEFT, 99};
+    const struct range_close_request close = {least, 1, &question, true, 2, ranges};
+    const struct range_reply *reply = solo_ask(
+        (struct range_request){.kind = RANGE_CLOSE, .range_id = SOLO_LEFT, .close = &close});
+    SOLO_EXPECT(reply, RANGE_REPLY_OK);
+    cr_assert(solo.peers[2].probe.len == 0 && solo.peers[3].probe.len == 0);
+    cr_assert(reply->close->standing_count == 2 && reply->close->standings[1].term == 0);
+    return reply->close;
+}
+
+Test(range_closing, with_witnesses_only_a_leader_at_rest_claims_and_none_closes) {
+    start_watching();
+    const struct range_replica *replica = solo_replica(SOLO_LEFT);
+    const struct range_close_reply *reply = ask_to_witness(solo.next_ts++);
+    const struct range_close_standing led = reply->standings[0];
+    cr_assert(reply->results[0].claims && reply->results[0].closed == last_ts);
+    cr_assert(led.term == raft_term(replica->raft) && led.voters == 3);
+    cr_assert_eq(led.conf_version, replica->descriptor.epoch.conf_version);
+    solo.peers_held = true;
+    SOLO_EXPECT(solo_ask(solo_put("b", "1")), SOLO_WAITS);
+    cr_assert_not(ask_to_witness(solo.next_ts++)->results[0].claims);
+    solo_depose(SOLO_LEFT);
+    reply = ask_to_witness(solo.next_ts++);
+    cr_assert(!reply->results[0].claims && reply->standings[0].term > led.term);
+}
+
+Test(range_closing, witnessed_messages_keep_their_fields_and_end_only_between_their_parts) {
+    struct prng prng;
+    struct arena arena;
+    prng_init(&prng, 1);
+    arena_init(&arena, 0);
+    for (int run = 0; run < 200; run++) {
+        uint64_t ranges[RANGE_CLOSE_WITNESSED_MAX];
+        struct range_close_standing standings[RANGE_CLOSE_WITNESSED_MAX];
+        uint32_t count = 1 + (uint32_t)prng_below(&prng, RANGE_CLOSE_WITNESSED_MAX), whole = 0;
+        for (uint32_t i = 0; i < count; i++) {
+            ranges[i] = prng_next(&prng);
+            standings[i] = (struct range_close_standing){prng_next(&prng) | 1, ranges[i], 3};
+        }
+        struct buf bytes = {0};
+        range_close_request_encode(
+            &bytes, &(struct range_close_request){7, 1, &question, true, count, ranges});
+        struct decoder in = decoder_make(slice_from_buf(&bytes));
+        const struct range_close_request *request = range_close_request_decode(&in, &arena);
+        cr_assert(!in.failed && request->issued && request->witnessed_count == count);
+        cr_assert_arr_eq(request->witnessed, ranges, count * sizeof(*ranges));
+        buf_clear(&bytes);
+        const struct range_close_result result = {.claims = true};
+        range_close_reply_encode(&bytes, &(struct range_close_reply){1, &result, count, standings});
+        const struct range_close_reply *reply = NULL;
+        for (size_t len = 0; len <= bytes.len; len++) {
+            arena_reset(&arena);
+            in = decoder_make(slice_make(bytes.data, len));
+            reply = range_close_reply_decode(&in, &arena);
+            whole += !in.failed;
+        }
+        cr_assert(whole == 2 && reply->results[0].claims && reply->standing_count == count);
+        cr_assert(reply->standings[count - 1].term == standings[count - 1].term &&
+                  reply->standings[count - 1].conf_version == ranges[count - 1]);
+        buf_done(&bytes);
+    }
+    arena_done(&arena);
 }
 
 Test(range_closing, no_timestamp_is_brought_before_cluster_version_6_nor_one_of_0) {

@@ -95,7 +95,8 @@ static void answer(const struct sent *sent, const char *list, uint64_t after, si
 static void close_all(const struct sent *sent, struct range_close_result result) {
     const struct range_close_result results[] = {result, result, result};
     cr_assert_eq(sent->request.kind, RANGE_CLOSE);
-    const struct range_close_reply reply = {sent->request.close->count, results};
+    const struct range_close_reply reply = {.count = sent->request.close->count,
+                                            .results = results};
     REPLY(sent, OK, .kind = RANGE_CLOSE, .close = &reply);
     run_turns();
 }
@@ -124,6 +125,64 @@ Test(router_ordered, events_wait_for_the_other_ranges_which_one_request_closes) 
     answer(middle, "", 17, 1);
     expect_told("b15 c15 q15 <15> ");
     cr_assert_eq(owner.held_bytes, 0);
+}
+
+/* The ranges 2 and 3 are led by the nodes 2 and 3, and an event of range 1 waits for them. Both
+ * claim in term 4. Node 2 witnesses range 3 in that term, and node 3 says `other` of range 2. */
+static void witness(struct range_close_standing other) {
+    wire_restart_empty((struct router_config){0});
+    wire_map(wire_range(1, "", "g", 6), 1);
+    wire_map(wire_range(2, "g", "p", 6), 2);
+    wire_map(wire_range(3, "p", "", 6), 3);
+    begin("x");
+    struct sent *left = TAKE(1);
+    TAKE(2);
+    TAKE(3);
+    answer(left, "c5", 15, 1);
+    TAKE(1);
+    pass(ROUTER_WATCH_ROUND_US_MIN);
+    struct range_close_standing standings[] = {{4, 5, 3}, {4, 5, 3}};
+    const struct range_close_result claim = {.closed = 10, .claims = true};
+    const struct range_close_reply reply = {1, &claim, 2, standings};
+    for (uint64_t node = 2; node <= 3; node++) {
+        expect_told("");
+        const struct sent *close = TAKE(node);
+        cr_assert(close->request.close->issued && close->request.close->witnessed_count == 2);
+        cr_assert_eq(close->request.close->witnessed[1], 3);
+        REPLY(close, OK, .kind = RANGE_CLOSE, .close = &reply);
+        run_turns();
+        standings[0] = other;
+    }
+}
+
+static void expect_round_with_probes(void) {
+    expect_told("");
+    pass(ROUTER_WATCH_ROUND_US_MIN);
+    const struct sent *close = TAKE(2);
+    NOTHING_SENT();
+    cr_assert_eq(close->request.close->witnessed_count, 0);
+    close_all(close, (struct range_close_result){.closed = 15});
+    expect_told("c15 <15> ");
+}
+
+Test(router_ordered, the_nodes_of_a_round_witness_for_each_other) {
+    witness((struct range_close_standing){3, 5, 3});
+    expect_told("c15 <15> ");
+}
+
+Test(router_ordered, a_witness_in_a_higher_term_does_not_count) {
+    witness((struct range_close_standing){5, 5, 3});
+    expect_round_with_probes();
+}
+
+Test(router_ordered, a_witness_of_another_configuration_does_not_count) {
+    witness((struct range_close_standing){4, 4, 3});
+    expect_round_with_probes();
+}
+
+Test(router_ordered, a_node_without_the_replica_is_no_witness) {
+    witness((struct range_close_standing){0});
+    expect_round_with_probes();
 }
 
 Test(router_ordered, only_a_transaction_beyond_a_message_is_cut) {
@@ -175,7 +234,8 @@ Test(router_ordered, ranges_of_another_worker_get_a_request_of_their_own) {
     TAKE(1);
     pass(ROUTER_WATCH_IDLE_US);
     const struct range_close_result results[] = {{.closed = 20}, {.worker = 1, .elsewhere = true}};
-    REPLY(TAKE(1), OK, .kind = RANGE_CLOSE, .close = &(struct range_close_reply){2, results});
+    REPLY(TAKE(1), OK, .kind = RANGE_CLOSE,
+          .close = &(struct range_close_reply){.count = 2, .results = results});
     run_turns();
     close_all(TAKE(1), (struct range_close_result){.closed = 21});
     close_all(TAKE(1), (struct range_close_result){.closed = 22, .worker = 1});
