@@ -9,8 +9,9 @@
 #include "range/router/router.h"
 #include "rpc/security/login/login_service.h"
 
-/* From 3.5.13 on Kubernetes lists from its cache. Patroni parses exactly three integers. */
-#define GATEWAY_ETCD_VERSION "3.5.21"
+/* From 3.5.13 on Kubernetes lists from its cache, and kubeadm 1.34.3 refuses anything below 3.5.24.
+ * Patroni parses exactly three integers. */
+#define GATEWAY_ETCD_VERSION "3.5.24"
 #define GATEWAY_LOCAL_ANSWER_BYTES_MAX (16U << 20) /* of the service KV, to a local call */
 
 struct gateway;

@@ -82,7 +82,7 @@ class Plaintext(unittest.TestCase):
                          [f"http://{self.node}", f"http://{self.router}"])
         written = self.call("Lease/LeaseGrant", TTL=600).header.revision
         status = self.call("Maintenance/Status")
-        self.assertEqual((status.version, status.leader), ("3.5.21", members[0].ID))
+        self.assertEqual((status.version, status.leader), ("3.5.24", members[0].ID))
         self.assertTrue(1 < written <= status.header.revision < 2**53)
 
     def test_a_lease_is_granted_once_and_revoked_once(self):
