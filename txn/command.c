@@ -69,6 +69,7 @@
 #include "base/assert.h"
 #include "txn/compare.h"
 #include "txn/group/group.h"
+#include "txn/locks/fence.h"
 #include "txn/reserved/short_form.h"
 
 #define COMMAND_FORMAT_UNBOUNDED 1u
@@ -708,7 +709,7 @@ bool txn_command_needs_version_6(const struct txn_command *command) {
     for (uint32_t i = 0; i < command->guard_count; i++)
         if (command->guards[i].presumed) return true;
     bool has_members = command->part && command->part->members > 0;
-    return command->short_keys || command->fingerprint != 0 ||
+    return command->short_keys || command->fingerprint != 0 || txn_command_raises_fence(command) ||
            (has_members && (command->guard_count > 0 || command->reserved));
 }
 

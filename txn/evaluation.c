@@ -6,6 +6,7 @@
 #include "txn/compare.h"
 #include "txn/intervals/interval.h"
 #include "txn/locks/escrow.h"
+#include "txn/locks/fence.h"
 #include "txn/status_probe.h"
 
 static void refuse(struct txn_evaluation *eval, enum txn_result result, uint32_t index) {
@@ -386,6 +387,10 @@ bool txn_evaluation_meet_for_write(struct txn_evaluation *eval, struct slice key
     if (meet_key(eval, key, &filter)) return true;
     if (!txn_locks_covering(eval->apply->locks, eval->span->start, key, false, eval->arena, &lock))
         return false;
+    if (eval->passes_fences && txn_id_is_fence(&lock.id) &&
+        !txn_locks_covering_but_fences(eval->apply->locks, eval->span->start, key, eval->arena,
+                                       &lock))
+        return false;
     lock.key = key; /* that is what it waits for */
     refuse_locked(eval, &lock);
     return true;
@@ -394,6 +399,7 @@ bool txn_evaluation_meet_for_write(struct txn_evaluation *eval, struct slice key
 /* Guards share a key with guards, and escrows with escrows. */
 void txn_evaluation_meet_locks(struct txn_evaluation *eval) {
     const struct txn_command *command = eval->command;
+    eval->passes_fences = txn_command_passes_fences(command);
     txn_escrow_choose(eval);
     bool met = txn_evaluation_meet_attempt(eval);
     for (uint32_t i = 0; i < command->guard_count && !met; i++)

@@ -45,6 +45,7 @@ struct txn_evaluation {
     struct slice unreleased; /* the first lock that the budget has left; empty: none */
     uint64_t noted_ts;       /* FINISH: its record goes into the anchor's version of this time */
     bool record_staged;      /* its record goes with the anchor's row */
+    bool passes_fences;      /* locks/fence.h */
     bool *escrows; /* by operation: it is judged by escrow.c and not staged; NULL: none is */
     struct txn_decision decision; /* FINISH and RELEASE of a group; no members: none */
 };

@@ -1,6 +1,7 @@
 #include "txn/wants.h"
 
 #include "txn/group/members.h"
+#include "txn/locks/fence.h"
 #include "txn/participant/phases.h"
 
 /* The work of preparing, in steps: a key that is looked up, a key of an interval, and each
@@ -82,6 +83,7 @@ static void want_all(const struct txn_wants *wants) {
     if (command->part && !txn_part_wants(wants)) return;
     if (txn_is_idempotent(command) && !want_request_record(wants, command)) return;
     if (command->part && command->part->members > 0 && !want_member_records(wants)) return;
+    if (txn_command_raises_fence(command)) return;
     if (!command->part || command->part->phase == TXN_PREWRITE) want_keys(wants);
 }
 

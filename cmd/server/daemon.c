@@ -231,15 +231,18 @@ static const char *etcd_beside(const struct daemon *daemon) {
 
 /* The port opens only when the router can be asked, so that clients go elsewhere until then. */
 static enum status serve_etcd(struct daemon *daemon, struct buf *error) {
-    const struct gateway_config config = {.listen = daemon->options->etcd_listen,
-                                          .advertise = daemon->options->etcd_advertise,
-                                          .short_pages = daemon->options->etcd_short_pages,
-                                          .beside = etcd_beside(daemon),
-                                          .runtime = daemon->runtime,
-                                          .loop = daemon->loop,
-                                          .native = daemon->server,
-                                          .router = daemon->router,
-                                          .logins = daemon->logins};
+    const struct gateway_config config = {
+        .listen = daemon->options->etcd_listen,
+        .advertise = daemon->options->etcd_advertise,
+        .txn_ops_max = (uint32_t)daemon->options->etcd_max_txn_ops,
+        .deletes_in_portions = daemon->options->etcd_delete_in_portions,
+        .short_pages = daemon->options->etcd_short_pages,
+        .beside = etcd_beside(daemon),
+        .runtime = daemon->runtime,
+        .loop = daemon->loop,
+        .native = daemon->server,
+        .router = daemon->router,
+        .logins = daemon->logins};
     if (!config.listen || !config.listen[0]) return STATUS_OK;
     ASSERT(!daemon->gateway);
     daemon->gateway = gateway_new(&config);

@@ -25,6 +25,8 @@ struct daemon_options {
     char *etcd_listen, *etcd_advertise, *etcd_http_listen; /* NULL without DAEMON_ETCD_OPTIONS */
     char *etcd_short_pages;
     bool etcd_grpc_only;
+    uint64_t etcd_max_txn_ops;
+    bool etcd_delete_in_portions;
     char *audit_log;
     bool audit_keys;
     uint64_t audit_file_bytes, audit_files_kept;
@@ -72,6 +74,13 @@ struct daemon_options {
             type, "etcd-short-pages", CONFIG_TEXT, etcd_short_pages, "/registry/", "", 0, 0,       \
             "key prefix under which a page that exceeds the memory is shortened instead "          \
             "of refused; if empty, none is"),                                                      \
+        DAEMON_OPTION(type, "etcd-max-txn-ops", CONFIG_U64, etcd_max_txn_ops, "1024",              \
+                      "operations", 1, 10000,                                                      \
+                      "most compares, or operations of one branch, in a Txn of etcd's API"),       \
+        DAEMON_OPTION(type, "etcd-delete-in-portions", CONFIG_BOOL, etcd_delete_in_portions,       \
+                      "false", "", 0, 0,                                                           \
+                      "let a DeleteRange with over 64 MiB of events take several revisions; "      \
+                      "otherwise it is refused"),                                                  \
         DAEMON_OPTION(type, "etcd-http-listen", CONFIG_LISTEN, etcd_http_listen, "", "", 0, 0,     \
                       "a second address for etcd's JSON API, without gRPC; needs --etcd-listen"),  \
         DAEMON_OPTION(                                                                             \

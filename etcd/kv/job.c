@@ -26,6 +26,8 @@ void etcd_job_reset(struct etcd_job *job) {
 static void job_free(struct etcd_job *job) {
     etcd_answer_done(&job->answer);
     arena_done(&job->attempt.arena);
+    etcd_fence_lower(job);
+    buf_done(&job->portions.start);
     memory_free((void *)job->compares);
     memory_free(job);
 }
@@ -36,7 +38,7 @@ void etcd_job_reply(struct etcd_job *job, const ProtobufCMessage *response) {
 
 /* After the commit, no error may say that nothing has changed. */
 void etcd_job_fail(struct etcd_job *job, enum etcd_code code, const char *text) {
-    if (job->attempt.commit_ts > 0)
+    if (job->attempt.commit_ts > 0 || job->portions.deleted > 0)
         job->call.caller.io->fail_router(job->call.caller.ctx, ROUTER_UNKNOWN, SLICE_EMPTY);
     else
         job->call.caller.io->end(job->call.caller.ctx, code, text);
@@ -44,7 +46,7 @@ void etcd_job_fail(struct etcd_job *job, enum etcd_code code, const char *text) 
 }
 
 void etcd_job_fail_router(struct etcd_job *job, enum router_code code, struct slice text) {
-    if (job->attempt.commit_ts > 0) code = ROUTER_UNKNOWN;
+    if (job->attempt.commit_ts > 0 || job->portions.deleted > 0) code = ROUTER_UNKNOWN;
     job->call.caller.io->fail_router(job->call.caller.ctx, code, text);
     job_free(job);
 }
@@ -139,7 +141,7 @@ static void on_rows(void *ctx, const struct router_reply *reply) {
     if (!etcd_job_accept(job, reply)) return;
     bool scans = job->read->span.end.len > 0;
     if (!etcd_answer_keep(job, reply, read_again)) return;
-    if (scans && reply->more)
+    if (scans && reply->more && !etcd_deletion_is_interrupted(&job->attempt.deletion))
         read_on(job, reply->resume);
     else
         job->then(job);
@@ -163,7 +165,7 @@ static void read_within(struct etcd_job *job, struct slice start, struct slice e
         request.reverse = read->reverse;
         request.row_limit =
             (uint32_t)min_u64(read->rows_max - read->row_count, RANGE_SCAN_ROWS_MAX);
-        request.keys_only = read->keys_only;
+        request.keys_only = read->keys_only && !read->weighs;
     }
     request.with_meta = true;
     submit(job, request, on_rows);
@@ -240,5 +242,8 @@ void etcd_job_write(struct etcd_job *job, struct txn_command command, etcd_job_f
     job->attempt.own_guards = command.guard_count;
     job->then = then;
     lease_attach(&command, &job->attempt.arena);
-    submit(job, (struct router_request){.op = ROUTER_WRITE, .command = &command}, on_written);
+    struct router_request request = {.op = ROUTER_WRITE, .command = &command};
+    if (job->fence.call) request.priority = TXN_PRIORITY_HIGH; /* Its parts pass fences. */
+    router_request_set_cuts(&request, job->attempt.deletion.cuts, job->attempt.deletion.cut_count);
+    submit(job, request, on_written);
 }

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "etcd/kv/answer.h"
 #include "etcd/kv/kv.h"
+#include "range/router/bulk.h"
 
 #define ETCD_COMPACTED "etcdserver: mvcc: required revision has been compacted"
 #define ETCD_FUTURE "etcdserver: mvcc: required revision is a future revision"
@@ -20,6 +21,7 @@ struct etcd_read {
     size_t rows_max; /* the keys behind so many are only counted */
     bool keys_only;
     bool reverse; /* the rows are the last of the span */
+    bool weighs;  /* for a deletion: values are fetched for their sizes, even with `keys_only` */
     bool begun;
     bool packs;            /* its rows go into the answer as they come, and not into `rows` */
     struct slice last_key; /* of the last row that has come and was kept */
@@ -38,6 +40,26 @@ struct etcd_step {
     Etcdserverpb__ResponseOp *response;
 };
 
+/* The keys that an attempt has found in the intervals that it deletes. */
+struct etcd_deletion {
+    uint32_t *weights; /* of each key, in the order of the reads */
+    uint32_t count, cap;
+    uint64_t weight; /* their sum */
+    size_t event_bytes;
+    bool wants_fence;
+    struct slice excess; /* the first key that does not fit into the revision; empty: none */
+    struct slice rest;   /* the same, once it begins the next portion */
+    struct slice *cuts;  /* where the write's parts begin */
+    uint32_t cut_count;
+};
+
+/* What a DeleteRange has done in earlier revisions. */
+struct etcd_portions {
+    int64_t deleted;
+    struct buf start; /* of `rest` */
+    Etcdserverpb__DeleteRangeRequest rest;
+};
+
 /* What a conflict throws away. */
 struct etcd_attempt {
     struct arena arena;
@@ -50,6 +72,7 @@ struct etcd_attempt {
     struct etcd_read *compared; /* one for each of the job's compares */
     struct etcd_step *steps;
     uint32_t step_count;
+    struct etcd_deletion deletion;
     uint32_t own_guards; /* those of leases follow */
     Etcdserverpb__TxnResponse *response;
 };
@@ -88,6 +111,10 @@ struct etcd_job {
     struct etcd_attempt attempt;
     struct etcd_replicas replicas;
     struct etcd_answer answer;
+    struct etcd_portions portions;
+    struct router_fence fence;
+    uint64_t fence_hash; /* of its intervals */
+    bool has_tried_fence;
     /* The request under way, and what follows it. */
     struct etcd_read *read;
     uint64_t read_ts;
@@ -161,6 +188,32 @@ bool etcd_step_reads(const struct etcd_step *step);
 bool etcd_step_writes_what_it_reads(const struct etcd_step *step);
 /* Once all steps have their rows, and the job its header. */
 void etcd_step_answer(struct etcd_job *job, struct etcd_step *step);
+
+/* ---- deletion.c ---- */
+
+/* Before the read of an interval to delete. From cluster version 6, that read weighs its rows. */
+void etcd_deletion_begin(const struct etcd_job *job, struct etcd_read *read);
+/* For each row of such a read. False: the row is not kept. */
+bool etcd_deletion_weigh(struct etcd_job *job, const struct range_row *row);
+/* The read ends early, and the attempt cannot commit as it is. */
+static inline bool etcd_deletion_is_interrupted(const struct etcd_deletion *deletion) {
+    return deletion->wants_fence || deletion->excess.len > 0;
+}
+/* Chooses the cuts of a large write, and cuts its guards there. False: it has too many parts. */
+bool etcd_deletion_cut(struct etcd_job *job, struct txn_command *command);
+/* Ends the deletion before its `excess`. Returns why that is refused, or NULL. */
+const char *etcd_deletion_take_portion(struct etcd_job *job);
+/* After a commit. True: it was a portion, and the next attempt is for the rest. */
+bool etcd_deletion_pass_portion(struct etcd_job *job);
+
+/* ---- fence.c ---- */
+
+/* Around what the attempt's write depends on. `then` follows whether the fence stands or not.
+ * False: no new fence would help, and `then` does not follow. */
+bool etcd_fence_raise(struct etcd_job *job, etcd_job_fn *then);
+void etcd_fence_lower(struct etcd_job *job); /* if there is one */
+/* Lets the write pass the job's fence. The command has room for one more guard. */
+void etcd_fence_pass(struct etcd_job *job, struct txn_command *command);
 
 /* ---- txn.c ---- */
 

@@ -28,6 +28,19 @@ struct etcd_answer_io {
     void (*reply)(void *ctx, struct etcd_parts *parts);
 };
 
+#define ETCD_TXN_OPS_DEFAULT 1024U
+#define ETCD_EVENT_BYTES_MAX (64U << 20) /* of the intervals that one revision deletes */
+/* Of one part of a deletion. A key weighs one, and one more for each KiB with its value. */
+#define ETCD_PART_WEIGHT 2000U
+
+/* Zeros stand for the defaults above. */
+struct etcd_kv_limits {
+    uint32_t txn_ops_max;     /* as etcd's --max-txn-ops */
+    bool deletes_in_portions; /* a DeleteRange that is too large takes several revisions */
+    uint32_t part_weight;
+    size_t event_bytes_max;
+};
+
 /* What it points to is borrowed until the call ends. */
 struct etcd_kv_call {
     struct etcd_caller caller;
@@ -38,6 +51,9 @@ struct etcd_kv_call {
     struct slice short_pages;   /* the prefix under which a page may end early; empty: none */
     uint64_t large_deadline_us; /* if later, for a call that reads much or waits for memory */
     uint64_t deadline_us;
+    struct etcd_kv_limits limits;
+    /* Whether the user may write all these keys. It gets the caller's `ctx`. NULL: yes. */
+    bool (*may_write)(void *ctx, const struct router_interval *interval);
     /* Of Range, Put, DeleteRange, Txn or Compact. The owner checks the permission to compact. */
     const ProtobufCMessage *request;
 };

@@ -143,7 +143,7 @@ struct etcd_step etcd_step_of(const Etcdserverpb__RequestOp *op, bool after_writ
         step.deletion = op->request_delete_range;
         step.read.span = etcd_span_of(step.deletion->key, step.deletion->range_end);
         step.read.keys_only = !step.deletion->prev_kv;
-        step.read.rows_max = TXN_COMMAND_PARTS_MAX + 1; /* so many are refused */
+        step.read.rows_max = TXN_COMMAND_PARTS_MAX + 1; /* but see etcd_deletion_begin */
     }
     return step;
 }
@@ -245,7 +245,7 @@ static void answer_deletion(struct etcd_job *job, const struct etcd_step *step) 
     Etcdserverpb__DeleteRangeResponse *response =
         ETCD_NEW(&job->attempt.arena, DeleteRangeResponse, delete_range_response);
     response->header = &job->header;
-    response->deleted = step->read.count;
+    response->deleted = job->portions.deleted + step->read.count;
     response->n_prev_kvs = step->deletion->prev_kv ? step->read.row_count : 0;
     response->prev_kvs = step->read.rows;
     step->response->response_case = ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_DELETE_RANGE;
@@ -254,7 +254,8 @@ static void answer_deletion(struct etcd_job *job, const struct etcd_step *step) 
 
 void etcd_step_answer(struct etcd_job *job, struct etcd_step *step) {
     bool is_past = step->range && step->range->revision > 0;
-    for (const struct etcd_step *before = job->attempt.steps; !is_past && before < step; before++) {
+    bool sees = !is_past && etcd_step_reads(step);
+    for (const struct etcd_step *before = job->attempt.steps; sees && before < step; before++) {
         if (before->put) lay_put_over(job, &step->read, &before->op);
         if (before->deletion) lay_deletion_over(&step->read, before->read.span);
     }

@@ -1,11 +1,11 @@
 /* The methods of the service KV, and the checks of their requests. */
+#include <stdlib.h>
+
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "etcd/compaction.h"
 #include "etcd/kv/job.h"
 #include "etcd/revision.h"
-
-#define LIST_MAX 128U   /* compares, or operations of one branch: etcd's default */
-#define PARTS_MAX 1024U /* of a request with all that is nested in it */
 
 /* ---- checks. False: the job has failed. ---- */
 
@@ -32,13 +32,11 @@ static bool check_span(struct etcd_job *job, struct etcd_span span, size_t bytes
     return code == ROUTER_OK;
 }
 
-static bool check_txn(struct etcd_job *job, const Etcdserverpb__TxnRequest *txn);
+static bool check_txn(struct etcd_job *job, const Etcdserverpb__TxnRequest *txn, size_t ops_max);
 
 static bool check_op(struct etcd_job *job, const Etcdserverpb__RequestOp *op) {
     if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST__NOT_SET)
         return refuse(job, "etcdserver: key not found");
-    if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN)
-        return check_txn(job, op->request_txn);
     const struct etcd_step step = etcd_step_of(op, false);
     const Etcdserverpb__PutRequest *put = step.put;
     /* A page may begin just behind a longest key. Such a bound never gets into a write. */
@@ -57,39 +55,92 @@ static bool is_nested(const Etcdserverpb__RequestOp *op) {
     return op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN;
 }
 
-/* Whether one may put a key that the other puts or deletes. */
-static bool overlap(const Etcdserverpb__RequestOp *one, const Etcdserverpb__RequestOp *other) {
-    if (is_nested(one)) {
-        const Etcdserverpb__TxnRequest *txn = one->request_txn;
-        for (size_t i = 0; i < txn->n_success + txn->n_failure; i++)
-            if (overlap(i < txn->n_success ? txn->success[i] : txn->failure[i - txn->n_success],
-                        other))
-                return true;
-        return false;
+/* A put or a deletion, and the operation of a branch in which it lies. */
+struct write {
+    struct etcd_span span;
+    size_t owner;
+    bool puts;
+};
+
+struct writes {
+    struct write *items;
+    size_t count, cap;
+};
+
+static void list_writes(struct writes *writes, const Etcdserverpb__RequestOp *op, size_t owner) {
+    if (is_nested(op)) {
+        for (size_t i = 0; i < op->request_txn->n_success; i++)
+            list_writes(writes, op->request_txn->success[i], owner);
+        for (size_t i = 0; i < op->request_txn->n_failure; i++)
+            list_writes(writes, op->request_txn->failure[i], owner);
+        return;
     }
-    if (is_nested(other)) return overlap(other, one);
-    const struct etcd_step first = etcd_step_of(one, false);
-    const struct etcd_step second = etcd_step_of(other, false);
-    if (first.range || second.range) return false;
-    return first.put ? etcd_span_has(second.read.span, first.read.span.key)
-                     : second.put && etcd_span_has(first.read.span, second.read.span.key);
+    const struct etcd_step step = etcd_step_of(op, false);
+    if (step.range || etcd_span_is_empty(step.read.span)) return;
+    MEMORY_RESERVE(writes->items, writes->cap, writes->count + 1);
+    writes->items[writes->count++] = (struct write){step.read.span, owner, step.put != NULL};
 }
 
-static bool check_branch(struct etcd_job *job, Etcdserverpb__RequestOp **ops, size_t count) {
-    for (size_t i = 0; i < count; i++) {
-        if (!check_op(job, ops[i])) return false;
-        for (size_t earlier = 0; earlier < i; earlier++)
-            if (overlap(ops[earlier], ops[i]))
-                return refuse(job, "etcdserver: duplicate key given in txn request");
-    }
-    return true;
+/* By their first keys, and deletions before puts. */
+static int compare_writes(const void *a, const void *b) {
+    const struct write *left = a, *right = b;
+    int order = slice_compare(left->span.key, right->span.key);
+    return order != 0 ? order : left->puts - right->puts;
 }
 
-/* It also lists the compares, and counts the operations. */
-static bool check_txn(struct etcd_job *job, const Etcdserverpb__TxnRequest *txn) {
+/* Whether `write` ends behind `other`, which begins no later and may be NULL. */
+static bool outreaches(const struct write *write, const struct write *other) {
+    if (!other || !etcd_span_has(other->span, write->span.key)) return true;
+    if (etcd_span_is_open(other->span) || write->span.end.len == 0) return false;
+    return etcd_span_is_open(write->span) || slice_compare(write->span.end, other->span.end) > 0;
+}
+
+/* Whether one owner may put a key that another puts or deletes. Of the writes so far, it keeps the
+ * one that reaches furthest, and the furthest of any other owner. */
+static bool overlap(const struct writes *sorted) {
+    const struct write *first = NULL, *second = NULL;
+    for (size_t i = 0; i < sorted->count; i++) {
+        const struct write *write = &sorted->items[i];
+        bool has_same_owner = first && first->owner == write->owner;
+        const struct write *rival = has_same_owner ? second : first;
+        if (write->puts && rival && etcd_span_has(rival->span, write->span.key)) return true;
+        if (outreaches(write, first)) {
+            second = rival;
+            first = write;
+        } else if (!has_same_owner && outreaches(write, second)) {
+            second = write;
+        }
+    }
+    return false;
+}
+
+static bool check_branch(struct etcd_job *job, Etcdserverpb__RequestOp **ops, size_t count,
+                         size_t ops_max) {
+    for (size_t i = 0; i < count; i++)
+        if (is_nested(ops[i]) ? !check_txn(job, ops[i]->request_txn, ops_max)
+                              : !check_op(job, ops[i]))
+            return false;
+    if (count < 2) return true;
+    struct writes writes = {0};
+    for (size_t i = 0; i < count; i++)
+        list_writes(&writes, ops[i], i);
+    if (writes.count > 1) qsort(writes.items, writes.count, sizeof(*writes.items), compare_writes);
+    bool overlaps = overlap(&writes);
+    memory_free(writes.items);
+    return !overlaps || refuse(job, "etcdserver: duplicate key given in txn request");
+}
+
+static size_t txn_ops_max(const struct etcd_job *job) {
+    return job->call.limits.txn_ops_max > 0 ? job->call.limits.txn_ops_max : ETCD_TXN_OPS_DEFAULT;
+}
+
+/* It also lists the compares, and counts the operations. As in etcd, each of the three lists may
+ * have `ops_max`, and a nested Txn what the longest of them leaves. */
+static bool check_txn(struct etcd_job *job, const Etcdserverpb__TxnRequest *txn, size_t ops_max) {
+    size_t longest = max_u64(txn->n_compare, max_u64(txn->n_success, txn->n_failure));
+    size_t parts_max = 3 * max_u64(txn_ops_max(job), ETCD_TXN_OPS_DEFAULT); /* with all nested */
     job->op_count += (uint32_t)(txn->n_success + txn->n_failure);
-    if (txn->n_compare > LIST_MAX || txn->n_success > LIST_MAX || txn->n_failure > LIST_MAX ||
-        txn->n_compare + job->compare_count + job->op_count > PARTS_MAX)
+    if (longest > ops_max || txn->n_compare + job->compare_count + job->op_count > parts_max)
         return refuse(job, "etcdserver: too many operations in txn request");
     for (size_t i = 0; i < txn->n_compare; i++) {
         const Etcdserverpb__Compare *compare = txn->compare[i];
@@ -102,8 +153,8 @@ static bool check_txn(struct etcd_job *job, const Etcdserverpb__TxnRequest *txn)
         MEMORY_RESERVE(job->compares, job->compare_cap, job->compare_count + 1);
         job->compares[job->compare_count++] = compare;
     }
-    return check_branch(job, txn->success, txn->n_success) &&
-           check_branch(job, txn->failure, txn->n_failure);
+    return check_branch(job, txn->success, txn->n_success, ops_max - longest) &&
+           check_branch(job, txn->failure, txn->n_failure, ops_max - longest);
 }
 
 /* ---- Compact ---- */
@@ -172,7 +223,7 @@ void etcd_kv_serve(const struct etcd_kv_call *call) {
         return;
     }
     job->txn = txn_of(job);
-    if (!check_txn(job, job->txn)) return;
+    if (!check_txn(job, job->txn, txn_ops_max(job))) return;
     etcd_serializable_begin(job);
     etcd_txn_run(job);
 }

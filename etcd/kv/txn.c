@@ -54,10 +54,16 @@ static void answer(struct etcd_job *job) {
 
 static void begin_at(struct etcd_job *job, uint64_t snapshot);
 
+static void begin_now(struct etcd_job *job) {
+    begin_at(job, RANGE_AT_NOW);
+}
+
 static void committed(struct etcd_job *job) {
-    if (job->attempt.commit_ts > 0)
+    if (etcd_deletion_pass_portion(job))
+        begin_now(job);
+    else if (job->attempt.commit_ts > 0)
         answer(job);
-    else
+    else if (job->attempt.hopes || !etcd_fence_raise(job, begin_now))
         begin_at(job, job->attempt.refused_ts > 0 ? job->attempt.refused_ts : RANGE_AT_NOW);
 }
 
@@ -104,9 +110,9 @@ static void commit(struct etcd_job *job) {
     size_t ops_max = attempt->step_count, reads = (size_t)job->compare_count + attempt->step_count;
     for (uint32_t i = 0; i < attempt->step_count; i++)
         if (attempt->steps[i].deletion) ops_max += attempt->steps[i].read.row_count;
-    struct txn_command command = {.guards =
-                                      ARENA_NEW_ARRAY(&attempt->arena, struct txn_guard, 2 * reads),
-                                  .ops = ARENA_NEW_ARRAY(&attempt->arena, struct txn_op, ops_max)};
+    struct txn_command command = {
+        .guards = ARENA_NEW_ARRAY(&attempt->arena, struct txn_guard, 2 * reads + 1),
+        .ops = ARENA_NEW_ARRAY(&attempt->arena, struct txn_op, ops_max)};
     const char *refusal = NULL;
     for (uint32_t i = 0; i < job->compare_count; i++) {
         if (attempt->hopes)
@@ -121,8 +127,10 @@ static void commit(struct etcd_job *job) {
         if (step->put) refusal = add_put(&command, step);
         if (step->deletion) add_deletion(&command, &step->read);
     }
-    if (command.guard_count + command.op_count > TXN_COMMAND_PARTS_MAX)
-        refusal = "one request deletes fewer than 10000 keys; delete them in portions";
+    etcd_fence_pass(job, &command);
+    if (!refusal && !etcd_deletion_cut(job, &command))
+        refusal = "one write has at most 10000 compares and operations, and before cluster version "
+                  "6 each deleted key is one; name fewer keys";
     if (refusal)
         etcd_job_fail(job, ETCD_INVALID_ARGUMENT, refusal);
     else if (command.op_count == 0)
@@ -153,11 +161,26 @@ static bool read_past(struct etcd_job *job, struct etcd_step *step) {
     return true;
 }
 
+/* False: the attempt goes on, with all keys that it deletes. */
+static bool follow_deletion(struct etcd_job *job) {
+    struct etcd_deletion *deletion = &job->attempt.deletion;
+    const char *refusal = deletion->excess.len > 0 ? etcd_deletion_take_portion(job) : NULL;
+    if (refusal)
+        etcd_job_fail(job, ETCD_INVALID_ARGUMENT, refusal);
+    else if (!deletion->wants_fence)
+        return false;
+    else if (!etcd_fence_raise(job, begin_now))
+        begin_now(job);
+    return true;
+}
+
 static void prepare(struct etcd_job *job) {
+    if (follow_deletion(job)) return;
     for (uint32_t i = 0; i < job->attempt.step_count; i++) {
         struct etcd_step *step = &job->attempt.steps[i];
         if (step->range && step->range->revision > 0 && read_past(job, step)) return;
         if (!etcd_step_writes_what_it_reads(step) || !lacks_rows(step)) continue;
+        if (step->deletion) etcd_deletion_begin(job, &step->read);
         etcd_job_read(job, &step->read, job->attempt.snapshot, prepare);
         return;
     }

@@ -10,10 +10,14 @@
 /* Clients only check that all their endpoints tell the same. */
 #define CLUSTER_ID 0xf107111aU
 
-/* An element of two bytes takes a hundred once it is unpacked. */
-static bool is_too_large(const ProtobufCMessageDescriptor *type, struct slice bytes) {
-    static const struct rpc_message_limits limits = {
-        .bytes_max = GATEWAY_REQUEST_BYTES_MAX, .elements_max = 1U << 14, .fields_max = 1U << 17};
+/* An element of two bytes takes a hundred once it is unpacked. A compare with an operation in
+ * each branch is five elements. */
+static bool is_too_large(const struct gateway *gateway, const ProtobufCMessageDescriptor *type,
+                         struct slice bytes) {
+    uint32_t elements = (uint32_t)max_u64(1U << 14, UINT64_C(6) * gateway->config.txn_ops_max);
+    const struct rpc_message_limits limits = {.bytes_max = GATEWAY_REQUEST_BYTES_MAX,
+                                              .elements_max = elements,
+                                              .fields_max = 8 * elements};
     if (bytes.len <= limits.elements_max) return false;
     struct buf error = {0};
     enum status status = rpc_message_check(&limits, type, bytes, &error);
@@ -30,7 +34,7 @@ void gateway_call_free(struct gateway_call *call) {
 struct gateway_call *gateway_call_new(struct gateway *gateway, struct rpc_call *rpc,
                                       const ProtobufCMessageDescriptor *type, struct slice bytes) {
     ASSERT(gateway->backend.server); /* A call may outlive the server, but not begin without it. */
-    if (is_too_large(type, bytes)) {
+    if (is_too_large(gateway, type, bytes)) {
         rpc_call_fail(rpc, RPC_INVALID_ARGUMENT, "etcdserver: request is too large");
         return NULL;
     }

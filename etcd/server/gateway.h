@@ -23,6 +23,8 @@ struct gateway_config {
     const char *short_pages; /* the prefix under which a page may end early; NULL or empty: none */
     const char *advertise;   /* the member list, comma-separated; empty: as placement tells */
     const char *beside;      /* HOST:PORT on the host at which clients reach it; empty: not known */
+    uint32_t txn_ops_max;    /* 0: the default */
+    bool deletes_in_portions;
     struct rpc_loop *loop;
     struct rpc_server *native; /* lends its policy and the clients' share of memory */
     struct router *router;

@@ -36,6 +36,12 @@ static void note_read(void *ctx, struct slice key, int64_t revision) {
     gateway_watches_note_read(call->gateway->watches, key, revision);
 }
 
+static bool may_write(void *ctx, const struct router_interval *interval) {
+    const struct kv_caller *caller = &((const struct gateway_call *)ctx)->caller;
+    return caller->user.len == 0 || access_allows_span(caller->policy, caller->user, ACCESS_WRITE,
+                                                       interval->start, interval->end);
+}
+
 /* Compact hides the history of every user's keys, so it needs the permission to write them all. */
 static bool may_compact(const struct kv_caller *caller) {
     return caller->user.len == 0 ||
@@ -48,6 +54,9 @@ static void serve(struct gateway *gateway, struct rpc_call *rpc,
                                       fail_router, check_read, note_read, NULL};
     struct gateway_call *call = gateway_call_new(gateway, rpc, type, bytes);
     if (!call) return;
+    const struct etcd_kv_limits limits = {.txn_ops_max = gateway->config.txn_ops_max,
+                                          .deletes_in_portions =
+                                              gateway->config.deletes_in_portions};
     if (type == &etcdserverpb__compaction_request__descriptor && !may_compact(&call->caller))
         gateway_fail_router(call, ROUTER_DENIED, SLICE_EMPTY);
     else
@@ -55,6 +64,8 @@ static void serve(struct gateway *gateway, struct rpc_call *rpc,
                                                    .counts = gateway->counts,
                                                    .account = rpc_call_account(rpc),
                                                    .deadline_us = call->deadline_us,
+                                                   .limits = limits,
+                                                   .may_write = may_write,
                                                    .request = call->request});
 }
 

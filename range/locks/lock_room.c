@@ -11,6 +11,7 @@
 
 #include "base/resources/reached.h"
 #include "range/requests/requests.h"
+#include "txn/locks/fence.h"
 
 static bool is_prewrite(const struct txn_command *command) {
     return command->part && command->part->phase == TXN_PREWRITE;
@@ -25,10 +26,13 @@ static bool has_begun(struct range_worker *worker, const struct txn_id *id) {
            txn_locks_first_of(locks, SLICE_EMPTY, SLICE_EMPTY, id, &worker->arena, &lock);
 }
 
+/* A large transaction may have a fence of its own. */
 static bool has_other_holder(struct txn_locks *locks, const struct txn_id *id) {
     struct txn_id holder;
-    return txn_locks_next_holder(locks, NULL, &holder) &&
-           (!txn_id_equal(&holder, id) || txn_locks_next_holder(locks, id, &holder));
+    bool found = txn_locks_next_holder(locks, NULL, &holder);
+    while (found && (txn_id_equal(&holder, id) || txn_id_is_fence(&holder)))
+        found = txn_locks_next_holder(locks, &holder, &holder);
+    return found;
 }
 
 /* A transaction that is larger than the bound is let in when it is alone. A write of one range

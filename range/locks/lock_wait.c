@@ -17,6 +17,7 @@
 #include "range/stats/stats.h"
 #include "storage/mvcc.h"
 #include "txn/evaluate.h"
+#include "txn/locks/fence.h"
 
 /* Prewrites that are let go on at a time: each takes the lock that it waited for, most likely. */
 #define PREWRITES_PER_LOOK 16u
@@ -172,6 +173,7 @@ bool range_lock_wait_bars(struct range_replica *replica, const struct txn_comman
         if (pending->state != RANGE_PENDING_LOCKED_COMMAND) continue;
         if (barriers++ == BARRIERS_MAX) break;
         struct txn_lock lock = range_pending_awaited(pending);
+        if (txn_id_is_fence(&lock.id)) continue; /* It falls only after its owner's write. */
         if (is_older(part->age, &part->id, &lock) || txn_id_equal(&part->id, &lock.id) ||
             !would_lock(command, lock.key))
             continue;

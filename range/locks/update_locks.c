@@ -22,6 +22,7 @@
 #include "range/metrics.h"
 #include "range/requests/requests.h"
 #include "range/stats/stats.h"
+#include "txn/locks/fence.h"
 #include "txn/status_probe.h"
 
 /* Well below the time after which a router takes a leader for silent. */
@@ -298,6 +299,8 @@ static bool has_claim(const struct txn_wait_queue *queue, const struct txn_comma
 static const struct claim *find_obstacle(const struct range_replica *replica,
                                          const struct txn_command *command) {
     if (txn_is_status_probe(command)) return NULL;
+    /* The holder's commit may be waiting for the fence of this write, which a gateway has sent. */
+    if (command->short_lived && txn_command_passes_fences(command)) return NULL;
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct txn_wait_queue *queue =
             txn_wait_find(&replica->lock_waits->claims, command->ops[i].key);

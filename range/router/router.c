@@ -31,6 +31,8 @@ static void dispatch(struct router *router, struct router_part *part) {
     struct txn_command command;
     if (!route || !router_seat_pass(part, route)) return;
     if (call->op == ROUTER_WRITE) router_coordinator_on_attempt(call);
+    if (call->op == ROUTER_WRITE && router_coordinator_begin_bulk(router->coordinator, call))
+        return;
     bool fits = call->op != ROUTER_WRITE || router_write_fits(part, route, &command);
     if (fits && call->op == ROUTER_WRITE && router_coordinator_hold(router->coordinator, call))
         return;

@@ -1,4 +1,4 @@
-test_sources = files('command_test.c', 'evaluate_test.c', 'harness.c', 'model_test.c', 'number_test.c',
+test_sources = files('command_test.c', 'evaluate_test.c', 'fence_test.c', 'harness.c', 'model_test.c', 'number_test.c',
   'shared_locks_test.c', 'sweep_test.c', 'transaction_test.c')
 test_sources += files('formats_test.c', 'lock_table_test.c', 'phases_test.c', 'wait_queue_test.c')
 test_sources += files('group_test.c', 'part_rows_test.c')

@@ -9,6 +9,7 @@
 #include "base/mutex.h"
 #include "base/numbers.h"
 #include "storage/mvcc.h"
+#include "txn/locks/fence.h"
 #include "txn/locks/lock_index.h"
 #include "txn/locks/member_writes.h"
 #include "txn/locks/part_rows.h"
@@ -473,6 +474,17 @@ bool txn_locks_covering(struct txn_locks *locks, struct slice start, struct slic
     const struct txn_lock *last = txn_lock_index_last(&locks->by_key[INTERVALS], &behind, test);
     bool found = last && compare_key(last, start) >= 0;
     return hand_out(locks, found ? last : NULL, arena, ret_lock);
+}
+
+bool txn_locks_covering_but_fences(struct txn_locks *locks, struct slice start, struct slice key,
+                                   struct arena *arena, struct txn_lock *ret_lock) {
+    const struct txn_lock behind = behind_key(key), *last = &behind;
+    const struct txn_lock_test test = {.passes = ends_after, .ctx = &key};
+    mutex_lock(&locks->mutex);
+    do
+        last = txn_lock_index_last(&locks->by_key[INTERVALS], last, test);
+    while (last && txn_id_is_fence(&last->id));
+    return hand_out(locks, last && compare_key(last, start) >= 0 ? last : NULL, arena, ret_lock);
 }
 
 bool txn_locks_any_since(struct txn_locks *locks, struct slice start, struct slice end,

@@ -3,6 +3,7 @@
 
 #include "txn/group/members.h"
 #include "txn/locks/escrow.h"
+#include "txn/locks/fence.h"
 #include "txn/locks/lock_rows.h"
 #include "txn/participant/phases.h"
 
@@ -60,7 +61,7 @@ static void lock_guards(const struct txn_evaluation *eval) {
     struct txn_guard *sorted = ARENA_NEW_ARRAY(eval->arena, struct txn_guard, count);
     memcpy(sorted, eval->command->guards, count * sizeof(*sorted));
     qsort(sorted, count, sizeof(*sorted), compare_guards);
-    lock_points(eval, sorted);
+    if (!txn_command_raises_fence(eval->command)) lock_points(eval, sorted);
     lock_intervals(eval, sorted);
 }
 
@@ -126,6 +127,12 @@ static enum status prewrite_group(struct txn_evaluation *eval) {
     return STATUS_OK;
 }
 
+static enum status raise_fence(struct txn_evaluation *eval) {
+    lock_guards(eval);
+    record_prewritten(eval);
+    return STATUS_OK;
+}
+
 enum status txn_prewrite(struct txn_evaluation *eval) {
     const struct txn_command *command = eval->command;
     struct txn_outcome *outcome = eval->outcome;
@@ -150,6 +157,7 @@ enum status txn_prewrite(struct txn_evaluation *eval) {
         return STATUS_OK;
     }
     if (command->part->members > 0) return prewrite_group(eval);
+    if (txn_command_raises_fence(command)) return raise_fence(eval);
     txn_evaluation_meet_locks(eval);
     if (outcome->result == TXN_LOCKED) return STATUS_OK;
     status = txn_evaluation_stage(eval);

@@ -1,10 +1,12 @@
 /* Where work enters the coordinator: requests, writes that span ranges, and locks in the way. */
 #include "range/router/coordinator/coordinator.h"
 
+#include "range/router/bulk.h"
 #include "range/router/coordinator/group.h"
 #include "range/router/metrics.h"
 #include "storage/mvcc.h"
 #include "txn/expiry.h"
+#include "txn/locks/fence.h"
 
 /* A queued write is woken when its turn has come; it looks by itself only so often. */
 #define LOOK_AGAIN_US 1000000u
@@ -67,6 +69,10 @@ static bool may_wait_in_lane(const struct router_coordinator *coordinator,
 void router_coordinator_submit(struct router_coordinator *coordinator,
                                const struct router_request *request, router_done_fn *done,
                                void *ctx) {
+    if (router_request_has_cuts(request)) {
+        coordinator_submit_large(coordinator, request, done, ctx);
+        return;
+    }
     const struct txn_part *header = request->op == ROUTER_WRITE ? request->command->part : NULL;
     if (coordinator->transactions.count > 0 && request->op != ROUTER_WRITE)
         coordinator_linger_suspend(coordinator);
@@ -109,10 +115,11 @@ static struct txn_id draw_id(const struct router_coordinator *coordinator) {
 static void begin_transaction(struct coordinator_client *client) {
     struct router_call *call = client->call;
     struct router_part *part = router_call_part(call);
-    const struct txn_id id = draw_id(client->coordinator);
+    struct txn_id id = draw_id(client->coordinator);
+    if (client->fence) txn_id_make_fence(&id);
     struct router_transaction *transaction =
         coordinator_new(client->coordinator, &id, COORDINATOR_OWNER);
-    if (!coordinator_cut(transaction, call->command, &call->missing)) {
+    if (!coordinator_cut(transaction, call->command, &client->large, &call->missing)) {
         call->missing = arena_copy(&call->arena, call->missing);
         coordinator_member_leave(client);
         router_admission_leave(&client->applicant);

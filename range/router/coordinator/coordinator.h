@@ -6,6 +6,8 @@
 
 #include "range/router/core/core.h"
 
+struct router_fence;
+
 struct router_coordinator *router_coordinator_new(struct router *router);
 void router_coordinator_free(struct router_coordinator *coordinator); /* it is idle */
 /* No transaction is under way, and no write waits for its turn. */
@@ -19,6 +21,13 @@ void router_coordinator_stop_handing_over(struct router_coordinator *coordinator
 void router_coordinator_submit(struct router_coordinator *coordinator,
                                const struct router_request *request, router_done_fn *done,
                                void *ctx);
+/* As router_fence_raise, with the intervals as the command of a WRITE. */
+void router_coordinator_submit_fence(struct router_coordinator *coordinator,
+                                     const struct router_request *request,
+                                     struct router_fence *fence);
+/* As router_coordinator_begin, for a large write or a fence. False: the call is neither. */
+bool router_coordinator_begin_bulk(struct router_coordinator *coordinator,
+                                   struct router_call *call);
 /* Before each attempt of a write, whether it spans ranges or not. */
 void router_coordinator_on_attempt(const struct router_call *call);
 /* Begins a transaction for a client's write, `command`, that does not fit its range. The write may

@@ -12,8 +12,10 @@
 #include <inttypes.h>
 
 #include "base/log.h"
+#include "range/router/bulk.h"
 #include "range/router/coordinator/group.h"
 #include "range/router/metrics.h"
+#include "txn/locks/fence.h"
 #include "txn/participant/transaction.h"
 
 /* Questions that fail again and again are left to whoever meets the locks. */
@@ -128,10 +130,14 @@ static void prewrite(struct participant *participant) {
         command.request_id = transaction->request_id;
         for (uint32_t i = 1; i < transaction->participant_count; i++)
             encode_bytes(&others, transaction->participants[i].key);
+        /* An anchor names another part. A fence in one range names one that never comes. */
+        bool is_alone = transaction->participant_count == 1;
+        ASSERT(!is_alone || txn_id_is_fence(&transaction->id));
+        if (is_alone) encode_bytes(&others, participant->last);
         for (uint32_t i = 0; i < transaction->number_count; i++)
             encode_varint(&numbers, transaction->number_sources[i]);
         header = (struct txn_part){.fingerprint = transaction->fingerprint,
-                                   .other_count = transaction->participant_count - 1,
+                                   .other_count = transaction->participant_count - 1 + is_alone,
                                    .others = slice_from_buf(&others),
                                    .number_count = transaction->number_count,
                                    .numbers = slice_from_buf(&numbers)};
@@ -147,6 +153,17 @@ void coordinator_prewrite(struct router_transaction *transaction, enum coordinat
         if (transaction->participants[i].hold == HOLD_UNKNOWN)
             prewrite(&transaction->participants[i]);
     close_one(transaction);
+}
+
+static void prewrite_next(const struct participant *participant) {
+    const struct router_transaction *transaction = participant->transaction;
+    struct participant *next = participant->next;
+    if (!next || transaction->state != COORDINATOR_PREWRITING || !transaction->client ||
+        transaction->outcome || transaction->failed != ROUTER_OK)
+        return;
+    next->hold = HOLD_UNKNOWN;
+    next->untouched = false;
+    prewrite(next);
 }
 
 void coordinator_give_up(struct router_transaction *transaction) {
@@ -215,16 +232,25 @@ static void release_from(struct participant *participant, struct slice from) {
     ask(participant, TXN_RELEASE, &header, &command);
 }
 
-static void release(struct router_transaction *transaction, enum coordinator_state state) {
-    begin_round(transaction, state);
-    for (uint32_t i = 0; i < transaction->participant_count; i++) {
-        struct participant *participant = &transaction->participants[i];
+/* Asks the first of a line that needs it, from this participant on. */
+static void release_line(struct participant *participant) {
+    for (; participant; participant = participant->next) {
+        const struct router_transaction *transaction = participant->transaction;
         /* What was committed is released everywhere: who said that a participant is over may have
          * done half of it. */
         bool locked = participant->hold != HOLD_NEVER || transaction->commit_ts > 0;
-        if ((locked || participant->stalled) && participant->first.len > 0)
+        if ((locked || participant->stalled) && participant->first.len > 0) {
             release_from(participant, participant->first);
+            return;
+        }
     }
+}
+
+static void release(struct router_transaction *transaction, enum coordinator_state state) {
+    begin_round(transaction, state);
+    if (transaction->role == COORDINATOR_RECOVERER) coordinator_form_lines(transaction);
+    for (uint32_t i = 0; i < transaction->participant_count; i++)
+        if (!transaction->participants[i].follows) release_line(&transaction->participants[i]);
     if (transaction->group) coordinator_group_give_back(transaction);
     close_one(transaction);
 }
@@ -301,6 +327,7 @@ static bool is_refusal_premature(const struct router_transaction *transaction) {
     if (!transaction->outcome || is_of_a_guard(transaction->outcome)) return false;
     for (uint32_t i = 0; i < transaction->participant_count; i++) {
         const struct participant *participant = &transaction->participants[i];
+        if (participant->follows && participant->untouched) continue; /* it would never be asked */
         bool guarded =
             participant->command.guard_count > txn_command_is_attempt(&participant->command);
         if (guarded && participant->hold != HOLD_LOCKED && !participant->refused) return true;
@@ -337,7 +364,23 @@ static void follow_record(struct router_transaction *transaction) {
     }
 }
 
+/* A fence has all its locks, and keeps them until its call ends. Nobody is told "committed", so the
+ * owner may still give up then (stall.c). */
+static void stand(struct router_transaction *transaction) {
+    if (!transaction->client) {
+        coordinator_give_up(transaction);
+        return;
+    }
+    struct router_fence *fence = transaction->client->fence;
+    fence->standing = transaction;
+    fence->settled(fence->ctx);
+}
+
 static void commit(struct router_transaction *transaction) {
+    if (transaction->role == COORDINATOR_OWNER && txn_id_is_fence(&transaction->id)) {
+        stand(transaction);
+        return;
+    }
     if (transaction->group && !coordinator_group_decide(transaction)) {
         log_error("router_group_undecided", "reason=\"a range's verdicts are malformed\"");
         coordinator_end(transaction);
@@ -542,6 +585,7 @@ static void on_prewritten(struct participant *participant, const struct router_r
         participant->hold = HOLD_LOCKED;
         participant->lock_ts = outcome->commit_ts;
         coordinator_keep_numbers(participant, outcome);
+        prewrite_next(participant);
     } else if (outcome->result == TXN_ENDED) {
         participant->hold = HOLD_NEVER;
     } else if (outcome->result != TXN_REFUSED_WRONG_RANGE) {
@@ -608,12 +652,14 @@ static void on_released(struct participant *participant, const struct router_rep
     if (txn_answered_span_decode(reply->outcome->detail, &start, &end_key) != STATUS_OK) return;
     bool has_more = end_key.len > 0 &&
                     (reply->outcome->index > 0 || slice_compare(participant->last, end_key) >= 0);
-    if (participant->transaction->state == COORDINATOR_COMMITTING)
+    if (participant->transaction->state == COORDINATOR_COMMITTING) {
         participant->released_early = !has_more;
-    else if (has_more)
+    } else if (has_more) {
         release_from(participant, arena_copy(&participant->transaction->arena, end_key));
-    else
+    } else {
         participant->first = SLICE_EMPTY;
+        release_line(participant->next);
+    }
 }
 
 /* A node of release 0.2.0 or before cannot read an `unmarked` step. */

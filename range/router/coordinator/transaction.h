@@ -44,6 +44,13 @@ struct coordinator_member {
     bool skips_lane; /* its next attempt goes alone */
 };
 
+/* What a large write (range/router/bulk.h) has beyond its call's command. It is borrowed. */
+struct coordinator_large {
+    struct txn_op *ops;
+    const struct slice *cuts;
+    uint32_t op_count, cut_count; /* no cuts: the write is not large */
+};
+
 /* Lives in the arena of its call, from when the write first spans ranges or claims keys. */
 struct coordinator_client {
     struct router_coordinator *coordinator;
@@ -54,8 +61,10 @@ struct coordinator_client {
     struct router_applicant applicant;
     struct router_key_wait key_wait;
     struct coordinator_member member;
-    bool was_uncertain; /* before that transaction began */
-    uint32_t stalls;    /* attempts that were given up, up to a maximum */
+    struct coordinator_large large;
+    struct router_fence *fence; /* NULL: it is none */
+    bool was_uncertain;         /* before that transaction began */
+    uint32_t stalls;            /* attempts that were given up, up to a maximum */
 };
 
 enum hold {
@@ -74,6 +83,8 @@ struct participant {
     enum txn_phase phase;         /* of its last question */
     uint64_t unanswered_us;       /* since when its range owes an answer; 0: it owes none */
     uint32_t resends;
+    struct participant *next; /* in its line (transaction_cut.c); NULL: none */
+    bool follows;             /* it is the `next` of another */
     bool sent_once; /* its prewrite, which that attempt has answered: no copy is on its way */
     bool unmarked;  /* its last question said so */
     /* ---- what its range has answered ---- */
@@ -169,7 +180,14 @@ const uint32_t *router_intervals_cut(const struct route_cache *cache, struct are
 /* Copies the encoded command and makes the participants. False: no range is known for
  * `ret_missing`, which lies in the transaction's arena. */
 bool coordinator_cut(struct router_transaction *transaction, struct slice command,
-                     struct slice *ret_missing);
+                     const struct coordinator_large *large, struct slice *ret_missing);
+/* Links the participants that share a range. */
+void coordinator_form_lines(struct router_transaction *transaction);
+
+/* ---- bulk.c ---- */
+void coordinator_submit_large(struct router_coordinator *coordinator,
+                              const struct router_request *request, router_done_fn *done,
+                              void *ctx);
 
 /* ---- blame.c ---- */
 void coordinator_note_holder(struct router_call *call, const struct txn_lock *lock);

@@ -183,7 +183,7 @@ class EtcdKv(unittest.TestCase):
                 "has been compacted": [{"request_range": {"key": b"a", "revision": revision - 1}}],
                 "future revision": [{"request_range": {"key": b"a", "revision": 2**63 - 1}}],
                 "duplicate key": [put],
-                "too many operations": [put] * 128,
+                "too many operations": [put] * 1024,
                 "key is not provided": [{"request_put": {}}],
                 "at most 4096 bytes": [{"request_put": {"key": b"\xff" * 4096 + b"C"}}]}.items():
             self.assertIn(text, refusal(self.call, "Txn", success=[put, *more]))

@@ -24,7 +24,7 @@ SUITES = {
 }
 # The tests import three names from etcd's server, which would take minutes to compile.
 SERVER_PACKAGES = {
-    "embed": "const DefaultMaxTxnOps = uint(128)",
+    "embed": "const DefaultMaxTxnOps = uint(1024)",
     "etcdserver/api/v3rpc": 'import "time"\n'
                             'func GetProgressReportInterval() time.Duration { panic("embedded") }\n'
                             'func SetProgressReportInterval(time.Duration) { panic("embedded") }',

@@ -8,6 +8,7 @@
 
 #include "etcd/kv/kv.h"
 #include "etcd/revision.h"
+#include "range/router/bulk.h"
 #include "tests/sim/etcd/kv_model.h"
 
 #define CLIENTS 4U
@@ -39,6 +40,8 @@ struct client {
     struct record record;
     Etcdserverpb__CompactionRequest compaction;
     struct txn_command write; /* the call's last */
+    struct slice cuts[KV_KEYS];
+    uint32_t cut_count;
     router_done_fn *written;
     void *written_ctx;
     struct { /* of a call that waits for room */
@@ -117,9 +120,10 @@ static struct txn_command copy_command(struct arena *arena, const struct txn_com
     copy.request_id = arena_copy(arena, command->request_id);
     copy.guards = ARENA_NEW_ARRAY(arena, struct txn_guard, copy.guard_count);
     copy.ops = ARENA_NEW_ARRAY(arena, struct txn_op, copy.op_count);
-    for (uint32_t i = 0; i < copy.guard_count; i++) { /* ends and values are the request's */
+    for (uint32_t i = 0; i < copy.guard_count; i++) { /* values are the request's */
         copy.guards[i] = command->guards[i];
         copy.guards[i].key = arena_copy(arena, copy.guards[i].key);
+        copy.guards[i].end = arena_copy(arena, copy.guards[i].end);
     }
     for (uint32_t i = 0; i < copy.op_count; i++) {
         copy.ops[i] = command->ops[i];
@@ -138,6 +142,9 @@ static void submit(void *ctx, const struct router_request *request, router_done_
     }
     if (request->op == ROUTER_WRITE) {
         client->write = copy_command(&client->all->arena, request->command);
+        client->cut_count = request->key_count;
+        for (uint32_t i = 0; i < client->cut_count; i++)
+            client->cuts[i] = arena_copy(&client->all->arena, request->keys[i]);
         client->written = done;
         client->written_ctx = done_ctx;
         done = on_written;
@@ -319,6 +326,7 @@ static void call(struct client *client) {
                                          .account = client->all->account,
                                          .answers = &answers,
                                          .deadline_us = now_us(client) + timeout_us,
+                                         .limits.part_weight = (uint32_t)(sim->options.seed % 3),
                                          .request = choose_request(client)});
 }
 
@@ -328,9 +336,10 @@ static void on_resent(void *ctx, const struct router_reply *reply) {
 }
 
 static void resend(struct client *client) {
-    const struct router_request request = {.op = ROUTER_WRITE,
-                                           .command = &client->write,
-                                           .deadline_us = now_us(client) + 2 * SIM_SECOND_US};
+    struct router_request request = {.op = ROUTER_WRITE,
+                                     .command = &client->write,
+                                     .deadline_us = now_us(client) + 2 * SIM_SECOND_US};
+    router_request_set_cuts(&request, client->cuts, client->cut_count);
     kv_submit(client->router, request, on_resent, client);
 }
 
