@@ -48,7 +48,7 @@ struct answer_ticket *answer_ticket_new(struct account *account);
  * ask again. */
 enum answer_turn answer_ticket_grow(struct answer_ticket *ticket, size_t bytes,
                                     uint64_t *ret_pause_us);
-/* The answer is built, and holds so much until the ticket is freed. The next one may grow. */
+/* The ticket holds so much whatever the room, and gives up its turn: the next answer may grow. */
 void answer_ticket_finish(struct answer_ticket *ticket, size_t bytes);
 void answer_ticket_free(struct answer_ticket *ticket); /* NULL is fine */
 

@@ -23,6 +23,8 @@
 void etcd_answer_done(struct etcd_answer *answer) {
     arena_done(&answer->parts.arena);
     answer_ticket_free(answer->parts.ticket);
+    account_release(answer->pooled, ACCOUNT_ANSWERS, answer->pooled_bytes);
+    account_unref(answer->pooled);
     memory_free(answer->parts.slices);
     memory_free(answer->values);
     *answer = (struct etcd_answer){0};
@@ -36,11 +38,13 @@ static uint8_t *allocate(struct etcd_answer *answer, size_t bytes) {
 
 static void add_part(struct etcd_answer *answer, struct slice part) {
     struct etcd_parts *parts = &answer->parts;
-    struct slice *last = parts->count > 0 ? &parts->slices[parts->count - 1] : NULL;
     answer->packed_bytes += part.len;
-    if (last && last->data + last->len == part.data) {
-        last->len += part.len;
-        return;
+    if (parts->count > 0) {
+        struct slice *last = &parts->slices[parts->count - 1];
+        if (last->data + last->len == part.data) {
+            last->len += part.len;
+            return;
+        }
     }
     MEMORY_RESERVE(parts->slices, answer->part_cap, parts->count + 1);
     parts->slices[parts->count++] = part;
@@ -107,18 +111,21 @@ static void after_pause(void *ctx, bool gone) {
         job->answer.again(job);
 }
 
+static struct answer_ticket *ticket_of(struct etcd_job *job) {
+    struct etcd_parts *parts = &job->answer.parts;
+    if (!parts->ticket) parts->ticket = answer_ticket_new(job->call.account);
+    return parts->ticket;
+}
+
 static void allow_more_time(struct etcd_job *job) {
     job->call.deadline_us = max_u64(job->call.deadline_us, job->call.large_deadline_us);
 }
 
 /* False: the job pauses, or has failed. Clients retry UNAVAILABLE, but not RESOURCE_EXHAUSTED. */
 static bool has_room(struct etcd_job *job) {
-    struct etcd_answer *answer = &job->answer;
     const struct etcd_caller *caller = &job->call.caller;
     uint64_t pause_us = 0;
-    if (!answer->parts.ticket) answer->parts.ticket = answer_ticket_new(job->call.account);
-    enum answer_turn turn =
-        answer_ticket_grow(answer->parts.ticket, answer->wanted_bytes, &pause_us);
+    enum answer_turn turn = answer_ticket_grow(ticket_of(job), job->answer.wanted_bytes, &pause_us);
     if (turn == ANSWER_GRANTED) return true;
     uint64_t at_us = caller->io->now_us(caller->ctx) + pause_us;
     allow_more_time(job);
@@ -132,14 +139,24 @@ static bool has_room(struct etcd_job *job) {
     return false;
 }
 
-/* A small answer leaves at once if its last rows have come, and the router has found room for
- * those. A write that is done gets a small answer whatever the room. */
+/* Two kinds of small answers need no turn. A write that is done gets one whatever the room. A Range
+ * that has all its rows counts as an unread answer, also while it counts the keys behind them. The
+ * router has found room for it in that pool, and holds other reads back while the pool is full. */
 static bool passes(struct etcd_job *job, size_t bytes, bool is_last) {
+    struct etcd_answer *answer = &job->answer;
     const struct answer_sizes sizes = answer_room_sizes(job->call.account);
     if (bytes > sizes.small_bytes) allow_more_time(job);
     if (bytes <= sizes.free_bytes) return true;
-    return bytes <= sizes.small_bytes &&
-           (job->attempt.commit_ts > 0 || (is_last && bare_range(job)));
+    if (bytes > sizes.small_bytes) return false;
+    if (job->attempt.commit_ts > 0) {
+        answer_ticket_finish(ticket_of(job), bytes);
+        return true;
+    }
+    if (!is_last || !bare_range(job)) return false;
+    ASSERT(!answer->pooled);
+    answer->pooled = account_ref(job->call.account);
+    account_recharge(answer->pooled, ACCOUNT_ANSWERS, &answer->pooled_bytes, bytes);
+    return true;
 }
 
 /* ---- rows ---- */
@@ -300,8 +317,7 @@ bool etcd_answer_send(struct etcd_job *job, const ProtobufCMessage *response) {
 
     struct etcd_parts *parts = &answer->parts;
     if (job->call.account && max_u64(parts->arena.used_bytes, bytes) > sizes.small_bytes) {
-        if (!parts->ticket) parts->ticket = answer_ticket_new(job->call.account);
-        answer_ticket_finish(parts->ticket, parts->arena.used_bytes);
+        answer_ticket_finish(ticket_of(job), parts->arena.used_bytes);
     } else {
         answer_ticket_free(parts->ticket);
         parts->ticket = NULL;

@@ -11,9 +11,11 @@ struct etcd_read;
 struct etcd_answer {
     struct etcd_parts parts;
     size_t part_cap;
-    size_t packed_bytes; /* of the parts */
-    size_t held_bytes;   /* what the rows cost, with the copies that packing will make */
-    size_t wanted_bytes; /* while it waits for room */
+    size_t packed_bytes;    /* of the parts */
+    size_t held_bytes;      /* what the rows cost, with the copies that packing will make */
+    size_t wanted_bytes;    /* while it waits for room */
+    struct account *pooled; /* counted, while its pool of answers pays for the rows; or NULL */
+    size_t pooled_bytes;
     /* The addresses of the values of unpacked rows that lie in the parts' arena. */
     uintptr_t *values;
     size_t value_count, value_cap;

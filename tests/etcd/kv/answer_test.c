@@ -219,6 +219,21 @@ Test(etcd_answer, a_small_read_passes_a_full_room) {
         answer_ticket_free(others[i]);
 }
 
+Test(etcd_answer, a_page_is_paid_for_while_it_counts) {
+    const struct range_row row = {
+        .key = SLICE_LITERAL("/r/00"), .value = {value, VALUE_BYTES}, .version = 1};
+    range.limit = 1;
+    mock_serve(&mock, &range.base);
+    mock_answer(&mock, (struct router_reply){.rows = &row,
+                                             .row_count = 1,
+                                             .more = true,
+                                             .resume = SLICE_LITERAL("/r/01"),
+                                             .as_of = etcd_revision_to_ts(MOCK_NOW)});
+    cr_assert_gt(account_held(account, ACCOUNT_ANSWERS), VALUE_BYTES);
+    play_range();
+    expect_page(1);
+}
+
 Test(etcd_answer, half_built_answers_get_all_the_room_in_order) {
     struct answer_ticket *first = ticket_for(ROOM_BYTES / 2, ANSWER_GRANTED);
     struct answer_ticket *second = ticket_for(ROOM_BYTES / 8, ANSWER_GRANTED);
