@@ -166,7 +166,8 @@ def main() -> int:
     node_options = ["--memory", f"{options.memory_mib}MiB", "--retention-s", 1200]
     with (etcd_stores.start([], schedulers=True, node_options=node_options) as store,
           ControlPlane(store) as plane):
-        return 0 if report(measure(plane, kinds)) else 1
+        met = report(measure(plane, kinds))
+    return 0 if met else 1
 
 
 if __name__ == "__main__":
