@@ -33,12 +33,14 @@ static void note_blocked(struct sweep *sweep, const char *peer) {
                  slice_from_text(peer));
 }
 
+/* The caller of a local call keeps a copy in the pool, also of an answer with a ticket. */
 static bool keeps_others_waiting(const struct sweep *sweep,
                                  const struct rpc_unread_answer *answer) {
-    if (answer->ticket)
-        return has_waited(sweep, answer->since_us + answer->bytes / LARGE_BYTES_PER_US) &&
-               answer_room_is_awaited(answer->account);
-    return has_waited(sweep, answer->since_us) &&
+    if (answer->ticket &&
+        has_waited(sweep, answer->since_us + answer->bytes / LARGE_BYTES_PER_US) &&
+        answer_room_is_awaited(answer->account))
+        return true;
+    return (!answer->ticket || answer->call.local) && has_waited(sweep, answer->since_us) &&
            account_room(answer->account, ACCOUNT_ANSWERS) == 0;
 }
 
