@@ -97,7 +97,7 @@ static void fill_participants(const struct cut *cut) {
     }
 }
 
-/** The parts of a large write that share a range form a *line*, and take their steps one after the
+/* The parts of a large write that share a range form a *line*, and take their steps one after the
  * other. So the range's log and its worker get one part at a time, and heartbeats pass between. To
  * the range they are like parts that a merge has brought together. */
 struct line {
