@@ -12,7 +12,6 @@
 /* An interval with so young a key is likely to be written again before the deletion commits. */
 #define BUSY_MS 250U
 
-_Static_assert(ETCD_EVENT_BYTES_MAX <= ROUTER_WATCH_TRANSACTION_BYTES_MAX, "a watcher holds them");
 _Static_assert(sizeof(struct range_event) + 32 <= EVENT_BYTES, "with its place in a heap");
 /* A key is paid for twice, by the guard and by its deletion. */
 _Static_assert(2 * (ETCD_PART_WEIGHT + 2 * TXN_TRACKED_VALUE_BYTES_MAX / TXN_STEP_BYTES) <
@@ -25,7 +24,7 @@ static uint32_t part_weight(const struct etcd_job *job) {
 
 static size_t event_bytes_max(const struct etcd_job *job) {
     size_t bytes = job->call.limits.event_bytes_max;
-    return bytes > 0 ? bytes : ETCD_EVENT_BYTES_MAX;
+    return bytes > 0 ? bytes : ROUTER_WATCH_TRANSACTION_BYTES_MAX;
 }
 
 /* ---- the scan ---- */

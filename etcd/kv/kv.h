@@ -29,16 +29,15 @@ struct etcd_answer_io {
 };
 
 #define ETCD_TXN_OPS_DEFAULT 1024U
-#define ETCD_EVENT_BYTES_MAX (64U << 20) /* of the intervals that one revision deletes */
 /* Of one part of a deletion. A key weighs one, and one more for each KiB with its value. */
 #define ETCD_PART_WEIGHT 2000U
 
-/* Zeros stand for the defaults above. */
+/* Zeros stand for the defaults. */
 struct etcd_kv_limits {
     uint32_t txn_ops_max;     /* as etcd's --max-txn-ops */
     bool deletes_in_portions; /* a DeleteRange that is too large takes several revisions */
     uint32_t part_weight;
-    size_t event_bytes_max;
+    size_t event_bytes_max; /* of the intervals that one revision deletes; what a watcher holds */
 };
 
 /* What it points to is borrowed until the call ends. */
