@@ -181,7 +181,7 @@ const uint32_t *router_intervals_cut(const struct route_cache *cache, struct are
  * `ret_missing`, which lies in the transaction's arena. */
 bool coordinator_cut(struct router_transaction *transaction, struct slice command,
                      const struct coordinator_large *large, struct slice *ret_missing);
-/* Links the participants that share a range. */
+/* Links the participants that share a range, and may have locks there. */
 void coordinator_form_lines(struct router_transaction *transaction);
 
 /* ---- bulk.c ---- */

@@ -110,7 +110,7 @@ void coordinator_form_lines(struct router_transaction *transaction) {
     for (uint32_t i = 0; i < transaction->participant_count; i++) {
         struct participant *participant = &transaction->participants[i];
         const struct route *route = coordinator_route(participant);
-        if (!route) continue;
+        if (!route || participant->first.len == 0) continue;
         struct idmap_node *node = idmap_get(&lines, route->descriptor.range_id);
         struct line *line = node ? CONTAINER_OF(node, struct line, by_range)
                                  : ARENA_NEW_ARRAY(&transaction->arena, struct line, 1);
