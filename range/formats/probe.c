@@ -3,6 +3,7 @@
 #include "range/close_message.h"
 
 #define NO_ROOM_KIND 2U
+#define TIGHT_KIND 3U
 
 void range_probed_encode(struct buf *out, const struct range_probed *probed) {
     encode_varint(out, probed->range_id);
@@ -18,8 +19,11 @@ struct range_probed range_probed_decode(struct decoder *in) {
 }
 
 void range_probe_encode(struct buf *out, const struct range_probe *probe) {
-    encode_u8(out, probe->no_room ? NO_ROOM_KIND : probe->is_answer);
-    if (probe->no_room) return;
+    if (probe->no_room) {
+        encode_u8(out, probe->tight ? TIGHT_KIND : NO_ROOM_KIND);
+        return;
+    }
+    encode_u8(out, probe->is_answer);
     encode_varint(out, probe->id.worker);
     encode_varint(out, probe->id.number);
     encode_varint(out, probe->id.ts);
@@ -38,8 +42,8 @@ static bool items_are_whole(const struct range_probe *probe) {
 enum status range_probe_decode(struct slice bytes, struct range_probe *ret_probe) {
     struct decoder in = decoder_make(bytes);
     uint8_t kind = decode_u8(&in);
-    if (kind == NO_ROOM_KIND && decoder_finished(&in)) {
-        *ret_probe = (struct range_probe){.no_room = true};
+    if ((kind == NO_ROOM_KIND || kind == TIGHT_KIND) && decoder_finished(&in)) {
+        *ret_probe = (struct range_probe){.no_room = true, .tight = kind == TIGHT_KIND};
         return STATUS_OK;
     }
     struct range_probe probe = {.is_answer = kind == 1};

@@ -9,7 +9,7 @@
  * The notice that the sender's disk is down to its reserve (range/worker/reserve.c) takes the same
  * way to every worker, from cluster version 6 on.
  *
- *   no room := 2 u8 */
+ *   no room := 2 u8, or 3 u8 if it has none for deletions either */
 #ifndef FLOTILLA_RANGE_PROBE_H
 #define FLOTILLA_RANGE_PROBE_H
 
@@ -27,7 +27,8 @@ struct range_probed {
 
 struct range_probe {
     bool is_answer;
-    bool no_room; /* it is that notice, and all else is 0 */
+    bool no_room; /* it is that notice, and all else but `tight` is 0 */
+    bool tight;   /* of that notice: deletions are refused too */
     struct range_probe_id id;
     uint32_t count;
     struct slice items; /* range_probed_encode of each; in an answer, their bits */

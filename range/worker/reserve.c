@@ -4,7 +4,7 @@
  * leases, transactions and the safe point must go on until the space comes back. Any other write
  * needs room at the leader and at a majority of the voters. Otherwise a leader with a larger disk
  * would write on until its followers take no entries at all (room.c), and then no deletion could
- * commit either.
+ * commit either. Likewise, a deletion needs a majority that is above that last quarter.
  *
  * So a node that is short of room says so to the nodes that share its ranges, again and again, from
  * cluster version 6 on. When the notices stop, it has room again, or is gone. A lost notice costs
@@ -27,6 +27,7 @@
 struct peer {
     uint64_t node_id;
     uint64_t short_until_us; /* its last notice holds so long */
+    bool tight;              /* that notice refuses deletions too */
     uint64_t told_us;        /* when this worker last sent it one */
 };
 
@@ -57,20 +58,24 @@ void range_reserve_free(struct range_worker *worker) {
 
 /* ---- notices ---- */
 
-void range_reserve_hear(struct range_worker *worker, uint64_t node_id) {
+void range_reserve_hear(struct range_worker *worker, uint64_t node_id, bool tight) {
     struct range_reserve *reserve = reserve_of(worker);
     reserve->short_until_us = worker->now_us + NOTICE_LASTS_US;
-    peer_of(reserve, node_id)->short_until_us = reserve->short_until_us;
+    struct peer *peer = peer_of(reserve, node_id);
+    peer->short_until_us = reserve->short_until_us;
+    peer->tight = tight;
 }
 
 static void tell_peers(struct range_worker *worker, const struct range_descriptor *descriptor) {
+    const struct range_probe notice = {.no_room = true,
+                                       .tight = worker->room.room >= RANGE_ROOM_TIGHT};
     for (uint32_t i = 0; i < descriptor->replica_count; i++) {
         uint64_t node_id = descriptor->replicas[i].node_id;
         if (node_id == worker->store->config.node_id) continue;
         struct peer *peer = peer_of(worker->room.reserve, node_id);
         if (peer->told_us == worker->now_us) continue;
         peer->told_us = worker->now_us;
-        range_outbox_add_probe(worker, node_id, &(struct range_probe){.no_room = true});
+        range_outbox_add_probe(worker, node_id, &notice);
     }
 }
 
@@ -88,8 +93,9 @@ void range_reserve_tick(struct range_worker *worker) {
 
 /* ---- admission ---- */
 
-/* One of the voters that leave the range without a majority that has room; 0: it has one. */
-static uint64_t short_follower(const struct range_replica *replica) {
+/* One of the voters that leave the range without a majority that has room; 0: it has one.
+ * `frugal`: room for deletions is enough. */
+static uint64_t short_follower(const struct range_replica *replica, bool frugal) {
     const struct range_worker *worker = replica->worker;
     const struct range_descriptor *descriptor = &replica->descriptor;
     struct range_reserve *reserve = worker->room.reserve;
@@ -100,7 +106,8 @@ static uint64_t short_follower(const struct range_replica *replica) {
         const struct range_replica_ref *ref = &descriptor->replicas[i];
         if (!range_replica_stays_voter(ref)) continue;
         voters++;
-        if (worker->now_us < peer_of(reserve, ref->node_id)->short_until_us)
+        const struct peer *peer = peer_of(reserve, ref->node_id);
+        if (worker->now_us < peer->short_until_us && (peer->tight || !frugal))
             found = ref->node_id;
         else if (ref->replica_id == replica->replica_id ||
                  !range_liveness_away(worker, ref->node_id))
@@ -119,15 +126,19 @@ bool range_reserve_admits(struct range_replica *replica, struct range_client *cl
                           uint64_t call_id, const struct txn_command *command) {
     struct range_worker *worker = replica->worker;
     enum range_room room = worker->room.room;
-    uint64_t follower = room == RANGE_ROOM_ROOMY ? short_follower(replica) : 0;
+    uint64_t follower = room == RANGE_ROOM_ROOMY ? short_follower(replica, false) : 0;
     if (room == RANGE_ROOM_ROOMY && follower == 0) return true;
-    if (command && may_use_reserve(room, command)) return true;
+    bool frugal = command && may_use_reserve(room, command);
+    if (frugal) follower = txn_command_is_upkeep(command) ? 0 : short_follower(replica, true);
+    if (frugal && follower == 0) return true;
     struct buf text = {0};
     if (follower)
         buf_printf(&text,
                    "no space left for writes on a majority of the replicas, such as on the disk of "
-                   "node %" PRIu64 " (NO_SPACE); free space there, or delete keys",
-                   follower);
+                   "node %" PRIu64 " (NO_SPACE); free space there, or %s",
+                   follower,
+                   frugal ? "wait until the retention has passed for earlier deletions"
+                          : "delete keys");
     if (follower) range_stalls_note(replica, STALL_NO_ROOM);
     metric_add(&metric_range_refused_no_space_total, 1);
     range_refuse_text(worker, client, call_id, RANGE_REPLY_UNAVAILABLE,

@@ -10,8 +10,8 @@ struct txn_command;
 /* False: the call is refused, with the disks that are full. `command` is NULL for an import. */
 bool range_reserve_admits(struct range_replica *replica, struct range_client *client,
                           uint64_t call_id, const struct txn_command *command);
-/* That node has said that its disk is down to the reserve. */
-void range_reserve_hear(struct range_worker *worker, uint64_t node_id);
+/* That node has said that its disk is down to the reserve; `tight`: it refuses deletions too. */
+void range_reserve_hear(struct range_worker *worker, uint64_t node_id, bool tight);
 void range_reserve_tick(struct range_worker *worker);
 void range_reserve_free(struct range_worker *worker);
 

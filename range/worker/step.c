@@ -181,7 +181,7 @@ static void step_for_all_ranges(struct range_worker *worker, uint64_t from_node,
     enum status status = range_probe_decode(envelope->message, &probe);
     ASSERT(status == STATUS_OK); /* checked on arrival */
     if (probe.no_room)
-        range_reserve_hear(worker, from_node);
+        range_reserve_hear(worker, from_node, probe.tight);
     else
         range_closing_hear(worker, from_node, &probe);
 }

@@ -94,6 +94,20 @@ Test(range_reserve, a_leader_with_room_spares_the_reserve_of_a_majority) {
     cr_assert_eq(ask(TXN_OP_PUT), RANGE_REPLY_OK);
 }
 
+Test(range_reserve, a_leader_with_room_stops_deletions_before_a_majority_takes_no_entries) {
+    start(RANGE_VERSION_NEWEST, 0);
+    uint64_t ts = cluster_lock(cluster, 1, SLICE_LITERAL("locked"));
+    uint64_t first = cluster_leader(cluster, 1) % 3 + 1, second = first % 3 + 1;
+    set_room(first, RANGE_ROOM_TIGHT);
+    set_room(second, RANGE_ROOM_TIGHT);
+    cluster_run_us(cluster, SECOND / 10);
+    cr_assert_eq(ask(TXN_OP_DELETE), RANGE_REPLY_UNAVAILABLE);
+    cluster_release(cluster, 1, SLICE_LITERAL("locked"), ts);
+    set_room(second, RANGE_ROOM_SCARCE);
+    cluster_run_us(cluster, SECOND);
+    cr_assert_eq(ask(TXN_OP_DELETE), RANGE_REPLY_OK);
+}
+
 Test(range_reserve, a_silent_voter_has_no_room) {
     start(RANGE_VERSION_NEWEST, 0);
     uint64_t first = cluster_leader(cluster, 1) % 3 + 1;
