@@ -211,12 +211,20 @@ static bool is_worth_it(const struct range_replica *replica, uint64_t target) {
            target - forgetting->since_ts >= retention_ts(replica->worker) / STEPS_PER_RETENTION;
 }
 
+/* Later than now: the oracle's answer may be old, and the oracle may have jumped ahead since. */
+static uint64_t beyond_now(const struct range_worker *worker) {
+    uint64_t age_ms = (worker->now_us - worker->oracle.newest_us) / 1000;
+    return worker->oracle.newest_ts + (age_ms << MVCC_TS_COUNTER_BITS) + retention_ts(worker);
+}
+
 static bool raise(struct range_replica *replica) {
     if (replica->applied.last_commit_ts <= replica->range_state.safe_point) return false;
     uint64_t target = target_of(replica);
     if (!is_worth_it(replica, target)) return false;
     bool none_deleted = replica->forgetting->last_deletion_ts <= replica->range_state.swept;
     struct range_safe_point change = {.safe_point = target, .swept = none_deleted ? target : 0};
+    if (replica->range_state.forgotten.floor == UINT64_MAX)
+        change.floor = beyond_now(replica->worker);
     if (!propose(replica, &change)) return false;
     replica->forgetting->since_ts = target;
     return true;

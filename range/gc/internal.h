@@ -44,6 +44,7 @@ struct range_safe_point {
     uint64_t safe_point, swept; /* 0: as they are */
     struct slice first, last;
     bool summarizes; /* the range keeps a summary of what it removes, from this entry on */
+    uint64_t floor;  /* replaces the summary's, if that is unknown; 0: none */
 };
 
 /* BUSY: not now. */

@@ -2,13 +2,16 @@
  * An entry of the log raises it, and removes deleted keys.
  *
  *   body := safe point u64 ‖ swept u64 ‖ first key ‖ last key (length-prefixed; both empty: none) ‖
- *           1 (u8), if it summarizes (from RANGE_VERSION_SCALE_OUT on)
+ *           1 (u8), if it summarizes (from RANGE_VERSION_SCALE_OUT on) ‖ [floor u64]
  *
  * Deleted keys from the first to the last one are removed (txn/sweep.h), as far as they are the
  * range's and its safe point allows. `swept`: the leader found no others up to there.
  *
  * From the first entry that summarizes, the range notes what any entry removes
- * (formats/forgotten.h). The note and the removal are one write. */
+ * (formats/forgotten.h). The note and the removal are one write.
+ *
+ * An unsafe recovery sets the summary's floor to UINT64_MAX, since it does not know when the lost
+ * history ended. The next entry that raises the safe point brings a floor from behind that time. */
 #include "range/gc/internal.h"
 
 #include "base/numbers.h"
@@ -28,6 +31,7 @@ enum status range_safe_point_propose(struct range_replica *replica,
     encode_bytes(&body, change->first);
     encode_bytes(&body, change->last);
     if (change->summarizes) encode_u8(&body, 1);
+    if (change->summarizes && change->floor > 0) encode_u64(&body, change->floor);
     enum status status =
         range_admin_propose(replica, RANGE_ENTRY_SAFE_POINT, slice_from_buf(&body), false, ret_id);
     buf_done(&body);
@@ -44,6 +48,7 @@ static enum status decode(struct slice body, struct range_safe_point *ret_change
     change.last = decode_bytes(&in);
     change.summarizes = decoder_left(&in) > 0;
     if (change.summarizes && decode_u8(&in) != 1) return STATUS_CORRUPTION;
+    if (decoder_left(&in) > 0) change.floor = decode_u64(&in);
     bool sound = decoder_finished(&in) && txn_key_fits(change.first, true) &&
                  txn_key_fits(change.last, true) &&
                  (change.first.len == 0) == (change.last.len == 0) &&
@@ -154,6 +159,13 @@ static void begin_summary(struct range_replica *replica, const struct range_safe
     replica->apply.record_changed = true;
 }
 
+static void settle_floor(struct range_replica *replica, uint64_t floor) {
+    struct range_forgotten *summary = &replica->range_state.forgotten;
+    if (floor == 0 || summary->floor != UINT64_MAX) return;
+    summary->floor = floor;
+    replica->apply.record_changed = true;
+}
+
 /* BUSY: the disk pool fetches its rows. TOO_LARGE: so many keys have come between the first and the
  * last one that some are left. */
 static enum status sweep(struct range_replica *replica, const struct range_safe_point *change,
@@ -196,6 +208,7 @@ void range_safe_point_apply(struct range_replica *replica, const struct raft_ent
     if (status != STATUS_OK && status != STATUS_TOO_LARGE)
         range_apply_fail(replica, entry, "the storage engine: %s", status_text(status));
     begin_summary(replica, &change);
+    settle_floor(replica, change.floor);
     raise_safe_point(replica, change.safe_point);
     if (status == STATUS_OK)
         raise_swept(replica, change.swept);

@@ -14,12 +14,13 @@
 struct raise {
     uint64_t floor, rest_id;
     struct slice start, end; /* what is ceded; empty start: nothing */
+    bool forgets;
 };
 
 static bool decode(struct slice body, struct raise *raise) {
     struct decoder in = decoder_make(body);
     *raise = (struct raise){.floor = decode_u64(&in)};
-    if (decoder_left(&in) > 0) {
+    if (decoder_left(&in) > 1) {
         raise->rest_id = decode_varint(&in);
         raise->start = decode_bytes(&in);
         raise->end = decode_bytes(&in);
@@ -28,6 +29,8 @@ static bool decode(struct slice body, struct raise *raise) {
             (raise->end.len > 0 && slice_compare(raise->start, raise->end) >= 0))
             return false;
     }
+    raise->forgets = decoder_left(&in) > 0;
+    if (raise->forgets && decode_u8(&in) != 1) return false;
     return raise->floor <= RANGE_FLOOR_MAX && decoder_finished(&in);
 }
 
@@ -75,6 +78,7 @@ void range_raise_epoch_apply(struct range_replica *replica, const struct raft_en
     uint64_t floor = raise.floor;
     if (range_state_binds(&replica->range_state) || raise.rest_id == range_replica_id(replica))
         return;
+    if (raise.forgets) range_forgotten_keep(&replica->range_state.forgotten, UINT64_MAX);
     if (range_split_lies_inside(&replica->descriptor, raise.start)) cede(replica, &raise);
     if (epoch->conf_version < floor) epoch->conf_version = floor;
     if (epoch->span_version < floor) epoch->span_version = floor;

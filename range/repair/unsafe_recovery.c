@@ -12,11 +12,14 @@
  * `deleted`, and as node_id one more node without its voter. These replicas are not waited for, and
  * are removed with the lost ones.
  *
- *   RAISE_EPOCH := floor u64 [‖ range id varint ‖ start, end: varint length ‖ bytes]
+ *   RAISE_EPOCH := floor u64 [‖ range id varint ‖ start, end: varint length ‖ bytes] [‖ 1 u8]
  *
  * The second part is for a range that has missed splits. It cedes [start, end), which newer ranges
  * have, and deletes its rows there. What it has behind `end` becomes a range of that id with the
  * old span_version, and is recovered in its turn.
+ *
+ * The last byte is there from RANGE_VERSION_SCALE_OUT on. A watcher may have heard of writes that
+ * are lost, so the floor of the range's summary becomes unknown (gc/safe_point.c).
  *
  * Whatever is refused here is tried again by the next step. */
 #include "range/repair/internal.h"
@@ -66,6 +69,7 @@ static void propose_epoch(struct range_replica *replica, const struct range_main
         encode_bytes(&body, request->start);
         encode_bytes(&body, request->end);
     }
+    if (range_store_version(replica->worker->store) >= RANGE_VERSION_SCALE_OUT) encode_u8(&body, 1);
     (void)!range_admin_propose(replica, RANGE_ENTRY_RAISE_EPOCH, slice_from_buf(&body), true, &id);
     buf_done(&body);
 }

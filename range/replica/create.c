@@ -60,6 +60,10 @@ static void create(struct range_worker *worker, const struct range_descriptor *d
     if (!take_span(worker, descriptor)) return;
     /* Unsafe recovery creates ranges over keys that a removed replica may have had here. */
     txn_apply_forget(worker->apply.txn);
+    /* Only such a range is born in a later epoch. Its keys have had a history (gc/safe_point.c). */
+    if (descriptor->epoch.span_version > 1 && descriptor->replica_count == 1 &&
+        range_store_version(worker->store) >= RANGE_VERSION_SCALE_OUT)
+        range_forgotten_keep(&record.range_state.forgotten, UINT64_MAX);
     struct range_creation creation = {
         .replica = range_replica_new(worker, &record),
         .hard_state = {.term = RANGE_INITIAL_TERM, .commit = RANGE_INITIAL_INDEX}};

@@ -223,6 +223,17 @@ Test(range_forgotten, an_upgraded_range_has_forgotten_all_up_to_its_safe_point) 
     cr_assert(is_compacted("b", NULL, before) && !is_compacted("b", NULL, since));
 }
 
+Test(range_forgotten, a_recovered_range_has_forgotten_all_before_the_recovery) {
+    start();
+    uint64_t before = solo_write(solo_put("b", "1"));
+    range_forgotten_keep(&solo_replica(SOLO_LEFT)->range_state.forgotten, UINT64_MAX);
+    forget_all();
+    cr_assert(is_compacted("b", NULL, before));
+    uint64_t since = solo_write(solo_put("c", "1"));
+    forget_all();
+    cr_assert(is_compacted("b", NULL, before) && !is_compacted("b", NULL, since));
+}
+
 Test(range_forgotten, a_restored_range_has_forgotten_all_before_the_restore) {
     start();
     uint64_t before = solo_write(solo_put("b", "1"));

@@ -131,6 +131,14 @@ static struct range_replica *replica_on(uint64_t node, uint64_t range_id) {
     return range_worker_find(range_store_owner(cluster_store(cluster, node), range_id), range_id);
 }
 
+Test(range_unsafe, no_watch_outlasts_the_retention_across_a_recovery) {
+    start(1);
+    lose_all_but(2);
+    recover();
+    cr_assert_eq(replica_on(2, 1)->range_state.forgotten.floor, UINT64_MAX);
+    finish(1);
+}
+
 /* Nobody waits for the answer. */
 static void begin_in(uint64_t range_id, struct range_request request, uint64_t run_us) {
     request.range_id = range_id;
