@@ -47,12 +47,19 @@ static bool is_lighter(struct login_load one, struct login_load other) {
     return one.checks != other.checks ? one.checks < other.checks : one.waiting < other.waiting;
 }
 
+/* UINT64_MAX: not before a check has ended. The throttle alone would admit one more each second,
+ * while those that were forwarded wait at placement. */
+static uint64_t check_due_us(const struct login_queue *queue, uint32_t host) {
+    if (queue->all.checks == LOGIN_CHECKS_MAX || queue->hosts[host].checks == LOGIN_THROTTLE_BURST)
+        return UINT64_MAX;
+    return login_throttle_due_us(&queue->throttle, host);
+}
+
 struct login_ticket *login_queue_begin_check(struct login_queue *queue, uint64_t now_us) {
-    if (queue->all.checks == LOGIN_CHECKS_MAX) return NULL;
     struct login_ticket *next = NULL;
     LIST_FOR_EACH (link, &queue->waiting) {
         struct login_ticket *ticket = ticket_of(link);
-        if (login_throttle_due_us(&queue->throttle, ticket->host) > now_us) continue;
+        if (check_due_us(queue, ticket->host) > now_us) continue;
         if (!next || is_lighter(queue->hosts[ticket->host], queue->hosts[next->host]))
             next = ticket;
     }
@@ -77,8 +84,7 @@ uint64_t login_queue_due_us(const struct login_queue *queue) {
     LIST_FOR_EACH (link, &queue->waiting) {
         const struct login_ticket *ticket = ticket_of(link);
         due_us = min_u64(due_us, ticket->until_us);
-        if (queue->all.checks < LOGIN_CHECKS_MAX)
-            due_us = min_u64(due_us, login_throttle_due_us(&queue->throttle, ticket->host));
+        due_us = min_u64(due_us, check_due_us(queue, ticket->host));
     }
     return due_us;
 }

@@ -1,6 +1,7 @@
 /* Logins that wait for their passwords to be checked, and the order in which they are.
  *
- * 1. At most LOGIN_CHECKS_MAX are being checked, and at most LOGIN_WAITING_MAX wait.
+ * 1. At most LOGIN_CHECKS_MAX are being checked, at most LOGIN_THROTTLE_BURST of them for one host,
+ *    and at most LOGIN_WAITING_MAX wait.
  * 2. A check begins only when the throttle admits it. Waiting therefore earns no guess.
  * 3. One host's logins begin in their order. Among hosts, the one with the fewest checks goes
  *    first, and then the one with the shortest line.

@@ -68,6 +68,19 @@ Test(login_queue, hosts_whose_checks_last_do_not_take_the_place_of_another) {
     }
 }
 
+/* As at a gateway whose forwarded logins wait at placement, since their host guesses elsewhere. */
+Test(login_queue, one_host_leaves_places_however_long_its_checks_last) {
+    add_many(1, 20);
+    for (uint64_t now_us = 0; now_us <= 10 * SECOND_US; now_us += SECOND_US)
+        while (login_queue_begin_check(&queue, now_us))
+            cr_assert(queue.all.checks <= LOGIN_THROTTLE_BURST);
+    cr_assert_eq(login_queue_due_us(&queue), 100 * SECOND_US);
+    add_many(2, 1);
+    cr_assert(login_queue_begin_check(&queue, 10 * SECOND_US) == &tickets[20]);
+    login_queue_end_check(&queue, &tickets[0], true);
+    cr_assert(login_queue_begin_check(&queue, 10 * SECOND_US) == &tickets[LOGIN_THROTTLE_BURST]);
+}
+
 Test(login_queue, the_longest_line_loses_its_newest_login) {
     add_many(1, LOGIN_WAITING_MAX);
     cr_assert(add(1, SECOND_US) == &tickets[LOGIN_WAITING_MAX]);
