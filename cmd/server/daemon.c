@@ -220,12 +220,15 @@ static enum status serve_etcd_json(struct daemon *daemon, struct buf *error) {
     return status;
 }
 
-/* On a wildcard address, the gateway is on the host at which the server's other port is reached. */
+/* On a wildcard address, the gateway is on the host at which the server's other port is reached.
+ * Loopback, which is that port's default, would hide it from the clients of other machines. */
 static const char *etcd_beside(const struct daemon *daemon) {
-    const char *const known[] = {daemon->options->etcd_listen, daemon->client_address,
-                                 (const char *)daemon->address.data};
+    const char *listen = daemon->options->etcd_listen;
+    if (listen && !advertise_is_wildcard(listen)) return listen;
+    const char *const known[] = {daemon->client_address, (const char *)daemon->address.data};
     for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
-        if (known[i] && known[i][0] && !advertise_is_wildcard(known[i])) return known[i];
+        if (known[i] && !rpc_all_loopback(known[i]) && !advertise_is_wildcard(known[i]))
+            return known[i];
     return "";
 }
 
