@@ -197,8 +197,16 @@ class Logins(unittest.TestCase):
             self.assertEqual(code_of(streams[user].lock.read), "PERMISSION_DENIED", user)
         self.assertIn("permission denied", streams["blind"].watch.read().cancel_reason)
         code_of(streams["expired"].watch.read)  # the put, unless the certificate expired before it
-        for user in ("removed", "changed", "revoked", "expired"):
+        for user in ("changed", "revoked", "expired"):
             self.assertEqual(streams[user].ends(), ["UNAVAILABLE"] * 3, user)
+        # A removed user has lost its permissions too, and either check may come first.
+        removed = streams["removed"]
+        with self.assertRaises(grpc.RpcError) as end:
+            self.assertIn("permission denied", removed.watch.read().cancel_reason)
+            removed.watch.read()
+        self.assertEqual(end.exception.code().name, "UNAVAILABLE")
+        self.assertEqual(code_of(removed.keeper.read), "UNAVAILABLE")
+        self.assertIn(code_of(removed.lock.read), ("UNAVAILABLE", "PERMISSION_DENIED"))
 
     def test_etcdctl_logs_in_again_for_a_new_watcher(self):
         etcd_stores.need_program("etcdctl", "etcd-client")
