@@ -301,7 +301,8 @@ void range_lock_wait_hand_over(struct range_replica *replica, const struct txn_p
     if (list_empty(&waiters->requests)) list_remove(&waiters->in_worker);
 }
 
-/* A read waits for the lock that it met, a command until the key has none. */
+/* A read waits for the lock that it met, a command until the key has none. But only a command that
+ * has met a fence waits for fences: any other may pass them. */
 static bool find_holder(const struct range_pending *pending, const struct txn_lock *awaited,
                         struct txn_lock *ret_lock) {
     struct range_worker *worker = pending->replica->worker;
@@ -310,9 +311,12 @@ static bool find_holder(const struct range_pending *pending, const struct txn_lo
     bool reads = pending->state == RANGE_PENDING_LOCKED_READ;
     const struct txn_lock_filter filter = {.writes_only = reads && !pending->minds_read_locks,
                                            .at = reads ? awaited->ts : 0};
-    return txn_locks_find(locks, awaited->key, &filter, &worker->arena, ret_lock) ||
-           (!reads &&
-            txn_locks_covering(locks, start, awaited->key, false, &worker->arena, ret_lock));
+    if (txn_locks_find(locks, awaited->key, &filter, &worker->arena, ret_lock)) return true;
+    if (reads) return false;
+    return txn_id_is_fence(&awaited->id)
+               ? txn_locks_covering(locks, start, awaited->key, false, &worker->arena, ret_lock)
+               : txn_locks_covering_but_fences(locks, start, awaited->key, &worker->arena,
+                                               ret_lock);
 }
 
 /* The key is another transaction's by now: age decides anew, and patience begins anew. */

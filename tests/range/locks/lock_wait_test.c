@@ -5,6 +5,7 @@
 #include "range/contention.h"
 #include "range/orphans.h"
 #include "tests/range/harness/cluster.h"
+#include "txn/locks/fence.h"
 #include "txn/locks/locks.h"
 
 #define SECOND 1000000u
@@ -271,4 +272,30 @@ Test(range_lock_wait, operators_see_who_waits) {
     cr_assert_eq(count_waits(), 1);
     release(7, 0);
     cr_assert_eq(count_waits(), 0);
+}
+
+static struct cluster_call *lock_interval(struct txn_part part) {
+    struct txn_guard guard = {
+        .kind = TXN_GUARD_UNCHANGED, .key = part.key, .end = SLICE_LITERAL("p")};
+    return send_take(1, cluster_command(&(struct txn_command){
+                            .guard_count = 1, .guards = &guard, .part = &part}));
+}
+
+Test(range_lock_wait, write_with_a_pass_does_not_go_on_to_wait_for_a_fence) {
+    start(RANGE_VERSION_SCALE_OUT);
+    struct txn_part fence = part_of(2, TXN_PREWRITE);
+    txn_id_make_fence(&fence.id);
+    uint64_t commit_ts = done_at(escrow(1));
+    done_at(lock_interval(fence));
+    struct txn_op op = {.kind = TXN_OP_PUT, .key = fence.key};
+    struct txn_guard pass = txn_fence_pass(op.key);
+    struct txn_command command = {.guard_count = 1, .guards = &pass, .op_count = 1, .ops = &op};
+    struct cluster_call *passing = send_take(1, cluster_command(&command));
+    struct cluster_call *plain = send_take(1, cluster_put(op.key, SLICE_LITERAL("7")));
+    cr_assert_not(passing->done);
+    release(1, commit_ts);
+    cr_assert(cluster_await(cluster, passing, MOMENT));
+    done_at(passing);
+    cr_assert(cluster_await(cluster, plain, SECOND));
+    cr_assert_eq(plain->reply.code, RANGE_REPLY_LOCKED);
 }
