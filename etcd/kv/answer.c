@@ -16,6 +16,7 @@
 #define ROW_BYTES                                                                  \
     256U /* an unpacked row's message, its places in lists, and its packed numbers \
           */
+#define ROW_HEAD_BYTES 4U /* a packed row's tag and length, at most */
 #define BLOCK_BYTES (64U << 10)
 
 /* ---- parts ---- */
@@ -81,6 +82,19 @@ static bool refuse(struct etcd_job *job, size_t bytes_max) {
     if (by_memory) limit_reached(LIMIT_ANSWER_MEMORY);
     etcd_job_fail(job, ETCD_RESOURCE_EXHAUSTED, text);
     return false;
+}
+
+/* After the commit it would be too late to refuse, and the values would be lost to the client. */
+bool etcd_answer_admits_write(struct etcd_job *job) {
+    size_t bytes = 0, bytes_max = message_bytes_max(job) - FRAME_BYTES;
+    for (uint32_t i = 0; i < job->attempt.step_count; i++) {
+        const struct etcd_step *step = &job->attempt.steps[i];
+        if (!step->deletion || !step->deletion->prev_kv) continue;
+        for (size_t row = 0; row < step->read.row_count; row++)
+            bytes +=
+                ROW_HEAD_BYTES + protobuf_c_message_get_packed_size(&step->read.rows[row]->base);
+    }
+    return bytes <= bytes_max || refuse(job, bytes_max);
 }
 
 /* Of an interval that is not empty. */

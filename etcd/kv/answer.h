@@ -29,6 +29,9 @@ void etcd_answer_plan(const struct etcd_job *job, struct etcd_read *read);
  * were dropped, and `again` is called to ask for them once there is room. */
 bool etcd_answer_keep(struct etcd_job *job, const struct router_reply *reply,
                       void (*again)(struct etcd_job *job));
+/* Before a write: whether one message holds the previous values that its deletions answer. False:
+ * the job has failed. */
+bool etcd_answer_admits_write(struct etcd_job *job);
 /* Answers the call. False: nothing was sent, and the job has failed. */
 bool etcd_answer_send(struct etcd_job *job, const ProtobufCMessage *response);
 

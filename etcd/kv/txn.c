@@ -135,7 +135,7 @@ static void commit(struct etcd_job *job) {
         etcd_job_fail(job, ETCD_INVALID_ARGUMENT, refusal);
     else if (command.op_count == 0)
         answer(job);
-    else
+    else if (etcd_answer_admits_write(job))
         etcd_job_write(job, command, committed);
 }
 

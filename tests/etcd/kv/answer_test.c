@@ -259,3 +259,19 @@ Test(etcd_answer, a_full_line_is_a_failure_that_clients_retry) {
     for (size_t i = 0; i <= ANSWER_ROOM_LINE_MAX; i++)
         answer_ticket_free(others[i]);
 }
+
+Test(etcd_answer, deletes_nothing_if_the_port_cannot_carry_the_previous_values) {
+    Etcdserverpb__DeleteRangeRequest deletion = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
+    const struct range_row rows[] = {
+        {.key = SLICE_LITERAL("a"), .value = {value, VALUE_BYTES}, .version = 1},
+        {.key = SLICE_LITERAL("b"), .value = {value, VALUE_BYTES}, .version = 1}};
+    deletion.key = BYTES("a");
+    deletion.range_end = BYTES("z");
+    deletion.prev_kv = true;
+    mock.call.answer_bytes_max = 2 * (size_t)VALUE_BYTES;
+    mock_serve(&mock, &deletion.base);
+    mock_answer(&mock, (struct router_reply){
+                           .rows = rows, .row_count = 2, .as_of = etcd_revision_to_ts(MOCK_NOW)});
+    cr_assert_neq(mock.request.op, ROUTER_WRITE);
+    cr_assert(mock.ends == 1 && mock.code == ETCD_RESOURCE_EXHAUSTED);
+}
