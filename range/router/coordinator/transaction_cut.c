@@ -33,6 +33,9 @@ static bool cut_key(struct cut *cut, uint32_t at, struct slice key, struct slice
         *ret_missing = key;
         return false;
     }
+    /* Most keys of a large write lie where the one before them does. */
+    uint32_t last = at > 0 ? cut->participant_of[at - 1] : 0;
+    if (cut->routes[last] == route && cut->sections[last] == section) i = last;
     while (i < transaction->participant_count &&
            (cut->routes[i] != route || cut->sections[i] != section))
         i++;
@@ -64,10 +67,15 @@ static void fill_participants(const struct cut *cut) {
     transaction->participants =
         ARENA_NEW_ARRAY(arena, struct participant, transaction->participant_count);
     transaction->number_sources = ARENA_NEW_ARRAY(arena, uint32_t, ops + 1);
+    memset(transaction->participants, 0,
+           transaction->participant_count * sizeof(struct participant));
+    for (uint32_t at = 0; at < guards + ops; at++) {
+        struct txn_command *counted = &transaction->participants[cut->participant_of[at]].command;
+        at < guards ? counted->guard_count++ : counted->op_count++;
+    }
     for (uint32_t i = 0; i < transaction->participant_count; i++) {
-        uint32_t guard_count = 0, op_count = 0;
-        for (uint32_t at = 0; at < guards + ops; at++)
-            if (cut->participant_of[at] == i) at < guards ? guard_count++ : op_count++;
+        uint32_t guard_count = transaction->participants[i].command.guard_count;
+        uint32_t op_count = transaction->participants[i].command.op_count;
         transaction->participants[i] = (struct participant){
             .transaction = transaction,
             .command = {.reserved = whole->reserved,
