@@ -125,6 +125,8 @@ class EtcdKv(unittest.TestCase):
             "--listen-client-urls", f"http://{address}",
             "--advertise-client-urls", f"http://{address}"], program="etcd")))
         etcd = self.enterContext(grpc.insecure_channel(address, [("grpc.enable_http_proxy", 0)]))
+        # Between calls that fail at once, nothing polls the channel, and it connects very late.
+        grpc.channel_ready_future(etcd).result(timeout=60)
         cluster.wait_until("etcd serves", lambda: not refusal(call, etcd, "KV/Range", key=b"a"))
         ours, theirs = Player(self.channel), Player(etcd)
         self.maxDiff = None
