@@ -33,7 +33,7 @@ struct rpc_accepted {
     int fd;
 };
 
-/* For every connection that was just accepted. True: it is taken, and not the core's for now. */
+/* For every connection that was just accepted. True: it goes to HTTP, or waits to be sorted. */
 bool rpc_shared_port_divert(struct rpc_accepted accepted);
 /* As accept(2), for a connection that has waited here and turned out to be the core's. -1: none. */
 int rpc_shared_port_accept(int listener, struct sockaddr *address, socklen_t *address_len);
