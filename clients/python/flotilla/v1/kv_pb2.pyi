@@ -355,7 +355,7 @@ class Operation(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., put: _Optional[bytes] = ..., insert: _Optional[bytes] = ..., remove: _Optional[_Union[Remove, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ...) -> None: ...
 
 class Outcome(_message.Message):
-    __slots__ = ["key", "refusal", "replayed", "result", "state", "steps_differed", "text", "version"]
+    __slots__ = ["key", "lease_ended", "refusal", "replayed", "result", "state", "steps_differed", "text", "version"]
     class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = []
     ABORTED: Outcome.State
@@ -365,6 +365,7 @@ class Outcome(_message.Message):
     DENIED: Outcome.State
     INVALID: Outcome.State
     KEY_FIELD_NUMBER: _ClassVar[int]
+    LEASE_ENDED_FIELD_NUMBER: _ClassVar[int]
     OPEN: Outcome.State
     REFUSAL_FIELD_NUMBER: _ClassVar[int]
     REFUSED: Outcome.State
@@ -378,6 +379,7 @@ class Outcome(_message.Message):
     UNKNOWN: Outcome.State
     VERSION_FIELD_NUMBER: _ClassVar[int]
     key: bytes
+    lease_ended: bool
     refusal: Refusal
     replayed: bool
     result: bytes
@@ -385,7 +387,7 @@ class Outcome(_message.Message):
     steps_differed: bool
     text: str
     version: int
-    def __init__(self, state: _Optional[_Union[Outcome.State, str]] = ..., version: _Optional[int] = ..., refusal: _Optional[_Union[Refusal, str]] = ..., key: _Optional[bytes] = ..., text: _Optional[str] = ..., replayed: bool = ..., result: _Optional[bytes] = ..., steps_differed: bool = ...) -> None: ...
+    def __init__(self, state: _Optional[_Union[Outcome.State, str]] = ..., version: _Optional[int] = ..., refusal: _Optional[_Union[Refusal, str]] = ..., key: _Optional[bytes] = ..., text: _Optional[str] = ..., replayed: bool = ..., result: _Optional[bytes] = ..., steps_differed: bool = ..., lease_ended: bool = ...) -> None: ...
 
 class OutcomeRequest(_message.Message):
     __slots__ = ["anchor", "request_id"]
@@ -542,12 +544,13 @@ class ScanResponse(_message.Message):
     def __init__(self, rows: _Optional[_Iterable[_Union[Row, _Mapping]]] = ..., more: bool = ..., as_of: _Optional[int] = ..., resume: _Optional[bytes] = ..., next_page_token: _Optional[bytes] = ...) -> None: ...
 
 class TransactRequest(_message.Message):
-    __slots__ = ["batch_get", "begin", "commit", "for_update", "get", "roll_back_to", "scan", "write"]
+    __slots__ = ["batch_get", "begin", "commit", "for_update", "get", "lease", "roll_back_to", "scan", "write"]
     BATCH_GET_FIELD_NUMBER: _ClassVar[int]
     BEGIN_FIELD_NUMBER: _ClassVar[int]
     COMMIT_FIELD_NUMBER: _ClassVar[int]
     FOR_UPDATE_FIELD_NUMBER: _ClassVar[int]
     GET_FIELD_NUMBER: _ClassVar[int]
+    LEASE_FIELD_NUMBER: _ClassVar[int]
     ROLL_BACK_TO_FIELD_NUMBER: _ClassVar[int]
     SCAN_FIELD_NUMBER: _ClassVar[int]
     WRITE_FIELD_NUMBER: _ClassVar[int]
@@ -556,10 +559,11 @@ class TransactRequest(_message.Message):
     commit: Commit
     for_update: bool
     get: GetRequest
+    lease: int
     roll_back_to: int
     scan: ScanRequest
     write: WriteRequest
-    def __init__(self, begin: _Optional[_Union[Begin, _Mapping]] = ..., get: _Optional[_Union[GetRequest, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetRequest, _Mapping]] = ..., scan: _Optional[_Union[ScanRequest, _Mapping]] = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ..., roll_back_to: _Optional[int] = ..., commit: _Optional[_Union[Commit, _Mapping]] = ..., for_update: bool = ...) -> None: ...
+    def __init__(self, begin: _Optional[_Union[Begin, _Mapping]] = ..., get: _Optional[_Union[GetRequest, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetRequest, _Mapping]] = ..., scan: _Optional[_Union[ScanRequest, _Mapping]] = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ..., roll_back_to: _Optional[int] = ..., commit: _Optional[_Union[Commit, _Mapping]] = ..., for_update: bool = ..., lease: _Optional[int] = ...) -> None: ...
 
 class TransactResponse(_message.Message):
     __slots__ = ["anchor", "outcome", "read", "request_id", "savepoint"]
