@@ -1,4 +1,6 @@
 /* Writes that attach keys to a lease. */
+#include "range/leases/write.h"
+
 #include "base/containers/hashmap.h"
 #include "range/leases/call.h"
 #include "txn/reserved.h"
@@ -36,6 +38,18 @@ void lease_attach(struct txn_command *command, struct arena *arena) {
             (struct txn_guard){.kind = TXN_GUARD_EXISTS, .key = lease_key(arena, op->lease)};
     }
     idmap_done(&guarded);
+}
+
+struct router_request lease_attach_request(const struct router_request *request,
+                                           struct arena *arena) {
+    struct router_request attached = *request;
+    if (request->op != ROUTER_WRITE || !txn_command_uses_meta(request->command)) return attached;
+    struct txn_command *command = ARENA_NEW_ARRAY(arena, struct txn_command, 1);
+    *command = *request->command;
+    lease_attach(command, arena);
+    attached.command = command;
+    attached.claim_age = 0; /* the claim does not hold the attachments */
+    return attached;
 }
 
 bool lease_write_prepare(struct txn_command *command, int64_t id, struct arena *arena,

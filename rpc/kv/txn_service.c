@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/prng.h"
+#include "range/leases/write.h"
 #include "range/router/interactive/interactive.h"
 #include "rpc/grpc/server/silence.h"
 #include "rpc/kv/kv_messages.h"
@@ -81,6 +82,7 @@ static Flotilla__V1__Outcome *write_outcome(struct arena *arena,
     message->text = kv_printable(arena, outcome->text);
     message->result = rpc_bytes_from_slice(outcome->result);
     message->steps_differed = outcome->steps_differed;
+    message->lease_ended = outcome->lease_ended;
     return message;
 }
 
@@ -219,6 +221,24 @@ static void on_renewal(struct rpc_timer *timer) {
     }
 }
 
+static void take_writes(struct session *session, const struct txn_command *command, int64_t lease,
+                        struct buf *error) {
+    bool attached = false;
+    for (uint32_t i = 0; i < command->op_count; i++) {
+        const struct txn_op *op = &command->ops[i];
+        bool attaches = lease != 0 && (op->kind == TXN_OP_PUT || op->kind == TXN_OP_INSERT);
+        if (attaches)
+            router_txn_write_with_lease(session->txn, op, lease);
+        else
+            router_txn_write(session->txn, op);
+        attached |= attaches;
+    }
+    if (lease != 0 && !attached)
+        buf_printf(error, "a write with a lease needs a put or an insert");
+    else
+        answer(session, NULL, NULL);
+}
+
 static void read_or_write(struct session *session, const Flotilla__V1__TransactRequest *step,
                           struct buf *error) {
     Flotilla__V1__PipeCall call = call_of(step);
@@ -249,9 +269,7 @@ static void read_or_write(struct session *session, const Flotilla__V1__TransactR
         buf_printf(error,
                    "a write in a transaction takes only operations: read instead of using guards");
     } else {
-        for (uint32_t i = 0; i < command->op_count; i++)
-            router_txn_write(session->txn, &command->ops[i]);
-        answer(session, NULL, NULL);
+        take_writes(session, command, step->lease, error);
     }
 }
 
@@ -260,6 +278,8 @@ static void take_step(struct session *session, const Flotilla__V1__TransactReque
                       size_t step_bytes, struct buf *error) {
     if ((session->state == NEW) != (step->step_case == STEP(BEGIN))) {
         buf_printf(error, "begin must be the first step of a transaction, and only the first");
+    } else if (step->lease != 0 && step->step_case != STEP(WRITE)) {
+        buf_printf(error, "only a write takes a lease");
     } else if (step->step_case == STEP(BEGIN)) {
         begin(session, step->begin);
     } else if (step->step_case == STEP(COMMIT)) {
@@ -335,6 +355,14 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
     memory_free(session);
 }
 
+static void submit_attached(void *caller, const struct router_request *request,
+                            router_done_fn *done, void *ctx) {
+    struct arena arena = {0};
+    const struct router_request attached = lease_attach_request(request, &arena);
+    kv_access_submit(caller, &attached, done, ctx);
+    arena_done(&arena);
+}
+
 static void on_open(void *ctx, struct rpc_stream *stream) {
     static const struct rpc_stream_events events = {.on_message = on_message,
                                                     .on_half_close = on_half_close,
@@ -350,6 +378,7 @@ static void on_open(void *ctx, struct rpc_stream *stream) {
         .service = service, .stream = stream, .timer.fire = on_timer, .renewal.fire = on_renewal};
     session->caller = kv_caller_of_stream(&service->backend, stream);
     session->port = kv_access_port(&session->caller);
+    session->port.submit = submit_attached;
     service->count++;
     wait_for_client(session);
     rpc_stream_accept(stream, &events, session);

@@ -16,8 +16,11 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "range/router/interactive/write_buffer.h"
+#include "txn/reserved.h"
 
 #define ARENA_BLOCK_BYTES 4096u
+/* What a lease's marker or attachment takes in a command at most, apart from the user's key. */
+#define LEASE_ROW_BYTES (TXN_RESERVED_PREFIX_BYTES + 32U)
 #define RUN_AGAIN "run the transaction again under the same request id"
 #define RUN_AGAIN_UNDER_KEY "run the transaction again under the same idempotency key"
 #define DEADLOCK "its holder is waiting too, which may be a deadlock; "
@@ -47,6 +50,7 @@ struct router_txn {
     uint32_t span_count;
     bool validates; /* something was read for update */
     size_t charged_parts, charged_bytes;
+    int64_t last_lease; /* that a write has named, even a dropped one; 0: none */
     /* ---- the call that is under way ---- */
     enum { CALL_NONE, CALL_AWAITED, CALL_ABANDONED } call;
     struct arena call_arena;
@@ -190,7 +194,8 @@ static void end_too_large(struct router_txn *txn) {
         end(txn, ROUTER_TXN_TOO_LARGE,
             SLICE_LITERAL(
                 "a transaction is limited to 10000 keys, and to 10 MiB with their values; each "
-                "further write of a key counts again. Split it up, or begin it read-only"));
+                "further write of a key counts again, and a lease adds 4 KiB to a write. Split it "
+                "up, or begin it read-only"));
 }
 
 static bool charge(struct router_txn *txn, size_t bytes, bool paired) {
@@ -487,6 +492,30 @@ void router_txn_write(struct router_txn *txn, const struct txn_op *op) {
         router_buffer_add(&txn->writes, &txn->arena, op);
 }
 
+/* The port adds an attachment for each such put, and a guard for each lease. */
+static void charge_lease(struct router_txn *txn, struct slice key, int64_t lease) {
+    bool guarded = lease == txn->last_lease;
+    txn->last_lease = lease;
+    if (charge(txn, LEASE_ROW_BYTES + key.len, false) && !guarded)
+        (void)charge(txn, LEASE_ROW_BYTES, false); /* a failure ends the transaction */
+}
+
+/* Only a put can carry a lease, so an insert is one without a value and then that put. */
+void router_txn_write_with_lease(struct router_txn *txn, const struct txn_op *op, int64_t lease) {
+    if (!may_write(txn)) return;
+    if (lease == 0 || (op->kind != TXN_OP_PUT && op->kind != TXN_OP_INSERT)) {
+        end(txn, ROUTER_TXN_INVALID,
+            SLICE_LITERAL("a write with a lease needs the lease's id, and a put or an insert"));
+        return;
+    }
+    if (op->kind == TXN_OP_INSERT)
+        router_txn_write(txn, &(struct txn_op){.kind = TXN_OP_INSERT, .key = op->key});
+    const struct txn_op put = {
+        .kind = TXN_OP_PUT, .tracked = true, .key = op->key, .value = op->value, .lease = lease};
+    router_txn_write(txn, &put);
+    charge_lease(txn, op->key, lease);
+}
+
 void router_txn_set_result(struct router_txn *txn, struct slice result) {
     const struct router_once once = {.key = txn->once.key, .result = result};
     struct buf error = {0};
@@ -510,6 +539,11 @@ void router_txn_roll_back_to(struct router_txn *txn, uint64_t savepoint) {
 
 /* ---- the commit ---- */
 
+static bool has_lease_ended(const struct router_txn *txn, const struct txn_outcome *outcome) {
+    return outcome->result == TXN_REFUSED_GUARD && outcome->index >= txn->command.guard_count &&
+           txn_command_uses_meta(&txn->command);
+}
+
 static void end_refused(struct router_txn *txn, const struct txn_outcome *outcome) {
     const struct txn_command *command = &txn->command;
     enum router_txn_state state = ROUTER_TXN_REFUSED;
@@ -520,6 +554,11 @@ static void end_refused(struct router_txn *txn, const struct txn_outcome *outcom
         if (conflict) state = ROUTER_TXN_CONFLICT;
         buf_printf(&text, "an attempt under this request id was not committed: %s",
                    conflict ? "a conflict; " RUN_AGAIN : txn_result_text(outcome->result));
+    } else if (has_lease_ended(txn, outcome)) {
+        state = ROUTER_TXN_ABORTED;
+        txn->outcome.lease_ended = true;
+        buf_printf(&text, "a lease that a write names has ended, or never existed; nothing was "
+                          "written. Grant a new lease");
     } else if (conflict) {
         state = ROUTER_TXN_CONFLICT;
         if (outcome->index < command->guard_count)

@@ -45,7 +45,7 @@ enum router_txn_state {
     ROUTER_TXN_CONFLICT,
     ROUTER_TXN_UNAVAILABLE, /* overload, no quorum */
     /* ---- not committed ---- */
-    ROUTER_TXN_ABORTED, /* all that router_txn_status knows */
+    ROUTER_TXN_ABORTED, /* all that router_txn_status knows; or `lease_ended` */
     ROUTER_TXN_REFUSED, /* by an insert or an add, or for its request id */
     ROUTER_TXN_DEADLINE,
     ROUTER_TXN_TOO_LARGE,
@@ -66,6 +66,7 @@ struct router_txn_outcome {
     /* Under an idempotency key, as in router_once_reply: */
     struct slice result;
     bool steps_differed;
+    bool lease_ended; /* ABORTED: a write named a lease that has ended, or never existed */
 };
 /* The outcome is valid during the call, and no longer than its transaction. */
 typedef void router_txn_done_fn(void *ctx, const struct router_txn_outcome *outcome);
@@ -106,6 +107,10 @@ struct router_request router_txn_renewal(struct router_txn *txn);
 /* Buffers a copy. Inserts and bounds are judged at the commit. A write that cannot be taken ends
  * the transaction, so that no commit is without it. */
 void router_txn_write(struct router_txn *txn, const struct txn_op *op);
+/* Likewise for a put or insert whose key ends with the lease. The commit has a tracked put for it,
+ * so the port must attach those (range/leases/write.h). The failure of a guard that the port has
+ * added means `lease_ended`. */
+void router_txn_write_with_lease(struct router_txn *txn, const struct txn_op *op, int64_t lease);
 /* Copies what the commit stores under the idempotency key. Without a key, or with a result that is
  * too large, the transaction ends. */
 void router_txn_set_result(struct router_txn *txn, struct slice result);
