@@ -139,6 +139,17 @@ class Keys(unittest.TestCase):
             return str((failure(lambda: get(ada, key)), ada.Write(probe))).replace(key.decode(), "")
         self.assertEqual(answers(b"s/1"), answers(b"s/2"))
 
+    def test_a_lease_in_a_transaction_gives_no_more_rights(self):
+        lease = ada.GrantLease(kv.LeaseRequest(ttl_ms=600_000), timeout=30).lease.id
+        for key, state in (b"s/leased", kv.Outcome.DENIED), (b"a/leased", kv.Outcome.COMMITTED):
+            write = {"operations": [{"key": key, "insert": b"1"}]}
+            steps = [{"begin": {}}, {"write": write, "lease": lease}, {"commit": {}}]
+            *_, last = ada.Transact((kv.TransactRequest(**step) for step in steps), timeout=30)
+            self.assertEqual(last.outcome.state, state)
+        self.assertEqual((get(root, b"s/leased"), get(root, b"a/leased")), (b"", b"1"))
+        ada.RevokeLease(kv.LeaseRequest(id=lease), timeout=30)
+        self.assertEqual(get(root, b"a/leased"), b"")
+
     def test_open_streams_follow_a_lost_permission(self):
         eve = add_user("eve", "e/", "y/", "z/")
         calls = queue.SimpleQueue()

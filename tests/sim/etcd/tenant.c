@@ -3,6 +3,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "range/leases/write.h"
+#include "range/router/interactive/interactive.h"
+
 #define TTL_US (LEASE_TTL_MS_MIN * UINT64_C(1000))
 #define SURE_US (TTL_US * 9 / 10) /* a reaper's clock may run fast */
 #define POLL_US 150000U
@@ -23,8 +26,9 @@ struct tenant {
     uint64_t step_us;       /* when this one was first sent */
     uint64_t sure_until_us; /* the lease or hold lasts so long at least */
     int64_t id;
-    bool ended;         /* it was told so */
-    uint32_t confirmed; /* holds, each of which has added 1 */
+    bool ended;             /* it was told so */
+    uint32_t confirmed;     /* holds, each of which has added 1 */
+    struct router_txn *txn; /* of ATTACH; the lease's id chooses whether, and of which kind */
 };
 
 static uint64_t env_now_us(void *ctx) {
@@ -147,6 +151,67 @@ static void on_reply(void *ctx, const struct router_reply *reply) {
     }
 }
 
+/* ---- a key with a lease, in a transaction ---- */
+
+static void submit_attached(void *ctx, const struct router_request *request, router_done_fn *done,
+                            void *done_ctx) {
+    struct sim_router *router = ctx;
+    struct arena arena = {0};
+    const struct router_request attached = lease_attach_request(request, &arena);
+    router_submit_narrowed(router->router, &attached, env_now_us(router), done, done_ctx);
+    arena_done(&arena);
+}
+
+static void end_transaction(struct tenant *tenant, bool decided) {
+    router_txn_free(tenant->txn);
+    tenant->txn = NULL;
+    if (decided)
+        go(tenant, READ_KEY, TTL_US * 7 / 10);
+    else
+        repeat(tenant);
+}
+
+/* An insert is refused if an outage has outlasted the record of an earlier attempt. */
+static void on_committed(void *ctx, const struct router_txn_outcome *outcome) {
+    struct tenant *tenant = ctx;
+    ASSERT(outcome->state != ROUTER_TXN_INVALID && outcome->state != ROUTER_TXN_TOO_LARGE);
+    if (outcome->lease_ended) note_end(tenant);
+    end_transaction(tenant, outcome->lease_ended || outcome->state == ROUTER_TXN_COMMITTED ||
+                                outcome->state == ROUTER_TXN_REFUSED);
+}
+
+/* The write that is dropped names a lease that never was. */
+static void write_and_commit(struct tenant *tenant) {
+    const struct txn_op op = {.kind = tenant->id & 2 ? TXN_OP_INSERT : TXN_OP_PUT,
+                              .key = slice_from_text(tenant->key),
+                              .value = SLICE_LITERAL("leased")};
+    router_txn_write_with_lease(tenant->txn, &op, tenant->id);
+    uint64_t savepoint = router_txn_view(tenant->txn).savepoint;
+    router_txn_write_with_lease(tenant->txn, &op, -1);
+    router_txn_roll_back_to(tenant->txn, savepoint);
+    router_txn_commit(tenant->txn, on_committed, tenant);
+}
+
+static void on_transaction_read(void *ctx, const struct router_reply *reply) {
+    if (reply->code == ROUTER_OK)
+        write_and_commit(ctx);
+    else
+        end_transaction(ctx, false);
+}
+
+static void begin_transaction(struct tenant *tenant, struct sim_router *router, struct slice id) {
+    const struct router_port port = {
+        .ctx = router, .submit = submit_attached, .now_us = env_now_us};
+    const struct router_txn_options options = {.request_id = id, .call_timeout_us = 2 * TTL_US};
+    const struct slice key = slice_from_text(tenant->key);
+    const struct router_request get = {.op = ROUTER_GET, .key_count = 1, .keys = &key};
+    tenant->txn = router_txn_new(&port, &options);
+    if (tenant->id & 4)
+        router_txn_read(tenant->txn, &get, false, on_transaction_read, tenant);
+    else
+        write_and_commit(tenant);
+}
+
 /* ---- requests ---- */
 
 static void send_to_leases(struct tenant *tenant, struct sim_router *router, struct slice id) {
@@ -203,7 +268,9 @@ static void act(struct sim *sim, struct sim_timer *timer) {
     }
     char id[32];
     (void)snprintf(id, sizeof(id), "%s#%u", tenant->key, tenant->steps); /* it fits */
-    if (tenant->step == ATTACH)
+    if (tenant->step == ATTACH && (tenant->id & 1))
+        begin_transaction(tenant, router, slice_from_text(id));
+    else if (tenant->step == ATTACH)
         send_put(tenant, router, slice_from_text(id));
     else if (tenant->step == READ_KEY || tenant->step >= READ_SUM)
         send_get(tenant, router);
