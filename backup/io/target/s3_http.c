@@ -6,6 +6,7 @@
 #include <openssl/evp.h>
 #include <openssl/md5.h>
 #include <openssl/sha.h>
+#include <unistd.h>
 
 #include "backup/io/blocking.h"
 #include "backup/io/library.h"
@@ -63,6 +64,19 @@ static void note(struct exchange *exchange, CURLcode result) {
     if (exchange->result == CURLE_OK) exchange->result = result;
 }
 
+/* The archive brings Debian's libcurl, which knows only Debian's place for the system's certificate
+ * authorities. Returns the place that Red Hat's or SUSE's systems use, or NULL for libcurl's own.
+ */
+static const char *foreign_ca_file(void) {
+    static const char *const files[] = {"/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+                                        "/etc/ssl/ca-bundle.pem", NULL};
+    if (access("/etc/ssl/certs/ca-certificates.crt", F_OK) == 0) return NULL;
+    const char *const *file = files;
+    while (*file && access(*file, F_OK) != 0)
+        file++;
+    return *file;
+}
+
 static enum status set_server(struct backup_s3_http *http, const struct backup_s3_server *server,
                               struct buf *error) {
     const char *endpoint = server->endpoint ? server->endpoint : "";
@@ -84,7 +98,8 @@ static enum status set_server(struct backup_s3_http *http, const struct backup_s
     struct buf signing = {0};
     buf_printf(&signing, "aws:amz:%s:s3", region);
     http->signing = buf_text(&signing);
-    if (server->ca_file) http->ca_file = memory_copy_text(server->ca_file);
+    const char *ca_file = server->ca_file ? server->ca_file : foreign_ca_file();
+    if (ca_file) http->ca_file = memory_copy_text(ca_file);
     return STATUS_OK;
 }
 
