@@ -28,6 +28,7 @@ packages_placement="iproute2 python3"
 packages_split="python3 python3-grpcio python3-protobuf protobuf-compiler-grpc"
 packages_slow="strace python3"
 packages_package="build-essential debhelper fakeroot git lintian"
+packages_archive="binutils patchelf python3"
 packages_package_test="debootstrap iproute2 systemd-container"
 packages_lint_new="git clang-tidy shellcheck python3-flake8 python3-mypy $packages_etcd_go
     golang-google-grpc-dev protoc-gen-go-1-3"

@@ -1,17 +1,25 @@
-# ./dev package: build the Debian packages, and optionally test them in a clean root
+# ./dev package: build the archive and the Debian packages, and optionally test them in clean roots
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
+
+# shellcheck source=.dev/bare_roots.sh
+source .dev/bare_roots.sh
 
 command_help() {
     cat <<'TEXT'
 ./dev package [--test [--by-hand]]
+./dev package --archive [--test]
 
 Builds flotilla, libflotilla1, libflotilla-dev and flotilla-bench into build/package/, from a copy
-of the tree, and runs lintian. The program is linked with the libraries for production, which the
-first run compiles (./dev libraries). Ends with one line of JSON; exit code 0 only if lintian finds
-no error and the test, if asked for, passes. debian/README.md tells how to use them.
+of the tree, and runs lintian. Beside them it puts an archive of the same program, for any Linux
+with glibc 2.34 or later. The program is linked with the libraries for production, which the first
+run compiles (./dev libraries). Needs Debian 12. Ends with one line of JSON; exit code 0 only if
+lintian finds no error and the tests, if asked for, pass. docs/deploy.md tells how to install.
 
-    --test      as root: installs, starts, upgrades, removes and purges them in a clean Debian 12.
-                It comes from this machine's apt sources, and stays in build/package-root/.
+    --archive   builds only the archive, from build/production/, without debhelper and lintian
+    --test      as root: installs, starts, upgrades, removes and purges the packages in a clean
+                Debian 12, which stays in build/package-root/. Runs the archive in a bare Debian 12
+                and 13, and with micromamba on glibc 2.34; these stay in ~/.cache/flotilla/.
+                Debian comes from this machine's apt sources.
     --by-hand   starts the units' command lines without systemd, also where systemd-nspawn can run
 TEXT
 }
@@ -52,20 +60,51 @@ build_packages() { # version
         die "the build of the packages failed; see above"
 }
 
+build_archive() { # program
+    say "Packing the archive"
+    rm -f build/package/*.tar.gz{,.sha256}
+    /usr/bin/python3 -B .dev/archive.py "$1" build/package || die "packing the archive failed; see above"
+}
+
+test_archive() { # archive
+    local glibc=()
+    bare_debian bookworm
+    bare_debian trixie
+    if command -v micromamba >/dev/null; then
+        oldest_glibc
+        glibc=("$cache/bare-glibc-2.34/root")
+    else
+        say "The archive is not tried with glibc 2.34: that needs micromamba"
+    fi
+    tests/package/bare_roots.py "$1" "$cache"/bare-{bookworm,trixie}/root "${glibc[@]}" >&2 ||
+        die "the test of the archive failed; see above"
+}
+
 command_run() {
-    local version tested=null
-    [[ $* =~ ^(--test( --by-hand)?)?$ ]] || die "package: unexpected arguments '$*'; see ./dev package --help"
-    [[ $# -eq 0 || $(id -u) -eq 0 ]] || die "package: a clean root needs root; run sudo ./dev package $*"
-    need "$packages_build $packages_package ${1:+$packages_package_test}"
+    local version archive alone="" test="" tested=null
+    [[ $* =~ ^(--test( --by-hand)?|--archive( --test)?|--test\ --archive)?$ ]] ||
+        die "package: unexpected arguments '$*'; see ./dev package --help"
+    [[ $* != *--archive* ]] || alone=yes
+    [[ $* != *--test* ]] || test=yes
+    [[ -z $test || $(id -u) -eq 0 ]] || die "package: a clean root needs root; run sudo ./dev package $*"
     version=$(cmd/version.sh .)
-    build_packages "$version"
-    say "lintian"
-    lintian --fail-on error build/package/*.changes >&2 ||
-        die "lintian found errors; lintian-explain-tags TAG says how to fix each"
-    if [[ $# -gt 0 ]]; then
-        tests/package/clean_root.sh build/package build/package-root "${@:2}" >&2 ||
+    if [[ -n $alone ]]; then
+        need "$packages_build $packages_archive ${test:+debootstrap iproute2}"
+        build_production cmd/flotilla
+        archive=$(build_archive build/production/cmd/flotilla) || exit
+    else
+        need "$packages_build $packages_package $packages_archive ${test:+$packages_package_test}"
+        build_packages "$version"
+        archive=$(build_archive build/package/tree/build/cmd/flotilla) || exit
+        say "lintian"
+        lintian --fail-on error build/package/*.changes >&2 ||
+            die "lintian found errors; lintian-explain-tags TAG says how to fix each"
+        [[ -z $test ]] || tests/package/clean_root.sh build/package build/package-root "${@:2}" >&2 ||
             die "the test of the packages failed; see above. Its root stays in build/package-root/run"
+    fi
+    if [[ -n $test ]]; then
+        test_archive "$archive"
         tested=true
     fi
-    echo "{\"version\":\"$version\",\"directory\":\"build/package\",\"tested\":$tested}"
+    echo "{\"version\":\"$version\",\"directory\":\"build/package\",\"archive\":\"$archive\",\"tested\":$tested}"
 }

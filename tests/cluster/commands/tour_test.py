@@ -19,8 +19,7 @@ def blocks(title):
     """The commands of the section, a list of shell texts."""
     with open(os.path.join(cluster.ROOT, "docs/getting-started.md"), encoding="utf-8") as file:
         section = file.read().split(f"\n## {title}\n")[1].split("\n## ")[0]
-    # `export PATH` in the texts would find the release build, which is another binary.
-    return re.findall(r"```sh\n(?:export PATH=[^\n]*\n)?(.*?)```", section, re.DOTALL)
+    return re.findall(r"```sh\n(.*?)```", section, re.DOTALL)
 
 
 class Tour(unittest.TestCase):
