@@ -30,7 +30,12 @@ class InTransactions(unittest.TestCase):
 
     def stored(self, prefix):
         scan = self.kv.ScanRequest(start=prefix, end=prefix + b"\xff")
-        rows = self.store.Scan(scan, timeout=30).rows
+        page = self.store.Scan(scan, timeout=30)
+        rows = list(page.rows)
+        while page.more:  # a page may end early, as it does right after a revocation
+            scan.page_token = page.next_page_token
+            page = self.store.Scan(scan, timeout=30)
+            rows += page.rows
         return {row.key[len(prefix):]: row.value for row in rows}
 
     def steps(self, *steps, **begin):
