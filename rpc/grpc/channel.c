@@ -77,7 +77,7 @@ void rpc_channel_note_end(struct rpc_channel *channel, struct slice status_text)
 }
 
 bool rpc_channel_usable(const struct rpc_channel *channel, const char *method) {
-    if (channel->too_slow) return false;
+    if (channel->too_slow || channel->passed_over) return false;
     if (!channel->tls) return true;
     if (channel->server_renewed) return false;
     return tls_client_covers(channel->tls, method) && !tls_client_outdated(channel->tls);

@@ -14,8 +14,9 @@ struct rpc_channel {
     struct tls_client *tls; /* NULL: plaintext */
     bool server_renewed;    /* a stream has heard that the server has another certificate by now */
     uint32_t connect_timeout_ms;
-    bool too_slow;  /* that was not enough, and a successor may have more */
-    bool connected; /* ever: a call was answered, or a stream opened */
+    bool too_slow;    /* that was not enough, and a successor may have more */
+    bool passed_over; /* its server did not serve, and the next connection may reach another */
+    bool connected;   /* ever: a call was answered, or a stream opened */
 };
 
 /* With TLS, it connects only to a server whose certificate entitles it to serve `method`. */

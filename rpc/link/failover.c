@@ -8,6 +8,8 @@
 /* A search looks at the clock so often. If a look is that late, the loop has stood still. */
 #define PULSE_US 250000u
 #define STALL_US 750000u
+/* An address that keeps refusing gets a new connection at most so often. */
+#define RECONNECT_US 1000000u
 
 #define TOKEN_OVERDUE \
     "the token has expired, and the new login got no answer; is placement running?"
@@ -15,6 +17,7 @@
 struct endpoint {
     struct buf address;        /* with a zero byte */
     struct rpc_client *client; /* NULL: not asked since another one has taken a call */
+    uint64_t keep_until_us;    /* its connection is not given up before */
 };
 
 struct round {
@@ -76,6 +79,15 @@ static void reset_reason(struct rpc_failover *failover) {
 static void move_on(struct rpc_failover *failover) {
     failover->at = (failover->at + 1) % failover->count;
     failover->excused = false;
+}
+
+/* Behind a balancer, only a new connection can lead to another server. */
+static void give_up_connection(struct rpc_failover *failover) {
+    struct endpoint *endpoint = &failover->endpoints[failover->at];
+    uint64_t now_us = rpc_loop_now_us(failover->loop);
+    if (now_us < endpoint->keep_until_us) return;
+    endpoint->keep_until_us = now_us + RECONNECT_US;
+    endpoint->client->channel->passed_over = true;
 }
 
 static void begin_round(struct rpc_failover *failover) {
@@ -214,6 +226,7 @@ enum rpc_failover_verdict rpc_failover_end(struct rpc_failover *failover,
                                            const struct rpc_status *status) {
     rpc_timer_stop(failover->loop, &failover->turn_timer);
     if (failover->taken) {
+        if (status->code == RPC_UNAVAILABLE) give_up_connection(failover);
         /* A call that has ended for new credentials stays with its server. */
         if (status->code == RPC_UNAVAILABLE || status->code == RPC_RESOURCE_EXHAUSTED)
             move_on(failover);
@@ -231,6 +244,7 @@ enum rpc_failover_verdict rpc_failover_end(struct rpc_failover *failover,
     if (verdict == RPC_FAILOVER_DENIED && has_newer_credentials(failover))
         return RPC_FAILOVER_NEXT; /* the same server, with those */
     note_failure(failover, verdict, status);
+    if (verdict == RPC_FAILOVER_REFUSED) give_up_connection(failover);
     move_on(failover);
     bool over = verdict == RPC_FAILOVER_DENIED || failover->round.failed == failover->count;
     return over ? end_round(failover) : RPC_FAILOVER_NEXT;

@@ -4,6 +4,9 @@
  * loses its turn, but its channel goes on connecting. So a frozen server costs a round little, and
  * a slow one is ready in a later round.
  *
+ * A server that refuses or ends a call because it cannot serve also loses its connection, at most
+ * once a second. A busy one keeps it.
+ *
  * A library's loop stands still between its calls. What has failed meanwhile, or before, says
  * nothing about the servers: the search begins anew.
  *

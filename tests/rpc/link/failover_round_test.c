@@ -152,3 +152,38 @@ Test(rpc_failover_round, a_search_that_is_given_up_leaves_no_timer) {
     failover = NULL;
     loop = NULL;
 }
+
+/* Asks the only address, and tells whether the next attempt will make a new connection. */
+static bool reconnects_after(struct ending ending, bool is_taken) {
+    begin();
+    if (is_taken) rpc_failover_taken(failover);
+    cr_assert_neq(end(ending), RPC_FAILOVER_NEXT);
+    struct rpc_channel *before = rpc_channel_ref(asked->channel);
+    begin();
+    bool is_new = asked->channel != before;
+    rpc_channel_unref(before);
+    return is_new;
+}
+
+static void keep_one_address(void) {
+    rpc_failover_free(failover);
+    failover = rpc_failover_new(loop, A, "a router");
+}
+
+Test(rpc_failover_round, passing_over_the_only_address_makes_a_new_connection) {
+    keep_one_address();
+    cr_assert(reconnects_after(starting, false));
+    keep_one_address();
+    cr_assert(reconnects_after(starting, true));
+}
+
+Test(rpc_failover_round, refusals_cause_no_storm_of_connections) {
+    keep_one_address();
+    cr_assert_not(reconnects_after(busy, false));
+    cr_assert_not(reconnects_after(busy, true));
+    uint64_t began_us = rpc_loop_now_us(loop);
+    uint64_t connections = 0;
+    for (int i = 0; i < 50; i++)
+        connections += reconnects_after(starting, false);
+    cr_assert_leq(connections, 1 + (rpc_loop_now_us(loop) - began_us) / 1000000);
+}
