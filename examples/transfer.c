@@ -46,8 +46,10 @@ int main(int argc, char **argv) {
                         "AMOUNT is a whole number above 0, in digits alone: 250000\n");
         return 2;
     }
-    const struct flotilla_config config = {
-        .size = sizeof(config), .addresses = argv[1], .certs_dir = getenv("FLOTILLA_CERTS_DIR")};
+    const struct flotilla_config config = {.size = sizeof(config),
+                                           .addresses = argv[1],
+                                           .certs_dir = getenv("FLOTILLA_CERTS_DIR"),
+                                           .spread = true};
     char error[FLOTILLA_ERROR_BYTES];
     struct flotilla *db = flotilla_connect(&config, error);
     if (!db) {

@@ -94,15 +94,26 @@ static enum status await_map(struct flotilla *db, struct buf *error) {
     return STATUS_UNAVAILABLE;
 }
 
+/* All that dials begins at the head of this list, and goes round. */
+static void list_addresses(struct flotilla *db, const struct flotilla_config *config) {
+    const char *all = addresses_of(config);
+    const char *first = all;
+    uint64_t count = 1;
+    for (const char *at = all; config->spread && is_set(config->addresses) && *at; at++)
+        if (*at == ',' && prng_between(&db->prng, 1, ++count) == 1) first = at + 1;
+    buf_printf(&db->addresses, "%s", first);
+    if (first != all) buf_printf(&db->addresses, ",%.*s", (int)(first - all - 1), all);
+}
+
 static enum status open_with(struct flotilla *db, const struct flotilla_config *config,
                              struct buf *error) {
-    buf_printf(&db->addresses, "%s", addresses_of(config));
+    prng_init(&db->prng, prng_seed_from_system());
+    list_addresses(db, config);
     db->route = (struct library_route_config){.addresses = (const char *)db->addresses.data,
                                               .own_router = is_set(config->placement),
                                               .fail_fast = config->fail_fast,
                                               .insecure = config->insecure};
     db->reports.last.text = "";
-    prng_init(&db->prng, prng_seed_from_system());
     db->loop = loop_new_without_signals();
     enum status status = secure(db, config, error);
     if (status == STATUS_OK) status = library_client_new(db->loop, &db->route, error, &db->client);

@@ -95,6 +95,8 @@ struct flotilla_config {
     /* Logs in by password, and again before the token ends; `certs_dir` then needs ca.crt only.
      * NULL or "": the certificate names the user. */
     const char *user, *password;
+    /* If true, it begins at a random one of `addresses`, so that programs spread over them. */
+    uint64_t spread;
 };
 
 #define FLOTILLA_ERROR_BYTES 512

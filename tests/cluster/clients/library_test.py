@@ -14,6 +14,7 @@ import unittest
 
 import cluster
 from cluster import Cluster, run, wait_until
+from proxy import Proxy
 
 BUILD = pathlib.Path(cluster.BIN).resolve().parents[1]
 SANITIZED = BUILD.name == "asan"
@@ -62,6 +63,15 @@ def has_unread_bytes(port):
     rows = (line.split() for table in pathlib.Path("/proc/net").glob("tcp*")
             for line in table.read_text().splitlines()[1:])
     return any(row[1].endswith(f":{port:04X}") and int(row[4].split(":")[1], 16) > 0 for row in rows)
+
+
+class Bytes(ctypes.Structure):
+    _fields_ = [("data", ctypes.c_char_p), ("len", ctypes.c_size_t)]
+
+
+class Config(ctypes.Structure):
+    _fields_ = [("size", ctypes.c_size_t), ("addresses", ctypes.c_char_p), ("others", ctypes.c_void_p * 5),
+                ("spread", ctypes.c_uint64)]
 
 
 class Library(unittest.TestCase):
@@ -129,11 +139,27 @@ class Library(unittest.TestCase):
             self.assertRegex(as_ada("placement", "2")[1], "became 2\n")
 
     @unittest.skipIf(SANITIZED, "Python cannot load a sanitized library")
+    def test_spread_begins_at_any_address(self):
+        library = ctypes.CDLL(str(installed["libdir"] / "libflotilla.so.1"))
+        library.flotilla_connect.restype = ctypes.c_void_p
+        error, row = ctypes.create_string_buffer(512), ctypes.create_string_buffer(256)
+        with small_cluster() as c:
+            proxies = [Proxy(0, c.router.port) for _ in range(3)]
+            addresses = ",".join(f"127.0.0.1:{proxy.port}" for proxy in proxies).encode()
+
+            def used_after_a_connection(size):
+                config = Config(size=size, addresses=addresses, spread=1)
+                db = ctypes.c_void_p(library.flotilla_connect(ctypes.byref(config), error))
+                self.assertEqual(library.flotilla_get(db, Bytes(b"k", 1), None, row), 0)
+                library.flotilla_close(db)
+                return [proxy.accepted > 0 for proxy in proxies]
+            for _ in range(5):  # a program of release 0.2.0 has no such member
+                self.assertEqual(used_after_a_connection(Config.spread.offset), [True, False, False])
+            wait_until("all are used", lambda: all(used_after_a_connection(ctypes.sizeof(Config))))
+
+    @unittest.skipIf(SANITIZED, "Python cannot load a sanitized library")
     def test_a_connection_outlives_its_router(self):
         """In this process, with SIGPIPE as a C program has it."""
-        class Bytes(ctypes.Structure):
-            _fields_ = [("data", ctypes.c_char_p), ("len", ctypes.c_size_t)]
-
         library = ctypes.CDLL(str(installed["libdir"] / "libflotilla.so.1"))
         library.flotilla_open.restype = ctypes.c_void_p
         key, row = Bytes(b"k", 1), ctypes.create_string_buffer(256)
