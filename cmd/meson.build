@@ -108,6 +108,7 @@ cmd_sources = files(
   'server/cold_upgrade.c',
   'server/daemon.c',
   'server/disk_watch.c',
+  'server/isolation_watch.c',
   'server/member_identity.c',
   'server/node.c',
   'server/node_identity.c',

@@ -14,11 +14,13 @@
 #include "base/resources/reached.h"
 #include "base/telemetry/trace_file.h"
 #include "cmd/server/client_loops.h"
+#include "cmd/server/isolation_watch.h"
 #include "cmd/server/startup.h"
 #include "cmd/signals.h"
 #include "etcd/json/api.h"
 #include "etcd/server/gateway.h"
 #include "rpc/grpc/resolver.h"
+#include "rpc/grpc/server/dismiss.h"
 #include "rpc/http/metrics.h"
 #include "rpc/metrics.h"
 #include "rpc/replaced_functions/replaced.h"
@@ -133,6 +135,43 @@ enum status daemon_admit(struct daemon *daemon, const char *placement,
     return status;
 }
 
+/* ---- cut off from all other servers ---- */
+
+static void isolation_changed(void *ctx, bool is_cut_off) {
+    struct daemon *daemon = ctx;
+    if (is_cut_off)
+        log_warn("cut_off", "action=\"clients are sent away until another server answers\" "
+                            "way_out=\"check the network, and that the other servers run\"");
+    else
+        log_info("cut_off_ended", "action=\"clients may stay\"");
+    rpc_health_suspend(daemon->health, is_cut_off);
+    if (daemon->etcd_health) rpc_health_suspend(daemon->etcd_health, is_cut_off);
+}
+
+static void dismiss_clients(void *ctx) {
+    struct daemon *daemon = ctx;
+    rpc_server_dismiss_clients(daemon->server);
+    if (daemon->gateway) rpc_server_dismiss_clients(gateway_server(daemon->gateway));
+}
+
+static void watch_isolation(struct daemon *daemon) {
+    if (!daemon->role->list_nodes) return;
+    daemon->isolation = isolation_watch_new(
+        &(struct isolation_watch_config){.loop = daemon->loop,
+                                         .placement = router_runtime_placement(daemon->runtime),
+                                         .list_nodes = daemon->role->list_nodes,
+                                         .changed = isolation_changed,
+                                         .dismiss = dismiss_clients,
+                                         .ctx = daemon});
+}
+
+static void explain_unready(void *ctx, struct buf *reason) {
+    struct daemon *daemon = ctx;
+    daemon->role->explain_unready(daemon, reason);
+    if (reason->len == 0 && isolation_watch_is_cut_off(daemon->isolation))
+        buf_printf(reason, "cut off: neither placement nor any node answers; check the network");
+}
+
 /* ---- ports ---- */
 
 enum status daemon_listen(struct daemon *daemon, struct buf *error) {
@@ -159,7 +198,7 @@ static enum status serve_http(struct daemon *daemon, struct buf *error) {
     }
     daemon->monitoring = (struct http_monitoring){.role = daemon->role->table->command,
                                                   .version = common_version(),
-                                                  .explain_unready = daemon->role->explain_unready,
+                                                  .explain_unready = explain_unready,
                                                   .render_state = daemon->role->render_state,
                                                   .ctx = daemon};
     http_monitoring_add(daemon->http, &daemon->monitoring);
@@ -278,6 +317,7 @@ enum status daemon_ready(struct daemon *daemon, const char *fields, struct buf *
     enum status status = serve_etcd(daemon, error);
     if (status != STATUS_OK) return status;
     daemon->state = DAEMON_SERVING;
+    watch_isolation(daemon);
     log_info("ready", "%s%saddress=%s", fields, fields[0] ? " " : "", address);
     status = file[0] ? common_write_file(file, address, error) : STATUS_OK;
     if (status == STATUS_OK) notify_systemd(SLICE_LITERAL("READY=1"));
@@ -365,6 +405,8 @@ static enum status open_all(struct daemon *daemon, struct buf *error) {
 }
 
 static void close_all(struct daemon *daemon) {
+    isolation_watch_free(daemon->isolation);
+    daemon->isolation = NULL;
     if (daemon->role->end) daemon->role->end(daemon);
     signals_free(daemon->signals);
     http_server_free(daemon->http);

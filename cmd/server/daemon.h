@@ -135,6 +135,7 @@ struct daemon {
     struct gateway *gateway;            /* with --etcd-listen, from daemon_ready on */
     struct etcd_json_server *etcd_json; /* likewise, if it serves HTTP */
     struct rpc_health *etcd_health;     /* of the gateway's port */
+    struct isolation_watch *isolation;  /* of a node or a router, from daemon_ready on */
 };
 
 /* A step fails with a sentence. SHUTDOWN is no failure: the process ends with exit code 0. */
@@ -160,7 +161,8 @@ struct daemon_role {
     void (*release)(void *ctx); /* the server is gone; the loop and the engine go next */
 
     void (*explain_unready)(void *ctx, struct buf *reason); /* as in struct http_monitoring */
-    void (*render_state)(void *ctx, struct buf *out);       /* likewise; optional */
+    void (*list_nodes)(void *ctx, struct buf *out);         /* as in isolation_watch.h; optional */
+    void (*render_state)(void *ctx, struct buf *out); /* as in struct http_monitoring; optional */
 };
 
 /* Runs the server and returns its exit code. Set `role`, `common` and `options`; zero the rest. */

@@ -585,6 +585,10 @@ static void explain_unready(void *ctx, struct buf *reason) {
     if (reason->len == 0) rpc_catch_up_explain(process->catch_up, reason);
 }
 
+static void list_nodes(void *ctx, struct buf *out) {
+    rpc_node_list_peers(((const struct node_process *)ctx)->node, out);
+}
+
 static enum status check_options(const struct node_options *options, struct buf *error) {
     if (options->heartbeat_ms < options->tick_ms) {
         buf_printf(error, "--heartbeat-ms (%" PRIu64 ") must be at least --tick-ms (%" PRIu64 ")",
@@ -719,6 +723,7 @@ static const struct daemon_role role = {
     .close = close_node,
     .release = release,
     .explain_unready = explain_unready,
+    .list_nodes = list_nodes,
 };
 
 static int cmd_node(const struct command_args *args) {

@@ -8,6 +8,7 @@
 #include "range/router/metrics.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/placement/router_report.h"
+#include "rpc/router/node_client.h"
 #include "rpc/router/router_runtime.h"
 #include "rpc/security/policy_feed.h"
 
@@ -161,6 +162,10 @@ static void explain_unready(void *ctx, struct buf *reason) {
         router_runtime_explain_unmapped(process->runtime, reason);
 }
 
+static void list_nodes(void *ctx, struct buf *out) {
+    rpc_node_client_list(router_runtime_nodes(((const struct router_process *)ctx)->runtime), out);
+}
+
 static bool serves(void *ctx) {
     const struct router_process *process = ctx;
     return process->daemon.state == DAEMON_SERVING && router_runtime_mapped(process->runtime);
@@ -205,6 +210,7 @@ static const struct daemon_role role = {
     .close = close_router,
     .release = release,
     .explain_unready = explain_unready,
+    .list_nodes = list_nodes,
 };
 
 static int cmd_router(const struct command_args *args) {

@@ -428,7 +428,9 @@ void rpc_stream_end(struct rpc_stream *stream, enum rpc_code code, const char *t
 }
 
 void rpc_stream_end_for_stop(void *ctx, struct rpc_stream *stream) {
-    rpc_stream_end(stream, RPC_UNAVAILABLE, "the server is shutting down; ask another");
+    rpc_stream_end(stream, RPC_UNAVAILABLE,
+                   stream->dismissed ? "the server is cut off from its cluster; ask another"
+                                     : "the server is shutting down; ask another");
 }
 
 void rpc_stream_close(struct rpc_stream *stream, enum rpc_code code, const char *format, ...) {

@@ -73,6 +73,7 @@ struct rpc_stream {
     uint64_t announced_certificate;        /* server: its digest, as the client was told */
     bool outlives_token;                   /* server: rpc_stream_outlive_token */
     bool unauthorized;                     /* server: closed for that */
+    bool dismissed;                        /* server: rpc_server_dismiss_clients has met it */
     uint64_t cut_us;              /* server: when it was ended for not reading; 0: it was not */
     bool finished;                /* close_tag has come */
     bool opened;                  /* client: the peer has taken the call */

@@ -59,3 +59,10 @@ void rpc_node_open_snapshot(void *ctx, struct rpc_stream *stream) {
 void rpc_node_end_book(struct rpc_node *node) {
     rpc_peers_end_book(&node->peers);
 }
+
+void rpc_node_list_peers(const struct rpc_node *node, struct buf *out) {
+    for (const struct idmap_node *at = NULL; (at = idmap_next(&node->peers.map, at));) {
+        const char *address = CONTAINER_OF(at, struct rpc_peer, map_node)->address;
+        if (address) buf_printf(out, "%s,", address);
+    }
+}

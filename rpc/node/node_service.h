@@ -68,5 +68,7 @@ void rpc_node_set_address(struct rpc_node *node, uint64_t node_id, const char *a
  * that still runs would get votes for replicas whose tombstones are gone
  * (range/replica/tombstone.c). */
 void rpc_node_end_book(struct rpc_node *node);
+/* Appends "HOST:PORT," for each other node of the address book. */
+void rpc_node_list_peers(const struct rpc_node *node, struct buf *out);
 
 #endif

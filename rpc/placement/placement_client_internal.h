@@ -154,6 +154,7 @@ struct placement_client {
     uint32_t timeout_ms, backoff_ms_max;
     struct prng prng;
     bool closing;
+    uint64_t answers; /* placement_client_answers */
 
     /* Frees registration, heartbeats and oracle, when the members are gone. NULL: it has none. */
     void (*node_done)(struct placement_client *client);

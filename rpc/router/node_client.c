@@ -242,6 +242,11 @@ void rpc_node_client_set_address(struct rpc_node_client *client, uint64_t node_i
     if (client->local_node == 0 || entry->link) dial(entry);
 }
 
+void rpc_node_client_list(const struct rpc_node_client *client, struct buf *out) {
+    for (const struct idmap_node *at = NULL; (at = idmap_next(&client->nodes, at));)
+        buf_printf(out, "%s,", CONTAINER_OF(at, struct node_entry, map_node)->address);
+}
+
 uint64_t rpc_node_client_cluster(const struct rpc_node_client *client) {
     return client->identity.cluster_id;
 }

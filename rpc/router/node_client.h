@@ -28,6 +28,8 @@ enum status rpc_node_client_set_cluster(struct rpc_node_client *client,
 /* The address book, as placement tells it. Unchanged entries cost nothing. */
 void rpc_node_client_set_address(struct rpc_node_client *client, uint64_t node_id,
                                  const char *address);
+/* Appends "HOST:PORT," for each node of that book, but the one beside it. */
+void rpc_node_client_list(const struct rpc_node_client *client, struct buf *out);
 uint64_t rpc_node_client_cluster(const struct rpc_node_client *client); /* 0: not told yet */
 /* The address that a node advertises for clients; borrowed until the loop turns. Empty: it has
  * none, or there has been no direct link to it yet. */

@@ -31,13 +31,15 @@ struct watcher {
 
 struct rpc_health {
     struct list_node entries, watchers;
-    bool ended; /* nothing serves again */
+    bool ended;     /* nothing serves again */
+    bool suspended; /* nothing serves at present */
 };
 
 static enum serving_status find_status(const struct rpc_health *health, struct slice service) {
     LIST_FOR_EACH (at, &health->entries) {
         const struct health_entry *entry = CONTAINER_OF(at, struct health_entry, node);
-        if (slice_equal(slice_from_text(entry->service), service)) return entry->status;
+        if (slice_equal(slice_from_text(entry->service), service))
+            return health->suspended ? NOT_SERVING : entry->status;
     }
     return SERVICE_UNKNOWN;
 }
@@ -170,6 +172,11 @@ static void tell_all(const struct rpc_health *health) {
 
 void rpc_health_set(struct rpc_health *health, const char *service, bool serving) {
     find_or_add(health, service)->status = serving && !health->ended ? SERVING : NOT_SERVING;
+    tell_all(health);
+}
+
+void rpc_health_suspend(struct rpc_health *health, bool suspended) {
+    health->suspended = suspended;
     tell_all(health);
 }
 

@@ -16,6 +16,8 @@ struct rpc_health *rpc_health_new(struct rpc_server *server);
 void rpc_health_free(struct rpc_health *health); /* after rpc_server_free */
 /* `service`: "flotilla.v1.KeyValue", or "" for the whole server. Watchers are told. */
 void rpc_health_set(struct rpc_health *health, const char *service, bool serving);
+/* While it is suspended, no service serves, whatever is said of it. */
+void rpc_health_suspend(struct rpc_health *health, bool suspended);
 /* The server is about to stop: no service serves any more, whatever is said of it later. */
 void rpc_health_end(struct rpc_health *health);
 

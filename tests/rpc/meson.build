@@ -45,7 +45,7 @@ endforeach
 test('rpc_tls', executable('test_rpc_tls', files('harness/echo.c', 'security/tls_test.c'),
                            dependencies: [criterion_dep, rpc_dep]), kwargs: realtime)
 # Pipes, watches and logins over lists of scripted servers.
-test('rpc_failover', executable('test_rpc_failover', ['harness/certified.c', 'harness/echo.c', 'link/failover_round_test.c', 'link/failover_test.c', 'harness/slow_port.c', rpc_proto_headers],
+test('rpc_failover', executable('test_rpc_failover', ['harness/certified.c', 'harness/echo.c', 'link/failover_round_test.c', 'link/failover_test.c', 'link/isolation_test.c', 'harness/slow_port.c', rpc_proto_headers],
                                 include_directories: rpc_proto_inc, implicit_include_directories: false,
                                 dependencies: [criterion_dep, library_dep]), kwargs: realtime)
 # The HTTP server and its handlers.

@@ -371,6 +371,7 @@ static void disconnect_peers(struct rpc_timer *timer) {
 static void abandon(struct rpc_server *server) {
     server->freed = true;
     rpc_timer_stop(server->loop, &server->drain.timer);
+    rpc_timer_stop(server->loop, &server->dismiss_timer);
     while (!list_empty(&server->streams)) {
         struct list_node *first = server->streams.next;
         rpc_stream_abandon(CONTAINER_OF(first, struct rpc_stream, owner_node), RPC_SERVER_CUT_OFF);

@@ -25,6 +25,8 @@ struct rpc_call {
     const char *path;   /* the method's */
     enum rpc_role role; /* likewise */
     bool unauthorized;  /* cancelled for that; its handler has yet to answer */
+    bool dismissed;     /* it was open when the clients were sent away */
+    bool sent_away;     /* cancelled for that; its handler has yet to answer */
     bool released;      /* rpc_call_is_released */
     size_t request_bytes;
     struct account *account; /* counted, or NULL */
@@ -118,6 +120,22 @@ void rpc_server_abandon_calls(struct rpc_server *server) {
         rpc_carrier_unref(call->call);
         call->call = (struct rpc_carrier){0};
         rpc_loop_release(call->loop);
+    }
+}
+
+void rpc_server_dismiss_calls(struct rpc_server *server) {
+    LIST_FOR_EACH (at, &server->calls) {
+        struct rpc_call *call = CONTAINER_OF(at, struct rpc_call, node);
+        call->dismissed = rpc_server_dismisses(call->role, call->call);
+    }
+}
+
+void rpc_server_end_dismissed_calls(struct rpc_server *server) {
+    LIST_FOR_EACH (at, &server->calls) {
+        struct rpc_call *call = CONTAINER_OF(at, struct rpc_call, node);
+        if (!call->dismissed || call->sent_away) continue;
+        call->sent_away = true;
+        rpc_carrier_cancel(call->call, GRPC_STATUS_UNAVAILABLE, RPC_SERVER_DISMISSED);
     }
 }
 
@@ -283,7 +301,7 @@ struct account *rpc_call_account(const struct rpc_call *call) {
 }
 
 bool rpc_call_is_cut_off(const struct rpc_call *call) {
-    return !call->server || call->unauthorized;
+    return !call->server || call->unauthorized || call->sent_away;
 }
 
 void rpc_call_address(const struct rpc_call *call, struct buf *out) {

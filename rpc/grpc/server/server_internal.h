@@ -20,6 +20,9 @@
 #define RPC_SERVER_CUT_OFF \
     "the server is shutting down; the outcome of what was under way is unknown"
 
+#define RPC_SERVER_DISMISSED \
+    "the server is cut off from its cluster; the outcome of what was under way is unknown"
+
 #define RPC_SERVER_STOPPING "the server is shutting down; this attempt changed nothing"
 
 struct rpc_server;
@@ -93,6 +96,7 @@ struct rpc_server {
     _Atomic uint32_t call_count, stream_count;
     _Atomic size_t request_bytes; /* of `calls` */
     struct rpc_server_drain drain;
+    struct rpc_timer dismiss_timer; /* dismiss.c */
     /* ---- server_unread.c ---- */
     struct list_node unread;
     bool overdrawn; /* at the last sweep: RPC_OVERDRAFT_FACTOR */
@@ -157,6 +161,13 @@ void rpc_server_announce_renewal(struct rpc_server *server);
 void rpc_server_bound_unread(struct rpc_server *server);
 void rpc_server_free_when_idle(struct rpc_server *server);
 void rpc_server_abandon_calls(struct rpc_server *server);
+/* Whether rpc_server_dismiss_clients ends such a call or stream. A local one has no connection. */
+static inline bool rpc_server_dismisses(enum rpc_role role, struct rpc_carrier call) {
+    return role == RPC_ROLE_USER && call.core;
+}
+/* The first marks the unary calls that the second ends, unless they are answered by then. */
+void rpc_server_dismiss_calls(struct rpc_server *server);
+void rpc_server_end_dismissed_calls(struct rpc_server *server);
 /* Whether a drain waits for the calls and streams of methods with this role. */
 bool rpc_server_drain_awaits(enum rpc_role role);
 uint32_t rpc_server_count_awaited_calls(const struct rpc_server *server);
