@@ -3,26 +3,23 @@
 
 # ---- what a bare Debian 12 or 13 needs -------------------------------------------------------
 
-llvm_version=14 package_promtool=prometheus
-if grep -qsx VERSION_CODENAME=trixie /etc/os-release; then
-    llvm_version=19 package_promtool=promtool
-fi
-
+# No name has a version of LLVM or PostgreSQL: `need` finds those. probes.sh must know each package.
 packages_build="gcc g++ dpkg-dev patch libc6-dev meson ninja-build pkg-config libgrpc-dev librocksdb-dev libprotobuf-c-dev
     protobuf-c-compiler protobuf-compiler libcriterion-dev libjemalloc-dev libyaml-dev libxxhash-dev
     libcjson-dev libedit-dev libargon2-dev libssl-dev openssl libmicrohttpd-dev libgnutls28-dev
     libzstd-dev libcurl4-openssl-dev libexpat1-dev librdkafka-dev"
-packages_clang="clang libclang-rt-$llvm_version-dev"
-packages_test="git $packages_clang lld llvm-$llvm_version valgrind python3 python3-grpcio python3-protobuf
+packages_clang="clang libclang-rt-dev"
+packages_test="git $packages_clang lld llvm valgrind python3 python3-grpcio python3-protobuf
     protobuf-compiler-grpc iproute2 spin zsh fish mandoc man-db chromium chromium-driver kcat curl
     etcd-client gnuplot-nox ccache"
 packages_model="spin gcc libc6-dev python3"
 packages_libraries="cmake liblz4-dev libprotobuf-dev libprotoc-dev"
 packages_compare="etcd-server etcd-client gnuplot-nox python3"
-packages_postgresql="postgresql-15"
+packages_postgresql="postgresql"
 packages_etcd_python="python3-etcd3 python3-etcd3gw"
 packages_etcd_go="golang-go golang-etcd-server-dev"
 packages_patroni="$packages_postgresql patroni python3-etcd python3-psycopg2"
+packages_arm64="g++-aarch64-linux-gnu qemu-user ccache python3"
 packages_scale="gnuplot-nox python3"
 packages_placement="iproute2 python3"
 packages_split="python3 python3-grpcio python3-protobuf protobuf-compiler-grpc"
@@ -65,8 +62,12 @@ help_of_program() { # program, arguments...
 
 # ---- set-up ------------------------------------------------------------------------------------
 
+# shellcheck source=.dev/probes.sh
+source .dev/probes.sh
+
 missing_packages() { # names...
     local installed name
+    [[ $# -gt 0 ]] || return 0
     installed=" $(dpkg-query -W -f '${db:Status-Abbrev}${Package}\n' "$@" 2>/dev/null |
         sed -n 's/^.i *//p' | tr '\n' ' ') " || true
     for name in "$@"; do
@@ -99,36 +100,58 @@ package_manager() { # apt-get's arguments...
     rm -f "$log"
 }
 
-# Installs what is missing; costs one dpkg-query when nothing is.
+# Prints why nothing can be installed here, or nothing.
+obstacle_to_installing() {
+    if ! command -v dpkg-query >/dev/null || ! command -v apt-get >/dev/null; then
+        echo "this system has no apt"
+    elif [[ $(id -u) -ne 0 ]] && ! command -v sudo >/dev/null; then
+        echo "neither root nor sudo is available"
+    fi
+}
+
+# Installs what is missing; costs little more than one dpkg-query when nothing is. Where it cannot,
+# it goes on if all is here by other means, and otherwise ends with a list.
 need() { # a list of package names
-    local missing
-    if ! command -v dpkg-query >/dev/null; then
-        say "Not a Debian system: install the equivalents of these packages: $*"
-        return
-    fi
-    # shellcheck disable=SC2086,SC2048 # the lists are words
-    mapfile -t missing < <(missing_packages $*)
+    local missing why list
+    # shellcheck disable=SC2046,SC2086,SC2048 # the lists are words
+    mapfile -t missing < <(missing_packages $(with_versions $*) | awk '!seen[$0]++')
     [[ ${#missing[@]} -gt 0 ]] || return 0
-    if [[ $(id -u) -ne 0 ]]; then
-        command -v sudo >/dev/null ||
-            die "these packages are missing, and neither root nor sudo is available: ${missing[*]}"
+    why=$(obstacle_to_installing)
+    if [[ -z $why ]]; then
+        say "Installing ${#missing[@]} packages: ${missing[*]}"
+        if ! package_manager update -q; then
+            why="apt-get update failed (may you use sudo, and is the network there?)"
+        elif ! package_manager install -y -q --no-install-recommends "${missing[@]}"; then
+            why="apt-get install failed (see above)"
+        else
+            return 0
+        fi
     fi
-    say "Installing ${#missing[@]} packages: ${missing[*]}"
-    package_manager update -q || die "apt-get update failed; is the network there?"
-    package_manager install -y -q --no-install-recommends "${missing[@]}" ||
-        die "apt-get install failed; see above"
+    list=$(lacking "${missing[@]}")
+    [[ -n $list ]] || return 0
+    [[ $list != *"program pkg-config"* ]] || list+=$'\n'"Without pkg-config, libraries that are here are listed too."
+    die "nothing can be installed: $why. Install these, and try again:"$'\n'"$list"
 }
 
 # Puts one program of a package on the PATH without installing that, which would start its server.
-need_program_of() { # package, program
-    local directory=$root/build/tools/$1
+# Of several packages, the first that apt knows is taken.
+need_program_of() { # packages, program
+    local directory=$root/build/tools/${1##* } package
     PATH=$PATH:$directory/usr/bin
-    if command -v "$2" >/dev/null || ! command -v apt-get >/dev/null; then return; fi
-    say "Unpacking $2 of the package $1 into build/tools/"
-    mkdir -p "$directory"
-    package_manager update -q || die "apt-get update failed; is the network there?"
-    (cd "$directory" && apt-get download -q "$1" >&2 && dpkg-deb --extract "$1"_*.deb . && rm "$1"_*.deb) ||
-        die "the package $1 cannot be had; see above"
+    if command -v "$2" >/dev/null; then return; fi
+    if command -v apt-get >/dev/null; then
+        say "Unpacking $2 into build/tools/"
+        mkdir -p "$directory"
+        # Downloading needs no root, and the lists that are here may do.
+        [[ -n $(obstacle_to_installing) ]] || package_manager update -q || say "Trying with apt's old lists"
+        for package in $1; do
+            [[ -n $(apt-cache show "$package" 2>/dev/null) ]] || continue
+            (cd "$directory" && apt-get download -q "$package" >&2 &&
+                dpkg-deb --extract "$package"_*.deb . && rm "$package"_*.deb) && return
+            break
+        done
+    fi
+    die "the program $2 is missing and cannot be downloaded (in Debian: ${1// / or }); put it on the PATH"
 }
 
 # Installs a program that Debian lacks into the cache. Without it, the tests that need it are

@@ -95,6 +95,7 @@ compile_grpc() {
 # Prints the directories that pkg-config must search, as meson takes them; compiles what is missing.
 production_path() {
     local rocksdb grpc patch
+    command -v dpkg-query >/dev/null || die "the production libraries are compiled from Debian's source packages, so they need Debian"
     need "$packages_build $packages_libraries"
     patch=$(rocksdb_patch)
     rocksdb=$(cache_entry "rocksdb-$(installed_version librocksdb-dev)-production" "$production_flags" \

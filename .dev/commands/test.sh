@@ -106,7 +106,7 @@ command_run() {
     read_options "$@"
     need "$packages_build $packages_test"
     [[ $ci == false ]] || need "$packages_lint_new"
-    need_program_of "$package_promtool" promtool
+    need_program_of "promtool prometheus" promtool
     need_program_of etcd-server etcd
     want_from_conda_forge minio minio minio-server
     use_compiler_cache

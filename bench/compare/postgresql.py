@@ -16,12 +16,13 @@ import subprocess
 import time
 
 import measure
+import postgresql_programs
 import slow_syncs
 import sql
 from cluster import ROOT, Process, free_port, wait_until
 from rows import SLOW
 
-PROGRAMS = "/usr/lib/postgresql/15/bin"
+PROGRAMS = postgresql_programs.directory()
 USER = "postgres"  # the server refuses to run as root
 FAST_SHUTDOWN = signal.SIGINT
 IMMEDIATE_SHUTDOWN = signal.SIGQUIT

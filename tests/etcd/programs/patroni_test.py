@@ -15,8 +15,9 @@ import psycopg2
 
 import cluster
 import etcd_stores
+import postgresql_programs
 
-POSTGRESQL = "/usr/lib/postgresql/15/bin"
+POSTGRESQL = postgresql_programs.directory()
 TTL_S = 20  # the least that Patroni supports
 # PostgreSQL refuses to run as root. A change of user clears the signal for the parent's death.
 AS_USER = ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups",
