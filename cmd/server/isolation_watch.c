@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "rpc/grpc/client.h"
 #include "rpc/link/isolation.h"
-#include "rpc/placement/placement_contact.h"
+#include "rpc/placement/placement_client.h"
 
 #define PROBE_METHOD "/grpc.health.v1.Health/Check"
 #define PROBE_TIMEOUT_US ((uint64_t)ISOLATION_PATIENCE_LOOKS * ISOLATION_LOOK_US)

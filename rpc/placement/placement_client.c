@@ -6,7 +6,6 @@
 #include "rpc/grpc/unreachable.h"
 #include "rpc/link/other_protocol.h"
 #include "rpc/placement/placement_client_internal.h"
-#include "rpc/placement/placement_contact.h"
 #include "rpc/security/tls/tls.h"
 
 #define TIMEOUT_MS_DEFAULT 1000u
