@@ -8,6 +8,7 @@
 #include "placement/state/members.h"
 
 #define FORWARD_TIMEOUT_US 2000000u
+#define RELAY_TIMEOUT_US 1500000u /* within that of a member that has forwarded the question */
 #define FORWARDS_MAX 64u
 
 struct console {
@@ -23,6 +24,8 @@ struct console {
     struct console_budget budget;
     struct rpc_client *leader; /* NULL: nothing was forwarded yet */
     uint32_t forward_count;    /* under way */
+    struct console_relay relay;
+    uint32_t relay_count; /* under way */
     bool stopped;
 };
 
@@ -32,6 +35,7 @@ struct question {
     const struct console_view *view;
     struct rpc_console_query query;
     struct arena texts; /* of the query, while it is forwarded */
+    struct console_relayed relayed;
     rpc_console_answer_fn *done;
     void *ctx;
 };
@@ -65,6 +69,7 @@ static void answer(const struct question *question, bool leads, uint64_t now_us)
         .collector = &console->collector,
         .status = &console->status,
         .routers = &console->routers,
+        .relayed = &question->relayed,
         .parameters = {.query = &question->query},
         .viewer = {rpc_server_policy(console->server), question->query.user},
         .now_us = now_us,
@@ -81,6 +86,46 @@ static void answer(const struct question *question, bool leads, uint64_t now_us)
     buf_done(&json);
 }
 
+static void answer_in_budget(const struct question *question, bool leads, uint64_t now_us) {
+    uint64_t before_us = process_thread_us();
+    answer(question, leads, now_us);
+    console_budget_spend(&question->console->budget, now_us, process_thread_us() - before_us);
+}
+
+static void node_answered(void *ctx, const struct rpc_status *status, struct slice json) {
+    struct question *question = ctx;
+    question->console->relay_count--;
+    question->relayed.status = *status;
+    question->relayed.json = json;
+    console_relay_note(&question->console->relay, &question->relayed);
+    if (status->code == RPC_RESOURCE_EXHAUSTED)
+        refuse(question, status->code, status->text);
+    else
+        answer_in_budget(question, true, clock_monotonic_us(clock_system()));
+    memory_free(question);
+}
+
+static void ask_node(const struct question *asked, uint64_t now_us) {
+    struct console *console = asked->console;
+    if (console->relay_count == FORWARDS_MAX) {
+        refuse(asked, RPC_RESOURCE_EXHAUSTED,
+               SLICE_LITERAL("too many requests are waiting for a node; try again later"));
+        return;
+    }
+    if (console->stopped || !console_relay_choose(&console->relay, &console->collector)) {
+        answer_in_budget(asked, true, now_us);
+        return;
+    }
+    struct rpc_console_query onward = asked->query;
+    onward.forwarded = true;
+    struct question *question = MEMORY_NEW(struct question);
+    *question = *asked;
+    question->query = (struct rpc_console_query){.user = ""}; /* the node redacts */
+    question->relayed.node_id = console->relay.node_id;
+    console->relay_count++;
+    rpc_console_ask_node(console->relay.client, &onward, RELAY_TIMEOUT_US, node_answered, question);
+}
+
 static void answer_here(const struct question *question, uint64_t now_us) {
     struct console *console = question->console;
     bool leads = placement_driver_is_current(console->driver, now_us);
@@ -90,10 +135,10 @@ static void answer_here(const struct question *question, uint64_t now_us) {
         refuse(question, RPC_RESOURCE_EXHAUSTED,
                SLICE_LITERAL(
                    "the console has used up its share of placement's time; poll less often"));
+    } else if (question->view->from_node) {
+        ask_node(question, now_us);
     } else {
-        uint64_t before_us = process_thread_us();
-        answer(question, leads, now_us);
-        console_budget_spend(&console->budget, now_us, process_thread_us() - before_us);
+        answer_in_budget(question, leads, now_us);
     }
 }
 
@@ -221,6 +266,7 @@ void console_stop(struct console *console) {
     console->stopped = true;
     if (console->leader) rpc_client_free(console->leader);
     console->leader = NULL;
+    console_relay_done(&console->relay);
 }
 
 void console_free(struct console *console) {

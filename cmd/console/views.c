@@ -155,6 +155,10 @@ static void answer_contention(struct console_call *call) {
     if (is_sound(call)) console_add_contention(call->collector, &call->viewer, page, call->json);
 }
 
+static void answer_leases(struct console_call *call) {
+    console_add_relayed(call->relayed, call->json);
+}
+
 static void answer_operators(struct console_call *call) {
     struct placement_page page = page_of(call);
     if (is_sound(call)) placement_inspect_operators(call->collector->driver, page, call->json);
@@ -215,6 +219,7 @@ const struct console_view console_views[] = {
     {CONSOLE_API "load", answer_load, {TIMED}},
     {CONSOLE_API "heat-map", answer_heat_map, {TIMED, "kind", "first", "last", "rows"}},
     {CONSOLE_API "contention", answer_contention, {PAGED}},
+    {CONSOLE_API "leases", answer_leases, {NULL}, .from_node = true},
     {CONSOLE_API "operators", answer_operators, {PAGED}},
     {CONSOLE_API "slow-writes", answer_slow_writes, {PAGED}},
     {CONSOLE_API "events", answer_events, {PAGED, "node"}, .without_leader = true},

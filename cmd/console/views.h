@@ -5,6 +5,7 @@
 
 #include "cmd/console/cluster.h"
 #include "cmd/console/parameters.h"
+#include "cmd/console/relay.h"
 #include "cmd/console/routers.h"
 #include "rpc/security/viewer.h"
 
@@ -15,6 +16,7 @@ struct console_call {
     struct console_collector *collector;
     struct console_status *status;
     const struct console_routers *routers;
+    const struct console_relayed *relayed; /* of a view that is `from_node` */
     struct console_parameters parameters;
     struct rpc_viewer viewer;
     uint64_t now_us, wall_offset_ms; /* the second makes Unix time of the steady clock's */
@@ -27,6 +29,7 @@ struct console_view {
     void (*answer)(struct console_call *call);
     const char *parameters[RPC_CONSOLE_PARAMETERS_MAX]; /* NULL at the end */
     bool without_leader; /* what any member knows of it is worth telling */
+    bool from_node;      /* the leader asks a node first; it has no parameters */
 };
 
 extern const struct console_view console_views[];

@@ -17,6 +17,7 @@
 #include "base/numbers.h"
 #include "base/prng.h"
 #include "base/telemetry/process.h"
+#include "cmd/console/leases.h"
 #include "cmd/server/client_loops.h"
 #include "cmd/server/daemon.h"
 #include "cmd/server/disk_watch.h"
@@ -186,6 +187,7 @@ struct node_process {
     struct placement_client *placement;
     struct router_runtime *router; /* for clients, and for orphan locks */
     struct kv_service *service;    /* NULL: clients are not served */
+    struct console_leases *console;
     struct client_loops loops;
     struct policy_feed *policy;
     struct roster_file roster;
@@ -422,6 +424,7 @@ static void registered(void *ctx, enum status status, struct slice text,
                      process->options.reserve_free_bytes, process->store);
     router_runtime_set_store(process->router, identity->node_id, process->store,
                              process->daemon.engine);
+    console_leases_start(process->console, router_runtime_router(process->router));
     if (process->service) kv_service_set_ready(process->service, true);
     client_loops_set_store(&process->loops, identity->node_id, process->store);
     tell_ready(process);
@@ -541,6 +544,7 @@ static enum status open_node(void *ctx, struct buf *error) {
     process->node = rpc_node_new(process->daemon.loop, process->daemon.server);
     rpc_node_serve_maintenance(process->node);
     rpc_node_serve_activity(process->node);
+    process->console = console_leases_new(process->daemon.loop, process->daemon.server);
     rpc_node_set_facts(process->node, tell_facts, process);
     enum status status = placement_client_new(
         &(struct placement_client_config){.loop = process->daemon.loop,
@@ -676,6 +680,7 @@ static void end(void *ctx) {
     struct node_process *process = ctx;
     if (process->daemon.loop) rpc_timer_stop(process->daemon.loop, &process->drain_timer);
     disk_watch_stop(&process->disk);
+    console_leases_stop(process->console);
     rpc_catch_up_free(process->catch_up);
     process->catch_up = NULL;
 }
@@ -700,6 +705,7 @@ static void close_node(void *ctx) {
 static void release(void *ctx) {
     struct node_process *process = ctx;
     router_runtime_free(process->router);
+    console_leases_free(process->console);
     if (process->service) kv_service_free(process->service);
     if (process->placement) placement_client_free(process->placement);
     roster_file_done(&process->roster);

@@ -22,6 +22,8 @@ leases_sources = files(
   'reaper/served.c',
   'renew.c',
   'rows.c',
+  'survey/survey.c',
+  'survey/tally.c',
   'sweeper.c',
   'write.c',
 )

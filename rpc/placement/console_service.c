@@ -6,6 +6,8 @@
 #include "rpc/placement/placement_messages.h"
 #include "rpc/security/viewer.h"
 
+#define NODE_METHOD "/flotilla.v1.Node/ForwardConsole"
+
 /* ---- answering ---- */
 
 static void reply(void *ctx, const struct rpc_status *status, struct slice json) {
@@ -61,6 +63,13 @@ void rpc_console_serve(struct rpc_server *server, struct rpc_console_service *se
     rpc_server_add(server, methods, sizeof(methods) / sizeof(methods[0]), service);
 }
 
+void rpc_console_serve_node(struct rpc_server *server, struct rpc_console_service *service) {
+    static const struct rpc_method method = {RPC_METHOD(NODE_METHOD, RPC_ROLE_PLACEMENT),
+                                             .unary = serve_member,
+                                             .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX};
+    rpc_server_add(server, &method, 1, service);
+}
+
 /* ---- asking ---- */
 
 struct question {
@@ -81,8 +90,9 @@ static void answered(void *ctx, const struct rpc_status *status, struct slice by
     memory_free(question);
 }
 
-void rpc_console_ask(struct rpc_client *client, const struct rpc_console_query *query,
-                     uint64_t timeout_us, rpc_console_answer_fn *done, void *ctx) {
+static void ask(struct rpc_client *client, const char *method,
+                const struct rpc_console_query *query, uint64_t timeout_us,
+                rpc_console_answer_fn *done, void *ctx) {
     Flotilla__V1__ConsoleRequest request = FLOTILLA__V1__CONSOLE_REQUEST__INIT;
     Flotilla__V1__ConsoleParameter parameters[RPC_CONSOLE_PARAMETERS_MAX];
     Flotilla__V1__ConsoleParameter *pointers[RPC_CONSOLE_PARAMETERS_MAX];
@@ -98,7 +108,19 @@ void rpc_console_ask(struct rpc_client *client, const struct rpc_console_query *
     request.parameters = pointers;
     struct question *question = MEMORY_NEW(struct question);
     *question = (struct question){done, ctx};
-    rpc_client_call_message(
-        client, query->forwarded ? PLACEMENT_METHOD("ForwardConsole") : PLACEMENT_METHOD("Console"),
-        &request.base, &(struct rpc_call_options){.timeout_us = timeout_us}, answered, question);
+    rpc_client_call_message(client, method, &request.base,
+                            &(struct rpc_call_options){.timeout_us = timeout_us}, answered,
+                            question);
+}
+
+void rpc_console_ask(struct rpc_client *client, const struct rpc_console_query *query,
+                     uint64_t timeout_us, rpc_console_answer_fn *done, void *ctx) {
+    ask(client, query->forwarded ? PLACEMENT_METHOD("ForwardConsole") : PLACEMENT_METHOD("Console"),
+        query, timeout_us, done, ctx);
+}
+
+void rpc_console_ask_node(struct rpc_client *client, const struct rpc_console_query *query,
+                          uint64_t timeout_us, rpc_console_answer_fn *done, void *ctx) {
+    ASSERT(query->forwarded);
+    ask(client, NODE_METHOD, query, timeout_us, done, ctx);
 }

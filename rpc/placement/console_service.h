@@ -32,10 +32,15 @@ struct rpc_console_service {
 
 /* To a server that has not started yet; `service` must outlive it. */
 void rpc_console_serve(struct rpc_server *server, struct rpc_console_service *service);
+/* Likewise for a node, which answers the views that placement's leader forwards to it. */
+void rpc_console_serve_node(struct rpc_server *server, struct rpc_console_service *service);
 
 /* The callback comes exactly once, never before this returns; before rpc_client_free returns at
  * the latest. UNIMPLEMENTED: an older member. */
 void rpc_console_ask(struct rpc_client *client, const struct rpc_console_query *query,
                      uint64_t timeout_us, rpc_console_answer_fn *done, void *ctx);
+/* Likewise, for a forwarded query to a node. */
+void rpc_console_ask_node(struct rpc_client *client, const struct rpc_console_query *query,
+                          uint64_t timeout_us, rpc_console_answer_fn *done, void *ctx);
 
 #endif

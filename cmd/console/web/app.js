@@ -11,6 +11,7 @@ import { h, patch } from "./dom.js";
 import events from "./events.js";
 import * as format from "./format.js";
 import heatMap from "./heat_map.js";
+import leases from "./leases.js";
 import nodeHistory from "./node_history.js";
 import nodes from "./nodes.js";
 import operators from "./operators.js";
@@ -21,8 +22,8 @@ import routers from "./routers.js";
 import slowWrites from "./slow_writes.js";
 import { badge, empty, icon, prose } from "./widgets.js";
 
-const VIEWS = [overview, nodes, nodeHistory, routers, ranges, heatMap, contention, operators,
-  slowWrites, events];
+const VIEWS = [overview, nodes, nodeHistory, routers, ranges, heatMap, contention, leases,
+  operators, slowWrites, events];
 const REFRESH_MS = 2000;
 const ICONS = {
   pause: "M9 5v14M15 5v14",

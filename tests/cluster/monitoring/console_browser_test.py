@@ -19,6 +19,7 @@ import urllib.parse
 from browser import ENTER, ESCAPE, TAB, UP, Browser, need_browser
 from cluster import Cluster, Process, wait_until
 from http_port import LISTEN, get, port_of
+from lease_scene import lease_scene
 from lock_wait import lock_wait
 
 HOT_KEY = "issuer/MUNI-77/"
@@ -33,6 +34,7 @@ VIEWS = {
     "node": (".halves", r"Operations per second"),
     "routers": ("tbody", r"(?s)127.0.0.1:\d+.*Up.* MB"),
     "contention": (".card", r"waiting request"),
+    "leases": (".thirds", r"(?s)Holds.*Locks.*Leases"),
     "ranges": ("tbody", r"issuer/\S+\s+node \d"),
     "heat-map": (".heat-keys .hottest", HOT_KEY),
     "operators": ("tbody", r"(?s)Lead on node.*Finished"),
@@ -142,6 +144,19 @@ class Console(unittest.TestCase):
         show("events")
         browser.wait_text("tbody", "onerror")
         self.assertEqual(browser.texts("main img"), [])
+
+    def test_5_refused_holds_come_first_and_their_keys_are_never_markup(self):
+        with lease_scene(c.router_address, "show/Zürich/"), lease_scene(c.router_address, MARKUP):
+            for kind, pattern in (("locks", r"(?s)Zürich/door.*for \d.*onerror.*door.*for \d"), ("leases", r"left"),
+                                  ("holds", r"(?s)^Give-back refused.*not a number.*\+2 to .*onerror.*min left")):
+                show("leases", f"?kind={kind}")
+                browser.wait_text("tbody", pattern)
+                self.assertEqual(browser.texts("main img"), [])
+                self.assertNotRegex(browser.texts("body")[0], r"undefined|NaN|null|false|\[object")
+                photograph("locks" if kind == "locks" else "leases")
+            browser.emulate(*PHONE, "dark")
+            self.assertLessEqual(browser.run("return document.documentElement.scrollWidth"), PHONE[0])
+            photograph("leases-phone")
 
     def test_5_utf8_is_text_and_control_characters_are_not(self):
         shown = r"Zürich/€\x1b\xc2\x9b\xe2\x80\xae"

@@ -23,6 +23,7 @@ import urllib.parse
 import cluster
 from cluster import Cluster, run, wait_until
 from http_port import LISTEN, get
+from lease_scene import lease_scene
 from lock_wait import lock_wait
 
 try:
@@ -54,6 +55,7 @@ def documented():
 
 
 DOCUMENTED = documented()
+SEEN_ELSEWHERE = {"survey.failure"}  # by console_leases_test.py
 seen = collections.defaultdict(set)  # fields that have had a value, by view
 
 
@@ -260,6 +262,25 @@ class Console(unittest.TestCase):
                 self.assertEqual(timeless(waits), timeless(told))
         wait_api("contention", lambda answer: (answer["waiting"], answer["nodes_missing"]) == (0, 0))
 
+    def test_5_leases_locks_and_holds_are_redacted_for_each_viewer(self):
+        with lease_scene(c.router_address, HOT_KEY) as made:
+            for user, owner, reads in ("root", "root", True), ("clerk", "redacted", True), ("monitor", "redacted", False):
+                answer = wait_api("leases", lambda a: a["survey"] and a["survey"]["locks"]["waiters"], user=user)
+                refused, held = answer["survey"]["holds"]["listed"]
+                lock, = answer["survey"]["locks"]["listed"]
+                self.assertEqual((refused["id"], held["id"], held["refusal"]), (made["gone"], made["seats"], None))
+                self.assertEqual(held["give_back"], [{"key": HOT_KEY + "seats", "amount": "+2"} if reads
+                                                     else {"key": "redacted", "amount": None}])
+                self.assertEqual((lock["key"], lock["waiters"]), (HOT_KEY + "door" if reads else "redacted", 1))
+                self.assertEqual((held["owner"], lock["lease"]["owner"]), (owner, owner))
+                self.assertIn(lock["token"], made["token"])
+                self.assertNotIn("secret", json.dumps(answer))
+                self.assertEqual(HOT_KEY in json.dumps(answer), reads)
+        with cluster.grpc_channel(f"127.0.0.1:{c.nodes[0].port}", certs=c.certs("root")) as channel, \
+                self.assertRaises(grpc.RpcError) as refusal:
+            channel.unary_unary("/flotilla.v1.Node/ForwardConsole")(b"", timeout=30, wait_for_ready=True)
+        self.assertEqual(refusal.exception.code().name, "PERMISSION_DENIED", "only placement may name the viewer")
+
     def test_6_top_shows_utf8_as_text_and_no_control_character(self):
         c.admin("range", "split", "--key", "Zürich\x1b\x9b\u202e")
         wait_api("ranges", lambda r: r["ranges"][1]["start"].startswith(r"Z\xc3\xbcrich"))
@@ -348,6 +369,7 @@ class Console(unittest.TestCase):
             self.assertEqual((load["writes_per_s"], load["reads_per_s"]), (None, None))
         self.assertIsNone(overview["data_bytes"])
         self.assertEqual(api("contention")["nodes_missing"], 1)
+        self.assertIn("no node answers", api("leases")["problem"])
         wait_api("routers", lambda r: r["routers"][0]["activity"] is None)
         self.assertIn("writes/s -   reads/s -", top()[1])
         self.assertEqual({segment["leader_node"] for segment in api("keyspace")["segments"]}, {0})
@@ -360,7 +382,7 @@ class Console(unittest.TestCase):
 
     def test_8_every_documented_field_was_seen(self):
         for view, fields in DOCUMENTED.items():
-            self.assertEqual(set(fields) - seen[view], set(), view)
+            self.assertEqual(set(fields) - seen[view] - SEEN_ELSEWHERE, set(), view)
 
     def test_9_a_follower_forwards_and_without_a_leader_tells_what_it_knows(self):
         for number in (2, 3):
