@@ -1,4 +1,5 @@
-# Three placement members and three nodes on one machine, with TLS. See docs/containers.md.
+# Three placement members and three nodes on one machine, with TLS and a backup.
+# See docs/containers.md.
 name: flotilla
 
 x-container: &container
@@ -39,6 +40,7 @@ services:
             flotilla cert create-ca --ca-dir ca
         fi
         flotilla cert create-client root --ca-dir ca --certs-dir root
+        flotilla cert create-client monitor --ca-dir ca --certs-dir monitor
         flotilla cert create-node placement --ca-dir ca --certs-dir placement
         for name in node-0 node-1 node-2; do
             flotilla cert create-node node:$$name --ca-dir ca --certs-dir $$name \
@@ -52,6 +54,7 @@ services:
     command: --listen 0.0.0.0:7001 --advertise placement-0:7001
     environment: {<<: *environment, FLOTILLA_CERTS_DIR: /etc/flotilla/certs/placement}
     volumes: ["placement-0:/var/lib/flotilla", "certs:/etc/flotilla/certs:ro"]
+    ports: ["127.0.0.1:8001:8001"] # the console
 
   placement-1:
     <<: *server
@@ -59,6 +62,7 @@ services:
     command: --listen 0.0.0.0:7001 --advertise placement-1:7001
     environment: {<<: *environment, FLOTILLA_CERTS_DIR: /etc/flotilla/certs/placement}
     volumes: ["placement-1:/var/lib/flotilla", "certs:/etc/flotilla/certs:ro"]
+    ports: ["127.0.0.1:8002:8001"] # the console
 
   placement-2:
     <<: *server
@@ -66,6 +70,7 @@ services:
     command: --listen 0.0.0.0:7001 --advertise placement-2:7001
     environment: {<<: *environment, FLOTILLA_CERTS_DIR: /etc/flotilla/certs/placement}
     volumes: ["placement-2:/var/lib/flotilla", "certs:/etc/flotilla/certs:ro"]
+    ports: ["127.0.0.1:8003:8001"] # the console
 
   node-0:
     <<: *server
@@ -88,6 +93,30 @@ services:
     volumes: ["node-2:/var/lib/flotilla", "certs:/etc/flotilla/certs:ro"]
     ports: ["127.0.0.1:7103:7101"]
 
+  # A continuous backup of the last seven days.
+  backup:
+    <<: *container
+    restart: unless-stopped
+    stop_grace_period: 60s # SIGTERM stores the last changes
+    depends_on:
+      placement-0: &healthy {condition: service_healthy}
+      placement-1: *healthy
+      placement-2: *healthy
+      node-0: *healthy
+      node-1: *healthy
+      node-2: *healthy
+    entrypoint:
+      - sh
+      - -uc
+      - |
+        while sleep 3600; do flotilla backup prune --from "$$TARGET" --keep 7d; done &
+        exec flotilla backup run --to "$$TARGET" --continuous
+    environment:
+      TARGET: /var/lib/flotilla/backup
+      FLOTILLA_PLACEMENT: *members
+      FLOTILLA_CERTS_DIR: /etc/flotilla/certs/root
+    volumes: ["backup:/var/lib/flotilla", "certs:/etc/flotilla/certs:ro"]
+
   # docker compose run --rm cli admin status
   cli:
     <<: *container
@@ -99,6 +128,7 @@ services:
     volumes: ["certs:/etc/flotilla/certs:ro"]
 
 volumes:
+  backup:
   certs:
   placement-0:
   placement-1:

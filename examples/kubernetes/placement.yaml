@@ -1,3 +1,14 @@
+# The console, for those with a certificate: kubectl port-forward service/console 8001
+apiVersion: v1
+kind: Service
+metadata:
+  name: console
+spec:
+  publishNotReadyAddresses: true # a member without a leader still tells what it knows
+  selector: {app: flotilla-placement}
+  ports:
+    - {name: https, port: 8001}
+---
 # Gives each pod a name that outlasts its address.
 apiVersion: v1
 kind: Service

@@ -48,7 +48,7 @@ def add_machines_and_volumes(plane):
             "metadata": {"name": name,
                          "labels": {manifests.ZONE_LABEL: zone, "kubernetes.io/hostname": name}},
             "status": {"capacity": {"cpu": "4", "memory": "16Gi", "pods": "10"}}})
-    for number in range(6):
+    for number in range(7):
         plane.call("POST", "/api/v1/persistentvolumes", {
             "metadata": {"name": f"volume-{number}"},
             "spec": {"capacity": {"storage": "1Ti"}, "accessModes": ["ReadWriteOnce"],
@@ -65,7 +65,7 @@ def the_manifests_are_accepted_without_a_warning(plane):
 def pods_are_spread_and_learn_their_zones(plane):
     def placed():
         pods = [pod for pod in plane.call("GET", PODS)["items"] if "nodeName" in pod["spec"]]
-        return len(pods) == 7 and pods
+        return len(pods) == 8 and pods
     labels = [pod["metadata"]["labels"]
               for pod in cluster.wait_until("all pods have a machine", placed, 180, 1)]
     for app in ("flotilla-node", "flotilla-placement"):
@@ -84,8 +84,8 @@ def only_one_pod_of_a_kind_is_evicted(plane):
     def evict(name):
         return plane.attempt("POST", f"{PODS}/{name}/eviction", {
             "apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}})[0]
-    for kind, spec in manifests.specs("StatefulSet").items():
-        for number in range(spec["replicas"]):
+    for kind in manifests.specs("PodDisruptionBudget"):
+        for number in range(manifests.specs("StatefulSet")[kind]["replicas"]):
             plane.call("PATCH", f"{PODS}/{kind}-{number}/status", {"status": {
                 "phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}})
         cluster.wait_until("one is evicted", lambda: evict(f"{kind}-0") == 201, 60, 0.5)

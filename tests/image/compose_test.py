@@ -16,7 +16,7 @@ FILE = pathlib.Path(cluster.ROOT, "examples/compose/compose.yaml")
 class Project:
     def __init__(self):
         self.services = yaml.safe_load(string.Template(FILE.read_text()).substitute())["services"]
-        self.servers = [name for name, service in self.services.items() if "restart" in service]
+        self.servers = [name for name, service in self.services.items() if "healthcheck" in service]
         self.network = containers.Network()
         self.volumes, self.running = {}, {}
 
@@ -58,6 +58,19 @@ class Project:
                            lambda: json.loads(self.cli("admin status --json"))["healthy"], 60, 1)
 
 
+def the_backup_runs_and_the_console_shows_it(project):
+    backup = project.start("backup")
+    backup.wait_for_log("restorable")
+    containers.check_backup(backup, project.services["backup"]["entrypoint"][-1])
+    for name in (name for name in project.servers if name.startswith("placement")):
+        host, _, port = project.services[name]["ports"][0].split(":")
+        assert host == "127.0.0.1"
+        containers.check_console(project.running[name], f"localhost:{port}",
+                                 "/etc/flotilla/certs/monitor")
+    project.stop("backup")
+    print("ok: the backup runs, and the console shows it")
+
+
 def main():
     if shutil.which("docker-compose"):
         containers.output("docker-compose", "--file", FILE, "--profile=tools", "config", "--quiet")
@@ -67,6 +80,7 @@ def main():
     project = Project()
     project.up(*project.servers)
     project.wait_healthy()
+    the_backup_runs_and_the_console_shows_it(project)
     for names in (["node-0"], project.servers):
         project.cli(f"put restarted {len(names)}")
         project.stop(*names)

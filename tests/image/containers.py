@@ -3,6 +3,7 @@ import dataclasses
 import json
 import os
 import pathlib
+import re
 import shlex
 import signal
 import subprocess
@@ -149,3 +150,19 @@ class Container:
     def stop(self, grace_s):
         os.kill(self.pid, signal.SIGTERM)
         return self.wait(grace_s)
+
+
+def check_backup(container, script):
+    """The backup is intact, and the script's hourly command works."""
+    container.run("flotilla", "backup", "verify", "--from", "backup")
+    container.run("sh", "-c", re.search(r"; do (.*); done", script)[1])
+
+
+def check_console(container, address, certs):
+    """It shows the backup, and nothing without a certificate."""
+    curl = ["curl", "--silent", "--show-error", "--fail", "--cacert", f"{certs}/ca.crt",
+            f"https://{address}/api/v1/overview"]
+    identity = ["--cert", f"{certs}/tls.crt", "--key", f"{certs}/tls.key"]
+    cluster.wait_until("the console shows the backup", lambda: json.loads(
+        container.run(*curl, *identity))["backup_age_ms"] is not None, 60, 0.5)
+    assert "401" in container.attempt(*curl).stderr

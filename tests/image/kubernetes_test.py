@@ -1,6 +1,7 @@
 """The life of a cluster in the pods of examples/kubernetes, as docs/containers.md describes it."""
 import json
 import os
+import pathlib
 import re
 import shutil
 
@@ -46,6 +47,26 @@ def pods_wait_until_the_cluster_is_created(pods):
     pods.wait_ready(*MEMBERS, *ZONES)
     wait_healthy(pods)
     flotilla(pods, "put greeting hello")
+
+
+def the_backup_runs_once_it_has_its_user(pods):
+    assert pods.start("backup-0").parent.wait(60) != 0
+    manual = pathlib.Path(cluster.ROOT, "docs/containers.md").read_text()
+    pods["admin"].run("sh", "-ec", re.search(r"deploy/admin -- sh -ec '(.*?)'", manual, re.S)[1])
+    backup = pods.start("backup-0")
+    backup.wait_for_log("restorable")
+    containers.check_backup(backup, backup.spec.entrypoint[-1])
+    pods.delete("backup-0")
+
+
+def the_services_have_certificates_for_all_their_names(pods):
+    certs = "/etc/flotilla/certs"
+    for rest in "", ".flotilla", ".flotilla.svc", ".flotilla.svc.cluster.local":
+        containers.check_console(pods["admin"], f"console{rest}:8001", certs)
+        for name in "flotilla", "node-1.node":
+            pods["admin"].run("curl", "--silent", "--show-error", "--fail", "--cacert",
+                              f"{certs}/ca.crt", "--cert", f"{certs}/tls.crt", "--key",
+                              f"{certs}/tls.key", f"https://{name}{rest}:8001/healthz")
 
 
 def a_node_is_process_1_and_not_root(pods):
@@ -153,7 +174,9 @@ def no_write_was_lost(pods):
 
 def main():
     pods = Pods()
-    for step in (pods_wait_until_the_cluster_is_created, a_node_is_process_1_and_not_root,
+    for step in (pods_wait_until_the_cluster_is_created, the_backup_runs_once_it_has_its_user,
+                 the_services_have_certificates_for_all_their_names,
+                 a_node_is_process_1_and_not_root,
                  a_node_takes_its_budget_from_the_limit, zones_come_from_labels_or_by_command,
                  a_node_drains_and_returns_at_another_address, a_changed_secret_needs_no_restart,
                  the_first_member_returns_at_another_address,

@@ -1,0 +1,62 @@
+# A continuous backup of the last seven days. It fails until its user exists: docs/containers.md.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: backup
+spec:
+  serviceName: backup
+  replicas: 1
+  podManagementPolicy: Parallel # or a pod that keeps failing would block its own update
+  selector:
+    matchLabels: {app: flotilla-backup}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 500Gi} # about nine compressed copies, and the changes
+  template:
+    metadata:
+      labels: {app: flotilla-backup}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false # flotilla refuses unknown variables, such as FLOTILLA_SERVICE_HOST
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      terminationGracePeriodSeconds: 60 # SIGTERM stores the last changes
+      containers:
+        - name: backup
+          image: flotilla:local
+          command:
+            - sh
+            - -uc
+            - |
+              while sleep 3600; do flotilla backup prune --from "$TARGET" --keep 7d; done &
+              exec flotilla backup run --to "$TARGET" --continuous
+          env:
+            - {name: TARGET, value: /var/lib/flotilla/backup} # or s3://BUCKET/PATH
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: FLOTILLA_PLACEMENT
+              value: >-
+                placement-0.placement.$(NAMESPACE).svc:7001,
+                placement-1.placement.$(NAMESPACE).svc:7001,
+                placement-2.placement.$(NAMESPACE).svc:7001
+            - {name: FLOTILLA_CERTS_DIR, value: /etc/flotilla/certs}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          resources:
+            requests: {cpu: 100m, memory: 256Mi}
+            limits: {memory: 1Gi}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/flotilla}
+            - {name: certs, mountPath: /etc/flotilla/certs, readOnly: true}
+      volumes:
+        - name: certs
+          secret: {secretName: backup, defaultMode: 0440}
