@@ -48,11 +48,16 @@ static void add_timer(const struct rpc_viewer *viewer, const struct lease_survey
     json_add_u64(object, "overdue_ms", timer->left_ms < 0 ? (uint64_t)-timer->left_ms : 0);
 }
 
+/* A give-back to a key that was deleted is refused in the same way. */
+static const char *refusal_text(enum txn_result refusal) {
+    return refusal == TXN_REFUSED_NOT_A_NUMBER ? "a key is missing or holds no number"
+                                               : txn_result_text(refusal);
+}
+
 static void add_hold(const struct rpc_viewer *viewer, const struct lease_survey_item *item,
                      cJSON *object) {
     add_timer(viewer, item, object);
-    json_add_text(object, "refusal",
-                  item->timer.closed ? txn_result_text(item->timer.refusal) : NULL);
+    json_add_text(object, "refusal", item->timer.closed ? refusal_text(item->timer.refusal) : NULL);
     json_add_u64(object, "adds", item->hold.add_count);
     json_add_u64(object, "steps", item->hold.step_count);
     cJSON *list = json_add_array(object, "give_back");

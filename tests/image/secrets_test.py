@@ -30,8 +30,8 @@ def the_namespace_is_remembered():
         assert set(re.findall(r'namespace: "(.*)"', secrets(pki, "4"))) == {"ledger"}
         names = subprocess.check_output(["openssl", "x509", "-noout", "-ext", "subjectAltName",
                                          "-in", f"{pki}/node-3/tls.crt"], text=True)
-        assert {"flotilla", "flotilla.ledger", "flotilla.ledger.svc",
-                "flotilla.ledger.svc.k8s.example"} <= set(re.findall(r"DNS:([^,\s]+)", names)), names
+        for rest in "", ".ledger", ".ledger.svc", ".ledger.svc.k8s.example":
+            assert f"DNS:flotilla{rest}," in names, names
         refused = run(pki, "4", "other")
         assert (refused.returncode, refused.stdout) == (2, "") and "ledger" in refused.stderr
     print("ok: the namespace is remembered")

@@ -4,6 +4,7 @@ import { get } from "./api.js";
 import { h } from "./dom.js";
 import * as format from "./format.js";
 import { linkTo } from "./route.js";
+import { readable } from "./text.js";
 import { badge, card, empty, key, nodeLink, prose, table } from "./widgets.js";
 
 /**
@@ -34,7 +35,7 @@ const time = (timer) => [
 
 /** @param {Timer} timer */
 const identity = (timer) =>
-  [h("code.whole", timer.id), h("small", "of ", key(timer.owner, ""))];
+  [h("code.whole", timer.id), h("small", `of ${readable(timer.owner)}`)];
 
 /** @param {Hold} hold */
 const giveBack = (hold) => [
@@ -105,7 +106,7 @@ function tiles(survey, chosen) {
     h("a.tile", { href: linkTo("leases", { kind }), "aria-current": kind === chosen && "true" },
       h("span.label", KINDS[kind].title), h("strong", total(survey[kind])),
       h("span.note", { class: tone }, survey[kind].partial ? `${note}, or more` : note));
-  return h("div.thirds",
+  return h("div.counts",
     tile("holds", `${format.count(holds.refused)} refused, ${format.count(holds.overdue)} overdue`,
       holds.refused > 0 ? "bad" : holds.overdue > 0 && "warn"),
     tile("locks", format.counted(locks.waiters, "waiter"), false),

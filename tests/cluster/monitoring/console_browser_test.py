@@ -34,7 +34,7 @@ VIEWS = {
     "node": (".halves", r"Operations per second"),
     "routers": ("tbody", r"(?s)127.0.0.1:\d+.*Up.* MB"),
     "contention": (".card", r"waiting request"),
-    "leases": (".thirds", r"(?s)Holds.*Locks.*Leases"),
+    "leases": (".counts", r"(?s)Holds.*Locks.*Leases"),
     "ranges": ("tbody", r"issuer/\S+\s+node \d"),
     "heat-map": (".heat-keys .hottest", HOT_KEY),
     "operators": ("tbody", r"(?s)Lead on node.*Finished"),
@@ -148,7 +148,7 @@ class Console(unittest.TestCase):
     def test_5_refused_holds_come_first_and_their_keys_are_never_markup(self):
         with lease_scene(c.router_address, "show/Zürich/"), lease_scene(c.router_address, MARKUP):
             for kind, pattern in (("locks", r"(?s)Zürich/door.*for \d.*onerror.*door.*for \d"), ("leases", r"left"),
-                                  ("holds", r"(?s)^Give-back refused.*not a number.*\+2 to .*onerror.*min left")):
+                                  ("holds", r"(?s)^Give-back refused.*is missing.*\+2 to\s.*onerror.*min left")):
                 show("leases", f"?kind={kind}")
                 browser.wait_text("tbody", pattern)
                 self.assertEqual(browser.texts("main img"), [])
@@ -156,7 +156,6 @@ class Console(unittest.TestCase):
                 photograph("locks" if kind == "locks" else "leases")
             browser.emulate(*PHONE, "dark")
             self.assertLessEqual(browser.run("return document.documentElement.scrollWidth"), PHONE[0])
-            photograph("leases-phone")
 
     def test_5_utf8_is_text_and_control_characters_are_not(self):
         shown = r"Zürich/€\x1b\xc2\x9b\xe2\x80\xae"

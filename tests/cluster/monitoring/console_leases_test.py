@@ -36,7 +36,7 @@ class Survey(unittest.TestCase):
     def do(self, *words: str) -> str:
         return command(self.c.router_address, *words)
 
-    def wait_survey(self, condition: Callable[[Any], object]) -> Any:
+    def wait_survey(self, condition: Callable[[Any], Any]) -> Any:
         def shown() -> Any:
             answer = json.loads(get(self.c.placement, "/api/v1/leases").text)
             return answer.get("survey") and condition(answer["survey"]) and answer
