@@ -22,7 +22,9 @@ import gateway  # noqa: E402
 import trend  # noqa: E402
 from agents import ContinuousBackup, Feed  # noqa: E402
 from client import Client, say  # noqa: E402
-from loads import LOADS, SPLIT_KEYS, Task  # noqa: E402
+from hot_holds import HotHolds  # noqa: E402
+from loads import LOADS, SPLIT_KEYS, Load, Task  # noqa: E402
+from renewals import RenewedLeases, Renewer  # noqa: E402
 from watchers import StalledWatcher, Watcher  # noqa: E402
 
 DRIFT_MAX = 0.2
@@ -42,7 +44,8 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--minutes", type=float, default=30, help="default 30")
     parser.add_argument("--kill-every-s", type=float, default=180, help="default 180")
     parser.add_argument("--pace", type=float, default=1,
-                        help="multiplies the rate of all loads, about 300 a second; default 1")
+                        help="multiplies the 5,000 renewed leases and the rate of all loads, about "
+                        "450 a second; default 1")
     parser.add_argument("--out", default=str(ROOT / "build" / "benchmarks"),
                         help="where soak.svg and soak.json go; default build/benchmarks")
     arguments = parser.parse_args()
@@ -176,9 +179,11 @@ class Soak:
             self.sample()
         self.over.set()
 
-    def run(self, etcd: gateway.Gateway) -> None:
+    def run(self, etcd: gateway.Gateway, renewer: Renewer) -> None:
         client, start = self.client, self.start
-        loads = [make(client) for make in LOADS] + [gateway.Updates(etcd), gateway.Leases(etcd)]
+        loads: list[Load] = [
+            RenewedLeases(client, renewer, self.arguments.pace), HotHolds(client),
+            *(make(client) for make in LOADS), gateway.Updates(etcd), gateway.Leases(etcd)]
         watchers = [Watcher(client, b"account/", start, ordered=True),
                     Watcher(client, b"issuer/MUNI-77/exposure", start, ordered=False), self.feed]
         stalled = StalledWatcher(client, b"log/")
@@ -233,10 +238,11 @@ def main() -> int:
         for name, value in SETTINGS.items():
             servers.admin("settings", "set", name, value)
         kv, services = cluster.generated_client(servers.directory)
-        with cluster.grpc_channel(servers.router_address) as channel:
+        with (cluster.grpc_channel(servers.router_address) as channel,
+              cluster.grpc_channel(etcd_grpc) as etcd_channel):
             client = Client(kv, services.KeyValueStub(channel), REQUEST_WINDOW_S / 2)
             soak = Soak(servers, client, arguments)
-            soak.run(gateway.Gateway(client, etcd_json))
+            soak.run(gateway.Gateway(client, etcd_json), Renewer(servers.directory, etcd_channel))
         if soak.failures:
             servers.print_tails()
         return 0 if soak.report() else 1

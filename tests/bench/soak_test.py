@@ -13,7 +13,9 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "bench" / "
 
 import agents  # noqa: E402
 import client  # noqa: E402
+import hot_holds  # noqa: E402
 import loads  # noqa: E402
+import renewals  # noqa: E402
 import trend  # noqa: E402
 import watchers  # noqa: E402
 
@@ -55,6 +57,20 @@ class Judges(unittest.TestCase):
                 journal.acknowledge(journal.next_key(), b"%d" % amount)
             load.verify()
             self.assertEqual(store.found(), expected, (exposure, amounts, acknowledged))
+
+    def test_seats_that_are_held_without_a_hold_or_given_back_twice(self):
+        for held, expected in ((0, set()), (1000, {"lost"}), (-1, {"overbooked"})):
+            store = Store({hot_holds.HotHolds.FREE: b"%d" % (hot_holds.HotHolds.SEATS - held)})
+            hot_holds.HotHolds(store).audit()
+            self.assertEqual(store.found(), expected, held)
+
+    def test_a_renewed_lease_that_has_lost_its_key(self):
+        for rows, expected in (({renewals.key_of(7): b""}, set()), ({}, {"lost"})):
+            store = Store(rows)
+            load = renewals.RenewedLeases(store, None, 1)
+            load.safe_until_s[7] = float("inf")
+            load.audit()
+            self.assertEqual(store.found(), expected, rows)
 
     def test_half_a_transfer(self):
         store = Store({loads.Transfers.ACCOUNTS[0]: b"-5"})
