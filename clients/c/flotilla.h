@@ -446,15 +446,6 @@ enum flotilla_code flotilla_txn_insert(struct flotilla_txn *txn, struct flotilla
 enum flotilla_code flotilla_txn_delete(struct flotilla_txn *txn, struct flotilla_bytes key);
 enum flotilla_code flotilla_txn_add(struct flotilla_txn *txn, struct flotilla_bytes key,
                                     int64_t delta, const struct flotilla_bounds *bounds);
-/* The key is deleted when the lease ends. If that was before the commit, nothing is written, and
- * the commit gets the refusal ENDED, which uses up neither the request id nor the idempotency key.
- * Without a router of its own, a transaction names one lease at most (docs/transactions.md). */
-enum flotilla_code flotilla_txn_put_with_lease(struct flotilla_txn *txn, int64_t lease,
-                                               struct flotilla_bytes key,
-                                               struct flotilla_bytes value);
-enum flotilla_code flotilla_txn_insert_with_lease(struct flotilla_txn *txn, int64_t lease,
-                                                  struct flotilla_bytes key,
-                                                  struct flotilla_bytes value);
 /* Up to 1,024 bytes for the commit to store under the idempotency key, in place of any before. */
 enum flotilla_code flotilla_txn_set_result(struct flotilla_txn *txn, struct flotilla_bytes result);
 uint64_t flotilla_txn_savepoint(const struct flotilla_txn *txn);

@@ -79,10 +79,7 @@ static enum flotilla_code report(struct flotilla *db, enum flotilla_code code,
 }
 
 enum flotilla_code library_report(struct flotilla *db, const struct router_txn_view *view) {
-    if (!view->outcome.lease_ended) return report(db, codes[view->outcome.state], *view);
-    report(db, FLOTILLA_REFUSED, *view); /* as flotilla_write_with_lease is */
-    db->reports.last.refusal = FLOTILLA_REFUSAL_ENDED;
-    return FLOTILLA_REFUSED;
+    return report(db, codes[view->outcome.state], *view);
 }
 
 enum flotilla_code library_report_text(struct flotilla *db, enum flotilla_code code,

@@ -2,7 +2,6 @@
 #include "base/memory.h"
 #include "clients/c/earlier_runs.h"
 #include "clients/c/internal.h"
-#include "clients/c/leased_commit.h"
 #include "clients/c/renewer.h"
 #include "clients/c/retry.h"
 
@@ -15,7 +14,6 @@ struct flotilla_txn {
     struct router_txn *txn;
     const char *problem; /* of its options; NULL: none */
     struct library_renewal renewal;
-    struct library_leased_commit leased;
     uint64_t step_timeout_us;
     bool may_repeat; /* it has a given id or key, so an earlier run may have committed */
     struct buf idempotency_key;
@@ -85,8 +83,7 @@ static struct flotilla_txn *begin(struct flotilla *db, const struct flotilla_txn
         .priority = (enum txn_priority)options->priority,
         .read_only = options->read_only,
         .at = options->at};
-    txn->leased.db = db;
-    const struct router_port port = library_leased_commit_port(&txn->leased);
+    const struct router_port port = library_client_port(db->client);
     txn->txn = router_txn_new(&port, &own);
     return txn;
 }
@@ -163,23 +160,14 @@ static enum flotilla_code settle_commit(struct flotilla_txn *txn, struct ending 
     return txn->db->reports.code;
 }
 
-static enum flotilla_code commit_once(struct flotilla_txn *txn, struct ending *ending) {
-    txn->leased.wake = &ending->answered;
-    router_txn_commit(txn->txn, on_outcome, ending);
-    library_client_await(txn->db->client, &ending->answered);
-    library_leased_commit_send(&txn->leased);
-    txn->leased.wake = NULL;
-    ending->answered = false;
-    return txn->db->reports.code;
-}
-
 enum flotilla_code flotilla_commit(struct flotilla_txn *txn) {
     struct ending ending = {.db = txn->db, .view = router_txn_view(txn->txn)};
     struct flotilla *db = txn->db;
     uint64_t until_us = 0;
     if (txn->problem) return report_step(txn, NULL);
     for (uint32_t attempts = 0;; attempts++) {
-        enum flotilla_code code = commit_once(txn, &ending);
+        router_txn_commit(txn->txn, on_outcome, &ending);
+        enum flotilla_code code = await(db, &ending.answered);
         tend_locks(txn);
         if (attempts == 0) until_us = now_us(db) + SETTLE_STEPS * txn->step_timeout_us;
         if (code != FLOTILLA_UNKNOWN || !back_off(db, attempts, until_us)) return db->reports.code;
@@ -375,29 +363,6 @@ enum flotilla_code flotilla_txn_insert(struct flotilla_txn *txn, struct flotilla
     return write_op(txn, (struct txn_op){.kind = TXN_OP_INSERT,
                                          .key = library_slice(key),
                                          .value = library_slice(value)});
-}
-
-static enum flotilla_code write_with_lease(struct flotilla_txn *txn, struct txn_op op,
-                                           int64_t lease) {
-    router_txn_write_with_lease(txn->txn, &op, lease);
-    tend_locks(txn);
-    return report_step(txn, NULL);
-}
-
-enum flotilla_code flotilla_txn_put_with_lease(struct flotilla_txn *txn, int64_t lease,
-                                               struct flotilla_bytes key,
-                                               struct flotilla_bytes value) {
-    const struct txn_op op = {
-        .kind = TXN_OP_PUT, .key = library_slice(key), .value = library_slice(value)};
-    return write_with_lease(txn, op, lease);
-}
-
-enum flotilla_code flotilla_txn_insert_with_lease(struct flotilla_txn *txn, int64_t lease,
-                                                  struct flotilla_bytes key,
-                                                  struct flotilla_bytes value) {
-    const struct txn_op op = {
-        .kind = TXN_OP_INSERT, .key = library_slice(key), .value = library_slice(value)};
-    return write_with_lease(txn, op, lease);
 }
 
 enum flotilla_code flotilla_txn_delete(struct flotilla_txn *txn, struct flotilla_bytes key) {

@@ -115,16 +115,13 @@ static void on_done(void *ctx, const struct lease_reply *reply) {
 struct attaching {
     struct rpc_call *call;
     int64_t id;
-    /* The guard behind these is the lease's. UINT32_MAX: an attempt, whose outcome is told as it
-     * is, because the failed guard may be another attempt's. */
-    uint32_t own_guard_count;
+    uint32_t own_guard_count; /* the guard behind these is the lease's */
 };
 
 static void on_attached(void *ctx, const struct router_reply *written) {
     struct attaching *attaching = ctx;
     struct lease_reply reply = lease_write_reply(written, attaching->own_guard_count);
     reply.lease.id = attaching->id;
-    if (written->code == ROUTER_OK && written->once) reply.once = *written->once;
     on_done(attaching->call, &reply);
     memory_free(attaching);
 }
@@ -135,11 +132,8 @@ static enum router_code attach(const struct kv_caller *caller, struct lease_requ
     if (!lease_write_prepare(&command, request.id, arena, error)) return ROUTER_INVALID;
     struct attaching *attaching = MEMORY_NEW(struct attaching);
     *attaching = (struct attaching){caller->call, request.id, request.command->guard_count};
-    if (txn_command_is_attempt(&command)) attaching->own_guard_count = UINT32_MAX;
-    const struct router_request write = {.op = ROUTER_WRITE,
-                                         .command = &command,
-                                         .once = request.once,
-                                         .deadline_us = request.deadline_us};
+    const struct router_request write = {
+        .op = ROUTER_WRITE, .command = &command, .deadline_us = request.deadline_us};
     kv_access_submit(caller, &write, on_attached, attaching);
     return ROUTER_OK;
 }
@@ -154,14 +148,8 @@ static uint64_t env_random(void *ctx) {
     return prng_seed_from_system();
 }
 
-/* The commit of a transaction that the client has run (clients/c/leased_commit.h). */
-static bool is_leased_commit(enum lease_op op, const Flotilla__V1__WriteRequest *write) {
-    return op == LEASE_WRITE && write->n_guards > 0 &&
-           write->guards[0]->condition_case == FLOTILLA__V1__GUARD__CONDITION_ANCHOR;
-}
-
 /* The user's keys are checked here, before the command may name reserved ones. */
-static enum router_code read_command(const struct kv_caller *caller, enum lease_op op,
+static enum router_code read_command(const struct kv_caller *caller,
                                      Flotilla__V1__WriteRequest *write, struct arena *arena,
                                      struct buf *error, struct txn_command *command) {
     if (!write) return ROUTER_OK;
@@ -175,8 +163,7 @@ static enum router_code read_command(const struct kv_caller *caller, enum lease_
         txn_command_check(request.command, error) != STATUS_OK)
         return ROUTER_INVALID;
     *command = *request.command;
-    if ((txn_command_is_attempt(command) && !is_leased_commit(op, write)) ||
-        write->claim_age != 0 || write->priority != 0) {
+    if (txn_command_is_attempt(command) || write->claim_age != 0 || write->priority != 0) {
         buf_printf(error, "this method takes no anchor guard, claim_age or priority");
         return ROUTER_INVALID;
     }
@@ -215,7 +202,7 @@ static struct lease_amounts read_amounts(struct arena *arena, Flotilla__V1__Amou
 static const char *stray_field(enum lease_op op, const Flotilla__V1__LeaseRequest *message) {
     bool takes_ttl = op == LEASE_GRANT || op == LEASE_HOLD_RESERVE || op == LEASE_HOLD_EXTEND;
     if (message->write && !lease_op_takes_command(op)) return "write";
-    if (op == LEASE_WRITE && message->write && !is_leased_commit(op, message->write) &&
+    if (op == LEASE_WRITE && message->write &&
         message->write->idempotency_key.len + message->write->result.len > 0)
         return "idempotency key";
     if (message->ttl_ms != 0 && !takes_ttl) return "ttl_ms";
@@ -254,7 +241,7 @@ static enum router_code begin(const struct question *question, struct arena *are
         return ROUTER_INVALID;
     }
     struct txn_command command = {0};
-    enum router_code code = read_command(&caller, op, message->write, arena, error, &command);
+    enum router_code code = read_command(&caller, message->write, arena, error, &command);
     if (code != ROUTER_OK) return code;
     /* Its first attempt may have come in plaintext, and so under another request id. */
     if (op == LEASE_HOLD_RESERVE && caller.user.len > 0 && command.request_id.len > 0 &&

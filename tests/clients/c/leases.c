@@ -62,64 +62,6 @@ Test(leases, keys_end_with_their_lease) {
     EXPECT(flotilla_lease_grant(db, 999, 0, &lease), FLOTILLA_INVALID);
 }
 
-/* It locks, and writes a plain key, a counter and two keys with the lease. */
-static enum flotilla_code check_in(struct flotilla_txn *txn, void *lease) {
-    struct flotilla_row row = {.key = T("desk")};
-    OK(flotilla_txn_get_for_update(txn, &row, 1));
-    OK(flotilla_txn_put(txn, T("desk"), T("open")));
-    OK(flotilla_txn_add(txn, T("visits"), 1, NULL));
-    OK(flotilla_txn_insert_with_lease(txn, *(int64_t *)lease, T("guest"), T("ada")));
-    return flotilla_txn_put_with_lease(txn, *(int64_t *)lease, T("room"), T("17"));
-}
-
-Test(leases, a_transaction_attaches_some_of_its_keys) {
-    const struct flotilla_txn_options keyed = {.size = sizeof(keyed),
-                                               .idempotency_key = T("check-in")};
-    int64_t lease = 404;
-    expect_refusal(flotilla_run(db, NULL, check_in, &lease), FLOTILLA_REFUSAL_ENDED);
-    expect_refusal(flotilla_run(db, &keyed, check_in, &lease), FLOTILLA_REFUSAL_ENDED);
-    cr_assert_str_eq(get("desk"), "(none)");
-    lease = grant(LONG_MS);
-    OK(flotilla_put(db, T("desk"), T("closed"), NULL));
-    OK(flotilla_run(db, &keyed, check_in, &lease));
-    cr_assert_not(flotilla_last(db)->replayed);
-    cr_assert_str_eq(get("guest"), "ada");
-    cr_assert_str_eq(get("room"), "17");
-    expect_refusal(flotilla_run(db, NULL, check_in, &lease), FLOTILLA_REFUSAL_EXISTS);
-    cr_assert_str_eq(flotilla_last(db)->key.data, "guest");
-    OK(flotilla_lease_revoke(db, lease, 0));
-    OK(flotilla_run(db, &keyed, check_in, &lease));
-    cr_assert(flotilla_last(db)->replayed);
-    cr_assert_str_eq(get("guest"), "(none)");
-    cr_assert_str_eq(get("room"), "(none)");
-    cr_assert_str_eq(get("desk"), "open");
-    cr_assert_str_eq(get("visits"), "1");
-}
-
-Test(leases, a_conflict_is_not_taken_for_the_end_of_a_lease) {
-    int64_t lease = grant(LONG_MS);
-    struct flotilla_row row = {.key = T("contested")};
-    struct flotilla_txn *txn = flotilla_begin(db, NULL);
-    OK(flotilla_txn_get(txn, &row, 1));
-    OK(flotilla_txn_put_with_lease(txn, lease, T("contested"), T("mine")));
-    OK(flotilla_put(db, T("contested"), T("theirs"), NULL));
-    EXPECT(flotilla_commit(txn), FLOTILLA_CONFLICT);
-    flotilla_txn_free(txn);
-}
-
-Test(leases, several_in_a_transaction_need_a_router_of_its_own) {
-    bool has_router = getenv("LIBRARY_PLACEMENT") != NULL;
-    int64_t first = grant(LONG_MS);
-    struct flotilla_txn *txn = flotilla_begin(db, NULL);
-    OK(flotilla_txn_put_with_lease(txn, first, T("first"), T("1")));
-    OK(flotilla_txn_put_with_lease(txn, grant(LONG_MS), T("second"), T("2")));
-    EXPECT(flotilla_commit(txn), has_router ? FLOTILLA_OK : FLOTILLA_INVALID);
-    flotilla_txn_free(txn);
-    OK(flotilla_lease_revoke(db, first, 0));
-    cr_assert_str_eq(get("first"), "(none)");
-    cr_assert_str_eq(get("second"), has_router ? "2" : "(none)");
-}
-
 Test(leases, a_hold_is_taken_once_and_ends_once) {
     const struct flotilla_write_options once = {.size = sizeof(once), .request_id = T("hold")};
     int64_t hold = 0;
