@@ -1,20 +1,26 @@
 // The calls of a client.
-import { Invalid } from "./errors";
+import { randomInt } from "node:crypto";
+
+import { deleteSpan, type DeleteSpanOptions } from "./deletion";
+import { Invalid, type Unknown } from "./errors";
+import { putExpiring } from "./expiring";
 import * as holds from "./holds";
+import { withJson } from "./json";
 import { KeyedRuns } from "./keyed";
 import { Leaders } from "./leaders";
 import { Lease, withLock, writeWithLease, type Lock } from "./leases";
+import { askOutcome, toQuestion, type Outcome } from "./outcome";
 import { getAll, rowOf, Scan, toKeys, type ScanOptions } from "./reads";
 import { Runs, type Committed, type TransactOptions } from "./runs";
 import { readTls, Server, type Identity } from "./server";
 import { Session } from "./session";
 import type { Transaction } from "./transaction";
 import {
-  checkOptions, toBytes, toMs, toSpan, toVersion, type Data, type Hold, type HoldStatus, type Row,
-  type Span, type Written,
+  checkOptions, toBytes, toMs, toSpan, toVersion, toWaitMs, type Abortable, type CallOptions,
+  type Data, type Hold, type HoldStatus, type Row, type Span, type Written,
 } from "./values";
 import { Watch, type WatchOptions } from "./watch";
-import { promised, type PipeCall, type PipeReply } from "./wire";
+import { KEY_VALUE, promised, type PipeCall, type PipeReply } from "./wire";
 import { put, remove, writeRequest, written, type OnceOptions, type Step } from "./writes";
 
 const MODES = {
@@ -22,16 +28,16 @@ const MODES = {
   read_index: "READ_MODE_READ_INDEX", snapshot: "READ_MODE_SNAPSHOT", stale: "READ_MODE_STALE",
 } as const;
 
-const WRITE_OPTIONS = ["idempotencyKey", "result", "requestId", "timeoutMs"] as const;
+const CALL_OPTIONS = ["timeoutMs", "signal"] as const;
+const WRITE_OPTIONS = ["idempotencyKey", "result", "requestId", ...CALL_OPTIONS] as const;
 
 export type ReadMode = keyof typeof MODES;
 
-export interface CallOptions {
-  /** How long a call retries; by default the client's, which is 15,000. */
+export interface ClientOptions {
+  /** How long a call retries; by default 15,000. */
   timeoutMs?: number;
-}
-
-export interface ClientOptions extends CallOptions {
+  /** Begins at a random address instead of the first, so that many clients share the servers. */
+  spread?: boolean;
   /** Turns on TLS; by default $FLOTILLA_CERTS_DIR. */
   certsDir?: string;
   /** Logs in by password, instead of a certificate. */
@@ -49,6 +55,13 @@ export interface ReadOptions extends CallOptions {
 
 export interface WriteOptions extends CallOptions, OnceOptions {}
 
+export interface PutOptions extends WriteOptions {
+  /** The key ends with this lease. */
+  lease?: bigint;
+  /** The key ends after this time, under a lease of its own; at least 1,000. */
+  ttlMs?: number;
+}
+
 export interface HoldOptions extends WriteOptions {
   ttlMs: number;
   /** Operations that only the confirmation does, such as crediting a payee. */
@@ -57,7 +70,8 @@ export interface HoldOptions extends WriteOptions {
 
 export interface ConfirmOptions extends WriteOptions, holds.Part {}
 
-export interface LockOptions {
+/** The signal ends the wait for the lock, but not the function. */
+export interface LockOptions extends Abortable {
   /** What the key holds meanwhile. */
   value?: Data;
   /** How long the lock outlives a holder that has died; by default 10,000. */
@@ -73,6 +87,9 @@ function toMode(mode: ReadMode): (typeof MODES)[ReadMode] {
 
 function identityOf(options: ClientOptions): Identity {
   const { user, password, certsDir = process.env.FLOTILLA_CERTS_DIR } = options;
+  for (const [name, text] of Object.entries({ user, certsDir })) {
+    if (text && typeof text !== "string") throw new TypeError(`${name} must be a string`);
+  }
   if (user === undefined && password === undefined) return { certsDir, token: "" };
   if (!user || !password || !certsDir) {
     throw new Invalid("a login needs user, password, and certsDir with ca.crt");
@@ -89,7 +106,7 @@ export class Client {
    * and writes go straight to their leaders among these and the advertised nodes.
    */
   constructor(addresses?: string | readonly string[], options: ClientOptions = {}) {
-    checkOptions(options, "certsDir", "user", "password", "insecure", "timeoutMs");
+    checkOptions(options, "certsDir", "user", "password", "insecure", "spread", "timeoutMs");
     if (typeof addresses === "object" && !Array.isArray(addresses)) {
       throw new TypeError("the addresses come first: new Client(addresses or undefined, options)");
     }
@@ -97,6 +114,7 @@ export class Client {
     readTls(identity);
     const given = String(addresses ?? (process.env.FLOTILLA_ROUTER || "127.0.0.1:7000"))
       .split(",").map((address) => address.trim());
+    if (options.spread) given.push(...given.splice(0, Math.floor(Math.random() * given.length)));
     const insecure = options.insecure === true;
     const hints = given.length > 1 ? "all" : "advertised";
     const servers = given.map((address) => new Server(address, identity, insecure, hints));
@@ -109,11 +127,27 @@ export class Client {
     this.session.close();
   }
 
+  /**
+   * The milliseconds of a round trip that proves that the cluster serves this user. It needs no
+   * permission, and writes nothing.
+   */
+  async ping(options: CallOptions = {}): Promise<number> {
+    checkOptions(options, ...CALL_OPTIONS);
+    const attempts = this.session.reading(options);
+    // Only a leader can tell that this lease does not exist.
+    const request = { id: String(randomInt(1, 2 ** 48)) };
+    return this.session.retry(attempts, async (link) => {
+      const began = performance.now();
+      await link.call(KEY_VALUE.GetLease, request, attempts.shareMs());
+      return performance.now() - began;
+    });
+  }
+
   // ---- reads ----
 
   /** The key's row, or undefined. */
   async get(key: Data, options: ReadOptions = {}): Promise<Row | undefined> {
-    checkOptions(options, "at", "mode", "timeoutMs");
+    checkOptions(options, "at", "mode", ...CALL_OPTIONS);
     const { at = 0n, mode = "linearizable" } = options;
     const get = { key: toBytes(key), at: toVersion(at), mode: toMode(mode) };
     return rowOf(get.key, promised((await this.read({ get }, options)).get));
@@ -123,7 +157,7 @@ export class Client {
   async getMany(
     keys: readonly Data[], options: Omit<ReadOptions, "mode"> = {},
   ): Promise<(Row | undefined)[]> {
-    checkOptions(options, "at", "timeoutMs");
+    checkOptions(options, "at", ...CALL_OPTIONS);
     return getAll(toKeys(keys), (rest, at = toVersion(options.at ?? 0n)) =>
       this.read({ batchGet: { keys: rest, at } }, options));
   }
@@ -132,7 +166,7 @@ export class Client {
   scan(
     span: Span, options: ScanOptions & Omit<ReadOptions, "mode"> & { keysOnly?: boolean } = {},
   ): Scan {
-    checkOptions(options, "limit", "reverse", "keysOnly", "at", "timeoutMs");
+    checkOptions(options, "limit", "reverse", "keysOnly", "at", ...CALL_OPTIONS);
     const { reverse, keysOnly, at = 0n } = options;
     const request = { ...toSpan(span), reverse, keysOnly, at: toVersion(at), mode: MODES.snapshot };
     return new Scan(request, (scan) => this.read({ scan }, options), options.limit);
@@ -143,8 +177,8 @@ export class Client {
     return Watch.begin(this.session, span, options);
   }
 
-  private read(call: PipeCall, { timeoutMs }: CallOptions): Promise<PipeReply> {
-    return this.session.piped(call, this.session.reading(timeoutMs));
+  private read(call: PipeCall, options: CallOptions): Promise<PipeReply> {
+    return this.session.piped(call, this.session.reading(options));
   }
 
   // ---- writes ----
@@ -156,22 +190,48 @@ export class Client {
   async write(
     steps: readonly Step[], options: WriteOptions & { lease?: bigint } = {},
   ): Promise<Written> {
-    const { lease, timeoutMs } = options;
-    const write = writeRequest(steps, options);
     checkOptions(options, ...WRITE_OPTIONS, "lease");
-    if (lease !== undefined) return writeWithLease(this.session, lease, write, timeoutMs);
-    const attempts = this.session.writing(timeoutMs, write);
+    const { lease } = options;
+    const write = writeRequest(steps, options);
+    if (lease !== undefined) return writeWithLease(this.session, lease, write, options);
+    const attempts = this.session.writing(options, write);
     return written(write, promised((await this.session.piped({ write }, attempts)).write));
   }
 
   /** A write that sets one key. */
-  async put(key: Data, value: Data, options?: WriteOptions & { lease?: bigint }): Promise<Written> {
-    return this.write([put(key, value)], options);
+  async put(key: Data, value: Data, options: PutOptions = {}): Promise<Written> {
+    if (!Object.hasOwn(options, "ttlMs")) return this.write([put(key, value)], options);
+    checkOptions(options, ...WRITE_OPTIONS, "lease", "ttlMs");
+    const { ttlMs, ...others } = options;
+    if (ttlMs === undefined) return this.write([put(key, value)], others);
+    if (others.lease !== undefined) throw new Invalid("give either ttlMs or a lease");
+    return putExpiring(this.session, writeRequest([put(key, value)], others), ttlMs, others);
   }
 
   /** A write that deletes one key. */
   async delete(key: Data, options?: WriteOptions): Promise<Written> {
     return this.write([remove(key)], options);
+  }
+
+  /**
+   * Deletes the keys of a prefix or an interval, and returns how many. It is not atomic, and keeps
+   * keys that are written after it has begun. `timeoutMs` applies to each of its calls.
+   */
+  async deleteSpan(span: Span, options: DeleteSpanOptions = {}): Promise<number> {
+    checkOptions(options, "everything", ...CALL_OPTIONS);
+    return deleteSpan(this.session, span, options);
+  }
+
+  /**
+   * Settles an Unknown, or a request id whose anchor is `key`. If nothing has committed, the id is
+   * used up, so ask only when you have stopped retrying. Throws Unknown if it gets no answer.
+   */
+  async outcome(
+    request: Unknown | Data, options: CallOptions & { key?: Data } = {},
+  ): Promise<Outcome> {
+    checkOptions(options, "key", ...CALL_OPTIONS);
+    const question = toQuestion(request, options.key);
+    return askOutcome(this.session, question, this.session.reading(options));
   }
 
   /**
@@ -185,18 +245,21 @@ export class Client {
     body: (txn: Transaction) => T | Promise<T>, options: TransactOptions = {},
   ): Promise<Committed<T>> {
     if (typeof body !== "function") throw new TypeError("the first argument must be a function");
-    checkOptions(options, "idempotencyKey", "requestId", "readOnly", "timeoutMs");
-    const key = options.idempotencyKey;
-    if (key !== undefined) return new KeyedRuns<T>(this.session, key, options).run(body);
-    return new Runs<T>(this.session, options).run(body);
+    checkOptions(options, "idempotencyKey", "requestId", "readOnly", ...CALL_OPTIONS);
+    const { session } = this;
+    const [key, attempts] = [options.idempotencyKey, session.reading(options)];
+    const runs = key === undefined
+      ? new Runs<T>(session, options, attempts)
+      : new KeyedRuns<T>(session, key, options, attempts);
+    return withJson(await session.places.run(attempts, () => runs.run(body)));
   }
 
   // ---- leases, locks and holds ----
 
   /** Grants a lease that ends `ttlMs` after its last renewal; at least 1,000. */
-  async lease(ttlMs: number, options: { keepAlive?: boolean } = {}): Promise<Lease> {
-    checkOptions(options, "keepAlive");
-    return Lease.grant(this.session, ttlMs, options.keepAlive ?? true);
+  async lease(ttlMs: number, options: CallOptions & { keepAlive?: boolean } = {}): Promise<Lease> {
+    checkOptions(options, "keepAlive", ...CALL_OPTIONS);
+    return Lease.grant(this.session, ttlMs, options.keepAlive ?? true, options);
   }
 
   /** Waits in line for the key, and holds it under a lease while the function runs. */
@@ -204,9 +267,10 @@ export class Client {
     key: Data, body: (lock: Lock) => T | Promise<T>, options: LockOptions = {},
   ): Promise<T> {
     if (typeof body !== "function") throw new TypeError("the second argument must be a function");
-    checkOptions(options, "value", "ttlMs", "waitMs");
-    const { value = "", ttlMs = 10_000, waitMs = Infinity } = options;
-    return withLock(this.session, toBytes(key), body, { value, ttlMs, waitMs });
+    checkOptions(options, "value", "ttlMs", "waitMs", "signal");
+    const { value = "", ttlMs = 10_000, waitMs = Infinity, signal } = options;
+    const wish = { key: toBytes(key), value: toBytes(value), signal };
+    return withLock(this.session, wish, body, { ttlMs, waitMs: toWaitMs(waitMs ?? 0) });
   }
 
   /** A write whose adds are undone after `ttlMs`, unless it is confirmed first. */
@@ -228,8 +292,8 @@ export class Client {
 
   /** Undoes the adds of the hold now. Throws Refused if it has ended. */
   async release(hold: bigint | string, options: CallOptions = {}): Promise<void> {
-    checkOptions(options, "timeoutMs");
-    return holds.release(this.session, hold, options.timeoutMs);
+    checkOptions(options, ...CALL_OPTIONS);
+    return holds.release(this.session, hold, options);
   }
 
   /**
@@ -237,13 +301,13 @@ export class Client {
    * Throws Refused if it has ended.
    */
   async extend(hold: bigint | string, ttlMs: number, options: CallOptions = {}): Promise<number> {
-    checkOptions(options, "timeoutMs");
-    return holds.extend(this.session, hold, ttlMs, options.timeoutMs);
+    checkOptions(options, ...CALL_OPTIONS);
+    return holds.extend(this.session, hold, ttlMs, options);
   }
 
   /** What became of the hold. Its end is kept for as long as a request id. */
   async holdStatus(hold: bigint | string, options: CallOptions = {}): Promise<HoldStatus> {
-    checkOptions(options, "timeoutMs");
-    return holds.status(this.session, hold, options.timeoutMs);
+    checkOptions(options, ...CALL_OPTIONS);
+    return holds.status(this.session, hold, options);
   }
 }

@@ -1,9 +1,10 @@
 // The three ways in which a call can fail: Refused, NotDone and Unknown.
+import { fieldsToJson } from "./json";
 
 /** Any failure. It includes Unknown, so it does not mean that nothing was written. */
 export class FlotillaError extends Error {
-  override get name(): string {
-    return this.constructor.name;
+  toJSON(): Record<string, unknown> {
+    return { name: this.name, message: this.message, ...fieldsToJson(this) };
   }
 }
 
@@ -36,10 +37,16 @@ export class Refused extends FlotillaError {
 
 /**
  * The write may have been applied, or may still be. Repeat the call with `idempotencyKey` if it had
- * one, and otherwise with `requestId`.
+ * one, and otherwise with `requestId`. To stop retrying, give this error to `outcome`.
  */
 export class Unknown extends FlotillaError {
-  constructor(text: string, readonly requestId?: Buffer, readonly idempotencyKey?: Buffer) {
+  constructor(
+    text: string,
+    readonly requestId?: Buffer,
+    readonly idempotencyKey?: Buffer,
+    /** The anchor, at which the outcome is kept. */
+    readonly key?: Buffer,
+  ) {
     super(text);
   }
 }
@@ -74,6 +81,19 @@ export class Compacted extends NotDone {
   declare private readonly compacted: never;
 }
 
+/** The call's signal was aborted before anything could be written. `cause` is its reason. */
+export class Aborted extends NotDone {
+  readonly code = "ABORT_ERR";
+}
+
+// Spelt out, since a bundler may rename the classes.
+for (const [value, kind] of Object.entries({
+  FlotillaError, Refused, Unknown, NotDone, Unavailable, Conflict, Denied, Invalid, Compacted,
+  Aborted,
+})) {
+  Object.defineProperty(kind.prototype, "name", { value, writable: true, configurable: true });
+}
+
 /** Without control characters, since messages end up on terminals. */
 export function quoted(bytes: Buffer): string {
   return JSON.stringify(bytes.toString())
@@ -86,9 +106,11 @@ export interface Once {
   idempotencyKey?: Buffer;
 }
 
-export function unknown(why: string, { requestId, idempotencyKey }: Once = {}): Unknown {
+export function unknown(
+  why: string, { requestId, idempotencyKey }: Once = {}, anchor?: Buffer,
+): Unknown {
   let how = requestId ? ` with requestId ${quoted(requestId)}` : "";
   if (idempotencyKey) how = ` with idempotencyKey ${quoted(idempotencyKey)}`;
   const text = `the outcome is unknown; repeat the call${how}: ${why}`;
-  return new Unknown(text, requestId, idempotencyKey);
+  return new Unknown(text, requestId, idempotencyKey, requestId && anchor);
 }

@@ -1,8 +1,10 @@
 // The calls on holds.
 import { Invalid, Refused, Unknown, type HoldState } from "./errors";
+import { withJson } from "./json";
 import type { Attempts, Session } from "./session";
 import {
-  toBytes, toInt64, toTtlMs, type Data, type Hold, type HoldStatus, type Written,
+  isRecord, kindOf, toBytes, toInt64, toTtlMs, type CallOptions, type Data, type Hold,
+  type HoldStatus, type Written,
 } from "./values";
 import { KEY_VALUE, promised, type LeaseRequest, type LeaseResponse } from "./wire";
 import { writeRequest, written, type Step, type WriteRequest } from "./writes";
@@ -37,6 +39,9 @@ function toHoldId(hold: bigint | string): string {
 }
 
 function toAmounts(amounts: Amounts = []): { key: Buffer; delta: string }[] {
+  if (!isRecord(amounts) && !(Symbol.iterator in Object(amounts) && typeof amounts === "object")) {
+    throw new TypeError(`expected amounts such as { key: -2 }, not ${kindOf(amounts)}`);
+  }
   const pairs = Symbol.iterator in amounts ? [...amounts] : Object.entries(amounts);
   return pairs.map(([key, delta]) => ({ key: toBytes(key), delta: toInt64(delta) }));
 }
@@ -75,36 +80,36 @@ function settled(write: WriteRequest, answer: LeaseResponse): Written {
 
 export async function reserve(
   session: Session, write: WriteRequest,
-  options: { ttlMs: number; onConfirm?: readonly Step[]; timeoutMs?: number },
+  options: CallOptions & { ttlMs: number; onConfirm?: readonly Step[] },
 ): Promise<Hold> {
   const { guards, operations } = writeRequest(options.onConfirm ?? []);
   if (guards.length > 0) throw new TypeError("onConfirm takes only operations, such as add()");
   const request = { ttlMs: toTtlMs(options.ttlMs), write, onConfirm: operations };
-  const attempts = session.writing(options.timeoutMs, write);
+  const attempts = session.writing(options, write, false);
   const answer = await call(session, "ReserveHold", request, attempts);
   const done = settled(write, answer);
   const id = BigInt(promised(answer.lease).id);
   const name = BigInt.asUintN(64, id).toString(16).padStart(16, "0");
-  return { ...done, id, name, state: stateOf(answer) };
+  return withJson({ ...done, id, name, state: stateOf(answer) });
 }
 
 export async function confirm(
   session: Session, hold: bigint | string, write: WriteRequest,
-  options: Part & { timeoutMs?: number },
+  options: Part & CallOptions,
 ): Promise<Written> {
   const keep = toAmounts(options.keep);
   if ("keep" in options && keep.length === 0) { // the server would keep everything
     throw new Invalid("keep needs an amount for each add of the hold; to keep nothing, release it");
   }
   const request = { id: toHoldId(hold), write, keep, stepAmounts: toAmounts(options.stepAmounts) };
-  const attempts = session.writing(options.timeoutMs, write);
+  const attempts = session.writing(options, write, false);
   return settled(write, await call(session, "ConfirmHold", request, attempts));
 }
 
 export async function release(
-  session: Session, hold: bigint | string, timeoutMs?: number,
+  session: Session, hold: bigint | string, options: CallOptions,
 ): Promise<void> {
-  const attempts = session.writing(timeoutMs);
+  const attempts = session.writing(options);
   const answer = await call(session, "ReleaseHold", { id: toHoldId(hold) }, attempts);
   const state = stateOf(answer);
   const mayBeOurs = attempts.inDoubt && state !== "confirmed" && state !== "lapsed";
@@ -115,22 +120,22 @@ export async function release(
 }
 
 export async function extend(
-  session: Session, hold: bigint | string, ttlMs: number, timeoutMs?: number,
+  session: Session, hold: bigint | string, ttlMs: number, options: CallOptions,
 ): Promise<number> {
   const request = { id: toHoldId(hold), ttlMs: toTtlMs(ttlMs) };
-  const answer = await call(session, "ExtendHold", request, session.writing(timeoutMs));
+  const answer = await call(session, "ExtendHold", request, session.writing(options));
   checkFound(answer);
   return Number(promised(answer.lease).leftMs);
 }
 
 export async function status(
-  session: Session, hold: bigint | string, timeoutMs?: number,
+  session: Session, hold: bigint | string, options: CallOptions,
 ): Promise<HoldStatus> {
-  const answer = await call(session, "GetHold", { id: toHoldId(hold) }, session.reading(timeoutMs));
+  const answer = await call(session, "GetHold", { id: toHoldId(hold) }, session.reading(options));
   const { leftMs, giveBack } = promised(answer.lease);
-  return {
+  return withJson({
     state: stateOf(answer) ?? "unknown",
     leftMs: Number(leftMs),
     giveBack: giveBack.map(({ key, delta }) => ({ key, delta: BigInt(delta) })),
-  };
+  });
 }

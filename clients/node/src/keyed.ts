@@ -2,16 +2,18 @@
 //
 // The key's record overrules whatever a later run reads or writes, so a lost commit is settled by
 // running the function again. Until a run gets an outcome, that commit may still be done.
-import { Denied, Invalid, NotDone, Unknown, unknown } from "./errors";
+import { Aborted, Denied, Invalid, NotDone, Unknown, unknown } from "./errors";
 import { isPassing, question, type Committed, type TransactOptions } from "./runs";
 import type { Attempts, Session } from "./session";
-import { Attempt, Transaction, type Begin } from "./transaction";
-import { toBytes, toIdempotencyKey, toRequestId, type Data } from "./values";
+import { Attempt, type Begin, type Transaction } from "./transaction";
+import {
+  isBytes, toBytes, toIdempotencyKey, toRequestId, type CallOptions, type Data,
+} from "./values";
 import { promised, type WriteResponse } from "./wire";
 import { refused } from "./writes";
 
 function toResult(value: unknown): Buffer {
-  if (typeof value === "string" || value instanceof Uint8Array) return toBytes(value);
+  if (typeof value === "string" || isBytes(value)) return toBytes(value);
   if (value === undefined) return Buffer.alloc(0);
   throw new TypeError("under an idempotency key the function returns a string, bytes or nothing, "
     + `not ${typeof value}`);
@@ -19,21 +21,22 @@ function toResult(value: unknown): Buffer {
 
 export class KeyedRuns<T> {
   private readonly begin: Begin & { idempotencyKey: Buffer };
-  private readonly timeoutMs?: number;
-  private attempts: Attempts;
+  private readonly options: CallOptions;
   private inDoubt = false;
 
-  constructor(private readonly session: Session, key: Data, options: TransactOptions) {
+  constructor(
+    private readonly session: Session, key: Data, options: TransactOptions,
+    private attempts: Attempts,
+  ) {
     if (options.readOnly) throw new Invalid("a read-only transaction takes no idempotencyKey");
     this.begin = { idempotencyKey: toIdempotencyKey(key, options.requestId), readOnly: false };
-    this.timeoutMs = options.timeoutMs;
-    this.attempts = session.reading(this.timeoutMs);
+    this.options = { timeoutMs: options.timeoutMs, signal: options.signal };
   }
 
   async run(body: (txn: Transaction) => T | Promise<T>): Promise<Committed<T>> {
     for (;;) {
       const attempt = new Attempt(this.session, this.begin, this.attempts);
-      const end = await Promise.resolve(new Transaction(attempt)).then(body)
+      const end = await attempt.run(body)
         .then((value) => ({ value, result: toResult(value) }))
         .then(
           ({ value, result }) => this.returned(attempt, value, result),
@@ -60,7 +63,7 @@ export class KeyedRuns<T> {
   private async threw(attempt: Attempt, error: unknown): Promise<Committed<T> | Error> {
     const failed = attempt.error;
     attempt.close();
-    if (isPassing(failed)) return failed;
+    if (isPassing(failed) || failed instanceof Aborted) return failed;
     const first = await this.firstOutcome(attempt);
     if (!first) throw this.inDoubt ? unknown(String(error), this.begin) : error;
     const stepsDiffered = true; // that run did not throw
@@ -73,7 +76,7 @@ export class KeyedRuns<T> {
     const { idempotencyKey } = this.begin;
     const write = { ...question(attempt, toRequestId(undefined), idempotencyKey), idempotencyKey };
     try {
-      const reply = await this.session.piped({ write }, this.session.reading(this.timeoutMs));
+      const reply = await this.session.piped({ write }, this.session.reading(this.options));
       const answer = promised(reply.write);
       return answer.refusal === "REFUSAL_GUARD" && !answer.replayed ? undefined : answer;
     } catch (error) {
@@ -88,9 +91,10 @@ export class KeyedRuns<T> {
     const isLost = error instanceof Unknown;
     if (isLost && !this.inDoubt) {
       this.inDoubt = true;
-      this.attempts = this.session.reading(this.timeoutMs);
+      this.attempts = this.session.reading(this.options);
     }
     if ((isLost || isPassing(error)) && await this.attempts.pause()) return;
+    if (!this.inDoubt) this.attempts.checkSignal();
     throw isLost || !this.inDoubt ? error : unknown(error.message, this.begin);
   }
 }

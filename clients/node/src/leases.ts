@@ -2,8 +2,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { Compacted, Conflict, Invalid, quoted, Refused, Unavailable } from "./errors";
+import { withJson } from "./json";
 import type { Attempts, Session } from "./session";
-import { timerMs, toInt64, toTtlMs, type Data, type Written } from "./values";
+import {
+  checkOptions, timerMs, toInt64, toTtlMs, type CallOptions, type Data, type Written,
+} from "./values";
 import { Waiter } from "./waiter";
 import { Watch } from "./watch";
 import { KEY_VALUE, promised, type LeaseRequest, type LeaseResponse } from "./wire";
@@ -12,10 +15,11 @@ import {
 } from "./writes";
 
 const RENEW_PAUSE_MS = 100;
+const ABORTED_REVOKE_MS = 1000;
 
 type LeaseMethod = `${"Grant" | "Renew" | "Revoke" | "Get" | "WriteWith"}Lease`;
 
-async function ask(
+export async function askLease(
   session: Session, method: LeaseMethod, request: LeaseRequest, attempts: Attempts,
 ): Promise<LeaseResponse> {
   const urgent = method === "RenewLease"; // a crowd of calls must not cost the client its locks
@@ -27,14 +31,24 @@ async function ask(
   return answer;
 }
 
-export async function writeWithLease(
-  session: Session, lease: bigint, write: WriteRequest, timeoutMs?: number,
-): Promise<Written> {
+export function checkLeased(write: WriteRequest): void {
   if (write.idempotencyKey) {
-    throw new Invalid("a write with a lease takes no idempotencyKey; give a requestId");
+    throw new Invalid("a write with a lease or ttlMs takes no idempotencyKey; give a requestId");
   }
-  const attempts = session.writing(timeoutMs, write);
-  const answer = await ask(session, "WriteWithLease", { id: toInt64(lease), write }, attempts);
+}
+
+function toOptions(given: number | CallOptions = {}): CallOptions {
+  if (typeof given !== "object") return { timeoutMs: given };
+  checkOptions(given, "timeoutMs", "signal");
+  return given;
+}
+
+export async function writeWithLease(
+  session: Session, lease: bigint, write: WriteRequest, options: CallOptions,
+): Promise<Written> {
+  checkLeased(write);
+  const [request, attempts] = [{ id: toInt64(lease), write }, session.writing(options, write)];
+  const answer = await askLease(session, "WriteWithLease", request, attempts);
   return written(write, promised(answer.write));
 }
 
@@ -48,11 +62,15 @@ export class Lease {
   ) {}
 
   /** @internal One that is granted twice does no harm: the other expires. */
-  static async grant(session: Session, ttlMs: number, keepAlive: boolean): Promise<Lease> {
+  static async grant(
+    session: Session, ttlMs: number, keepAlive: boolean, options: CallOptions,
+  ): Promise<Lease> {
+    const request = { ttlMs: toTtlMs(ttlMs) };
     const until = performance.now() + ttlMs;
-    const answer = await ask(session, "GrantLease", { ttlMs: toTtlMs(ttlMs) }, session.reading());
+    const answer = await askLease(session, "GrantLease", request, session.reading(options));
     const lease = new Lease(session, BigInt(promised(answer.lease).id), ttlMs, until);
-    if (until - performance.now() < ttlMs / 2) await lease.renew(); // the grant had to fail over
+    const failedOver = until - performance.now() < ttlMs / 2;
+    if (failedOver) await lease.renew({ timeoutMs: options.timeoutMs, signal: options.signal });
     if (keepAlive) void lease.keepAlive();
     return lease;
   }
@@ -62,24 +80,29 @@ export class Lease {
     return !this.ended && performance.now() < this.until;
   }
 
+  toJSON(): Record<string, unknown> {
+    return { id: String(this.id), ttlMs: this.ttlMs, alive: this.alive };
+  }
+
   /** Restarts its time to live. Throws Refused if it has ended. */
-  async renew(timeoutMs?: number): Promise<void> {
+  async renew(timeoutMs?: number | CallOptions): Promise<void> {
     const until = performance.now() + this.ttlMs;
-    await this.ask("RenewLease", this.session.reading(timeoutMs));
+    await this.ask("RenewLease", this.session.reading(toOptions(timeoutMs)));
     this.until = Math.max(this.until, until);
   }
 
   /** The milliseconds that are left. Throws Refused if it has ended. */
-  async timeToLive(timeoutMs?: number): Promise<number> {
-    const answer = await this.ask("GetLease", this.session.reading(timeoutMs));
+  async timeToLive(timeoutMs?: number | CallOptions): Promise<number> {
+    const answer = await this.ask("GetLease", this.session.reading(toOptions(timeoutMs)));
     return Number(promised(answer.lease).leftMs);
   }
 
   /** Ends it and deletes its keys, unless that has already happened. */
-  async revoke(timeoutMs?: number): Promise<void> {
+  async revoke(timeoutMs?: number | CallOptions): Promise<void> {
+    const attempts = this.session.writing(toOptions(timeoutMs));
     this.ended = true;
     try {
-      await this.ask("RevokeLease", this.session.writing(timeoutMs));
+      await this.ask("RevokeLease", attempts);
     } catch (error) {
       if (!(error instanceof Refused)) throw error;
     }
@@ -87,7 +110,7 @@ export class Lease {
 
   private async ask(method: LeaseMethod, attempts: Attempts): Promise<LeaseResponse> {
     try {
-      return await ask(this.session, method, { id: toInt64(this.id) }, attempts);
+      return await askLease(this.session, method, { id: toInt64(this.id) }, attempts);
     } catch (error) {
       this.ended ||= error instanceof Refused;
       throw error;
@@ -119,22 +142,31 @@ export interface Lock {
   readonly held: boolean;
 }
 
-async function tryLock(session: Session, lease: Lease, key: Buffer, value: Data): Promise<bigint> {
+interface Wish {
+  key: Buffer;
+  value: Buffer;
+  signal?: AbortSignal;
+}
+
+async function tryLock(session: Session, lease: Lease, wish: Wish): Promise<bigint> {
+  const { key, value } = wish;
   const request = { id: toInt64(lease.id), write: writeRequest([ifAbsent(key), put(key, value)]) };
   // A put that stays in doubt ends with the lease, so it counts as not done.
-  const answer = promised((await ask(session, "WriteWithLease", request, session.reading())).write);
+  const attempts = session.reading(wish);
+  const answer = promised((await askLease(session, "WriteWithLease", request, attempts)).write);
   return answer.refusal === "REFUSAL_GUARD" ? 0n : written(request.write, answer).version;
 }
 
-function watchKey(session: Session, key: Buffer, after: bigint): Promise<Watch> {
-  return Watch.begin(session, { start: key, end: Buffer.concat([key, Buffer.of(0)]) }, { after });
+function only(key: Buffer): { start: Buffer; end: Buffer } {
+  return { start: key, end: Buffer.concat([key, Buffer.of(0)]) };
 }
 
-async function awaitRelease(session: Session, key: Buffer, waitMs: number): Promise<void> {
+async function awaitRelease(session: Session, wish: Wish, waitMs: number): Promise<void> {
+  const { key, signal } = wish;
   const get = { key, mode: "READ_MODE_SNAPSHOT" } as const;
-  const holder = promised((await session.piped({ get }, session.reading())).get);
+  const holder = promised((await session.piped({ get }, session.reading(wish))).get);
   if (!holder.found) return;
-  const events = await watchKey(session, key, BigInt(holder.asOf));
+  const events = await Watch.begin(session, only(key), { after: BigInt(holder.asOf), signal });
   const timer = setTimeout(() => events.close(), timerMs(waitMs));
   try {
     for await (const event of events) if (event.deleted) return;
@@ -147,27 +179,27 @@ async function awaitRelease(session: Session, key: Buffer, waitMs: number): Prom
 
 /** Where there is no line, all waiters try for the key whenever it is deleted. 0: time is up. */
 async function race(
-  session: Session, lease: Lease, key: Buffer, value: Data, deadline: number,
+  session: Session, lease: Lease, wish: Wish, deadline: number,
 ): Promise<bigint> {
   for (;;) {
-    const token = await tryLock(session, lease, key, value);
+    const token = await tryLock(session, lease, wish);
     const leftMs = deadline - performance.now();
     if (token > 0n || !(leftMs > 0)) return token;
-    await awaitRelease(session, key, Math.min(leftMs, lease.ttlMs));
+    await awaitRelease(session, wish, Math.min(leftMs, lease.ttlMs));
   }
 }
 
 /** The token, or 0 to begin again with a new lease, as when an outage has ended this one. */
 async function acquire(
-  session: Session, lease: Lease, key: Buffer, value: Data, deadline: number,
+  session: Session, lease: Lease, wish: Wish, deadline: number,
 ): Promise<bigint> {
   try {
-    const waiter = new Waiter(session, lease.id, key, value);
+    const waiter = new Waiter(session, lease.id, wish.key, wish.value, wish.signal);
     let token = await waiter.standInLine(deadline);
     if (token === undefined && waiter.mayBeInLine) return 0n;
-    token ??= await race(session, lease, key, value, deadline);
-    if (token === 0n) throw new Conflict(`${quoted(key)} is still locked after waitMs`);
-    if (!lease.alive) await lease.renew(); // the answer may have been a late replay
+    token ??= await race(session, lease, wish, deadline);
+    if (token === 0n) throw new Conflict(`${quoted(wish.key)} is still locked after waitMs`);
+    if (!lease.alive) await lease.renew({ signal: wish.signal }); // after a late replay
     return token;
   } catch (error) {
     if (error instanceof Refused && error.reason === "ended") return 0n;
@@ -176,34 +208,36 @@ async function acquire(
 }
 
 async function runHolding<T>(
-  session: Session, lease: Lease, key: Buffer, token: bigint, body: (lock: Lock) => T | Promise<T>,
+  session: Session, lease: Lease, { key, signal }: Wish, token: bigint,
+  body: (lock: Lock) => T | Promise<T>,
 ): Promise<T> {
-  const events = await watchKey(session, key, token);
+  const events = await Watch.begin(session, only(key), { after: token }, signal);
   let lost = false;
   const lose = (): boolean => (lost = true);
   // Without its watch, a holder cannot tell whether it still has the key.
   void events[Symbol.asyncIterator]().next().then(lose, lose).finally(() => events.close());
   const guard = ifVersion(key, token);
   try {
-    return await body({ token, guard, get held() { return !lost && lease.alive; } });
+    return await body(withJson({ token, guard, get held() { return !lost && lease.alive; } }));
   } finally {
     events.close();
   }
 }
 
 export async function withLock<T>(
-  session: Session, key: Buffer, body: (lock: Lock) => T | Promise<T>,
-  { value, ttlMs, waitMs }: { value: Data; ttlMs: number; waitMs: number },
+  session: Session, wish: Wish, body: (lock: Lock) => T | Promise<T>,
+  { ttlMs, waitMs }: { ttlMs: number; waitMs: number },
 ): Promise<T> {
   for (const deadline = performance.now() + waitMs; ;) {
-    const lease = await Lease.grant(session, ttlMs, true);
+    const lease = await Lease.grant(session, ttlMs, true, wish);
     try {
-      const token = await acquire(session, lease, key, value, deadline);
-      if (token > 0n) return await runHolding(session, lease, key, token, body);
+      const token = await acquire(session, lease, wish, deadline);
+      if (token > 0n) return await runHolding(session, lease, wish, token, body);
     } finally {
+      const patienceMs = wish.signal?.aborted ? ABORTED_REVOKE_MS : ttlMs;
       // An error from here would pass for the outcome of the body's last write.
-      await lease.revoke(Math.min(ttlMs, session.timeoutMs)).catch((error: Error) => {
-        process.emitWarning(`the lock ${quoted(key)} is left to expire: ${error.message}`);
+      await lease.revoke(Math.min(patienceMs, session.timeoutMs)).catch((error: Error) => {
+        process.emitWarning(`the lock ${quoted(wish.key)} is left to expire: ${error.message}`);
       });
     }
   }

@@ -34,6 +34,11 @@ export class Failure extends Error {
     this.inDoubt = inDoubt && !this.isFinal;
   }
 
+  /** A new connection would only add to the server's load. */
+  isBusy(): boolean {
+    return this.code === Code.RESOURCE_EXHAUSTED || this.pauseMs > 0;
+  }
+
   notDone(): NotDone {
     return new (FINAL.get(this.code) ?? Unavailable)(this.message);
   }
@@ -87,7 +92,9 @@ function connect(address: string, tls?: SecureContext): grpc.Client {
 export class Link {
   rejected = false;
   takesKeys = false; // its server has answered a write with an idempotency key
+  readonly openedAt = performance.now();
   private closed = false;
+  private onDrained?: () => void;
   #token: string; // as all that can hold it, this is hidden from console.log
   readonly #client: grpc.Client;
   readonly #calls = new Set<grpc.Call>(); // closing the channel would leave them open
@@ -101,9 +108,13 @@ export class Link {
     this.#token = token;
   }
 
+  /** False after a GOAWAY too, while the calls under way go on. */
+  isConnected(): boolean {
+    return this.#client.getChannel().getConnectivityState(false) === grpc.connectivityState.READY;
+  }
+
   isUsable(): boolean {
-    return !this.rejected
-      && this.#client.getChannel().getConnectivityState(false) === grpc.connectivityState.READY;
+    return !this.rejected && this.isConnected();
   }
 
   failure(code: Code, text: string, trailers?: grpc.Metadata): Failure {
@@ -146,6 +157,21 @@ export class Link {
     this.#client.close();
   }
 
+  /** Closes it when its calls have ended. */
+  drain(onDrained: () => void): void {
+    this.onDrained = onDrained;
+    this.closeIfDrained();
+  }
+
+  private closeIfDrained(): void {
+    if (!this.onDrained || this.#calls.size > 0) return;
+    setImmediate(() => { // a caller may have got this link, and not used it yet
+      if (this.#calls.size > 0 || this.closed) return;
+      this.close();
+      this.onDrained?.();
+    });
+  }
+
   private metadata(): grpc.Metadata {
     if (this.closed) throw new Failure(Code.UNAVAILABLE, `${this.address}: it was disconnected`);
     const metadata = new grpc.Metadata();
@@ -155,7 +181,10 @@ export class Link {
 
   private track(call: grpc.Call): void {
     this.#calls.add(call);
-    call.once("status", () => this.#calls.delete(call));
+    call.once("status", () => {
+      this.#calls.delete(call);
+      this.closeIfDrained();
+    });
   }
 }
 

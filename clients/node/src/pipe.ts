@@ -38,6 +38,8 @@ function encodeCall(call: PipeCall): Buffer {
 /** It holds a call only while its caller waits, so the callers bound its queue. */
 export class Pipe {
   broken = false;
+  /** Its server is about to stop. */
+  leaving = false;
   /** As the server names itself. */
   cluster = NOBODY;
   node = NOBODY;
@@ -50,6 +52,7 @@ export class Pipe {
   readonly ended: Promise<void>;
   private lastId = 0;
   private sending = false;
+  private draining = false;
   private readonly stream: Stream<PipeResponse>;
   private readonly waiting = new Map<number, Waiter>();
   private readonly unsent = new Map<number, Buffer>();
@@ -82,6 +85,17 @@ export class Pipe {
     });
   }
 
+  /** Its server wants no more calls, and still answers those that it has. */
+  isSentAway(): boolean {
+    return this.leaving || (!this.broken && !this.link.isConnected());
+  }
+
+  /** Ends it when its calls have their answers. */
+  drain(): void {
+    this.draining = true;
+    if (this.waiting.size === 0) this.stream.close();
+  }
+
   failAll(cause: Failure): void {
     for (const id of this.waiting.keys()) this.fail(id, cause);
   }
@@ -90,6 +104,7 @@ export class Pipe {
     const waiter = this.waiting.get(id);
     this.waiting.delete(id);
     clearTimeout(waiter?.timer);
+    if (this.draining) this.drain();
     return waiter;
   }
 
@@ -116,8 +131,9 @@ export class Pipe {
   private async receive(): Promise<void> {
     try {
       for (;;) {
-        const { replies, serving } = await this.stream.receive();
+        const { replies, serving, leaving } = await this.stream.receive();
         this.messages++;
+        this.leaving ||= leaving;
         if (serving) this.onServing?.();
         for (const reply of replies) {
           const waiter = this.take(Number(reply.id));

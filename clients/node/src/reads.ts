@@ -18,7 +18,7 @@ export function rowOf(key: Buffer, answer: GetResponse): Row | undefined {
 
 export function toKeys(keys: readonly Data[]): Buffer[] {
   if (!Array.isArray(keys)) throw new TypeError("expected an array of keys; use get() for one key");
-  return keys.map(toBytes);
+  return Array.from(keys, (key: Data) => toBytes(key));
 }
 
 /** `ask` takes the remaining keys, and the version at which the first ones were read. */

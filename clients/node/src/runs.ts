@@ -4,16 +4,17 @@
 // 2. The function does not run again while a commit is in doubt. It could read what that one wrote.
 // 3. Under the caller's request id, an earlier call may have committed. So an error of the function
 //    is passed on only when the id's record says that none has.
-import { Conflict, Denied, Invalid, NotDone, Unavailable, Unknown, unknown } from "./errors";
-import type { Session } from "./session";
-import { Attempt, Transaction, type Begin } from "./transaction";
-import { toRequestId, type Data, type Recorded } from "./values";
+import { Draft } from "./drafts";
+import { Aborted, Conflict, Denied, Invalid, NotDone, Unavailable, Unknown } from "./errors";
+import type { Attempts, Session } from "./session";
+import { Attempt, lost, type Begin, type Transaction } from "./transaction";
+import { toRequestId, type Abortable, type CallOptions, type Data, type Recorded } from "./values";
 import { promised } from "./wire";
 import { ifAbsent, ifExists, writeRequest, type WriteRequest } from "./writes";
 
 const NEWEST_SNAPSHOT = (2n ** 64n - 1n).toString();
 
-export interface TransactOptions {
+export interface TransactOptions extends Abortable {
   /** Such as an order number, if you may repeat the call yourself. */
   idempotencyKey?: Data;
   /** Cheaper than a key, but a repeat does not learn what the first run returned. */
@@ -41,7 +42,7 @@ export function isPassing(error: unknown): error is Passing {
 
 /** Asks for an earlier outcome: an attempt whose guards contradict each other. */
 export function question(attempt: Attempt, requestId: Buffer, anyKey: Buffer): WriteRequest {
-  const key = attempt.readKey ?? attempt.operations.at(0)?.key ?? anyKey;
+  const key = attempt.readKey ?? attempt.draft.keys().at(0) ?? anyKey;
   const anchor = { guard: { key: requestId, anchor: NEWEST_SNAPSHOT } };
   return writeRequest([anchor, ifExists(key), ifAbsent(key)], { requestId });
 }
@@ -49,24 +50,28 @@ export function question(attempt: Attempt, requestId: Buffer, anyKey: Buffer): W
 export class Runs<T> {
   private readonly begin: Begin & { requestId: Buffer };
   private readonly mayRepeat: boolean;
-  private readonly timeoutMs?: number;
+  private readonly options: CallOptions;
 
-  constructor(private readonly session: Session, options: TransactOptions) {
+  constructor(
+    private readonly session: Session, options: TransactOptions, private attempts: Attempts,
+  ) {
     const { requestId, readOnly = false } = options;
     this.begin = { requestId: toRequestId(requestId), readOnly };
     this.mayRepeat = requestId !== undefined && !readOnly;
-    this.timeoutMs = options.timeoutMs;
+    this.options = { timeoutMs: options.timeoutMs, signal: options.signal };
   }
 
   async run(body: (txn: Transaction) => T | Promise<T>): Promise<Committed<T>> {
-    for (const attempts = this.session.reading(this.timeoutMs); ;) {
+    for (const { attempts } = this; ;) {
       const attempt = new Attempt(this.session, this.begin, attempts);
-      const result = await Promise.resolve(new Transaction(attempt)).then(body).then(
+      const result = await attempt.run(body).then(
         (value) => this.returned(attempt, value),
         (error: unknown) => this.threw(attempt, error),
       );
       if (!isPassing(result)) return result;
-      if (!await attempts.pause()) throw result;
+      if (await attempts.pause()) continue;
+      attempts.checkSignal();
+      throw result;
     }
   }
 
@@ -75,7 +80,7 @@ export class Runs<T> {
       return await this.commit(attempt, value);
     } catch (error) {
       if (isPassing(error)) return error;
-      if (!(error instanceof Unknown)) throw error;
+      if (!(error instanceof Unknown) || this.options.signal?.aborted) throw error;
     }
     if (!attempt.readKey) return this.commitAgain(attempt, value);
     const version = await this.earlierCommit(attempt);
@@ -87,6 +92,7 @@ export class Runs<T> {
     const failed = attempt.error;
     attempt.close();
     if (isPassing(failed)) return failed;
+    if (failed instanceof Aborted) throw failed;
     const version = this.mayRepeat && await this.earlierCommit(attempt);
     if (version) return { replayed: true, value: undefined, version };
     throw error;
@@ -107,15 +113,15 @@ export class Runs<T> {
   }
 
   /** An attempt that has read nothing is settled as a write is: by sending it again. */
-  private async commitAgain(lost: Attempt, value: T): Promise<Committed<T>> {
-    for (const attempts = this.session.reading(this.timeoutMs); ;) {
+  private async commitAgain(first: Attempt, value: T): Promise<Committed<T>> {
+    for (const attempts = this.session.reading(this.options); ;) {
       const attempt = new Attempt(this.session, this.begin, attempts);
-      attempt.operations = lost.operations;
+      attempt.draft = new Draft(first.draft.entries);
       try {
         return await this.commit(attempt, value);
       } catch (error) {
         if ((isPassing(error) || error instanceof Unknown) && await attempts.pause()) continue;
-        throw error instanceof NotDone ? unknown(error.message, this.begin) : error;
+        throw error instanceof NotDone ? lost(error.message, this.begin) : error;
       }
     }
   }
@@ -128,13 +134,13 @@ export class Runs<T> {
     const { requestId } = this.begin;
     const write = question(attempt, requestId, requestId);
     try {
-      const reply = await this.session.piped({ write }, this.session.reading(this.timeoutMs));
+      const reply = await this.session.piped({ write }, this.session.reading(this.options));
       const { refusal, version } = promised(reply.write);
       return refusal === "REFUSAL_NONE" ? BigInt(version) : 0n;
     } catch (error) {
       // It cannot ask, and no earlier write can have misled the function.
       if ((error instanceof Denied || error instanceof Invalid) && !attempt.readKey) return 0n;
-      throw unknown((error as Error).message, this.begin);
+      throw lost((error as Error).message, this.begin);
     }
   }
 }

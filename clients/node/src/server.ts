@@ -9,6 +9,10 @@ import { Pipe, type Hints } from "./pipe";
 import { AUTH, HEALTH } from "./wire";
 
 const CONNECT_MS = 3000;
+// A failure gives up a connection only at this age, which doubles while failures go on. So a range
+// without a leader does not cost a connection for each call.
+const AGE_MS_MIN = 1000;
+const AGE_MS_MAX = 8000;
 const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/;
 
 export interface Identity {
@@ -80,6 +84,8 @@ export class Server {
   private current?: Link;
   private currentPipe?: Pipe;
   private connecting?: Promise<Link>;
+  private readonly draining = new Set<Link>();
+  private ageMs = AGE_MS_MIN;
   readonly #identity: Identity; // hidden from console.log
 
   constructor(
@@ -103,19 +109,48 @@ export class Server {
   }
 
   pipe(link: Link): Pipe {
+    if (link !== this.current) {
+      throw new Failure(Code.UNAVAILABLE, `${this.address}: it was disconnected`);
+    }
     if (this.currentPipe?.link !== link || this.currentPipe.broken) {
       this.currentPipe = new Pipe(link, this.hints);
     }
     return this.currentPipe;
   }
 
+  /** Whether the server has asked its clients to go elsewhere. The connection is then given up. */
+  sendsAway(): boolean {
+    if (!this.currentPipe?.isSentAway()) return false;
+    this.retire();
+    return true;
+  }
+
+  /** Behind a balancer, only a new connection can reach another server. */
+  passOver(failed: Link): void {
+    const ageMs = performance.now() - failed.openedAt;
+    if (failed !== this.current || ageMs < this.ageMs) return;
+    this.ageMs = ageMs > 4 * AGE_MS_MAX ? AGE_MS_MIN : Math.min(2 * this.ageMs, AGE_MS_MAX);
+    this.retire();
+  }
+
   disconnect(): void {
-    this.current?.close();
+    this.retire();
+    for (const link of this.draining) link.close();
+    this.draining.clear();
+  }
+
+  /** Later calls get a new connection. Those under way finish on the old one. */
+  private retire(): void {
+    const { current: link, currentPipe: pipe } = this;
     this.current = this.currentPipe = undefined;
+    if (!link) return;
+    this.draining.add(link);
+    pipe?.drain();
+    link.drain(() => this.draining.delete(link));
   }
 
   private async connect(): Promise<Link> {
-    this.disconnect();
+    this.retire();
     try {
       const link = new Link(this.address, readTls(this.#identity), this.#identity.token);
       this.current = link;
@@ -123,7 +158,7 @@ export class Server {
       link.rejected = false;
       return link;
     } catch (error) {
-      this.disconnect();
+      this.retire();
       // The certificate's files may be in the middle of a renewal.
       if (error instanceof Invalid) throw new Failure(Code.UNAVAILABLE, error.message);
       const { code, message, pauseMs } = asFailure(error);

@@ -2,27 +2,40 @@
 // call first tries its leader, if a pipe to that is open.
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { aborted, onAbort } from "./abort";
 import { Unavailable, unknown, type Once } from "./errors";
 import type { Leaders } from "./leaders";
 import { Line } from "./line";
 import { asFailure, Code, Failure, type Link } from "./link";
+import { Places } from "./places";
 import type { Server } from "./server";
-import { toMs } from "./values";
+import { toMs, type CallOptions } from "./values";
 import { KEY_VALUE, type PipeCall, type PipeReply } from "./wire";
+import { anchorOf, type WriteRequest } from "./writes";
 
+const CALLS_MAX = 2048;
 const ATTEMPT_MS = 4000; // it doubles whenever an attempt runs out of time
 const ATTEMPT_MS_MAX = 600_000;
 const ATTEMPT_MS_MIN = 50; // a shorter retry would only replace the real error with a time-out
 
-/** The time of one call, and whether one of its attempts may have written. */
+/**
+ * The time of one call, and whether one of its attempts may have written.
+ *
+ * An abort releases the caller at once, and no further attempt begins. One that is under way keeps
+ * its place and runs to its end, so that a server that fails it is still passed over.
+ */
 export class Attempts {
   inDoubt = false;
+  private underWay = false; // an attempt is
   unimplementedAt?: Set<string>; // addresses
   private failures = 0;
   private share: number;
   private readonly deadline: number;
 
-  constructor(timeoutMs: number, private writes = false, private once?: Once) {
+  constructor(
+    readonly timeoutMs: number, readonly signal?: AbortSignal, private writes = false,
+    private once?: Once, private anchor?: Buffer,
+  ) {
     this.deadline = performance.now() + timeoutMs;
     this.share = Math.min(ATTEMPT_MS, timeoutMs / 2); // a silent server must not take all of it
   }
@@ -35,7 +48,37 @@ export class Attempts {
     return Math.min(Math.ceil(this.share), this.leftMs());
   }
 
+  /** Right before an attempt is sent. */
+  begin(): void {
+    this.checkSignal();
+    this.underWay = true;
+  }
+
+  checkSignal(): void {
+    if (this.signal?.aborted) throw this.abortError();
+  }
+
+  abortable<T>(work: Promise<T>): Promise<T> {
+    const { signal } = this;
+    if (!signal) return work;
+    return new Promise((resolve, reject) => {
+      const stopListening = onAbort(signal, () => reject(this.abortError()));
+      work.then(resolve, reject).finally(stopListening);
+    });
+  }
+
+  /** It has entered unless it throws. */
+  async waitIn(line: Line, neededMs = (): number => 0): Promise<void> {
+    if (await line.wait(this.leftMs(), this.signal)) {
+      if (this.leftMs() >= Math.max(neededMs(), ATTEMPT_MS_MIN)) return;
+      line.leave();
+    }
+    this.checkSignal();
+    throw new Unavailable("the call was not sent: its time ran out behind other calls");
+  }
+
   note(failure: Failure): void {
+    this.underWay = false;
     this.inDoubt ||= failure.inDoubt && this.writes;
     if (failure.code === Code.DEADLINE_EXCEEDED || failure.code === Code.UNKNOWN) this.lengthen();
   }
@@ -44,48 +87,67 @@ export class Attempts {
     this.share = Math.min(2 * this.share, ATTEMPT_MS_MAX);
   }
 
-  /** False: no time is left for another attempt. */
+  /** False: no time is left for another attempt, or the call is aborted. */
   async pause(atLeastMs = 0): Promise<boolean> {
     const pauseMs = atLeastMs + Math.random() * 2 * 2 ** Math.min(++this.failures, 8);
-    if (pauseMs + ATTEMPT_MS_MIN > this.leftMs()) return false;
+    if (pauseMs + ATTEMPT_MS_MIN > this.leftMs() || this.signal?.aborted) return false;
     await sleep(pauseMs);
-    return true;
+    return !this.signal?.aborted;
   }
 
   error(last: Failure): Error {
-    return this.inDoubt ? unknown(last.message, this.once) : last.notDone();
+    return this.inDoubt ? unknown(last.message, this.once, this.anchor) : last.notDone();
+  }
+
+  private abortError(): Error {
+    const error = aborted(this.signal);
+    if (!this.inDoubt && !(this.writes && this.underWay)) return error;
+    return Object.assign(unknown(error.message, this.once, this.anchor), { cause: error.cause });
   }
 }
+
+type Try<T> = (link: Link, server: Server) => Promise<T>;
 
 export class Session {
   private closed = false;
   private hasKeys = false; // the cluster has taken an idempotency key, so all nodes know them
-  private readonly line = new Line();
+  private readonly line = new Line(CALLS_MAX);
+  readonly places = new Places();
 
   constructor(
     private readonly servers: Server[], private readonly leaders: Leaders,
     readonly timeoutMs: number,
   ) {}
 
-  reading(timeoutMs = this.timeoutMs): Attempts {
-    return new Attempts(toMs(timeoutMs));
+  reading({ timeoutMs = this.timeoutMs, signal }: CallOptions = {}): Attempts {
+    return new Attempts(toMs(timeoutMs), signal);
   }
 
-  writing(timeoutMs = this.timeoutMs, once?: Once): Attempts {
-    return new Attempts(toMs(timeoutMs), true, once);
+  /** The outcome of a hold's write is not kept at one of its keys, so that is not `anchored`. */
+  writing(
+    { timeoutMs = this.timeoutMs, signal }: CallOptions, write?: WriteRequest, anchored = true,
+  ): Attempts {
+    const anchor = write && anchored ? anchorOf(write) : undefined;
+    return new Attempts(toMs(timeoutMs), signal, true, write, anchor);
   }
 
+  /** Of the server that gets the next call. */
   address(): string {
+    const { address } = this.servers[0];
+    if (this.servers[0].sendsAway()) this.passOver(address);
     return this.servers[0].address;
   }
 
   link(attempts: Attempts): Link | Promise<Link> {
     if (this.closed) throw new Failure(Code.INVALID_ARGUMENT, "the client is closed");
+    attempts.checkSignal();
     return this.servers[0].link(attempts.shareMs());
   }
 
-  passOver(address: string): void {
-    if (this.address() === address) this.servers.push(...this.servers.splice(0, 1));
+  /** With the link that has failed, it also gives up that connection. */
+  passOver(address: string, link?: Link): void {
+    if (link) for (const server of this.servers) server.passOver(link);
+    if (this.servers[0].address === address) this.servers.push(...this.servers.splice(0, 1));
   }
 
   /** A method that one server lacks is a final failure only when all servers lack it. */
@@ -97,10 +159,16 @@ export class Session {
   }
 
   /** A call keeps its place through all its attempts. An urgent one does not wait for it. */
-  async retry<T>(
-    attempts: Attempts, attempt: (link: Link, server: Server) => Promise<T>, urgent = false,
-  ): Promise<T> {
-    if (!this.line.tryEnter(urgent)) await this.waitInLine(attempts);
+  retry<T>(attempts: Attempts, attempt: Try<T>, urgent = false): Promise<T> {
+    return attempts.abortable(this.inLine(attempts, attempt, urgent));
+  }
+
+  piped(call: PipeCall, attempts: Attempts): Promise<PipeReply> {
+    return attempts.abortable(this.pipedInLine(call, attempts));
+  }
+
+  private async inLine<T>(attempts: Attempts, attempt: Try<T>, urgent: boolean): Promise<T> {
+    if (!this.line.tryEnter(urgent)) await attempts.waitIn(this.line);
     try {
       return await this.atHome(attempts, attempt);
     } finally {
@@ -109,18 +177,19 @@ export class Session {
   }
 
   /** It takes no place, so it is also for calls that wait at the server. */
-  async atHome<T>(
-    attempts: Attempts, attempt: (link: Link, server: Server) => Promise<T>,
-  ): Promise<T> {
+  async atHome<T>(attempts: Attempts, attempt: Try<T>): Promise<T> {
     for (;;) {
-      const server = this.servers[0];
+      const [address, server] = [this.address(), this.servers[0]];
+      let link: Link | undefined;
       try {
-        return await attempt(await this.link(attempts), server);
+        link = await this.link(attempts);
+        attempts.begin();
+        return await attempt(link, server);
       } catch (error) {
-        const failure = this.judge(asFailure(error), server.address, attempts);
+        const failure = this.judge(asFailure(error), address, attempts);
         attempts.note(failure);
         if (failure.isFinal) throw attempts.error(failure);
-        if (failure.pauseMs === 0) this.passOver(server.address);
+        if (failure.pauseMs === 0) this.passOver(address, failure.isBusy() ? undefined : link);
         if (!await attempts.pause(failure.pauseMs)) throw attempts.error(failure);
       }
     }
@@ -134,6 +203,7 @@ export class Session {
     for (;;) {
       const way = this.leaders.wayFor(call, this.address());
       if (!way) return undefined;
+      attempts.begin();
       try {
         const reply = await way.call(call, attempts.shareMs());
         if (reply.hint) this.leaders.learn(reply.hint);
@@ -149,16 +219,8 @@ export class Session {
     }
   }
 
-  private async waitInLine(attempts: Attempts): Promise<void> {
-    if (await this.line.wait(attempts.leftMs())) {
-      if (attempts.leftMs() >= ATTEMPT_MS_MIN) return;
-      this.line.leave();
-    }
-    throw new Unavailable("the call was not sent: its time ran out behind other calls");
-  }
-
-  async piped(call: PipeCall, attempts: Attempts): Promise<PipeReply> {
-    if (!this.line.tryEnter(false)) await this.waitInLine(attempts);
+  private async pipedInLine(call: PipeCall, attempts: Attempts): Promise<PipeReply> {
+    if (!this.line.tryEnter(false)) await attempts.waitIn(this.line);
     try {
       const keyed = call.write?.idempotencyKey ? call.write : undefined;
       const direct = keyed && !this.hasKeys ? undefined : await this.atLeader(call, attempts);

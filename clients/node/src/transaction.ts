@@ -1,15 +1,21 @@
 // One attempt of a transaction, which is one stream.
-import { Conflict, Denied, Invalid, Unavailable, unknown, type NotDone, type Once } from "./errors";
+import { aborted, onAbort } from "./abort";
+import { Draft, sendEntries, type Entry } from "./drafts";
+import {
+  Conflict, Denied, Invalid, Refused, Unavailable, unknown, type NotDone, type Once, type Unknown,
+} from "./errors";
 import { asFailure, encode, within, type Stream } from "./link";
 import { failureOf, GRACE_MS } from "./pipe";
 import { getAll, Scan, toKeys, type ScanOptions } from "./reads";
+import { checkGuard } from "./required";
 import type { Attempts, Session } from "./session";
-import { checkOptions, toSpan, type Data, type Row, type Span } from "./values";
+import { checkOptions, toLeaseId, toSpan, type Data, type Row, type Span } from "./values";
 import {
-  KEY_VALUE, promised, type Operation, type Outcome, type PipeReply, type TransactRequest,
-  type TransactResponse,
+  KEY_VALUE, promised, type Outcome, type PipeReply, type TransactRequest, type TransactResponse,
 } from "./wire";
-import { add, insert, put, refused, remove, type Bounds, type OperationStep } from "./writes";
+import {
+  add, insert, isGuard, put, refused, remove, type Bounds, type OperationStep, type Step,
+} from "./writes";
 
 const TIMEOUT_MS_MAX = 300_000;
 const KEY_BYTES_MAX = 4096;
@@ -22,26 +28,81 @@ export interface Begin extends Once {
   readOnly: boolean;
 }
 
+/** A transaction's anchor is its request id. */
+export function lost(why: string, begin: Begin): Unknown {
+  return unknown(why, begin, begin.requestId);
+}
+
 /**
  * Its first error ends it, and every later step throws the same. So a function that catches one
  * cannot commit half of its work.
  */
 export class Attempt {
   error?: Error;
-  operations: OperationStep["operation"][] = [];
+  draft = new Draft();
   /** One that it has read. */
   readKey?: Buffer;
-  private sent = 0; // of the operations
   private reads = 0; // that are under way
   private committing = false;
+  private commitSent = false;
+  private last?: TransactResponse; // answer
+  private unmet?: Error; // of a guard
+  private readonly stopListening?: () => void;
   private stream?: Stream<TransactResponse>;
   private turn: Promise<unknown> = Promise.resolve();
 
-  constructor(private session: Session, private begin: Begin, private attempts: Attempts) {}
+  constructor(private session: Session, private begin: Begin, readonly attempts: Attempts) {
+    const { signal } = attempts;
+    this.stopListening = signal ? onAbort(signal, () => this.abort()) : undefined;
+  }
 
-  write({ operation }: OperationStep): void {
+  /** A guard that does not hold counts as the function's error, even if the function caught it. */
+  async run<T>(body: (txn: Transaction) => T | Promise<T>): Promise<T> {
     this.checkOpen();
-    this.operations.push(operation);
+    const value = await body(new Transaction(this));
+    if (this.unmet) throw this.unmet;
+    return value;
+  }
+
+  write({ operation }: OperationStep, options: { lease?: bigint } = {}): void {
+    checkOptions(options, "lease");
+    const lease = options.lease === undefined ? undefined : toLeaseId(options.lease);
+    this.checkOpen();
+    this.draft.entries.push({ operation, lease });
+  }
+
+  async require(txn: Transaction, guard: Step): Promise<void> {
+    this.checkOpen();
+    this.reads++;
+    try {
+      if (!isGuard(guard)) throw new TypeError("expected a guard, such as lock.guard");
+      await checkGuard(this.session, this, txn, guard.guard);
+      this.reads--;
+    } catch (error) {
+      this.unmet ??= error as Error;
+      throw this.fail(error as Error);
+    }
+  }
+
+  async savepoint<T>(body: () => T | Promise<T>): Promise<T> {
+    this.checkOpen();
+    const savepoint = this.draft.beginSavepoint();
+    const end = (keep: boolean): void => {
+      try {
+        this.draft.endSavepoint(savepoint, keep);
+      } catch (error) {
+        throw this.fail(error as Error);
+      }
+    };
+    let value: T;
+    try {
+      value = await body();
+    } catch (error) {
+      end(false);
+      throw error;
+    }
+    end(true);
+    return value;
   }
 
   async read(step: TransactRequest, key: Buffer): Promise<PipeReply> {
@@ -56,6 +117,7 @@ export class Attempt {
   async commit(result?: Buffer): Promise<Outcome> {
     this.checkOpen();
     if (this.reads > 0) throw new Invalid("the function returned during a read; await every read");
+    if (this.draft.inSavepoint) throw new Invalid("the function returned in a savepoint; await it");
     this.committing = true;
     return promised((await this.enqueue({ commit: { result } })).outcome);
   }
@@ -64,6 +126,19 @@ export class Attempt {
   close(): void {
     this.error ??= new Invalid("the transaction has ended; use it only in its function");
     this.stream?.close();
+    this.stopListening?.();
+  }
+
+  private fail(error: Error): Error {
+    this.error ??= error;
+    this.close();
+    return this.error;
+  }
+
+  private abort(): void {
+    const error = aborted(this.attempts.signal);
+    const { cause, message } = error;
+    this.fail(this.commitSent ? Object.assign(lost(message, this.begin), { cause }) : error);
   }
 
   private checkOpen(): void {
@@ -72,24 +147,21 @@ export class Attempt {
   }
 
   private enqueue(step: TransactRequest): Promise<TransactResponse> {
-    const operations = this.operations.slice(this.sent);
-    this.sent += operations.length;
-    const answer = this.turn.then(() => this.take(step, operations)).catch((error: Error) => {
-      this.error ??= error;
-      this.close();
-      throw this.error;
+    const entries = this.draft.takeUnsent();
+    const answer = this.turn.then(() => this.take(step, entries)).catch((error: Error) => {
+      throw this.fail(error);
     });
     this.turn = answer;
     return answer;
   }
 
-  private async take(step: TransactRequest, operations: Operation[]): Promise<TransactResponse> {
+  private async take(step: TransactRequest, entries: Entry[]): Promise<TransactResponse> {
     if (!this.stream) {
       const timeoutUs = Math.min(this.attempts.leftMs(), TIMEOUT_MS_MAX) * 1000;
       const stepTimeoutUs = this.attempts.shareMs() * 1000;
       await this.exchange({ begin: { ...this.begin, timeoutUs, stepTimeoutUs } });
     }
-    if (operations.length > 0) await this.exchange({ write: { operations } });
+    await sendEntries(entries, promised(this.last), (each) => this.exchange(each));
     return this.exchange(step);
   }
 
@@ -99,23 +171,33 @@ export class Attempt {
     const address = this.stream?.link.address ?? session.address();
     let outcome: Outcome;
     try {
-      this.stream ??= (await session.link(attempts)).open(KEY_VALUE.Transact);
+      if (!this.stream) {
+        const link = await attempts.abortable(Promise.resolve(session.link(attempts)));
+        if (this.error) throw this.error;
+        this.stream = link.open(KEY_VALUE.Transact);
+      }
       this.stream.send(encode(KEY_VALUE.Transact, step));
+      this.commitSent = Boolean(step.commit) && !this.begin.readOnly;
       const timeoutMs = (step.begin ? attempts.shareMs() : attempts.leftMs()) + GRACE_MS;
-      const answer = await within(timeoutMs, this.stream.receive(), address);
+      const answer = this.last = await within(timeoutMs, this.stream.receive(), address);
       outcome = promised(answer.outcome);
       if (outcome.state === "OPEN" && answer.read?.code) throw failureOf(answer.read);
       if (outcome.state === "OPEN" || outcome.state === "COMMITTED") return answer;
     } catch (error) {
       const failure = session.judge(asFailure(error), address, attempts);
       attempts.note(failure);
-      if (!failure.isFinal && !this.error) session.passOver(address);
-      if (step.commit && !this.begin.readOnly) throw unknown(failure.message, this.begin);
+      const link = failure.isBusy() ? undefined : this.stream?.link;
+      if (!failure.isFinal && !this.error) session.passOver(address, link);
+      if (step.commit && !this.begin.readOnly) throw lost(failure.message, this.begin);
       throw failure.notDone();
     }
     if (outcome.state === "UNAVAILABLE" || outcome.state === "UNKNOWN") {
       attempts.lengthen();
-      session.passOver(address);
+      session.passOver(address, this.stream.link);
+    }
+    if (outcome.state === "INVALID" && step.lease) {
+      throw new Invalid(`${outcome.text}; a server of release 0.2.0 takes no lease in a `
+        + "transaction, so upgrade it, or use write() with { lease }");
     }
     throw this.errorOf(outcome);
   }
@@ -123,8 +205,9 @@ export class Attempt {
   private errorOf(outcome: Outcome): Error {
     const { state, text, key } = outcome;
     if (state === "REFUSED") return refused(outcome, key);
+    if (outcome.leaseEnded) return new Refused("the lease has ended, or never existed", "ended");
     const kind = NOT_DONE[state];
-    return kind ? new kind(text) : unknown(text, this.begin);
+    return kind ? new kind(text) : lost(text, this.begin);
   }
 }
 
@@ -160,14 +243,28 @@ export class Transaction {
     return new Scan(request, (scan) => this.attempt.read({ scan }, request.start), options.limit);
   }
 
-  /** Sets the key. */
-  put(key: Data, value: Data): void {
-    this.attempt.write(put(key, value));
+  /**
+   * Reads the guard's keys, so the transaction commits only while it holds. Otherwise it throws
+   * Refused, which ends the transaction even if the function catches it.
+   */
+  require(guard: Step): Promise<void> {
+    return reportedAnyway(this.attempt.require(this, guard));
   }
 
-  /** Sets the key. The commit is refused if it already has a value. */
-  insert(key: Data, value: Data): void {
-    this.attempt.write(insert(key, value));
+  /** If the function throws, its writes are dropped and its error is passed on. It nests. */
+  savepoint<T>(body: () => T | Promise<T>): Promise<T> {
+    if (typeof body !== "function") throw new TypeError("the argument must be a function");
+    return reportedAnyway(this.attempt.savepoint(body));
+  }
+
+  /** Sets the key. It ends with `lease`; if that ends first, the commit is refused. */
+  put(key: Data, value: Data, options?: { lease?: bigint }): void {
+    this.attempt.write(put(key, value), options);
+  }
+
+  /** Like `put`, but the commit is refused if the key already has a value. */
+  insert(key: Data, value: Data, options?: { lease?: bigint }): void {
+    this.attempt.write(insert(key, value), options);
   }
 
   /** Deletes the key, if it exists. */

@@ -1,7 +1,9 @@
 // What calls take and return.
 import { randomUUID } from "node:crypto";
+import { types } from "node:util";
 
 import { Invalid, quoted, type HoldState } from "./errors";
+import { fieldsToJson } from "./json";
 
 /** A key, a value, a request id or a result. Text is stored as UTF-8. */
 export type Data = string | Uint8Array;
@@ -9,6 +11,21 @@ export type Data = string | Uint8Array;
 /** A prefix, or the keys from `start` up to but not including `end`. */
 export type Span = Data | { start?: Data; end?: Data };
 
+export interface Abortable {
+  /** Ends the call with Aborted, or with Unknown if it may have written. */
+  signal?: AbortSignal;
+}
+
+export interface CallOptions extends Abortable {
+  /** How long a call retries; by default the client's, which is 15,000. */
+  timeoutMs?: number;
+}
+
+const FLAGS = new Set([
+  "escrow", "everything", "forUpdate", "insecure", "keepAlive", "keysOnly", "ordered",
+  "previousValues", "readOnly", "reverse", "spread",
+]);
+const FLAG_VALUES = new Set<unknown>([true, false, 0, 1, undefined, null]);
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const TIMER_MS_MAX = 2 ** 30;
 
@@ -28,6 +45,10 @@ export class Row {
       throw new TypeError(`the value of ${quoted(this.key)} is not a number in plain digits`);
     }
     return BigInt(digits);
+  }
+
+  toJSON(): Record<string, unknown> {
+    return fieldsToJson(this);
   }
 }
 
@@ -68,11 +89,29 @@ export interface HoldStatus {
   giveBack: { key: Buffer; delta: bigint }[];
 }
 
+export function isBytes(value: unknown): value is Uint8Array {
+  return value instanceof Uint8Array || types.isUint8Array(value); // also from a test's sandbox
+}
+
+/** Not a promise, an array, a Map or the like, which would pass for an object without fields. */
+export function isRecord(value: unknown): value is object {
+  return Object.prototype.toString.call(value) === "[object Object]"
+    && typeof (value as { then?: unknown }).then !== "function";
+}
+
+/** For a TypeError's message. */
+export function kindOf(value: unknown): string {
+  if (typeof value !== "object") return typeof value;
+  if (typeof (value as { then?: unknown } | null)?.then === "function") return "a promise";
+  return value === null ? "null" : value.constructor?.name ?? "object";
+}
+
 /** A copy, so that a retry sends the same. Protobuf's encoder would read a string as base64. */
 export function toBytes(data: Data): Buffer {
-  if (data instanceof Uint8Array) return Buffer.from(data);
   if (typeof data !== "string") {
-    throw new TypeError(`expected a string or bytes, not ${typeof data}; encode it first`);
+    if (isBytes(data)) return Buffer.from(data);
+    throw new TypeError(
+      `expected a string or a Uint8Array, not ${kindOf(data)}; await or encode it first`);
   }
   if (/\p{Surrogate}/u.test(data)) throw new Invalid("the text has half of a surrogate pair");
   return Buffer.from(data);
@@ -94,6 +133,12 @@ export function toVersion(version: bigint): string {
   return toInt64(version);
 }
 
+export function toLeaseId(lease: bigint): string {
+  const id = toInt64(lease);
+  if (id === "0") throw new Invalid("0 is not the id of a lease");
+  return id;
+}
+
 export function toMs(ms: number): number {
   if (typeof ms !== "number" || !(ms > 0 && ms < Infinity)) {
     throw new Invalid(`a time must be a finite number of milliseconds above 0, not ${ms}`);
@@ -104,6 +149,11 @@ export function toMs(ms: number): number {
 export function toTtlMs(ms: number): number {
   if (toMs(ms) < 1000) throw new Invalid(`a time to live is at least 1000 milliseconds, not ${ms}`);
   return toMs(ms);
+}
+
+export function toWaitMs(ms: number): number {
+  if (typeof ms === "number" && !Number.isNaN(ms)) return ms;
+  throw new TypeError(`expected a number of milliseconds, not the ${kindOf(ms)} ${String(ms)}`);
 }
 
 /** Node fires a timer at once if its time is too long. */
@@ -128,19 +178,40 @@ export function toIdempotencyKey(given: Data, requestId: Data | undefined): Buff
   return key;
 }
 
+function checkOption(name: string, value: unknown): void {
+  if (FLAGS.has(name) && !FLAG_VALUES.has(value)) {
+    throw new TypeError(`${name} is true or false, not ${kindOf(value)}`);
+  }
+  if (name !== "signal" || value === undefined || value === null) return;
+  const { aborted, addEventListener } = value as AbortSignal;
+  if (typeof aborted !== "boolean" || typeof addEventListener !== "function") {
+    throw new TypeError(`signal is an AbortSignal, not ${kindOf(value)}`);
+  }
+}
+
 /** In JavaScript, a misspelt bound or request id would otherwise be dropped in silence. */
 export function checkOptions<T extends object>(options: T, ...known: (keyof T & string)[]): void {
-  if (options === undefined) throw new TypeError(`expected the options { ${known.join(", ")} }`);
-  const stray = typeof options === "object"
-    ? Object.keys(options).find((name) => !(known as string[]).includes(name))
-    : String(options);
-  if (stray === undefined) return;
-  throw new TypeError(`${stray} is not an option here; expected { ${known.join(", ")} }`);
+  if (!isRecord(options)) {
+    throw new TypeError(`expected { ${known.join(", ")} }, not ${kindOf(options)}`);
+  }
+  for (const name of Object.keys(options) as (keyof T & string)[]) {
+    if (!known.includes(name)) {
+      throw new TypeError(`${name} is not an option here; expected { ${known.join(", ")} }`);
+    }
+    checkOption(name, options[name]);
+  }
+}
+
+/** An instance of a class needs a bound, or it would mean every key. */
+function isInterval(span: Span): span is Exclude<Span, Data> {
+  if (!isRecord(span)) return false;
+  const prototype: unknown = Object.getPrototypeOf(span);
+  return !prototype || !Object.getPrototypeOf(prototype) || "start" in span || "end" in span;
 }
 
 /** An empty end lies behind the last key. */
 export function toSpan(span: Span): { start: Buffer; end: Buffer } {
-  if (typeof span === "object" && !(span instanceof Uint8Array)) {
+  if (isInterval(span)) {
     checkOptions(span, "start", "end");
     return { start: toBytes(span.start ?? ""), end: toBytes(span.end ?? "") };
   }

@@ -12,7 +12,10 @@ export class Waiter {
   mayBeInLine = false;
   private readonly request: { lease: string; key: Buffer; value: Buffer };
 
-  constructor(private readonly session: Session, lease: bigint, key: Buffer, value: Data) {
+  constructor(
+    private readonly session: Session, lease: bigint, key: Buffer, value: Data,
+    private readonly signal?: AbortSignal,
+  ) {
     this.request = { lease: toInt64(lease), key, value: toBytes(value) };
   }
 
@@ -32,8 +35,8 @@ export class Waiter {
   private round(leftMs: number): Promise<LeaseResponse | undefined> {
     const keepPlace = leftMs > 0;
     let waitMs = keepPlace ? Math.ceil(leftMs) : 0;
-    const attempts = new Attempts(this.session.timeoutMs + waitMs);
-    return this.session.atHome(attempts, async (link) => {
+    const attempts = new Attempts(this.session.timeoutMs + waitMs, this.signal);
+    return attempts.abortable(this.session.atHome(attempts, async (link) => {
       try {
         const request = { ...this.request, waitMs, keepPlace };
         const answer = await link.call(KEY_VALUE.Lock, request, attempts.shareMs() + waitMs);
@@ -46,6 +49,6 @@ export class Waiter {
         waitMs = 0; // the other attempts must fit into the time that is left
         throw failure;
       }
-    });
+    }));
   }
 }

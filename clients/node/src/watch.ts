@@ -1,8 +1,11 @@
 // A watch that outlives its streams.
-import { Compacted } from "./errors";
+import { aborted, onAbort } from "./abort";
+import { Compacted, Invalid } from "./errors";
 import { asFailure, Code, encode, within, type Link, type Stream } from "./link";
 import { Attempts, type Session } from "./session";
-import { checkOptions, Row, toSpan, toVersion, type Event, type Span } from "./values";
+import {
+  checkOptions, Row, timerMs, toSpan, toVersion, toWaitMs, type Event, type Span,
+} from "./values";
 import { KEY_VALUE, type WatchRequest, type WatchResponse } from "./wire";
 
 // A server that answers pings may be cut off from its cluster, so a silent stream is given up. But
@@ -16,6 +19,8 @@ export interface WatchOptions {
   ordered?: boolean;
   /** Events have `previousValue`. */
   previousValues?: boolean;
+  /** Closes the watch, whose loop or `poll` then throws Aborted. */
+  signal?: AbortSignal;
 }
 
 /**
@@ -25,6 +30,10 @@ export interface WatchOptions {
 export class Watch implements AsyncIterable<Event> {
   private stream?: Stream<WatchResponse>;
   private closed = false;
+  private error?: Error; // that has ended it
+  private reading = false;
+  private readonly sleepers = new Set<() => void>(); // until that read ends
+  private stopListening?: () => void;
   private silenceMs = SILENCE_MS;
   private events: Event[] = []; // the next one is last
   private progressBefore: bigint; // those events
@@ -38,16 +47,24 @@ export class Watch implements AsyncIterable<Event> {
     this.progressBefore = after;
   }
 
-  /** @internal */
-  static async begin(session: Session, span: Span, options: WatchOptions): Promise<Watch> {
-    checkOptions(options, "after", "ordered", "previousValues");
-    const { after = 0n, ordered, previousValues } = options;
+  /** @internal `whileBeginning` aborts only this call. */
+  static async begin(
+    session: Session, span: Span, options: WatchOptions, whileBeginning = options.signal,
+  ): Promise<Watch> {
+    checkOptions(options, "after", "ordered", "previousValues", "signal");
+    const { after = 0n, ordered, previousValues, signal } = options;
     const request = { intervals: [toSpan(span)], ordered, previousValues };
     const watch = new Watch(session, request, BigInt(toVersion(after)));
-    const attempts = session.reading();
+    const attempts = session.reading({ signal: whileBeginning });
+    attempts.checkSignal();
     while (watch.after === 0n) {
-      await session.retry(attempts, (link) => watch.read(link, attempts.shareMs()));
+      const read = (link: Link): Promise<void> => watch.read(link, attempts.shareMs());
+      await session.retry(attempts, read).catch((error: Error) => {
+        watch.close();
+        throw error;
+      });
     }
+    if (signal) watch.stopListening = onAbort(signal, () => watch.fail(aborted(signal)));
     return watch;
   }
 
@@ -60,6 +77,20 @@ export class Watch implements AsyncIterable<Event> {
   close(): void {
     this.closed = true;
     this.dropStream();
+    this.stopListening?.();
+    this.wake();
+  }
+
+  /** The next event, or undefined after this time or if it is closed meanwhile. None is lost. */
+  async poll(timeoutMs: number): Promise<Event | undefined> {
+    const deadline = performance.now() + toWaitMs(timeoutMs);
+    if (this.closed) throw this.error ?? new Invalid("the watch is closed");
+    while (this.events.length === 0 && !this.closed) {
+      await this.sleep(deadline - performance.now());
+      if (performance.now() >= deadline) break;
+    }
+    if (this.error) throw this.error;
+    return this.closed ? undefined : this.events.pop();
   }
 
   async *[Symbol.asyncIterator](): AsyncIterator<Event> {
@@ -67,11 +98,41 @@ export class Watch implements AsyncIterable<Event> {
       while (!this.closed) {
         const event = this.events.pop();
         if (event) yield event;
-        else await this.readSomewhere();
+        else await this.sleep(Infinity);
       }
+      if (this.error) throw this.error;
     } finally {
       this.close();
     }
+  }
+
+  private fail(error: Error): void {
+    if (!this.closed) this.error = error;
+    this.close();
+  }
+
+  private wake(): void {
+    for (const wake of this.sleepers) wake();
+  }
+
+  /** Until the next answer. The read outlasts a sleeper whose time is up. */
+  private sleep(timeoutMs: number): Promise<void> {
+    if (!this.reading) {
+      this.reading = true;
+      void this.readSomewhere().catch((error: Error) => this.fail(error)).then(() => {
+        this.reading = false;
+        this.wake();
+      });
+    }
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        this.sleepers.delete(wake);
+        clearTimeout(timer);
+        resolve();
+      };
+      const timer = timeoutMs < Infinity ? setTimeout(wake, timerMs(timeoutMs)) : undefined;
+      this.sleepers.add(wake);
+    });
   }
 
   private async readSomewhere(): Promise<void> {
@@ -86,7 +147,7 @@ export class Watch implements AsyncIterable<Event> {
         if (this.closed) return;
         if (failure.isFinal) throw failure.notDone();
         if (failure.code === Code.DEADLINE_EXCEEDED && link) this.silenceMs *= 2;
-        this.session.passOver(address);
+        this.session.passOver(address, failure.isBusy() ? undefined : link);
         await attempts.pause(failure.pauseMs);
       }
     }
@@ -103,7 +164,7 @@ export class Watch implements AsyncIterable<Event> {
       this.take(await within(timeoutMs, this.stream.receive(), link.address));
     } catch (error) {
       this.dropStream();
-      throw error;
+      if (!this.closed) throw error;
     }
   }
 

@@ -54,7 +54,8 @@ export class Way {
 
   takesCalls(): boolean {
     const { pipe } = this;
-    return pipe?.broken === false && pipe.messages > this.silentAfter && !this.isResting();
+    return pipe?.broken === false && pipe.messages > this.silentAfter && !this.isResting()
+      && !pipe.isSentAway();
   }
 
   use(pipe?: Pipe): void {

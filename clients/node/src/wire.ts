@@ -1,8 +1,9 @@
-// The public protos. The build generates their types, and copies them beside this file.
-import { loadSync, type MethodDefinition } from "@grpc/proto-loader";
+// The public protos. The build generates their types, and their schema as a module.
+import { fromJSON, type MethodDefinition } from "@grpc/proto-loader";
 
 import type { AuthDefinition } from "./generated/flotilla/v1/Auth";
 import type { KeyValueDefinition } from "./generated/flotilla/v1/KeyValue";
+import { SCHEMA } from "./generated/schema";
 
 export type { GetResponse__Output as GetResponse } from "./generated/flotilla/v1/GetResponse";
 export type { Guard } from "./generated/flotilla/v1/Guard";
@@ -28,9 +29,7 @@ export type Method<Request, Answer> = Pick<
   "path" | "requestSerialize" | "responseDeserialize"
 >;
 
-const protos = loadSync(["kv.proto", "auth.proto"], {
-  includeDirs: [__dirname], longs: String, enums: String, defaults: true,
-});
+const protos = fromJSON(SCHEMA, { longs: String, enums: String, defaults: true });
 
 export const KEY_VALUE = protos["flotilla.v1.KeyValue"] as unknown as KeyValueDefinition;
 export const AUTH = protos["flotilla.v1.Auth"] as unknown as AuthDefinition;

@@ -1,11 +1,13 @@
 // The guards and operations of a write, and its outcome.
 import { Invalid, quoted, Refused, type Once, type Reason } from "./errors";
+import { withJson } from "./json";
 import {
-  checkOptions, toBytes, toIdempotencyKey, toInt64, toRequestId, toVersion, type Data, type Written,
+  checkOptions, isBytes, toBytes, toIdempotencyKey, toInt64, toRequestId, toVersion, type Data,
+  type Written,
 } from "./values";
 import type { Guard, Operation, Outcome, WriteResponse } from "./wire";
 
-interface GuardStep { readonly guard: Guard & { key: Buffer } }
+export interface GuardStep { readonly guard: Guard & { key: Buffer } }
 export interface OperationStep { readonly operation: Operation & { key: Buffer } }
 
 /** A guard or an operation, as the functions below make them. */
@@ -100,13 +102,27 @@ function toOnce({ requestId, idempotencyKey, result }: OnceOptions): Once & { re
   return { requestId: toRequestId(requestId) };
 }
 
+export function isGuard(step: unknown): step is GuardStep {
+  return isBytes((step as Partial<GuardStep> | undefined)?.guard?.key);
+}
+
+function isOperation(step: unknown): step is OperationStep {
+  return isBytes((step as Partial<OperationStep> | undefined)?.operation?.key);
+}
+
+/** The key at which the write's outcome is kept. */
+export function anchorOf({ guards, operations }: WriteRequest): Buffer | undefined {
+  const inserted = operations.find((operation) => operation.insert !== undefined);
+  return (inserted ?? operations.at(0) ?? guards.at(0))?.key;
+}
+
 export function writeRequest(steps: readonly Step[], options: OnceOptions = {}): WriteRequest {
   const request: WriteRequest = { guards: [], operations: [], ...toOnce(options) };
   const mistake = "expected an array of steps, such as [put(key, value)]";
-  if (!(steps instanceof Array)) throw new TypeError(mistake);
+  if (!Array.isArray(steps)) throw new TypeError(mistake);
   for (const step of steps) {
-    if ("operation" in step) request.operations.push(step.operation);
-    else if ("guard" in step) request.guards.push(step.guard);
+    if (isOperation(step)) request.operations.push(step.operation);
+    else if (isGuard(step)) request.guards.push(step.guard);
     else throw new TypeError(mistake);
   }
   return request;
@@ -126,7 +142,7 @@ export function written(request: WriteRequest, answer: WriteResponse, otherKey?:
   const { refusal, replayed, result, stepsDiffered } = answer;
   if (refusal === "REFUSAL_NONE") {
     const done = { version: BigInt(answer.version), numbers: answer.numbers.map(BigInt), replayed };
-    return request.idempotencyKey ? { ...done, result, stepsDiffered } : done;
+    return withJson(request.idempotencyKey ? { ...done, result, stepsDiffered } : done);
   }
   const counted = [
     ...["REFUSAL_GUARD", "REFUSAL_TOO_OLD", "REFUSAL_WORK"].includes(refusal) ? request.guards : [],

@@ -1,0 +1,9 @@
+// Turns the public protos into a module, so that the client reads no file and can be bundled.
+import { writeFileSync } from "node:fs";
+
+import protobuf from "protobufjs";
+
+const root = protobuf.loadSync(
+  ["kv", "auth"].map((name) => `../../rpc/proto/flotilla/v1/${name}.proto`));
+writeFileSync(
+  "src/generated/schema.ts", `export const SCHEMA: object = ${JSON.stringify(root.toJSON())};\n`);

@@ -1,0 +1,46 @@
+// Deleting all keys of a span, a portion at a time.
+import { Invalid, NotDone, Unknown } from "./errors";
+import type { Session } from "./session";
+import { toSpan, type CallOptions, type Span } from "./values";
+import { KEY_VALUE } from "./wire";
+
+export interface DeleteSpanOptions extends CallOptions {
+  /** Allows the span "", which has every key. */
+  everything?: boolean;
+}
+
+function toDoomedSpan(span: Span, everything = false): { start: Buffer; end: Buffer } {
+  const { start, end } = toSpan(span);
+  for (const name of ["start", "end"] as const) {
+    if (typeof span === "object" && name in span && (span as never)[name] == null) {
+      throw new TypeError(`the span's ${name} has no value; leave it out to have no ${name}`);
+    }
+  }
+  if ((start.length === 0 && end.length === 0) !== Boolean(everything)) {
+    throw new Invalid(everything
+      ? 'with everything, the span must be ""'
+      : "this span has every key; to delete them all, give { everything: true }");
+  }
+  return { start, end };
+}
+
+export async function deleteSpan(
+  session: Session, span: Span, options: DeleteSpanOptions,
+): Promise<number> {
+  const { start, end } = toDoomedSpan(span, options.everything);
+  const request = { start, end, toLastKey: end.length === 0, asOf: "0" };
+  for (let deleted = 0, begun = false; ; begun = true) {
+    const attempts = session.writing(options);
+    try {
+      const answer = await session.retry(
+        attempts, (link) => link.call(KEY_VALUE.DeleteSpan, request, attempts.shareMs()));
+      deleted += Number(answer.deleted);
+      if (!answer.more) return deleted;
+      [request.start, request.asOf] = [answer.resume, answer.asOf];
+    } catch (error) {
+      if (!begun || !(error instanceof NotDone)) throw error;
+      const text = `a part of the span may be deleted; repeat the call: ${error.message}`;
+      throw Object.assign(new Unknown(text), { cause: error });
+    }
+  }
+}

@@ -1,0 +1,57 @@
+// Asking what became of a write or a transaction.
+import { Denied, Invalid, Unavailable, Unknown } from "./errors";
+import { withJson } from "./json";
+import { Code, Failure } from "./link";
+import type { Attempts, Session } from "./session";
+import { toBytes, toRequestId, type Data } from "./values";
+import { KEY_VALUE } from "./wire";
+
+/** "aborted" is final, but it speaks only for a request whose anchor is `key`. */
+export type Outcome =
+  | { state: "committed"; version: bigint; key: Buffer }
+  | { state: "aborted"; version: undefined; key: Buffer };
+
+interface Question {
+  requestId: Buffer;
+  anchor?: Buffer;
+}
+
+export function toQuestion(request: Data | Unknown, key: Data | undefined): Question {
+  if (!(request instanceof Unknown)) {
+    const anchor = key === undefined ? undefined : toBytes(key);
+    if (anchor?.length === 0) throw new Invalid("the key is empty; give the write's anchor");
+    return { requestId: toRequestId(toBytes(request)), anchor };
+  }
+  if (key !== undefined) throw new Invalid("an Unknown knows its key; leave that option out");
+  if (request.idempotencyKey) {
+    throw new Invalid("to learn the outcome under an idempotencyKey, repeat the call with it");
+  }
+  if (!request.requestId || !request.key) {
+    throw new Invalid("this call's outcome cannot be asked for; repeat the call");
+  }
+  return { requestId: request.requestId, anchor: request.key };
+}
+
+export async function askOutcome(
+  session: Session, { requestId, anchor }: Question, attempts: Attempts,
+): Promise<Outcome> {
+  const key = anchor ?? requestId;
+  const answer = await session.retry(attempts, async (link) => {
+    const told = await link.call(KEY_VALUE.Status, { requestId, anchor: key }, attempts.shareMs());
+    if (told.state === "COMMITTED" || told.state === "ABORTED") return told;
+    if (told.state === "INVALID") throw new Invalid(told.text);
+    if (told.state === "DENIED") throw new Denied(told.text);
+    throw new Failure(Code.UNKNOWN, told.text);
+  }).catch((error: unknown) => {
+    // A NotDone could pass for the answer.
+    if (!(error instanceof Unavailable) && !attempts.signal?.aborted) throw error;
+    const text = `the outcome is still unknown; ask again: ${(error as Error).message}`;
+    throw Object.assign(new Unknown(text, requestId, undefined, anchor), { cause: error });
+  });
+  if (answer.state === "COMMITTED") {
+    return withJson({ state: "committed", version: BigInt(answer.version), key });
+  }
+  if (anchor) return withJson({ state: "aborted", version: undefined, key });
+  throw new Invalid("no transaction has committed under this request id, but a write may have; "
+    + "give { key }: the write's anchor, or for a transaction the request id again");
+}
