@@ -55,6 +55,11 @@ class Install(unittest.TestCase):
     def test_node_from_git(self):
         self.check_node(f"{GIT_URL}#path:clients/node", ("npx", "--yes", "pnpm@9", "add"))
 
+    def test_node_from_git_with_a_pnpm_that_asks_before_it_builds(self):
+        self.check_node(f"{GIT_URL}#path:clients/node", (
+            "npx", "--yes", "pnpm@12", "add", f"--allow-build=flotilla-client@{GIT_URL}",
+            "--allow-build=!protobufjs"))
+
     def test_go(self):
         (self.directory / "src").mkdir()
         self.output_of("protoc", f"-I{ROOT}/rpc/proto", "--go_out=plugins=grpc:src",

@@ -4,9 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Compacted, Conflict, Invalid, quoted, Refused, Unavailable } from "./errors";
 import { withJson } from "./json";
 import type { Attempts, Session } from "./session";
-import {
-  checkOptions, timerMs, toInt64, toTtlMs, type CallOptions, type Data, type Written,
-} from "./values";
+import { checkOptions, timerMs, toInt64, toTtlMs, type CallOptions, type Written } from "./values";
 import { Waiter } from "./waiter";
 import { Watch } from "./watch";
 import { KEY_VALUE, promised, type LeaseRequest, type LeaseResponse } from "./wire";
