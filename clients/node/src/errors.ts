@@ -44,8 +44,8 @@ export class Unknown extends FlotillaError {
     text: string,
     readonly requestId?: Buffer,
     readonly idempotencyKey?: Buffer,
-    /** The anchor, at which the outcome is kept. */
-    readonly key?: Buffer,
+    /** The key at which the outcome is kept. */
+    readonly anchor?: Buffer,
   ) {
     super(text);
   }

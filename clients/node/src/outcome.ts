@@ -6,10 +6,10 @@ import type { Attempts, Session } from "./session";
 import { toBytes, toRequestId, type Data } from "./values";
 import { KEY_VALUE } from "./wire";
 
-/** "aborted" is final, but it speaks only for a request whose anchor is `key`. */
+/** One that has not committed never will. That speaks only for a request with this anchor. */
 export type Outcome =
-  | { state: "committed"; version: bigint; key: Buffer }
-  | { state: "aborted"; version: undefined; key: Buffer };
+  | { committed: true; version: bigint; anchor: Buffer }
+  | { committed: false; version: 0n; anchor: Buffer };
 
 interface Question {
   requestId: Buffer;
@@ -26,10 +26,10 @@ export function toQuestion(request: Data | Unknown, key: Data | undefined): Ques
   if (request.idempotencyKey) {
     throw new Invalid("to learn the outcome under an idempotencyKey, repeat the call with it");
   }
-  if (!request.requestId || !request.key) {
+  if (!request.requestId || !request.anchor) {
     throw new Invalid("this call's outcome cannot be asked for; repeat the call");
   }
-  return { requestId: request.requestId, anchor: request.key };
+  return { requestId: request.requestId, anchor: request.anchor };
 }
 
 export async function askOutcome(
@@ -38,7 +38,7 @@ export async function askOutcome(
   const key = anchor ?? requestId;
   const answer = await session.retry(attempts, async (link) => {
     const told = await link.call(KEY_VALUE.Status, { requestId, anchor: key }, attempts.shareMs());
-    if (told.state === "COMMITTED" || told.state === "ABORTED") return told;
+    if (["COMMITTED", "ABORTED", "REFUSED"].includes(told.state)) return told;
     if (told.state === "INVALID") throw new Invalid(told.text);
     if (told.state === "DENIED") throw new Denied(told.text);
     throw new Failure(Code.UNKNOWN, told.text);
@@ -49,9 +49,9 @@ export async function askOutcome(
     throw Object.assign(new Unknown(text, requestId, undefined, anchor), { cause: error });
   });
   if (answer.state === "COMMITTED") {
-    return withJson({ state: "committed", version: BigInt(answer.version), key });
+    return withJson({ committed: true, version: BigInt(answer.version), anchor: key });
   }
-  if (anchor) return withJson({ state: "aborted", version: undefined, key });
+  if (anchor) return withJson({ committed: false, version: 0n, anchor });
   throw new Invalid("no transaction has committed under this request id, but a write may have; "
     + "give { key }: the write's anchor, or for a transaction the request id again");
 }

@@ -106,11 +106,11 @@ withClient("an aborted write that was sent is unknown, and can be settled", asyn
   stop.abort("enough");
   const error = await failed;
   assert.ok(error instanceof Unknown && error.cause === "enough");
-  const committed = { state: "committed", version, key: Buffer.from(`${key}order`) };
+  const committed = { committed: true, version, anchor: Buffer.from(`${key}order`) };
   assert.deepEqual(await db.outcome(error), committed);
   await assert.rejects(db.outcome(error.requestId), /a write may have/);
   await assert.rejects(client.outcome(error, { timeoutMs: 100 }), Unknown);
-  assert.equal((await db.outcome("never", { key })).state, "aborted");
+  assert.equal((await db.outcome("never", { key })).committed, false);
   await assert.rejects(db.put(key, "", { requestId: "never" }), { name: "Refused" });
 });
 

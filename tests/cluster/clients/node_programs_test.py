@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """The client of clients/node in real programs: bundled, aborted, in crowds, and sent away."""
 
-# Takes about 10 s.
+# Takes about 15 s.
 # Only in CI: it needs several seconds of processor time.
 
 import pathlib
@@ -10,6 +10,7 @@ import sys
 import unittest
 
 import cluster
+from cluster import wait_until
 
 ROOT = pathlib.Path(cluster.ROOT)
 PROGRAM = f"""import {{ Client }} from "{ROOT}/clients/node";
@@ -39,6 +40,22 @@ class Programs(unittest.TestCase):
 
     def test_connections(self):
         self.output_of("node", ROOT / "tests/clients/node/moving.mjs")
+
+    def test_a_ping_needs_a_login_and_no_permission(self):
+        with cluster.Cluster(nodes=1, ranges=1, secure=True) as c:
+            password = pathlib.Path(c.path("password"))
+            password.touch(0o600)
+            password.write_text("correct horse")
+            c.admin("user", "add", "guest")
+            c.admin("user", "password", "guest", "--new-password-file", password)
+            program = f"""const {{ Client }} = require("{ROOT}/clients/node");
+                const db = new Client("{c.router_address}",
+                  {{ certsDir: "{c.path('ca')}", user: "guest", password: process.argv[1] }});
+                db.ping().then(() => "served", (error) => error.name).then(console.log)
+                  .finally(() => db.close());"""
+            wait_until("the guest is served", lambda: self.output_of(
+                "node", "-e", program, "correct horse") == "served\n")
+            self.assertEqual(self.output_of("node", "-e", program, "wrong"), "Denied\n")
 
     def test_bundles(self):
         for name, *flags in (("bundle.cjs", "--minify"),
