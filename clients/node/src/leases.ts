@@ -45,7 +45,8 @@ export async function writeWithLease(
   session: Session, lease: bigint, write: WriteRequest, options: CallOptions,
 ): Promise<Written> {
   checkLeased(write);
-  const [request, attempts] = [{ id: toInt64(lease), write }, session.writing(options, write)];
+  const request = { id: toInt64(lease), write };
+  const attempts = session.writing(options, write, false);
   const answer = await askLease(session, "WriteWithLease", request, attempts);
   return written(write, promised(answer.write));
 }

@@ -20,10 +20,11 @@ export async function checkGuard(
   session: Session, attempt: Attempt, txn: Transaction, guard: Guard,
 ): Promise<void> {
   const { key, exists, equals, version, unchanged } = guard;
-  if (attempt.draft.keys().some((each) => each.equals(key))) {
-    throw new Invalid(`the transaction has written ${quoted(key)}; require its guard before that`);
-  }
   if (unchanged) {
+    // A read of the transaction's own write is not validated.
+    if (attempt.draft.keys().some((each) => each.equals(key))) {
+      throw new Invalid(`the transaction has written ${quoted(key)}; require this guard first`);
+    }
     const end = unchanged.end as Buffer;
     await (end.length > 0 ? txn.scan({ start: key, end }).toArray() : txn.get(key));
     return checkUnchanged(session, attempt, guard);

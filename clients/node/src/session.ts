@@ -123,7 +123,7 @@ export class Session {
     return new Attempts(toMs(timeoutMs), signal);
   }
 
-  /** The outcome of a hold's write is not kept at one of its keys, so that is not `anchored`. */
+  /** The API names no anchor for the write of a lease or a hold, so that is not `anchored`. */
   writing(
     { timeoutMs = this.timeoutMs, signal }: CallOptions, write?: WriteRequest, anchored = true,
   ): Attempts {
