@@ -9,7 +9,7 @@ from ._errors import (Compacted, Conflict, Denied, Error, HoldState, Invalid, No
 from ._leases import AsyncLease, AsyncLock
 from ._reads import AsyncScan
 from ._transaction import AsyncTransaction
-from ._values import Committed, Data, Event, Hold, HoldStatus, Row, Written
+from ._values import Committed, Data, Event, Hold, HoldStatus, Outcome, Row, Written
 from ._watch import AsyncWatch
 from ._writes import (Step, add, delete, if_absent, if_equals, if_exists, if_unchanged, if_version,
                       insert, put)
@@ -20,7 +20,7 @@ __path__ = pkgutil.extend_path(__path__, __name__)
 __all__ = [
     "AsyncClient", "AsyncLease", "AsyncLock", "AsyncScan", "AsyncTransaction", "AsyncWatch",
     "Client", "Committed", "Compacted", "Conflict", "Data", "Denied", "Error", "Event", "Hold",
-    "HoldState", "HoldStatus", "Invalid", "Lease", "Lock", "NotDone", "Refused", "Row", "Scan",
-    "Step", "Transaction", "Unavailable", "Unknown", "Watch", "Written", "add", "delete",
+    "HoldState", "HoldStatus", "Invalid", "Lease", "Lock", "NotDone", "Outcome", "Refused", "Row",
+    "Scan", "Step", "Transaction", "Unavailable", "Unknown", "Watch", "Written", "add", "delete",
     "if_absent", "if_equals", "if_exists", "if_unchanged", "if_version", "insert", "put",
 ]

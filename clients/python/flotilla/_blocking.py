@@ -2,14 +2,17 @@
 
 import functools
 import os
+import weakref
 from collections.abc import Callable, Coroutine, Iterable
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
+from . import _turns as turns
 from ._background import background, run
 from ._client import AsyncClient
-from ._leases import AsyncLease, AsyncLock
+from ._leases import AsyncLease, AsyncLock, never
 from ._reads import AsyncScan
-from ._runs import Runs, finished, runs_of
+from ._runs import Runs, check_function, finished, runs_of
+from ._threads import call_in
 from ._transaction import AsyncTransaction, Attempt, BufferedWrites
 from ._values import Committed, Data, Event, Row, T
 from ._watch import AsyncWatch
@@ -33,6 +36,35 @@ def wrapping(method: Callable[Concatenate[Any, P], T],
     def call(self: Any, /, *arguments: P.args, **options: P.kwargs) -> U:
         return wrap(method(self._twin, *arguments, **options))
     return call
+
+
+class TetheredExit:
+    """An `__exit__` that tells when its `with` statement is over, even if it never gets to run.
+
+    An interrupt can strike between `__enter__` and the block, or at the first instruction of
+    `__exit__`, where no `try` can catch it. But the statement looks up `__exit__` before it enters,
+    and holds the only reference to the result until it is over. So each look-up makes a new object,
+    and leaves a weak reference to that in `_tethers`."""
+
+    def __init__(self, function: Callable[..., None]) -> None:
+        self._function = function
+
+    def __get__(self, instance: Any, _: object = None) -> Callable[..., None]:
+        if instance is None:
+            return self._function
+        bound = functools.partial(self._function, instance)
+        instance._tethers = [*living(instance._tethers), weakref.ref(bound)]
+        return bound
+
+
+def living(tethers: list[weakref.ref[Any]]) -> list[weakref.ref[Any]]:
+    return [tether for tether in tethers if tether()]
+
+
+def is_over(tethers: list[weakref.ref[Any]]) -> Callable[[], bool]:
+    """Of the `with` statement that is being entered. A direct call of `__enter__` has none."""
+    held = living(tethers)
+    return (lambda: not living(held)) if held else never
 
 
 class Scan:
@@ -60,14 +92,25 @@ class Watch:
     `with`, or `close` it, which any thread may do."""
 
     def __init__(self, twin: AsyncWatch) -> None:
-        self._twin = run(twin.__aenter__())
+        self._twin = twin
+        self._finalizer = weakref.finalize(self, lambda: background().start(twin.close))
+        self._finalizer.atexit = False
+        run(twin.__aenter__())
 
     @property
     def progress(self) -> int:
         """Every event up to this version was delivered, so a later watch can go on `after` it."""
         return self._twin.progress
 
-    close = blocking(AsyncWatch.close)
+    def poll(self, timeout: float | None) -> Event | None:
+        """The next event, or None if none comes within `timeout` seconds. Raises Invalid once the
+        watch is closed."""
+        return self._twin._events.popleft() if run(self._twin._poll(timeout)) else None
+
+    def close(self) -> None:
+        """Ends the iteration, also one that is waiting."""
+        run(self._twin.close())
+        self._finalizer.detach()
 
     def __enter__(self) -> "Watch":
         return self
@@ -89,7 +132,16 @@ class Lease:
     it is revoked at the end of the block."""
 
     def __init__(self, twin: AsyncLease) -> None:
-        self._twin, self.id, self.ttl = twin, twin.id, twin.ttl
+        self._twin, self.ttl = twin, twin.ttl
+        self._tethers: list[weakref.ref[Any]] = []
+        alive = weakref.ref(self)
+        self._is_unknown = twin._is_abandoned = lambda: alive() is None  # and nobody has its id
+
+    @property
+    def id(self) -> int:
+        if self._twin._is_abandoned is self._is_unknown:
+            self._twin._is_abandoned = never
+        return self._twin.id
 
     @property
     def alive(self) -> bool:
@@ -101,8 +153,10 @@ class Lease:
     revoke = blocking(AsyncLease.revoke)
 
     def __enter__(self) -> "Lease":
+        self._twin._is_abandoned = is_over(self._tethers)
         return self
 
+    @TetheredExit
     def __exit__(self, *_: object) -> None:
         run(self._twin.__aexit__())
 
@@ -112,6 +166,7 @@ class Lock:
 
     def __init__(self, twin: AsyncLock) -> None:
         self._twin = twin
+        self._tethers: list[weakref.ref[Any]] = []
 
     @property
     def token(self) -> int:
@@ -129,9 +184,10 @@ class Lock:
         return self._twin.guard
 
     def __enter__(self) -> "Lock":
-        run(self._twin.__aenter__())
+        run(self._twin._enter(is_over(self._tethers)), AsyncLock.__aexit__)
         return self
 
+    @TetheredExit
     def __exit__(self, *_: object) -> None:
         run(self._twin.__aexit__())
 
@@ -147,19 +203,27 @@ class Transaction(BufferedWrites):
     get_many = blocking(AsyncTransaction.get_many)
     scan = wrapping(AsyncTransaction.scan, Scan)
 
+    def require(self, guard: Step) -> None:
+        """Raises Refused unless the guard holds, such as that of a lock. It reads the guard's key,
+        so the transaction commits only if the guard still holds then."""
+        run(self._twin.require(guard))
+
 
 class Client:
-    """A blocking client, which all threads can share. It connects when needed.
+    """A blocking client, which all threads and greenlets can share. It connects when needed, anew
+    in each forked process.
 
     `addresses` of routers or nodes are tried in turn; the default is $FLOTILLA_ROUTER, or else
     127.0.0.1:7000. `certs_dir` or $FLOTILLA_CERTS_DIR turns on TLS, and `user` logs in by password.
-    `insecure` allows plaintext beyond loopback. A call retries for `timeout` seconds."""
+    `insecure` allows plaintext beyond loopback. A call retries for `timeout` seconds. With
+    `spread`, it begins at a random address."""
 
     def __init__(self, addresses: str | Iterable[str] | None = None, *,
                  certs_dir: str | os.PathLike[str] | None = None, user: str | None = None,
-                 password: Data | None = None, insecure: bool = False, timeout: float = 15) -> None:
+                 password: Data | None = None, insecure: bool = False, timeout: float = 15,
+                 spread: bool = False) -> None:
         self._twin = AsyncClient(addresses, certs_dir=certs_dir, user=user, password=password,
-                                 insecure=insecure, timeout=timeout)
+                                 insecure=insecure, timeout=timeout, spread=spread)
 
     def __enter__(self) -> "Client":
         return self
@@ -168,6 +232,7 @@ class Client:
         self.close()
 
     close = blocking(AsyncClient.close)
+    ping = blocking(AsyncClient.ping)
     get = blocking(AsyncClient.get)
     get_many = blocking(AsyncClient.get_many)
     scan = wrapping(AsyncClient.scan, Scan)
@@ -175,6 +240,8 @@ class Client:
     write = blocking(AsyncClient.write)
     put = blocking(AsyncClient.put)
     delete = blocking(AsyncClient.delete)
+    delete_span = blocking(AsyncClient.delete_span)
+    outcome = blocking(AsyncClient.outcome)
     lock = wrapping(AsyncClient.lock, Lock)
     hold = blocking(AsyncClient.hold)
     confirm = blocking(AsyncClient.confirm)
@@ -184,23 +251,45 @@ class Client:
 
     def lease(self, ttl: float, *, keep_alive: bool = True) -> Lease:
         """Grants a lease that ends `ttl` seconds after its last renewal; at least 1."""
-        return Lease(run(self._twin.lease(ttl, keep_alive=keep_alive)))
+        async def grant() -> Lease:  # in the background, where no interrupt can strike
+            return Lease(await self._twin.lease(ttl, keep_alive=keep_alive))
+
+        async def revoke(lease: Lease) -> None:
+            await lease._twin.__aexit__()
+
+        return run(grant(), revoke)
 
     def transact(self, function: Callable[[Transaction], T], *, request_id: Data | None = None,
                  idempotency_key: Data | None = None, read_only: bool = False,
                  timeout: float | None = None) -> Committed[T]:
         """As AsyncClient.transact. The function runs on the calling thread."""
+        check_function(function)
         session = self._twin._session
         runs: Runs[T] = runs_of(session, request_id, idempotency_key, timeout, read_only)
-        while True:
-            attempt = runs.begin()
+        outer, attempt = turns.current.get(), runs.begin()
+
+        def end() -> None:
+            attempt.close()
+            runs.turn.end()
+
+        try:
+            turns.current.set(runs.turn)
+            while not (committed := run_once(runs, attempt, function)):
+                attempt = runs.begin()  # `runs` has closed the last one
+            return committed
+        finally:
             try:
-                value = finished(function(Transaction(attempt)))
-            except Exception as error:
-                committed = run(runs.raised(attempt, error))
-            else:
-                committed = run(runs.returned(attempt, value))
-            finally:
-                background().loop.call_soon_threadsafe(attempt.close)
-            if committed:
-                return committed
+                call_in(background().loop, end)
+            except BaseException:  # an interrupt must not leave keys locked
+                call_in(background().loop, end)
+                raise
+            turns.current.set(outer)
+
+
+def run_once(runs: Runs[T], attempt: Attempt,
+             function: Callable[[Transaction], T]) -> Committed[T] | None:
+    try:
+        value = finished(function(Transaction(attempt)))
+    except Exception as error:
+        return run(runs.raised(attempt, error))
+    return run(runs.returned(attempt, value))

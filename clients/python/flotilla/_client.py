@@ -2,34 +2,44 @@
 
 import os
 import pathlib
+import random
 from collections.abc import Awaitable, Callable, Iterable
 
+from . import _errands as errands
 from . import _holds as holds
 from . import _leases as leases
+from . import _turns as turns
 from . import _writes as writes
-from ._errors import Invalid
+from ._errors import Invalid, Unknown
 from ._leaders import Leaders
 from ._reads import AsyncScan, Mode, get_all, row_of, to_mode
-from ._runs import Runs, finished, runs_of
+from ._runs import Runs, check_function, finished, runs_of
 from ._server import Identity, Server
-from ._session import Session
+from ._session import Local, Session
 from ._transaction import AsyncTransaction
-from ._values import Committed, Data, Hold, HoldStatus, Row, T, Written, to_bytes, to_int64, to_span
+from ._values import (Committed, Data, Hold, HoldStatus, Outcome, Row, T, Written, to_bytes,
+                      to_flag, to_int64, to_span, to_version)
 from ._watch import AsyncWatch
 from .v1 import kv_pb2 as kv
 
 
 class AsyncClient:
-    """A client for asyncio, which all tasks of one event loop can share. It connects when needed.
+    """A client for asyncio, which all tasks can share. It connects when needed, anew in each event
+    loop and in each forked process.
 
     `addresses` of routers or nodes are tried in turn; the default is $FLOTILLA_ROUTER, or else
     127.0.0.1:7000. Reads and writes go straight to their leaders among these and the advertised
     nodes. `certs_dir` or $FLOTILLA_CERTS_DIR turns on TLS, and `user` logs in by password.
-    `insecure` allows plaintext beyond loopback. A call retries for `timeout` seconds."""
+    `insecure` allows plaintext beyond loopback. A call retries for `timeout` seconds. With
+    `spread`, it begins at a random address."""
 
     def __init__(self, addresses: str | Iterable[str] | None = None, *,
                  certs_dir: str | os.PathLike[str] | None = None, user: str | None = None,
-                 password: Data | None = None, insecure: bool = False, timeout: float = 15) -> None:
+                 password: Data | None = None, insecure: bool = False, timeout: float = 15,
+                 spread: bool = False) -> None:
+        insecure, spread = to_flag(insecure), to_flag(spread)
+        if not isinstance(user, (str, bytes, type(None))):
+            raise TypeError(f"expected the user's name as str, not {type(user).__name__}")
         if addresses is None:
             addresses = os.environ.get("FLOTILLA_ROUTER") or "127.0.0.1:7000"
         if certs_dir is None:
@@ -38,14 +48,20 @@ class AsyncClient:
             raise Invalid("a login needs user, password, and certs_dir with ca.crt")
         directory = pathlib.Path(certs_dir).expanduser().absolute() if certs_dir else None
         identity = Identity(directory, user, to_bytes(password or b""))
-        identity.read_tls()
+        identity.check_files()
         several = isinstance(addresses, Iterable) and not isinstance(addresses, str)
         listed = ",".join(map(str, addresses)) if several else str(addresses)
         given = [address.strip() for address in listed.split(",")]
         hints = "all" if len(given) > 1 else "advertised"
-        self._session = Session(
-            [Server(address, identity, insecure, hints) for address in given],
-            Leaders(given, lambda address: Server(address, identity, insecure, "all")), timeout)
+
+        def make_local() -> Local:
+            first = random.SystemRandom().randrange(len(given)) if spread else 0
+            return Local(
+                [Server(each, identity, insecure, hints) for each in given[first:] + given[:first]],
+                Leaders(given, lambda address: Server(address, identity, insecure, "all")))
+
+        make_local()  # it checks the addresses
+        self._session = Session(make_local, timeout)
 
     async def close(self) -> None:
         """Ends all calls and renewals. Leases are left to expire."""
@@ -57,6 +73,10 @@ class AsyncClient:
     async def __aexit__(self, *_: object) -> None:
         await self.close()
 
+    async def ping(self, *, timeout: float | None = None) -> float:
+        """The seconds of a round trip to a leader, as this user. It needs no permission."""
+        return await errands.ping(self._session, timeout)
+
     # ---- reads ----
 
     def _read(self, call: kv.PipeCall, timeout: float | None) -> Awaitable[kv.PipeReply]:
@@ -65,14 +85,14 @@ class AsyncClient:
     async def get(self, key: Data, *, at: int = 0, mode: Mode = "linearizable",
                   timeout: float | None = None) -> Row | None:
         """The key's row, or None: now, or as of the version `at`."""
-        request = kv.GetRequest(key=to_bytes(key), at=to_int64(at), mode=to_mode(mode))
+        request = kv.GetRequest(key=to_bytes(key), at=to_version(at), mode=to_mode(mode))
         return row_of(request.key, (await self._read(kv.PipeCall(get=request), timeout)).get)
 
     async def get_many(self, keys: Iterable[Data], *, at: int = 0,
                        timeout: float | None = None) -> list[Row | None]:
         """The row or None for each of up to 10,000 keys, all as of one moment."""
         return await get_all(keys, lambda rest, as_of: self._read(kv.PipeCall(
-            batch_get=kv.BatchGetRequest(keys=rest, at=as_of or to_int64(at))), timeout))
+            batch_get=kv.BatchGetRequest(keys=rest, at=as_of or to_version(at))), timeout))
 
     def scan(self, prefix: Data | None = None, *, start: Data | None = None,
              end: Data | None = None, limit: int | None = None, reverse: bool = False,
@@ -80,8 +100,9 @@ class AsyncClient:
         """The rows with a prefix, or from `start` up to but not including `end`, as of one moment.
         `timeout` applies to each page."""
         first, last = to_span(prefix, start, end)
-        request = kv.ScanRequest(start=first, end=last, reverse=reverse, keys_only=keys_only,
-                                 at=to_int64(at), mode=kv.READ_MODE_SNAPSHOT)
+        request = kv.ScanRequest(start=first, end=last, reverse=to_flag(reverse),
+                                 keys_only=to_flag(keys_only), at=to_version(at),
+                                 mode=kv.READ_MODE_SNAPSHOT)
         return AsyncScan(request, limit, lambda page: self._read(kv.PipeCall(scan=page), timeout))
 
     def watch(self, prefix: Data | None = None, *, start: Data | None = None,
@@ -90,8 +111,8 @@ class AsyncClient:
         """The changes from now on, or `after` a version. `ordered` sorts all keys by version."""
         first, last = to_span(prefix, start, end)
         return AsyncWatch(self._session, kv.WatchRequest(
-            intervals=[kv.Interval(start=first, end=last)], after=to_int64(after), ordered=ordered,
-            previous_values=previous_values))
+            intervals=[kv.Interval(start=first, end=last)], after=to_version(after),
+            ordered=to_flag(ordered), previous_values=to_flag(previous_values)))
 
     # ---- writes ----
 
@@ -113,8 +134,13 @@ class AsyncClient:
 
     async def put(self, key: Data, value: Data, *, request_id: Data | None = None,
                   idempotency_key: Data | None = None, lease: int | None = None,
-                  timeout: float | None = None) -> Written:
-        """A write that sets one key."""
+                  ttl: float | None = None, timeout: float | None = None) -> Written:
+        """A write that sets one key. The key ends with `lease`, or after `ttl` seconds."""
+        if ttl is not None:
+            if lease is not None:
+                raise Invalid("give either a ttl or a lease")
+            request = writes.write_request([writes.put(key, value)], request_id, idempotency_key)
+            return await leases.write_with_ttl(self._session, ttl, request, timeout)
         return await self.write(writes.put(key, value), request_id=request_id,
                                 idempotency_key=idempotency_key, lease=lease, timeout=timeout)
 
@@ -123,6 +149,24 @@ class AsyncClient:
         """A write that removes one key."""
         return await self.write(writes.delete(key), request_id=request_id,
                                 idempotency_key=idempotency_key, timeout=timeout)
+
+    async def delete_span(self, prefix: Data | None = None, *, start: Data | None = None,
+                          end: Data | None = None, everything: bool = False,
+                          timeout: float | None = None) -> int:
+        """Deletes the keys with a prefix, or from `start` up to but not including `end`, and
+        returns their number. That is too low if an answer was lost. It is not atomic, and keeps
+        keys that are written meanwhile. `timeout` applies to each of its requests."""
+        request = errands.span_to_delete(prefix, start, end, everything)
+        return await errands.delete_span(self._session, request, timeout)
+
+    async def outcome(self, request_id: Data | Unknown, key: Data | None = None, *,
+                      timeout: float | None = None) -> Outcome:
+        """Settles a write or a transaction: it has committed, or from now on it never will.
+
+        Give its Unknown. Or give its request id and its anchor as `key`: the first key that a write
+        inserts, or else that of its first operation; the request id of a transaction. Without a
+        key, it raises Invalid unless a transaction has committed."""
+        return await errands.outcome(self._session, errands.question_of(request_id, key), timeout)
 
     async def transact(self, function: Callable[[AsyncTransaction], Awaitable[T]], *,
                        request_id: Data | None = None, idempotency_key: Data | None = None,
@@ -133,25 +177,32 @@ class AsyncClient:
         exception rolls back and is passed on, unless an earlier call with `request_id` or
         `idempotency_key` has committed. Under a key, it returns str, bytes or None, which is stored
         as the result. Settling a lost commit can take another `timeout`."""
+        check_function(function)
         runs: Runs[T] = runs_of(self._session, request_id, idempotency_key, timeout, read_only)
-        while True:
-            attempt = runs.begin()
-            try:
-                value = finished(await function(AsyncTransaction(attempt)))
-            except Exception as error:
-                committed = await runs.raised(attempt, error)
-            else:
-                committed = await runs.returned(attempt, value)
-            finally:
-                attempt.close()
-            if committed:
-                return committed
+        outer = turns.current.get()
+        try:
+            turns.current.set(runs.turn)
+            while True:
+                attempt = runs.begin()
+                try:
+                    value = finished(await function(AsyncTransaction(attempt)))
+                except Exception as error:
+                    committed = await runs.raised(attempt, error)
+                else:
+                    committed = await runs.returned(attempt, value)
+                finally:
+                    attempt.close()
+                if committed:
+                    return committed
+        finally:
+            runs.turn.end()
+            turns.current.set(outer)
 
     # ---- leases, locks and holds ----
 
     async def lease(self, ttl: float, *, keep_alive: bool = True) -> leases.AsyncLease:
         """Grants a lease that ends `ttl` seconds after its last renewal; at least 1."""
-        return await leases.AsyncLease(self._session, ttl)._grant(keep_alive)
+        return await leases.AsyncLease(self._session, ttl)._grant(to_flag(keep_alive))
 
     def lock(self, key: Data, value: Data = b"", *, ttl: float = 10,
              wait: float | None = None) -> leases.AsyncLock:

@@ -27,12 +27,14 @@ class Refused(Error):
 
 class Unknown(Error):
     """The write may have been applied, or may still be. Repeat the call with `idempotency_key` if
-    it had one, and otherwise with `request_id`."""
+    it had one, and otherwise with `request_id`. Or give this error to `outcome`, which asks at the
+    key `anchor`."""
 
     def __init__(self, text: str, request_id: bytes | None = None,
                  idempotency_key: bytes | None = None) -> None:
         super().__init__(text)
         self.request_id, self.idempotency_key = request_id, idempotency_key
+        self.anchor: bytes | None = None
 
 
 class NotDone(Error):
@@ -67,9 +69,12 @@ def quoted(data: bytes) -> str:
         return repr(data)
 
 
-def unknown(why: object, request_id: bytes | None, idempotency_key: bytes = b"") -> Unknown:
+def unknown(why: object, request_id: bytes | None, idempotency_key: bytes = b"",
+            anchor: bytes | None = None) -> Unknown:
     how = f" with request_id={quoted(request_id)}" if request_id else ""
     if idempotency_key:
         how = f" with idempotency_key={quoted(idempotency_key)}"
-    return Unknown(f"the outcome is unknown; repeat the call{how}: {why}", request_id or None,
-                   idempotency_key or None)
+    error = Unknown(f"the outcome is unknown; repeat the call{how}: {why}", request_id or None,
+                    idempotency_key or None)
+    error.anchor = None if idempotency_key else anchor
+    return error

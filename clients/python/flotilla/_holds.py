@@ -31,6 +31,8 @@ def to_hold_id(hold: int | str) -> int:
 
 def to_amounts(amounts: Amounts | None) -> list[kv.Amount]:
     pairs = amounts.items() if isinstance(amounts, Mapping) else amounts or ()
+    if isinstance(pairs, (str, bytes)):
+        raise TypeError("expected a delta for each key, as a dict or as pairs")
     return [kv.Amount(key=to_bytes(key), delta=to_int64(delta)) for key, delta in pairs]
 
 

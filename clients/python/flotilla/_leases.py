@@ -2,14 +2,18 @@
 
 import asyncio
 import contextlib
+import hashlib
 import logging
 import math
+import os
 import time
 import warnings
+from collections.abc import Callable
 
-from ._errors import Compacted, Conflict, Error, Invalid, Refused, Unavailable, quoted
+from ._errors import Compacted, Conflict, Denied, Error, Invalid, Refused, Unavailable, quoted
 from ._session import Attempts, Session
-from ._values import Written, to_seconds
+from ._threads import cancel
+from ._values import Written, to_seconds, to_wait
 from ._waiter import Waiter
 from ._watch import AsyncWatch
 from ._writes import if_absent, if_version, put, write_request, written
@@ -47,6 +51,47 @@ async def write(session: Session, lease: int, request: kv.WriteRequest,
     return written(request, answer.write)
 
 
+async def write_with_ttl(session: Session, ttl: float, request: kv.WriteRequest,
+                         timeout: float | None) -> Written:
+    """A repeat must be the same write, so the id of its lease follows from the request."""
+    if request.idempotency_key:
+        raise Invalid("a put with a ttl takes no idempotency_key; give a request_id")
+    ttl_ms, attempts = to_ttl_ms(ttl), session.reading(timeout)
+    digest = hashlib.sha256(repr((request.request_id, request.operations[0].key, ttl_ms)).encode())
+    lease = int.from_bytes(digest.digest()[:8]) >> 1 | 1
+    grant = await call(session, "GrantLease", kv.LeaseRequest(id=lease, ttl_ms=ttl_ms), attempts)
+    if grant.result == kv.LeaseResponse.EXISTS and not await has_keys(session, lease, attempts):
+        await call(session, "RenewLease", kv.LeaseRequest(id=lease), attempts)
+    try:
+        done = await write(session, lease, request, attempts.left_s())
+    except (Refused, Denied, Invalid):
+        await revoke_if_empty(session, lease, attempts)
+        raise
+    if done.replayed:
+        await revoke_if_empty(session, lease, attempts)
+    return done
+
+
+async def has_keys(session: Session, lease: int, attempts: Attempts) -> bool | None:
+    """None: the user may not see them."""
+    try:
+        answer = await call(session, "GetLease", kv.LeaseRequest(id=lease, with_keys=True),
+                            attempts)
+    except Denied:
+        return None
+    return bool(answer.keys)
+
+
+async def revoke_if_empty(session: Session, lease: int, attempts: Attempts) -> None:
+    with contextlib.suppress(Error):  # the put has its outcome, and the lease expires anyway
+        if await has_keys(session, lease, attempts) is False:
+            await call(session, "RevokeLease", kv.LeaseRequest(id=lease), attempts)
+
+
+def never() -> bool:
+    return False
+
+
 class AsyncLease:
     """Keys that are written with `lease=lease.id` are deleted when it ends. As a context manager,
     it is revoked at the end of the block."""
@@ -57,6 +102,8 @@ class AsyncLease:
         self._until = 0.0
         self._ended = False
         self._renewer: asyncio.Task[None] | None = None
+        self._pid = os.getpid()
+        self._is_abandoned: Callable[[], bool] = never  # its block was left without a revocation
 
     @property
     def alive(self) -> bool:
@@ -76,8 +123,7 @@ class AsyncLease:
     async def revoke(self, *, timeout: float | None = None) -> None:
         """Ends it and deletes its keys, unless that has already happened."""
         self._ended = True
-        if self._renewer:
-            self._renewer.cancel()
+        cancel(self._renewer)
         with contextlib.suppress(Refused):
             await self._ask("RevokeLease", self._session.writing(timeout))
 
@@ -85,6 +131,8 @@ class AsyncLease:
         return self
 
     async def __aexit__(self, *_: object) -> None:
+        if self._pid != os.getpid():
+            return  # a forked child leaves the block, but its parent is still inside
         # An error from here would pass for the outcome of the block's last write.
         try:
             await self.revoke(timeout=min(self.ttl, self._session.timeout_s(None)))
@@ -114,6 +162,9 @@ class AsyncLease:
     async def _keep_alive(self) -> None:
         while True:
             await asyncio.sleep(max(0, self._until - time.monotonic() - self.ttl * 2 / 3))
+            if self._is_abandoned():
+                self._renewer = None
+                return await self.__aexit__()
             try:
                 await self.renew(timeout=self.ttl * 2 / 3)
             except Unavailable as error:
@@ -130,10 +181,11 @@ class AsyncLock:
 
     def __init__(self, session: Session, key: bytes, value: bytes, ttl: float,
                  wait: float | None) -> None:
+        self._used = True  # until the arguments have passed
+        self._session, self._key, self._value = session, key, value
+        self._ttl, self._wait = to_seconds(ttl), to_wait(wait)
         self.token = 0
         self._entered = self._used = False
-        self._session, self._key, self._value = session, key, value
-        self._ttl, self._wait = ttl, math.inf if wait is None else wait
         self._lease: AsyncLease | None = None
         self._watcher: asyncio.Task[None] | None = None  # it runs until the key changes
 
@@ -156,6 +208,11 @@ class AsyncLock:
         return if_version(self._key, self.token)
 
     async def __aenter__(self) -> "AsyncLock":
+        return await self._enter(never)
+
+    async def _enter(self, is_abandoned: Callable[[], bool]) -> "AsyncLock":
+        if self._lease and self._lease._is_abandoned():
+            await self.__aexit__()
         if self._entered:
             raise RuntimeError("this object is in use; call lock() for each `with` statement")
         self._entered = self._used = True
@@ -164,7 +221,7 @@ class AsyncLock:
             while True:
                 with contextlib.suppress(Refused):  # an outage has ended the lease
                     lease = await AsyncLease(self._session, self._ttl)._grant(keep_alive=True)
-                    self._lease, self.token = lease, 0
+                    self._lease, self.token, lease._is_abandoned = lease, 0, is_abandoned
                     self.token = await self._acquire(lease, deadline)
                     self._watcher = self._session.spawn(self._await_loss())
                     return self
@@ -174,8 +231,7 @@ class AsyncLock:
 
     async def __aexit__(self, *_: object) -> None:
         lease, self._lease, self._entered = self._lease, None, False
-        if self._watcher:
-            self._watcher.cancel()
+        cancel(self._watcher)
         self._watcher = None
         if lease:
             await lease.__aexit__()

@@ -9,12 +9,12 @@ CALLS_MAX = 2048
 class Line:
     """Calls wait in order, and only while all places are taken. One that has entered must leave."""
 
-    def __init__(self) -> None:
-        self._entered = 0
+    def __init__(self, places: int = CALLS_MAX) -> None:
+        self._places, self._entered = places, 0
         self._waiting = collections.OrderedDict[asyncio.Future[bool], None]()
 
     def try_enter(self, urgent: bool) -> bool:
-        if self._entered >= CALLS_MAX and not urgent:
+        if self._entered >= self._places and not urgent:
             return False
         self._entered += 1
         return True
@@ -37,7 +37,7 @@ class Line:
 
     def leave(self) -> None:
         self._entered -= 1
-        while self._waiting and self._entered < CALLS_MAX:
+        while self._waiting and self._entered < self._places:
             turn, _ = self._waiting.popitem(last=False)
             if not turn.done():
                 self._entered += 1

@@ -1,29 +1,33 @@
-"""One connection to one server. Whatever goes wrong in gRPC leaves this file as a Failure."""
+"""gRPC on one connection to one server. Whatever goes wrong leaves this file as a Failure."""
 
 import asyncio
-import contextlib
-from collections.abc import AsyncIterator
-from typing import TypeAlias
+import enum
+import math
+import ssl
+import struct
+import time
+import urllib.parse
+from collections.abc import Callable
 
-import grpc
-
+from . import _hpack as hpack
 from ._errors import Denied, Invalid, NotDone, Unavailable
+from ._http2 import Connection
 
-Code: TypeAlias = grpc.StatusCode
-CODES = {code.value[0]: code for code in Code}
+Code = enum.Enum("Code", [
+    "OK", "CANCELLED", "UNKNOWN", "INVALID_ARGUMENT", "DEADLINE_EXCEEDED", "NOT_FOUND",
+    "ALREADY_EXISTS", "PERMISSION_DENIED", "RESOURCE_EXHAUSTED", "FAILED_PRECONDITION", "ABORTED",
+    "OUT_OF_RANGE", "UNIMPLEMENTED", "INTERNAL", "UNAVAILABLE", "DATA_LOSS", "UNAUTHENTICATED"])
+CODES = dict(enumerate(Code))
+CODES_BY_STATUS = {str(number): code for number, code in CODES.items()}
+# Of a proxy that answers in place of the server.
+CODES_BY_HTTP_STATUS = {"401": Code.UNAUTHENTICATED, "403": Code.PERMISSION_DENIED,
+                        "404": Code.UNIMPLEMENTED}
 KEY_VALUE = "/flotilla.v1.KeyValue/"
 FINAL: dict[Code, type[NotDone]] = {
     Code.INVALID_ARGUMENT: Invalid, Code.UNIMPLEMENTED: Invalid, Code.PERMISSION_DENIED: Denied}
 MESSAGE_BYTES_MAX = 15 << 20  # a larger one would break the stream that other calls share
-OPTIONS = [
-    ("grpc.keepalive_time_ms", 2000),
-    ("grpc.keepalive_timeout_ms", 3000),
-    ("grpc.http2.ping_timeout_ms", 3000),
-    ("grpc.http2.max_pings_without_data", 0),
-    ("grpc.use_local_subchannel_pool", 1),  # a new link must not inherit an old one's back-off
-    ("grpc.enable_retries", 0),
-    ("grpc.enable_http_proxy", 0),
-]
+PREFIX = struct.Struct(">BI")  # of a message: whether it is compressed, and its length
+TIMEOUT_MS_MAX = 99_999_999
 
 
 class Failure(Exception):
@@ -52,108 +56,153 @@ def reason_of_released_text(text: str) -> str:
 
 
 class Link:
-    def __init__(self, address: str, tls: grpc.ChannelCredentials | None, token: str) -> None:
+    """Once it is retired, it takes no new calls, and closes when the last one has ended."""
+
+    def __init__(self, address: str, token: str, on_leaving: Callable[[], None]) -> None:
         self.address, self.token = address, token
-        self.rejected = self.closed = False
+        self.rejected = False
         self.takes_keys = False  # its server has answered a write with an idempotency key
-        self._calls: set[grpc.aio.Call] = set()  # closing the channel would leave them open
-        self.channel = (grpc.aio.secure_channel(address, tls, OPTIONS) if tls
-                        else grpc.aio.insecure_channel(address, OPTIONS))
+        self.opened_at = time.monotonic()
+        self.on_retired: Callable[[], None] | None = None
+        self.connection = Connection(self.leave)
+        self._on_leaving: Callable[[], None] | None = on_leaving
+        self._head = b""
+
+    async def open(self, ip: str, host: str, port: int, tls: ssl.SSLContext | None) -> None:
+        """Raises OSError."""
+        self._head = hpack.encode([
+            (":method", "POST"), (":scheme", "https" if tls else "http"),
+            (":authority", self.address), ("te", "trailers"), ("content-type", "application/grpc"),
+            ("user-agent", "flotilla-python")])
+        await self.connection.loop.create_connection(
+            lambda: self.connection, ip, port, ssl=tls, server_hostname=host if tls else None)
+
+    def is_open(self) -> bool:
+        return not self.connection.broken and not self.connection.draining
 
     def is_usable(self) -> bool:
-        return (not self.rejected and not self.closed
-                and self.channel.get_state() is grpc.ChannelConnectivity.READY)
+        return not self.rejected and self.is_open()
 
-    def metadata(self) -> tuple[tuple[str, str], ...]:
-        return (("authorization", f"Bearer {self.token}"),) if self.token else ()
+    def head(self, method: str, headers: tuple[hpack.Header, ...]) -> bytes:
+        if self.token:
+            headers += (("authorization", f"Bearer {self.token}"),)
+        return hpack.encode([(":path", method)]) + self._head + hpack.encode(headers)
 
     def failure(self, code: Code, text: str) -> Failure:
         return Failure(code, f"{self.address}: {text}", in_doubt=True)
 
-    def failure_of(self, error: grpc.aio.AioRpcError) -> Failure:
-        code, text = error.code(), error.details() or error.code().name
-        self.rejected |= code is Code.UNAUTHENTICATED
-        trailers = dict(iter(error.trailing_metadata() or ()))
-        reason = trailers.get("flotilla-reason") or reason_of_released_text(text)
-        pause_us = trailers.get("flotilla-retry-after-us", "")
-        return Failure(code, f"{self.address}: {text}", reason != "NOT_WRITTEN",
-                       float(pause_us) / 1e6 if pause_us.isdecimal() else 0)
-
-    def check_open(self) -> None:
-        if self.closed:
-            raise Failure(Code.UNAVAILABLE, f"{self.address}: the connection was closed")
-
-    def track(self, call: grpc.aio.Call) -> grpc.aio.Call:
-        self._calls.add(call)
-        call.add_done_callback(self._calls.discard)
-        return call
-
-    @contextlib.asynccontextmanager
-    async def within(self, timeout_s: float | None) -> AsyncIterator[None]:
-        task = asyncio.current_task()
-        assert task
-        cancels = task.cancelling()
-        try:
-            async with asyncio.timeout(timeout_s):
-                try:
-                    yield
-                except asyncio.CancelledError:
-                    raise self.failure(Code.UNAVAILABLE, "the connection was closed") from None
-                finally:
-                    # gRPC raises CancelledError for a closed call, and can swallow a real one.
-                    if task.cancelling() > cancels:
-                        raise asyncio.CancelledError from None
-        except TimeoutError:
-            raise self.failure(Code.DEADLINE_EXCEEDED, "no answer came in time") from None
-        except grpc.aio.AioRpcError as error:
-            raise self.failure_of(error) from None
-
     async def call(self, method: str, request: bytes, timeout_s: float) -> bytes:
-        self.check_open()
-        async with self.within(None):
-            answer: bytes = await self.track(self.channel.unary_unary(method)(
-                check_size(request), timeout=timeout_s, metadata=self.metadata()))
-        return answer
+        timeout_ms = min(math.ceil(timeout_s * 1000), TIMEOUT_MS_MAX)
+        stream = Stream(self, method, check_size(request), (("grpc-timeout", f"{timeout_ms}m"),))
+        try:
+            return await stream.only_answer(timeout_s)
+        finally:
+            stream.close()
 
-    async def close(self) -> None:
-        self.closed = True
-        for call in list(self._calls):
-            call.cancel()
-        await self.channel.close()
+    def leave(self) -> None:
+        """The server has asked for later calls to go elsewhere."""
+        if self._on_leaving:
+            self._on_leaving()
+        self.retire()
+
+    def retire(self) -> None:
+        self._on_leaving = None
+        self.connection.drain()
+        if self.on_retired:
+            self.on_retired()
+
+    def close(self) -> None:
+        self.connection.close()
 
 
 class Stream:
-    """Of a method of KeyValue. With `request`, that is the only message to the server."""
+    """One call. With `request`, that is the only message to the server. A wait that is cancelled
+    loses nothing."""
 
     def __init__(self, link: Link, method: str, request: bytes | None = None,
-                 headers: tuple[tuple[str, str], ...] = ()) -> None:
-        link.check_open()
-        self.link = link
+                 headers: tuple[hpack.Header, ...] = ()) -> None:
+        if not link.is_open():
+            why = link.connection.broken or "the connection was closed"
+            raise Failure(Code.UNAVAILABLE, f"{link.address}: {why}")
+        self.link, self._connection = link, link.connection
+        self._exchange = self._connection.begin(link.head(method, headers))
         if request is None:
-            self.call = link.channel.stream_stream(KEY_VALUE + method)(
-                metadata=link.metadata() + headers)
+            self._connection.send(self._exchange, b"", False)
         else:
-            self.call = link.channel.unary_stream(KEY_VALUE + method)(
-                request, metadata=link.metadata())
-        link.track(self.call)
+            self._connection.send(self._exchange, PREFIX.pack(0, len(request)) + request, True)
 
     async def headers(self) -> dict[str, str]:
         """The server's. A stream that has ended without any has none."""
-        async with self.link.within(None):
-            return dict(iter(await self.call.initial_metadata() or ()))
+        while self._exchange.headers is None and not self._exchange.ended:
+            await self._exchange.changed()
+        return self._exchange.headers or {}
 
-    async def send(self, message: bytes, timeout_s: float | None = None) -> None:
+    def send(self, message: bytes) -> None:
         """If the stream has ended, `receive` tells why."""
-        async with self.link.within(timeout_s):
-            with contextlib.suppress(asyncio.InvalidStateError, grpc.aio.InternalError):
-                await self.call.write(message)
+        self._connection.send(self._exchange, PREFIX.pack(0, len(message)) + message, False)
+
+    def has_ended(self) -> bool:
+        return self._exchange.ended
+
+    async def until_sent(self) -> None:
+        while self._exchange.unsent and not self._exchange.ended:
+            await self._exchange.changed()
 
     async def receive(self, timeout_s: float | None = None) -> bytes:
-        async with self.link.within(timeout_s):
-            message: bytes = await self.call.read()
-        if message is grpc.aio.EOF:
-            raise self.link.failure(Code.UNAVAILABLE, "the server has ended the stream")
+        try:
+            async with asyncio.timeout(timeout_s):
+                return await self._next()
+        except TimeoutError:
+            raise self.link.failure(Code.DEADLINE_EXCEEDED, "no answer came in time") from None
+
+    async def only_answer(self, timeout_s: float) -> bytes:
+        try:
+            async with asyncio.timeout(timeout_s):
+                message = await self._next()
+                while not self._exchange.ended:
+                    await self._exchange.changed()
+        except TimeoutError:
+            raise self.link.failure(Code.DEADLINE_EXCEEDED, "no answer came in time") from None
+        if (self._exchange.trailers or {}).get("grpc-status") != "0":
+            raise self._failure()
         return message
 
     def close(self) -> None:
-        self.call.cancel()
+        self._connection.cancel(self._exchange)
+
+    async def _next(self) -> bytes:
+        exchange, received = self._exchange, self._exchange.received
+        while True:
+            if len(received) >= PREFIX.size and (exchange.headers or {}).get(":status") == "200":
+                is_compressed, size = PREFIX.unpack_from(received)
+                if is_compressed or size > MESSAGE_BYTES_MAX:
+                    raise self.link.failure(Code.INTERNAL, "the answer is not a message of gRPC")
+                if len(received) >= (end := PREFIX.size + size):
+                    message = bytes(received[PREFIX.size:end])
+                    del received[:end]
+                    return message
+            elif len(received) >= PREFIX.size:
+                received.clear()  # a proxy's page
+            if exchange.ended:
+                raise self._failure()
+            self._connection.grant(exchange)
+            await exchange.changed()
+
+    def _failure(self) -> Failure:
+        link, trailers = self.link, self._exchange.trailers
+        if trailers is None:
+            return link.failure(Code.UNAVAILABLE, self._exchange.broken)
+        code = CODES_BY_STATUS.get(trailers.get("grpc-status", ""))
+        if code is Code.OK:
+            return link.failure(Code.UNAVAILABLE, "the server has ended the stream")
+        if code:
+            text = urllib.parse.unquote(trailers.get("grpc-message", "")) or code.name
+        else:
+            status = (self._exchange.headers or {}).get(":status", "")
+            code = CODES_BY_HTTP_STATUS.get(status, Code.UNAVAILABLE)
+            text = f"the answer has the HTTP status {status}, and no status of gRPC"
+        link.rejected |= code is Code.UNAUTHENTICATED
+        reason = trailers.get("flotilla-reason") or reason_of_released_text(text)
+        pause_us = trailers.get("flotilla-retry-after-us", "")
+        return Failure(code, f"{link.address}: {text}", reason != "NOT_WRITTEN",
+                       float(pause_us) / 1e6 if pause_us.isdecimal() else 0)

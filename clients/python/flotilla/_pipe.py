@@ -1,10 +1,11 @@
 """Concurrent calls share one stream, and those that wait together share a message."""
 
 import asyncio
+import contextlib
 import itertools
 from collections.abc import Callable
 
-from ._link import CODES, Code, Failure, Link, Stream, check_size
+from ._link import CODES, KEY_VALUE, Code, Failure, Link, Stream, check_size
 from .v1 import kv_pb2 as kv
 
 # The server ends the stream at a message with over 65,536 list elements, or four times as many
@@ -44,12 +45,13 @@ class Pipe:
         self.on_serving: Callable[[], None] | None = None  # the server does other calls meanwhile
         self._has_headers = asyncio.Event()
         self._loop = asyncio.get_running_loop()
-        self._stream = Stream(link, "Pipe", headers=(("flotilla-hints", hints),))
+        self._stream = Stream(link, KEY_VALUE + "Pipe", headers=(("flotilla-hints", hints),))
         self._ids = itertools.count(1)
         self._waiting: dict[int, asyncio.Future[kv.PipeReply]] = {}
         self._unsent: dict[int, bytes] = {}
         self._has_unsent = asyncio.Event()
         self._tasks = [asyncio.create_task(self._send()), asyncio.create_task(self._receive())]
+        link.on_retired = self._end_if_idle
 
     async def call(self, call: kv.PipeCall, timeout_s: float) -> kv.PipeReply:
         call.id = number = next(self._ids)
@@ -64,12 +66,18 @@ class Pipe:
             timer.cancel()
             del self._waiting[number]
             self._unsent.pop(number, None)
+            self._end_if_idle()
 
     async def is_taken(self, timeout_s: float) -> bool:
         """Waits until the server has named itself."""
-        async with self.link.within(timeout_s):
-            await self._has_headers.wait()
-        return not self.broken
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(timeout_s):
+                await self._has_headers.wait()
+        return self._has_headers.is_set() and not self.broken
+
+    def _end_if_idle(self) -> None:
+        if not self._waiting and not self.broken and not self.link.is_open():
+            self.end()
 
     def _time_out(self, number: int) -> None:
         self._fail(number, self.link.failure(Code.DEADLINE_EXCEEDED, "no answer came in time"))
@@ -102,14 +110,12 @@ class Pipe:
         return bytes(batch)
 
     async def _send(self) -> None:
-        try:
-            while not self.broken:
-                await self._has_unsent.wait()
-                self._has_unsent.clear()
-                while self._unsent:
-                    await self._stream.send(self._take_batch())
-        except Failure as failure:
-            self._break(failure)
+        while not self.broken:
+            await self._has_unsent.wait()
+            self._has_unsent.clear()
+            while self._unsent and not self._stream.has_ended():
+                self._stream.send(self._take_batch())
+                await self._stream.until_sent()
 
     async def _read_headers(self) -> None:
         headers = await self._stream.headers()
@@ -130,6 +136,8 @@ class Pipe:
                     waiter = self._waiting.get(reply.id)
                     if waiter and not waiter.done():
                         waiter.set_result(reply)
+                if message.leaving:
+                    self.link.leave()
         except Failure as failure:
             self._break(failure)
 

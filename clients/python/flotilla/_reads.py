@@ -28,7 +28,7 @@ def row_of(key: bytes, answer: kv.GetResponse) -> Row | None:
 async def get_all(keys: Iterable[Data],
                   ask: Callable[[list[bytes], int], Awaitable[kv.PipeReply]]) -> list[Row | None]:
     """`ask` takes the remaining keys, and the version at which the first ones were read."""
-    if isinstance(keys, (str, bytes)):
+    if isinstance(keys, (str, bytes, bytearray, memoryview)):
         raise TypeError("expected a list of keys; use get() for one key")
     wanted, as_of = [to_bytes(key) for key in keys], 0
     rows: list[Row | None] = []
@@ -44,7 +44,9 @@ class AsyncScan:
 
     def __init__(self, request: kv.ScanRequest, limit: int | None,
                  ask: Callable[[kv.ScanRequest], Awaitable[kv.PipeReply]]) -> None:
-        if limit is not None and limit < 0:
+        if limit is not None and not hasattr(limit, "__float__"):
+            raise TypeError(f"expected a number of rows as the limit, not {type(limit).__name__}")
+        if limit is not None and not limit >= 0:
             raise Invalid(f"a limit cannot be {limit}; leave it out to get all rows")
         self._version = 0
         self._request, self._left, self._ask = request, limit, ask

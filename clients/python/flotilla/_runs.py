@@ -8,12 +8,20 @@
 import inspect
 from typing import Generic, Protocol
 
-from ._errors import Conflict, Denied, Error, Invalid, NotDone, Unavailable, Unknown, unknown
+from ._errors import (Conflict, Denied, Error, Invalid, NotDone, Refused, Unavailable, Unknown,
+                      unknown)
 from ._session import Session
 from ._transaction import Attempt
-from ._values import Committed, Data, T, to_bytes, to_idempotency_key, to_request_id
+from ._turns import Turn
+from ._values import Committed, Data, T, to_bytes, to_flag, to_idempotency_key, to_request_id
 from ._writes import if_absent, if_exists, refused, write_request
 from .v1 import kv_pb2 as kv
+
+
+def check_function(function: object) -> None:
+    if not callable(function):
+        raise TypeError("expected a function that takes the transaction, not "
+                        f"{type(function).__name__}; pass it without calling it")
 
 
 def finished(value: T) -> T:
@@ -41,6 +49,8 @@ def close_failed(attempt: Attempt) -> Conflict | Unavailable | None:
 class Runs(Protocol[T]):
     """`returned` and `raised` end an attempt. Their None asks for another run."""
 
+    turn: Turn
+
     def begin(self) -> Attempt: ...
 
     async def returned(self, attempt: Attempt, value: T) -> Committed[T] | None: ...
@@ -50,6 +60,7 @@ class Runs(Protocol[T]):
 
 def runs_of(session: Session, request_id: Data | None, idempotency_key: Data | None,
             timeout: float | None, read_only: bool) -> Runs[T]:
+    read_only = to_flag(read_only)
     if idempotency_key is None:
         return RunsUnderId(session, request_id, timeout, read_only)
     if read_only:
@@ -64,9 +75,10 @@ class RunsUnderId(Generic[T]):
         self._begin = kv.Begin(request_id=to_request_id(request_id), read_only=read_only)
         self._may_repeat = request_id is not None and not read_only
         self._attempts = session.reading(timeout)
+        self.turn = Turn(session, timeout)
 
     def begin(self) -> Attempt:
-        return Attempt(self._session, self._begin, self._attempts)
+        return Attempt(self._session, self._begin, self._attempts, self.turn)
 
     async def returned(self, attempt: Attempt, value: T) -> Committed[T] | None:
         try:
@@ -79,6 +91,10 @@ class RunsUnderId(Generic[T]):
             await self._pause_or_raise(Unavailable("the commit did not arrive in time"))
         except (Conflict, Unavailable) as error:
             await self._pause_or_raise(error)
+        except Refused as error:
+            if error.reason != "ended":
+                raise
+            return await self.raised(attempt, error)  # that is not on the id's record
         return None
 
     async def raised(self, attempt: Attempt, error: Exception) -> Committed[T] | None:
@@ -104,16 +120,20 @@ class RunsUnderId(Generic[T]):
         """An attempt that has read nothing is settled as a write is: by sending it again."""
         attempts = self._session.reading(self._timeout)
         while True:
-            attempt = Attempt(self._session, self._begin, attempts)
-            attempt.operations = lost.operations
+            attempt = Attempt(self._session, self._begin, attempts, self.turn)
+            attempt.operations, attempt.leases = lost.operations, lost.leases
             try:
                 return await self._commit(attempt, value)
             except Unknown:
                 if not await attempts.pause():
                     raise
+            except Refused as error:  # the lost commit may have come before the lease's end
+                if error.reason == "ended" and (version := await self._earlier_commit(attempt)):
+                    return self._committed(value, version, replayed=True)
+                raise
             except NotDone as error:
                 if not isinstance(error, (Conflict, Unavailable)) or not await attempts.pause():
-                    raise unknown(error, self._begin.request_id) from None
+                    raise self._unknown(error) from None
 
     async def _earlier_commit(self, attempt: Attempt) -> int:
         """Its version, or 0. The question's conflict keeps out all attempts that have read
@@ -125,12 +145,15 @@ class RunsUnderId(Generic[T]):
         except NotDone as error:
             if isinstance(error, (Denied, Invalid)) and not attempt.read_key:
                 return 0  # it cannot ask, and no earlier write can have misled the function
-            raise unknown(error, request_id) from None
+            raise self._unknown(error) from None
         return reply.write.version if reply.write.refusal == kv.REFUSAL_NONE else 0
 
     async def _pause_or_raise(self, error: Error) -> None:
         if not await self._attempts.pause():
             raise error from None
+
+    def _unknown(self, why: Exception) -> Unknown:
+        return unknown(why, self._begin.request_id, anchor=self._begin.request_id)
 
 
 class RunsUnderKey(Generic[T]):
@@ -141,10 +164,11 @@ class RunsUnderKey(Generic[T]):
         self._session, self._key, self._timeout = session, key, timeout
         self._begin = kv.Begin(idempotency_key=key)
         self._attempts = session.reading(timeout)
+        self.turn = Turn(session, timeout)
         self._in_doubt = False
 
     def begin(self) -> Attempt:
-        return Attempt(self._session, self._begin, self._attempts)
+        return Attempt(self._session, self._begin, self._attempts, self.turn)
 
     async def returned(self, attempt: Attempt, value: T) -> Committed[T] | None:
         result: object = b"" if value is None else value
@@ -154,6 +178,10 @@ class RunsUnderKey(Generic[T]):
                 + type(value).__name__))
         try:
             outcome = await attempt.commit(to_bytes(result))
+        except Refused as error:
+            if error.reason != "ended":
+                raise
+            return await self.raised(attempt, error)  # that is not on the key's record
         except (Unknown, NotDone) as error:
             attempt.close()
             await self._pause_or_raise(error)

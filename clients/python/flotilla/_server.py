@@ -4,16 +4,19 @@ import asyncio
 import dataclasses
 import ipaddress
 import pathlib
-import re
-
-import grpc
+import ssl
+import time
+from collections.abc import Callable
 
 from ._errors import Invalid
 from ._link import Code, Failure, Link
 from ._pipe import Pipe
+from ._threads import resolve
 from .v1 import auth_pb2 as auth
 
 CONNECT_S = 3.0
+LINK_S_MIN = 2.0  # a younger link is not given up, so failing calls cause no storm of connections
+HOST_MISMATCH = 62, 64  # OpenSSL's codes for a name and an address that a certificate lacks
 
 
 @dataclasses.dataclass(repr=False)
@@ -23,17 +26,32 @@ class Identity:
     password: bytes
     token: str = ""  # all servers accept it
 
-    def read_tls(self) -> grpc.ChannelCredentials | None:
+    def read_tls(self) -> ssl.SSLContext | None:
         """Each connection reads the files again, so it has a renewed certificate."""
         if not self.certs_dir:
             return None
         names = ("ca.crt",) if self.user else ("ca.crt", "tls.key", "tls.crt")
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        tls.set_alpn_protocols(["h2"])
+        tls.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # ca.crt need not be a root
         try:
-            files = [(self.certs_dir / name).read_bytes() for name in names]
+            for name in names:
+                (self.certs_dir / name).open("rb").close()  # unlike OpenSSL, it names the file
+            tls.load_verify_locations(self.certs_dir / "ca.crt")
+            if not self.user:
+                tls.load_cert_chain(self.certs_dir / "tls.crt", self.certs_dir / "tls.key", b"")
         except OSError as error:
             raise Invalid("certs_dir needs ca.crt, and without a user and password also tls.key "
-                          f"and tls.crt: {error}") from None
-        return grpc.ssl_channel_credentials(*files)
+                          f"and tls.crt: {error}") from error
+        return tls
+
+    def check_files(self) -> None:
+        """Their contents may be in the middle of a renewal, so only a connection judges those."""
+        try:
+            self.read_tls()
+        except Invalid as error:
+            if not isinstance(error.__cause__, ssl.SSLError):
+                raise
 
 
 def is_loopback(host: str) -> bool:
@@ -43,15 +61,23 @@ def is_loopback(host: str) -> bool:
         return host == "localhost"
 
 
-def tls_hint(failure: str, uses_tls: bool) -> str:
-    if not uses_tls:
-        hung_up = re.search("Socket closed|reset by", failure)
-        return "if the server uses TLS, give certs_dir" if hung_up else ""
-    if "wrong version number" in failure:
-        return "the server does not use TLS, so give neither certs_dir nor $FLOTILLA_CERTS_DIR"
-    if "is not in peer certificate" in failure:
-        return "use a name that the server's certificate got with --hosts"
-    return ""
+async def ips_of(host: str) -> list[str]:
+    try:
+        return [str(ipaddress.ip_address(host))]
+    except ValueError:
+        return await resolve(host)
+
+
+def explained(error: OSError | ValueError) -> str:
+    if isinstance(error, ssl.SSLCertVerificationError) and error.verify_code in HOST_MISMATCH:
+        return f"{error}; use a name that the server's certificate got with --hosts"
+    if isinstance(error, ssl.SSLError) and error.reason in ("WRONG_VERSION_NUMBER",
+                                                            "RECORD_LAYER_FAILURE"):
+        return (f"{error}; the server does not use TLS, so give neither certs_dir nor "
+                "$FLOTILLA_CERTS_DIR")
+    if isinstance(error, ConnectionRefusedError):
+        return "Connection refused"
+    return str(error) or "no connection was made"
 
 
 class Server:
@@ -63,6 +89,10 @@ class Server:
         if not (identity.certs_dir or insecure or is_loopback(host)):
             raise Invalid(f"{address} is not on loopback: give certs_dir, or insecure=True")
         self.address, self._identity, self._hints = address, identity, hints
+        self.on_leaving: Callable[[str], None] = lambda _: None  # it gets the address
+        self._host, self._port = host.strip("[]"), int(port)
+        self._turn = 0  # among the IP addresses of the host
+        self._retired: list[Link] = []  # their last calls are under way
         self._link: Link | None = None
         self._pipe: Pipe | None = None
         self._connecting: asyncio.Task[Link | Failure] | None = None
@@ -86,19 +116,52 @@ class Server:
             self._pipe = Pipe(link, self._hints)
         return self._pipe
 
+    def pass_over(self) -> None:
+        """Later calls get a new connection, which a balancer may lead to another server."""
+        link, is_connecting = self._link, self._connecting and not self._connecting.done()
+        if link and not is_connecting and time.monotonic() - link.opened_at >= LINK_S_MIN:
+            link.retire()
+
     async def _connect(self) -> Link | Failure:
-        await self._disconnect()
+        if self._link:
+            self._link.retire()
+            self._retired = [link for link in (*self._retired, self._link)
+                             if not link.connection.broken]
+        self._link = self._pipe = None
         try:
-            self._link = link = Link(self.address, self._identity.read_tls(), self._identity.token)
-            await self._authenticate(link)
+            link = await self._open()
         except Invalid as error:  # the files may be in the middle of a renewal
             return Failure(Code.UNAVAILABLE, str(error))
+        except (OSError, ValueError) as error:
+            return Failure(Code.UNAVAILABLE, f"{self.address}: {explained(error)}")
+        try:
+            await self._authenticate(link)
         except Failure as failure:
-            await self._disconnect()
-            if hint := tls_hint(str(failure), bool(self._identity.certs_dir)):
-                return Failure(failure.code, f"{failure}; {hint}")
+            hung_up = link.connection.broken and not link.connection.has_settings
+            link.close()
+            if hung_up and not self._identity.certs_dir:
+                return Failure(failure.code, f"{failure}; if the server uses TLS, give certs_dir")
             return failure
         link.rejected = False
+        return link
+
+    async def _open(self) -> Link:
+        """Each connection begins with the host's next IP address."""
+        tls = self._identity.read_tls()
+        async with asyncio.timeout(CONNECT_S * 10):  # a name server may be slow, but sure
+            ips = await ips_of(self._host)
+        for left in reversed(range(len(ips))):
+            ip, self._turn = ips[self._turn % len(ips)], self._turn + 1
+            self._link = link = Link(self.address, self._identity.token,
+                                     lambda: self.on_leaving(self.address))
+            try:
+                async with asyncio.timeout(CONNECT_S):
+                    await link.open(ip, self._host, self._port, tls)
+                break
+            except BaseException as error:
+                link.close()
+                if not left or isinstance(error, ssl.SSLError) or not isinstance(error, OSError):
+                    raise
         return link
 
     async def _authenticate(self, link: Link) -> None:
@@ -134,15 +197,13 @@ class Server:
             raise
         self._identity.token = link.token = auth.LoginResponse.FromString(answer).token
 
-    async def _disconnect(self) -> None:
-        if self._link:
-            await self._link.close()
-        if self._pipe:
-            await self._pipe.close()
-        self._link = self._pipe = None
-
     async def close(self) -> None:
         if self._connecting:
             self._connecting.cancel()
             await asyncio.wait([self._connecting])
-        await self._disconnect()
+        links, self._retired = [*self._retired, self._link], []
+        for link in filter(None, links):
+            link.close()
+        if self._pipe:
+            await self._pipe.close()
+        self._link = self._pipe = None

@@ -2,15 +2,20 @@
 call first tries its leader, if a pipe to that is open."""
 
 import asyncio
+import os
 import random
 import time
+import weakref
 from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any
 
 from ._errors import Error, Unavailable, unknown
 from ._leaders import Leaders
 from ._line import Line
 from ._link import KEY_VALUE, Code, Failure, Link
 from ._server import Server
+from ._spans import anchor_of
+from ._threads import call_in, cancel
 from ._values import T, to_seconds
 from .v1 import kv_pb2 as kv
 
@@ -27,6 +32,7 @@ class Attempts:
         self.deadline = time.monotonic() + timeout_s
         self.writes, self._write = writes, write
         self.in_doubt = False
+        self.is_piped = False  # so the outcome of its write is kept at the write's own anchor
         self.unimplemented_at: tuple[str, ...] = ()  # addresses
         self._share_s = min(ATTEMPT_S, timeout_s / 2)  # a silent server must not take all of it
         self._failures = 0
@@ -58,17 +64,75 @@ class Attempts:
         if not self.in_doubt:
             return last.not_done()
         write = self._write or kv.WriteRequest()
-        return unknown(last, write.request_id, write.idempotency_key)
+        return unknown(last, write.request_id, write.idempotency_key,
+                       anchor_of(write) if self.is_piped else None)
+
+
+class Local:
+    """What a client has in one event loop. It ends with the client, or when asyncio.run does."""
+
+    def __init__(self, servers: list[Server], leaders: Leaders) -> None:
+        self.servers, self.leaders = servers, leaders
+        self.line = Line()
+        self.transactions: dict[int, Line] = {}  # by how deeply they are nested
+        self.tasks: set[asyncio.Task[Any]] = set()
+        self.keeper: asyncio.Task[None] | None = None
+        for server in servers:
+            server.on_leaving = self.move_on
+
+    def move_on(self, address: str) -> None:
+        if self.servers[0].address == address:
+            self.servers.append(self.servers.pop(0))
+
+    async def keep(self) -> None:
+        try:
+            await asyncio.get_running_loop().create_future()
+        except asyncio.CancelledError:
+            await self.close()
+            raise
+
+    async def close(self) -> None:
+        for task in self.tasks:
+            task.cancel()
+        if self.tasks:
+            await asyncio.wait(self.tasks)
+        await self.leaders.close()
+        for server in list(self.servers):
+            await server.close()
 
 
 class Session:
-    def __init__(self, servers: list[Server], leaders: Leaders, timeout_s: float) -> None:
-        self._leaders = leaders
-        self._servers, self._timeout_s = servers, to_seconds(timeout_s)
-        self._tasks: set[asyncio.Task[None]] = set()
-        self._line = Line()
+    def __init__(self, make_local: Callable[[], Local], timeout_s: float) -> None:
+        self._make_local, self._timeout_s = make_local, to_seconds(timeout_s)
+        self._locals: dict[asyncio.AbstractEventLoop, Local] = {}
+        SESSIONS.add(self)
+        weakref.finalize(self, end_all, self._locals).atexit = False
         self._has_keys = False  # the cluster has taken an idempotency key, so all nodes know them
         self.closed = False
+
+    def here(self) -> Local:
+        loop = asyncio.get_running_loop()
+        if local := self._locals.get(loop):
+            return local
+        for keeper in KEEPERS.copy():
+            if keeper.get_loop().is_closed():
+                KEEPERS.discard(keeper)
+        locals_ = self._locals  # the keeper must not keep the session alive
+        for other in list(locals_):
+            if other.is_closed():
+                locals_.pop(other, None)
+        locals_[loop] = local = self._make_local()
+        if not self.closed:
+            local.keeper = loop.create_task(local.keep())
+            KEEPERS.add(local.keeper)
+            local.keeper.add_done_callback(KEEPERS.discard)
+            local.keeper.add_done_callback(lambda _: locals_.pop(loop, None))
+        return local
+
+    def disown(self) -> None:
+        """In a forked child. Collecting what the parent has would run the clean-up of its tasks."""
+        INHERITED.append(self._locals.copy())
+        self._locals.clear()
 
     def timeout_s(self, given: float | None) -> float:
         return self._timeout_s if given is None else to_seconds(given)
@@ -80,16 +144,25 @@ class Session:
         return Attempts(self.timeout_s(timeout), True, write)
 
     def address(self) -> str:
-        return self._servers[0].address
+        return self.here().servers[0].address
 
     def link(self, attempts: Attempts) -> Awaitable[Link]:
         if self.closed:
             raise Failure(Code.INVALID_ARGUMENT, "the client is closed")
-        return self._servers[0].link(attempts.share_s())
+        return self.here().servers[0].link(attempts.share_s())
 
     def pass_over(self, address: str) -> None:
-        if self.address() == address:
-            self._servers.append(self._servers.pop(0))
+        local = self.here()
+        if local.servers[0].address == address:
+            local.servers[0].pass_over()
+            local.move_on(address)
+
+    def blame(self, failure: Failure, address: str) -> None:
+        """A server that is merely full keeps its connection."""
+        if failure.code is Code.RESOURCE_EXHAUSTED:
+            self.here().move_on(address)
+        else:
+            self.pass_over(address)
 
     def judge(self, failure: Failure, address: str, attempts: Attempts) -> Failure:
         """A method that one server lacks is a final failure only when all servers lack it."""
@@ -97,39 +170,42 @@ class Session:
             return failure
         if address not in attempts.unimplemented_at:
             attempts.unimplemented_at += (address,)
-        if all(server.address in attempts.unimplemented_at for server in self._servers):
+        if all(server.address in attempts.unimplemented_at for server in self.here().servers):
             return failure
         return Failure(Code.UNAVAILABLE, str(failure))
 
     async def retry(self, attempts: Attempts, attempt: Callable[[Server, Link], Awaitable[T]],
                     urgent: bool = False) -> T:
         """A call keeps its place through all its attempts. An urgent one does not wait for it."""
-        if not self._line.try_enter(urgent):
-            await self._wait_in_line(attempts)
+        line = self.here().line
+        if not line.try_enter(urgent):
+            await self._wait_in_line(line, attempts)
         try:
             return await self.at_home(attempts, attempt)
         finally:
-            self._line.leave()
+            line.leave()
 
     async def at_home(self, attempts: Attempts,
                       attempt: Callable[[Server, Link], Awaitable[T]]) -> T:
         """It takes no place, so it is also for calls that wait at the server."""
         while True:
-            server = self._servers[0]
+            server = self.here().servers[0]
             try:
                 return await attempt(server, await self.link(attempts))
             except Failure as error:
                 failure = self.judge(error, server.address, attempts)
                 attempts.note(failure)
                 if not failure.is_final and not failure.pause_s:
-                    self.pass_over(server.address)
+                    self.blame(failure, server.address)
                 if failure.is_final or not await attempts.pause(failure.pause_s):
                     raise attempts.error(failure) from None
 
-    async def _at_leader(self, call: kv.PipeCall, attempts: Attempts) -> kv.PipeReply | None:
+    @staticmethod
+    async def _at_leader(local: Local, call: kv.PipeCall,
+                         attempts: Attempts) -> kv.PipeReply | None:
         """None: the call goes home, at once. A busy leader is asked again, since the home would
         only forward the call to it."""
-        while way := self._leaders.way_for(call, self.address()):
+        while way := local.leaders.way_for(call, local.servers[0].address):
             try:
                 reply = await way.call(call, attempts.share_s())
             except Failure as failure:
@@ -143,19 +219,21 @@ class Session:
                     raise attempts.error(failure) from None
             else:
                 if reply.HasField("hint"):
-                    self._leaders.learn(reply.hint)
+                    local.leaders.learn(reply.hint)
                 return reply
         return None
 
-    async def _wait_in_line(self, attempts: Attempts) -> None:
-        if await self._line.wait(attempts.left_s()):
+    @staticmethod
+    async def _wait_in_line(line: Line, attempts: Attempts) -> None:
+        if await line.wait(attempts.left_s()):
             if attempts.left_s() >= ATTEMPT_S_MIN:
                 return
-            self._line.leave()
+            line.leave()
         raise Unavailable("the call was not sent: its time ran out behind other calls")
 
     async def piped(self, call: kv.PipeCall, attempts: Attempts) -> kv.PipeReply:
-        has_key = bool(call.write.idempotency_key)
+        local, has_key = self.here(), bool(call.write.idempotency_key)
+        attempts.is_piped = True
 
         async def ask(server: Server, link: Link) -> kv.PipeReply:
             if has_key and not link.takes_keys:  # an older server would end the pipe of all calls
@@ -165,16 +243,17 @@ class Session:
                 return kv.PipeReply(write=kv.WriteResponse.FromString(answer))
             pipe = server.pipe(link)
             reply = await pipe.call(call, attempts.share_s())
-            self._leaders.heard_at_home(pipe, reply)
+            local.leaders.heard_at_home(pipe, reply)
             return reply
 
-        if not self._line.try_enter(False):
-            await self._wait_in_line(attempts)
+        if not local.line.try_enter(False):
+            await self._wait_in_line(local.line, attempts)
         try:
-            reply = await self._at_leader(call, attempts) if self._has_keys or not has_key else None
+            may_go_direct = self._has_keys or not has_key
+            reply = await self._at_leader(local, call, attempts) if may_go_direct else None
             return await self.at_home(attempts, ask) if reply is None else reply
         finally:
-            self._line.leave()
+            local.line.leave()
 
     def unary(self, method: str, request: bytes, attempts: Attempts,
               urgent: bool) -> Awaitable[bytes]:
@@ -182,19 +261,39 @@ class Session:
             attempts, lambda _, link: link.call(KEY_VALUE + method, request, attempts.share_s()),
             urgent)
 
-    def spawn(self, work: Coroutine[None, None, None]) -> asyncio.Task[None]:
+    def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """The task ends with the session at the latest."""
-        task = asyncio.create_task(work)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        task, tasks = asyncio.create_task(work), self.here().tasks
+        tasks.add(task)
+        task.add_done_callback(tasks.discard)
         return task
 
     async def close(self) -> None:
         self.closed = True
-        for task in self._tasks:
-            task.cancel()
-        if self._tasks:
-            await asyncio.wait(self._tasks)
-        await self._leaders.close()
-        for server in list(self._servers):
-            await server.close()
+        for each in list(self._locals.values()):
+            cancel(each.keeper)
+        local = self.here()
+        if local.keeper:
+            await asyncio.wait([local.keeper])
+        await local.close()  # the keeper may not have begun
+
+
+SESSIONS: weakref.WeakSet[Session] = weakref.WeakSet()
+KEEPERS: set[asyncio.Task[None]] = set()  # a loop refers to its tasks only weakly
+INHERITED: list[object] = []
+
+
+def end_all(locals_: dict[asyncio.AbstractEventLoop, Local]) -> None:
+    """Of a client that was dropped without being closed."""
+    for loop, local in list(locals_.items()):
+        if local.keeper:
+            call_in(loop, local.keeper.cancel)
+
+
+def disown_all() -> None:
+    for session in list(SESSIONS):
+        session.disown()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=disown_all)

@@ -1,15 +1,19 @@
 """One attempt of a transaction, which is one stream."""
 
 import asyncio
-from collections.abc import Iterable
+import itertools
+from collections.abc import Coroutine, Iterable
+from typing import Any
 
 from . import _writes as writes
-from ._errors import Conflict, Denied, Error, Invalid, NotDone, Unavailable, unknown
-from ._link import Failure, Stream, check_size
+from ._errors import (Conflict, Denied, Error, Invalid, NotDone, Refused, Unavailable, quoted,
+                      unknown)
+from ._link import KEY_VALUE, Failure, Stream, check_size
 from ._pipe import GRACE_S, check_reply
 from ._reads import AsyncScan, get_all
 from ._session import Attempts, Session
-from ._values import Data, Row, to_span
+from ._turns import Turn
+from ._values import Data, Row, to_flag, to_int64, to_span
 from .v1 import kv_pb2 as kv
 
 TIMEOUT_S_MAX = 300
@@ -24,20 +28,42 @@ class Attempt:
     """Its first error ends it, and every later step raises the same. So a function that catches
     one cannot commit half of its work."""
 
-    def __init__(self, session: Session, begin: kv.Begin, attempts: Attempts) -> None:
+    def __init__(self, session: Session, begin: kv.Begin, attempts: Attempts, turn: Turn) -> None:
         self.error: Error | None = None
         self.operations: list[kv.Operation] = []
+        self.leases: list[int] = []  # of each operation, or 0
+        self.unchecked = 0  # guards that the function has required
         self.read_key = b""  # one that it has read
         self._session, self._begin, self._attempts = session, begin, attempts
-        self._sent = 0  # of the operations
+        self._savepoints: list[tuple[int, int]] = []  # the server's, each behind so many operations
+        self._kept = 0  # so many of the operations that were sent have not been dropped since
         self._reads = 0  # that are under way
         self._committing = False
         self._stream: Stream | None = None
-        self._turn = asyncio.Lock()
+        self._turn, self._stepping = turn, asyncio.Lock()
 
-    def write(self, operation: kv.Operation) -> None:
+    def write(self, operation: kv.Operation, lease: int | None = None) -> None:
         self._check_open()
+        if lease is not None and not to_int64(lease):
+            raise Invalid("no lease has the id 0; leave `lease` out to write without one")
         self.operations.append(operation)
+        self.leases.append(lease or 0)
+
+    def drop_writes(self, kept: int) -> None:
+        del self.operations[kept:], self.leases[kept:]
+        self._kept = min(self._kept, kept)
+
+    async def holds_now(self, guard: kv.Guard) -> bool:
+        """Asks outside the transaction."""
+        write = kv.WriteRequest(guards=[guard])
+        try:
+            reply = await self._session.piped(kv.PipeCall(write=write), self._attempts)
+        except Error as error:
+            self.error = error
+            raise
+        if reply.write.refusal not in (kv.REFUSAL_NONE, kv.REFUSAL_GUARD):
+            raise writes.refused(reply.write, guard.key)
+        return reply.write.refusal == kv.REFUSAL_NONE
 
     async def read(self, step: kv.TransactRequest, key: bytes) -> kv.PipeReply:
         self._check_open()
@@ -51,6 +77,8 @@ class Attempt:
         self._check_open()
         if self._reads:
             raise Invalid("the function returned during a read; await every read")
+        if self.unchecked:
+            raise Invalid("the function returned before a guard was checked; await every require")
         self._committing = True
         return (await self._step(kv.TransactRequest(commit=kv.Commit(result=result)))).outcome
 
@@ -67,21 +95,45 @@ class Attempt:
             raise Invalid("the transaction's function has returned already")
 
     async def _step(self, step: kv.TransactRequest) -> kv.TransactResponse:
-        async with self._turn:
+        async with self._stepping:
             try:
+                if self.error:
+                    raise self.error
+                await self._turn.begin_step(self._attempts)
                 if not self._stream:
                     self._begin.timeout_us = int(min(self._attempts.left_s(), TIMEOUT_S_MAX) * 1e6)
                     self._begin.step_timeout_us = int(self._attempts.share_s() * 1e6)
-                    await self._exchange(kv.TransactRequest(begin=self._begin))
-                if unsent := self.operations[self._sent:]:
-                    self._sent += len(unsent)
-                    write = kv.WriteRequest(operations=unsent)
-                    await self._exchange(kv.TransactRequest(write=write))
+                    begun = await self._exchange(kv.TransactRequest(begin=self._begin))
+                    self._savepoints.append((0, begun.savepoint))
+                await self._send_writes()
                 return await self._exchange(step)
             except BaseException as error:
                 self.error = error if isinstance(error, Error) else Invalid("a read was cancelled")
                 self.close()
                 raise
+            finally:
+                self._turn.end_step()
+
+    async def _send_writes(self) -> None:
+        """Other tasks of the function may write or drop writes meanwhile."""
+        while not self._savepoints[-1][0] == self._kept == len(self.operations):
+            if self._savepoints[-1][0] > self._kept:
+                self._savepoints = [each for each in self._savepoints if each[0] <= self._kept]
+                self._kept, savepoint = self._savepoints[-1]
+                await self._exchange(kv.TransactRequest(roll_back_to=savepoint))
+                continue
+            first, lease = self._kept, self.leases[self._kept]
+            _, alike = next(itertools.groupby(self.leases[first:]))
+            self._kept = sent = first + len(list(alike))
+            write = kv.WriteRequest(operations=self.operations[first:sent])
+            try:
+                answer = await self._exchange(kv.TransactRequest(write=write, lease=lease))
+            except Invalid as error:
+                if not lease:
+                    raise
+                raise Invalid(f"{error}. A lease inside a transaction needs servers after release "
+                              "0.2.0; with older ones, use write(lease=...)") from None
+            self._savepoints.append((sent, answer.savepoint))
 
     async def _exchange(self, step: kv.TransactRequest) -> kv.TransactResponse:
         if self.error:
@@ -90,9 +142,12 @@ class Attempt:
         timeout_s = self._attempts.left_s() + GRACE_S
         try:
             if not self._stream:
-                self._stream = Stream(await self._session.link(self._attempts), "Transact")
+                link = await self._session.link(self._attempts)
+                if self.error:
+                    raise self.error
+                self._stream = Stream(link, KEY_VALUE + "Transact")
                 timeout_s = self._attempts.share_s() + GRACE_S
-            await self._stream.send(check_size(step.SerializeToString()), timeout_s)
+            self._stream.send(check_size(step.SerializeToString()))
             message = await self._stream.receive(timeout_s)
             answer: kv.TransactResponse = kv.TransactResponse.FromString(message)
             if answer.outcome.state in (kv.Outcome.OPEN, kv.Outcome.COMMITTED):
@@ -102,7 +157,7 @@ class Attempt:
             failure = self._session.judge(error, address, self._attempts)
             self._attempts.note(failure)
             if not failure.is_final and not self.error:
-                self._session.pass_over(address)
+                self._session.blame(failure, address)
             if step.HasField("commit") and not self._begin.read_only:
                 raise self._unknown(failure) from None
             raise failure.not_done() from None
@@ -112,6 +167,8 @@ class Attempt:
         raise self._error_of(answer.outcome)
 
     def _error_of(self, outcome: kv.Outcome) -> Error:
+        if outcome.lease_ended:
+            return Refused("the lease has ended, or never existed", "ended")
         if outcome.state == kv.Outcome.REFUSED:
             return writes.refused(outcome, outcome.key)
         if outcome.state in NOT_DONE:
@@ -119,20 +176,48 @@ class Attempt:
         return self._unknown(outcome.text)
 
     def _unknown(self, why: object) -> Error:
-        return unknown(why, self._begin.request_id, self._begin.idempotency_key)
+        return unknown(why, self._begin.request_id, self._begin.idempotency_key,
+                       self._begin.request_id)
+
+
+class Savepoint:
+    """An exception that leaves its block drops the writes that were made inside, and is passed on.
+    What was read inside still counts at the commit."""
+
+    def __init__(self, attempt: Attempt) -> None:
+        self._attempt = attempt
+        self._kept: list[int] = []
+
+    def __enter__(self) -> None:
+        self._kept.append(len(self._attempt.operations))
+
+    def __exit__(self, kind: object, *_: object) -> None:
+        kept = self._kept.pop()
+        if kind:
+            self._attempt.drop_writes(kept)
+
+    async def __aenter__(self) -> None:
+        self.__enter__()
+
+    async def __aexit__(self, kind: object, *_: object) -> None:
+        self.__exit__(kind)
 
 
 class BufferedWrites:
     def __init__(self, attempt: Attempt) -> None:
         self._attempt = attempt
 
-    def put(self, key: Data, value: Data) -> None:
-        """Sets the key."""
-        self._attempt.write(writes.put(key, value))
+    def savepoint(self) -> Savepoint:
+        """For `with`: an exception drops the block's writes, and is passed on. It nests."""
+        return Savepoint(self._attempt)
 
-    def insert(self, key: Data, value: Data) -> None:
-        """Sets the key. The commit is refused if it already has a value."""
-        self._attempt.write(writes.insert(key, value))
+    def put(self, key: Data, value: Data, *, lease: int | None = None) -> None:
+        """Sets the key, which ends with `lease`. The commit is refused if that has ended."""
+        self._attempt.write(writes.put(key, value), lease)
+
+    def insert(self, key: Data, value: Data, *, lease: int | None = None) -> None:
+        """As `put`, but the commit is refused if the key already has a value."""
+        self._attempt.write(writes.insert(key, value), lease)
 
     def delete(self, key: Data) -> None:
         """Removes the key, if it exists."""
@@ -154,11 +239,45 @@ class AsyncTransaction(BufferedWrites):
     async def get_many(self, keys: Iterable[Data], *, for_update: bool = False) -> list[Row | None]:
         """The row of each key, or None."""
         return await get_all(keys, lambda rest, _: self._attempt.read(kv.TransactRequest(
-            batch_get=kv.BatchGetRequest(keys=rest), for_update=for_update), rest[0]))
+            batch_get=kv.BatchGetRequest(keys=rest), for_update=to_flag(for_update)), rest[0]))
+
+    def require(self, guard: writes.Step) -> Coroutine[Any, Any, None]:
+        """Raises Refused unless the guard holds, such as that of a lock. It reads the guard's key,
+        so the transaction commits only if the guard still holds then. Await it."""
+        if not isinstance(guard, kv.Guard) or guard.WhichOneof("condition") in (None, "anchor"):
+            raise TypeError("expected a guard, such as lock.guard or flotilla.if_exists()")
+        self._attempt.unchecked += 1
+        return self._require(guard)
+
+    async def _require(self, guard: kv.Guard) -> None:
+        try:
+            holds = await self._holds(guard)
+        finally:
+            self._attempt.unchecked -= 1
+        if not holds:
+            raise Refused(f"{quoted(guard.key)}: the guard does not hold", "guard", guard.key)
+
+    async def _holds(self, guard: kv.Guard) -> bool:
+        if guard.unchanged.end:
+            async for _ in self.scan(start=guard.key, end=guard.unchanged.end):
+                pass
+            return await self._attempt.holds_now(guard)
+        row = await self.get(guard.key)
+        match guard.WhichOneof("condition"):
+            case "exists":
+                return bool(row) == guard.exists
+            case "equals":
+                return row is not None and row.value == guard.equals
+            case "version":
+                return (row.version if row else 0) == guard.version
+        if row:
+            return row.version <= guard.unchanged.version
+        # A read does not show when a key was deleted.
+        return await self._attempt.holds_now(guard)
 
     def scan(self, prefix: Data | None = None, *, start: Data | None = None,
              end: Data | None = None, limit: int | None = None, reverse: bool = False) -> AsyncScan:
         """The rows with a prefix, or from `start` up to but not including `end`."""
         first, last = to_span(prefix, start, end)
-        return AsyncScan(kv.ScanRequest(start=first, end=last, reverse=reverse), limit,
+        return AsyncScan(kv.ScanRequest(start=first, end=last, reverse=to_flag(reverse)), limit,
                          lambda page: self._attempt.read(kv.TransactRequest(scan=page), first))

@@ -97,6 +97,16 @@ class Committed(Generic[T]):
     steps_differed: bool = dataclasses.field(default=False, kw_only=True)
 
 
+@dataclasses.dataclass(frozen=True, slots=True)
+class Outcome:
+    """What became of a request id. If it has not `committed` at `version`, no request whose outcome
+    is kept at the key `anchor` ever will. That says nothing about a write with another anchor."""
+
+    committed: bool
+    version: int
+    anchor: bytes
+
+
 def to_bytes(data: Data) -> bytes:
     if isinstance(data, str):
         return data.encode()
@@ -113,8 +123,38 @@ def to_int64(number: int) -> int:
     return number
 
 
+def to_version(version: int) -> int:
+    if to_int64(version) < 0:
+        raise Invalid(f"a version cannot be {version}")
+    return version
+
+
+def to_flag(flag: object) -> bool:
+    """Numbers and None pass. So does text that means what Python makes of it, unlike "false"."""
+    if flag is None or hasattr(flag, "__float__"):
+        return bool(flag)
+    if isinstance(flag, str) and flag.lower() in ("", "1", "true", "yes", "on"):
+        return bool(flag)
+    raise TypeError(f"expected True or False, not {flag!r}")
+
+
+def to_wait(seconds: float | None) -> float:
+    """None is for ever. A time that has passed already is no wait."""
+    if seconds is None:
+        return math.inf
+    if math.isnan(to_number(seconds)):
+        raise Invalid("a time to wait cannot be nan")
+    return max(float(seconds), 0)
+
+
+def to_number(seconds: float) -> float:
+    if not isinstance(seconds, (int, float)) and not hasattr(seconds, "__float__"):
+        raise TypeError(f"expected a number of seconds, not {type(seconds).__name__}")
+    return seconds
+
+
 def to_seconds(seconds: float) -> float:
-    if not 0 < seconds < math.inf:
+    if not 0 < to_number(seconds) < math.inf:
         raise Invalid(f"a time must be a finite number of seconds above 0, not {seconds}")
     return seconds
 

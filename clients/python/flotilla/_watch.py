@@ -1,12 +1,15 @@
 """A watch that outlives its streams."""
 
+import asyncio
 import collections
 import math
+import time
 
-from ._errors import Compacted
-from ._link import Code, Failure, Link, Stream
+from ._errors import Compacted, Error, Invalid
+from ._link import KEY_VALUE, Code, Failure, Link, Stream
 from ._session import Attempts, Session
-from ._values import Event
+from ._threads import cancel
+from ._values import Event, to_wait
 from .v1 import kv_pb2 as kv
 
 # A server that answers pings may be cut off from its cluster, so a silent stream is given up. But a
@@ -23,6 +26,7 @@ class AsyncWatch:
     def __init__(self, session: Session, request: kv.WatchRequest) -> None:
         self._session, self._request = session, request
         self._stream: Stream | None = None
+        self._filling: asyncio.Task[Error | None] | None = None  # it outlives a caller's wait
         self._closed = False
         self._silence_s = SILENCE_S
         self._events: collections.deque[Event] = collections.deque()
@@ -31,7 +35,8 @@ class AsyncWatch:
 
     @property
     def progress(self) -> int:
-        return self._progress_before if self._events else self._request.after
+        after = self._request.after  # first, since the blocking form asks from another thread
+        return self._progress_before if self._events else after
 
     async def __aenter__(self) -> "AsyncWatch":
         attempts = self._session.reading(None)
@@ -47,6 +52,7 @@ class AsyncWatch:
         """Ends the iteration, also one that is waiting."""
         self._closed = True
         self._drop_stream()
+        cancel(self._filling)
 
     def __aiter__(self) -> "AsyncWatch":
         return self
@@ -56,7 +62,41 @@ class AsyncWatch:
             raise StopAsyncIteration
         return self._events.popleft()
 
-    async def _fill(self) -> bool:
+    async def poll(self, timeout: float | None) -> Event | None:
+        """The next event, or None if none comes within `timeout` seconds. Raises Invalid once the
+        watch is closed."""
+        return self._events.popleft() if await self._poll(timeout) else None
+
+    async def _poll(self, timeout: float | None) -> bool:
+        has_events = await self._fill(to_wait(timeout))
+        if self._closed:
+            raise Invalid("the watch is closed")
+        return has_events
+
+    async def _fill(self, wait_s: float = math.inf) -> bool:
+        deadline = time.monotonic() + wait_s
+        while not self._events and not self._closed:
+            task = self._filling
+            if not task or task.get_loop() is not asyncio.get_running_loop():
+                self._filling = task = self._session.spawn(self._fill_or_fail())
+            await asyncio.wait(
+                [task], timeout=None if wait_s == math.inf else deadline - time.monotonic())
+            if not task.done():
+                break
+            if self._filling is task:
+                self._filling = None
+            if not task.cancelled() and (error := task.result()) and not self._closed:
+                raise error
+        return bool(self._events) and not self._closed
+
+    async def _fill_or_fail(self) -> Error | None:
+        try:
+            await self._await_events()
+        except Error as error:
+            return error
+        return None
+
+    async def _await_events(self) -> None:
         await self.__aenter__()
         attempts = Attempts(math.inf)
         while not self._events and not self._closed:
@@ -73,14 +113,14 @@ class AsyncWatch:
                     raise failure.not_done() from None
                 if failure.code is Code.DEADLINE_EXCEEDED and link:
                     self._silence_s *= 2
-                self._session.pass_over(address)
+                self._session.blame(failure, address)
                 await attempts.pause(failure.pause_s)
-        return not self._closed
 
     async def _read(self, link: Link, timeout_s: float) -> None:
         if self._closed:
             return
-        self._stream = self._stream or Stream(link, "Watch", self._request.SerializeToString())
+        self._stream = self._stream or Stream(link, KEY_VALUE + "Watch",
+                                              self._request.SerializeToString())
         try:
             self._take(kv.WatchResponse.FromString(await self._stream.receive(timeout_s)))
         except BaseException:

@@ -49,7 +49,7 @@ class Way:
     def takes_calls(self) -> bool:
         pipe = self.pipe
         return (pipe is not None and not pipe.broken and pipe.messages > self._silent_after
-                and not self.is_resting())
+                and pipe.link.is_open() and not self.is_resting())
 
     def use(self, pipe: Pipe | None) -> None:
         self.pipe, self._silent_at, self._silent_after = pipe, 0, -1

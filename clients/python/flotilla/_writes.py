@@ -3,7 +3,8 @@
 from collections.abc import Iterable
 
 from ._errors import Invalid, Refused, quoted
-from ._values import Data, Written, to_bytes, to_idempotency_key, to_int64, to_request_id
+from ._values import (Data, Written, to_bytes, to_flag, to_idempotency_key, to_int64, to_request_id,
+                      to_version)
 from .v1 import kv_pb2 as kv
 
 Step = kv.Guard | kv.Operation
@@ -30,8 +31,8 @@ def add(key: Data, delta: int, *, minimum: int | None = None, maximum: int | Non
     0. With `escrow` it returns no sum, and writes over several ranges can share the key."""
     low, high = (None if bound is None else kv.Bound(value=to_int64(bound))
                  for bound in (minimum, maximum))
-    return kv.Operation(key=to_bytes(key),
-                        add=kv.Add(delta=to_int64(delta), minimum=low, maximum=high, escrow=escrow))
+    return kv.Operation(key=to_bytes(key), add=kv.Add(delta=to_int64(delta), minimum=low,
+                                                      maximum=high, escrow=to_flag(escrow)))
 
 
 def if_exists(key: Data) -> kv.Guard:
@@ -51,13 +52,13 @@ def if_equals(key: Data, value: Data) -> kv.Guard:
 
 def if_version(key: Data, version: int) -> kv.Guard:
     """Requires that the key's value has this version, or with 0 that there is none."""
-    return kv.Guard(key=to_bytes(key), version=to_int64(version))
+    return kv.Guard(key=to_bytes(key), version=to_version(version))
 
 
 def if_unchanged(key: Data, since: int, *, end: Data = b"") -> kv.Guard:
     """Requires that nothing was written after a version: to the key, or from it up to `end`."""
     return kv.Guard(key=to_bytes(key),
-                    unchanged=kv.Unchanged(version=to_int64(since), end=to_bytes(end)))
+                    unchanged=kv.Unchanged(version=to_version(since), end=to_bytes(end)))
 
 
 def write_request(steps: Iterable[Step], request_id: Data | None,
