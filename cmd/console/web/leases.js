@@ -23,6 +23,8 @@ import { badge, card, empty, key, nodeLink, prose, table } from "./widgets.js";
 
 /** @typedef {"holds" | "locks" | "leases"} Kind */
 
+const OLD_MS = 30000;
+
 /** @param {number | null} ms */
 const duration = (ms) => (ms === null ? format.UNKNOWN : format.duration(ms));
 
@@ -140,6 +142,8 @@ export default {
       Object.hasOwn(KINDS, parameters.kind ?? "") ? parameters.kind : "holds");
     return [
       survey.failure && h("p.notice", h("strong", "Incomplete. "), format.sentence(survey.failure)),
+      survey.age_ms > OLD_MS && h("p.notice",
+        `These figures are up to ${duration(survey.age_ms)} old. New ones will follow.`),
       tiles(survey, kind),
       list(survey, kind),
       h("p.footnote", `As of ${duration(survey.age_ms)} ago, by `, nodeLink(node), ". ",
