@@ -160,6 +160,7 @@ static void watch_isolation(struct daemon *daemon) {
         &(struct isolation_watch_config){.loop = daemon->loop,
                                          .placement = router_runtime_placement(daemon->runtime),
                                          .list_nodes = daemon->role->list_nodes,
+                                         .needs_serving_node = daemon->role->needs_serving_node,
                                          .changed = isolation_changed,
                                          .dismiss = dismiss_clients,
                                          .ctx = daemon});
@@ -169,7 +170,8 @@ static void explain_unready(void *ctx, struct buf *reason) {
     struct daemon *daemon = ctx;
     daemon->role->explain_unready(daemon, reason);
     if (reason->len == 0 && isolation_watch_is_cut_off(daemon->isolation))
-        buf_printf(reason, "cut off: neither placement nor any node answers; check the network");
+        buf_printf(reason,
+                   "cut off: no placement leader answers, and no node serves; check the network");
 }
 
 /* ---- ports ---- */

@@ -162,6 +162,7 @@ struct daemon_role {
 
     void (*explain_unready)(void *ctx, struct buf *reason); /* as in struct http_monitoring */
     void (*list_nodes)(void *ctx, struct buf *out);         /* as in isolation_watch.h; optional */
+    bool needs_serving_node;                                /* likewise */
     void (*render_state)(void *ctx, struct buf *out); /* as in struct http_monitoring; optional */
 };
 

@@ -2,11 +2,14 @@
 
 #include "base/memory.h"
 #include "rpc/grpc/client.h"
+#include "rpc/grpc/wire.h"
 #include "rpc/link/isolation.h"
 #include "rpc/placement/placement_client.h"
 
 #define PROBE_METHOD "/grpc.health.v1.Health/Check"
 #define PROBE_TIMEOUT_US ((uint64_t)ISOLATION_PATIENCE_LOOKS * ISOLATION_LOOK_US)
+#define RESPONSE_STATUS 1U /* of grpc.health.v1.HealthCheckResponse */
+#define NOT_SERVING 2U
 #define LATE_US (ISOLATION_LOOK_US / 2)
 
 struct probe {
@@ -41,11 +44,10 @@ static void forget_probes(struct isolation_watch *watch) {
     watch->probe_count = watch->next = 0;
 }
 
-/* The lists come from placement, so they stay as they are while it is silent. */
+/* The list comes from placement, so it stays as it is while it is silent. */
 static void list_probes(struct isolation_watch *watch) {
     watch->config.list_nodes(watch->config.ctx, &watch->addresses);
     if (watch->addresses.len == 0) return;
-    placement_client_list_members(watch->config.placement, &watch->addresses);
     struct slice list = slice_from_buf(&watch->addresses);
     for (size_t i = 0; i < list.len; i++)
         watch->probe_count += list.data[i] == ',';
@@ -54,12 +56,21 @@ static void list_probes(struct isolation_watch *watch) {
         watch->probes[i] = (struct probe){.watch = watch, .address = slice_next_item(&list)};
 }
 
+static bool says_not_serving(struct slice response) {
+    struct decoder in = decoder_make(response);
+    for (struct rpc_wire_field field; rpc_wire_next(&in, &field);)
+        if (field.number == RESPONSE_STATUS && field.type == RPC_WIRE_VARINT)
+            return field.value == NOT_SERVING;
+    return false;
+}
+
 /* A refusal is an answer too. */
 static void on_probed(void *ctx, const struct rpc_status *status, struct slice response) {
     struct probe *probe = ctx;
     probe->is_under_way = false;
     bool is_unanswered = status->code == RPC_UNAVAILABLE || status->code == RPC_CANCELLED ||
                          status->code == RPC_DEADLINE_EXCEEDED;
+    if (probe->watch->config.needs_serving_node && says_not_serving(response)) return;
     if (!is_unanswered && !probe->watch->answered) probe->watch->answered = probe;
 }
 

@@ -1,7 +1,8 @@
 /* Notices that a node or router is cut off from all other servers, by rpc/link/isolation.h.
  *
- * Both talk to placement about once a second, so normally this costs nothing. When placement falls
- * silent, the other servers are asked for their health, and any answer counts.
+ * Both talk to placement's leader about once a second, so normally this costs nothing. When it
+ * falls silent, the nodes are asked for their health. A member that does not lead counts for
+ * nothing: it may run on the same machine.
  *
  * Threads: the first loop's. */
 #ifndef FLOTILLA_CMD_ISOLATION_WATCH_H
@@ -18,6 +19,9 @@ struct isolation_watch_config {
     const struct placement_client *placement;
     /* Appends "HOST:PORT," for each other node. With none, the server is never cut off. */
     void (*list_nodes)(void *ctx, struct buf *out);
+    /* For a router, which has no use for a node that is itself cut off. A node takes any answer, or
+     * two that were cut off would wait for each other. */
+    bool needs_serving_node;
     void (*changed)(void *ctx, bool is_cut_off);
     void (*dismiss)(void *ctx); /* after `changed`, and again every few seconds */
     void *ctx;

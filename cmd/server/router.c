@@ -211,6 +211,7 @@ static const struct daemon_role role = {
     .release = release,
     .explain_unready = explain_unready,
     .list_nodes = list_nodes,
+    .needs_serving_node = true,
 };
 
 static int cmd_router(const struct command_args *args) {

@@ -77,12 +77,6 @@ uint64_t placement_client_answers(const struct placement_client *client) {
     return client->answers;
 }
 
-void placement_client_list_members(const struct placement_client *client, struct buf *out) {
-    for (uint32_t i = 0; i < client->member_count; i++)
-        if (!client->roster.retired[i])
-            buf_printf(out, "%s,", rpc_client_address(client->members[i]));
-}
-
 /* ---- calls that find the leader ---- */
 
 #define NO_CONTROL                                                                \
@@ -153,7 +147,6 @@ static void on_response(void *ctx, const struct rpc_status *outcome, struct slic
         status = (struct rpc_status){.code = RPC_UNAVAILABLE, .text = SLICE_LITERAL(STRANGER)};
     client->roster.calls[call->asked]--;
     bool answered = status.code == RPC_OK;
-    client->answers += answered;
     if (answered) client->cursor.failed_us[call->asked] = 0;
     bool last = call->tried >= placement_client_choices(client);
     if (!answered && !rpc_connect_was_refused(status.text)) buf_assign(&call->failure, status.text);

@@ -32,10 +32,8 @@ enum status placement_client_new_for_queries(const struct placement_client_confi
                                              struct placement_client **ret_client) MUST_CHECK;
 /* Drops what is under way without calling back. The loop must not run or be on this thread. */
 void placement_client_free(struct placement_client *client);
-/* How many calls any member has answered, even if only to say that it does not lead. */
+/* How many calls a leading member has served. Any other member may be as cut off as its caller. */
 uint64_t placement_client_answers(const struct placement_client *client);
-/* Appends "HOST:PORT," for each member. */
-void placement_client_list_members(const struct placement_client *client, struct buf *out);
 
 /* One more address where a member may be asked. One that is no address, or beyond what a client
  * remembers, is ignored. */

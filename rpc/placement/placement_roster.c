@@ -203,5 +203,6 @@ bool placement_client_hear_response(struct placement_client *client, uint32_t as
                placement_client_choices(client) == client->roster.given_count;
     if (news.cluster_id && news.members.len > 0) take_members(client, asked, &news);
     placement_client_hear_leader(client, &client->cursor, news.leader);
+    client->answers += news.current;
     return true;
 }

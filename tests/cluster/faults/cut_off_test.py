@@ -2,7 +2,7 @@
 """A server that hears no other sends its clients away, and only then. Frozen peers are as silent as
 those behind a cut. Clients come through a proxy, which counts their connections."""
 
-# Only in CI: it waits for 25 s.
+# Only in CI: it waits for 35 s.
 
 import concurrent.futures
 import threading
@@ -41,7 +41,7 @@ def end_of(call):
 class CutOff(unittest.TestCase):
     def setUp(self):
         self.lone = self.enterContext(Cluster(nodes=1, split_keys="m", secure=True))
-        self.c = Cluster(nodes=3, split_keys="m", secure=True, loops=2)
+        self.c = Cluster(nodes=3, split_keys="m", secure=True, loops=2, members=3)
         self.node = self.c.nodes[0]
         etcd_port = cluster.free_port()
         self.node.arguments += ["--etcd-listen", f"127.0.0.1:{etcd_port}"]
@@ -74,8 +74,20 @@ class CutOff(unittest.TestCase):
                 call(self.channel, "/flotilla.v1.KeyValue/Watch", watch.SerializeToString()),
                 call(self.etcd, "/etcdserverpb.Watch/Watch")]
 
+    def lead_here(self):
+        """A write that is forwarded would end sooner, when its link is lost."""
+        def leads():
+            range_id, index = self.c.leader_of("b")
+            if index != 0:
+                cluster.run(["admin", "transfer", "--range", range_id, "--to-node",
+                             self.c.node_id(0), "--placement", self.c.placement_address])
+            return index == 0
+        self.c.leading_member()
+        wait_until("the node leads", leads)
+
     def stays_without_placement(self, streams):
-        for placement in (self.c.placement, self.lone.placement):
+        # The first member goes on answering, as the one on a node's own machine does.
+        for placement in (*self.c.members[1:], self.lone.placement):
             placement.pause()
         time.sleep(NOTICED_S)  # nothing may happen
         self.assertFalse([p.name for p in self.c.processes() + self.lone.processes()
@@ -90,7 +102,7 @@ class CutOff(unittest.TestCase):
         wait_until("the node notices", lambda: is_cut_off(self.node))
         began = time.monotonic()
         # The connection may close with its last call, before that is told why.
-        self.assertEqual(write.exception(30).code(), grpc.StatusCode.UNAVAILABLE)
+        self.assertEqual(write.exception(30).code(), grpc.StatusCode.UNAVAILABLE, write.details())
         for error in [stream.result(30) for stream in streams]:
             self.assertEqual(error.code(), grpc.StatusCode.UNAVAILABLE, error.details())
             self.assertIn("cut off", error.details())
@@ -99,11 +111,12 @@ class CutOff(unittest.TestCase):
         self.assertGreater(self.etcd_proxy.accepted, 1)
         wait_until("the next connection ends too", lambda: self.proxy.accepted >= 3)
         self.assertLessEqual(self.proxy.accepted, 3 + (time.monotonic() - began) // ROUND_S)
-        # The router still reaches this node, on the stream that it had.
-        self.assertFalse(is_cut_off(self.c.router))
+        wait_until("the router follows its only node", lambda: is_cut_off(self.c.router))
+        # It still reaches this node, on the stream that it had.
         self.assertNotRegex(self.c.router.log(), f"rpc_link_down.*:{self.node.port} ")
 
     def test_clients_are_sent_away_only_while_no_other_server_answers(self):
+        self.lead_here()
         self.stub.Put(self.kv.PutRequest(key=b"a", value=b"1"), timeout=30)
         stale = self.kv.GetRequest(key=b"a", mode=self.kv.READ_MODE_STALE)
         wait_until("the node has it", lambda: self.stub.Get(stale, timeout=30).found)
@@ -114,9 +127,12 @@ class CutOff(unittest.TestCase):
         self.node_sends_clients_away(streams)
         wait_until("a router notices too", lambda: is_cut_off(self.lone.router))
 
-        for process in [self.c.placement, *self.c.nodes[1:]]:
-            process.resume()
+        for node in self.c.nodes[1:]:
+            node.resume()
         wait_until("the node serves again", lambda: health(self.channel) == SERVING)
+        wait_until("the router does too", lambda: not is_cut_off(self.c.router))
+        for member in self.c.members[1:]:
+            member.resume()
         self.stub.Put(self.kv.PutRequest(key=b"c", value=b"1"), timeout=30)
         self.over.set()
         reader.result()  # not one stale read has failed
