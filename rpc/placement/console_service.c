@@ -6,7 +6,7 @@
 #include "rpc/placement/placement_messages.h"
 #include "rpc/security/viewer.h"
 
-#define NODE_METHOD "/flotilla.v1.Node/ForwardConsole"
+#define NODE_METHOD "/flotilla.v1.NodeConsole/Forward"
 
 /* ---- answering ---- */
 

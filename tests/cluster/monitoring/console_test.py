@@ -278,7 +278,7 @@ class Console(unittest.TestCase):
                 self.assertEqual(HOT_KEY in json.dumps(answer), reads)
         with cluster.grpc_channel(f"127.0.0.1:{c.nodes[0].port}", certs=c.certs("root")) as channel, \
                 self.assertRaises(grpc.RpcError) as refusal:
-            channel.unary_unary("/flotilla.v1.Node/ForwardConsole")(b"", timeout=30, wait_for_ready=True)
+            channel.unary_unary("/flotilla.v1.NodeConsole/Forward")(b"", timeout=30, wait_for_ready=True)
         self.assertEqual(refusal.exception.code().name, "PERMISSION_DENIED", "only placement may name the viewer")
 
     def test_6_top_shows_utf8_as_text_and_no_control_character(self):

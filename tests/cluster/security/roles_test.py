@@ -51,6 +51,7 @@ ALLOWED = {
     "Node/Snapshot": NODES,
     "Node/Status": MONITORS,
     "Node/TakeActivity": {"placement"},
+    "NodeConsole/Forward": {"placement"},
     "Placement/Admin": USERS,
     "Placement/Console": MONITORS,
     "Placement/Control": MONITORS,
