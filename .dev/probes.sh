@@ -52,6 +52,7 @@ signs_of() { # package
 }
 
 has_part_of_clang() { # sanitizers, or a program of LLVM
+    command -v clang || return
     if [[ $1 == sanitizers ]]; then
         find -L "$(clang -print-resource-dir)/lib" -name 'libclang_rt.asan*' | grep .
     else

@@ -73,6 +73,13 @@ class Machine(unittest.TestCase):
         self.program("clang", "[[ $1 == -dumpversion ]] && echo 23.1.0")
         self.assertIn("recommends clang libclang-rt-23-dev llvm-23\n", self.dev(command).stderr)
 
+    def test_without_clang_the_sanitizers_of_another_do_not_count(self) -> None:
+        self.debian()
+        self.program("id", "echo 0")
+        (self.path / "find").unlink()
+        self.program("find", "echo /lib/llvm-13/libclang_rt.asan.a")
+        self.assertIn("recommends clang libclang-rt-dev\n", self.dev('need "$packages_clang"').stderr)
+
     def test_a_program_comes_from_the_first_package_that_apt_knows(self) -> None:
         self.debian('echo "$*"; exit 1')
         self.program("apt-cache", "[[ $2 == second ]] && echo Package: second")
