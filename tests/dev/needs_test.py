@@ -78,7 +78,8 @@ class Machine(unittest.TestCase):
         self.program("id", "echo 0")
         (self.path / "find").unlink()
         self.program("find", "echo /lib/llvm-13/libclang_rt.asan.a")
-        self.assertIn("recommends clang libclang-rt-dev\n", self.dev('need "$packages_clang"').stderr)
+        done = self.dev('need "$packages_clang"')
+        self.assertIn("recommends clang libclang-rt-dev\n", done.stderr)
 
     def test_a_program_comes_from_the_first_package_that_apt_knows(self) -> None:
         self.debian('echo "$*"; exit 1')
