@@ -15,7 +15,7 @@ TEXT
 
 # setuptools writes into the tree that it builds, so it gets a copy.
 build_client_packages() {
-    need python3-pip python3-setuptools python3-wheel python3-venv python3-grpcio python3-protobuf
+    need python3-pip python3-setuptools python3-wheel python3-venv python3-h2 python3-protobuf
     build_node_client
     rm -rf build/clients
     mkdir -p build/clients
@@ -38,7 +38,8 @@ command_run() {
             flotilla/v1/{kv,auth}.proto
         ;;
     --test)
-        need "$packages_build git python3-mypy golang-go golang-google-grpc-dev protoc-gen-go-1-3"
+        need "$packages_build git python3-grpcio python3-mypy golang-go golang-google-grpc-dev"
+        need protoc-gen-go-1-3
         build_client_packages
         configure_debug >&2 || die "configuring failed; see above"
         ninja -C build/debug cmd/flotilla >&2 || die "the build failed; see above"

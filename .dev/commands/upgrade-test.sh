@@ -117,6 +117,7 @@ command_run() {
         shift 2
     done
     need "$packages_build git lld python3 python3-grpcio python3-protobuf protobuf-compiler-grpc"
+    need python3-h2
     for commit in "${chosen[@]}"; do
         add_release "$commit" "${binaries[$commit]:-}"
     done

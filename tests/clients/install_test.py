@@ -34,6 +34,8 @@ class Install(unittest.TestCase):
     def check_python(self, package):
         self.output_of(sys.executable, "-m", "venv", "--system-site-packages", "venv")
         self.output_of("venv/bin/pip", "install", "--no-index", "--no-build-isolation", package)
+        self.assertIn("Requires: h2, protobuf\n",
+                      self.output_of("venv/bin/pip", "show", "flotilla-client"))
         self.assertEqual(self.output_of("venv/bin/python", "harbor_point.py"), RESERVED)
         self.output_of("venv/bin/python", "-m", "mypy", "--strict", "harbor_point.py")
 

@@ -1,39 +1,58 @@
-"""The client's side of HTTP/2 (RFC 9113), as far as gRPC needs it.
+"""One HTTP/2 connection: the package h2 on a socket of asyncio.
 
 grpcio is not used, because its asyncio side has one poller for the whole process. That poller does
 not survive a fork, and blocks all greenlets. A connection here is just a socket of one loop."""
 
 import asyncio
+import contextlib
+import logging
 import os
-import struct
 import weakref
 from collections.abc import Callable
-from typing import cast
+from typing import Any, cast
 
-from . import _hpack as hpack
+from h2 import events
+from h2.config import H2Configuration
+from h2.connection import H2Connection
+from h2.errors import ErrorCodes
+from h2.exceptions import H2Error, StreamClosedError
+from h2.settings import SettingCodes, Settings
 
-PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-DATA, HEADERS, _, RESET, SETTINGS, PUSH, PING, GOAWAY, WINDOW, CONTINUATION = range(10)
-END_STREAM, ACK, END_HEADERS, PADDED, PRIORITY = 1, 1, 4, 8, 32  # flags
-ENABLE_PUSH, STREAMS_MAX, FIRST_WINDOW, FRAME_MAX = 2, 3, 4, 5  # settings
-CANCEL = 8
-FRAME = struct.Struct(">IBI")  # the length with the type, the flags, and the stream
-WORD = struct.Struct(">I")
-SETTING = struct.Struct(">HI")
+Headers = tuple[tuple[str, str], ...]
+
 NUMBER_MAX = 2**31 - 1
-DEFAULT_WINDOW_BYTES = 65535
-SENT_FRAME_BYTES = 16384  # which every server takes
-FRAME_BYTES_MAX = 1 << 20
+FEED_BYTES = 32 << 10  # h2 4.1 copies the rest of its input after each frame
 WINDOW_BYTES = 4 << 20  # of a stream; a server sends no more than this ahead of the reader
 GRANT_BYTES = WINDOW_BYTES // 4
 # Silence is counted in ticks, so a program that has stood still does not blame its server.
 TICK_S, PING_TICKS, DEAD_TICKS = 1.0, 2, 5
 
+# Its debug lines show every header, so a program's own debug log would hold the login's token.
+if logging.getLogger("hpack").level == logging.NOTSET:
+    logging.getLogger("hpack").setLevel(logging.INFO)
+
+
+class Machine(H2Connection):
+    def __init__(self) -> None:
+        # A server's text may end in a space, for which h2 would end all calls.
+        super().__init__(H2Configuration(validate_inbound_headers=False,
+                                         validate_outbound_headers=False))
+        self.local_settings = Settings(initial_values={
+            SettingCodes.ENABLE_PUSH: 0, SettingCodes.INITIAL_WINDOW_SIZE: WINDOW_BYTES,
+            SettingCodes.MAX_HEADER_LIST_SIZE: self.DEFAULT_MAX_HEADER_LIST_SIZE})
+
+    def _receive_goaway_frame(self, frame: Any) -> tuple[list[Any], list[Any]]:
+        """h2's own drops what is unsent and refuses every later frame, and no option changes that.
+        But the server still awaits the answer to a ping, and finishes the calls that it took."""
+        event = events.ConnectionTerminated()
+        event.last_stream_id = frame.last_stream_id & NUMBER_MAX
+        return [], [event]
+
 
 class Exchange:
     """One stream. It has ended when it has `trailers`, or a reason why it is `broken`."""
 
-    def __init__(self, connection: "Connection", head: bytes) -> None:
+    def __init__(self, connection: "Connection", head: Headers) -> None:
         self.connection, self.head = connection, head
         self.number = 0  # until it has begun
         self.headers: dict[str, str] | None = None
@@ -42,7 +61,6 @@ class Exchange:
         self.ended = False
         self.received, self.unsent = bytearray(), bytearray()
         self.is_last = self.sent_last = False  # no more follows `unsent`; the server knows that
-        self.window = 0  # the bytes that may be sent
         self.owed = 0  # the bytes that were received, and not yet granted again
         self._waiters: list[asyncio.Future[None]] = []
 
@@ -67,22 +85,17 @@ class Connection(asyncio.Protocol):
         self.draining = False  # it closes with its last exchange
         self._on_goaway = on_goaway
         self._transport: asyncio.Transport | None = None
-        self._input, self._output = bytearray(), bytearray()
-        self._decoder = hpack.Decoder()
-        self._block = bytearray()  # of headers that await their continuation,
-        self._block_of: tuple[int, int] | None = None  # and their stream and flags
+        self._h2 = Machine()
         self._open: dict[int, Exchange] = {}
         self._queued: dict[Exchange, None] = {}  # behind the server's limit of streams
         self._sending: dict[Exchange, None] = {}
-        self._next_number, self._streams_max = 1, NUMBER_MAX
-        self._window = self._first_window = DEFAULT_WINDOW_BYTES
         self._owed = self._silent_ticks = 0
         self._paused = self.has_settings = False
         self._timer: asyncio.TimerHandle | None = None
 
     # ---- for the owner ----
 
-    def begin(self, head: bytes) -> Exchange:
+    def begin(self, head: Headers) -> Exchange:
         """The first `send` starts it."""
         assert not self.broken and not self.draining
         exchange = Exchange(self, head)
@@ -99,7 +112,7 @@ class Connection(asyncio.Protocol):
     def grant(self, exchange: Exchange) -> None:
         """Its reader wants more."""
         if exchange.owed >= GRANT_BYTES and not exchange.ended:
-            self._frame(WINDOW, 0, exchange.number, WORD.pack(exchange.owed))
+            self._h2.increment_flow_control_window(exchange.owed, exchange.number)
             exchange.owed = 0
             self._flush()
 
@@ -141,11 +154,8 @@ class Connection(asyncio.Protocol):
             self._transport.abort()
             return
         CONNECTIONS.add(self)
-        self._output += PREFACE
-        self._frame(SETTINGS, 0, 0, SETTING.pack(ENABLE_PUSH, 0)
-                    + SETTING.pack(FIRST_WINDOW, WINDOW_BYTES)
-                    + SETTING.pack(FRAME_MAX, FRAME_BYTES_MAX))
-        self._frame(WINDOW, 0, 0, WORD.pack(NUMBER_MAX - DEFAULT_WINDOW_BYTES))
+        self._h2.initiate_connection()
+        self._h2.increment_flow_control_window(NUMBER_MAX - self._h2.inbound_flow_control_window)
         self._timer = self.loop.call_later(TICK_S, self._tick)
         self._flush()
 
@@ -162,97 +172,55 @@ class Connection(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         self._silent_ticks = 0
-        self._input += data
-        at = 0
+        is_sent_away = False
         try:
-            while len(self._input) - at >= FRAME.size and not self.broken:
-                word, flags, number = FRAME.unpack_from(self._input, at)
-                size, kind = word >> 8, word & 255
-                if size > FRAME_BYTES_MAX or not (self.has_settings or kind == SETTINGS):
-                    raise ValueError("it has sent something other than a frame")
-                if (end := at + FRAME.size + size) > len(self._input):
-                    break
-                self._take(kind, flags, number & NUMBER_MAX, self._input[end - size:end])
-                at = end
-        except (ValueError, struct.error) as error:
-            self.close(f"the server does not speak HTTP/2: {error}")
-        del self._input[:at]
+            for at in range(0, len(data), FEED_BYTES):
+                for event in self._h2.receive_data(data[at:at + FEED_BYTES]):
+                    is_sent_away |= isinstance(event, events.ConnectionTerminated)
+                    self._take(event)
+        except H2Error as error:
+            self.close(f"the server does not speak HTTP/2: {error!r}")
+        if is_sent_away:  # only now, since h2 is ahead of the exchanges until its last event
+            self._on_goaway()
         self._flush()
 
     # ---- receiving ----
 
-    def _take(self, kind: int, flags: int, number: int, body: bytearray) -> None:
-        exchange = self._open.get(number)
-        if (kind == CONTINUATION) != (self._block_of is not None) or kind == PUSH:
-            raise ValueError("a frame is out of place")
-        if kind == DATA:
-            self._take_data(exchange, flags, body)
-        elif kind in (HEADERS, CONTINUATION):
-            self._take_headers(number, flags, body)
-        elif kind == WINDOW:
-            (more,) = WORD.unpack(body)
-            if exchange:
-                exchange.window += more & NUMBER_MAX
-            elif not number:
-                self._window += more & NUMBER_MAX
-        elif kind == RESET and exchange:
-            self._end(exchange, f"the server has reset the call with code {WORD.unpack(body)[0]}")
-        elif kind == PING and not flags & ACK:
-            self._frame(PING, ACK, 0, body)
-        elif kind == SETTINGS and not flags & ACK:
-            self._take_settings(body)
-        elif kind == GOAWAY:
-            last = WORD.unpack_from(body)[0] & NUMBER_MAX
+    def _take(self, event: events.Event) -> None:
+        exchange = self._open.get(getattr(event, "stream_id", 0))
+        if isinstance(event, events.DataReceived):
+            self._take_data(exchange, event.data, event.flow_controlled_length)
+        elif isinstance(event, events.RemoteSettingsChanged):
+            self.has_settings = True
+        elif isinstance(event, events.ConnectionTerminated):
             self.draining = True
             for each in [*self._open.values(), *self._queued]:
-                if not 0 < each.number <= last:
+                if not 0 < each.number <= (event.last_stream_id or 0):
                     self._end(each, "the server takes no more calls on this connection")
-            self._on_goaway()
-
-    def _take_data(self, exchange: Exchange | None, flags: int, body: bytearray) -> None:
-        self._owed += len(body)
-        if self._owed >= WINDOW_BYTES:
-            self._frame(WINDOW, 0, 0, WORD.pack(self._owed))
-            self._owed = 0
-        if not exchange:
+        elif not exchange:
             return
-        exchange.owed += len(body)
-        if exchange.owed > WINDOW_BYTES:
-            raise ValueError("it has sent more than the window allows")
-        exchange.received += unpadded(flags, body)
-        exchange.wake()
-        if flags & END_STREAM:
-            exchange.trailers = {}
-            self._end(exchange, reset=not exchange.sent_last)
-
-    def _take_headers(self, number: int, flags: int, body: bytearray) -> None:
-        if self._block_of is None:
-            self._block_of = number, flags
-            body = unpadded(flags, body)[5 if flags & PRIORITY else 0:]
-        self._block += body
-        if number != self._block_of[0] or len(self._block) > hpack.LIST_BYTES_MAX:
-            raise ValueError("its headers are out of place or too large")
-        if not flags & END_HEADERS:
-            return
-        headers, is_last = self._decoder.decode(bytes(self._block)), self._block_of[1] & END_STREAM
-        self._block, self._block_of = bytearray(), None
-        if exchange := self._open.get(number):
+        elif isinstance(event, (events.ResponseReceived, events.TrailersReceived)):
+            headers = {name.decode(errors="replace"): value.decode(errors="replace")
+                       for name, value in event.headers}
             exchange.headers = exchange.headers or headers
-            exchange.wake()
-            if is_last:
+            if event.stream_ended:
                 exchange.trailers = headers
-                self._end(exchange, reset=not exchange.sent_last)
+            exchange.wake()
+        elif isinstance(event, events.StreamEnded):
+            exchange.trailers = exchange.trailers or {}
+            self._end(exchange, reset=not exchange.sent_last)
+        elif isinstance(event, events.StreamReset):
+            self._end(exchange, f"the server has reset the call with code {event.error_code}")
 
-    def _take_settings(self, body: bytearray) -> None:
-        self.has_settings = True
-        for name, value in SETTING.iter_unpack(body):
-            if name == STREAMS_MAX:
-                self._streams_max = value
-            elif name == FIRST_WINDOW:
-                for exchange in self._open.values():
-                    exchange.window += value - self._first_window
-                self._first_window = value
-        self._frame(SETTINGS, ACK, 0, b"")
+    def _take_data(self, exchange: Exchange | None, data: bytes, charged: int) -> None:
+        self._owed += charged
+        if self._owed >= WINDOW_BYTES:
+            self._h2.increment_flow_control_window(self._owed)
+            self._owed = 0
+        if exchange:
+            exchange.owed += charged
+            exchange.received += data
+            exchange.wake()
 
     def _end(self, exchange: Exchange, broken: str = "", reset: bool = False) -> None:
         exchange.ended, exchange.broken = True, broken
@@ -260,7 +228,8 @@ class Connection(asyncio.Protocol):
         self._queued.pop(exchange, None)
         self._sending.pop(exchange, None)
         if self._open.pop(exchange.number, None) and reset:
-            self._frame(RESET, 0, exchange.number, WORD.pack(CANCEL))
+            with contextlib.suppress(StreamClosedError):  # the server's own reset is next in line
+                self._h2.reset_stream(exchange.number, ErrorCodes.CANCEL)
         exchange.wake()
 
     def _tick(self) -> None:
@@ -269,62 +238,42 @@ class Connection(asyncio.Protocol):
         if self._silent_ticks >= DEAD_TICKS:
             self.close("the server does not answer pings")
         elif self._silent_ticks == PING_TICKS:
-            self._frame(PING, 0, 0, bytes(8))
+            self._h2.ping(bytes(8))
             self._flush()
 
     # ---- sending ----
 
-    def _frame(self, kind: int, flags: int, number: int, body: bytes | bytearray) -> None:
-        self._output += FRAME.pack(len(body) << 8 | kind, flags, number)
-        self._output += body
-
     def _flush(self) -> None:
         if self.broken or not self._transport:
             return
-        while self._queued and len(self._open) < self._streams_max:
+        while self._queued and len(self._open) < self._h2.remote_settings.max_concurrent_streams:
             self._start(next(iter(self._queued)))
         if self._sending and not self._paused:
             for exchange in list(self._sending):
                 if exchange.number:
                     self._send_data(exchange)
-        if self._output and not self._transport.is_closing():
-            output, self._output = bytes(self._output), bytearray()
+        if (output := self._h2.data_to_send()) and not self._transport.is_closing():
             self._transport.write(output)
         if self.draining and not self._open and not self._queued:
             self.close()
 
     def _start(self, exchange: Exchange) -> None:
         del self._queued[exchange]
-        exchange.number, exchange.window = self._next_number, self._first_window
+        exchange.number = self._h2.get_next_available_stream_id()
         self._open[exchange.number] = exchange
-        self._next_number += 2
-        self.draining |= self._next_number > NUMBER_MAX // 2  # long before the numbers run out
-        for at in range(0, len(exchange.head), SENT_FRAME_BYTES):
-            end = at + SENT_FRAME_BYTES
-            flags = END_HEADERS if end >= len(exchange.head) else 0
-            self._frame(CONTINUATION if at else HEADERS, flags, exchange.number,
-                        exchange.head[at:end])
+        self.draining |= exchange.number > NUMBER_MAX // 2  # long before the numbers run out
+        self._h2.send_headers(exchange.number, exchange.head)
 
     def _send_data(self, exchange: Exchange) -> None:
         unsent = exchange.unsent
-        while (size := min(len(unsent), exchange.window, self._window, SENT_FRAME_BYTES)) > 0:
+        while (size := min(len(unsent), self._h2.local_flow_control_window(exchange.number),
+                           self._h2.max_outbound_frame_size)) > 0:
             exchange.sent_last = exchange.is_last and size == len(unsent)
-            self._frame(DATA, END_STREAM if exchange.sent_last else 0, exchange.number,
-                        unsent[:size])
+            self._h2.send_data(exchange.number, bytes(unsent[:size]), exchange.sent_last)
             del unsent[:size]
-            exchange.window -= size
-            self._window -= size
         if not unsent:
             del self._sending[exchange]
             exchange.wake()
-
-
-def unpadded(flags: int, body: bytearray) -> bytearray:
-    if not flags & PADDED:
-        return body
-    if not body or body[0] >= len(body):
-        raise ValueError("a frame has more padding than bytes")
-    return body[1:len(body) - body[0]]
 
 
 CONNECTIONS: weakref.WeakSet[Connection] = weakref.WeakSet()

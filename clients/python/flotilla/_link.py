@@ -9,9 +9,8 @@ import time
 import urllib.parse
 from collections.abc import Callable
 
-from . import _hpack as hpack
 from ._errors import Denied, Invalid, NotDone, Unavailable
-from ._http2 import Connection
+from ._http2 import Connection, Headers
 
 Code = enum.Enum("Code", [
     "OK", "CANCELLED", "UNKNOWN", "INVALID_ARGUMENT", "DEADLINE_EXCEEDED", "NOT_FOUND",
@@ -66,16 +65,19 @@ class Link:
         self.on_retired: Callable[[], None] | None = None
         self.connection = Connection(self.leave)
         self._on_leaving: Callable[[], None] | None = on_leaving
-        self._head = b""
+        self._head: Headers = ()
 
     async def open(self, ip: str, host: str, port: int, tls: ssl.SSLContext | None) -> None:
         """Raises OSError."""
-        self._head = hpack.encode([
+        self._head = (
             (":method", "POST"), (":scheme", "https" if tls else "http"),
             (":authority", self.address), ("te", "trailers"), ("content-type", "application/grpc"),
-            ("user-agent", "flotilla-python")])
-        await self.connection.loop.create_connection(
+            ("user-agent", "flotilla-python"))
+        transport, _ = await self.connection.loop.create_connection(
             lambda: self.connection, ip, port, ssl=tls, server_hostname=host if tls else None)
+        secured = transport.get_extra_info("ssl_object")
+        if secured and secured.selected_alpn_protocol() != "h2":
+            raise ConnectionError("the server does not offer HTTP/2 in its TLS handshake (ALPN)")
 
     def is_open(self) -> bool:
         return not self.connection.broken and not self.connection.draining
@@ -83,10 +85,10 @@ class Link:
     def is_usable(self) -> bool:
         return not self.rejected and self.is_open()
 
-    def head(self, method: str, headers: tuple[hpack.Header, ...]) -> bytes:
+    def head(self, method: str, headers: Headers) -> Headers:
         if self.token:
             headers += (("authorization", f"Bearer {self.token}"),)
-        return hpack.encode([(":path", method)]) + self._head + hpack.encode(headers)
+        return ((":path", method), *self._head, *headers)
 
     def failure(self, code: Code, text: str) -> Failure:
         return Failure(code, f"{self.address}: {text}", in_doubt=True)
@@ -120,7 +122,7 @@ class Stream:
     loses nothing."""
 
     def __init__(self, link: Link, method: str, request: bytes | None = None,
-                 headers: tuple[hpack.Header, ...] = ()) -> None:
+                 headers: Headers = ()) -> None:
         if not link.is_open():
             why = link.connection.broken or "the connection was closed"
             raise Failure(Code.UNAVAILABLE, f"{link.address}: {why}")

@@ -1,95 +1,86 @@
-"""The Python client's own HTTP/2, without a server. python_client_test.py runs it."""
+"""The Python client's use of HTTP/2, without a server. python_client_test.py runs it."""
 
 import asyncio
+import logging
 import random
 import unittest
 import unittest.mock
 
-from flotilla import _hpack as hpack
+import hpack
 from flotilla import _http2 as http2
 from flotilla._link import Code, Failure, Link, Stream
-
-OK = hpack.encode([(":status", "200")])
-DONE = hpack.encode([("grpc-status", "0")])
-
-
-def frame(kind, flags, number, body=b""):
-    return http2.FRAME.pack(len(body) << 8 | kind, flags, number) + body
+from hyperframe.frame import (DataFrame, Frame, GoAwayFrame, HeadersFrame, PingFrame,
+                              RstStreamFrame, SettingsFrame, WindowUpdateFrame)
 
 
-def setting(name, value):
-    return frame(http2.SETTINGS, 0, 0, http2.SETTING.pack(name, value))
+def headers(number, fields, *flags):
+    block = hpack.Encoder().encode([(*field, True) for field in fields.items()])
+    return HeadersFrame(number, block, flags=["END_HEADERS", *flags]).serialize()
 
 
 def answer(number, message):
-    """With padding, and with headers in two frames."""
-    return (frame(http2.HEADERS, 0, number, OK[:3])
-            + frame(http2.CONTINUATION, http2.END_HEADERS, number, OK[3:])
-            + frame(http2.DATA, http2.PADDED, number,
-                    b"\2\0" + len(message).to_bytes(4) + message + b"\0\0")
-            + frame(http2.HEADERS, http2.END_HEADERS | http2.END_STREAM, number, DONE))
-
-
-class Headers(unittest.TestCase):
-    def test_the_responses_of_rfc_7541_appendix_c6(self):
-        decoder = hpack.Decoder()
-        first = decoder.decode(bytes.fromhex(
-            "3fe101488264025885aec3771a4b6196d07abe941054d444a8200595040b8166e082a62d1bff6e919d29ad"
-            "171863c78f0b97c8e9ae82ae43d3"))
-        self.assertEqual(first, {":status": "302", "cache-control": "private",
-                                 "date": "Mon, 21 Oct 2013 20:13:21 GMT",
-                                 "location": "https://www.example.com"})
-        self.assertEqual(decoder.decode(bytes.fromhex("4883640effc1c0bf")),
-                         {**first, ":status": "307"})
-        self.assertRaises(ValueError, decoder.decode, b"\xc2")  # it was evicted
-
-    def test_the_tables_are_complete(self):
-        self.assertEqual(len(hpack.STATIC), 61)
-        self.assertEqual(sorted(hpack.HUFFMAN.values()), list(range(256)))
-        self.assertEqual(max(hpack.HUFFMAN), 2**31 - 2)  # only the code of the end is left
-
-    def test_what_is_encoded_is_decoded(self):
-        headers = {f"name-{size}": "v" * size for size in (*range(300), 16510, 16511)}
-        self.assertEqual(hpack.Decoder().decode(hpack.encode(headers.items())), headers)
-
-    def test_noise_is_headers_or_a_value_error(self):
-        chance, refused = random.Random(1), 0
-        for _ in range(5000):
-            try:
-                hpack.Decoder().decode(chance.randbytes(chance.randrange(12)))
-            except ValueError:
-                refused += 1
-        self.assertTrue(0 < refused < 5000)
+    return (headers(number, {":status": "200"})
+            + DataFrame(number, len(message).to_bytes(5) + message).serialize()
+            + headers(number, {"grpc-status": "0"}, "END_STREAM"))
 
 
 class Frames(unittest.IsolatedAsyncioTestCase):
-    def connect(self, greeting=frame(http2.SETTINGS, 0, 0)):
+    def connect(self, settings=None):
         asyncio.get_running_loop().set_debug(False)
         self.written, self.left = bytearray(), []
         self.link = Link("server:1", "", lambda: self.left.append(True))
         self.link.connection.connection_made(unittest.mock.NonCallableMock(
             ["write", "is_closing", "abort"], write=self.written.extend, is_closing=bool))
         self.feed = self.link.connection.data_received
-        self.feed(greeting)
+        self.feed(SettingsFrame(0, settings).serialize())
         self.written.clear()
 
     def sent(self, kind):
-        """The stream and body of each such frame since the last look."""
+        """Each such frame since the last look."""
         found = []
         while self.written:
-            word, _, number = http2.FRAME.unpack_from(self.written)
-            end = http2.FRAME.size + (word >> 8)
-            if word & 255 == kind:
-                found.append((number, bytes(self.written[http2.FRAME.size:end])))
-            del self.written[:end]
-        return found
+            frame, size = Frame.parse_frame_header(memoryview(bytes(self.written[:9])))
+            frame.parse_body(memoryview(bytes(self.written[9:9 + size])))
+            found.append(frame)
+            del self.written[:9 + size]
+        return [frame for frame in found if isinstance(frame, kind)]
 
-    async def test_an_answer_may_come_byte_by_byte(self):
+    def sent_sizes(self):
+        return [(frame.stream_id, len(frame.data)) for frame in self.sent(DataFrame)]
+
+    async def test_a_refusal_in_the_middle_of_a_request_ends_only_that_call(self):
         self.connect()
-        stream = Stream(self.link, "/m", b"")
-        for byte in answer(1, b"hello"):
-            self.feed(bytes([byte]))
-        self.assertEqual(await stream.only_answer(1), b"hello")
+        refused, other = Stream(self.link, "/m", bytes(1 << 20)), Stream(self.link, "/m", b"")
+        self.feed(headers(1, {":status": "200", "grpc-status": "8", "grpc-message": "full ",
+                              "flotilla-reason": "NOT_WRITTEN"}, "END_STREAM")
+                  + RstStreamFrame(1).serialize() + WindowUpdateFrame(0, 100).serialize())
+        with self.assertRaises(Failure) as caught:
+            await refused.only_answer(1)
+        self.assertFalse(caught.exception.in_doubt)
+        self.feed(answer(3, b"done"))
+        self.assertEqual(await other.only_answer(1), b"done")
+
+    async def test_the_late_answer_of_a_cancelled_call_harms_no_other(self):
+        self.connect()
+        Stream(self.link, "/m", b"").close()
+        other = Stream(self.link, "/m", b"")
+        self.feed(answer(1, b"late") + answer(3, b"done"))
+        self.assertEqual(await other.only_answer(1), b"done")
+
+    async def test_a_debug_log_shows_no_token(self):
+        self.connect()
+        self.link.token = "secret"
+        with self.assertNoLogs(level=logging.DEBUG):
+            Stream(self.link, "/m", b"")
+
+    async def test_tls_must_have_agreed_on_http2(self):
+        self.connect()
+        transport = unittest.mock.Mock()
+        transport.get_extra_info().selected_alpn_protocol.return_value = None
+        with unittest.mock.patch.object(asyncio.get_running_loop(), "create_connection",
+                                        return_value=(transport, None)):
+            with self.assertRaisesRegex(OSError, "ALPN"):
+                await self.link.open("127.0.0.1", "server", 1, unittest.mock.Mock())
 
     async def test_a_damaged_answer_is_an_answer_or_a_failure(self):
         chance, failed = random.Random(1), 0
@@ -107,30 +98,36 @@ class Frames(unittest.IsolatedAsyncioTestCase):
         self.assertTrue(0 < failed < 500)
 
     async def test_it_keeps_to_the_limits_of_the_server(self):
-        self.connect(setting(http2.FIRST_WINDOW, 10) + setting(http2.STREAMS_MAX, 1))
+        self.connect({SettingsFrame.INITIAL_WINDOW_SIZE: 10,
+                      SettingsFrame.MAX_CONCURRENT_STREAMS: 1})
         Stream(self.link, "/m", bytes(20)), Stream(self.link, "/m", b"")
-        self.assertEqual([(n, len(body)) for n, body in self.sent(http2.DATA)], [(1, 10)])
-        self.feed(frame(http2.WINDOW, 0, 1, http2.WORD.pack(100)))
-        self.assertEqual([(n, len(body)) for n, body in self.sent(http2.DATA)], [(1, 15)])
+        self.assertEqual(self.sent_sizes(), [(1, 10)])
+        self.feed(WindowUpdateFrame(1, 100).serialize())
+        self.assertEqual(self.sent_sizes(), [(1, 15)])
         self.feed(answer(1, b""))
-        self.assertEqual(self.sent(http2.DATA), [(3, bytes(5))])
+        self.assertEqual(self.sent_sizes(), [(3, 5)])
 
     async def test_a_stream_that_nobody_reads_gets_no_more_room(self):
         self.connect()
-        stream, size = Stream(self.link, "/m", b""), http2.FRAME_BYTES_MAX - 5
-        self.feed(frame(http2.HEADERS, http2.END_HEADERS, 1, OK))
-        self.feed(frame(http2.DATA, 0, 1, size.to_bytes(5) + bytes(size)) * 2)
-        for _ in range(2):
+        stream, size = Stream(self.link, "/m", b""), (16 << 10) - 5
+        self.feed(headers(1, {":status": "200"}))
+        self.feed(DataFrame(1, size.to_bytes(5) + bytes(size)).serialize() * 128)
+        for _ in range(128):
             await stream.receive()
-        self.assertEqual(self.sent(http2.WINDOW), [])
+        self.assertEqual(self.sent(WindowUpdateFrame), [])
         with self.assertRaises(Failure):
             await stream.receive(0)
-        self.assertEqual(self.sent(http2.WINDOW), [(1, http2.WORD.pack(2 << 20))])
+        self.assertEqual([(frame.stream_id, frame.window_increment)
+                          for frame in self.sent(WindowUpdateFrame)], [(1, 2 << 20)])
 
     async def test_goaway_lets_the_calls_finish_that_the_server_took(self):
         self.connect()
         taken, late = Stream(self.link, "/m", b""), Stream(self.link, "/m", b"")
-        self.feed(frame(http2.GOAWAY, 0, 0, http2.WORD.pack(1) + bytes(4)))
+        self.feed(PingFrame(0, b"1" * 8).serialize() + GoAwayFrame(0, http2.NUMBER_MAX).serialize()
+                  + PingFrame(0, b"2" * 8).serialize())
+        self.assertEqual([ping.opaque_data for ping in self.sent(PingFrame)], [b"1" * 8, b"2" * 8])
+        self.assertFalse(late.has_ended())
+        self.feed(GoAwayFrame(0, 1).serialize())
         self.assertEqual((self.left, self.link.is_usable()), ([True], False))
         with self.assertRaises(Failure) as caught:
             await late.only_answer(1)
@@ -144,7 +141,7 @@ class Frames(unittest.IsolatedAsyncioTestCase):
         self.connect()
         with self.assertRaisesRegex(Failure, "pings"):
             await Stream(self.link, "/m", b"").receive(10)
-        self.assertEqual(len(self.sent(http2.PING)), 1)
+        self.assertEqual(len(self.sent(PingFrame)), 1)
 
 
 if __name__ == "__main__":
