@@ -1,9 +1,9 @@
-# ./dev arm64: compile for arm64, and run the unit tests and a short demo under qemu
+# ./dev arm64: compile for arm64, and run a short demo and the unit tests under qemu
 # shellcheck shell=bash disable=SC2154 # ./dev and common.sh set the shared variables
 
 command_help() {
     cat <<'TEXT'
-./dev arm64                      build, run the unit tests, run the demo
+./dev arm64                      build, run the demo, then the unit tests
 ./dev arm64 build [TARGETS]      only build, in build/arm64
 ./dev arm64 test [PROGRAMS]      the unit tests, or some programs of them: base txn ...
 ./dev arm64 demo [OPTIONS]       the demo; by default 10 seconds with a kill
@@ -15,6 +15,8 @@ qemu keeps this machine's order of memory accesses, so it shows no fault that ne
 
 Tests and the demo start programs themselves, so the kernel must hand those to qemu. Unless it does
 already, that is arranged in a user namespace, which needs Linux 6.7 and changes nothing outside.
+
+docs/internals/testing.md lists the tests that fail because of qemu.
 
     ./dev arm64 run build/arm64/tests/base/test_base --filter 'base_codec/*'
 TEXT
@@ -82,7 +84,7 @@ command_run() {
     export G_SLICE=always-malloc # or qemu 7.2 may hang in its allocator after a fork
     starts_arm64_programs || restart_with_qemu "$@"
     case ${1:-} in
-    "") test_arm64 && demo_arm64 ;;
+    "") demo_arm64 && test_arm64 ;;
     run) exec "${@:2}" ;;
     *) "$1_arm64" "${@:2}" ;;
     esac
