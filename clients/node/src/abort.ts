@@ -1,24 +1,35 @@
 // Listening to an AbortSignal that thousands of calls may share.
-import { Aborted } from "./errors";
+import { Aborted, Unknown } from "./errors";
 
-// A signal gets one listener: Node warns of more than ten, and adds each in linear time.
-const listeners = new WeakMap<AbortSignal, Set<() => void>>();
-
-function listenersOf(signal: AbortSignal): Set<() => void> {
-  const known = listeners.get(signal);
-  if (known) return known;
-  const all = new Set<() => void>();
-  signal.addEventListener("abort", () => all.forEach((each) => each()), { once: true });
-  listeners.set(signal, all);
-  return all;
+/** A signal gets one listener: Node warns of more than ten, and adds each in linear time. */
+class Listeners extends Set<() => void> {
+  readonly callAll = (): void => this.forEach((each) => each());
 }
+
+const listeners = new WeakMap<AbortSignal, Listeners>();
 
 /** Calls the listener at once if the signal is aborted. Returns what stops the listening. */
 export function onAbort(signal: AbortSignal, listener: () => void): () => void {
-  const all = listenersOf(signal);
-  if (signal.aborted) listener();
-  else all.add(listener);
-  return () => all.delete(listener);
+  const all = listeners.get(signal) ?? new Listeners();
+  listeners.set(signal, all);
+  if (signal.aborted) {
+    listener();
+  } else {
+    if (all.size === 0) signal.addEventListener("abort", all.callAll, { once: true });
+    all.add(listener);
+  }
+  return () => {
+    // While it has a listener, Node does not free a signal of AbortSignal.any or .timeout.
+    if (all.delete(listener) && all.size === 0) signal.removeEventListener("abort", all.callAll);
+  };
+}
+
+/** Rethrows the error of a call that makes several requests, with the reason of its abort. */
+export function withReason(signal?: AbortSignal): (error: unknown) => never {
+  return (error) => {
+    if (error instanceof Unknown && signal?.aborted) error.cause = signal.reason;
+    throw error;
+  };
 }
 
 export function aborted(signal?: AbortSignal): Aborted {

@@ -1,6 +1,7 @@
 // The calls of a client.
 import { randomInt } from "node:crypto";
 
+import { withReason } from "./abort";
 import { deleteSpan, type DeleteSpanOptions } from "./deletion";
 import { Invalid, type Unknown } from "./errors";
 import { putExpiring } from "./expiring";
@@ -219,7 +220,7 @@ export class Client {
    */
   async deleteSpan(span: Span, options: DeleteSpanOptions = {}): Promise<number> {
     checkOptions(options, "everything", ...CALL_OPTIONS);
-    return deleteSpan(this.session, span, options);
+    return deleteSpan(this.session, span, options).catch(withReason(options.signal));
   }
 
   /**
@@ -231,7 +232,8 @@ export class Client {
   ): Promise<Outcome> {
     checkOptions(options, "key", ...CALL_OPTIONS);
     const question = toQuestion(request, options.key);
-    return askOutcome(this.session, question, this.session.reading(options));
+    return askOutcome(this.session, question, this.session.reading(options))
+      .catch(withReason(options.signal));
   }
 
   /**
@@ -251,7 +253,8 @@ export class Client {
     const runs = key === undefined
       ? new Runs<T>(session, options, attempts)
       : new KeyedRuns<T>(session, key, options, attempts);
-    return withJson(await session.places.run(attempts, () => runs.run(body)));
+    const done = session.places.run(attempts, () => runs.run(body));
+    return withJson(await done.catch(withReason(options.signal)));
   }
 
   // ---- leases, locks and holds ----

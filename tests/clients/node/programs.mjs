@@ -1,6 +1,6 @@
 // What real programs ask of the Node client. node_programs_test.py provides the cluster.
 import assert from "node:assert/strict";
-import { once } from "node:events";
+import { getEventListeners, once } from "node:events";
 import { connect, createServer } from "node:net";
 import { test } from "node:test";
 
@@ -157,6 +157,35 @@ withClient("a signal ends waits, and many calls may share it", async (db, key) =
     await Promise.all(waits.map((wait) => assert.rejects(wait, Aborted)));
   });
   await db.lock(key, () => {}, { waitMs: 5000 }); // the aborted waiter has left the line
+});
+
+withClient("calls that have ended leave no listener on their signal", async (db, key) => {
+  const { signal } = new AbortController();
+  await Promise.all([db.put(key, "", { signal }), db.transact((txn) => txn.get(key), { signal })]);
+  await db.lock(`${key}lock`, () => {}, { signal });
+  (await db.watch(key, { signal })).close();
+  assert.deepEqual(getEventListeners(signal, "abort"), []);
+});
+
+withClient("an aborted call under a key, or question, has the reason", async (db, key, t) => {
+  const [client, relay] = await behindRelay(t);
+  const stop = new AbortController();
+  const [{ signal }, expected] = [stop, { name: "Unknown", cause: "enough" }];
+  const events = await db.watch(key);
+  const failed = assert.rejects(client.transact(async (txn) => {
+    txn.put(key, "");
+    await txn.get(`${key}other`);
+    relay.deaf = true;
+  }, { signal, idempotencyKey: key }), expected);
+  await events.poll(30_000);
+  stop.abort("enough");
+  await failed;
+  await assert.rejects(db.outcome(key, { signal }), expected);
+  const late = new AbortController();
+  await assert.rejects(db.transact(() => {
+    queueMicrotask(() => late.abort("enough"));
+    throw new RangeError();
+  }, { signal: late.signal, requestId: key }), { cause: "enough" });
 });
 
 withClient("a savepoint drops its own writes, sent or not", async (db, key) => {
