@@ -3,6 +3,8 @@ import { fieldsToJson } from "./json";
 
 /** Any failure. It includes Unknown, so it does not mean that nothing was written. */
 export class FlotillaError extends Error {
+  declare name: string; // on the prototypes, below
+
   toJSON(): Record<string, unknown> {
     return { name: this.name, message: this.message, ...fieldsToJson(this) };
   }
