@@ -36,8 +36,10 @@ IN_LIBBSD = {"arc4random", "arc4random_buf"}
 LIBBSD = "libbsd.so.0"
 DOCUMENTS = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "LICENSE", "docs/**/*",
              "debian/README.md", "clients/*/README.md", "examples/README.md",
-             "examples/harbor_point.*", "rpc/proto/flotilla/v1/kv.proto",
-             "rpc/proto/flotilla/v1/auth.proto"]
+             "examples/*.c", "examples/*.go", "examples/*.mts", "examples/*.py",
+             "examples/ticket_shop/*.md", "examples/ticket_shop/*.py", "examples/compose/*.yaml",
+             "examples/kubernetes/*.yaml", "examples/kubernetes/*.sh",
+             "rpc/proto/flotilla/v1/kv.proto", "rpc/proto/flotilla/v1/auth.proto"]
 NOTICE = """\
 The software of others in this archive
 
@@ -162,6 +164,10 @@ def commit_time() -> int:
     return int((ROOT / "meson.build").stat().st_mtime)
 
 
+def is_script(path: pathlib.Path) -> bool:
+    return path.suffix in (".py", ".sh") and path.read_bytes().startswith(b"#!")
+
+
 def pack(tree: pathlib.Path, archive: pathlib.Path) -> None:
     """Leaves out what differs between builds: order, owners, the umask and the present time."""
     time = commit_time()
@@ -169,7 +175,8 @@ def pack(tree: pathlib.Path, archive: pathlib.Path) -> None:
     def normalised(entry: tarfile.TarInfo) -> tarfile.TarInfo:
         entry.uid = entry.gid = 0
         entry.uname = entry.gname = "root"
-        entry.mode = 0o755 if entry.isdir() or entry.name.endswith("/bin/flotilla") else 0o644
+        runs = entry.name.endswith("/bin/flotilla") or is_script(tree.parent / entry.name)
+        entry.mode = 0o755 if entry.isdir() or runs else 0o644
         entry.mtime = time
         return entry
 

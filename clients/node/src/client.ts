@@ -201,8 +201,8 @@ export class Client {
 
   /** A write that sets one key. */
   async put(key: Data, value: Data, options: PutOptions = {}): Promise<Written> {
-    if (!Object.hasOwn(options, "ttlMs")) return this.write([put(key, value)], options);
     checkOptions(options, ...WRITE_OPTIONS, "lease", "ttlMs");
+    if (!Object.hasOwn(options, "ttlMs")) return this.write([put(key, value)], options);
     const { ttlMs, ...others } = options;
     if (ttlMs === undefined) return this.write([put(key, value)], others);
     if (others.lease !== undefined) throw new Invalid("give either ttlMs or a lease");

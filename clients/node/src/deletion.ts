@@ -21,6 +21,9 @@ function toDoomedSpan(span: Span, everything = false): { start: Buffer; end: Buf
       ? 'with everything, the span must be ""'
       : "this span has every key; to delete them all, give { everything: true }");
   }
+  if (end.length > 0 && start.compare(end) > 0) {
+    throw new Invalid("the span to delete ends before its start; swap start and end");
+  }
   return { start, end };
 }
 

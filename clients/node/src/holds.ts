@@ -35,7 +35,7 @@ function toHoldId(hold: bigint | string): string {
   if (typeof hold !== "string") return toInt64(hold);
   if (/^[0-9a-f]{16}$/i.test(hold)) return toInt64(BigInt.asIntN(64, BigInt(`0x${hold}`)));
   throw new Invalid(`a hold's name has 16 hexadecimal digits, unlike ${JSON.stringify(hold)}; give `
-    + "its id as a bigint, or its name");
+    + "its name, or its id as a bigint: BigInt(id) for an id from JSON");
 }
 
 function toAmounts(amounts: Amounts = []): { key: Buffer; delta: string }[] {

@@ -1,4 +1,5 @@
 // One attempt of a transaction, which is one stream.
+/* eslint-disable prefer-rest-params -- a rest parameter would show in the declared types */
 import { aborted, onAbort } from "./abort";
 import { Draft, sendEntries, type Entry } from "./drafts";
 import {
@@ -9,7 +10,9 @@ import { failureOf, GRACE_MS } from "./pipe";
 import { getAll, Scan, toKeys, type ScanOptions } from "./reads";
 import { checkGuard } from "./required";
 import type { Attempts, Session } from "./session";
-import { checkOptions, toLeaseId, toSpan, type Data, type Row, type Span } from "./values";
+import {
+  checkCount, checkOptions, toLeaseId, toSpan, type Data, type Row, type Span,
+} from "./values";
 import {
   KEY_VALUE, promised, type Outcome, type PipeReply, type TransactRequest, type TransactResponse,
 } from "./wire";
@@ -224,6 +227,7 @@ export class Transaction {
 
   /** With `forUpdate`, it waits for the key's lock and holds that to the end. */
   get(key: Data, options: { forUpdate?: boolean } = {}): Promise<Row | undefined> {
+    checkCount("txn.get", arguments, 2);
     return reportedAnyway(this.getMany([key], options).then(([row]) => row));
   }
 
@@ -231,6 +235,7 @@ export class Transaction {
   getMany(
     keys: readonly Data[], options: { forUpdate?: boolean } = {},
   ): Promise<(Row | undefined)[]> {
+    checkCount("txn.getMany", arguments, 2);
     checkOptions(options, "forUpdate");
     return reportedAnyway(getAll(toKeys(keys), (rest) =>
       this.attempt.read({ batchGet: { keys: rest }, forUpdate: options.forUpdate }, rest[0])));
@@ -238,6 +243,7 @@ export class Transaction {
 
   /** The rows of a prefix or an interval. */
   scan(span: Span, options: ScanOptions = {}): Scan {
+    checkCount("txn.scan", arguments, 2);
     checkOptions(options, "limit", "reverse");
     const request = { ...toSpan(span), reverse: options.reverse };
     return new Scan(request, (scan) => this.attempt.read({ scan }, request.start), options.limit);
@@ -248,32 +254,38 @@ export class Transaction {
    * Refused, which ends the transaction even if the function catches it.
    */
   require(guard: Step): Promise<void> {
+    checkCount("txn.require", arguments, 1);
     return reportedAnyway(this.attempt.require(this, guard));
   }
 
   /** If the function throws, its writes are dropped and its error is passed on. It nests. */
   savepoint<T>(body: () => T | Promise<T>): Promise<T> {
+    checkCount("txn.savepoint", arguments, 1);
     if (typeof body !== "function") throw new TypeError("the argument must be a function");
     return reportedAnyway(this.attempt.savepoint(body));
   }
 
   /** Sets the key. It ends with `lease`; if that ends first, the commit is refused. */
   put(key: Data, value: Data, options?: { lease?: bigint }): void {
+    checkCount("txn.put", arguments, 3);
     this.attempt.write(put(key, value), options);
   }
 
   /** Like `put`, but the commit is refused if the key already has a value. */
   insert(key: Data, value: Data, options?: { lease?: bigint }): void {
+    checkCount("txn.insert", arguments, 3);
     this.attempt.write(insert(key, value), options);
   }
 
   /** Deletes the key, if it exists. */
   delete(key: Data): void {
+    checkCount("txn.delete", arguments, 1);
     this.attempt.write(remove(key));
   }
 
   /** Adds to a number. The commit is refused if the sum is out of bounds. */
   add(key: Data, delta: bigint | number, bounds: Bounds = {}): void {
+    checkCount("txn.add", arguments, 3);
     this.attempt.write(add(key, delta, bounds));
   }
 }

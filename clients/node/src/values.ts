@@ -106,6 +106,19 @@ export function kindOf(value: unknown): string {
   return value === null ? "null" : value.constructor?.name ?? "object";
 }
 
+/** For a message. It shows that "3000" is a string, and never throws. */
+function described(value: unknown): string {
+  if (typeof value === "string") return `the string ${quoted(Buffer.from(value))}`;
+  const isPlain = ["number", "bigint", "boolean"].includes(typeof value);
+  return isPlain ? `the ${typeof value} ${String(value)}` : kindOf(value);
+}
+
+/** For what was given in place of an id, a version or a number. */
+function wayOut(value: unknown): string {
+  if (typeof value === "string") return "; turn decimal text, as from JSON, into BigInt(text)";
+  return isRecord(value) && "id" in value ? "; give its .id" : "";
+}
+
 /** A copy, so that a retry sends the same. Protobuf's encoder would read a string as base64. */
 export function toBytes(data: Data): Buffer {
   if (typeof data !== "string") {
@@ -120,8 +133,8 @@ export function toBytes(data: Data): Buffer {
 /** Protobuf's encoder takes 64 bits without loss only as decimal text. */
 export function toInt64(number: bigint | number): string {
   if (typeof number !== "bigint" && !Number.isSafeInteger(number)) {
-    throw new TypeError(`expected a bigint or a whole number below 2^53, not the ${typeof number} `
-      + String(number));
+    throw new TypeError(
+      `expected a bigint or a whole number below 2^53, not ${described(number)}${wayOut(number)}`);
   }
   const whole = BigInt(number);
   if (BigInt.asIntN(64, whole) !== whole) throw new Invalid(`${whole} does not fit into 64 bits`);
@@ -141,7 +154,8 @@ export function toLeaseId(lease: bigint): string {
 
 export function toMs(ms: number): number {
   if (typeof ms !== "number" || !(ms > 0 && ms < Infinity)) {
-    throw new Invalid(`a time must be a finite number of milliseconds above 0, not ${ms}`);
+    const given = typeof ms === "number" ? ms : described(ms);
+    throw new Invalid(`a time must be a finite number of milliseconds above 0, not ${given}`);
   }
   return Math.ceil(ms);
 }
@@ -153,7 +167,7 @@ export function toTtlMs(ms: number): number {
 
 export function toWaitMs(ms: number): number {
   if (typeof ms === "number" && !Number.isNaN(ms)) return ms;
-  throw new TypeError(`expected a number of milliseconds, not the ${kindOf(ms)} ${String(ms)}`);
+  throw new TypeError(`expected a number of milliseconds, not ${described(ms)}`);
 }
 
 /** Node fires a timer at once if its time is too long. */
@@ -200,6 +214,24 @@ export function checkOptions<T extends object>(options: T, ...known: (keyof T & 
     }
     checkOption(name, options[name]);
   }
+}
+
+/** As `map`, `forEach` and `Array.from` call it: with an index, and maybe the collection. */
+function isCallback(given: IArguments, count: number): boolean {
+  const [, index, collection] = given as Iterable<unknown>;
+  if (given.length === 2) return typeof index === "number";
+  if (given.length !== 3 || isBytes(collection)) return false;
+  if (isRecord(collection)) return count === 1 && !isRecord(index);
+  return typeof collection === "object" && Symbol.iterator in Object(collection);
+}
+
+/** In JavaScript, an option for a call that takes none would otherwise be dropped in silence. */
+export function checkCount(name: string, given: IArguments, count: number, advice = ""): void {
+  if (given.length <= count || isCallback(given, count)) return;
+  const surplus = [...given as Iterable<unknown>].slice(count);
+  if (surplus.every((one) => one == null || (isRecord(one) && !Object.keys(one).length))) return;
+  throw new TypeError(`${name} takes ${count === 1 ? "1 argument" : `${count} arguments`}, `
+    + `not ${given.length}${advice}`);
 }
 
 /** An instance of a class needs a bound, or it would mean every key. */

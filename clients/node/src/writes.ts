@@ -1,9 +1,10 @@
 // The guards and operations of a write, and its outcome.
+/* eslint-disable prefer-rest-params -- a rest parameter would show in the declared types */
 import { Invalid, quoted, Refused, type Once, type Reason } from "./errors";
 import { withJson } from "./json";
 import {
-  checkOptions, isBytes, toBytes, toIdempotencyKey, toInt64, toRequestId, toVersion, type Data,
-  type Written,
+  checkCount, checkOptions, isBytes, toBytes, toIdempotencyKey, toInt64, toRequestId, toVersion,
+  type Data, type Written,
 } from "./values";
 import type { Guard, Operation, Outcome, WriteResponse } from "./wire";
 
@@ -37,18 +38,24 @@ export interface WriteRequest extends Once {
   operations: OperationStep["operation"][];
 }
 
+const LIFETIME = "; a step has no options: give { lease } to write(), or { ttlMs } to db.put()";
+const ID_USED_UP = "; asking for its outcome also uses an id up, so take a new one";
+
 /** Sets the key. */
 export function put(key: Data, value: Data): OperationStep {
+  checkCount("put", arguments, 2, LIFETIME);
   return { operation: { key: toBytes(key), put: toBytes(value) } };
 }
 
 /** Sets the key, and refuses the write if it already has a value. */
 export function insert(key: Data, value: Data): OperationStep {
+  checkCount("insert", arguments, 2, LIFETIME);
   return { operation: { key: toBytes(key), insert: toBytes(value) } };
 }
 
 /** Deletes the key, if it exists. */
 export function remove(key: Data): OperationStep {
+  checkCount("remove", arguments, 1);
   return { operation: { key: toBytes(key), remove: {} } };
 }
 
@@ -59,6 +66,7 @@ export function remove(key: Data): OperationStep {
 export function add(
   key: Data, delta: bigint | number, options: Bounds & { escrow?: boolean } = {},
 ): OperationStep {
+  checkCount("add", arguments, 3);
   checkOptions(options, "minimum", "maximum", "escrow");
   // A bound that is named but undefined, such as a missing limit, must not mean "no limit".
   const [minimum, maximum] = (["minimum", "maximum"] as const)
@@ -69,26 +77,31 @@ export function add(
 
 /** Requires that the key has a value. */
 export function ifExists(key: Data): Step {
+  checkCount("ifExists", arguments, 1);
   return { guard: { key: toBytes(key), exists: true } };
 }
 
 /** Requires that the key has no value. */
 export function ifAbsent(key: Data): Step {
+  checkCount("ifAbsent", arguments, 1);
   return { guard: { key: toBytes(key), exists: false } };
 }
 
 /** Requires that the key has this value. */
 export function ifEquals(key: Data, value: Data): Step {
+  checkCount("ifEquals", arguments, 2);
   return { guard: { key: toBytes(key), equals: toBytes(value) } };
 }
 
 /** Requires that the key's value has this version, or with 0n that there is none. */
 export function ifVersion(key: Data, version: bigint): Step {
+  checkCount("ifVersion", arguments, 2);
   return { guard: { key: toBytes(key), version: toVersion(version) } };
 }
 
 /** Requires that nothing was written after a version: to the key, or from it up to `end`. */
 export function ifUnchanged(key: Data, since: bigint, end: Data = ""): Step {
+  checkCount("ifUnchanged", arguments, 3);
   const unchanged = { version: toVersion(since), end: toBytes(end) };
   return { guard: { key: toBytes(key), unchanged } };
 }
@@ -129,7 +142,8 @@ export function writeRequest(steps: readonly Step[], options: OnceOptions = {}):
 }
 
 export function refused(answer: WriteResponse | Outcome, key?: Buffer, number?: bigint): Refused {
-  const { refusal, text, replayed, stepsDiffered } = answer;
+  const { refusal, replayed, stepsDiffered } = answer;
+  const text = answer.text + (refusal === "REFUSAL_REQUEST_ID_REUSED" ? ID_USED_UP : "");
   const reason = (/^REFUSAL_(.*)/.exec(refusal)?.[1].toLowerCase() ?? "other") as Reason;
   const error = key?.length
     ? new Refused(`${quoted(key)}: ${text}`, reason, key, number)

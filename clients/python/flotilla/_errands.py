@@ -21,6 +21,8 @@ def span_to_delete(prefix: Data | None, start: Data | None, end: Data | None,
     if not (first or last or everything):
         raise Invalid("give a prefix, a start or an end that is not empty; to delete all keys, "
                       "give everything=True")
+    if last and first > last:
+        raise Invalid("the span to delete ends before its start; swap start and end")
     return kv.DeleteSpanRequest(start=first, end=last, to_last_key=not last)
 
 

@@ -25,7 +25,7 @@ def to_hold_id(hold: int | str) -> int:
         return to_int64(hold)
     if not re.fullmatch("[0-9a-fA-F]{16}", hold):
         raise Invalid(f"a hold's name has 16 hexadecimal digits, unlike {hold!r}; give its id as "
-                      "an int, or its name")
+                      "an int (int(text) for decimal text), or its name")
     return int.from_bytes(bytes.fromhex(hold), "big", signed=True)
 
 

@@ -117,7 +117,10 @@ def to_bytes(data: Data) -> bytes:
 
 def to_int64(number: int) -> int:
     if isinstance(number, bool) or not isinstance(number, int):
-        raise TypeError(f"expected a whole number as an int, not {number!r}")
+        if hasattr(number, "id"):
+            raise TypeError(f"expected an int, not a {type(number).__name__}; give its .id")
+        advice = "; turn decimal text into int(text)" if isinstance(number, str) else ""
+        raise TypeError(f"expected a whole number as an int, not {number!r}{advice}")
     if not -2**63 <= number < 2**63:
         raise Invalid(f"{number} does not fit into 64 bits")
     return number

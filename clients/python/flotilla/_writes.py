@@ -86,6 +86,8 @@ def refused(answer: kv.WriteResponse | kv.Outcome, key: bytes | None,
     known = kv.DESCRIPTOR.enum_types_by_name["Refusal"].values_by_number.get(answer.refusal)
     reason = known.name.removeprefix("REFUSAL_").lower() if known else "other"
     text = f"{quoted(key)}: {answer.text}" if key else answer.text
+    if answer.refusal == kv.REFUSAL_REQUEST_ID_REUSED:
+        text += "; asking for its outcome also uses an id up, so take a new one"
     error = Refused(text, reason, key or None, number)
     error.replayed, error.steps_differed = answer.replayed, answer.steps_differed
     return error

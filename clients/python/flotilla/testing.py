@@ -61,6 +61,7 @@ class TemporaryCluster:
             raise Invalid(f"timeout must be a number of seconds above 0, not {timeout}")
         self._nodes, self._program, self._timeout = nodes, _find(program), timeout
         self._run: _Run | None = None
+        self._has_ended = False
         self._clients = contextlib.ExitStack()
 
     @property
@@ -99,7 +100,7 @@ class TemporaryCluster:
         raise StartFailed(f"{self._program} dev-cluster did not start:\n{run.output}".strip())
 
     def __exit__(self, *_: object) -> None:
-        run, self._run = self._run, None
+        run, self._run, self._has_ended = self._run, None, True
         if run and run.owner == os.getpid():  # a forked child leaves the cluster to its parent
             try:
                 self._clients.close()
@@ -107,6 +108,9 @@ class TemporaryCluster:
                 run.stop()
 
     def _running(self) -> "_Run":
+        if not self._run and self._has_ended:
+            raise Invalid("the cluster and its files went at the end of its `with` block; "
+                          "take what you need inside the block")
         if not self._run:
             raise Invalid("the cluster is not running; use `with TemporaryCluster() as cluster:`")
         return self._run

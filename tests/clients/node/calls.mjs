@@ -37,6 +37,41 @@ withClient("a refusal names its reason and key", async (db, key) => {
   assert.equal((await db.get(key, { at: version })).number, 7n);
 });
 
+withClient("a surplus argument is not dropped in silence", async (db, key) => {
+  const surplus = { name: "TypeError", message: /takes \d argument/ };
+  for (const [step, ...given] of [
+    [put, "x"], [insert, "x"], [remove], [add, 1, {}], [ifExists], [ifAbsent], [ifEquals, "x"],
+    [ifVersion, 1n], [ifUnchanged, 1n, ""],
+  ]) {
+    for (const extra of [{ ttlMs: 1000 }, 7n]) {
+      assert.throws(() => step(key, ...given, extra), surplus);
+    }
+  }
+  assert.throws(() => put(key, "x", 1000), surplus);
+  await db.transact((txn) => {
+    for (const [method, ...given] of [
+      ["get", key, {}], ["getMany", [key], {}], ["scan", key, {}], ["require", ifAbsent(key)],
+      ["savepoint", () => {}], ["put", key, "", {}], ["insert", key, "", {}], ["delete", key],
+      ["add", key, 1, {}],
+    ]) {
+      assert.throws(() => txn[method](...given, { lease: 1n }), surplus);
+    }
+    new Set([key]).forEach(txn.delete, txn);
+  });
+  await db.write([...[key].map(ifAbsent), ...Array.from([key], remove), put(key, "", undefined)]);
+});
+
+withClient("a mistake's message has the way out", async (db, key) => {
+  assert.throws(() => ifVersion(key, "123"), /the string "123".*BigInt/);
+  await assert.rejects(db.holdStatus("123"), /BigInt/);
+  await assert.rejects(db.put(key, "", { ttlMs: "3000" }), /the string "3000"/);
+  await assert.rejects(db.put(key, "", { ttl: 1000 }), /ttlMs/);
+  await assert.rejects(db.put(key, "", { lease: { id: 1n } }), /its \.id/);
+  await assert.rejects(db.deleteSpan({ start: "z", end: "a" }), /span to delete/);
+  assert.equal((await db.outcome(key, { key })).committed, false);
+  await assert.rejects(db.put(key, "", { requestId: key }), /uses an id up/);
+});
+
 withClient("numbers keep all 64 bits", async (db, key) => {
   const least = -(2n ** 63n);
   const { numbers } = await db.write([add(key, least + 1n), add(key, -1, { minimum: least })]);
