@@ -28,7 +28,13 @@ class Line(unittest.TestCase):
 
     def setUp(self):
         self.key = self.id().encode()
-        self.call = self.enterContext(cluster.grpc_channel(self.c.router_address)).unary_unary(
+        self.connect()
+
+    def connect(self):
+        """An idle channel learns only from its next call that its server has gone."""
+        channel = cluster.grpc_channel(self.c.router_address,
+                                       [("grpc.use_local_subchannel_pool", 1)])
+        self.call = self.enterContext(channel).unary_unary(
             "/flotilla.v1.KeyValue/Lock", kv.LockRequest.SerializeToString,
             kv.LeaseResponse.FromString)
 
@@ -60,6 +66,7 @@ class Line(unittest.TestCase):
             end()
             self.assertEqual(lost.code(), grpc.StatusCode.UNAVAILABLE)
             self.c.router.start()
+            self.connect()
             self.db.get(self.key)
         self.db.delete(self.key)
         self.assertEqual(self.ask(second, keep_place=True).result().result,
