@@ -50,6 +50,7 @@ class RenewedLeases:
         self.client, self.renewer = client, renewer
         self.share = max(int(self.COUNT * pace / self.THREADS), 1)
         self.safe_until_s: dict[int, float] = {}  # counted from before the call was sent
+        self.present_count = 0  # of keys, at the last audit
 
     def tasks(self) -> list[Task]:
         per_s = self.COUNT / self.THREADS / self.RENEWED_PER_STEP / self.RENEWAL_S
@@ -85,21 +86,22 @@ class RenewedLeases:
         if (early_s := self.safe_until_s[lease] - time.monotonic()) > 0:
             self.client.tally.find("lost", f"lease {lease} ended {early_s:.3f} s early")
 
-    def audit(self) -> int:
-        """Returns the number of keys."""
+    def audit(self) -> None:
         granted = list(self.safe_until_s)
         present = self.client.rows(PREFIX)
         for lease in granted:
             if key_of(lease) not in present:
                 self.note_end(lease)
-        return len(present)
+        self.present_count = len(present)
 
     def verify(self) -> None:
         """Returns when all have expired."""
         self.client.tally.done["renewed leases"] = len(self.safe_until_s)
         deadline_s = time.monotonic() + self.TTL_S + self.LATE_S_MAX
-        while left := self.audit():
+        self.audit()
+        while left := self.present_count:
             if time.monotonic() > deadline_s:
                 self.client.tally.find("doubled", f"{left} keys have outlived their leases")
                 return
             time.sleep(0.5)
+            self.audit()
