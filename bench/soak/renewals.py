@@ -4,12 +4,15 @@ import collections
 import functools
 import importlib
 import os
+import socket
+import struct
 import subprocess
 import sys
 import time
-from typing import Any
 
 import cluster
+import h2.connection
+import h2.events
 from client import CALL_S, Client
 from loads import Task
 
@@ -21,20 +24,49 @@ def key_of(lease: int) -> bytes:
 
 
 class Renewer:
-    def __init__(self, directory: str, channel: Any) -> None:
+    """It speaks gRPC through h2, since grpcio would spend half a processor on these messages."""
+
+    HEADERS = {":method": "POST", ":scheme": "http", ":authority": "soak",
+               ":path": "/etcdserverpb.Lease/LeaseKeepAlive",
+               "content-type": "application/grpc", "te": "trailers"}
+    LENGTH = struct.Struct(">xI")  # before each message
+
+    def __init__(self, directory: str, port: int) -> None:
         subprocess.run(["protoc", f"-I{cluster.ROOT}/rpc/proto/etcd", f"--python_out={directory}",
                         "kv.proto"], check=True)
         sys.path.insert(0, directory)
-        self.messages = importlib.import_module("kv_pb2")
-        self.keep_alive = channel.stream_stream(
-            "/etcdserverpb.Lease/LeaseKeepAlive",
-            self.messages.LeaseKeepAliveRequest.SerializeToString,
-            self.messages.LeaseKeepAliveResponse.FromString)
+        self.messages, self.port = importlib.import_module("kv_pb2"), port
 
-    def renew(self, leases: list[int]) -> set[int]:
-        """Returns those that were alive."""
-        requests = (self.messages.LeaseKeepAliveRequest(ID=lease) for lease in leases)
-        return {answer.ID for answer in self.keep_alive(requests, timeout=CALL_S) if answer.TTL > 0}
+    def exchange(self, requests: bytes, timeout_s: float) -> bytes:
+        """One stream on a connection of its own. Both directions fit into the first window."""
+        http, answers = h2.connection.H2Connection(), b""
+        http.initiate_connection()
+        http.send_headers(1, list(self.HEADERS.items()))
+        http.send_data(1, requests, end_stream=True)
+        with socket.create_connection(("127.0.0.1", self.port), timeout_s) as connection:
+            connection.sendall(http.data_to_send())
+            while received := connection.recv(65536):
+                for event in http.receive_data(received):
+                    if isinstance(event, h2.events.DataReceived):
+                        answers += event.data
+                    elif isinstance(event, h2.events.StreamEnded):
+                        return answers
+        raise ConnectionError("the gateway has closed a stream of renewals")
+
+    def renew(self, leases: list[int], timeout_s: float) -> set[int]:
+        """Returns those that were alive. It asks once: the gateway must ride out elections."""
+        requests = [self.messages.LeaseKeepAliveRequest(ID=lease).SerializeToString()
+                    for lease in leases]
+        rest = self.exchange(b"".join(self.LENGTH.pack(len(each)) + each for each in requests),
+                             timeout_s)
+        alive = set()
+        while rest:
+            end = self.LENGTH.size + self.LENGTH.unpack_from(rest)[0]
+            answer = self.messages.LeaseKeepAliveResponse.FromString(rest[self.LENGTH.size:end])
+            if answer.TTL > 0:
+                alive.add(answer.ID)
+            rest = rest[end:]
+        return alive
 
 
 class RenewedLeases:
@@ -43,7 +75,7 @@ class RenewedLeases:
     COUNT = 5000
     THREADS = 4
     TTL_S, RENEWAL_S = 10, 3
-    RENEWED_PER_STEP, GRANTED_PER_STEP = 50, 10
+    RENEWED_PER_STEP, GRANTED_PER_STEP = 250, 20
     LATE_S_MAX = 40
 
     def __init__(self, client: Client, renewer: Renewer, pace: float) -> None:
@@ -55,7 +87,7 @@ class RenewedLeases:
     def tasks(self) -> list[Task]:
         per_s = self.COUNT / self.THREADS / self.RENEWED_PER_STEP / self.RENEWAL_S
         return [Task("audits", 0.1, self.audit)] + [
-            Task("lease renewals of 50", per_s, functools.partial(self.step, collections.deque()))
+            Task("batches of renewals", per_s, functools.partial(self.step, collections.deque()))
             for _ in range(self.THREADS)]
 
     def step(self, own: collections.deque[int]) -> None:
@@ -64,7 +96,7 @@ class RenewedLeases:
         due = [own.popleft() for _ in range(min(self.RENEWED_PER_STEP, len(own)))]
         own.extend(due)
         sent_s = time.monotonic()
-        alive = self.client.insist("a renewal", lambda: self.renewer.renew(due))
+        alive = self.renewer.renew(due, self.client.patience_s)
         for lease in due:
             if lease not in alive:
                 self.note_end(lease)

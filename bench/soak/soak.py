@@ -45,7 +45,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--kill-every-s", type=float, default=180, help="default 180")
     parser.add_argument("--pace", type=float, default=1,
                         help="multiplies the 5,000 renewed leases and the rate of all loads, about "
-                        "450 a second; default 1")
+                        "400 a second; default 1")
     parser.add_argument("--out", default=str(ROOT / "build" / "benchmarks"),
                         help="where soak.svg and soak.json go; default build/benchmarks")
     arguments = parser.parse_args()
@@ -231,18 +231,17 @@ class Soak:
 def main() -> int:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     arguments = parse_arguments()
-    etcd_grpc, etcd_json = (f"127.0.0.1:{cluster.free_port()}" for _ in range(2))
-    router_options = ["--etcd-listen", etcd_grpc, "--etcd-http-listen", etcd_json]
+    etcd_port, etcd_json = cluster.free_port(), f"127.0.0.1:{cluster.free_port()}"
+    router_options = ["--etcd-listen", f"127.0.0.1:{etcd_port}", "--etcd-http-listen", etcd_json]
     with cluster.Cluster(nodes=3, split_keys=f"{gateway.SPLIT_KEYS},{SPLIT_KEYS}", schedulers=True,
                          node_options=NODE_OPTIONS, router_options=router_options) as servers:
         for name, value in SETTINGS.items():
             servers.admin("settings", "set", name, value)
         kv, services = cluster.generated_client(servers.directory)
-        with (cluster.grpc_channel(servers.router_address) as channel,
-              cluster.grpc_channel(etcd_grpc) as etcd_channel):
+        with cluster.grpc_channel(servers.router_address) as channel:
             client = Client(kv, services.KeyValueStub(channel), REQUEST_WINDOW_S / 2)
             soak = Soak(servers, client, arguments)
-            soak.run(gateway.Gateway(client, etcd_json), Renewer(servers.directory, etcd_channel))
+            soak.run(gateway.Gateway(client, etcd_json), Renewer(servers.directory, etcd_port))
         if soak.failures:
             servers.print_tails()
         return 0 if soak.report() else 1
