@@ -64,6 +64,7 @@ func updater(client *clientv3.Client, key string) func() {
 // The watcher spends an equal part of the measured time at each endpoint.
 func watchedPut(client *clientv3.Client, pinned []*clientv3.Client) func() {
 	var watch clientv3.WatchChan
+	var next int64 // without it, a member that lags would repeat the last event
 	from, at, cancel := time.Now().Add(*warmUp), -1, func() {}
 	return func() {
 		due := int(time.Since(from) * time.Duration(len(pinned)) / *duration)
@@ -72,13 +73,14 @@ func watchedPut(client *clientv3.Client, pinned []*clientv3.Client) func() {
 			at++
 			watching, end := context.WithCancel(ctx)
 			watch, cancel = pinned[at].Watch(watching, prefix, clientv3.WithPrefix(),
-				clientv3.WithPrevKV(), clientv3.WithCreatedNotify()), end
+				clientv3.WithPrevKV(), clientv3.WithCreatedNotify(), clientv3.WithRev(next)), end
 			<-watch
 		}
 		revision := must(client.Put(ctx, keyOf(rand.Intn(keys)), randomValue())).Header.Revision
 		if got := <-watch; len(got.Events) != 1 || got.Events[0].Kv.ModRevision != revision {
 			log.Fatalf("expected the event of revision %d, but got %v", revision, got)
 		}
+		next = revision + 1
 	}
 }
 
