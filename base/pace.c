@@ -14,8 +14,14 @@ static void begin_sample(struct pace *pace, uint64_t now_us) {
     pace->done = 0;
 }
 
+static void begin_queue(struct pace *pace, uint64_t now_us) {
+    bool is_trusted = pace->doubts == 0 && now_us <= pace->busy_us + PACE_TRUST_US;
+    if (pace->rate_per_s > 0 && !is_trusted) pace->doubts = PACE_WHILES_TO_TRUST;
+    begin_sample(pace, now_us);
+}
+
 void pace_enter(struct pace *pace, uint64_t work, uint64_t now_us) {
-    if (pace->queued == 0) begin_sample(pace, now_us);
+    if (pace->queued == 0) begin_queue(pace, now_us);
     pace->queued += work;
 }
 
@@ -28,11 +34,18 @@ void pace_clear(struct pace *pace) {
     pace->queued = 0;
 }
 
+static void note_busy_while(struct pace *pace, uint64_t now_us) {
+    if (pace->rate_per_s == 0) pace->doubts = PACE_WHILES_TO_TRUST;
+    if (pace->doubts > 0) pace->doubts--;
+    pace->busy_us = now_us;
+}
+
 /* Halfway to what was measured: one slow write must not shut the door, and a server that has become
  * slow must be known as such within a few whiles. */
 static void end_sample(struct pace *pace, uint64_t now_us) {
     uint64_t rate = rate_of(pace->done, now_us - pace->since_us);
     bool kept_busy = pace->queued_then >= pace->done;
+    if (kept_busy) note_busy_while(pace, now_us);
     if (rate == 0) rate = 1;
     if (rate > pace->rate_per_s && pace->rate_per_s > 0)
         pace->rate_per_s += (rate - pace->rate_per_s + 1) / 2;
@@ -73,7 +86,7 @@ void pace_allow_for_bursts(struct pace *pace, uint64_t round_us) {
 uint64_t pace_wait_us(const struct pace *pace, uint64_t now_us) {
     if (pace->queued == 0) return 0;
     uint64_t wait_us = 0;
-    if (pace->rate_per_s > 0)
+    if (pace->rate_per_s > 0 && pace->doubts == 0)
         wait_us = (uint64_t)((double)pace->queued * 1e6 / (double)pace->rate_per_s);
     uint64_t stands_us = now_us > pace->since_us ? now_us - pace->since_us : 0;
     if (stands_us >= PACE_STALL_US && stands_us > wait_us) wait_us = stands_us;

@@ -42,15 +42,61 @@ Test(base_pace, an_idle_server_is_not_slow) {
     cr_assert_eq(pace_wait_us(&pace, now_us), 0);
 }
 
+/* Protects a new server that serves in batches: the first of a batch ends a while alone. */
+Test(base_pace, one_slow_while_refuses_nobody) {
+    struct pace pace = {0};
+    for (int i = 0; i < 48; i++)
+        pace_enter(&pace, 100, SECOND);
+    uint64_t now_us = SECOND;
+    for (int i = 0; i < 3; i++) {
+        pace_serve(&pace, 100, now_us += 150000);
+        cr_assert_eq(pace_wait_us(&pace, now_us), 0);
+    }
+    pace_serve(&pace, 100, now_us += 150000); /* It is slow indeed. */
+    cr_assert_geq(pace_wait_us(&pace, now_us), 44 * UINT64_C(150000));
+}
+
+/* Each of `count` requests that came together takes a second. Returns when all are done. */
+static uint64_t stall(struct pace *pace, uint64_t now_us, uint32_t count) {
+    for (uint32_t i = 0; i < count; i++)
+        pace_enter(pace, 100, now_us);
+    for (uint32_t i = 0; i < count; i++)
+        pace_serve(pace, 100, now_us += SECOND);
+    return now_us;
+}
+
+/* Protects bursts on a quiet server: its stalls do not add up to a rate. */
+Test(base_pace, separate_hiccups_prove_nothing) {
+    struct pace pace = {0};
+    uint64_t now_us = SECOND;
+    for (int i = 0; i < 10; i++)
+        now_us = stall(&pace, now_us + SECOND, 3);
+    pace_enter(&pace, 100000, now_us);
+    cr_assert_eq(pace_wait_us(&pace, now_us), 0);
+}
+
+/* Protects the same after a real slowdown: a light load can never show that it is over. */
+Test(base_pace, a_rate_is_doubted_when_it_is_old) {
+    struct pace pace = {0};
+    uint64_t ended_us = stall(&pace, SECOND, 10), now_us = ended_us;
+    for (; now_us <= ended_us + PACE_TRUST_US; now_us += SECOND) {
+        pace_enter(&pace, 100, now_us);
+        cr_assert_gt(pace_wait_us(&pace, now_us), 0);
+        pace_serve(&pace, 100, now_us + 1000);
+    }
+    pace_enter(&pace, 100000, now_us);
+    cr_assert_eq(pace_wait_us(&pace, now_us), 0);
+    pace_withdraw(&pace, 100000);
+    now_us = serve_steadily(&pace, now_us, 100000, 1000, UINT64_C(5) * PACE_SAMPLE_US);
+    cr_assert_gt(pace_wait_us(&pace, now_us), SECOND / 2, "a standing queue confirms it again");
+}
+
 /* Protects the recovery from a stall, after which requests are admitted one at a time. */
 Test(base_pace, one_quick_request_lifts_a_rate_from_a_stall) {
     struct pace pace = {0};
-    for (int i = 0; i < 2; i++)
-        pace_enter(&pace, 100, SECOND);
-    pace_serve(&pace, 100, 2 * SECOND);
-    pace_serve(&pace, 100, 6 * SECOND);
+    (void)stall(&pace, SECOND, 5);
     pace_enter(&pace, 100, 7 * SECOND);
-    cr_assert_eq(pace_wait_us(&pace, 7 * SECOND), 4 * SECOND);
+    cr_assert_eq(pace_wait_us(&pace, 7 * SECOND), SECOND);
     pace_serve(&pace, 100, 7 * SECOND + 1000);
     pace_enter(&pace, 100, 8 * SECOND);
     cr_assert_eq(pace_wait_us(&pace, 8 * SECOND), PACE_SAMPLE_US);
