@@ -216,10 +216,11 @@ Test(rpc_kv, a_lost_pipe_comes_back_and_tells_what_it_may_have_lost) {
 }
 
 /* A node opens its port before placement has said who it is: whoever calls then is refused at once,
- * on either way in, and the router beside the store that is to come hears of nothing. */
+ * on either way in, and the router beside the store that is to come hears of nothing. A unary read
+ * would be repeated until its deadline, which may cut the last attempt short. */
 Test(rpc_kv, nothing_reaches_a_router_that_is_not_ready) {
     static const char *const key[] = {"a"};
-    struct waiting read;
+    struct waiting early, read;
     struct router_view before, after;
     for (int unary = 0; unary < 2; unary++) {
         const struct kv_client_config config = {
@@ -227,9 +228,12 @@ Test(rpc_kv, nothing_reaches_a_router_that_is_not_ready) {
         kv_service_set_ready(service, false);
         client = kv_client_new(suite_user_loop(loop), &config);
         router_view(fake.router, &before);
-        ask_keys(key, 1, &read);
-        cr_assert_eq(read.answer.code, ROUTER_UNAVAILABLE);
-        cr_assert(strstr(read.answer.text, "is starting"), "%s", read.answer.text);
+        if (unary)
+            ask_put("a", "1", &early);
+        else
+            ask_keys(key, 1, &early);
+        cr_assert_eq(early.answer.code, ROUTER_UNAVAILABLE, "%s", early.answer.text);
+        cr_assert(strstr(early.answer.text, "is starting"), "%s", early.answer.text);
         router_view(fake.router, &after);
         cr_assert_eq(after.refreshes_total, before.refreshes_total);
         kv_service_set_ready(service, true);
