@@ -1,11 +1,9 @@
 # The systems that the archive is tried in. Each is made once, as $cache/bare-NAME.
 # shellcheck shell=bash disable=SC2154 # ./dev, common.sh and fill_cache set the shared variables
 
-# shellcheck disable=SC2016 # apt expands it
 bootstrap_debian() {
     local mirror
-    mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Label: Debian' | sort -u | head -n 1)
-    [[ -n $mirror ]] || die "apt knows no source of Debian; add one, and run apt-get update"
+    mirror=$(debian_mirror) || exit
     say "Installing a bare Debian ${entry##*-}, once; the log is $log"
     unshare --mount debootstrap --variant=minbase "${entry##*-}" "$entry/root" "$mirror" >>"$log" 2>&1 ||
         die "debootstrap has failed; see the end of $log"

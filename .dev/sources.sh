@@ -47,6 +47,12 @@ source_lists() { # directory
         sed -nE "s/^deb ((\[[^]]*\] )?[^ ]+ $codename(-updates|-security)? .*)/deb-src \1/p" >"$1/parts/others.list"
 }
 
+# shellcheck disable=SC2016 # apt expands it
+debian_mirror() {
+    apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Label: Debian' | sort -u | grep -m 1 . ||
+        die "apt knows no source of Debian; add one, and run apt-get update"
+}
+
 apt_apart() { # what apt-get is to do...
     apt-get -q -o Dir::Etc::sourcelist=/dev/null -o "Dir::Etc::sourceparts=$PWD/apt/parts" \
         -o "Dir::State::lists=$PWD/apt/lists" -o APT::Sandbox::User= "$@" >>"$log" 2>&1

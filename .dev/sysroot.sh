@@ -1,4 +1,4 @@
-# Debian's libraries for arm64, unpacked into the cache. The system's apt and dpkg never learn of them.
+# Debian's libraries for arm64, and qemu, in the cache. The system's apt and dpkg never learn of them.
 # shellcheck shell=bash disable=SC2154 # ./dev, common.sh and fill_cache set the shared variables
 
 sysroot_libraries=usr/lib/aarch64-linux-gnu
@@ -63,4 +63,24 @@ arm64_entry() {
         "$(installed_version libgrpc-dev)" "$(cat "${patch:-/dev/null}")" "$mended_flags" \
         "$(declare -f unpack_arm64_packages compile_mended_file)")
     fill_cache "$entry" make_sysroot && echo "$entry"
+}
+
+# Debian 13's is a static program. Debian 12's aborts in a child that starts threads, as the crash
+# tests do.
+unpack_qemu() {
+    local mirror
+    mirror=$(debian_mirror) || exit
+    say "Downloading Debian 13's qemu, once; the log is $log"
+    mkdir -p apt/parts apt/lists/partial
+    echo "deb $mirror trixie main" >apt/parts/trixie.list
+    apt_apart -o "Dir::Cache=$PWD/apt" update &&
+        apt_apart -o "Dir::Cache=$PWD/apt" download qemu-user/trixie &&
+        dpkg-deb --extract qemu-user_*.deb all && mv all/usr/bin/qemu-aarch64 "$entry/"
+}
+
+# Prints the program's path; downloads it if it is missing.
+qemu_for_arm64() {
+    local entry
+    entry=$(cache_entry qemu trixie)
+    fill_cache "$entry" unpack_qemu && echo "$entry/qemu-aarch64"
 }

@@ -10,13 +10,13 @@ command_help() {
 ./dev arm64 run COMMAND...       any command, during which programs for arm64 can be started
 
 Compiles with Debian's cross compiler over Debian's libraries for arm64, which are unpacked into
-the cache. The build is not optimised and not for use: on an arm64 machine, use the other commands.
+the cache, as is qemu. The build is only for tests: on an arm64 machine, use the other commands.
 qemu keeps this machine's order of memory accesses, so it shows no fault that needs a weaker one.
 
 Tests and the demo start programs themselves, so the kernel must hand those to qemu. Unless it does
 already, that is arranged in a user namespace, which needs Linux 6.7 and changes nothing outside.
 
-docs/internals/testing.md lists the tests that fail because of qemu.
+All unit tests take about 25 minutes on two cores.
 
     ./dev arm64 run build/arm64/tests/base/test_base --filter 'base_codec/*'
 TEXT
@@ -35,11 +35,12 @@ starts_arm64_programs() {
 
 # Runs this command again where the kernel hands programs for arm64 to qemu.
 restart_with_qemu() { # the command's arguments...
-    local rule namespace=(unshare --user --map-root-user --mount)
+    local qemu rule namespace=(unshare --user --map-root-user --mount)
     # shellcheck disable=SC2016 # for the inner shell
     local register='mount -t binfmt_misc none /proc/sys/fs/binfmt_misc &&
         printf %s "$0" >/proc/sys/fs/binfmt_misc/register && exec "$@"'
-    rule=":arm64:M::$arm64_magic:$arm64_mask:$(command -v qemu-aarch64):P"
+    qemu=$(qemu_for_arm64) || exit
+    rule=":arm64:M::$arm64_magic:$arm64_mask:$qemu:P"
     [[ -z ${DEV_UNDER_QEMU:-} ]] || die "qemu-aarch64 cannot start $QEMU_LD_PREFIX/lib/ld-linux-aarch64.so.1"
     "${namespace[@]}" sh -c "$register" "$rule" true ||
         die "no user namespace with a binfmt_misc of its own can be had here (Linux 6.7 has them); install qemu-user-binfmt, which serves the whole machine"
@@ -49,7 +50,7 @@ restart_with_qemu() { # the command's arguments...
 build_arm64() { # targets...
     use_compiler_cache
     configure arm64 gcc "--cross-file=$arm64/sysroot.ini" --cross-file=.dev/arm64.ini -Dpkg_config_path= \
-        -Doptimization=0 -Ddebug=false -Dc_link_args=-fuse-ld=gold >&2 || die "configuring failed; see above"
+        -Doptimization=2 -Ddebug=false -Dc_link_args=-fuse-ld=gold >&2 || die "configuring failed; see above"
     ninja -C build/arm64 "$@" >&2 || die "the build failed; see above"
 }
 
@@ -63,7 +64,9 @@ test_arm64() { # meson's names of tests, and its options...
     build_arm64
     # shellcheck disable=SC2046 # the names are words
     [[ $# -gt 0 ]] || set -- $(compiled_tests)
-    CRITERION_JOBS=1 meson test -C build/arm64 --no-rebuild --timeout-multiplier 20 "$@"
+    # Many tests mostly wait.
+    CRITERION_JOBS=1 MESON_TESTTHREADS=$(($(nproc) + 1)) \
+        meson test -C build/arm64 --no-rebuild --timeout-multiplier 20 "$@"
 }
 
 demo_arm64() { # the demo's options...
@@ -81,7 +84,7 @@ command_run() {
     need "$packages_build $packages_arm64"
     arm64=$(arm64_entry) || exit
     export QEMU_LD_PREFIX=$arm64/sysroot
-    export G_SLICE=always-malloc # or qemu 7.2 may hang in its allocator after a fork
+    export QEMU_CPU=neoverse-n1 # the default has vector instructions, which libc uses and qemu is slow at
     starts_arm64_programs || restart_with_qemu "$@"
     case ${1:-} in
     "") demo_arm64 && test_arm64 ;;

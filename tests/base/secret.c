@@ -3,6 +3,7 @@
 
 #include <criterion/criterion.h>
 #include <stdio.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -22,7 +23,18 @@ static bool is_dumped(const void *address) {
     return dumped;
 }
 
+/* qemu takes the advice and drops it. */
+static bool shows_advice(void) {
+    void *page = mmap(NULL, 1, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    cr_assert_neq(page, MAP_FAILED);
+    cr_assert_eq(madvise(page, 1, MADV_DONTDUMP), 0);
+    bool shows = !is_dumped(page);
+    cr_assert_eq(munmap(page, 1), 0);
+    return shows;
+}
+
 Test(secret, is_left_out_of_core_files) {
+    if (!shows_advice()) cr_skip_test("this system does not show MADV_DONTDUMP");
     struct secret secret = secret_from_slice(SLICE_LITERAL("sesame"));
     cr_expect_str_eq((const char *)secret.data, "sesame");
     cr_expect_not(is_dumped(secret.data));
