@@ -44,7 +44,6 @@ signs_of() { # package
     protobuf-compiler) echo program:protoc ;;
     protobuf-compiler-grpc) echo program:grpc_python_plugin ;;
     protoc-gen-go-*) echo program:protoc-gen-go ;;
-    qemu-user) echo program:qemu-aarch64 ;;
     systemd) echo program:systemd-analyze ;;
     systemd-container) echo program:systemd-nspawn ;;
     *) echo "program:$1" ;;

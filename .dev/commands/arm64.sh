@@ -84,6 +84,7 @@ command_run() {
     need "$packages_build $packages_arm64"
     arm64=$(arm64_entry) || exit
     export QEMU_LD_PREFIX=$arm64/sysroot
+    export G_SLICE=always-malloc # or qemu 7.2, where that is registered, may hang after a fork
     export QEMU_CPU=neoverse-n1 # the default has vector instructions, which libc uses and qemu is slow at
     starts_arm64_programs || restart_with_qemu "$@"
     case ${1:-} in
