@@ -24,7 +24,7 @@
 /* Nothing has left for so long although something waits: the server stands, and a rate that was
  * measured before says nothing. */
 #define PACE_STALL_US 200000u
-/* So many busy whiles confirm a rate, for so long after the last one. */
+/* So many busy whiles confirm a rate, also for queues that begin so soon after the last one. */
 #define PACE_WHILES_TO_TRUST 3u
 #define PACE_TRUST_US 10000000u
 /* Who is refused is told to wait between these: longer, while many are refused for each served. */

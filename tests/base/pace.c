@@ -118,7 +118,7 @@ Test(base_pace, quick_bursts_lift_a_rate_from_a_stall) {
     uint32_t admitted = 0;
     for (uint64_t burst = 1; burst <= 10; burst++) {
         uint32_t before = admitted;
-        admitted = serve_burst(&pace, burst * SECOND, 1000);
+        admitted = serve_burst(&pace, burst * SECOND / 2, 1000);
         if (before > 1) cr_assert_leq(admitted, 2 * before, "one quick batch proves little");
     }
     cr_assert_eq(admitted, 1000);
