@@ -3,6 +3,7 @@
 
 # Takes about 15 s.
 
+import concurrent.futures
 import contextlib
 import os
 import sys
@@ -92,9 +93,13 @@ class Memory(unittest.TestCase):
                 self.assertEqual(error.code(), grpc.StatusCode.RESOURCE_EXHAUSTED)
                 return "the last progress" in error.details()
             return False
-        for stream in stalled[20:]:
-            stream.cancel()
-        self.assertTrue(any(map(told, stalled[:20])))
+        # Any of them may be the one that was ended. It has the least left to read.
+        with concurrent.futures.ThreadPoolExecutor(len(stalled)) as pool:
+            reads = concurrent.futures.as_completed([pool.submit(told, each) for each in stalled])
+            was_told = any(read.result() for read in reads)
+            for stream in stalled:
+                stream.cancel()
+        self.assertTrue(was_told)
         for ordered in (False, True):
             self.read_all(store, before, ordered)
 
