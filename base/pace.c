@@ -11,7 +11,7 @@ static uint64_t rate_of(uint64_t work, uint64_t us) {
 static void begin_sample(struct pace *pace, uint64_t now_us) {
     pace->since_us = now_us;
     pace->queued_then = pace->queued;
-    pace->done = 0;
+    pace->done = pace->done_requests = 0;
 }
 
 static void begin_queue(struct pace *pace, uint64_t now_us) {
@@ -36,6 +36,7 @@ void pace_clear(struct pace *pace) {
 
 static void note_busy_while(struct pace *pace, uint64_t now_us) {
     if (pace->rate_per_s == 0) pace->doubts = PACE_WHILES_TO_TRUST;
+    if (pace->done_requests >= PACE_REQUESTS_TO_TRUST) pace->doubts = 0;
     if (pace->doubts > 0) pace->doubts--;
     pace->busy_us = now_us;
 }
@@ -70,6 +71,7 @@ static void end_short_sample(struct pace *pace, uint64_t last_work) {
 void pace_serve(struct pace *pace, uint64_t work, uint64_t now_us) {
     pace_withdraw(pace, work);
     pace->done += work;
+    pace->done_requests++;
     pace->served++;
     if (now_us >= pace->since_us + PACE_SAMPLE_US)
         end_sample(pace, now_us);

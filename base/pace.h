@@ -9,8 +9,8 @@
  * whose rate is not known yet is not held to any.
  *
  * One while can be wrong a hundredfold: a hiccup, or the first request of a batch, which ends it
- * alone. So a wait is predicted from a rate only after the same queue has kept the server busy for
- * several whiles. That lapses, because a light load cannot show that a slow time is over.
+ * alone. So a wait is predicted from a rate only after a busy while of many requests, or several
+ * busy whiles of one queue. That lapses, because a light load cannot show that a slow time is over.
  *
  * Nothing here reads a clock; the owner hands in the time. A zeroed pace is a valid, empty one. */
 #ifndef FLOTILLA_BASE_PACE_H
@@ -24,7 +24,9 @@
 /* Nothing has left for so long although something waits: the server stands, and a rate that was
  * measured before says nothing. */
 #define PACE_STALL_US 200000u
-/* So many busy whiles confirm a rate, also for queues that begin so soon after the last one. */
+/* One busy while of so many requests confirms a rate, as do several of fewer. It then holds for
+ * queues that begin so soon after the last one. */
+#define PACE_REQUESTS_TO_TRUST 16u
 #define PACE_WHILES_TO_TRUST 3u
 #define PACE_TRUST_US 10000000u
 /* Who is refused is told to wait between these: longer, while many are refused for each served. */
@@ -38,7 +40,7 @@ struct pace {
     uint64_t busy_us;    /* when the last while ended in which it never lacked work */
     uint32_t doubts;     /* how many more of those it takes until the rate predicts a wait */
     /* The while under way: since when, what waited then, what has left since, done. */
-    uint64_t since_us, queued_then, done;
+    uint64_t since_us, queued_then, done, done_requests;
     /* Since retry_since_us: how many were refused and served. */
     uint64_t retry_since_us;
     uint32_t refused, served;

@@ -56,6 +56,13 @@ Test(base_pace, one_slow_while_refuses_nobody) {
     cr_assert_geq(pace_wait_us(&pace, now_us), 44 * UINT64_C(150000));
 }
 
+/* Protects a burst of transactions from being taken whole, and failing late. */
+Test(base_pace, one_busy_while_of_many_requests_is_enough) {
+    struct pace pace = {0};
+    uint64_t now_us = serve_steadily(&pace, SECOND, 100000, 1000, PACE_SAMPLE_US * 5 / 2);
+    cr_assert_eq(pace_wait_us(&pace, now_us), SECOND);
+}
+
 /* Each of `count` requests that came together takes a second. Returns when all are done. */
 static uint64_t stall(struct pace *pace, uint64_t now_us, uint32_t count) {
     for (uint32_t i = 0; i < count; i++)

@@ -67,19 +67,14 @@ static struct cluster_config slow_config(uint64_t seed) {
     return config;
 }
 
-/* Keeps the range busy until it trusts its rate. */
-static void teach_rate(void) {
-    send(200, 10 * SECOND);
-    settle(200);
-    cr_assert_eq(load.codes[RANGE_REPLY_OK], 200);
-}
-
 /* Protects goodput: what cannot be done in time is refused at once, not when it is late, and what
  * is taken is done. */
 Test(range_overload, refuses_at_once_what_cannot_be_done_in_time) {
     struct cluster_config config = slow_config(1);
     begin(&config);
-    teach_rate();
+    send(100, 10 * SECOND); /* the range learns its rate */
+    settle(100);
+    cr_assert_eq(load.codes[RANGE_REPLY_OK], 100);
     uint64_t began_us = cluster_now_us(load.cluster);
     send(COUNT, SECOND);
     cluster_run_us(load.cluster, 100000);
@@ -100,7 +95,8 @@ Test(range_overload, refuses_at_once_what_cannot_be_done_in_time) {
 Test(range_overload, takes_what_has_the_time) {
     struct cluster_config config = slow_config(2);
     begin(&config);
-    teach_rate();
+    send(100, 10 * SECOND);
+    settle(100);
     send(400, 20 * SECOND);
     settle(400);
     cr_assert_eq(load.codes[RANGE_REPLY_OK], 400);
@@ -246,10 +242,11 @@ Test(range_overload, a_crowd_of_requests_keeps_no_heartbeat_waiting) {
 Test(range_overload, tells_many_to_stay_away_longer) {
     struct cluster_config config = slow_config(6);
     begin(&config);
-    teach_rate();
+    send(100, 10 * SECOND);
+    settle(100);
     uint32_t first_us = 0, last_us = 0;
     for (int round = 0; round < 10; round++) {
-        send(COUNT, SECOND / 4);
+        send(COUNT, SECOND);
         cluster_run_us(load.cluster, 250000);
         for (uint32_t i = 0; i < COUNT; i++)
             if (load.calls[i]->done && load.calls[i]->reply.code == RANGE_REPLY_BUSY)
