@@ -96,10 +96,11 @@ class Memory(unittest.TestCase):
         # Any of them may be the one that was ended. It has the least left to read.
         with concurrent.futures.ThreadPoolExecutor(len(stalled)) as pool:
             reads = concurrent.futures.as_completed([pool.submit(told, each) for each in stalled])
-            was_told = any(read.result() for read in reads)
-            for stream in stalled:
-                stream.cancel()
-        self.assertTrue(was_told)
+            try:
+                self.assertTrue(any(read.result() for read in reads))
+            finally:
+                for stream in stalled:
+                    stream.cancel()
         for ordered in (False, True):
             self.read_all(store, before, ordered)
 
