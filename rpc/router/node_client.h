@@ -40,7 +40,8 @@ struct slice rpc_node_client_advertised(const struct rpc_node_client *client, ui
  * before the first address is set. */
 void rpc_node_client_set_store(struct rpc_node_client *client, uint64_t node_id,
                                struct range_store *store);
-/* The store stops: its node is down from now on. Before range_store_free. */
+/* The store stops: it takes and answers nothing from now on. The router is not told, so that its
+ * calls stay open until the server ends them all alike. Before range_store_free. */
 void rpc_node_client_unset_store(struct rpc_node_client *client);
 
 /* Over the direct link to the node; while that has been down for a while, over a relay, which is

@@ -34,5 +34,4 @@ void rpc_node_client_unset_store(struct rpc_node_client *client) {
     client->store = NULL;
     rpc_local_session_close(client->session);
     client->session = NULL;
-    router_node_down(client->router, client->local_node, rpc_loop_now_us(client->loop));
 }

@@ -10,6 +10,7 @@ import unittest
 
 import cluster
 from cluster import Cluster, wait_until
+from metrics import Growth
 
 cluster.need_binary()
 try:
@@ -123,9 +124,15 @@ class Shutdown(unittest.TestCase):
         self.assertEqual(router.wait(), 0)
 
     def test_writes_that_outlast_the_drain_are_unknown(self):
+        """They mostly pause in their router. Of a crowd, some are at the store as it stops."""
         for server in (self.c.router, self.c.nodes[0]):
+            _, store = self.connect(server)
             _, _, unary, pipe, _ = self.stall_writes(server)
+            taken = Growth("rpc_server_calls_open", server)
+            crowd = [store.Put.future(self.put(b"%d" % i), timeout=60) for i in range(500)]
+            taken.wait(len(crowd))
             self.assertEqual(server.stop(), 0)
+            self.assertEqual({call.code() for call in crowd}, {UNAVAILABLE})
             self.expect_stop(unary, "is unknown")
             self.assertEqual(self.read_until_stop(pipe, "is unknown"), [])
             self.assertIn("rpc_drain_incomplete", server.log())
