@@ -215,10 +215,12 @@ longer, or the key keeps its history.
 
 Runs reservations, transfers, interactive transactions, holds on one counter, 5,000 renewed leases,
 a queue, watchers, scans and deletions at once, while ranges split and merge and nodes are killed.
-The live data stays constant. Verifies it, and draws rate, p99, processor time, memory, disk and
-ranges into build/benchmarks/soak.svg. Exit code 1 when data is wrong, or one of those figures
-drifts by a fifth in the second half. A feed and a continuous backup run throughout. The backup is
-pruned, and at the end restored and compared.
+The live data stays constant. Verifies it, and draws rate, p99, processor time, bytes written,
+memory, disk and ranges into build/benchmarks/soak.svg. Exit code 1 when data is wrong, or one of
+those figures drifts by a fifth in the second half. p99 follows the machine's speed, so it is judged
+as a ratio to the latency of a fresh cluster. That needs idle processors: on two cores, use --pace
+0.25. A feed and a continuous backup run throughout. The backup is pruned, and at the end restored
+and compared.
 TEXT
     if [[ ${1:-} == compare || ${1:-} == waits ]] || is_experiment "${1:-}"; then return; fi
     help_of_program "$flotilla" bench "$@"

@@ -30,7 +30,8 @@ class HotHolds:
     def tasks(self) -> list[Task]:
         self.client.must_write(self.client.kv.Operation(key=self.FREE, put=b"%d" % self.SEATS))
         return [Task("audits", 0.5, self.audit)] + [
-            Task("holds", 8, functools.partial(self.buy, journal)) for journal in self.journals]
+            Task("holds", 8, functools.partial(self.buy, journal), paced=False)
+            for journal in self.journals]
 
     def call(self, method: Callable[..., Any], *operations: Any, **fields: Any) -> Any:
         kv = self.client.kv

@@ -21,6 +21,7 @@ class Task(NamedTuple):
     name: str
     per_s: float
     step: Callable[[], None]
+    paced: bool = True  # --pace multiplies its rate
 
 
 class Load(Protocol):

@@ -78,16 +78,17 @@ class RenewedLeases:
     RENEWED_PER_STEP, GRANTED_PER_STEP = 250, 20
     LATE_S_MAX = 40
 
-    def __init__(self, client: Client, renewer: Renewer, pace: float) -> None:
+    def __init__(self, client: Client, renewer: Renewer) -> None:
         self.client, self.renewer = client, renewer
-        self.share = max(int(self.COUNT * pace / self.THREADS), 1)
+        self.share = self.COUNT // self.THREADS
         self.safe_until_s: dict[int, float] = {}  # counted from before the call was sent
         self.present_count = 0  # of keys, at the last audit
 
     def tasks(self) -> list[Task]:
-        per_s = self.COUNT / self.THREADS / self.RENEWED_PER_STEP / self.RENEWAL_S
+        per_s = self.share / self.RENEWED_PER_STEP / self.RENEWAL_S
         return [Task("audits", 0.1, self.audit)] + [
-            Task("batches of renewals", per_s, functools.partial(self.step, collections.deque()))
+            Task("batches of renewals", per_s, functools.partial(self.step, collections.deque()),
+                 paced=False)
             for _ in range(self.THREADS)]
 
     def step(self, own: collections.deque[int]) -> None:

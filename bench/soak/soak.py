@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Runs everything at once on three nodes, of which one is killed every few minutes, while the live
-data stays constant. Verifies the data, and fails if any figure drifts in the second half."""
+data stays constant. Verifies the data, and fails if rate, cost or size drift in the second half, or
+latency does against that of a fresh cluster."""
 
 import argparse
 import json
@@ -22,14 +23,15 @@ import gateway  # noqa: E402
 import trend  # noqa: E402
 from agents import ContinuousBackup, Feed  # noqa: E402
 from client import Client, say  # noqa: E402
+from control import Control  # noqa: E402
 from hot_holds import HotHolds  # noqa: E402
 from loads import LOADS, SPLIT_KEYS, Load, Task  # noqa: E402
 from renewals import RenewedLeases, Renewer  # noqa: E402
 from watchers import StalledWatcher, Watcher  # noqa: E402
 
-DRIFT_MAX = 0.2
 RETENTION_S = 30
 REQUEST_WINDOW_S = 60
+PATIENCE_S = REQUEST_WINDOW_S / 2
 DOWN_S = 5
 SAMPLES_MIN = 24
 BASES = 10  # that the backup takes in a run
@@ -44,8 +46,8 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--minutes", type=float, default=30, help="default 30")
     parser.add_argument("--kill-every-s", type=float, default=180, help="default 180")
     parser.add_argument("--pace", type=float, default=1,
-                        help="multiplies the 5,000 renewed leases and the rate of all loads, about "
-                        "400 a second; default 1")
+                        help="multiplies the rate of operations, about 400 a second, except for "
+                        "the holds and the renewals of the 5,000 leases; default 1")
     parser.add_argument("--out", default=str(ROOT / "build" / "benchmarks"),
                         help="where soak.svg and soak.json go; default build/benchmarks")
     arguments = parser.parse_args()
@@ -76,14 +78,16 @@ def disk_mib(directory: str) -> float:
 
 
 class Soak:
-    def __init__(self, servers: Any, client: Client, arguments: argparse.Namespace) -> None:
+    def __init__(self, servers: Any, client: Client, control: Control,
+                 arguments: argparse.Namespace) -> None:
         self.servers, self.client, self.arguments = servers, client, arguments
+        self.control = control
         self.over = threading.Event()
         self.failures: list[str] = []
         self.samples: list[trend.Sample] = []
         self.kills_s: list[float] = []
         self.processes_lock = threading.Lock()
-        self.processor_s: dict[int, float] = {}
+        self.counters: dict[tuple[str, int], float] = {}  # by name and pid, at the last sample
         self.start = client.must_write(client.kv.Operation(key=b"soak", put=b"begun"))
         self.backup = ContinuousBackup(servers, client, max(int(60 * arguments.minutes / BASES), 5))
         self.feed = Feed(servers, client, b"account/", self.start)
@@ -104,10 +108,9 @@ class Soak:
 
     def repeat(self, task: Task) -> None:
         """One step at a time. A task that has fallen behind makes up for a second at most."""
-        due = time.monotonic()
+        due, per_s = time.monotonic(), task.per_s * (self.arguments.pace if task.paced else 1)
         while True:
-            due = max(due + random.uniform(0.5, 1.5) / (task.per_s * self.arguments.pace),
-                      time.monotonic() - 1)
+            due = max(due + random.uniform(0.5, 1.5) / per_s, time.monotonic() - 1)
             if self.over.wait(max(0, due - time.monotonic())):
                 return
             began = time.monotonic()
@@ -140,36 +143,36 @@ class Soak:
 
     def agents_mib(self) -> float:
         with self.processes_lock:
-            running = [each for each in self.agents if each.child]
+            return sum(resident_mib(each) for each in self.agents if each.child)
+
+    def growth(self, name: str, counter: Callable[[Any], float]) -> float:
+        """Since the last sample, over the servers, the backup and the feed."""
+        with self.processes_lock:
+            running = [each for each in (*self.servers.processes(), *self.agents) if each.child]
             if ended := [each for each in running if not each.running()]:
                 raise RuntimeError(f"{ended[0].name} has ended by itself:\n{ended[0].tail()}")
-            return sum(map(resident_mib, running))
-
-    def processor_s_since(self) -> float:
-        with self.processes_lock:
-            running = [each for each in self.servers.processes() if each.child]
-            if ended := [each.name for each in running if not each.running()]:
-                raise RuntimeError(f"{ended[0]} has ended by itself")
-            before, self.processor_s = self.processor_s, {
-                each.child.pid: processor_s(each) for each in running}
-        return sum(used - before.get(pid, 0) for pid, used in self.processor_s.items())
+            now = {(name, each.child.pid): counter(each) for each in running}
+        grown = sum(count - self.counters.get(key, 0) for key, count in now.items())
+        self.counters.update(now)
+        return grown
 
     def sample(self) -> None:
         servers, now_s = self.servers, time.monotonic() - self.began
-        latencies_ms = sorted(self.client.tally.take_latencies_ms())
+        latencies_ms = self.client.tally.take_latencies_ms()
         elapsed_s = now_s - (self.samples[-1]["s"] if self.samples else 0)
+        operations = max(len(latencies_ms), 1)
         sample = {
             "s": now_s, "per_s": len(latencies_ms) / elapsed_s,
-            "p99_ms": latencies_ms[len(latencies_ms) * 99 // 100] if latencies_ms
-            else 1000 * elapsed_s,
-            "processor_us": 1e6 * self.processor_s_since() / max(len(latencies_ms), 1),
+            **trend.latencies(latencies_ms, self.control.tally.take_latencies_ms(), elapsed_s),
+            "processor_us": 1e6 * self.growth("processor", processor_s) / operations,
+            "written_bytes": self.growth("written", cluster.Process.written_bytes) / operations,
             "memory_mib": sum(map(resident_mib,
                                   (servers.nodes[0], servers.router, servers.placement))),
             "agents_mib": self.agents_mib(),
             "disk_mib": sum(disk_mib(servers.path(node.name)) for node in servers.nodes),
             "ranges": len(self.client.insist("admin status", servers.status)["ranges"])}
         if int(now_s / 60) > int((now_s - elapsed_s) / 60):
-            say("  ".join(f"{name} {value:.0f}" for name, value in sample.items()))
+            say("  ".join(f"{name} {value:.{int(value < 10)}f}" for name, value in sample.items()))
         self.samples.append(sample)
 
     def sample_to_the_end(self) -> None:
@@ -182,7 +185,7 @@ class Soak:
     def run(self, etcd: gateway.Gateway, renewer: Renewer) -> None:
         client, start = self.client, self.start
         loads: list[Load] = [
-            RenewedLeases(client, renewer, self.arguments.pace), HotHolds(client),
+            RenewedLeases(client, renewer), HotHolds(client),
             *(make(client) for make in LOADS), gateway.Updates(etcd), gateway.Leases(etcd)]
         watchers = [Watcher(client, b"account/", start, ordered=True),
                     Watcher(client, b"issuer/MUNI-77/exposure", start, ordered=False), self.feed]
@@ -190,7 +193,8 @@ class Soak:
         for watcher in watchers:
             self.thread(watcher.follow)
         threads = [self.thread(self.repeat, task) for load in loads for task in load.tasks()]
-        threads += [self.thread(self.sample_to_the_end), self.thread(self.prune_backup)]
+        threads += [self.thread(self.control.run, self.over), self.thread(self.sample_to_the_end),
+                    self.thread(self.prune_backup)]
         self.kill_nodes(stalled)
         for thread in threads:
             thread.join()
@@ -214,11 +218,12 @@ class Soak:
         tally, out = self.client.tally, pathlib.Path(self.arguments.out)
         figures = trend.second_half(self.samples) if len(self.samples) >= 4 else {}
         for name, figure in figures.items():
-            say(f"{trend.SERIES[name]:52}{figure['median']:10}  drift {figure['drift']:+.1%}")
-        flat = bool(figures) and all(abs(each["drift"]) < DRIFT_MAX for each in figures.values())
-        result = {"minutes": self.arguments.minutes, "kills": len(self.kills_s), **tally.findings,
-                  "flat": flat, "second_half": figures, "done": tally.done,
-                  "failures": self.failures}
+            say(f"{trend.SERIES[name]:52}{figure['median']:10}  drift {figure['drift']:+.1%}"
+                + ("" if name in trend.JUDGED else "  (not judged)"))
+        flat = bool(figures) and trend.flat(figures)
+        result = {"minutes": self.arguments.minutes, "pace": self.arguments.pace,
+                  "kills": len(self.kills_s), **tally.findings, "flat": flat,
+                  "second_half": figures, "done": tally.done, "failures": self.failures}
         out.mkdir(parents=True, exist_ok=True)
         (out / "soak.json").write_text(json.dumps({**result, "samples": self.samples}) + "\n")
         if figures:
@@ -239,8 +244,8 @@ def main() -> int:
             servers.admin("settings", "set", name, value)
         kv, services = cluster.generated_client(servers.directory)
         with cluster.grpc_channel(servers.router_address) as channel:
-            client = Client(kv, services.KeyValueStub(channel), REQUEST_WINDOW_S / 2)
-            soak = Soak(servers, client, arguments)
+            client = Client(kv, services.KeyValueStub(channel), PATIENCE_S)
+            soak = Soak(servers, client, Control(kv, services, PATIENCE_S), arguments)
             soak.run(gateway.Gateway(client, etcd_json), Renewer(servers.directory, etcd_port))
         if soak.failures:
             servers.print_tails()

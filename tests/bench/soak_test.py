@@ -67,7 +67,7 @@ class Judges(unittest.TestCase):
     def test_a_renewed_lease_that_has_lost_its_key(self):
         for rows, expected in (({renewals.key_of(7): b""}, set()), ({}, {"lost"})):
             store = Store(rows)
-            load = renewals.RenewedLeases(store, None, 1)
+            load = renewals.RenewedLeases(store, None)
             load.safe_until_s[7] = float("inf")
             load.audit()
             self.assertEqual(store.found(), expected, rows)
@@ -107,6 +107,21 @@ class Judges(unittest.TestCase):
         self.assertLess(abs(trend.drift(times, noisy)), 0.05)
         self.assertGreater(trend.drift(times, [v + at / 6 for at, v in zip(times, noisy)]), 0.2)
         self.assertLess(trend.drift(times, [v - at / 6 for at, v in zip(times, noisy)]), -0.2)
+
+    def test_latency_is_judged_against_the_control(self):
+        def flat(**growths):
+            samples = [{"s": at, **{name: 10 * (1 + growths.get(name, 0) * at / 180)
+                                    for name in trend.SERIES}} for at in range(180)]
+            return trend.flat(trend.second_half(
+                [{**each, **trend.latencies([each["p99_ms"]], [each["control_ms"]], 10)}
+                 for each in samples]))
+        self.assertTrue(flat())
+        self.assertTrue(flat(p99_ms=2, control_ms=2), "the machine slows down")
+        self.assertFalse(flat(p99_ms=0.7), "the cluster does")
+        self.assertFalse(flat(control_ms=-0.4), "it does, while the machine speeds up")
+        for name in ("per_s", "processor_us", "written_bytes", "memory_mib", "agents_mib",
+                     "disk_mib", "ranges"):
+            self.assertFalse(flat(p99_ms=2, control_ms=2, **{name: 0.7}), name)
 
 
 if __name__ == "__main__":
