@@ -220,7 +220,9 @@ class Soak:
         for name, figure in figures.items():
             say(f"{trend.SERIES[name]:52}{figure['median']:10}  drift {figure['drift']:+.1%}"
                 + ("" if name in trend.JUDGED else "  (not judged)"))
-        flat = bool(figures) and trend.flat(figures)
+        flat = bool(figures) and not trend.drifting(figures)
+        if drifting := [trend.SERIES[name] for name in trend.drifting(figures)]:
+            say(f"not flat: {'; '.join(drifting)}")
         result = {"minutes": self.arguments.minutes, "pace": self.arguments.pace,
                   "kills": len(self.kills_s), **tally.findings, "flat": flat,
                   "second_half": figures, "done": tally.done, "failures": self.failures}

@@ -50,8 +50,9 @@ def second_half(samples: list[Sample]) -> dict[str, dict[str, float]]:
             for name in SERIES}
 
 
-def flat(figures: dict[str, dict[str, float]]) -> bool:
-    return all(abs(figures[name]["drift"]) < DRIFT_MAX for name in JUDGED)
+def drifting(figures: dict[str, dict[str, float]]) -> list[str]:
+    return [name for name, figure in figures.items()
+            if name in JUDGED and abs(figure["drift"]) >= DRIFT_MAX]
 
 
 def draw(samples: list[Sample], kills_s: list[float], path: str) -> None:

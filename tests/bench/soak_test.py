@@ -112,7 +112,7 @@ class Judges(unittest.TestCase):
         def flat(**growths):
             samples = [{"s": at, **{name: 10 * (1 + growths.get(name, 0) * at / 180)
                                     for name in trend.SERIES}} for at in range(180)]
-            return trend.flat(trend.second_half(
+            return not trend.drifting(trend.second_half(
                 [{**each, **trend.latencies([each["p99_ms"]], [each["control_ms"]], 10)}
                  for each in samples]))
         self.assertTrue(flat())
