@@ -22,6 +22,7 @@ ADMIN = """
     schedulers list; schedulers resume balance-leaders; schedulers pause all
     settings set replace-after 30m; settings get; rules set --start r/ --end r0 --replicas 3
     rules get; rules check; user add ada; role add clerk; role grant clerk read a/
+    user limit ada --requests-per-s 100 --bytes-per-s 1MiB
     user grant ada clerk; user list; role list; user revoke ada clerk; role revoke clerk read a/
     user password ada --none; user remove ada; role remove clerk
     transfer --range 1 --to-node FOLLOWER; add-replica --range 1 --node SPARE
@@ -30,24 +31,27 @@ ADMIN = """
     node remove SPARE --no-wait; node undrain SPARE"""
 CLIENTS = """
     put k v; get k; get absent; scan; scan --count-only; watch k --after VERSION --limit 1
-    write --add n_1; write --add n_1_max_0; delete k; top --once"""
+    write --add n_1; write --add n_1_max_0; delete k; top --once
+    write --put once_1 --idempotency-key i --result r; write --put once_2 --idempotency-key i"""
 # ID is the lease or hold that was made last.
 TIMERS = """
     lease grant 1h; put leased v --lease ID; lease keep-alive ID --once; lease show ID; lease list
     lease revoke ID; put brief v --ttl 1h; hold reserve 1h --add n_1; hold list
-    hold confirm ID --put sold_1; hold reserve 1h --add n_2; hold release ID"""
+    hold confirm ID --put sold_1; hold reserve 1h --add n_2; hold release ID
+    hold reserve 1h --add n_3 --on-confirm add_m_3 --idempotency-key h --result r
+    hold extend ID 2h; hold show ID; hold confirm ID --keep n_2 --step-amount m_2; hold show ID"""
 COPIES = """
     backup run --to BACKUP --keep-history; put fed/a 1; put fed/a 2; delete fed/a
     backup run --to BACKUP --keep-history; backup list --from BACKUP; backup verify --from BACKUP
     backup prune --from BACKUP --keep 1d; restore --from BACKUP --prefix sold --into back/
     delete-span --prefix back/; feed list; admin holds list; admin upgrade status
-    admin upgrade finalize"""
+    admin upgrade finalize; restore --from BACKUP --prefix fed/ --missing-only"""
 FEED = "feed run audit --to - --prefix fed/ --previous --once"
 BENCHES = """
     hot-issuer --count 50 --issuers 8 --ledger LEDGER; verify --ledger LEDGER
     put --count 50 --keys 50; get --count 50 --keys 50"""
 VIEWS = ("overview", "nodes", "ranges", "keyspace", "load", "heat-map", "operators", "slow-writes",
-         "events")
+         "events", "contention", "leases", "routers")
 # Numbers of release d9f6cc8c that are strings, because JSON's readers would round them.
 STRINGS = ("json `admin status` .timestamp_next", "json `admin status` .timestamp_bound")
 TYPES = {dict: "object", list: "array", str: "string", bool: "boolean", int: "number",

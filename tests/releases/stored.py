@@ -21,6 +21,7 @@ import cluster
 import copies
 import timers
 from servers import Servers, has
+from spreading import split_reserved
 
 PASSWORD = "a password of the stored cluster"
 FOUNDED_MS = 7258118400000  # as in late_clock.c
@@ -53,7 +54,9 @@ class Client:
 
     def answer(self, method, request):
         answer = self.call(method, request)
-        return {name: str(getattr(answer, name)) for name in ANSWER_FIELDS if hasattr(answer, name)}
+        names = [name for name in ANSWER_FIELDS if hasattr(answer, name)]
+        names += ["result"] if getattr(answer, "result", None) else []
+        return {name: str(getattr(answer, name)) for name in names}
 
     def rows(self):
         found, start = [], b""
@@ -147,6 +150,13 @@ class Recorder:
         self.contents["transactions"].append(f"transaction-{tag}")
         self.bench("counterparties", tag)
 
+    def write_under_idempotency_keys(self, tag):
+        """Each user has its own keys, and a refusal is on record too."""
+        for user, name, delta in ("root", "done", 5), ("ada", "done", 5), ("root", "refused", 5000):
+            write = self.client.adding(b"", b"a/total", b"z/total", delta=delta)
+            write.idempotency_key, write.result = f"{name} {tag}".encode(), user.encode()
+            self.send(write, user)
+
     def add_user(self):
         servers = self.servers
         pathlib.Path(servers.path("password")).write_text(PASSWORD + "\n")
@@ -168,6 +178,9 @@ class Recorder:
                     self.add_user()
                 self.write_across_ranges(tag)
                 self.servers.admin("split", "--key", {"early": "a/f", "late": "z/f"}[tag])
+            if has("write", "--idempotency-key"):
+                self.write_under_idempotency_keys(tag)
+                split_reserved(self.servers, {"early": 1, "late": 2}[tag])
             if tag == "early":
                 midway()
                 self.servers.crash()

@@ -3,11 +3,12 @@
 import json
 
 import cluster
-from servers import must
+from servers import has, must
 
 TTL = "1000h"
 SEATS, TICKET = "a/seats", "z/ticket"
 LEASED = ("a/leased", "z/leased")
+PAYER, PAYEE, RECEIPT = "a/payer", "z/payee", "z/receipt"
 
 
 def _lines(servers, *command):
@@ -30,6 +31,20 @@ def _exit_code(servers, *command):
     return cluster.run([*command, "--router", servers.router_address])[0]
 
 
+def _authorize(servers):
+    """A hold with steps, under an idempotency key."""
+    return _lines(servers, "hold", "reserve", TTL, "--add", f"{PAYER} -30 min 0",
+                  "--on-confirm", f"add {PAYEE} 30", "--on-confirm", f"insert {RECEIPT} paid",
+                  "--idempotency-key", "payment", "--result", "authorized")[0]
+
+
+def _capture(servers, payment):
+    must(servers, "hold", "confirm", payment, "--keep", f"{PAYER} -20",
+         "--step-amount", f"{PAYEE} 20")
+    values = [must(servers, "get", key).strip() for key in (PAYER, PAYEE, RECEIPT)]
+    assert values == ["80", "20", "paid"], values
+
+
 def leave_open(servers):
     """Of 100 seats, 1 is sold, and 2 and 4 are held. Returns what the other functions need."""
     lease = must(servers, "lease", "grant", TTL).strip()
@@ -39,9 +54,14 @@ def leave_open(servers):
     must(servers, "put", SEATS, 100)
     holds = [_reserve(servers, seats)["id"] for seats in (1, 2, 4)]
     must(servers, "hold", "confirm", holds[0])
+    payment = None
+    if has("hold", "extend"):
+        must(servers, "put", PAYER, 100)
+        payment = _authorize(servers)["id"]
+        must(servers, "hold", "extend", payment, "2000h")
     listed = _listed(servers, lease)
     assert {lease, *holds[1:]} <= {line.get("id") for line in listed}, listed
-    return {"lease": lease, "holds": holds, "listed": listed}
+    return {"lease": lease, "holds": holds, "payment": payment, "listed": listed}
 
 
 def expect_open(servers, opened):
@@ -51,11 +71,17 @@ def expect_open(servers, opened):
     again = _reserve(servers, 2)
     assert again["replayed"] and again["id"] == opened["holds"][1], again
     assert int(must(servers, "get", SEATS)) == 93
+    if opened.get("payment"):
+        again = _authorize(servers)
+        assert again["replayed"] and again["id"] == opened["payment"], again
+        assert _lines(servers, "hold", "show", opened["holds"][0])[0]["state"] == "confirmed"
 
 
 def settle(servers, opened):
     """Only the released hold gives its seats back, once, and the lease takes its keys along."""
     expect_open(servers, opened)
+    if opened.get("payment"):
+        _capture(servers, opened["payment"])
     _, confirmed, released = opened["holds"]
     must(servers, "hold", "confirm", confirmed, "--insert", f"{TICKET} paid")
     must(servers, "hold", "release", released)

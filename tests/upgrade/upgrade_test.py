@@ -24,7 +24,7 @@ from metrics import metric
 from spread import spread
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-CLUSTER_VERSIONS = {"747247ff": 4, "019a49df": 5}
+CLUSTER_VERSIONS = {"747247ff": 4, "019a49df": 5, "3931f12e": 6}
 LEASES_VERSION = 5
 PATIENCE_S = 120
 NEW = cluster.BIN
@@ -524,7 +524,7 @@ def trials(arguments):
                                      version=CLUSTER_VERSIONS[commit], seed=arguments.seed)
         for name in "rolling", "contended", "continued" if options.version >= 5 else "backups":
             yield name, commit, options
-        if options.version >= 5:
+        if options.version == 5:  # it has leases, but cannot follow their rows beyond a split
             yield "spread", commit, options
     if arguments.first_release:
         yield "cold", "d9f6cc8c", arguments
