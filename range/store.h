@@ -37,7 +37,8 @@ enum range_version {
     RANGE_VERSION_MAINTENANCE = 4,  /* consistency checks, unsafe recovery */
     RANGE_VERSION_FINALIZED = 5,    /* the first one that waits for `admin upgrade finalize` */
     RANGE_VERSION_SCALE_OUT = 6,    /* what keeps the cost of a node flat as nodes are added */
-    RANGE_VERSION_NEWEST = RANGE_VERSION_SCALE_OUT,
+    RANGE_VERSION_LEDGER = 7,       /* the first after release 0.3.0 */
+    RANGE_VERSION_NEWEST = RANGE_VERSION_LEDGER,
 };
 
 /* Where replies go: one per router→node stream. Implemented by rpc/ (and the simulator). */

@@ -17,7 +17,8 @@
 #define PLACEMENT_CLUSTER_VERSION_AUTOMATIC 4u /* the last that needs no finalizing */
 #define PLACEMENT_CLUSTER_VERSION_HISTORY 5u   /* history holds and restores */
 #define PLACEMENT_CLUSTER_VERSION_SCALE_OUT 6u /* the first after release 0.2.0 */
-#define PLACEMENT_CLUSTER_VERSION_NEWEST PLACEMENT_CLUSTER_VERSION_SCALE_OUT
+#define PLACEMENT_CLUSTER_VERSION_LEDGER 7u    /* the first after release 0.3.0 */
+#define PLACEMENT_CLUSTER_VERSION_NEWEST PLACEMENT_CLUSTER_VERSION_LEDGER
 
 /* What a node runs. */
 struct placement_program {
