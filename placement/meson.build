@@ -16,6 +16,7 @@ placement_sources = files(
   'report/admin_print.c',
   'report/admin_ranges.c',
   'report/holds.c',
+  'report/ignored.c',
   'report/inspect.c',
   'report/majority.c',
   'report/stalls.c',

@@ -740,6 +740,9 @@ enum status config_load(const struct config_table *table, struct config_tables o
         bool shares =
             option->kind == CONFIG_LIST && list_setting(&loader, option) != &loader.settings[i];
         if (status == STATUS_OK && !shares) store_setting(option, &loader.settings[i], target);
+        enum source_kind source = loader.settings[i].source.kind;
+        if (status == STATUS_OK && table->given && source != SOURCE_DEFAULT)
+            table->given(target, option->name, source == SOURCE_FLAG);
         memory_free(loader.settings[i].text);
         list_done(&loader.settings[i].list);
     }

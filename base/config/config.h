@@ -68,6 +68,8 @@ struct config_table {
     const char *operands;
     size_t operands_offset; /* of a struct config_list in the target struct */
     size_t operands_min, operands_max;
+    /* Called for each option that was given, even with its default value. May be NULL. */
+    void (*given)(void *target, const char *name, bool on_command_line);
 };
 
 struct config_tables {

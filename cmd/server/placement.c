@@ -17,6 +17,7 @@
 #include "cmd/server/disk_watch.h"
 #include "cmd/server/startup.h"
 #include "placement/metrics.h"
+#include "placement/report/ignored.h"
 #include "placement/report/upgrade.h"
 #include "placement/state/settings.h"
 #include "rpc/placement/gateway_report.h"
@@ -44,6 +45,7 @@ struct placement_options {
     char *backup, *restore, *placement, *ca_dir;
     uint64_t restore_margin_ms;
     bool json;
+    struct placement_given given;
 };
 
 #define PLACEMENT_U64(...) DAEMON_U64(struct placement_options, __VA_ARGS__)
@@ -112,6 +114,15 @@ static const struct config_option placement_option_table[] = {
     COMMON_OPTIONS(struct placement_options),
 };
 
+static void note_given(void *target, const char *name, bool on_command_line) {
+    struct placement_given *given = &((struct placement_options *)target)->given;
+    given->replication_factor |= strcmp(name, "replication-factor") == 0;
+    given->birth_nodes |= strcmp(name, "birth-nodes") == 0;
+    given->ranges |= strcmp(name, "initial-ranges") == 0 || strcmp(name, "split-keys") == 0;
+    given->replace_after |= strcmp(name, "replace-after") == 0;
+    given->paused |= strcmp(name, "paused") == 0;
+}
+
 static const struct config_table placement_table = {
     .command = "placement",
     .synopsis =
@@ -129,6 +140,7 @@ static const struct config_table placement_table = {
         "  flotilla placement --backup placement.backup --placement 127.0.0.1:7001\n"
         "  flotilla placement --restore placement.backup --data-dir p1-new\n",
     TABLE_OPTIONS(placement_option_table),
+    .given = note_given,
 };
 
 struct placement_process {
@@ -145,7 +157,8 @@ struct placement_process {
     struct join_service join;
     struct policy_source *policy;
     struct disk_watch disk;
-    struct rpc_turn_hook version_hook; /* hooked in while the member serves */
+    struct rpc_turn_hook state_hook; /* hooked in while the member serves */
+    bool flags_checked;              /* against the cluster's state */
 };
 
 static enum status prepare(void *ctx, struct buf *error) {
@@ -321,14 +334,16 @@ static void render_state(void *ctx, struct buf *out) {
     cluster_metrics_render(process->driver, rpc_loop_now_us(process->daemon.loop), out);
 }
 
-static void follow_version(struct rpc_turn_hook *hook) {
-    struct placement_process *process = CONTAINER_OF(hook, struct placement_process, version_hook);
+static void follow_state(struct rpc_turn_hook *hook) {
+    struct placement_process *process = CONTAINER_OF(hook, struct placement_process, state_hook);
     enum status status =
         member_identity_follow_version(process->daemon.engine, &process->identity,
                                        placement_driver_cluster_version(process->driver));
     if (status != STATUS_OK)
         fatal("cannot store the member's identity in %s: %s", process->options.data_dir,
               status_text(status));
+    if (!process->flags_checked) /* a member that joins learns the state only by and by */
+        process->flags_checked = placement_log_ignored(process->driver, process->options.given);
 }
 
 static enum status begin(void *ctx, struct buf *error) {
@@ -337,8 +352,8 @@ static enum status begin(void *ctx, struct buf *error) {
     enum status status = daemon_ready(&process->daemon, process->daemon.log_name, error);
     if (status) return status;
     disk_watch_start(&process->disk, process->daemon.loop, process->options.data_dir, 0, NULL);
-    process->version_hook.end_of_turn = follow_version;
-    rpc_loop_add_idle_hook(process->daemon.loop, &process->version_hook);
+    process->state_hook.end_of_turn = follow_state;
+    rpc_loop_add_idle_hook(process->daemon.loop, &process->state_hook);
     return STATUS_OK;
 }
 
@@ -349,8 +364,8 @@ static void hand_over(void *ctx) {
 
 static void end(void *ctx) {
     struct placement_process *process = ctx;
-    if (process->version_hook.end_of_turn)
-        rpc_loop_remove_hook(process->daemon.loop, &process->version_hook);
+    if (process->state_hook.end_of_turn)
+        rpc_loop_remove_hook(process->daemon.loop, &process->state_hook);
     disk_watch_stop(&process->disk);
     console_stop(process->console);
 }

@@ -106,34 +106,6 @@ static enum status read_split_keys(struct placement_driver *driver, const char *
     return STATUS_OK;
 }
 
-/* What somebody asks for and does not get is said. Defaults are not asked for; after the birth the
- * ranges have a life of their own. */
-static void say_ignored(const struct placement_driver *driver,
-                        const struct placement_config *asked) {
-    const struct placement_state *state = &driver->state;
-    struct placement_config usual;
-    struct buf options = {0};
-    placement_config_defaults(&usual);
-    if (!state->cluster_id) return;
-    if (asked->replication_factor != usual.replication_factor &&
-        asked->replication_factor != state->replication_factor)
-        buf_printf(&options, " --replication-factor %u (it is %u)", asked->replication_factor,
-                   state->replication_factor);
-    if (!state->born && asked->birth_nodes && asked->birth_nodes != state->birth_nodes)
-        buf_printf(&options, " --birth-nodes %u (it is %u)", asked->birth_nodes,
-                   state->birth_nodes);
-    if (!state->born && driver->split_key_count &&
-        !slice_equal(slice_from_buf(&driver->split_keys), slice_from_buf(&state->split_keys)))
-        buf_printf(&options, " --initial-ranges, --split-keys (%u ranges will be made)",
-                   state->split_key_count + 1);
-    if (options.len)
-        log_warn("placement_options_ignored",
-                 "options=\"%.*s\" reason=\"the cluster was formed with other values, which cannot "
-                 "change; to use these, start with an empty --data-dir\"",
-                 (int)options.len - 1, (const char *)options.data + 1);
-    buf_done(&options);
-}
-
 static uint64_t draw(void *ctx, uint64_t bound) {
     return prng_below(ctx, bound);
 }
@@ -209,7 +181,6 @@ enum status placement_driver_open(const struct placement_config *config,
         placement_driver_free(driver);
         return status;
     }
-    say_ignored(driver, config);
     start_raft(driver, &hard_state);
     *ret_driver = driver;
     return STATUS_OK;
