@@ -354,6 +354,7 @@ struct placement_node_status {
     bool alive;
     bool down;                  /* silent for the whole window, or it has said that it leaves */
     bool set_back;              /* its last registration was refused: it has forgotten writes */
+    bool unreported;            /* its present process has not yet reported all its replicas */
     uint64_t seen_ms_ago;       /* UINT64_MAX: never since this member leads */
     uint32_t replicas, leaders; /* as the map has them */
     /* Log entries by which the furthest of its replicas is behind its leader, over the ranges that
@@ -375,6 +376,7 @@ struct placement_status {
     bool serves;        /* this member leads and holds its lease; else it hears no node */
     bool born;
     uint32_t registered_nodes, birth_nodes, replication_factor;
+    uint32_t replicas_max;  /* that any key is to have, by a rule or by the factor */
     uint32_t range_version; /* that every node understands */
     uint32_t nodes_waiting; /* for the birth: alive, by their heartbeats; 0 once born */
     uint32_t range_count, ranges_without_leader;
@@ -401,8 +403,9 @@ struct placement_status {
     uint32_t operator_count;               /* under way */
     uint32_t problem_count, problem_total; /* told, and there */
     const struct plan_problem *problems;   /* placement/plan/plan.h */
-    uint64_t unreported_node;              /* planning waits for its report; 0: it does not */
-    uint64_t alarms_ms[PLACEMENT_ALARMS];  /* for how long each has held, under this leader */
+    bool complete; /* its last view was, and no node has restarted since without reporting */
+    uint64_t unreported_node;             /* planning waits for its report; 0: it does not */
+    uint64_t alarms_ms[PLACEMENT_ALARMS]; /* for how long each has held, under this leader */
 };
 
 #endif

@@ -53,6 +53,7 @@ struct raft_progress {
     uint64_t match_answered;    /* `match` when it last answered a heartbeat */
     uint64_t sent_tick;         /* raft->ticks when an append or heartbeat was last sent to it */
     uint64_t heard_tick;        /* raft->ticks when it last answered one */
+    uint64_t backlog_index;     /* the commit index when it last answered while out of touch */
     enum raft_progress_state state;
     enum raft_vote vote; /* in the election going on, candidates only */
     bool learner;

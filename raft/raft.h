@@ -442,6 +442,9 @@ void raft_shrink(struct raft *raft);
 /* Leaders: up to where all replicas are known to have the log, those that are away too. Compaction
  * below it costs nobody a snapshot; it is not a matter of safety. Others: the commit index. */
 uint64_t raft_min_match(const struct raft *raft);
+/* Leaders: whether that follower has yet to acknowledge entries that were committed while it was
+ * out of touch, or before this term. Entries that are merely on their way do not count. */
+bool raft_has_backlog(const struct raft *raft, uint64_t id);
 
 /* Followers: the highest index up to which a leader, sending entries, said to have dropped its log.
  * What a leader does not keep, its followers need not keep. 0: nothing was said. */

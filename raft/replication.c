@@ -223,8 +223,16 @@ static void leave_probe_or_snapshot(struct raft *raft, struct raft_progress *pro
     }
 }
 
+/* Its last acknowledgement may be that of an earlier process, and does not show that it keeps up.
+ */
+static bool is_out_of_touch(const struct raft *raft, const struct raft_progress *progress) {
+    return progress->state != RAFT_PROGRESS_REPLICATE ||
+           raft->ticks - progress->heard_tick > raft->config.election_ticks;
+}
+
 static void note_contact(struct raft *raft, struct raft_progress *progress,
                          const struct raft_message *message) {
+    if (is_out_of_touch(raft, progress)) progress->backlog_index = raft->log.committed;
     progress->recently_active = true;
     progress->unreachable = false;
     progress->heard_tick = raft->ticks;
@@ -384,4 +392,11 @@ uint64_t raft_min_match(const struct raft *raft) {
         if (progress->match < lowest) lowest = progress->match;
     }
     return lowest;
+}
+
+bool raft_has_backlog(const struct raft *raft, uint64_t id) {
+    const struct raft_progress *progress = raft_progress_of(raft, id);
+    if (raft->role != RAFT_LEADER || !progress || id == raft->config.id) return false;
+    uint64_t due = is_out_of_touch(raft, progress) ? raft->log.committed : progress->backlog_index;
+    return progress->log_lost || progress->match < due;
 }

@@ -34,7 +34,7 @@ bool range_drain_step(struct range_drain *drain, uint64_t now_us);
 struct range_lag {
     uint64_t node_id;
     uint32_t lagging;     /* its voter needs a snapshot, or is far behind */
-    uint32_t unconfirmed; /* it lags, is silent, or has not told the leader yet what it has */
+    uint32_t unconfirmed; /* it lags, is silent, or has not yet acknowledged all that it missed */
     uint32_t needed; /* a voter is unconfirmed, and the others lack a quorum without this node */
 };
 

@@ -77,6 +77,12 @@ static bool answers(const struct range_replicas *now, const struct range_replica
     return progress && progress->active;
 }
 
+static bool keeps_up(const struct range_replicas *now, const struct range_replica_ref *replica) {
+    const struct range_replica_progress *progress = range_replica_progress_of(now, replica);
+    return answers(now, replica) && !progress->gets_snapshot &&
+           range_replica_lag(now, progress) <= RANGE_PROMOTE_LAG_MAX;
+}
+
 /* ---- what stands in the way ---- */
 
 static bool refuse_nothing_to_move(const struct prospect *prospect) {
@@ -116,15 +122,16 @@ static bool refuse_lost_copy(const struct prospect *prospect) {
     return true;
 }
 
-/* Who would vote after the step, and whether a majority of them answers. */
+/* Who would vote after the step, and whether a majority of them answers and has the log. */
 static bool refuse_lost_quorum(const struct prospect *prospect) {
     const struct range_descriptor *descriptor = prospect->now->descriptor;
-    uint32_t voters = 0, answering = 0;
+    uint32_t voters = 0, answering = 0, current = 0;
     for (uint32_t i = 0; i < descriptor->replica_count; i++) {
         const struct range_replica_ref *replica = &descriptor->replicas[i];
         if (replica == prospect->from || (is_learner(replica) && replica != prospect->to)) continue;
         voters++;
         if (answers(prospect->now, replica)) answering++;
+        if (keeps_up(prospect->now, replica)) current++;
     }
     uint64_t node = prospect->goal->from;
     if (voters == 0) {
@@ -143,6 +150,9 @@ static bool refuse_lost_quorum(const struct prospect *prospect) {
                " of which answer, and is unavailable if one more fails: use move-replica, or give "
                "--force",
                node, voters, answering);
+    } else if (current <= voters / 2) {
+        settle(prospect, RANGE_STEP_WAIT,
+               "the range needs node %" PRIu64 " until the other voters have caught up", node);
     } else {
         return false;
     }

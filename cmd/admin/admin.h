@@ -33,7 +33,7 @@ struct admin_last_look {
     uint64_t at_ms;  /* steady clock */
 };
 /* Adds what the verdict needs to know of placement's members. `list` NULL: none has answered. */
-void admin_count_silent_members(cJSON *status, const struct placement_member_list *list);
+void admin_count_members(cJSON *status, const struct placement_member_list *list);
 /* Adds the verdict to the JSON of a status and to `lines`, and renews `last` (admin_health.c). */
 void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *last,
                         struct buf *lines);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/numbers.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/removal.h"
@@ -17,6 +18,7 @@
 /* What placement notices so soon after an election may be older than its leader: nodes count as
  * alive at first, for three seconds by default, and rounds are up to two seconds apart. */
 #define INHERITED_MS 5000u
+#define USUAL_REPLICAS 3u
 
 struct verdict {
     cJSON *findings;
@@ -196,6 +198,8 @@ static void judge_counts(struct verdict *verdict, const cJSON *status) {
          lacks_majority(status)
              ? "repair needs a majority: follow the advice on that first"
              : "start or add nodes, or wait for repair: `flotilla admin ranges --problems`"},
+        {"members_behind", "members of placement are not caught up",
+         "stop no other member, and wait: `flotilla admin members list`"},
         {"problems_total", "problems are blocking placement",
          "see the PROBLEM lines of `flotilla admin status`"},
         {"clock_ahead_ms", "ms is how far placement's clock is ahead",
@@ -236,8 +240,9 @@ static void note(const cJSON *node, const char *what, const char *advice, cJSON 
     json_add_u64(object, "node", id);
     json_add_text(object, "what", what);
     json_add_text(object, "advice", advice);
-    buf_printf(lines, "NOTE: node %" PRIu64 " (%s) %s\n  %s\n", id, admin_text(node, "name"), what,
-               advice);
+    buf_printf(lines, "NOTE: ");
+    if (node) buf_printf(lines, "node %" PRIu64 " (%s) ", id, admin_text(node, "name"));
+    buf_printf(lines, "%s\n  %s\n", what, advice);
 }
 
 /* A client that keeps others waiting within its rights is no fault of the cluster. */
@@ -266,11 +271,38 @@ static void note_drained(const cJSON *node, cJSON *notes, struct buf *lines) {
     buf_done(&advice);
 }
 
-void admin_count_silent_members(cJSON *status, const struct placement_member_list *list) {
+/* Every write needs a timestamp, so no key outlasts more failures than placement does. A single
+ * member beside the usual replicas is common in development, and is not mentioned. */
+static void note_few_members(const cJSON *status, cJSON *notes, struct buf *lines) {
+    uint64_t replicas = admin_number(status, "replicas_max");
+    uint64_t voters = admin_number(status, "members_voting");
+    uint64_t wanted = min_u64(replicas, PLACEMENT_MEMBERS_MAX);
+    uint64_t usual = min_u64(admin_number(status, "replication_factor"), USUAL_REPLICAS);
+    if (voters == 0 || voters >= wanted || replicas <= usual) return;
+    struct buf what = {0}, advice = {0};
+    buf_printf(&what,
+               "placement has too few members for %" PRIu64
+               " replicas: all writes stop if it loses %" PRIu64 " of its %" PRIu64,
+               replicas, (voters + 1) / 2, voters);
+    buf_printf(&advice, "run %" PRIu64 " members: `flotilla admin members add`", wanted);
+    note(NULL, buf_text(&what), buf_text(&advice), notes, lines);
+    buf_done(&what);
+    buf_done(&advice);
+}
+
+void admin_count_members(cJSON *status, const struct placement_member_list *list) {
     uint32_t silent = list && list->serves ? 0 : 1; /* else the leading one is */
-    for (uint32_t i = 0; list && list->serves && i < list->count; i++)
-        silent += !list->members[i].alive;
+    uint32_t voting = 0, behind = 0;
+    for (uint32_t i = 0; list && list->serves && i < list->count; i++) {
+        const struct placement_member_status *member = &list->members[i];
+        silent += !member->alive;
+        voting += member->voter;
+        behind +=
+            member->voter && member->alive && member->behind_entries > PLACEMENT_MEMBER_LAG_MAX;
+    }
     json_add_u64(status, "members_silent", silent);
+    json_add_u64(status, "members_voting", voting);
+    json_add_u64(status, "members_behind", behind);
 }
 
 void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *last,
@@ -313,6 +345,7 @@ void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *
                              "is lost\" in docs/troubleshooting.md"
                            : "start or replace it: `flotilla admin members list`");
     cJSON *notes = json_add_array(status, "notes");
+    note_few_members(status, notes, lines);
     cJSON_ArrayForEach(node, admin_item(status, "nodes")) {
         note_drained(node, notes, lines);
         note_stalls(node, notes, lines);

@@ -195,6 +195,12 @@ static enum progress judge_quorum(const cJSON *json, struct buf *out) {
 }
 
 static enum progress judge_lag(const struct admin_asker *asker, struct buf *out) {
+    /* Only a leader can tell who is caught up. A range without a majority will not get one. */
+    if (admin_number(asker->json, "ranges_without_leader") >
+        admin_number(asker->json, "ranges_without_majority")) {
+        buf_printf(out, NEXT_LINE "some of its ranges have no known leader: wait, or give --force");
+        return UNDER_WAY;
+    }
     struct buf why = {0};
     bool may =
         admin_may_stop_node(asker, admin_number(admin_first(asker->json, "nodes"), "id"), &why);

@@ -31,6 +31,8 @@
 #define ASK_TIMEOUT_US_MAX 1000000u
 /* The text on the whole cluster leaves out limits that were reached longer ago. */
 #define LIMITS_RECENT_MS 600000u
+/* Long enough for a new leader to hear from its followers. */
+#define SECOND_LOOK_US 200000u
 
 struct status_options {
     struct common_options common;
@@ -90,6 +92,20 @@ struct status_command {
     uint32_t count, waiting;
     bool all_answered;
 };
+
+static void forget_answers(struct status_command *command) {
+    for (uint32_t i = 0; i < command->count; i++) {
+        struct asked *asked = &command->nodes[i];
+        rpc_client_free(asked->client);
+        memory_free(asked->address);
+        buf_done(&asked->text);
+        buf_done(&asked->problem);
+    }
+    memory_free(command->nodes);
+    cJSON_Delete(command->json);
+    buf_done(&command->text);
+    *command = (struct status_command){.options = command->options, .loop = command->loop};
+}
 
 /* ---- asking nodes ---- */
 
@@ -212,7 +228,7 @@ static void members_came(void *ctx, enum status status, struct slice text,
                          const struct placement_member_list *list) {
     struct status_command *command = ctx;
     command->answered = true;
-    admin_count_silent_members(command->json, list);
+    admin_count_members(command->json, list);
     for (uint32_t i = 0; list && i < list->count; i++) {
         const struct placement_member_status *member = &list->members[i];
         if (member->alive || member->member_id == list->self)
@@ -298,19 +314,29 @@ static void print_json(struct status_command *command) {
     command->json = NULL;
 }
 
-static void run_cluster(struct status_command *command, struct admin_last_look *last) {
-    if (!ask_placement(command)) {
-        if (command->exit_code == CMD_OK) command->exit_code = CMD_FAILED;
-        cJSON_Delete(last->findings);
-        last->findings = NULL;
-        return;
-    }
+static void ask_cluster(struct status_command *command) {
+    if (!ask_placement(command)) return;
     cJSON *node;
     cJSON_ArrayForEach(node, admin_item(command->json, "nodes")) {
         const char *address = cJSON_GetStringValue(admin_item(node, "address"));
         if (address) add_asked(command, slice_from_text(address), node);
     }
     ask_nodes(command);
+}
+
+static void run_cluster(struct status_command *command, struct admin_last_look *last) {
+    ask_cluster(command);
+    if (admin_is_any_node_unconfirmed(command->json)) {
+        forget_answers(command);
+        rpc_loop_pause(command->loop, SECOND_LOOK_US);
+        ask_cluster(command);
+    }
+    if (!command->json) {
+        if (command->exit_code == CMD_OK) command->exit_code = CMD_FAILED;
+        cJSON_Delete(last->findings);
+        last->findings = NULL;
+        return;
+    }
     for (uint32_t i = 0; i < command->count; i++) {
         const struct asked *asked = &command->nodes[i];
         json_add_text(asked->json, "wanted_state", admin_text(asked->json, "state"));
@@ -368,19 +394,6 @@ static void run_nodes(struct status_command *command) {
 
 /* ---- the command ---- */
 
-static void command_done(struct status_command *command) {
-    for (uint32_t i = 0; i < command->count; i++) {
-        struct asked *asked = &command->nodes[i];
-        rpc_client_free(asked->client);
-        memory_free(asked->address);
-        buf_done(&asked->text);
-        buf_done(&asked->problem);
-    }
-    memory_free(command->nodes);
-    cJSON_Delete(command->json);
-    buf_done(&command->text);
-}
-
 static int run_status(const struct command_args *args) {
     struct status_command command = {0};
     struct admin_last_look last = {0};
@@ -392,18 +405,19 @@ static int run_status(const struct command_args *args) {
         return CMD_USAGE;
     }
     command.loop = admin_loop_new();
+    int exit_code;
     do {
-        command = (struct status_command){.options = command.options, .loop = command.loop};
         if (command.options.node[0])
             run_nodes(&command);
         else
             run_cluster(&command, &last);
-        command_done(&command);
+        exit_code = command.exit_code;
+        forget_answers(&command);
     } while (admin_watch_again(command.loop, command.options.watch, command.options.json));
     cJSON_Delete(last.findings);
     rpc_loop_free(command.loop);
     config_free_values(&status_table, &command.options);
-    return command.exit_code;
+    return exit_code;
 }
 
 const struct command command_admin_status = {

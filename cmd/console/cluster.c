@@ -109,7 +109,7 @@ static void add_members(struct placement_driver *driver, uint64_t now_us, cJSON 
         else
             json_add_null(object, "alive");
     }
-    admin_count_silent_members(status, &list);
+    admin_count_members(status, &list);
 }
 
 static void add_newest_load(const struct console_history *history, uint64_t now_us, cJSON *status) {

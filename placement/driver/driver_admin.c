@@ -214,12 +214,12 @@ static enum status check_forgotten(struct placement_driver *driver,
     bool may_run = force && node->state == PLACEMENT_NODE_REMOVING;
     struct placement_status status;
     uint64_t node_id = node->node_id;
-    if (!driver->planning.survey.view.complete) {
+    placement_driver_status(driver, driver->now_us, &status);
+    if (!status.complete) {
         buf_printf(&driver->text,
                    "placement does not know yet which nodes have which replicas; try again");
         return STATUS_UNAVAILABLE;
     }
-    placement_driver_status(driver, driver->now_us, &status);
     for (uint32_t i = 0; i < status.node_count; i++) {
         const struct placement_node_status *seen = &status.nodes[i];
         if (seen->node_id != node_id) continue;

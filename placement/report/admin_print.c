@@ -1,8 +1,9 @@
 /* What `flotilla admin` prints, but for status (status_print.c). The JSON of each:
  *
  *   nodes       {nodes: [as in status], complete (the counts are: every node has reported)};
- *               a forgotten one has id, name, state only; of one node also quorum_needs and
- *               isolation_needs (ranges), the fields of majority.h, and, if too few nodes would
+ *               a forgotten one has id, name, state only; of one node also quorum_needs,
+ *               isolation_needs and ranges_without_leader (counts of its ranges),
+ *               the fields of majority.h, and, if too few nodes would
  *               remain without it, shortage: {range (the worst off), replicas, by_rule, nodes (that
  *               could hold one), nodes_away (others that are down, drained or being removed)}
  *   operators   {operators: [{id, range, scheduler, reason, step, steps: [{kind, to_node, from_node
@@ -69,6 +70,14 @@ static uint32_t count_dependent(const struct plan_view *view, uint64_t node_id) 
     return count;
 }
 
+static uint32_t count_unled(const struct placement_status *status, uint64_t node_id) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < status->range_count; i++)
+        count += !status->ranges[i].leader_node &&
+                 placement_descriptor_on_node(status->ranges[i].descriptor, node_id);
+    return count;
+}
+
 static uint32_t count_others_away(const struct plan_view *view, uint32_t node) {
     uint32_t count = 0;
     for (uint32_t i = 0; i < view->node_count; i++)
@@ -105,7 +114,8 @@ void placement_answer_nodes(struct placement_driver *driver, struct slice only,
     struct placement_status status;
     cJSON *nodes = json_add_array(answer->json, "nodes");
     const struct placement_node *node = placement_state_find_node(&driver->state, only);
-    json_add_bool(answer->json, "complete", driver->planning.survey.view.complete);
+    placement_driver_status(driver, driver->now_us, &status);
+    json_add_bool(answer->json, "complete", status.complete);
     if (node)
         json_add_u64(answer->json, "quorum_needs",
                      count_dependent(&driver->planning.survey.view, node->node_id));
@@ -115,8 +125,8 @@ void placement_answer_nodes(struct placement_driver *driver, struct slice only,
     if (node && node->state == PLACEMENT_NODE_GONE) answer_forgotten(node, nodes, answer->lines);
     uint64_t skipped = placement_state_find_skipped(&driver->state, only);
     if (skipped) answer_skipped(skipped, nodes, answer->lines);
-    placement_driver_status(driver, driver->now_us, &status);
     if (node) {
+        json_add_u64(answer->json, "ranges_without_leader", count_unled(&status, node->node_id));
         add_shortage(driver, node->node_id, answer->json);
         placement_majority_add_json(&status, node->node_id, answer->json);
     }
@@ -291,4 +301,7 @@ void placement_answer_rules(struct placement_driver *driver, struct placement_an
         buf_printf(answer->lines, "\n");
     }
     buf_printf(answer->lines, "everything else: %u replicas\n", driver->state.replication_factor);
+    uint32_t most = placement_options_replicas_max(options, driver->state.replication_factor);
+    if (most != driver->state.replication_factor)
+        buf_printf(answer->lines, "leases, holds and idempotency keys: %u replicas\n", most);
 }

@@ -10,7 +10,9 @@
  * alive, down (neither: late, may be either), set_back, seen_ms_ago (null: never), replicas,
  * leaders, behind_entries, data_bytes, disk_free_bytes, disk_bytes, writes_per_s, reads_per_s
  * (null: not known), set_back_ms, disk_full_ms (for how long), problems,
- * unfit (full, slow-disk, bad-link or lag; empty: it is fit), unfit_ms}],
+ * unfit (full, slow-disk, bad-link or lag; empty: it is fit), unfit_ms,
+ * unreported (its present process has not yet reported all its replicas)}],
+ *   replicas_max (of the strongest rule, and so of the cluster's own rows),
  *   leader_ms (for how long leader_member has been what it is),
  *   serves (this member leads and holds its lease),
  *   alarms_ms: {name of a count: for how long it has been above 0}
@@ -300,6 +302,7 @@ void placement_status_add_node(const struct placement_status *status,
     add_problems(status, node->node_id, json_add_array(object, "problems"));
     json_add_text(object, "unfit", plan_ailment_words((enum plan_ailment)node->ailment)->name);
     json_add_u64(object, "unfit_ms", node->unfit_ms);
+    json_add_bool(object, "unreported", node->unreported);
 }
 
 static void add_alarms(const struct placement_status *status, cJSON *object) {
@@ -324,6 +327,7 @@ void placement_status_print_json(const struct placement_status *status, struct b
     json_add_bool(object, "serves", status->serves);
     json_add_bool(object, "born", status->born);
     json_add_u64(object, "replication_factor", status->replication_factor);
+    json_add_u64(object, "replicas_max", status->replicas_max);
     json_add_u64(object, "birth_nodes", status->birth_nodes);
     json_add_u64(object, "registered_nodes", status->registered_nodes);
     json_add_u64(object, "ranges_without_leader", status->ranges_without_leader);

@@ -12,8 +12,6 @@
  * address, since a sync may hold it up for longer than that. */
 #define HEARD_US 300000u
 #define PRESENT_US 1000000u
-/* A learner that lacks no more than this has everything: the rest comes with the next append. */
-#define CAUGHT_ENTRIES 16u
 #define RETRY_MS 100u
 
 /* ---- who was heard, and who is known ---- */
@@ -146,7 +144,7 @@ static uint32_t look_at_all(const struct placement_driver *driver,
             .voter = raft_id_set_has(&driver->conf.voters, member_id),
             .learner = raft_id_set_has(&driver->conf.learners, member_id),
             .heard = is_heard(driver, member_id, HEARD_US),
-            .caught = entries_behind(&view, member_id) <= CAUGHT_ENTRIES,
+            .caught = entries_behind(&view, member_id) <= PLACEMENT_MEMBER_LAG_MAX,
         };
     }
     return ids.count;

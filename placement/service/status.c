@@ -86,7 +86,7 @@ static void count_replica(struct placement_node_status *node,
     node->replicas++;
     if (entry->leader_node == node->node_id) node->leaders++;
     /* What was reported last says nothing about a node that may have lost its log since. */
-    if (!node->alive) node->behind_entries = UINT64_MAX;
+    if (!node->alive || node->unreported) node->behind_entries = UINT64_MAX;
     if (!entry->leader_node) return;
     uint64_t behind = behind_leader(entry, node->node_id);
     if (behind > node->behind_entries) node->behind_entries = behind;
@@ -148,9 +148,9 @@ static void count_range(const struct placement_driver *driver,
             voters++;
     }
     if (!entry->leader_node) status->ranges_without_leader++;
-    const struct placement_rule *rule =
-        placement_options_rule(&driver->state.options, slice_from_buf(&descriptor->start));
-    if (voters < (rule ? rule->replicas : driver->state.replication_factor))
+    if (voters < placement_options_replicas(
+                     &driver->state.options, driver->state.replication_factor,
+                     slice_from_buf(&descriptor->start), slice_from_buf(&descriptor->end)))
         status->ranges_under_replicated++;
     if (learners > 0) status->ranges_with_learners++;
     if (descriptor->joint) status->ranges_joint++;
@@ -183,6 +183,7 @@ static void node_status(const struct placement_driver *driver, const struct plac
     if (!seen->seen) return;
     ret->seen_ms_ago = (driver->now_us - seen->seen_us) / 1000;
     ret->alive = !ret->down && ret->seen_ms_ago <= 2 * driver->config.node_heartbeat_ms;
+    ret->unreported = !ret->down && !seen->complete;
     ret->figures = seen->figures;
 }
 
@@ -210,6 +211,7 @@ struct placement_node_status *placement_status_begin(struct placement_driver *dr
         .registered_nodes = placement_state_present(state),
         .birth_nodes = state->birth_nodes,
         .replication_factor = state->replication_factor,
+        .replicas_max = placement_options_replicas_max(&state->options, state->replication_factor),
         .range_version = state->range_version,
         .replicas_unconfirmed = count_unconfirmed(driver),
         .timestamp_next = driver->serving_term ? driver->timestamps.next : 0,
@@ -241,6 +243,9 @@ struct placement_node_status *placement_status_begin(struct placement_driver *dr
                                            &status.problem_total);
         status.unreported_node = driver->planning.survey.missing_node;
     }
+    status.complete = driver->planning.survey.view.complete;
+    for (uint32_t i = 0; i < status.node_count; i++)
+        if (nodes[i].unreported) status.complete = false;
     *ret_status = status;
     return nodes;
 }

@@ -38,7 +38,7 @@ bool placement_member_may_leave(const struct placement_member_look *looks, uint3
     for (uint32_t i = 0; i < count; i++) {
         if (!looks[i].voter || looks[i].member_id == leaving) continue;
         voters++;
-        if (looks[i].heard) heard++;
+        if (looks[i].heard && looks[i].caught) heard++;
     }
     if (find_standby((struct group){looks, count})) {
         voters++;

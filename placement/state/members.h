@@ -117,6 +117,9 @@ enum status placement_driver_transfer_lead(struct placement_driver *driver, uint
  * nothing has to be waited for (it does not lead, or there is nobody). */
 bool placement_driver_hand_over(struct placement_driver *driver, uint64_t now_us);
 
+/* A member that lacks at most so many entries is caught up. */
+#define PLACEMENT_MEMBER_LAG_MAX 16U
+
 struct placement_member_status {
     uint64_t member_id;
     struct slice address, name; /* empty: not known */

@@ -105,6 +105,30 @@ struct slice placement_options_border(const struct placement_option_set *options
     return end.len == 0 || slice_compare(border, end) < 0 ? border : SLICE_EMPTY;
 }
 
+uint32_t placement_options_replicas_max(const struct placement_option_set *options,
+                                        uint32_t factor) {
+    uint32_t most = 0;
+    bool has_gap = options->rule_count == 0;
+    struct slice end = SLICE_EMPTY;
+    for (uint32_t i = 0; i < options->rule_count; i++) {
+        const struct placement_rule *rule = &options->rules[i].rule;
+        if (rule->replicas > most) most = rule->replicas;
+        if (!slice_equal(rule->start, end)) has_gap = true;
+        end = rule->end;
+    }
+    return (has_gap || end.len > 0) && factor > most ? factor : most;
+}
+
+uint32_t placement_options_replicas(const struct placement_option_set *options, uint32_t factor,
+                                    struct slice start, struct slice end) {
+    bool has_own_rows = end.len == 0 || end.len > PLACEMENT_KEY_BYTES_MAX;
+    /* A range with a border is split first, so that its left part is not copied in vain. */
+    if (has_own_rows && placement_options_border(options, start, end).len == 0)
+        return placement_options_replicas_max(options, factor);
+    const struct placement_rule *rule = placement_options_rule(options, start);
+    return rule ? rule->replicas : factor;
+}
+
 static void keep_rule(struct placement_kept_rule *kept, const struct placement_rule *rule) {
     struct buf bytes = {0};
     placement_rule_encode(&bytes, rule);

@@ -52,6 +52,14 @@ enum status placement_options_set_rule(struct placement_option_set *options,
 const struct placement_rule *placement_options_rule(const struct placement_option_set *options,
                                                     struct slice start);
 
+/* The most replicas that any key is to have. `factor` holds for the keys without a rule. */
+uint32_t placement_options_replicas_max(const struct placement_option_set *options,
+                                        uint32_t factor);
+/* The replicas that the range [start, end) is to have. A write under any rule may need the
+ * cluster's own rows (txn/reserved.h), so a range that holds some of these gets the most. */
+uint32_t placement_options_replicas(const struct placement_option_set *options, uint32_t factor,
+                                    struct slice start, struct slice end);
+
 /* start, end: varint length ‖ bytes, each ‖ replicas varint, plus 64 for followers only ‖
  * spread over, replicas in, leader in: likewise. */
 void placement_rule_encode(struct buf *out, const struct placement_rule *rule);

@@ -103,11 +103,25 @@ static uint32_t level_named(const struct placement_settings *settings, struct sl
     return settings->level_count;
 }
 
+/* The cluster's own rows lie behind all keys. They stay where the rule of the last keys wants them,
+ * but may need more replicas: their ranges then get a rule of their own, behind all others. */
+static void add_rule_of_own_rows(struct placement_survey *survey,
+                                 const struct placement_state *state) {
+    const struct placement_option_set *options = &state->options;
+    uint32_t count = options->rule_count;
+    bool is_ruled = count > 0 && options->rules[count - 1].rule.end.len == 0;
+    struct plan_rule rule = survey->rules[is_ruled ? count : 0];
+    uint32_t replicas = placement_options_replicas_max(options, state->replication_factor);
+    if (rule.replicas == replicas) return;
+    rule.replicas = replicas;
+    survey->rules[survey->view.rule_count++] = rule;
+}
+
 static void take_rules(struct placement_survey *survey, const struct placement_state *state,
                        const struct placement_settings *settings) {
     const struct placement_option_set *options = &state->options;
     uint32_t count = options->rule_count + 1;
-    survey->rules = memory_realloc(survey->rules, count * sizeof(survey->rules[0]));
+    survey->rules = memory_realloc(survey->rules, (count + 1) * sizeof(survey->rules[0]));
     survey->rules[0] = (struct plan_rule){.replicas = state->replication_factor,
                                           .spread_over = settings->level_count};
     for (uint32_t i = 0; i < options->rule_count; i++) {
@@ -123,10 +137,18 @@ static void take_rules(struct placement_survey *survey, const struct placement_s
         row->followers_only = rule->followers_only && row->leader_level != 0;
     }
     survey->view.rule_count = count;
+    add_rule_of_own_rows(survey, state);
 }
 
-static uint32_t rule_of(const struct placement_option_set *options, struct slice start) {
+static uint32_t rule_of(const struct placement_state *state,
+                        const struct placement_descriptor *descriptor) {
+    const struct placement_option_set *options = &state->options;
+    struct slice start = slice_from_buf(&descriptor->start);
     const struct placement_rule *rule = placement_options_rule(options, start);
+    uint32_t replicas = placement_options_replicas(options, state->replication_factor, start,
+                                                   slice_from_buf(&descriptor->end));
+    if (replicas != (rule ? rule->replicas : state->replication_factor))
+        return options->rule_count + 1;
     if (!rule) return 0;
     return (uint32_t)(CONTAINER_OF(rule, const struct placement_kept_rule, rule) - options->rules) +
            1;
@@ -161,7 +183,7 @@ bool placement_survey_range(const struct placement_survey *survey,
         .hot_key = range->hot_key,
         .merge_bytes_max = range->merge_bytes_max,
         .damaged = range->compared.damaged_ms != 0,
-        .rule = rule_of(&state->options, slice_from_buf(&descriptor->start)),
+        .rule = rule_of(state, descriptor),
         .border = placement_options_border(&state->options, slice_from_buf(&descriptor->start),
                                            slice_from_buf(&descriptor->end)),
         .leader = leader,

@@ -27,7 +27,12 @@ static bool lags(const struct range_replica *replica, const struct raft_progress
 }
 
 void range_lag_describe(const struct range_replica *replica, struct range_status *status) {
-    if (!replica->leads || !is_short(replica, raft_min_match(replica->raft))) return;
+    if (!replica->leads) return;
+    /* Any backlog counts: those of many ranges add up, and the log may be cut at any moment. */
+    for (uint32_t i = 0; i < replica->descriptor.replica_count; i++)
+        if (raft_has_backlog(replica->raft, replica->descriptor.replicas[i].replica_id))
+            status->unconfirmed |= (uint16_t)(1U << i);
+    if (!is_short(replica, raft_min_match(replica->raft))) return;
     struct raft_view view;
     raft_view(replica->raft, &view);
     for (uint32_t i = 0; i < view.progress_count; i++) {

@@ -11,25 +11,51 @@
 #define FEED_STOPPED_MS 10000U
 #define FEED_PREFIX "feed/"
 
+static void add_follower(cJSON *list, const struct range_lag *lag, uint32_t ranges) {
+    if (ranges == 0) return;
+    cJSON *item = json_add_object(list, NULL);
+    json_add_u64(item, "node", lag->node_id);
+    json_add_u64(item, "ranges", ranges);
+}
+
 void admin_add_way_out(cJSON *object, const struct rpc_node_status *node) {
     json_add_bool(object, "disk_at_reserve", node->disk_at_reserve);
-    cJSON *list = json_add_array(object, "followers_lagging");
+    cJSON *lagging = json_add_array(object, "followers_lagging");
+    cJSON *unconfirmed = json_add_array(object, "followers_unconfirmed");
     for (uint32_t i = 0; i < node->lag_count; i++) {
-        if (node->lags[i].lagging == 0) continue;
-        cJSON *item = json_add_object(list, NULL);
-        json_add_u64(item, "node", node->lags[i].node_id);
-        json_add_u64(item, "ranges", node->lags[i].lagging);
+        add_follower(lagging, &node->lags[i], node->lags[i].lagging);
+        add_follower(unconfirmed, &node->lags[i], node->lags[i].unconfirmed);
     }
 }
 
 /* ---- findings ---- */
 
-static bool lags(const cJSON *status, uint64_t node_id) {
+/* Whether the node is alive, and any leader has it in that list. */
+static bool is_listed(const cJSON *status, const char *list, const cJSON *node) {
+    if (!cJSON_IsTrue(admin_item(node, "alive"))) return false;
+    uint64_t node_id = admin_number(node, "id");
     const cJSON *leader, *item;
     cJSON_ArrayForEach(leader, admin_item(status, "nodes")) {
-        cJSON_ArrayForEach(item, admin_item(leader, "followers_lagging")) {
+        cJSON_ArrayForEach(item, admin_item(leader, list)) {
             if (admin_number(item, "node") == node_id) return true;
         }
+    }
+    return false;
+}
+
+/* Nothing shows that the node is far behind, but nothing shows yet that it is not. */
+static bool is_unconfirmed(const cJSON *status, const cJSON *node) {
+    if (!cJSON_IsTrue(admin_item(node, "alive")) || admin_item(node, "problem") ||
+        is_listed(status, "followers_lagging", node))
+        return false;
+    return cJSON_IsTrue(admin_item(node, "unreported")) ||
+           is_listed(status, "followers_unconfirmed", node);
+}
+
+bool admin_is_any_node_unconfirmed(const cJSON *status) {
+    const cJSON *node;
+    cJSON_ArrayForEach(node, admin_item(status, "nodes")) {
+        if (is_unconfirmed(status, node)) return true;
     }
     return false;
 }
@@ -69,10 +95,14 @@ void admin_find_ways_out(const cJSON *status, admin_way_out_fn *found, void *ctx
         if (full < running && !named && cJSON_IsTrue(admin_item(node, "disk_at_reserve")))
             found(ctx, node, "is down to the reserve of its disk",
                   "enlarge the disk, add a node, or delete keys and wait for the retention");
-        if (cJSON_IsTrue(admin_item(node, "alive")) && lags(status, admin_number(node, "id")))
+        if (is_listed(status, "followers_lagging", node))
             found(ctx, node, "has replicas that need a snapshot or are far behind",
                   "stop no other node until it has caught up; if that does not happen, check its "
                   "disk, its network and --snapshot-bytes-per-s");
+        if (is_unconfirmed(status, node))
+            found(ctx, node, "has not yet shown that it is caught up",
+                  "stop no other node, and wait; if it persists, check its disk and its network to "
+                  "the other nodes");
     }
     if (full > 0) find_stopped_feeds(status, found, ctx);
 }

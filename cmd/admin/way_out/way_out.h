@@ -1,7 +1,7 @@
 /* What `flotilla admin` asks the nodes themselves about full disks and replicas that are behind.
  *
- * In the JSON of a status, each node that answers has disk_at_reserve, and followers_lagging:
- * [{node, ranges}] of the ranges that it leads. */
+ * In the JSON of a status, each node that answers has disk_at_reserve, and followers_lagging and
+ * followers_unconfirmed (range/drain.h): [{node, ranges}] of the ranges that it leads. */
 #ifndef FLOTILLA_CMD_ADMIN_WAY_OUT_H
 #define FLOTILLA_CMD_ADMIN_WAY_OUT_H
 
@@ -14,6 +14,10 @@ void admin_add_way_out(cJSON *object, const struct rpc_node_status *node);
 typedef void admin_way_out_fn(void *ctx, const cJSON *node, const char *what, const char *advice);
 /* Tells each finding of a status. */
 void admin_find_ways_out(const cJSON *status, admin_way_out_fn *found, void *ctx);
+
+/* Whether a node that serves has yet to show that it is caught up. That is so for a moment after
+ * every split and change of a leader. */
+bool admin_is_any_node_unconfirmed(const cJSON *status);
 
 /* Whether every range keeps a quorum of caught-up voters without that node. If not, or if that is
  * not known, a sentence is appended to `why`. It blocks for a few seconds at most, and leaves the
