@@ -101,6 +101,7 @@ cmd_sources = files(
   'rows/export_check.c',
   'rows/export_frame.c',
   'rows/json_row.c',
+  'rows/key_repeats.c',
   'rows/line_reader.c',
   'rows/row_reader.c',
   'server/advertise.c',

@@ -19,6 +19,7 @@
 #include "cmd/commands.h"
 #include "cmd/kv/import_etcd.h"
 #include "cmd/rows/export_check.h"
+#include "cmd/rows/key_repeats.h"
 
 /* A batch is full with either. Others' writes to the range wait while one is applied. */
 #define BATCH_ROWS 1000u
@@ -29,6 +30,7 @@ _Static_assert(BATCH_BYTES + TXN_KEY_BYTES_MAX + TXN_VALUE_BYTES_MAX +
                        BATCH_ROWS * ROW_OVERHEAD_BYTES <=
                    TXN_COMMAND_BYTES_MAX,
                "the largest row fits into a batch that is almost full");
+#define KEYS_REMEMBERED (1u << 22)
 #define IMPORT_ID_BYTES_MAX (TXN_REQUEST_ID_BYTES_MAX - (sizeof("-18446744073709551615") - 1))
 
 struct import_options {
@@ -37,7 +39,53 @@ struct import_options {
     char *format, *delimiter, *key_column, *value_column;
     bool header;
     struct import_etcd_options etcd;
+    uint32_t given; /* a bit for each of special_options */
 };
+
+enum input {
+    INPUT_ROWS = 1,
+    INPUT_DOCUMENTS = 2,
+    INPUT_TABLE = 4,
+    INPUT_ETCD = 8,
+    INPUT_ETCD_LOGIN = 16
+};
+#define INPUT_FILE (INPUT_ROWS | INPUT_DOCUMENTS | INPUT_TABLE)
+
+/* The options that only some inputs use. Others warn, since scripts may give them in vain. */
+static const struct special_option {
+    const char *name;
+    unsigned inputs;
+    const char *why_not;
+} special_options[] = {
+    {"router", INPUT_FILE, "--from-etcd writes through --placement"},
+    {"format", INPUT_FILE, "--from-etcd reads no file"},
+    {"delimiter", INPUT_TABLE, "the input is not CSV"},
+    {"header", INPUT_TABLE, "the input is not CSV"},
+    {"key-column", INPUT_DOCUMENTS | INPUT_TABLE, "the input has just keys and values"},
+    {"value-column", INPUT_DOCUMENTS | INPUT_TABLE, "the input has just keys and values"},
+    {"placement", INPUT_ETCD, "a file is written through --router"},
+    {"etcd-cacert", INPUT_ETCD, "it needs --from-etcd"},
+    {"etcd-cert", INPUT_ETCD, "it needs --from-etcd"},
+    {"etcd-key", INPUT_ETCD, "it needs --from-etcd"},
+    {"etcd-user", INPUT_ETCD, "it needs --from-etcd"},
+    {"etcd-password-file", INPUT_ETCD_LOGIN, "it needs --from-etcd and --etcd-user"},
+};
+#define SPECIAL_OPTIONS (sizeof(special_options) / sizeof(special_options[0]))
+
+/* The environment and the configuration file serve other commands too. */
+static void note_given(void *target, const char *name, bool on_command_line) {
+    for (size_t i = 0; on_command_line && i < SPECIAL_OPTIONS; i++)
+        if (strcmp(name, special_options[i].name) == 0)
+            ((struct import_options *)target)->given |= 1u << i;
+}
+
+static void warn_of_unused(const struct import_options *options, unsigned input) {
+    for (size_t i = 0; i < SPECIAL_OPTIONS; i++) {
+        const struct special_option *option = &special_options[i];
+        if ((options->given >> i & 1) && !(option->inputs & input))
+            common_complain_text("import", "--%s is ignored: %s", option->name, option->why_not);
+    }
+}
 
 static const struct config_option import_option_table[] = {
     {"from-line", CONFIG_U64, offsetof(struct import_options, from_line), "1", "", 0, 0,
@@ -47,9 +95,10 @@ static const struct config_option import_option_table[] = {
     {"delimiter", CONFIG_TEXT, offsetof(struct import_options, delimiter), "", "", 0, 0,
      "CSV: one character, or 'tab'; if empty, the comma, semicolon or tab found in the first line"},
     {"key-column", CONFIG_TEXT, offsetof(struct import_options, key_column), "", "", 0, 0,
-     "CSV: name of the column with the keys; if empty, key or key_hex"},
+     "CSV column or JSON field with the keys; if empty, key or key_hex"},
     {"value-column", CONFIG_TEXT, offsetof(struct import_options, value_column), "", "", 0, 0,
-     "CSV: name of the column with the values; if empty, value or value_hex"},
+     "CSV column or JSON field with the values; if empty, value or value_hex, or the whole JSON "
+     "document"},
     {"header", CONFIG_BOOL, offsetof(struct import_options, header), "true", "", 0, 0,
      "CSV: the first line is a header; with --no-header it is a row of key and value"},
     IMPORT_ETCD_OPTIONS(struct import_options),
@@ -60,7 +109,8 @@ static const struct config_option import_option_table[] = {
 static const struct config_table import_table = {
     .command = "import",
     .synopsis =
-        "Imports keys from FILE or standard input: JSON lines as `flotilla export` writes them, or "
+        "Imports keys from FILE or standard input: JSON lines as `flotilla export` writes them, "
+        "JSON documents by --key-column, or "
         "CSV or TSV with the columns key and value. A file from `export --to` is verified first, "
         "and nothing is imported unless it is intact. Rows are written in batches, so an import is "
         "not atomic; --timeout-ms applies to each batch. It stops at the first failure and prints "
@@ -69,6 +119,7 @@ static const struct config_table import_table = {
         "of a batch is unknown, 5 permission denied.",
     .examples = "  flotilla import all.jsonl\n"
                 "  flotilla import limits.csv --key-column Account --value-column Limit\n"
+                "  flotilla import orders.jsonl --key-column id\n"
                 "  zcat issuers.jsonl.gz | flotilla import\n"
                 "  flotilla import all.jsonl --from-line 52001\n"
                 "  flotilla import --from-etcd 127.0.0.1:2379 --placement 127.0.0.1:7001\n"
@@ -77,6 +128,7 @@ static const struct config_table import_table = {
     .operands = "[FILE]",
     .operands_offset = offsetof(struct import_options, kv.operands),
     .operands_max = 1,
+    .given = note_given,
 };
 
 struct batch {
@@ -97,6 +149,7 @@ struct import {
     struct export_check check;
     struct batch batch;
     struct progress progress;
+    struct key_repeats keys;
     uint64_t next_line; /* all before it are imported, or in the batch */
     int batch_exit_code;
     bool refused; /* the last batch was, so its request id is used up */
@@ -118,6 +171,7 @@ static void batch_add(struct import *import) {
                         .key = arena_copy(&batch->arena, slice_from_buf(&row->key)),
                         .value = arena_copy(&batch->arena, slice_from_buf(&row->value))};
     batch->bytes += row->key.len + row->value.len;
+    key_repeats_add(&import->keys, slice_from_buf(&row->key));
 }
 
 static void batch_answered(void *ctx, const struct router_reply *reply) {
@@ -163,10 +217,16 @@ static int batch_write(struct import *import) {
 
 /* ---- reading ---- */
 
+static enum input input_of(const struct row_reader *reader) {
+    if (reader->state == ROW_IN_TABLE) return INPUT_TABLE;
+    return reader->state == ROW_IN_DOCUMENTS ? INPUT_DOCUMENTS : INPUT_ROWS;
+}
+
 /* OK: a line is taken, whatever it held. NOT_FOUND: the input has ended. SHUTDOWN: interrupted.
  * Else `error` says what is wrong with the reader's `first_line`. */
 static enum status take_line(struct import *import, struct buf *error) {
     struct row_reader *reader = &import->reader;
+    bool was_undecided = reader->state == ROW_UNDECIDED;
     enum status status;
     if (kv_signalled(import->session)) return STATUS_SHUTDOWN; /* skipping never waits */
     while ((status = row_reader_next(reader, error)) == STATUS_BUSY)
@@ -174,6 +234,8 @@ static enum status take_line(struct import *import, struct buf *error) {
     if (status == STATUS_OK && reader->state == ROW_IN_EXPORT && !import->check.passed)
         status = export_check_run(&import->check, import->session, reader, error);
     if (status != STATUS_OK) return status;
+    if (was_undecided && reader->state != ROW_UNDECIDED)
+        warn_of_unused(import->options, input_of(reader));
     if (reader->table.notice)
         common_complain_text("import", "%s: %s", import->name, reader->table.notice);
     reader->table.notice = NULL;
@@ -229,6 +291,27 @@ static void say_how_to_go_on(const struct import *import, int exit_code) {
             line, line, unknown ? " --request-id " : "", unknown ? import->id : "");
 }
 
+/* The count is that of the rows which the import has left in the cluster. */
+static void say_what_is_imported(const struct import *import) {
+    const struct key_repeats *keys = &import->keys;
+    struct progress left = import->progress;
+    if (keys->repeated > 0)
+        common_complain_text("import",
+                             "%s: %" PRIu64 " of %" PRIu64
+                             " rows had the key of an earlier row; the last value wins",
+                             import->name, keys->repeated, left.rows);
+    if (keys->unchecked > 0) {
+        common_complain_text(
+            "import",
+            "%s: all rows are written, but %" PRIu64
+            " were not checked for repeated keys, because the input is large and not sorted",
+            import->name, keys->unchecked);
+        left.verb = "imported at most";
+    }
+    left.rows -= keys->repeated;
+    progress_finish(&left);
+}
+
 static int import_from(struct import *import, int fd) {
     struct stat file;
     row_reader_init(&import->reader, fd, &import->reading);
@@ -236,7 +319,9 @@ static int import_from(struct import *import, int fd) {
     progress_init(&import->progress, "imported");
     if (fstat(fd, &file) == 0 && S_ISREG(file.st_mode))
         import->progress.total_bytes = (uint64_t)file.st_size;
+    import->keys.remembered_max = KEYS_REMEMBERED;
     int exit_code = import_lines(import);
+    key_repeats_finish(&import->keys);
     if (exit_code != CMD_OK) {
         say_how_to_go_on(import, exit_code);
     } else if (import->options->from_line > import->next_line) {
@@ -244,7 +329,7 @@ static int import_from(struct import *import, int fd) {
                              import->name, import->reader.lines.number);
         exit_code = CMD_USAGE;
     } else {
-        progress_finish(&import->progress);
+        say_what_is_imported(import);
     }
     row_reader_done(&import->reader);
     export_check_done(&import->check);
@@ -297,6 +382,7 @@ static int open_file(const char *path) {
 }
 
 static int run_from_etcd(struct kv_session *session, const struct import_options *options) {
+    warn_of_unused(options, INPUT_ETCD | (options->etcd.user[0] ? INPUT_ETCD_LOGIN : 0));
     if (options->kv.operands.count == 0 && options->from_line == 1 && !options->kv.request_id[0])
         return import_etcd(session, &options->etcd);
     common_complain_text("import", "--from-etcd takes no FILE, --from-line or --request-id");

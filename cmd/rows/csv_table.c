@@ -131,6 +131,8 @@ static enum status take_layout(struct csv_table *table, struct slice line, bool 
     if (table->stage == CSV_IN_ROWS)
         return has_mark ? take_header(table, line, error) : STATUS_NOT_FOUND;
     if (declared_delimiter(line)) {
+        if (table->options.delimiter && table->options.delimiter != declared_delimiter(line))
+            table->notice = "--delimiter is ignored: the line sep= names another";
         table->options.delimiter = declared_delimiter(line);
         return STATUS_OK;
     }

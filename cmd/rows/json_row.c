@@ -2,10 +2,12 @@
 
 #include <ctype.h>
 
+#include "base/config/config_text.h"
 #include "base/json.h"
 #include "cmd/kv/kv.h"
 
 #define EXPECTED "each line must be {\"key\":\"...\",\"value\":\"...\"}"
+#define ONE_OBJECT "each line must be one JSON object"
 #define NAME_SHOWN_BYTES 40u
 
 void json_row_append(struct buf *out, struct slice key, struct slice value, bool hex) {
@@ -54,7 +56,7 @@ static enum status parse_object(struct slice line, struct buf *error, cJSON **re
         return refuse(error, "it is not UTF-8; convert the file with iconv, or give the bytes as "
                              "key_hex or value_hex");
     if (line.data[first] == '[')
-        return refuse(error, "it begins an array, but " EXPECTED "; `jq -c '.[]'` converts it");
+        return refuse(error, "it begins an array, but " ONE_OBJECT "; `jq -c '.[]'` converts it");
     if (line.data[first] != '{')
         return refuse(error, "it is not a JSON object; " EXPECTED ", or give --format csv or tsv");
     if (check_escapes(line, error) != STATUS_OK) return STATUS_INVALID;
@@ -65,7 +67,7 @@ static enum status parse_object(struct slice line, struct buf *error, cJSON **re
         *ret_object = object;
         return STATUS_OK;
     }
-    buf_printf(error, "%s at byte %zu; " EXPECTED ", which `jq -c .` produces from other layouts",
+    buf_printf(error, "%s at byte %zu; " ONE_OBJECT ", which `jq -c .` produces from other layouts",
                object ? "text follows the object" : "the JSON is broken or cut off", stop + 1);
     cJSON_Delete(object);
     return STATUS_INVALID;
@@ -83,20 +85,20 @@ static bool names(const struct field *field, const cJSON *member) {
     return !strcmp(member->string, field->name) || !strcmp(member->string, field->hex_name);
 }
 
-/* The rest of a valid object behind the colon of its member number `index`. */
+/* The value of member number `index` of a valid object, as it is written. */
 static struct slice source_of_member(struct slice line, size_t index) {
-    size_t at = 0, depth = 0;
+    size_t at = 0, depth = 0, start = 0;
     for (bool in_string = false; at < line.len; at++) {
         uint8_t byte = line.data[at];
         if (byte == '"') in_string = !in_string;
         if (in_string && byte == '\\') at++;
         if (in_string) continue;
+        if (start > 0 && depth == 1 && (byte == ',' || byte == '}')) break;
         if (byte == '{' || byte == '[') depth++;
         if (byte == '}' || byte == ']') depth--;
-        if (byte == ':' && depth == 1 && index-- == 0) break;
+        if (byte == ':' && depth == 1 && index-- == 0) start = at + 1;
     }
-    at = skip_blanks(line, at + 1);
-    return at < line.len ? slice_make(line.data + at, line.len - at) : SLICE_EMPTY;
+    return config_text_trim(slice_make(line.data + start, at - start));
 }
 
 /* The digits as they are written, since cJSON keeps only a double. Empty: it is no whole number. */
@@ -104,8 +106,7 @@ static struct slice whole_number(struct slice source) {
     size_t sign = slice_has_prefix(source, SLICE_LITERAL("-")), len = sign;
     while (len < source.len && isdigit(source.data[len]))
         len++;
-    bool ends = len < source.len && strchr(" \t\r,}", source.data[len]);
-    return len > sign && ends ? slice_make(source.data, len) : SLICE_EMPTY;
+    return len > sign && len == source.len ? source : SLICE_EMPTY;
 }
 
 static enum status take_member(struct field *field, const cJSON *member, struct slice number,
@@ -136,7 +137,8 @@ static enum status refuse_member(const cJSON *member, struct buf *error) {
     buf_printf(error, "\"");
     json_append_escaped(error,
                         slice_make(member->string, strnlen(member->string, NAME_SHOWN_BYTES)));
-    return refuse(error, "\" is not known; " EXPECTED);
+    return refuse(error, "\" is not known; " EXPECTED
+                         ", or name the key of whole documents with --key-column");
 }
 
 static enum status check_size(const char *name, size_t len, size_t bytes_min, size_t bytes_max,
@@ -178,6 +180,47 @@ enum status json_row_parse(struct slice line, struct json_row *row, struct buf *
     if (key.found && value.found) return json_row_check(row, error);
     buf_printf(error, "it has no \"%s\"; " EXPECTED, key.found ? value.name : key.name);
     return STATUS_INVALID;
+}
+
+/* ---- documents ---- */
+
+static enum status take_field(struct slice line, const cJSON *object, const char *name, bool is_key,
+                              struct buf *bytes, struct buf *error) {
+    size_t index = 0, found = 0;
+    bool may_be_key = false;
+    for (const cJSON *member = object->child; member; member = member->next, index++) {
+        if (strcmp(member->string, name) != 0 || ++found > 1) continue;
+        bool is_text = cJSON_IsString(member);
+        struct slice text =
+            is_text ? slice_from_text(member->valuestring) : source_of_member(line, index);
+        may_be_key = is_text || whole_number(text).len > 0;
+        buf_assign(bytes, text);
+    }
+    if (found == 0)
+        buf_printf(error,
+                   "it has no \"%s\"; --%s-column names a top-level field, in its exact spelling",
+                   name, is_key ? "key" : "value");
+    else if (found > 1)
+        buf_printf(error, "it has \"%s\" more than once; remove all but one", name);
+    else if (is_key && !may_be_key)
+        buf_printf(error, "the key \"%s\" must be a string or a whole number", name);
+    else
+        return STATUS_OK;
+    return STATUS_INVALID;
+}
+
+enum status json_row_parse_document(struct slice line, struct json_fields fields,
+                                    struct json_row *row, struct buf *error) {
+    cJSON *object;
+    enum status status = parse_object(line, error, &object);
+    if (status != STATUS_OK) return status;
+    status = take_field(line, object, fields.key ? fields.key : "key", true, &row->key, error);
+    if (!fields.value)
+        buf_assign(&row->value, config_text_trim(line));
+    else if (status == STATUS_OK)
+        status = take_field(line, object, fields.value, false, &row->value, error);
+    cJSON_Delete(object);
+    return status == STATUS_OK ? json_row_check(row, error) : status;
 }
 
 void json_row_done(struct json_row *row) {

@@ -25,6 +25,14 @@ void json_row_append(struct buf *out, struct slice key, struct slice value, bool
  * the limits of a key and a value; a "version", as `scan --json` prints it, is ignored. NOT_FOUND:
  * the line is blank. INVALID with a sentence. */
 enum status json_row_parse(struct slice line, struct json_row *row, struct buf *error) MUST_CHECK;
+/* Top-level members of a document. NULL: the key is "key", and the value is the whole document. */
+struct json_fields {
+    const char *key, *value;
+};
+/* The same for any JSON object. A string gives its text, and all else is kept as it is written. The
+ * key must be a string or a whole number. */
+enum status json_row_parse_document(struct slice line, struct json_fields fields,
+                                    struct json_row *row, struct buf *error) MUST_CHECK;
 /* INVALID with a sentence: the key or the value is beyond its limits. */
 enum status json_row_check(const struct json_row *row, struct buf *error) MUST_CHECK;
 void json_row_done(struct json_row *row);

@@ -59,17 +59,40 @@ static bool is_skipped(const struct row_reader *reader) {
     return reader->first_line < reader->options.from_line;
 }
 
+static enum status take_document(struct row_reader *reader, struct slice line, struct buf *error) {
+    const struct csv_names *names = &reader->options.csv.names;
+    return json_row_parse_document(line, (struct json_fields){names->key, names->value},
+                                   &reader->row, error);
+}
+
+/* A line of just a key and a value is a row, unless the names choose other members of it. */
+static bool begins_documents(struct row_reader *reader, struct slice line) {
+    const struct csv_names *names = &reader->options.csv.names;
+    if (!names->key && !names->value) return false;
+    bool are_usual =
+        (!names->key || !strcmp(names->key, "key") || !strcmp(names->key, "key_hex")) &&
+        (!names->value || !strcmp(names->value, "value") || !strcmp(names->value, "value_hex"));
+    struct buf ignored = {0}; /* the line is read again */
+    bool is_row = json_row_parse(line, &reader->row, &ignored) == STATUS_OK;
+    bool is_document = take_document(reader, line, &ignored) == STATUS_OK;
+    buf_done(&ignored);
+    return is_row == is_document ? !are_usual : is_document;
+}
+
 static enum status take_json(struct row_reader *reader, struct slice line, struct buf *error) {
     struct export_frame frame;
+    if (reader->state == ROW_IN_DOCUMENTS)
+        return is_skipped(reader) ? STATUS_NOT_FOUND : take_document(reader, line, error);
     if (reader->state == ROW_IN_JSON && is_skipped(reader)) return STATUS_NOT_FOUND;
     enum status status = export_frame_parse(line, error, &frame);
     if (status == STATUS_OK)
         return frame.is_end ? take_end(reader, frame.tally, error) : take_header(reader, error);
     if (status != STATUS_NOT_FOUND) return status;
     if (reader->state == ROW_UNDECIDED) {
-        reader->state = ROW_IN_JSON;
+        reader->state = begins_documents(reader, line) ? ROW_IN_DOCUMENTS : ROW_IN_JSON;
         if (is_skipped(reader)) return STATUS_NOT_FOUND;
     }
+    if (reader->state == ROW_IN_DOCUMENTS) return take_document(reader, line, error);
     status = json_row_parse(line, &reader->row, error);
     if (status == STATUS_INVALID && reader->state == ROW_IN_EXPORT)
         buf_printf(error, "; the export is cut off or damaged");
@@ -96,14 +119,29 @@ static bool begins_table(const struct row_reader *reader, struct slice text) {
     if (format == ROW_FORMAT_JSON || format == ROW_FORMAT_TABLE) return format == ROW_FORMAT_TABLE;
     struct slice inside = config_text_trim(slice_make(text.data + 1, text.len - 1));
     if (text.data[0] == '{' && slice_has_prefix(inside, SLICE_LITERAL("\""))) return false;
+    /* JSON in another layout gets advice on JSON. */
+    if ((text.data[0] == '{' || text.data[0] == '[') &&
+        (inside.len == 0 || slice_has_prefix(inside, SLICE_LITERAL("{\""))))
+        return false;
     return format == ROW_FORMAT_LIKELY_TABLE ||
            csv_table_recognizes(&reader->options.csv, reader->lines.raw);
+}
+
+/* bbolt's magic number follows the header of its first page. */
+static bool is_etcd_database(struct slice line) {
+    return line.len >= 20 && line.data[0] == 0 &&
+           memcmp(line.data + 16, "\xed\xda\x0c\xed", 4) == 0;
 }
 
 static enum status take_line(struct row_reader *reader, struct slice line, struct buf *error) {
     if (reader->state == ROW_UNDECIDED) {
         struct slice text = config_text_trim(line);
         if (text.len == 0) return STATUS_NOT_FOUND;
+        if (is_etcd_database(line))
+            return refuse(
+                error,
+                "this is a database or snapshot of etcd; start an etcd on it (a snapshot needs "
+                "`etcdutl snapshot restore` first), and give its URL with --from-etcd");
         if (begins_table(reader, text)) reader->state = ROW_IN_TABLE;
     }
     return reader->state == ROW_IN_TABLE ? take_table(reader, error)

@@ -2,6 +2,7 @@
  * blank decides, once:
  *
  *   ROW_UNDECIDED -> ROW_IN_JSON                          JSON lines (json_row.h)
+ *                 -> ROW_IN_DOCUMENTS                     any JSON objects, by the names of columns
  *                 -> ROW_IN_TABLE                         CSV or TSV (csv_table.c)
  *                 -> ROW_IN_EXPORT <-> ROW_BEHIND_EXPORT  between a header and its end, and behind
  *                                                         the end (export_frame.h)
@@ -28,7 +29,14 @@ struct row_reader_options {
     uint64_t from_line;
 };
 
-enum row_state { ROW_UNDECIDED, ROW_IN_JSON, ROW_IN_TABLE, ROW_IN_EXPORT, ROW_BEHIND_EXPORT };
+enum row_state {
+    ROW_UNDECIDED,
+    ROW_IN_JSON,
+    ROW_IN_DOCUMENTS,
+    ROW_IN_TABLE,
+    ROW_IN_EXPORT,
+    ROW_BEHIND_EXPORT
+};
 
 struct row_reader {
     /* What row_reader_next has found. */

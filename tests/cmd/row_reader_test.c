@@ -226,3 +226,61 @@ Test(row_reader, exports_may_be_joined_but_not_mixed_with_other_rows) {
     refuses(&any, HEADER ROW END ROW, "a=1|line 4:", "follows the end");
     refuses(&any, "{\"flotilla_export\":2}\n", "line 1:", "does not know");
 }
+
+static const struct row_reader_options by_id = {.format = ROW_FORMAT_LIKELY_TABLE,
+                                                .csv.names.key = "id"};
+
+Test(row_reader, refuses_documents_without_one_clear_key) {
+    refuses(&by_id, "{\"id\":1}\n{\"a\":{\"id\":2}}", "1={\"id\":1}|line 2:", "has no \"id\"");
+    refuses(&by_id, "{\"id\":1,\"id\":2}", "line 1:", "more than once");
+    refuses(&by_id, "{\"id\":1e3}", "line 1:", "whole number");
+    refuses(&by_id, "{\"id\":null}", "line 1:", "whole number");
+    refuses(&by_id, "[{\"id\":1}]", "line 1:", "jq -c");
+    refuses(&by_id, "{\n  \"id\": 1\n}", "line 1:", "jq -c");
+    refuses(&any, "{\"id\":1}", "line 1:", "--key-column");
+}
+
+/* Released programs took such lines as rows, whatever the names were. */
+Test(row_reader, keeps_reading_keys_and_values_as_rows) {
+    const struct row_reader_options by_key = {.csv.names.key = "key"};
+    reads(&by_id, "{\"key\":\"a\",\"value\":\"1\"}", "a=1|");
+    reads(&by_key, "{\"key\":\"a\",\"value\":\"1\"}", "a=1|");
+    reads(&by_key, "{\"key\":\"a\",\"n\":1}", "a={\"key\":\"a\",\"n\":1}|");
+}
+
+static void append_random_json(struct prng *prng, uint32_t depth, struct buf *out) {
+    static const char *const leaves[] = {
+        "1.10",         "-0", "1E400", "null", "[ ]", "18446744073709551617", "[\"\\\"},:\\\\\"]",
+        "[\"\\u00e9\"]"};
+    if (depth == 0 || prng_below(prng, 3) == 0) {
+        buf_printf(out, "%s", leaves[prng_below(prng, sizeof(leaves) / sizeof(leaves[0]))]);
+        return;
+    }
+    buf_printf(out, "{\"v\" :");
+    append_random_json(prng, depth - 1, out);
+    buf_printf(out, ", \"id\":[");
+    append_random_json(prng, depth - 1, out);
+    buf_printf(out, "]}");
+}
+
+Test(row_reader, keeps_random_documents_and_fields_as_they_are_written) {
+    const struct row_reader_options by_fields = {.csv.names = {"id", "v"}};
+    struct prng prng;
+    prng_init(&prng, 1);
+    for (int round = 0; round < 200; round++) {
+        struct buf value = {0}, line = {0}, whole = {0}, field = {0};
+        uint64_t id = prng_below(&prng, UINT64_MAX);
+        append_random_json(&prng, 3, &value);
+        buf_printf(&line, "{\"z\":");
+        append_random_json(&prng, 3, &line);
+        buf_printf(&line, ",\"id\": %" PRIu64 " ,\"v\":\t%s }", id, buf_text(&value));
+        buf_printf(&whole, "%" PRIu64 "=%s|", id, buf_text(&line));
+        buf_printf(&field, "%" PRIu64 "=%s|", id, buf_text(&value));
+        reads(&by_id, buf_text(&line), buf_text(&whole));
+        reads(&by_fields, buf_text(&line), buf_text(&field));
+        buf_done(&value);
+        buf_done(&line);
+        buf_done(&whole);
+        buf_done(&field);
+    }
+}

@@ -38,6 +38,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct row_reader_options formats[] = {
         {.format = ROW_FORMAT_ANY},
         {.format = ROW_FORMAT_TABLE},
+        {.format = ROW_FORMAT_JSON, .csv.names.key = "k"},
         {.format = ROW_FORMAT_TABLE, .csv = {.prefers_tab = true, .no_header = true}},
         {.format = ROW_FORMAT_LIKELY_TABLE, .csv.names = {"k", "v"}}};
     int fd = memfd_create("rows", MFD_CLOEXEC);

@@ -156,6 +156,33 @@ class InputFiles(unittest.TestCase):
             self.assertIn("imported 2500 rows", self.dev.run("import", *arguments, stdin=stdin)[2])
             self.assertEqual(self.good("get", "whole/00000"), b"v\n")
 
+    def test_repeated_keys_count_once(self):
+        code, _, err = self.dev.run("import", stdin=lines("twice/", 1500) + lines("twice/", 3))
+        self.assertEqual(code, OK, err)
+        self.assertIn("3 of 1503 rows had the key of an earlier row", err)
+        self.assertIn("imported 1500 rows", err)
+
+    def test_documents_are_stored_as_they_are_written(self):
+        document = b'{"z": 1.10, "id":"doc/1", "a":%s, "t":"\\u00e9"}' % (b"9" * 78)
+        path = self.saved("documents.jsonl", MARK + document + b"\r\n")
+        self.good("import", path, "--key-column", "id")
+        self.assertEqual(self.good("get", "doc/1"), document + b"\n")
+        self.good("import", path, "--key-column", "id", "--value-column", "z")
+        self.assertEqual(self.good("get", "doc/1"), b"1.10\n")
+
+    def test_an_option_without_effect_is_named(self):
+        for option in ("--key-column=id", "--delimiter=;", "--etcd-user=root"):
+            code, _, err = self.dev.run("import", option, stdin=lines("unused/", 2))
+            self.assertEqual((code, err.count(option.split("=")[0] + " is ignored")), (OK, 1), err)
+        table = b"id;value\nunused/t;1\n"
+        self.assertNotIn("ignored", self.dev.run("import", "--key-column=id", stdin=table)[2])
+
+    def test_a_database_of_etcd_is_recognized(self):
+        page = bytes(8) + b"\4" + bytes(7) + b"\xed\xda\x0c\xed\2" + bytes(4075)
+        code, _, err = self.dev.run("import", self.saved("snapshot.db", page))
+        self.assertEqual(code, FAILED)
+        self.assertIn("--from-etcd", err)
+
     def test_an_export_that_fails_leaves_the_earlier_file(self):
         def fill_disk():
             signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
