@@ -261,3 +261,19 @@ Test(placement_heartbeat, the_status_follows_who_beats_and_who_leaves) {
     placement_driver_status(driver, group.now_us + driver->config.silence_ms * 1000, &status);
     cr_assert(status.nodes[0].down);
 }
+
+/* No round of planning has to pass first. */
+Test(placement_heartbeat, what_a_node_reported_before_its_restart_does_not_count) {
+    struct placement_status status;
+    for (uint64_t node_id = 1; node_id <= 3; node_id++)
+        BEAT(.node_id = node_id, .complete = true);
+    make_replicas();
+    driver->planning.survey.view.complete = true;
+    placement_view_registered(&driver->view, 2, driver->now_us);
+    placement_driver_status(driver, driver->now_us, &status);
+    cr_assert(!status.complete && status.nodes[1].unreported && !status.nodes[0].unreported);
+    cr_assert_eq(status.nodes[1].behind_entries, UINT64_MAX);
+    BEAT(.node_id = 2, .complete = true);
+    placement_driver_status(driver, driver->now_us, &status);
+    cr_assert(status.complete && !status.nodes[1].unreported);
+}

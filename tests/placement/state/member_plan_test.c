@@ -191,3 +191,10 @@ Test(placement_member_plan, no_more_are_promoted_than_make_five) {
     looks[0].fate = looks[1].fate = PLACEMENT_MEMBER_REMOVED;
     cr_assert_str_eq(plan(1), "lead 3");
 }
+
+Test(placement_member_plan, a_member_that_is_behind_makes_no_majority_for_a_removal) {
+    voters(3);
+    looks[1].caught = false;
+    cr_assert_not(placement_member_may_leave(looks, look_count, 3));
+    cr_assert(placement_member_may_leave(looks, look_count, 2));
+}

@@ -102,7 +102,7 @@ Test(placement_survey, labels_and_rules_name_the_same_places) {
     const struct plan_node *nodes = after_ms(1)->nodes;
     cr_assert(nodes[0].places[3] == nodes[1].places[3] && nodes[0].places[3] != nodes[2].places[3]);
     cr_assert(nodes[0].places[0] && !nodes[0].places[2]);
-    cr_assert(survey.view.rule_count == 2 && survey.rules[0].replicas == 3 &&
+    cr_assert(survey.view.rule_count == 3 && survey.rules[0].replicas == 3 &&
               survey.rules[0].spread_over == 4);
     const struct plan_rule *row = &survey.rules[survey.ranges[0].rule];
     cr_assert(row->replicas == 5 && row->spread_over == 3 && row->followers_only);
@@ -274,4 +274,38 @@ Test(placement_survey, only_the_full_can_be_more_than_a_minority) {
         BEAT(.node_id = id, .figures.full = true);
     after_ms(1);
     cr_assert(view.unfit.count == 3 && view.unfit.full_count == 3);
+}
+
+static struct plan_rule rule_for(struct slice start, struct slice end) {
+    struct placement_descriptor range = whole;
+    struct plan_range row;
+    range.start = buf_from_slice(start);
+    range.end = buf_from_slice(end);
+    after_ms(1);
+    (void)placement_survey_range(&survey, &state, placement_view_range(&view, 1), &range, &row);
+    placement_descriptor_done(&range);
+    return survey.rules[row.rule];
+}
+
+#define SET_RULE(...)                                                                      \
+    cr_assert_eq(                                                                          \
+        placement_options_set_rule(&state.options, &(struct placement_rule){__VA_ARGS__}), \
+        STATUS_OK)
+
+Test(placement_survey, the_own_rows_get_the_most_replicas_and_keep_their_place) {
+    uint8_t bytes[PLACEMENT_KEY_BYTES_MAX + 2];
+    memset(bytes, 0xff, sizeof(bytes));
+    const struct slice reserved = slice_make(bytes, sizeof(bytes));
+    SET_RULE(.start = TEXT("l"), .end = TEXT("m"), .replicas = 5);
+    cr_assert_eq(rule_for(SLICE_EMPTY, SLICE_EMPTY).replicas, 3, "it is split first");
+    cr_assert_eq(rule_for(TEXT("m"), TEXT("x")).replicas, 3);
+    cr_assert_eq(rule_for(TEXT("x"), SLICE_EMPTY).replicas, 5);
+    cr_assert_eq(rule_for(TEXT("x"), reserved).replicas, 5);
+    SET_RULE(.start = TEXT("m"), .replicas = 1, .replicas_in = TEXT("region=eu"));
+    cr_assert_eq(rule_for(reserved, SLICE_EMPTY).replicas, 5);
+    cr_assert_eq(rule_for(reserved, SLICE_EMPTY).replicas_level, 1);
+    SET_RULE(.start = TEXT("l"), .end = TEXT("m"), .replicas = 1);
+    cr_assert_eq(rule_for(reserved, SLICE_EMPTY).replicas, 3, "as the keys without a rule");
+    SET_RULE(.end = TEXT("l"), .replicas = 1);
+    cr_assert_eq(rule_for(reserved, SLICE_EMPTY).replicas, 1);
 }

@@ -203,3 +203,14 @@ Test(replica_goal, a_removal_that_leaves_no_spare_voter_wants_force) {
     cr_assert(changes(next(&picture, 4, 0), RANGE_REMOVE, 4), "the dead one costs nothing");
     cr_assert_eq(next_forced(&picture, 1)->kind, RANGE_STEP_TRANSFER, "who leads hands over");
 }
+
+/* A voter that has just restarted answers long before it can acknowledge a write. */
+Test(replica_goal, a_removal_waits_until_a_majority_of_the_rest_has_caught_up) {
+    struct picture picture;
+    three_voters(&picture);
+    picture.progress[1].match = 1;
+    cr_assert_eq(next_forced(&picture, 3)->kind, RANGE_STEP_WAIT);
+    cr_assert(changes(next_forced(&picture, 2), RANGE_REMOVE, 2));
+    picture.progress[1].match = COMMIT;
+    cr_assert(changes(next_forced(&picture, 3), RANGE_REMOVE, 3));
+}

@@ -76,6 +76,37 @@ Test(range_lag, the_others_are_needed_until_a_snapshot_is_in) {
         cr_assert_eq(lag_of(node).node_id, 0);
 }
 
+/* The log still has what the node missed, so its acknowledgement from before the restart does not
+ * look far behind. Its disk is slow: it is heard long before it has the entries. */
+Test(range_lag, a_restarted_follower_counts_only_once_it_has_what_it_missed) {
+    struct cluster_config config = cluster_config_default(7);
+    config.quiesce_ticks = 20;
+    config.catch_up_bytes = 64;
+    log_set_level(LOG_NONE);
+    cluster = cluster_new(&config);
+    uint64_t leader = cluster_wait_leader(cluster, 1), node = leader % 3 + 1;
+    write_many();
+    cluster_kill(cluster, node);
+    write_many();
+    cluster_run_us(cluster, SECOND);
+    struct range_status ahead, behind = {0};
+    cr_assert(cluster_status(cluster, leader, 1, &ahead));
+    cluster_start(cluster, node);
+    cluster_slow(cluster, node, 20000);
+    uint32_t heard_ms = 0;
+    for (int ms = 0; behind.last.index < ahead.commit_index; ms++) {
+        cr_assert_lt(ms, 10000);
+        cr_assert(lag_of(node).unconfirmed == 1 && lag_of(leader).needed == 1, "at %d ms", ms);
+        heard_ms += range_store_hears(cluster_store(cluster, leader), node) == RANGE_HEARS;
+        cluster_run_us(cluster, 1000);
+        cr_assert(cluster_status(cluster, node, 1, &behind));
+    }
+    cr_assert_gt(heard_ms, 0);
+    cluster_run_us(cluster, SECOND);
+    write_many(); /* entries that are merely on their way are no backlog */
+    cr_assert(lag_of(node).unconfirmed == 0 && lag_of(leader).needed == 0);
+}
+
 /* Placement does not know of the snapshot when it chooses the heir of a drained node. */
 Test(range_lag, an_order_to_lead_waits_for_the_snapshot) {
     struct range_refusal refusals[RANGE_REFUSALS_MAX];
