@@ -93,6 +93,7 @@ const struct range_export_answer *range_export_answer_decode(struct decoder *in,
     struct range_export_answer *answer = arena_alloc(arena, sizeof(*answer));
     answer->compacted = decode_varint(in);
     answer->next_key = decode_bytes(in);
+    answer->broken = answer->compacted > 0 && answer->next_key.len > 0;
     answer->within = decode_bytes(in);
     answer->rows = range_export_rows_decode(in);
     if (answer->within.len > (answer->next_key.len > 0 ? RANGE_EXPORT_WITHIN_BYTES_MAX : 0))

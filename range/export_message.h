@@ -5,7 +5,9 @@
  *   row      kind u8 ‖ key bytes ‖ ts u64 ‖ id bytes, only of a record ‖ value bytes
  *   request  flags u8 (bit 0 newest only, bit 1 records) ‖ after varint ‖ until varint ‖
  *            page_bytes varint ‖ within bytes
- *   reply    compacted varint ‖ next key bytes ‖ within bytes ‖ rows (bytes: row*) */
+ *   reply    compacted varint ‖ next key bytes ‖ within bytes ‖ rows (bytes: row*)
+ *
+ * A compacted reply says `broken` by naming a next key, which released routers then ignore. */
 #ifndef FLOTILLA_RANGE_EXPORT_MESSAGE_H
 #define FLOTILLA_RANGE_EXPORT_MESSAGE_H
 
@@ -68,6 +70,7 @@ struct range_export_question {
 
 struct range_export_answer {
     uint64_t compacted; /* not 0: refused, because history below this timestamp is forgotten */
+    bool broken; /* compacted, because the question came from an earlier history of the range */
     struct slice next_key, within; /* where to go on; no key: the span is complete */
     struct slice rows;             /* in order; there may be none, even if more follow */
 };

@@ -1,6 +1,7 @@
 /* The body of an IMPORT request (request.h). It goes into the log, so it is a stored format.
  *
- *   import   flags u8 (bit 0 seals) ‖ begun_ts u64 ‖ row* (export_message.h) */
+ *   import   flags u8 (bit 0 seals, bit 1 begins_history) ‖ begun_ts u64 ‖ row* (export_message.h)
+ */
 #ifndef FLOTILLA_RANGE_IMPORT_MESSAGE_H
 #define FLOTILLA_RANGE_IMPORT_MESSAGE_H
 
@@ -11,6 +12,9 @@
 struct range_import {
     uint64_t begun_ts; /* from the oracle, after the cluster was closed; above all rows */
     bool seals;        /* raises the range's safe point to `begun_ts` */
+    /* The seal also makes `begun_ts` the range's `history_ts`. The leader sets this, from
+     * RANGE_VERSION_LEDGER on. */
+    bool begins_history;
     struct slice rows; /* by ascending key, without deletions; there may be none */
     /* ---- set by decoding ---- */
     struct slice first_key, last_key;

@@ -56,6 +56,7 @@ struct range_watch_question {
 struct range_watch_answer {
     struct range_watch_position position;
     bool compacted; /* what happened is forgotten, up to position.after at least */
+    bool broken;    /* compacted, because the question came from an earlier history of the range */
     uint32_t event_count;
     const struct range_event *events;
     bool exports;      /* as the question said */

@@ -162,6 +162,7 @@ uint64_t backup_agent_tick(struct backup_agent *agent, uint64_t now_us) {
     if (agent->phase == LEVELLING) level(agent);
     if (agent->phase == FOLLOWING) follow(agent);
     if (state->report.over) return UINT64_MAX;
+    if (state->met_break) stop_reading(agent);
     agent->keeper.wants_stamp = agent->stopping && agent->phase == FOLLOWING;
     agent->keeper.needed_ts = agent_pass_needed_ts(&agent->pass);
     agent_keeper_tick(&agent->keeper);

@@ -33,11 +33,13 @@ struct backup_agent_report {
     /* When over: OK, or SHUTDOWN if it was stopped before it was complete, LOCKED if another agent
      * took over, COMPACTED if history was lost, or what the archive or the cluster refused. */
     enum status status;
-    bool denied;         /* a permission is missing */
+    bool denied; /* a permission is missing */
+    bool broken; /* COMPACTED by a break in the history: a new agent goes on with a full copy */
     const char *error;   /* a sentence, unless the status is OK */
     const char *trouble; /* why a call to the cluster is being repeated; else NULL */
     uint64_t moment_ts;  /* the newest moment that this run has made restorable; 0: none */
     uint64_t gap_ts;     /* not 0: the changes after this were forgotten, so it takes a new base */
+    uint64_t history_ts; /* not 0: this run follows a break, which was noticed then */
     bool took_base;      /* of some keys, in this run */
     bool took_increment; /* likewise */
     uint64_t rows, row_bytes; /* read in this run */

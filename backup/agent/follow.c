@@ -67,6 +67,11 @@ static void on_over(void *ctx, uint64_t compacted, struct slice why) {
         agent_fail(follow->state, STATUS_UNAVAILABLE, why);
 }
 
+static void on_broken(void *ctx, uint64_t compacted, struct slice why) {
+    struct agent_follow *follow = ctx;
+    follow->state->met_break = true;
+}
+
 static void on_denied(void *ctx, struct slice why) {
     struct agent_follow *follow = ctx;
     follow->state->report.denied = true;
@@ -148,6 +153,7 @@ struct agent_follow *agent_follow_new(struct agent_batches *batches, uint64_t af
     static const struct router_watch_events events = {.exported = on_rows,
                                                       .progress = on_progress,
                                                       .over = on_over,
+                                                      .broken = on_broken,
                                                       .denied = on_denied,
                                                       .wake_at = on_wake_at};
     static const struct router_interval all_keys;

@@ -25,6 +25,19 @@ bool backup_hold_knows(const struct history_hold *hold, const struct backup_cata
     return decode_u64_be(&note) >= catalog->newest_ts;
 }
 
+struct control_request backup_hold_break(const struct history_hold *hold, uint64_t now_ts) {
+    return (struct control_request){
+        .op = CONTROL_RELEASE,
+        .hold = {.name = hold->name, .generation = hold->generation, .ts = now_ts}};
+}
+
+/* A run that is complete releases its hold at or below the note of its last manifest. */
+bool backup_hold_is_broken(const struct history_hold *hold) {
+    if (!hold || hold->state != HISTORY_HOLD_RELEASED) return false;
+    struct decoder note = decoder_make(hold->note);
+    return hold->ts > decode_u64_be(&note);
+}
+
 uint64_t backup_hold_continuable_ts(const struct backup_catalog *catalog,
                                     const struct control_reply *list) {
     const struct history_hold *hold = backup_hold_find(catalog, list);

@@ -5,11 +5,13 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "range/store.h"
 
 /* A daily run must be able to finish before the hold of the last one ends. */
 #define KEPT_HISTORY_MS (36ULL * 3600 * 1000)
 
 #define HOLD_LOST "the backup's history hold has expired or was dropped"
+#define HISTORY_BROKEN "an unsafe recovery has broken the cluster's history"
 
 static struct agent_state *state_of(const struct agent_keeper *keeper) {
     return keeper->batches->state;
@@ -46,15 +48,29 @@ static void choose_held_ts(struct agent_keeper *keeper, const struct history_hol
 static enum agent_step survey(struct agent_keeper *keeper, const struct control_reply *list) {
     const struct history_hold *hold = backup_hold_find(catalog_of(keeper), list);
     choose_held_ts(keeper, hold, backup_hold_continuable_ts(catalog_of(keeper), list));
+    if (backup_hold_is_broken(hold)) {
+        state_of(keeper)->report.history_ts = hold->ts;
+        return AGENT_PROBE;
+    }
     bool raises = hold && hold->state == HISTORY_HOLD_ACTIVE && keeper->held_ts > hold->ts;
     return raises ? AGENT_PROBE : AGENT_ACQUIRE;
 }
 
 /* ---- placement ---- */
 
+/* `is_holder`: no other agent has taken over, so a new run may follow. */
+static enum agent_step end_at_break(const struct agent_keeper *keeper, bool is_holder) {
+    struct agent_state *state = state_of(keeper);
+    state->report.broken = is_holder && !state->report.over;
+    agent_lose_history(state, HISTORY_BROKEN);
+    return AGENT_IDLE;
+}
+
 /* A lower timestamp alone may come from a late ACQUIRE. */
 static enum agent_step check_hold(const struct agent_keeper *keeper,
                                   const struct history_hold *hold) {
+    if (backup_hold_is_broken(hold))
+        return end_at_break(keeper, hold->generation == keeper->generation);
     if (hold && hold->generation > keeper->generation) return AGENT_PROBE;
     if (!hold || hold->state != HISTORY_HOLD_ACTIVE)
         agent_lose_history(state_of(keeper), HOLD_LOST);
@@ -98,6 +114,10 @@ static enum agent_step after_success(struct agent_keeper *keeper,
     case AGENT_RELEASE:
         keeper->wants_release = false;
         return AGENT_IDLE;
+    case AGENT_DATE_BREAK:
+        return AGENT_MARK_BREAK;
+    case AGENT_MARK_BREAK:
+        return end_at_break(keeper, true);
     default:
         return take_hold(keeper, reply);
     }
@@ -110,6 +130,8 @@ static enum agent_step after_refusal(struct agent_keeper *keeper,
     enum agent_step step = keeper->step;
     if (lost && step == AGENT_ACQUIRE) return AGENT_SURVEY;
     if (taken && (step == AGENT_ANNOUNCE || step == AGENT_MOVE)) return AGENT_PROBE;
+    if (lost && (step == AGENT_ANNOUNCE || step == AGENT_MOVE)) return AGENT_CHECK; /* says why */
+    if ((lost || taken) && step == AGENT_MARK_BREAK) return end_at_break(keeper, false);
     if ((lost || taken) && step == AGENT_RELEASE)
         keeper->wants_release = false;
     else if (lost)
@@ -156,13 +178,16 @@ static void call_placement(struct agent_keeper *keeper) {
         [AGENT_ACQUIRE] = CONTROL_ACQUIRE,  [AGENT_CHECK] = CONTROL_LIST,
         [AGENT_PLACEMENT] = CONTROL_BACKUP, [AGENT_ANNOUNCE] = CONTROL_MOVE,
         [AGENT_MOVE] = CONTROL_MOVE,        [AGENT_REGAIN] = CONTROL_ACQUIRE,
-        [AGENT_STAMP] = CONTROL_FACTS,      [AGENT_RELEASE] = CONTROL_RELEASE};
+        [AGENT_STAMP] = CONTROL_FACTS,      [AGENT_RELEASE] = CONTROL_RELEASE,
+        [AGENT_DATE_BREAK] = CONTROL_FACTS, [AGENT_MARK_BREAK] = CONTROL_RELEASE};
     struct backup_control *control = state_of(keeper)->config.control;
     struct control_request request = {
         .op = ops[keeper->step], .hold = hold_of(keeper), .digest = keeper->digest};
     struct buf note = {0};
     if (keeper->step == AGENT_ANNOUNCE) encode_u64_be(&note, keeper->facts.now_ts);
     request.hold.note = slice_from_buf(&note);
+    if (keeper->step == AGENT_MARK_BREAK)
+        request = backup_hold_break(&request.hold, keeper->facts.now_ts);
     control->call(control, &request, on_reply, keeper);
     buf_done(&note);
 }
@@ -192,6 +217,7 @@ static void on_manifest(void *ctx, enum status status, const char *error) {
         keeper->step = keeper->generation ? AGENT_REGAIN : AGENT_ACQUIRE;
     } else {
         agent_batches_note_listed(keeper->batches, keeper->batch_count);
+        keeper->batch_count = 0;
         buf_done(&keeper->placement);
         if (has_reached_goal(keeper)) state_of(keeper)->report.moment_ts = keeper->moment_ts;
         keeper->step = AGENT_MOVE;
@@ -201,6 +227,8 @@ static void on_manifest(void *ctx, enum status status, const char *error) {
 static void append(struct agent_keeper *keeper) {
     struct backup_addition addition = {.cluster_version = keeper->facts.cluster_version};
     struct backup_piece *pieces = NULL;
+    if (addition.cluster_version >= RANGE_VERSION_LEDGER)
+        addition.history_ts = state_of(keeper)->report.history_ts;
     if (keeper->step == AGENT_APPEND) {
         pieces = agent_batches_pieces(keeper->batches, keeper->batch_count, &addition.piece_count);
         addition.pieces = pieces;
@@ -223,6 +251,8 @@ static enum agent_step next_task(struct agent_keeper *keeper) {
 void agent_keeper_tick(struct agent_keeper *keeper) {
     struct agent_state *state = state_of(keeper);
     if (keeper->trouble.len > 0) state->report.trouble = buf_text(&keeper->trouble);
+    if (state->met_break && !keeper->calling && keeper->step != AGENT_MARK_BREAK)
+        keeper->step = AGENT_DATE_BREAK;
     if (keeper->step == AGENT_IDLE) keeper->step = next_task(keeper);
     if (keeper->step == AGENT_IDLE || keeper->calling) return;
     if (!agent_is_due(state, keeper->call_at_us)) return;

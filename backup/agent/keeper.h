@@ -3,13 +3,16 @@
  *   start        FACTS, CLAIM, SURVEY, perhaps PROBE, ACQUIRE
  *   a manifest   CHECK, PLACEMENT, ANNOUNCE, APPEND, MOVE
  *   hold taken   PROBE, REGAIN, and the manifest from its beginning
+ *   a break      DATE_BREAK, MARK_BREAK, and the run ends
  *
  * 1. The hold moves only after the manifest that makes its history needless.
  * 2. The archive alone decides between two agents. One whose hold was taken stores an empty
  *    manifest, and takes the hold back if that succeeds.
  * 3. Before each manifest, the hold's note is raised above all of its timestamps. A cluster whose
  *    note is behind the archive was set back to an older copy, and lacks writes that the archive
- *    has. Its changes must not be added to those. */
+ *    has. Its changes must not be added to those.
+ * 4. A break in the history is marked in the hold (hold.h), and the next run stores it in a
+ * manifest before it takes the hold again. Batches that were not listed by then are dropped. */
 #ifndef FLOTILLA_BACKUP_AGENT_KEEPER_H
 #define FLOTILLA_BACKUP_AGENT_KEEPER_H
 
@@ -31,6 +34,8 @@ enum agent_step {
     AGENT_REGAIN,
     AGENT_STAMP,
     AGENT_RELEASE,
+    AGENT_DATE_BREAK,
+    AGENT_MARK_BREAK,
 };
 
 /* Zeroed except `batches` is ready for use. */

@@ -148,7 +148,9 @@ static void poll_export(struct agent_scan *scan) {
         break;
     case ROUTER_EXPORT_FAILED:
         state->report.denied = result.denied;
-        if (result.compacted && scan->after_ts && agent_is_single_full(state))
+        if (result.broken)
+            state->met_break = true;
+        else if (result.compacted && scan->after_ts && agent_is_single_full(state))
             scan->forgotten = true;
         else if (result.compacted)
             agent_lose_history(state, "the cluster has forgotten history that the backup needs");

@@ -8,6 +8,7 @@ struct agent_state {
     struct backup_agent_config config; /* with the defaults filled in */
     struct backup_agent_report report;
     struct buf error;
+    bool met_break;          /* a range has refused a timestamp of an earlier history */
     uint64_t now_us, due_us; /* of the present tick, and of the next */
 };
 

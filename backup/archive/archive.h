@@ -64,6 +64,7 @@ struct backup_addition {
     size_t piece_count;
     uint32_t cluster_version;
     struct slice placement; /* placement's backup; empty if it has not changed */
+    uint64_t history_ts;    /* raises that of the catalog */
 };
 
 /* Stores the next manifest. `addition` is copied. After a failure the manifest may or may not be

@@ -43,6 +43,9 @@ struct backup_catalog {
     uint64_t first_manifest, last_manifest; /* those before the first are retired */
     uint64_t newest_ts;                     /* the highest of any piece, restorable or not */
     struct buf placement;                   /* the newest */
+    /* The last break in the cluster's history; 0: none is known. Moments below it may have writes
+     * that later moments lack. It rises before any piece of the new history is listed. */
+    uint64_t history_ts;
     struct backup_run *runs;
     size_t run_count, run_cap;
     struct arena keys;

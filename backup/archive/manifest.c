@@ -6,6 +6,7 @@
 
 #define MAGIC SLICE_LITERAL("FLOTMANI")
 #define FORMAT 1
+#define FORMAT_WITH_HISTORY 2
 
 void backup_manifest_done(struct backup_manifest *manifest) {
     memory_free(manifest->runs);
@@ -114,6 +115,7 @@ void backup_manifest_encode(const struct backup_manifest *manifest, struct buf *
     encode_varint(out, manifest->piece_count);
     for (size_t i = 0; i < manifest->piece_count; i++)
         encode_piece(out, &manifest->pieces[i]);
+    if (manifest->head.history_ts) encode_varint(out, manifest->head.history_ts);
 }
 
 bool backup_manifest_decode(struct slice body, struct backup_manifest *manifest) {
@@ -129,6 +131,10 @@ bool backup_manifest_decode(struct slice body, struct backup_manifest *manifest)
         MEMORY_RESERVE(manifest->pieces, manifest->piece_cap, manifest->piece_count + 1);
         if (!decode_piece(&in, head, &manifest->pieces[manifest->piece_count++])) return false;
     }
+    if (decoder_left(&in) > 0) {
+        head->history_ts = decode_varint(&in);
+        if (head->history_ts == 0) return false;
+    }
     return decoder_finished(&in);
 }
 
@@ -139,7 +145,7 @@ bool backup_manifest_seal(struct backup_sealer *sealer, const uint8_t *id,
     bool fits = body.len <= BACKUP_BLOCK_CONTENTS_BYTES_MAX;
     if (fits) {
         buf_assign(object, MAGIC);
-        encode_u8(object, FORMAT);
+        encode_u8(object, manifest->head.history_ts ? FORMAT_WITH_HISTORY : FORMAT);
         encode_u8(object, sealer->encrypts);
         buf_append(object, slice_make(id, BACKUP_ID_BYTES));
         backup_block_seal(sealer, id, slice_from_buf(&body), object);
@@ -165,7 +171,8 @@ enum status backup_manifest_open(struct backup_sealer *sealer, struct slice obje
 
     in = decoder_make(checked);
     decode_fixed(&in, MAGIC.len);
-    if (decode_u8(&in) != FORMAT)
+    uint8_t format = decode_u8(&in);
+    if (format != FORMAT && format != FORMAT_WITH_HISTORY)
         return refuse(STATUS_UNSUPPORTED, "has a newer format; use a newer flotilla", ret_why);
     if (decode_u8(&in) != sealer->encrypts)
         return refuse(STATUS_MISMATCH,

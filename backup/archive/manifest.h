@@ -1,15 +1,16 @@
 /* One link of a backup's chain. Numbers are varints unless they have a type.
  *
- *   manifest = "FLOTMANI" ‖ format u8 (1) ‖ encrypted u8 ‖ id 16 ‖ block (block.h) of the body ‖
+ *   manifest = "FLOTMANI" ‖ format u8 ‖ encrypted u8 ‖ id 16 ‖ block (block.h) of the body ‖
  *              checksum64 of all before
  *   body     = number ‖ SHA-256 of the manifest before ‖ backup id u64 ‖ cluster id u64 ‖
  *              cluster version u32 ‖ writer ‖ claim id u64 ‖ first ‖ summary ‖ newest ts ‖
- *              placement bytes ‖ count ‖ run* ‖ count ‖ piece*
+ *              placement bytes ‖ count ‖ run* ‖ count ‖ piece* ‖ history ts, unless it is 0
  *   coverage = begin bytes ‖ end bytes ‖ after ts ‖ until ts
  *   run      = coverage ‖ first manifest ‖ last manifest ‖ pieces ‖ size
  *   piece    = coverage ‖ rows, and unless that is 0: size of rows ‖ size ‖ offset of the index ‖
  *              id 16 ‖ SHA-256
  *
+ * The format is 2 if there is a history ts (from cluster version 7), and otherwise 1.
  * Every later format keeps the first two fields and the last, so that a newer format, a wrong key
  * and damage can be told apart. */
 #ifndef FLOTILLA_BACKUP_ARCHIVE_MANIFEST_H
@@ -29,6 +30,7 @@ struct backup_head {
     uint64_t first;            /* the oldest manifest that is not retired */
     uint64_t summary;          /* the last manifest that is a summary; it may be this one */
     uint64_t newest_ts;
+    uint64_t history_ts; /* as in the catalog */
 };
 
 struct backup_manifest {

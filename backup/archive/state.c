@@ -103,6 +103,7 @@ void backup_archive_apply(struct backup_archive *archive, const struct backup_ma
     catalog->first_manifest = head->first;
     catalog->last_manifest = head->number;
     catalog->newest_ts = head->newest_ts;
+    catalog->history_ts = head->history_ts;
     if (manifest->placement.len > 0) buf_assign(&catalog->placement, manifest->placement);
     for (size_t i = 0; i < manifest->piece_count; i++) {
         backup_catalog_add_piece(catalog, &manifest->pieces[i], archive->open_run_idx);

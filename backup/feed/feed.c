@@ -141,5 +141,6 @@ struct backup_feed_report backup_feed_report(struct backup_feed *feed) {
                                        .event_count = feed->event_count,
                                        .status = feed->status,
                                        .denied = feed->source.denied,
+                                       .broken = feed->source.broken,
                                        .text = text->len > 0 ? buf_text(text) : NULL};
 }

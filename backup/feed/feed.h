@@ -47,6 +47,7 @@ struct backup_feed_report {
      * NOT_FOUND: dropped. COMPACTED: its history is gone. IO: the sink failed. */
     enum status status;
     bool denied;      /* it failed because the user may not read the prefix */
+    bool broken;      /* it failed because the cluster may have lost changes that were delivered */
     const char *text; /* why it failed, or else why it is waiting; or NULL */
 };
 

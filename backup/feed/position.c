@@ -47,10 +47,11 @@ static enum status check_definition(const struct backup_feed_config *config,
 }
 
 static void explain_dropped(struct backup_position *position) {
-    buf_printf(&position->text,
-               "feed %s was dropped or ended by a restore, and a new one would skip changes; run "
-               "`flotilla feed drop %s --forget`, and begin again with --scan",
-               position->config->name, position->config->name);
+    buf_printf(
+        &position->text,
+        "feed %s was dropped or ended by a restore or an unsafe recovery, and a new one "
+        "would skip changes; run `flotilla feed drop %s --forget`, and begin again with --scan",
+        position->config->name, position->config->name);
 }
 
 static enum status take_list(struct backup_position *position, const struct control_reply *reply) {
@@ -97,8 +98,8 @@ static void explain(struct backup_position *position, const struct control_reply
         buf_printf(&position->text, "feed %s was dropped", name);
     else if (held && reply->status == STATUS_COMPACTED)
         buf_printf(&position->text,
-                   "feed %s was dropped or has expired; if it has expired, run it again with a "
-                   "longer --expire-after",
+                   "feed %s was dropped or has expired, or an unsafe recovery has ended it; if it "
+                   "has expired, run it again with a longer --expire-after",
                    name);
     else if (reply->status == STATUS_COMPACTED && position->existed)
         buf_printf(&position->text,

@@ -77,6 +77,12 @@ static void on_over(void *ctx, uint64_t compacted, struct slice why) {
     if (compacted > 0) buf_printf(&source->text, "; drop the feed, and begin again with --scan");
 }
 
+static void on_broken(void *ctx, uint64_t compacted, struct slice why) {
+    struct backup_source *source = ctx;
+    on_over(source, compacted, why);
+    source->broken = true;
+}
+
 static void on_denied(void *ctx, struct slice why) {
     struct backup_source *source = ctx;
     on_over(source, 0, why);
@@ -93,6 +99,7 @@ static void begin_watch(struct backup_source *source) {
                                                       .committed = on_committed,
                                                       .progress = on_progress,
                                                       .over = on_over,
+                                                      .broken = on_broken,
                                                       .denied = on_denied,
                                                       .wake_at = on_wake_at};
     const struct backup_feed_definition *definition = &source->config->definition;
@@ -140,6 +147,8 @@ static void on_page(void *ctx, const struct router_reply *reply) {
         take_page(source, reply);
     } else if (reply->code == ROUTER_DENIED) {
         on_denied(source, reply->text);
+    } else if (reply->code == ROUTER_INVALID && reply->reason == REASON_COMPACTED) {
+        on_broken(source, source->start_ts, reply->text); /* the hold keeps the safe point back */
     } else if (reply->code == ROUTER_INVALID) {
         on_over(source, source->start_ts, reply->text);
     } else {

@@ -26,7 +26,7 @@ struct backup_source {
     bool inside_transaction;     /* `events` ends with a part of one */
 
     enum status status; /* a final failure */
-    bool denied;
+    bool denied, broken;
     struct buf text; /* why the last call failed */
 };
 

@@ -160,6 +160,9 @@ struct flotilla_report {
     /* Under an idempotency key. OK: what the run that was done has stored. */
     struct flotilla_bytes result;
     bool steps_differed; /* replayed: the first run had other steps, and `numbers` are of those */
+    /* A watch is COMPACTED because of a restore or an unsafe recovery: the cluster may have lost
+     * events that were already told. */
+    bool history_broken;
 };
 
 const struct flotilla_report *flotilla_last(const struct flotilla *db);

@@ -11,7 +11,7 @@ struct watch {
     void *ctx;
     uint64_t progress; /* all events up to this version were told */
     bool begun;        /* a router has taken it */
-    bool over;
+    bool over, history_broken;
     enum flotilla_code code; /* why it is over */
     struct buf text;
     struct buf lost; /* why no router has it at present; empty: one has, or it is not known */
@@ -57,6 +57,12 @@ static void on_over(void *ctx, uint64_t compacted, struct slice why) {
     end(ctx, compacted > 0 ? FLOTILLA_COMPACTED : FLOTILLA_INVALID, why);
 }
 
+static void on_broken(void *ctx, uint64_t compacted, struct slice why) {
+    struct watch *watch = ctx;
+    watch->history_broken = !watch->over;
+    end(watch, FLOTILLA_COMPACTED, why);
+}
+
 static void on_denied(void *ctx, struct slice why) {
     end(ctx, FLOTILLA_DENIED, why);
 }
@@ -92,6 +98,7 @@ static void watch_at_router(struct watch *watch) {
         .changed_in_order = watch->options.ordered ? on_event_in_order : NULL,
         .progress = on_progress,
         .over = on_over,
+        .broken = on_broken,
         .denied = on_denied,
         .lost = on_lost};
     struct watch_client *client =
@@ -134,6 +141,7 @@ static void watch_by_itself(struct watch *watch, struct router *router) {
                                                       .committed = on_committed,
                                                       .progress = on_progress,
                                                       .over = on_over,
+                                                      .broken = on_broken,
                                                       .denied = on_denied,
                                                       .wake_at = on_wake_at};
     watch->timer.fire = on_timer;
@@ -174,6 +182,7 @@ enum flotilla_code flotilla_watch(struct flotilla *db, const struct flotilla_int
     run(&watch);
     library_report_text(db, watch.code, slice_from_buf(&watch.text));
     db->reports.last.version = watch.progress;
+    db->reports.last.history_broken = watch.history_broken;
     buf_done(&watch.text);
     buf_done(&watch.lost);
     buf_done(&end_key);

@@ -3,11 +3,12 @@
  *   survey    every other node tells of its replicas; the plan is shown (range/unsafe_plan.h)
  *   confirm   until here nothing was changed
  *   fence     placement forgets the lost nodes; every survivor ceases to hear them
+ *   break     backups and feeds learn that their history ends (followers.h)
  *   steps     survey, plan, one step for each range; until none is left
  *
  * Nothing is remembered, so the command goes on where the cluster stands when it is run again.
  *
- *   {lost_nodes, plan: [step], remaining: [step], done}
+ *   {lost_nodes, plan: [step], backups, feeds: [name of a history hold], remaining: [step], done}
  *   step: {action, start, end; unless no-survivor: id, node, last_index, applied_until_ms} */
 #include <inttypes.h>
 #include <stdio.h>
@@ -18,6 +19,7 @@
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/admin/maintenance.h"
+#include "cmd/backup/followers.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
 #include "range/unsafe_plan.h"
@@ -82,6 +84,7 @@ struct recovery {
     struct range_survivors survivors;
     struct range_unsafe_step *steps;
     size_t step_count;
+    struct followers followers;
     struct buf shown_gaps; /* of the plan that was shown: (start, end: varint length ‖ bytes)* */
 };
 
@@ -341,6 +344,16 @@ static bool take_steps(struct recovery *recovery) {
     return false;
 }
 
+static bool find_followers(struct recovery *recovery) {
+    return followers_find(&recovery->followers, &recovery->session, recovery->steps,
+                          recovery->step_count);
+}
+
+/* They may have changed while the question was open. */
+static bool break_history(struct recovery *recovery) {
+    return find_followers(recovery) && followers_break(&recovery->followers, &recovery->session);
+}
+
 static bool make_plan(struct recovery *recovery) {
     const struct config_list *names = &recovery->options.nodes;
     if (!maintenance_open(&recovery->session, recovery->options.placement) ||
@@ -351,8 +364,9 @@ static bool make_plan(struct recovery *recovery) {
     cJSON *lost = json_add_array(recovery->json, "lost_nodes");
     for (size_t i = 0; i < recovery->loss.count; i++)
         json_add_u64(lost, NULL, recovery->lost_ids[i]);
-    if (!survey(recovery) || !knows_all_nodes(recovery)) return false;
+    if (!survey(recovery) || !knows_all_nodes(recovery) || !find_followers(recovery)) return false;
     (void)tell_steps(recovery, "plan"); /* the nodes are given up in any case */
+    followers_print(&recovery->followers, recovery->text, recovery->json);
     for (size_t i = 0; i < recovery->step_count; i++) {
         if (recovery->steps[i].verdict != RANGE_UNSAFE_GAP) continue;
         encode_bytes(&recovery->shown_gaps, recovery->steps[i].start);
@@ -376,7 +390,7 @@ static int recover(struct recovery *recovery) {
                  recovery->step_count - count_steps(recovery, RANGE_UNSAFE_INTACT) -
                      count_steps(recovery, RANGE_UNSAFE_SHRINK)))
         return CMD_FAILED;
-    if (fence(recovery) && take_steps(recovery)) {
+    if (fence(recovery) && break_history(recovery) && take_steps(recovery)) {
         fprintf(recovery->text, "done; placement restores the replicas if it has enough nodes\n");
         return CMD_OK;
     }
@@ -404,6 +418,7 @@ static int admin_unsafe_recover(const struct command_args *args) {
         cJSON_Delete(recovery.json);
     memory_free(recovery.steps);
     buf_done(&recovery.shown_gaps);
+    followers_done(&recovery.followers);
     memory_free(recovery.lost_ids);
     range_survivors_done(&recovery.survivors);
     maintenance_close(&recovery.session);

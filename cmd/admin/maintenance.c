@@ -130,6 +130,22 @@ cJSON *maintenance_ask_placement(struct maintenance *session,
     return question.json;
 }
 
+static void control_came(void *ctx, const struct control_reply *reply) {
+    struct maintenance *session = ((struct question *)ctx)->session;
+    if (!note_answer(ctx, reply->status, reply->text)) return;
+    buf_clear(&session->reply);
+    control_reply_encode(&session->reply, reply);
+}
+
+enum status maintenance_control(struct maintenance *session,
+                                const struct control_request *request) {
+    struct question question = question_for(session);
+    do {
+        placement_client_control(session->placement, request, control_came, &question);
+    } while (wait_for_retry(&question));
+    return question.status;
+}
+
 bool maintenance_ask_node(struct maintenance *session, uint64_t node_id,
                           const struct range_maintenance *request) {
     const struct rpc_identity whom = {.cluster_id = session->cluster_id, .node_id = node_id};

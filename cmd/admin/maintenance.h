@@ -17,7 +17,7 @@ struct maintenance {
     struct rpc_loop *loop;
     struct placement_client *placement;
     struct buf error;
-    struct buf reply; /* of the node that was asked last */
+    struct buf reply; /* to the last question to a node, or for a control */
     /* As of the last maintenance_load_map. */
     uint64_t cluster_id;
     size_t node_count, range_count;
@@ -32,6 +32,9 @@ bool maintenance_load_map(struct maintenance *session) MUST_CHECK;
 /* The caller deletes the answer. */
 cJSON *maintenance_ask_placement(struct maintenance *session,
                                  const struct placement_admin_request *request);
+/* After OK, `reply` has the encoded control_reply. */
+enum status maintenance_control(struct maintenance *session,
+                                const struct control_request *request) MUST_CHECK;
 bool maintenance_ask_node(struct maintenance *session, uint64_t node_id,
                           const struct range_maintenance *request) MUST_CHECK;
 /* Replaces `error`, and returns false. */

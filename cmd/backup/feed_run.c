@@ -23,6 +23,7 @@
 
 struct feed_options {
     struct job_options job;
+    uint64_t broken_exit_code;
     struct config_list name;
     char *prefix, *after, *kafka_config_file;
     bool hex, ordered, previous, scan, once, new_sink;
@@ -55,6 +56,8 @@ static const struct config_option feed_options[] = {
     OPTION("kafka-config-file", CONFIG_PATH, kafka_config_file, "", "", 0, 0,
            "a file of librdkafka properties, such as those for TLS and SASL"),
     JOB_S3_OPTIONS(struct feed_options),
+    OPTION("broken-exit-code", CONFIG_U64, broken_exit_code, "1", "", 1, 125,
+           "exit with this code if an unsafe recovery may have undone delivered changes"),
     JOB_CLUSTER_OPTIONS(struct feed_options),
 };
 
@@ -240,6 +243,7 @@ static int conclude(const struct run *run) {
                    ". The new feed remains and keeps history; if you give it up, run `flotilla "
                    "feed drop %s --forget`",
                    run->config.name);
+    if (report.broken) return (int)run->options->broken_exit_code;
     return report.denied ? CMD_DENIED : common_exit_code(report.status);
 }
 

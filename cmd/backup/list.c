@@ -18,7 +18,7 @@ struct listing {
     char cluster_id[17];
     struct backup_hold_name hold;
     bool encrypted;
-    uint64_t manifests, pieces, bytes;
+    uint64_t manifests, pieces, bytes, history_ts;
     struct backup_windows windows;
 };
 
@@ -36,6 +36,7 @@ static const struct config_table list_table = {
 
 static struct listing make_listing(const struct backup_catalog *catalog) {
     struct listing listing = {.manifests = catalog->last_manifest - catalog->first_manifest + 1,
+                              .history_ts = catalog->history_ts,
                               .windows = backup_catalog_windows(catalog)};
     snprintf(listing.cluster_id, sizeof listing.cluster_id, "%016" PRIx64, catalog->cluster_id);
     listing.hold = backup_hold_name(catalog);
@@ -54,6 +55,7 @@ static void print_json(const struct listing *listing) {
     json_add_u64(object, "manifests", listing->manifests);
     json_add_u64(object, "pieces", listing->pieces);
     json_add_u64(object, "bytes", listing->bytes);
+    if (listing->history_ts) upkeep_add_moment(object, "last_break", listing->history_ts);
     cJSON *windows = json_add_array(object, "windows");
     for (size_t i = 0; i < listing->windows.count; i++) {
         cJSON *window = json_add_object(windows, NULL);
@@ -82,6 +84,9 @@ static void print_text(const struct listing *listing) {
     printf("backup of cluster %s: %s, %s, history hold %s\n%s", listing->cluster_id,
            size_format(listing->bytes).text, listing->encrypted ? "encrypted" : "not encrypted",
            listing->hold.text, listing->windows.count ? buf_text(&rows) : UPKEEP_INCOMPLETE "\n");
+    if (listing->history_ts)
+        printf("moments before %s may have writes that an unsafe recovery has lost\n",
+               moment_format(listing->history_ts).text);
     buf_done(&rows);
 }
 

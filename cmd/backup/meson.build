@@ -2,6 +2,7 @@ cmd_sources += files(
   'backup.c',
   'feed.c',
   'feed_run.c',
+  'followers.c',
   'give_backs.c',
   'job.c',
   'list.c',

@@ -101,7 +101,11 @@ static void tell_news(struct run *run, const struct backup_agent_report *report)
         common_complain_text(run_table.command, "beginning a new backup, because %s holds none",
                              run->options->job.url);
     run->told_new = backup_archive_is_new(run->archive);
-    if (report->gap_ts && !run->told_gap)
+    if (report->history_ts && !run->told_gap)
+        common_complain_text(run_table.command,
+                             "an unsafe recovery has broken the cluster's history, so all keys are "
+                             "copied again; the moments that were restorable stay so");
+    else if (report->gap_ts && !run->told_gap)
         common_complain_text(run_table.command,
                              "the cluster no longer has the history after %s, so all keys are "
                              "copied again, and the moments in between cannot be restored%s",
@@ -109,7 +113,7 @@ static void tell_news(struct run *run, const struct backup_agent_report *report)
                              run->options->continuous || run->options->keep_history
                                  ? ""
                                  : "; for incremental backups, use --keep-history");
-    run->told_gap = report->gap_ts != 0;
+    run->told_gap = report->gap_ts || report->history_ts;
     job_warn_of_retry(run->job, report->trouble);
     run->progress.rows = report->rows;
     run->progress.bytes = report->row_bytes;
@@ -156,12 +160,8 @@ static int conclude(const struct run *run) {
     return report.denied ? CMD_DENIED : CMD_FAILED;
 }
 
-static int back_up(struct job *job, void *values) {
-    const struct run_options *options = values;
-    job->patience_us = options->continuous ? UINT64_MAX : options->retry_for_s * 1000000;
-    int exit_code = job_connect(job);
-    if (exit_code == CMD_OK) exit_code = job_open_target(job, true);
-    if (exit_code != CMD_OK) return exit_code;
+/* Returns an exit code, or COMMON_GO_ON if the cluster has begun a new history. */
+static int copy_history(struct job *job, const struct run_options *options) {
     const struct backup_agent_config config = {.router = job->router,
                                                .control = job->control,
                                                .archive = job_archive_new(job),
@@ -177,9 +177,22 @@ static int back_up(struct job *job, void *values) {
                       .agent = backup_agent_new(&config)};
     progress_init(&run.progress, "copied");
     job_run(job, tick, &run);
-    exit_code = conclude(&run);
+    bool goes_on = backup_agent_report(run.agent).broken && job->signals == 0;
+    int exit_code = goes_on ? COMMON_GO_ON : conclude(&run);
     backup_agent_free(run.agent);
     backup_archive_free(config.archive);
+    return exit_code;
+}
+
+static int back_up(struct job *job, void *values) {
+    const struct run_options *options = values;
+    job->patience_us = options->continuous ? UINT64_MAX : options->retry_for_s * 1000000;
+    int exit_code = job_connect(job);
+    if (exit_code == CMD_OK) exit_code = job_open_target(job, true);
+    if (exit_code != CMD_OK) return exit_code;
+    do
+        exit_code = copy_history(job, options);
+    while (exit_code == COMMON_GO_ON);
     return exit_code;
 }
 

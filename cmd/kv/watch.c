@@ -10,7 +10,7 @@
 struct watch_options {
     struct kv_options kv;
     struct config_list prefixes;
-    uint64_t after, limit;
+    uint64_t after, limit, broken_exit_code;
     bool previous, ordered;
 };
 
@@ -27,6 +27,9 @@ static const struct config_option watch_option_table[] = {
     OPTION("previous", CONFIG_BOOL, previous, "false", "", 0, 0, "also print the previous value"),
     OPTION("ordered", CONFIG_BOOL, ordered, "false", "", 0, 0,
            "print the changes to all keys in commit order; --limit then finishes a transaction"),
+    OPTION(
+        "broken-exit-code", CONFIG_U64, broken_exit_code, "1", "", 1, 125,
+        "exit with this code if a restore or an unsafe recovery may have undone printed changes"),
     KV_OPTIONS(struct watch_options),
 };
 
@@ -128,6 +131,12 @@ static void on_over(void *ctx, uint64_t compacted, struct slice why) {
     kv_answered(watch->session);
 }
 
+static void on_broken(void *ctx, uint64_t compacted, struct slice why) {
+    struct watch *watch = ctx;
+    on_over(watch, compacted, why);
+    watch->exit_code = (int)watch->options->broken_exit_code;
+}
+
 static void on_denied(void *ctx, struct slice why) {
     struct watch *watch = ctx;
     common_complain_text("watch", "%.*s", (int)why.len, (const char *)why.data);
@@ -174,6 +183,7 @@ static int follow(struct watch *watch) {
                                                    watch->options->ordered ? print_event : NULL,
                                                .progress = on_progress,
                                                .over = on_over,
+                                               .broken = on_broken,
                                                .denied = on_denied,
                                                .lost = on_lost};
     const struct watch_options *options = watch->options;

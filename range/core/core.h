@@ -142,7 +142,14 @@ struct range_worker {
         uint64_t asked, answered;      /* requests so far, and answers */
         bool time_wanted;              /* set by any component that has to know the oracle's time */
         uint64_t newest_ts, newest_us; /* the last timestamp, and when it came; 0: none */
+        uint64_t newest_ask;           /* the number of the request that brought it */
     } oracle;
+
+    /* When this worker noticed that nodes were fenced (node/unsafe_state.c). */
+    struct {
+        uint32_t count; /* of those nodes */
+        uint64_t asked; /* requests to the oracle until then */
+    } fenced;
 
     /* The apply round under way, for the functions that apply entries. */
     struct {

@@ -3,16 +3,22 @@
 #include "base/numbers.h"
 #include "storage/mvcc.h"
 
+#define SEALS 1U
+#define BEGINS_HISTORY 2U
+
 void range_import_encode(struct buf *out, const struct range_import *import) {
-    encode_u8(out, import->seals);
+    encode_u8(out, (import->seals ? SEALS : 0) | (import->begins_history ? BEGINS_HISTORY : 0));
     encode_u64(out, import->begun_ts);
     buf_append(out, import->rows);
 }
 
 static struct range_import decode_head(struct decoder *in) {
     uint8_t flags = decode_u8(in);
-    struct range_import import = {.seals = flags == 1, .begun_ts = decode_u64(in)};
-    if (flags > 1 || import.begun_ts == 0 || import.begun_ts == MVCC_TS_MAX) in->failed = true;
+    struct range_import import = {.seals = flags & SEALS,
+                                  .begins_history = flags == (SEALS | BEGINS_HISTORY),
+                                  .begun_ts = decode_u64(in)};
+    if (flags > SEALS && !import.begins_history) in->failed = true;
+    if (import.begun_ts == 0 || import.begun_ts == MVCC_TS_MAX) in->failed = true;
     if (!in->failed) import.rows = decode_fixed(in, decoder_left(in));
     return import;
 }

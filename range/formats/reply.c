@@ -44,6 +44,8 @@
 
 #define CODE_SHORT_KEYS 0x80U
 #define REPLY_MORE 1U
+/* As `until` of a compacted answer. Released routers ignore it, whereas they refuse a new flag. */
+#define UNTIL_BROKEN 1U
 #define WATCH_COMPACTED 1U
 #define PROGRESS_ACTIVE 1U
 #define PROGRESS_SNAPSHOT 2U
@@ -93,7 +95,9 @@ static void encode_progress(struct buf *frame, const struct range_reply *reply) 
 static void encode_watch_reply(struct buf *frame, const struct range_watch_answer *watch) {
     encode_u8(frame,
               (watch->compacted ? WATCH_COMPACTED : 0) | (watch->exports ? WATCH_EXPORTS : 0));
-    range_watch_position_encode(frame, &watch->position);
+    struct range_watch_position position = watch->position;
+    if (watch->broken) position.until = UNTIL_BROKEN;
+    range_watch_position_encode(frame, &position);
     if (watch->exports) {
         encode_bytes(frame, watch->position.within);
         encode_bytes(frame, watch->rows);
@@ -255,6 +259,7 @@ static void decode_watch_reply(struct decoder *in, struct arena *arena, struct r
     *watch = (struct range_watch_answer){.compacted = flags & WATCH_COMPACTED,
                                          .exports = flags & WATCH_EXPORTS};
     decode_position(in, watch->exports, &watch->position);
+    watch->broken = watch->compacted && watch->position.until == UNTIL_BROKEN;
     if (watch->exports)
         watch->rows = range_export_rows_decode(in);
     else

@@ -7,6 +7,7 @@
 #define HAS_COMPARED 16u
 #define HAS_EXPIRY 32u
 #define HAS_FORGOTTEN 64U
+#define HAS_HISTORY 128U
 
 static uint64_t mask_of(const struct range_state *state) {
     bool compared = state->compared.at_ms > 0 || state->compared.damaged_ms > 0;
@@ -15,7 +16,7 @@ static uint64_t mask_of(const struct range_state *state) {
     return (state->safe_point > 0 ? HAS_SAFE_POINT : 0) | (state->merge.id > 0 ? HAS_MERGE : 0) |
            (state->freeze.left_id > 0 ? HAS_FREEZE : 0) | (state->swept > 0 ? HAS_SWEPT : 0) |
            (compared ? HAS_COMPARED : 0) | (expiry ? HAS_EXPIRY : 0) |
-           (state->forgotten.kept ? HAS_FORGOTTEN : 0);
+           (state->forgotten.kept ? HAS_FORGOTTEN : 0) | (state->history_ts > 0 ? HAS_HISTORY : 0);
 }
 
 bool range_state_is_empty(const struct range_state *state) {
@@ -25,6 +26,7 @@ bool range_state_is_empty(const struct range_state *state) {
 struct range_state range_state_inherited(const struct range_state *state) {
     return (struct range_state){.safe_point = state->safe_point,
                                 .swept = state->swept,
+                                .history_ts = state->history_ts,
                                 .expiry = state->expiry,
                                 .compared = state->compared,
                                 .forgotten = state->forgotten};
@@ -72,6 +74,7 @@ void range_state_encode(struct buf *out, const struct range_state *state) {
         encode_varint(out, state->expiry.marks);
     }
     if (mask & HAS_FORGOTTEN) range_forgotten_encode(out, &state->forgotten);
+    if (mask & HAS_HISTORY) encode_u64(out, state->history_ts);
 }
 
 static bool decode_merge(struct decoder *in, struct range_merge *merge) {
@@ -117,6 +120,7 @@ enum status range_state_decode(struct decoder *in, struct range_state *ret_state
         state.expiry.marks = decode_varint(in);
     }
     if (mask & HAS_FORGOTTEN) range_forgotten_decode(in, &state.forgotten);
+    if (mask & HAS_HISTORY) state.history_ts = decode_u64(in);
     sound = sound && state.swept <= state.safe_point;
     if (in->failed || !sound || mask == 0 || mask != mask_of(&state)) return STATUS_CORRUPTION;
     *ret_state = state;

@@ -14,6 +14,7 @@
  *     bit 4   compared (from RANGE_VERSION_FINALIZED on): at, damaged, unreadable node varints
  *     bit 5   expiry (likewise): requests, attempts, marks varints
  *     bit 6   what was forgotten (forgotten.h; from RANGE_VERSION_SCALE_OUT on)
+ *     bit 7   history_ts u64 (from RANGE_VERSION_LEDGER on)
  *
  * A field that is zero has no bit and costs nothing; a state without any is not written at all. */
 #ifndef FLOTILLA_RANGE_STATE_H
@@ -50,6 +51,11 @@ struct range_state {
     /* No key that was deleted up to this commit timestamp is left. Never above the safe point. (Who
      * joins two ranges keeps the greater safe point and the lower one of these.) */
     uint64_t swept;
+    /* Names the range's history by the timestamp at which a restore or an unsafe recovery began it;
+     * 0: the first one. Every timestamp of an earlier history is lower. A reader or watcher with
+     * such a timestamp may have seen writes that this history lacks, and is refused. A merge keeps
+     * the greater one. */
+    uint64_t history_ts;
     struct txn_expiry expiry; /* who joins two ranges keeps the greater bounds */
     struct range_merge merge;
     struct range_freeze freeze;
@@ -60,6 +66,10 @@ struct range_state {
 /* Neither its span nor its replicas may change now. */
 static inline bool range_state_binds(const struct range_state *state) {
     return state->freeze.left_id != 0 || (state->merge.id != 0 && !state->merge.over);
+}
+/* The lowest timestamp at which the range can be read. */
+static inline uint64_t range_state_oldest_ts(const struct range_state *state) {
+    return state->history_ts > state->safe_point ? state->history_ts : state->safe_point;
 }
 /* What the engine may forget of the range's keys. */
 static inline struct storage_safe_point range_state_forgettable(const struct range_state *state) {

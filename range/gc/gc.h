@@ -32,6 +32,9 @@ void range_expiry_apply(struct range_replica *replica, const struct raft_entry *
 
 /* While an entry is applied: the range has no history up to `ts`, and so no deleted keys. */
 void range_safe_point_start_at(struct range_replica *replica, uint64_t ts);
+/* While an entry is applied: a new history begins at `ts` (formats/state.h). The safe point stays,
+ * since locks may lie below `ts`. */
+void range_history_begin(struct range_replica *replica, uint64_t ts);
 
 /* struct range_entry_type */
 enum status range_safe_point_check(struct slice body, struct buf *why) MUST_CHECK;

@@ -10,13 +10,14 @@
  * From the first entry that summarizes, the range notes what any entry removes
  * (formats/forgotten.h). The note and the removal are one write.
  *
- * An unsafe recovery sets the summary's floor to UINT64_MAX, since it does not know when the lost
- * history ended. The next entry that raises the safe point brings a floor from behind that time. */
+ * Before RANGE_VERSION_LEDGER, an unsafe recovery sets the summary's floor to UINT64_MAX. The next
+ * entry that raises the safe point brings a floor from after the end of the lost history. */
 #include "range/gc/internal.h"
 
 #include "base/numbers.h"
 #include "range/disk/disk.h"
 #include "range/metrics.h"
+#include "range/read/read.h"
 #include "range/requests/requests.h"
 #include "range/size/size.h"
 #include "storage/view.h"
@@ -96,6 +97,13 @@ void range_safe_point_start_at(struct range_replica *replica, uint64_t ts) {
     if (!replica->range_state.forgotten.kept) return;
     range_forgotten_keep(&replica->range_state.forgotten, ts);
     replica->apply.record_changed = true;
+}
+
+void range_history_begin(struct range_replica *replica, uint64_t ts) {
+    replica->range_state.history_ts = max_u64(replica->range_state.history_ts, ts);
+    replica->apply.state.last_commit_ts = max_u64(replica->apply.state.last_commit_ts, ts);
+    replica->apply.record_changed = true;
+    range_effects_forget(replica);
 }
 
 /* Where the entry sweeps. The span borrows `behind`. */

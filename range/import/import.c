@@ -55,7 +55,14 @@ enum status range_import_propose(struct range_replica *replica, struct slice byt
         return STATUS_INVALID;
     }
     if (!range_replica_may_propose(replica)) return STATUS_BUSY;
+    struct buf seal = {0};
+    if (import.seals) {
+        import.begins_history = range_store_version(store) >= RANGE_VERSION_LEDGER;
+        range_import_encode(&seal, &import);
+        bytes = slice_from_buf(&seal);
+    }
     enum status status = range_admin_propose(replica, RANGE_ENTRY_IMPORT, bytes, false, ret_id);
+    buf_done(&seal);
     if (status == STATUS_OK) range_propose_only_above(replica, import.newest_ts);
     return status;
 }
@@ -80,6 +87,7 @@ static void take(struct range_replica *replica, const struct range_import *impor
     range_effects_forget(replica);
     range_size_written(replica, import->rows.len);
     if (import->seals) range_safe_point_start_at(replica, import->begun_ts);
+    if (import->begins_history) range_history_begin(replica, import->begun_ts);
 }
 
 void range_import_apply(struct range_replica *replica, const struct raft_entry *entry,

@@ -15,3 +15,26 @@ bool range_unsafe_recovery_keeps(const struct range_replica *replica,
             return false;
     return range_unsafe_recovery_pending(replica);
 }
+
+bool range_unsafe_recovery_concerns(const struct range_replica *replica) {
+    const struct range_descriptor *descriptor = &replica->descriptor;
+    for (uint32_t i = 0; i < descriptor->replica_count; i++)
+        if (range_fence_has(replica->worker->store->fence, descriptor->replicas[i].node_id))
+            return true;
+    return false;
+}
+
+bool range_unsafe_recovery_history_ts(struct range_worker *worker, uint64_t *ret_ts) {
+    uint32_t count = atomic_load(&worker->store->fence->count);
+    if (worker->fenced.count != count) {
+        worker->fenced.count = count;
+        worker->fenced.asked = worker->oracle.asked;
+    }
+    bool is_named = range_store_version(worker->store) >= RANGE_VERSION_LEDGER;
+    if (is_named && worker->oracle.newest_ask <= worker->fenced.asked) {
+        worker->oracle.time_wanted = true;
+        return false;
+    }
+    *ret_ts = is_named ? worker->oracle.newest_ts : 0;
+    return true;
+}

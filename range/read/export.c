@@ -6,7 +6,8 @@
  *      instead of the lease, so that no clock matters. A watch stays below its closed timestamp.
  *  E2  This range's log has removed every lock of the span at or below `until`. With records, locks
  *      for reading count too: the anchor of a transaction may have no other.
- *  E3  The history that it needs lies at or above the safe point. Each page checks that anew.
+ *  E3  What it needs lies at or above the safe point, and in the range's present history. Each page
+ *      checks that anew.
  *
  * The worker only looks for the interval in its effects. The disk pool reads the rows, from a
  * snapshot of the turn that has checked these rules, or during a restore from the latest state. */
@@ -77,19 +78,28 @@ static struct range_watch_position position_behind(const struct range_export_que
                                          .within = answer->within};
 }
 
+/* Empty if the span can hold no key. */
+static struct slice first_key(const struct range_export_page *page) {
+    const struct slice lowest = SLICE_LITERAL("\0");
+    return page->start.len > 0 || slice_equal(page->end, lowest) ? page->start : lowest;
+}
+
 /* Gives the reply the body that its kind has. The body is in the arena, and borrows the page. */
 static void fill_reply(struct range_reply *reply, const struct range_export_page *page,
-                       uint64_t compacted, struct arena *arena) {
+                       uint64_t compacted, bool broken, struct arena *arena) {
     struct range_export_answer *answer = arena_alloc(arena, sizeof(*answer));
     *answer = (struct range_export_answer){.compacted = compacted,
+                                           .broken = broken,
                                            .next_key = slice_from_buf(&page->next_key),
                                            .within = slice_from_buf(&page->within),
                                            .rows = slice_from_buf(&page->rows)};
     reply->export = answer;
+    if (broken) answer->next_key = first_key(page);
     if (reply->kind == RANGE_EXPORT) return;
     struct range_watch_answer *watch = arena_alloc(arena, sizeof(*watch));
     *watch = (struct range_watch_answer){.position = position_behind(&page->question, answer),
                                          .compacted = compacted > 0,
+                                         .broken = broken,
                                          .exports = true,
                                          .rows = answer->rows};
     reply->watch = watch;
@@ -105,7 +115,7 @@ static void run(struct range_disk_read *base, uint32_t part) {
                              ? range_export_page_fetch(page, export->effects, export->effect_count)
                              : range_export_page_scan(page);
     range_slow_read_require(&export->read, "read for an export", status);
-    fill_reply(&export->read.reply, page, 0, &export->read.arena);
+    fill_reply(&export->read.reply, page, 0, false, &export->read.arena);
     metric_add(&metric_range_export_bytes_total, (int64_t)page->rows.len);
     metric_add(&metric_range_export_scans_total, export->effect_count == 0);
     atomic_store(&base->bytes, export->read.arena.used_bytes + page->rows.cap);
@@ -205,12 +215,15 @@ static bool is_empty(const struct plan *plan) {
 static void answer(struct range_pending *pending, struct plan *plan) {
     struct range_worker *worker = pending->replica->worker;
     const struct range_export_question *question = &plan->page.question;
-    uint64_t safe_point = pending->replica->range_state.safe_point;
+    const struct range_state *state = &pending->replica->range_state;
+    uint64_t oldest_ts = range_state_oldest_ts(state);
     bool is_state = question->newest_only && question->after == 0;
-    bool compacted = (is_state ? question->until : question->after) < safe_point;
+    uint64_t needed_ts = is_state ? question->until : question->after;
+    bool compacted = needed_ts < oldest_ts;
     plan->reply.call_id = pending->call_id;
     if (compacted || is_empty(plan)) {
-        fill_reply(&plan->reply, &plan->page, compacted ? safe_point : 0, &worker->arena);
+        fill_reply(&plan->reply, &plan->page, compacted ? oldest_ts : 0,
+                   needed_ts < state->history_ts, &worker->arena);
         range_client_reply(worker, pending->client, &plan->reply);
     } else {
         submit(pending, plan);

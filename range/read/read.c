@@ -40,7 +40,7 @@
 static bool stays_below_locks(const struct range_replica *replica,
                               const struct range_request *request) {
     return request->read_mode == RANGE_READ_STALE && request->max_age_ms == 0 &&
-           range_closed_ts(replica) >= replica->range_state.safe_point;
+           range_closed_ts(replica) >= range_state_oldest_ts(&replica->range_state);
 }
 
 /* `at` is that of a snapshot read, or was given to one of the newest state (wait_for_lock). */
@@ -203,9 +203,11 @@ static void refuse_too_old(const struct range_replica *replica, struct range_cli
     struct buf text = {0};
     buf_printf(&text,
                "the read is too old: it asks for the state at %" PRIu64 ", and range %" PRIu64
-               " keeps its history from %" PRIu64
-               " on; begin again at a newer timestamp, or give the nodes a longer --retention-s",
-               request->at, range_replica_id(replica), replica->range_state.safe_point);
+               " keeps its history from %" PRIu64 " on; begin again at a newer timestamp, %s",
+               request->at, range_replica_id(replica), range_state_oldest_ts(&replica->range_state),
+               request->at < replica->range_state.history_ts
+                   ? "because a restore or an unsafe recovery has broken the history"
+                   : "or give the nodes a longer --retention-s");
     range_refuse_invalid(replica->worker, client, request->call_id, REASON_COMPACTED,
                          slice_from_buf(&text));
     buf_done(&text);
@@ -220,7 +222,7 @@ static void serve_renew(struct range_replica *replica, struct range_client *clie
 
 static void serve(struct range_replica *replica, struct range_client *client,
                   const struct range_request *request) {
-    if (read_ts(replica, request) < replica->range_state.safe_point)
+    if (read_ts(replica, request) < range_state_oldest_ts(&replica->range_state))
         refuse_too_old(replica, client, request);
     else if (request->kind == RANGE_GET)
         serve_get(replica, client, request, NULL);
@@ -234,7 +236,7 @@ static void serve(struct range_replica *replica, struct range_client *client,
 static bool serve_from_locks(struct range_replica *replica, struct range_client *client,
                              const struct range_request *request) {
     const struct range_row **from_locks = range_announced_read(replica, request);
-    if (!from_locks || request->at < replica->range_state.safe_point) return false;
+    if (!from_locks || request->at < range_state_oldest_ts(&replica->range_state)) return false;
     metric_add(&metric_range_reads_from_locks_total, 1);
     serve_get(replica, client, request, from_locks);
     return true;
@@ -263,7 +265,7 @@ static void serve_pending(struct range_pending *pending) {
     enum status status = range_request_decode(pending->bytes, &replica->worker->arena, &request);
     ASSERT(status == STATUS_OK); /* it was decoded when it was admitted */
     bool newest = request.kind != RANGE_WATCH && request.read_mode != RANGE_READ_AT;
-    if (newest && pending->at < replica->range_state.safe_point)
+    if (newest && pending->at < range_state_oldest_ts(&replica->range_state))
         pending->at = 0; /* never too old */
     if (pending->at > 0) request.at = pending->at;
     if (pending->index == 0) request.max_age_ms = 0; /* stale, and found fresh enough */

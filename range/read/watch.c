@@ -67,9 +67,8 @@ void range_watch_enqueue(struct range_pending *pending) {
 /* ---- answers ---- */
 
 /* An answer without events. */
-static void answer(const struct look *look, const struct range_watch_position *position) {
-    struct range_watch_answer watch = {.position = *position,
-                                       .exports = look->request.watch->exports};
+static void answer(const struct look *look, struct range_watch_answer watch) {
+    watch.exports = look->request.watch->exports;
     struct range_reply reply = {.call_id = look->pending->call_id,
                                 .code = RANGE_REPLY_OK,
                                 .kind = RANGE_WATCH,
@@ -148,6 +147,15 @@ static struct look begin_look(struct range_pending *pending) {
     return look;
 }
 
+/* Even a position below all lost writes counts, since events are told ahead of the progress from
+ * which a watch resumes. A watch of all that is remembered has heard nothing before its first scan.
+ */
+static bool is_of_earlier_history(const struct look *look) {
+    uint64_t history_ts = look->replica->range_state.history_ts;
+    if (look->at.after != RANGE_WATCH_FROM_OLDEST) return look->at.after < history_ts;
+    return look->at.until > 0 && look->at.until < history_ts;
+}
+
 /* False: there is nothing for it yet. A watch may wait for minutes, so each look asks anew whether
  * its user may read. */
 static bool look_at(struct look *look) {
@@ -157,8 +165,13 @@ static bool look_at(struct look *look) {
         return true;
     }
     if (look->at.after == RANGE_WATCH_FROM_NOW) {
-        struct range_watch_position now = {.after = look->closed};
-        answer(look, &now);
+        answer(look, (struct range_watch_answer){.position.after = look->closed});
+        return true;
+    }
+    if (is_of_earlier_history(look)) {
+        uint64_t oldest_ts = range_state_oldest_ts(&look->replica->range_state);
+        answer(look, (struct range_watch_answer){
+                         .position.after = oldest_ts, .compacted = true, .broken = true});
         return true;
     }
     pending->seen = max_u64(pending->seen, look->at.after);
@@ -175,7 +188,7 @@ static void answer_seen(const struct look *look, uint64_t closed) {
     struct range_watch_position position = look->at;
     if (position.until == 0)
         position.after = max_u64(position.after, max_u64(look->pending->seen, closed));
-    answer(look, &position);
+    answer(look, (struct range_watch_answer){.position = position});
 }
 
 /* Whether the watch begins at a timestamp that the oracle is known to have given out. Any other

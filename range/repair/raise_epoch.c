@@ -3,16 +3,18 @@
 
 #include <inttypes.h>
 
+#include "range/gc/gc.h"
 #include "range/locks/locks.h"
 #include "range/maintenance.h"
 #include "range/read/read.h"
 #include "range/replica/replica.h"
 #include "range/requests/requests.h"
 #include "range/split_merge/split_merge.h"
+#include "storage/mvcc.h"
 #include "txn/reserved.h"
 
 struct raise {
-    uint64_t floor, rest_id;
+    uint64_t floor, rest_id, history_ts;
     struct slice start, end; /* what is ceded; empty start: nothing */
     bool forgets;
 };
@@ -20,17 +22,23 @@ struct raise {
 static bool decode(struct slice body, struct raise *raise) {
     struct decoder in = decoder_make(body);
     *raise = (struct raise){.floor = decode_u64(&in)};
-    if (decoder_left(&in) > 1) {
+    bool has_span = decoder_left(&in) > 1;
+    if (has_span) {
         raise->rest_id = decode_varint(&in);
         raise->start = decode_bytes(&in);
         raise->end = decode_bytes(&in);
-        if (raise->rest_id == 0 || !txn_key_fits(raise->start, true) ||
-            !txn_key_fits(raise->end, true) ||
+        if (!txn_key_fits(raise->start, true) || !txn_key_fits(raise->end, true) ||
             (raise->end.len > 0 && slice_compare(raise->start, raise->end) >= 0))
             return false;
     }
     raise->forgets = decoder_left(&in) > 0;
     if (raise->forgets && decode_u8(&in) != 1) return false;
+    if (decoder_left(&in) > 0) {
+        raise->history_ts = decode_u64(&in);
+        if (raise->history_ts == 0 || raise->history_ts == MVCC_TS_MAX) return false;
+    }
+    if (has_span && raise->rest_id == 0 && (raise->history_ts == 0 || raise->start.len > 0))
+        return false;
     return raise->floor <= RANGE_FLOOR_MAX && decoder_finished(&in);
 }
 
@@ -78,7 +86,10 @@ void range_raise_epoch_apply(struct range_replica *replica, const struct raft_en
     uint64_t floor = raise.floor;
     if (range_state_binds(&replica->range_state) || raise.rest_id == range_replica_id(replica))
         return;
-    if (raise.forgets) range_forgotten_keep(&replica->range_state.forgotten, UINT64_MAX);
+    if (raise.history_ts != 0)
+        range_history_begin(replica, raise.history_ts);
+    else if (raise.forgets)
+        range_forgotten_keep(&replica->range_state.forgotten, UINT64_MAX);
     if (range_split_lies_inside(&replica->descriptor, raise.start)) cede(replica, &raise);
     if (epoch->conf_version < floor) epoch->conf_version = floor;
     if (epoch->span_version < floor) epoch->span_version = floor;

@@ -12,14 +12,17 @@
  * `deleted`, and as node_id one more node without its voter. These replicas are not waited for, and
  * are removed with the lost ones.
  *
- *   RAISE_EPOCH := floor u64 [‖ range id varint ‖ start, end: varint length ‖ bytes] [‖ 1 u8]
+ *   RAISE_EPOCH := floor u64 [‖ range id varint ‖ start, end: varint length ‖ bytes]
+ *                  [‖ 1 u8 [‖ history_ts u64]]
  *
  * The second part is for a range that has missed splits. It cedes [start, end), which newer ranges
  * have, and deletes its rows there. What it has behind `end` becomes a range of that id with the
  * old span_version, and is recovered in its turn.
  *
- * The last byte is there from RANGE_VERSION_SCALE_OUT on. A watcher may have heard of writes that
- * are lost, so the floor of the range's summary becomes unknown (gc/safe_point.c).
+ * The third part is there because a watcher may have heard of writes that are lost. From
+ * RANGE_VERSION_LEDGER on it begins a new history (formats/state.h), and the second part is always
+ * there, with the id 0 if nothing is ceded. In RANGE_VERSION_SCALE_OUT it only makes the floor of
+ * the range's summary unknown (gc/safe_point.c).
  *
  * Whatever is refused here is tried again by the next step. */
 #include "range/repair/internal.h"
@@ -59,17 +62,20 @@ static void propose_thaw(struct range_replica *replica) {
 static void propose_epoch(struct range_replica *replica, const struct range_maintenance *request) {
     struct buf body = {0};
     struct raft_log_id id;
-    uint64_t rest_id = 0;
+    uint64_t rest_id = 0, history_ts;
+    if (!range_unsafe_recovery_history_ts(replica->worker, &history_ts)) return;
     if (request->start.len > 0 &&
         (replica->descriptor.joint || !range_ids_take(replica->worker->store, &rest_id)))
         return;
     encode_u64(&body, request->floor);
-    if (rest_id != 0) {
+    if (rest_id != 0 || history_ts != 0) {
         encode_varint(&body, rest_id);
         encode_bytes(&body, request->start);
         encode_bytes(&body, request->end);
     }
     if (range_store_version(replica->worker->store) >= RANGE_VERSION_SCALE_OUT) encode_u8(&body, 1);
+    if (history_ts != 0) encode_u64(&body, history_ts);
+    range_propose_only_above(replica, history_ts);
     (void)!range_admin_propose(replica, RANGE_ENTRY_RAISE_EPOCH, slice_from_buf(&body), true, &id);
     buf_done(&body);
 }

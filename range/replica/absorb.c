@@ -78,6 +78,8 @@ static void take_over(struct range_replica *left, struct range_replica *right) {
     if (right->range_state.swept < left->range_state.swept)
         left->range_state.swept = right->range_state.swept;
     (void)txn_expiry_raise(&left->range_state.expiry, right->range_state.expiry); /* saved below */
+    left->range_state.history_ts =
+        max_u64(left->range_state.history_ts, right->range_state.history_ts);
     range_forget_gained(left);
     range_size_reset(left, left->figures.approximate_bytes + right->figures.approximate_bytes);
     range_compared_join(&left->range_state.compared, &right->range_state.compared);

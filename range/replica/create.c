@@ -56,19 +56,22 @@ static void create(struct range_worker *worker, const struct range_descriptor *d
     struct range_replica_record record = {.replica_id = replica_id,
                                           .descriptor = *descriptor,
                                           .conf = range_conf_from_descriptor(descriptor)};
+    /* Only unsafe recovery creates a range in a later epoch, and it asks until the range exists. */
+    bool replaces = descriptor->epoch.span_version > 1 && descriptor->replica_count == 1;
+    struct range_state *state = &record.range_state;
+    if (replaces && !range_unsafe_recovery_history_ts(worker, &state->history_ts)) return;
     range_snapshot_drop_birth(worker, descriptor->range_id);
     if (!take_span(worker, descriptor)) return;
     /* Unsafe recovery creates ranges over keys that a removed replica may have had here. */
     txn_apply_forget(worker->apply.txn);
-    /* Only such a range is born in a later epoch. Its keys have had a history (gc/safe_point.c). */
-    if (descriptor->epoch.span_version > 1 && descriptor->replica_count == 1 &&
+    if (replaces && state->history_ts == 0 &&
         range_store_version(worker->store) >= RANGE_VERSION_SCALE_OUT)
-        range_forgotten_keep(&record.range_state.forgotten, UINT64_MAX);
+        range_forgotten_keep(&state->forgotten, UINT64_MAX); /* see gc/safe_point.c */
     struct range_creation creation = {
         .replica = range_replica_new(worker, &record),
         .hard_state = {.term = RANGE_INITIAL_TERM, .commit = RANGE_INITIAL_INDEX}};
     creation.replica->campaign = campaign;
-    creation.replica->applied = initial_state(0);
+    creation.replica->applied = initial_state(state->history_ts);
     range_replica_put_birth(creation.replica, worker->log_batch, &creation.hard_state);
     remember_creation(worker, &creation);
 }

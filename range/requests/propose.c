@@ -306,6 +306,7 @@ bool range_propose_timestamps(struct range_worker *worker, uint64_t first, uint3
     ASSERT(first != 0 && first <= UINT64_MAX - count);
     worker->oracle.newest_ts = first + count - 1;
     worker->oracle.newest_us = worker->now_us;
+    worker->oracle.newest_ask = worker->oracle.answered;
     uint32_t used = 0;
     LIST_FOR_EACH_SAFE (node, &worker->commands->waiting) {
         struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_commands, in_waiting);

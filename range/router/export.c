@@ -23,6 +23,7 @@ struct router_export {
     uint32_t failures; /* in a row */
     struct buf why;
     uint64_t compacted;
+    bool broken;
     bool denied;
 };
 
@@ -88,6 +89,7 @@ static void on_answer(struct router_export *export, const struct range_export_an
     if (answer->compacted > 0) {
         export->state = ROUTER_EXPORT_FAILED;
         export->compacted = answer->compacted;
+        export->broken = answer->broken;
         buf_printf(&export->why, "the history before version %" PRIu64 " is no longer retained",
                    answer->compacted);
         return;
@@ -145,6 +147,7 @@ enum router_export_state router_export_poll(struct router_export *export, uint64
         (struct router_export_result){.due_us = export->call ? UINT64_MAX : export->retry_us,
                                       .why = slice_from_buf(&export->why),
                                       .compacted = export->compacted,
+                                      .broken = export->broken,
                                       .denied = export->denied};
     return export->state;
 }

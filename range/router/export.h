@@ -36,6 +36,7 @@ struct router_export_result {
     uint64_t due_us;    /* WAITING; UINT64_MAX: it waits for the router alone */
     struct slice why;   /* FAILED; WAITING: why the last attempt failed, or empty */
     uint64_t compacted; /* FAILED; not 0: because history below this timestamp is forgotten */
+    bool broken;        /* compacted by a restore or an unsafe recovery */
     bool denied;        /* FAILED: because a permission is missing */
 };
 

@@ -13,6 +13,9 @@
 #include "range/router/router.h"
 
 #define ROUTER_WATCH_INTERVALS_MAX 1000u
+#define ROUTER_WATCH_BROKEN_TEXT                                                            \
+    "a restore or an unsafe recovery has broken the history, so changes that were already " \
+    "reported may be lost"
 
 struct router_watch;
 
@@ -52,6 +55,9 @@ struct router_watch_events {
     /* It is over; nothing more comes. `compacted` > 0: what happened after the position is
      * forgotten up to this version at least; read the keys, and watch from there. */
     void (*over)(void *ctx, uint64_t compacted, struct slice why);
+    /* In place of `over`, if a restore or an unsafe recovery has begun a new history, which may
+     * lack events that were told. May be NULL. */
+    void (*broken)(void *ctx, uint64_t compacted, struct slice why);
     /* It is over, since a node misses a permission. May be NULL where no user is set. */
     void (*denied)(void *ctx, struct slice why);
     /* router_watch_turn is due then, and not before, whatever was said earlier. */

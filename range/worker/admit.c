@@ -98,9 +98,13 @@ static bool check_frozen(const struct admission *call) {
     return false;
 }
 
-/* A leader that unsafe recovery has forced may still have keys that a newer range serves. */
+/* A leader that unsafe recovery has forced may still have keys that a newer range serves. If its
+ * log has given it a majority again, it may yet begin a new history, which no watch must pass. */
 static bool check_recovered(const struct admission *call) {
-    if (!range_unsafe_recovery_pending(call->replica)) return true;
+    bool follows = call->request.kind == RANGE_WATCH || call->request.kind == RANGE_EXPORT;
+    if (!range_unsafe_recovery_pending(call->replica) &&
+        !(follows && range_unsafe_recovery_concerns(call->replica)))
+        return true;
     note_stall(call, STALL_RECOVERY);
     refuse(call, RANGE_REPLY_BUSY);
     return false;

@@ -98,7 +98,11 @@ static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes)
         forget_up_to(client, response->progress);
         client->events->progress(client->ctx, response->progress);
     }
-    if (response->compacted > 0) {
+    if (response->history_broken && client->events->broken) {
+        client->over = true;
+        client->events->broken(client->ctx, response->compacted,
+                               SLICE_LITERAL(ROUTER_WATCH_BROKEN_TEXT));
+    } else if (response->compacted > 0) {
         client->over = true;
         client->events->over(
             client->ctx, response->compacted,

@@ -18,6 +18,8 @@ struct watch_client_events {
     void (*progress)(void *ctx, uint64_t version);
     /* Nothing more comes. As router_watch_events.over; or the server refused, and why. */
     void (*over)(void *ctx, uint64_t compacted, struct slice why);
+    /* As router_watch_events.broken. May be NULL. */
+    void (*broken)(void *ctx, uint64_t compacted, struct slice why);
     /* A permission is missing, or the credentials hold no more. Nothing more comes either. */
     void (*denied)(void *ctx, struct slice why);
     /* No server has it at present, and it dials again. May be NULL. */

@@ -127,6 +127,14 @@ static void on_progress(void *ctx, uint64_t version) {
     send(ctx, &response);
 }
 
+static void end_compacted(struct watcher *watcher, uint64_t compacted, bool history_broken) {
+    Flotilla__V1__WatchResponse response = FLOTILLA__V1__WATCH_RESPONSE__INIT;
+    response.compacted = compacted;
+    response.history_broken = history_broken;
+    send(watcher, &response);
+    rpc_stream_close(watcher->stream, RPC_OK, "%s", "");
+}
+
 static void on_over(void *ctx, uint64_t compacted, struct slice why) {
     struct watcher *watcher = ctx;
     if (compacted == 0) {
@@ -134,10 +142,11 @@ static void on_over(void *ctx, uint64_t compacted, struct slice why) {
                          (const char *)why.data);
         return;
     }
-    Flotilla__V1__WatchResponse response = FLOTILLA__V1__WATCH_RESPONSE__INIT;
-    response.compacted = compacted;
-    send(watcher, &response);
-    rpc_stream_close(watcher->stream, RPC_OK, "%s", "");
+    end_compacted(watcher, compacted, false);
+}
+
+static void on_broken(void *ctx, uint64_t compacted, struct slice why) {
+    end_compacted(ctx, compacted, true);
 }
 
 static void on_wake_at(void *ctx, uint64_t at_us) {
@@ -239,6 +248,7 @@ static void begin(struct watcher *watcher, const Flotilla__V1__WatchRequest *req
                                                       .holds = on_holds,
                                                       .progress = on_progress,
                                                       .over = on_over,
+                                                      .broken = on_broken,
                                                       .denied = on_denied,
                                                       .wake_at = on_wake_at};
     struct watch_service *service = watcher->service;

@@ -87,6 +87,7 @@ Test(range_format_rules, range_states) {
                 {18, 10}));
     check(state, BYTES(4, 6, 0, 0, 0), FLAWS({3, 1}, {4, 1}));
     check(state, BYTES(1, U64(9)), FLAWS({1, 0}));
+    check(state, BYTES(128, 1, U64(9)), FLAWS({2, 0}));
     cr_assert_eq(state(BYTES(0)), STATUS_CORRUPTION);
 }
 
@@ -281,4 +282,13 @@ Test(range_format_rules, ceded_keys) {
         cr_assert_eq(entry(slice_from_buf(&bytes)), flaw ? STATUS_CORRUPTION : STATUS_OK);
         buf_done(&bytes);
     }
+}
+
+Test(range_format_rules, a_new_history) {
+    entry_kind = RANGE_ENTRY_RAISE_EPOCH;
+    cr_assert_eq(entry(BYTES(U64(9), 0, 0, 0, 1, U64(5))), STATUS_OK);
+    cr_assert_eq(entry(BYTES(U64(9), 4, 1, 'c', 0, 1, U64(5))), STATUS_OK);
+    cr_assert_eq(entry(BYTES(U64(9), 0, 0, 0, 1)), STATUS_CORRUPTION);
+    cr_assert_eq(entry(BYTES(U64(9), 0, 0, 0, 1, U64(0))), STATUS_CORRUPTION);
+    cr_assert_eq(entry(BYTES(U64(9), 0, 1, 'c', 0, 1, U64(5))), STATUS_CORRUPTION);
 }

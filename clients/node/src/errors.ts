@@ -83,6 +83,14 @@ export class Compacted extends NotDone {
   declare private readonly compacted: never;
 }
 
+/**
+ * A restore or an unsafe recovery may have undone events that the watch has reported. Its `name`
+ * is "Compacted" too, since programs tell errors apart by name.
+ */
+export class HistoryBroken extends Compacted {
+  declare private readonly historyBroken: never;
+}
+
 /** The call's signal was aborted before anything could be written. `cause` is its reason. */
 export class Aborted extends NotDone {
   readonly code = "ABORT_ERR";

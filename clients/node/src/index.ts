@@ -6,8 +6,8 @@ export type {
 } from "./client";
 export type { DeleteSpanOptions } from "./deletion";
 export {
-  Aborted, Compacted, Conflict, Denied, FlotillaError, Invalid, NotDone, Refused, Unavailable,
-  Unknown,
+  Aborted, Compacted, Conflict, Denied, FlotillaError, HistoryBroken, Invalid, NotDone, Refused,
+  Unavailable, Unknown,
 } from "./errors";
 export type { HoldState, Reason } from "./errors";
 export type { Amounts } from "./holds";

@@ -1,6 +1,6 @@
 // A watch that outlives its streams.
 import { aborted, onAbort } from "./abort";
-import { Compacted, Invalid } from "./errors";
+import { Compacted, HistoryBroken, Invalid } from "./errors";
 import { asFailure, Code, encode, within, type Link, type Stream } from "./link";
 import { Attempts, type Session } from "./session";
 import {
@@ -174,6 +174,10 @@ export class Watch implements AsyncIterable<Event> {
   }
 
   private take(answer: WatchResponse): void {
+    if (answer.historyBroken) {
+      throw new HistoryBroken("a restore or an unsafe recovery may have undone reported events; "
+        + "scan the keys, and watch after the scan's version");
+    }
     if (answer.compacted !== "0") {
       throw new Compacted(`the history up to version ${answer.compacted} is gone; scan the keys, `
         + "and watch after the scan's version");

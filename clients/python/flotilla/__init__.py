@@ -4,8 +4,8 @@ import pkgutil
 
 from ._blocking import Client, Lease, Lock, Scan, Transaction, Watch
 from ._client import AsyncClient
-from ._errors import (Compacted, Conflict, Denied, Error, HoldState, Invalid, NotDone, Refused,
-                      Unavailable, Unknown)
+from ._errors import (Compacted, Conflict, Denied, Error, HistoryBroken, HoldState, Invalid,
+                      NotDone, Refused, Unavailable, Unknown)
 from ._leases import AsyncLease, AsyncLock
 from ._reads import AsyncScan
 from ._transaction import AsyncTransaction
@@ -19,8 +19,9 @@ __path__ = pkgutil.extend_path(__path__, __name__)
 
 __all__ = [
     "AsyncClient", "AsyncLease", "AsyncLock", "AsyncScan", "AsyncTransaction", "AsyncWatch",
-    "Client", "Committed", "Compacted", "Conflict", "Data", "Denied", "Error", "Event", "Hold",
-    "HoldState", "HoldStatus", "Invalid", "Lease", "Lock", "NotDone", "Outcome", "Refused", "Row",
-    "Scan", "Step", "Transaction", "Unavailable", "Unknown", "Watch", "Written", "add", "delete",
-    "if_absent", "if_equals", "if_exists", "if_unchanged", "if_version", "insert", "put",
+    "Client", "Committed", "Compacted", "Conflict", "Data", "Denied", "Error", "Event",
+    "HistoryBroken", "Hold", "HoldState", "HoldStatus", "Invalid", "Lease", "Lock", "NotDone",
+    "Outcome", "Refused", "Row", "Scan", "Step", "Transaction", "Unavailable", "Unknown", "Watch",
+    "Written", "add", "delete", "if_absent", "if_equals", "if_exists", "if_unchanged", "if_version",
+    "insert", "put",
 ]

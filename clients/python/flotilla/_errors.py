@@ -61,6 +61,10 @@ class Compacted(NotDone):
     """The history that a watch needs is gone. Scan the keys, and watch after the scan's version."""
 
 
+class HistoryBroken(Compacted):
+    """A restore or an unsafe recovery may have undone events that the watch has reported."""
+
+
 def quoted(data: bytes) -> str:
     """As text if it is UTF-8. Either way without control characters, and fit to paste."""
     try:

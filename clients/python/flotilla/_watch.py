@@ -5,7 +5,7 @@ import collections
 import math
 import time
 
-from ._errors import Compacted, Error, Invalid
+from ._errors import Compacted, Error, HistoryBroken, Invalid
 from ._link import KEY_VALUE, Code, Failure, Link, Stream
 from ._session import Attempts, Session
 from ._threads import cancel
@@ -133,6 +133,9 @@ class AsyncWatch:
         self._stream = None
 
     def _take(self, answer: kv.WatchResponse) -> None:
+        if answer.history_broken:
+            raise HistoryBroken("a restore or an unsafe recovery may have undone reported events; "
+                                "scan the keys, and watch after the scan's version")
         if answer.compacted:
             raise Compacted(f"the history up to version {answer.compacted} is gone; scan the keys, "
                             "and watch after the scan's version")

@@ -222,6 +222,12 @@ static void on_answer(struct watch_piece *piece, const struct router_reply *repl
     struct router_watch *watch = piece->watch;
     piece->wait_us = next_wait_us(piece, answer);
     if (!slice_equal(reply->resume, slice_from_buf(&piece->end))) cut(piece, reply->resume);
+    if (answer->broken && watch->events->broken && answer->position.after > piece->position.after) {
+        watch->over = true;
+        watch->events->broken(watch->ctx, answer->position.after,
+                              SLICE_LITERAL(ROUTER_WATCH_BROKEN_TEXT));
+        return;
+    }
     if (answer->compacted && answer->position.after > piece->position.after) {
         end(watch, answer->position.after,
             SLICE_LITERAL("the changes since that version are no longer retained"));

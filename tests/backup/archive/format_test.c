@@ -203,7 +203,7 @@ Test(backup_format, encryption_hides_rows_and_bounds_and_needs_its_key) {
 Test(backup_format, a_newer_format_is_not_taken_for_damage) {
     new_writer();
     struct buf *bytes = &store->items[0].bytes;
-    bytes->data[8]++;
+    bytes->data[8] = 3;
     bytes->len -= 8;
     encode_u64(bytes, checksum64(slice_from_buf(bytes)));
     cr_assert_eq(verify(), STATUS_UNSUPPORTED);
@@ -225,6 +225,7 @@ Test(backup_format, a_manifest_has_one_encoding) {
     int accepted = 0, rounds = 5000;
     for (int round = 0; round < rounds; round++) {
         struct buf body = {0}, again = {0};
+        sample.head.history_ts = prng_below(&prng, 2);
         backup_manifest_encode(&sample, &body);
         size_t at = prng_below(&prng, body.len);
         body.data[at] = (uint8_t)prng_next(&prng);

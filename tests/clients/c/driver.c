@@ -202,6 +202,8 @@ static void print_outcome(enum flotilla_code code) {
     const struct flotilla_report *report = flotilla_last(db);
     if (code == FLOTILLA_OK)
         printf("ok %s\n", result);
+    else if (code == FLOTILLA_COMPACTED && report->history_broken)
+        printf("history-broken\n");
     else if (code == GAVE_UP)
         printf("gave-up\n");
     else if (code == FLOTILLA_REFUSED)

@@ -2,7 +2,7 @@
 import { createInterface } from "node:readline";
 
 import {
-  add, Client, Denied, NotDone, Refused, Unknown,
+  add, Client, Denied, HistoryBroken, NotDone, Refused, Unknown,
 } from "../../../clients/node/dist/index.js";
 
 const [addresses, timeoutMs, certsDir, user, password] = process.argv.slice(2);
@@ -75,6 +75,7 @@ const commands = {
 
 function describe(error) {
   if (error instanceof GaveUp) return "gave-up";
+  if (error instanceof HistoryBroken) return "history-broken";
   if (error instanceof Refused) return `refused ${error.reason}`;
   if (error instanceof Denied) return `denied ${error.message}`;
   if (error instanceof NotDone) return `not-done ${error.message}`;

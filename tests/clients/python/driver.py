@@ -87,6 +87,8 @@ def main():
                 print("ok", getattr(commands, name)(*words) or "")
             except GaveUp:
                 print("gave-up")
+            except flotilla.HistoryBroken:
+                print("history-broken")
             except flotilla.Refused as error:
                 print("refused", error.reason)
             except flotilla.Denied as error:

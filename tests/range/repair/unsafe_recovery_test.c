@@ -16,6 +16,7 @@
 static struct cluster *cluster;
 static uint64_t lost_ids[NODES_MAX];
 static uint32_t node_count = 4;
+static uint32_t version = RANGE_VERSION_NEWEST;
 static struct range_unsafe_loss loss;
 static struct range_survivors survivors;
 static struct range_unsafe_step *steps;
@@ -40,6 +41,7 @@ static void start(uint64_t seed) {
     log_set_level(LOG_NONE);
     config.nodes = node_count;
     config.replicas = 3;
+    config.version = version;
     config.ranges = 2;
     config.workers = 1 + seed % 2;
     config.quiesce_ticks = 15;
@@ -131,11 +133,25 @@ static struct range_replica *replica_on(uint64_t node, uint64_t range_id) {
     return range_worker_find(range_store_owner(cluster_store(cluster, node), range_id), range_id);
 }
 
-Test(range_unsafe, no_watch_outlasts_the_retention_across_a_recovery) {
+Test(range_unsafe, a_new_history_begins_above_the_lost_one) {
+    start(1);
+    cluster_kill(cluster, 2);
+    add(1, cluster_key(1, "x"));
+    uint64_t lost_ts = replica_on(1, 1)->applied.last_commit_ts;
+    lose_all_but(2);
+    cluster_start(cluster, 2);
+    recover();
+    cr_assert_gt(replica_on(2, 1)->range_state.history_ts, lost_ts);
+    finish(1);
+}
+
+Test(range_unsafe, before_version_7_no_watch_outlasts_the_retention_across_a_recovery) {
+    version = RANGE_VERSION_SCALE_OUT;
     start(1);
     lose_all_but(2);
     recover();
     cr_assert_eq(replica_on(2, 1)->range_state.forgotten.floor, UINT64_MAX);
+    cr_assert_eq(replica_on(2, 1)->range_state.history_ts, 0);
     finish(1);
 }
 
@@ -582,8 +598,11 @@ Test(range_unsafe, keys_without_a_survivor_get_one_empty_range) {
     lose_all_but(4);
     cr_assert_not(take_steps());
     cr_assert_eq(steps[0].verdict, RANGE_UNSAFE_GAP);
-    ask(4, steps[0].request);
-    ask(4, steps[0].request);
+    for (int round = 0; round < 4; round++) { /* each worker first asks the oracle */
+        ask(4, steps[0].request);
+        ask(4, steps[0].request);
+        cluster_run_us(cluster, SECOND / 10);
+    }
     recover();
     cr_assert_eq(survivors.count, 1);
     expect_served(2, 0);

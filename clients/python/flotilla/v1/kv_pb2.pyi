@@ -600,14 +600,16 @@ class WatchRequest(_message.Message):
     def __init__(self, intervals: _Optional[_Iterable[_Union[Interval, _Mapping]]] = ..., after: _Optional[int] = ..., previous_values: bool = ..., ordered: bool = ...) -> None: ...
 
 class WatchResponse(_message.Message):
-    __slots__ = ["compacted", "events", "progress"]
+    __slots__ = ["compacted", "events", "history_broken", "progress"]
     COMPACTED_FIELD_NUMBER: _ClassVar[int]
     EVENTS_FIELD_NUMBER: _ClassVar[int]
+    HISTORY_BROKEN_FIELD_NUMBER: _ClassVar[int]
     PROGRESS_FIELD_NUMBER: _ClassVar[int]
     compacted: int
     events: _containers.RepeatedCompositeFieldContainer[Event]
+    history_broken: bool
     progress: int
-    def __init__(self, events: _Optional[_Iterable[_Union[Event, _Mapping]]] = ..., progress: _Optional[int] = ..., compacted: _Optional[int] = ...) -> None: ...
+    def __init__(self, events: _Optional[_Iterable[_Union[Event, _Mapping]]] = ..., progress: _Optional[int] = ..., compacted: _Optional[int] = ..., history_broken: bool = ...) -> None: ...
 
 class WriteRequest(_message.Message):
     __slots__ = ["claim_age", "guards", "idempotency_key", "operations", "priority", "request_id", "result"]
