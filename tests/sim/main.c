@@ -42,8 +42,8 @@ static const char *const every_scenario[] = {
     "mixed",        "calm",      "network",    "machines",    "disks",    "leases",    "snapshots",
     "placement",    "oracle",    "elections",  "handovers",   "clocks",   "overdrawn", "members",
     "nights",       "backlogs",  "detours",    "splits",      "merges",   "retention", "life",
-    "transactions", "workloads", "contention", "crashpoints", "commands", "backup",    "etcd",
-    "overload",     "bulk",      "fitness",    "spikes"};
+    "transactions", "workloads", "contention", "crashpoints", "commands", "backup",    "breaks",
+    "etcd",         "overload",  "bulk",       "fitness",     "spikes"};
 
 struct arguments {
     uint64_t seeds, from, minutes, seconds, jobs;

@@ -170,6 +170,10 @@ static const struct scenario scenarios[] = {
      .what = "backups and a feed under any fault; then a restore, and every request once more",
      .faults = EVERYTHING,
      .programs = SIM_PROGRAMS_BACKUP},
+    {.name = "breaks",
+     .what = "an unsafe recovery loses writes that a backup and a feed have; any fault around it",
+     .faults = EVERYTHING,
+     .programs = SIM_PROGRAMS_BREAKS},
     {.name = "etcd",
      .what = "etcd's API, leases and holds; ranges split, merge, move, forget; any fault",
      .faults = EVERYTHING,
@@ -438,6 +442,13 @@ static void choose_backup(struct sim *sim) {
     if (sim_chance(sim, 700)) config->effects_bytes = 1000u << prng_below(&sim->prng, 8);
 }
 
+/* Each node has every range, so any of them can be the survivor. */
+static void choose_breaks(struct sim *sim) {
+    choose_backup(sim);
+    sim->config.nodes = 3;
+    sim->config.order_pause_us = 0;
+}
+
 static void choose_etcd(struct sim *sim) {
     struct sim_config *config = &sim->config;
     sim->night_ms = UINT64_C(3) * 365 * 24 * 3600000; /* revisions begin in 2026 */
@@ -545,6 +556,7 @@ void sim_config_make(struct sim *sim) {
     if (scenario->programs) choose_programs(sim);
     if (!speed) choose_expiry(sim);
     if (scenario->programs == SIM_PROGRAMS_BACKUP) choose_backup(sim);
+    if (scenario->programs == SIM_PROGRAMS_BREAKS) choose_breaks(sim);
     if (scenario->programs == SIM_PROGRAMS_ETCD) choose_etcd(sim);
     if (scenario->programs == SIM_PROGRAMS_OVERLOAD) choose_overload(sim);
     if (scenario->programs == SIM_PROGRAMS_BULK) choose_bulk(sim);

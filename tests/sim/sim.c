@@ -16,6 +16,7 @@
 
 #include "range/metrics.h"
 #include "tests/sim/backup/backup.h"
+#include "tests/sim/backup/breaks.h"
 #include "tests/sim/clients/bulk.h"
 #include "tests/sim/clients/overload.h"
 #include "tests/sim/clients/programs.h"
@@ -414,6 +415,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
     *ret_result = (struct sim_result){0};
     if (sim->config.programs == SIM_PROGRAMS_BACKUP)
         ret_result->operations = sim_backup_run(sim);
+    else if (sim->config.programs == SIM_PROGRAMS_BREAKS)
+        ret_result->operations = sim_breaks_run(sim);
     else if (sim->config.programs == SIM_PROGRAMS_ETCD)
         ret_result->operations = sim_etcd_run(sim);
     else if (sim->config.programs == SIM_PROGRAMS_OVERLOAD)

@@ -361,6 +361,7 @@ enum sim_programs_kind {
     SIM_PROGRAMS_WORKLOADS,
     SIM_PROGRAMS_CRASH_POINTS,
     SIM_PROGRAMS_BACKUP,   /* their keys only, for the clients of backup/ */
+    SIM_PROGRAMS_BREAKS,   /* likewise */
     SIM_PROGRAMS_ETCD,     /* likewise, of etcd/ */
     SIM_PROGRAMS_BULK,     /* likewise, of bulk.c */
     SIM_PROGRAMS_OVERLOAD, /* likewise, of overload.c; each key begins a range */

@@ -84,6 +84,8 @@ static uint64_t tick_feed(struct site_job *job, uint64_t host_us) {
     site_note_trouble(job, report.text);
     if (report.started) consumer->start_ts = min_u64(consumer->start_ts, report.start_ts);
     job->over = report.ended;
+    consumer->met_break |= report.broken;
+    if (report.broken && job->site->sim->rules->history_broken) return due_us;
     /* A process that was replaced may find that the hold has moved on without it. */
     bool replaced = report.status == STATUS_MISMATCH ||
                     (report.status == STATUS_COMPACTED && consumer->has_rival);

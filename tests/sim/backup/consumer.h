@@ -23,6 +23,7 @@ struct consumer {
     struct consumer_runner main, rival;
     struct backup_feed_config config;
     bool has_rival;
+    bool met_break; /* a run has ended for that reason */
     struct arena arena;
     struct range_event *lines; /* as they arrived; a mark has a version and no key */
     size_t count, cap;

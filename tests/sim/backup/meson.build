@@ -1,6 +1,7 @@
 sim_backup_sources = files(
   'agents.c',
   'backup.c',
+  'breaks.c',
   'consumer.c',
   'control.c',
   'exporter.c',

@@ -433,6 +433,7 @@ static void check_replica(struct sim *sim, struct sim_node *node,
 }
 
 void sim_rules_before_sync(struct sim *sim, struct sim_node *node, uint32_t index) {
+    if (sim->rules->history_broken) return;
     const struct range_worker *worker = range_store_worker(node->store, index);
     LIST_FOR_EACH (at, &worker->all) {
         const struct range_replica *replica = CONTAINER_OF(at, struct range_replica, in_all);
@@ -443,6 +444,7 @@ void sim_rules_before_sync(struct sim *sim, struct sim_node *node, uint32_t inde
 }
 
 void sim_rules_after_turn(struct sim *sim, struct sim_node *node, uint32_t index) {
+    if (sim->rules->history_broken) return;
     const struct range_worker *worker = range_store_worker(node->store, index);
     struct sim_rules *rules = sim->rules;
     uint64_t entries = 0;
@@ -465,6 +467,7 @@ void sim_rules_after_turn(struct sim *sim, struct sim_node *node, uint32_t index
 
 void sim_rules_migrated(struct sim *sim, struct sim_node *node,
                         const struct range_replica *replica) {
+    if (sim->rules->history_broken) return;
     check_replica(sim, node, replica);
     if (sim->auditor) sim_auditor_applied(sim, node, replica);
 }

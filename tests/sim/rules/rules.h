@@ -114,6 +114,7 @@ struct key_rules {
 struct sim_rules {
     struct key_rules keys[SIM_RANGES_MAX]; /* the first of each group */
     struct placed_rules placed;
+    bool history_broken; /* by an unsafe recovery, so Raft's guarantees are no longer judged */
     uint64_t turns, next_walk; /* over a worker's invariants, in turns of all workers */
     uint64_t last_timestamp, last_range_id; /* given out */
     struct sim_book registered; /* where nodes are, as of the answers to their registrations */

@@ -365,7 +365,8 @@ void sim_rules_replies(struct sim *sim, const struct sim_node *node, const struc
         if (reply.kind == RANGE_WRITE) check_write(sim, node, call, &reply);
         /* Without leases that hold, clients know which reads had none. */
         bool read = (reply.kind == RANGE_GET && !call->claim) || reply.kind == RANGE_SCAN;
-        if (read && !sim->config.leases_fail) check_read(sim, node, call, &reply);
+        if (read && !sim->config.leases_fail && !sim->rules->history_broken)
+            check_read(sim, node, call, &reply);
     }
     arena_done(&arena);
 }
