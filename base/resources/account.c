@@ -75,7 +75,7 @@ struct client_share *client_share_new(const struct client_share_config *config) 
     atomic_init(&share->refs, 1);
     share->config = *config;
     share->tenants = tenants_new();
-    share->answers = answer_room_new(config->bytes);
+    share->answers = answer_room_new(config);
     share->places_max[ACCOUNT_STREAM] = max_u64(affordable / 8, STREAMS_MIN);
     share->places_max[ACCOUNT_WATCH] = max_u64(affordable * 2 / 3, 1);
     share->places_max[ACCOUNT_TRANSACTION] = ACCOUNT_TRANSACTIONS_MAX;
@@ -105,10 +105,11 @@ static uint64_t used_places(const struct client_share *share) {
 }
 
 struct client_share_view client_share_view(const struct client_share *share) {
+    const struct answer_usage answers = answer_room_usage(share->answers);
     struct client_share_view view = {.bytes = share->config.bytes,
+                                     .excess_bytes = answers.excess_bytes,
                                      .used_places = used_places(share)};
-    view.used_bytes =
-        view.used_places * ACCOUNT_STREAM_BYTES + answer_room_used_bytes(share->answers);
+    view.used_bytes = view.used_places * ACCOUNT_STREAM_BYTES + answers.bytes;
     for (size_t pool = 0; pool < ACCOUNT_POOLS; pool++)
         view.used_bytes += atomic_load(&share->usage.bytes[pool]);
     for (size_t place = 0; place < ACCOUNT_PLACES; place++)

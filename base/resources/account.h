@@ -49,11 +49,13 @@ struct account;
 
 struct client_share_config {
     uint64_t bytes;
-    uint32_t user_percent; /* the part of it that one user may take, 1 to 100 */
+    uint32_t user_percent;     /* the part of it that one user may take, 1 to 100 */
+    uint64_t answer_bytes_max; /* one answer may have so much even if `bytes` is less */
 };
 
 struct client_share_view {
     uint64_t bytes, used_bytes;
+    uint64_t excess_bytes;        /* of the used ones, what one answer may have beyond the share */
     uint64_t places, used_places; /* of all kinds */
 };
 

@@ -30,11 +30,13 @@ struct answer_ticket {
     bool waits;   /* its last wish was not granted */
 };
 
-struct answer_room *answer_room_new(size_t bytes) {
+struct answer_room *answer_room_new(const struct client_share_config *share) {
+    size_t bytes = share->bytes;
     struct answer_room *room = MEMORY_NEW(struct answer_room);
     room->sizes = (struct answer_sizes){.free_bytes = min_u64(bytes / 2048, ACCOUNT_SMALL_BYTES),
                                         .small_bytes = min_u64(bytes / 8, SMALL_BYTES_MAX),
-                                        .bytes_max = bytes};
+                                        .lane_bytes = bytes,
+                                        .bytes_max = max_u64(bytes, share->answer_bytes_max)};
     list_init(&room->line);
     ASSERT(pthread_mutex_init(&room->mutex, NULL) == 0);
     return room;
@@ -46,15 +48,16 @@ void answer_room_free(struct answer_room *room) {
     memory_free(room);
 }
 
-size_t answer_room_used_bytes(struct answer_room *room) {
+struct answer_usage answer_room_usage(struct answer_room *room) {
     mutex_lock(&room->mutex);
     size_t bytes = room->main_bytes + room->side_bytes;
+    size_t allowed = min_u64(room->main_bytes, room->sizes.bytes_max);
     mutex_unlock(&room->mutex);
-    return bytes;
+    return (struct answer_usage){bytes, allowed - min_u64(allowed, room->sizes.lane_bytes)};
 }
 
 struct answer_sizes answer_room_sizes(const struct account *account) {
-    if (!account) return (struct answer_sizes){SIZE_MAX, SMALL_BYTES_MAX, SIZE_MAX};
+    if (!account) return (struct answer_sizes){SIZE_MAX, SMALL_BYTES_MAX, SIZE_MAX, SIZE_MAX};
     return account_answer_room(account)->sizes;
 }
 
@@ -97,7 +100,7 @@ static uint32_t count_waiting_ahead(const struct answer_ticket *ticket) {
 
 static bool fits_side(const struct answer_ticket *ticket, size_t bytes) {
     const struct answer_room *room = ticket->room;
-    size_t limit = room->sizes.bytes_max / (bytes <= room->sizes.small_bytes ? 4 : 8);
+    size_t limit = room->sizes.lane_bytes / (bytes <= room->sizes.small_bytes ? 4 : 8);
     return !ticket->in_main && room->side_bytes - ticket->bytes + bytes <= limit;
 }
 
@@ -110,7 +113,8 @@ static bool try_to_grow(struct answer_ticket *ticket, size_t bytes) {
     }
     if (!room->head && count_waiting_ahead(ticket) == 0) room->head = ticket;
     size_t others = room->main_bytes - (ticket->in_main ? ticket->bytes : 0);
-    if (room->head != ticket || others + bytes > room->sizes.bytes_max) return false;
+    if (room->head != ticket || (others > 0 && others + bytes > room->sizes.lane_bytes))
+        return false;
     hold(ticket, true, bytes);
     return true;
 }
@@ -146,7 +150,7 @@ enum answer_turn answer_ticket_grow(struct answer_ticket *ticket, size_t bytes,
 void answer_ticket_finish(struct answer_ticket *ticket, size_t bytes) {
     struct answer_room *room = ticket->room;
     mutex_lock(&room->mutex);
-    hold(ticket, ticket->in_main || bytes > room->sizes.bytes_max / 8, bytes);
+    hold(ticket, ticket->in_main || bytes > room->sizes.lane_bytes / 8, bytes);
     if (room->head == ticket) room->head = NULL;
     if (!list_empty(&ticket->in_line)) room->line_count--;
     list_remove(&ticket->in_line);

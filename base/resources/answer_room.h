@@ -8,6 +8,7 @@
  * 2. An answer that cannot grow there waits in line, and the first in line gets the main lane.
  * 3. The answer in the main lane waits only for finished ones to be sent. So half-built answers
  *    never wait for each other in a circle, and whatever fits alone gets its turn.
+ * 4. An answer that is alone in the main lane may exceed it, up to a bound of its own.
  *
  * Nothing here calls back: whoever waits asks again. Threads: any, but one for each ticket. */
 #ifndef FLOTILLA_BASE_RESOURCES_ANSWER_ROOM_H
@@ -23,16 +24,22 @@ struct answer_ticket;
 struct answer_sizes {
     size_t free_bytes;  /* so much needs no ticket */
     size_t small_bytes; /* up to this an answer is small */
-    size_t bytes_max;
+    size_t lane_bytes;  /* of the main lane */
+    size_t bytes_max;   /* of an answer that is alone there; no less */
+};
+
+struct answer_usage {
+    size_t bytes;
+    size_t excess_bytes; /* of those, what rule 4 allows beyond the main lane */
 };
 
 enum answer_turn { ANSWER_GRANTED, ANSWER_WAITS, ANSWER_LINE_FULL };
 
 /* ---- for account.c, which owns the room ---- */
 
-struct answer_room *answer_room_new(size_t bytes);
+struct answer_room *answer_room_new(const struct client_share_config *share);
 void answer_room_free(struct answer_room *room);
-size_t answer_room_used_bytes(struct answer_room *room);
+struct answer_usage answer_room_usage(struct answer_room *room);
 struct answer_room *account_answer_room(const struct account *account);
 
 /* ---- for answers ---- */

@@ -12,6 +12,7 @@
 #define WORKER_QUEUE_BYTES_MAX (320 * MIB)
 #define WORKER_COUNTER_CACHE_BYTES_MAX (256 * MIB)
 #define KEY_FILTER_BYTES_MAX (1024 * MIB)
+#define ANSWER_BYTES_MAX (256 * MIB)
 /* All workers write to one log, which more of them do not make faster. */
 #define WORKERS_MAX 16u
 #define COMPACTION_THREADS_MAX 8u
@@ -64,6 +65,9 @@ struct budget budget_divide(enum budget_role role, const struct machine *machine
         .processors = machine->processors,
     };
     ASSERT(budget.memory_bytes >= BUDGET_BYTES_MIN && budget.memory_bytes <= BUDGET_BYTES_MAX);
+    uint64_t spare_bytes =
+        machine->limit_bytes - min_u64(machine->limit_bytes, budget.memory_bytes);
+    budget.answer_bytes_max = min_u64(whole_mib(spare_bytes / 2), ANSWER_BYTES_MAX);
     if (role == BUDGET_NODE)
         divide_node(&budget);
     else

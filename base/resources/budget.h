@@ -36,6 +36,9 @@ struct budget {
     /* The workers' newest versions of keys that change often; the engine's filter of absent keys.
      */
     uint64_t counter_cache_bytes, key_filter_bytes;
+    /* No share: how large one answer of etcd's API may be even if the clients' share is smaller. It
+     * takes at most half of what the machine has beyond the budget. */
+    uint64_t answer_bytes_max;
     uint32_t processors;
     uint32_t workers;            /* threads that run ranges; 0 on a router */
     uint32_t compaction_threads; /* 0 on a router */

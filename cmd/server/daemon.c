@@ -61,6 +61,7 @@ static struct client_share *new_client_share(const struct daemon *daemon) {
     if (daemon->budget.memory_bytes == 0) return NULL;
     return client_share_new(&(struct client_share_config){
         .bytes = daemon->budget.client_bytes,
+        .answer_bytes_max = daemon->budget.answer_bytes_max,
         .user_percent = (uint32_t)daemon->options->user_share_percent});
 }
 

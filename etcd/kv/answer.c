@@ -63,16 +63,10 @@ static size_t message_bytes_max(const struct etcd_job *job) {
     return job->call.answer_bytes_max > 0 ? job->call.answer_bytes_max : ETCD_ANSWER_BYTES_MAX;
 }
 
-/* Unpacked rows may be more than their answer shows. */
-static size_t held_bytes_max(const struct etcd_job *job) {
-    size_t room_bytes = answer_room_sizes(job->call.account).bytes_max;
-    return job->read->packs ? min_u64(room_bytes, message_bytes_max(job) - FRAME_BYTES)
-                            : room_bytes;
-}
-
 static bool refuse(struct etcd_job *job, size_t bytes_max) {
     char text[256];
-    bool by_memory = bytes_max == answer_room_sizes(job->call.account).bytes_max;
+    const struct answer_sizes sizes = answer_room_sizes(job->call.account);
+    bool by_memory = bytes_max == sizes.bytes_max || bytes_max == sizes.lane_bytes;
     (void)snprintf(text, sizeof(text), /* it fits */
                    "%s (%zu MiB); name fewer keys, or set a limit and sort only by key, without "
                    "filters",
@@ -111,6 +105,15 @@ static bool may_shorten(const struct etcd_job *job) {
     const struct etcd_read *read = job->read;
     return read->packs && !read->reverse && bare_range(job)->limit > 0 &&
            lies_under(read->span, job->call.short_pages);
+}
+
+/* Unpacked rows may be more than their answer shows. A page that may be short has no need to exceed
+ * the clients' share. */
+static size_t held_bytes_max(const struct etcd_job *job) {
+    const struct answer_sizes sizes = answer_room_sizes(job->call.account);
+    size_t room_bytes = may_shorten(job) ? sizes.lane_bytes : sizes.bytes_max;
+    return job->read->packs ? min_u64(room_bytes, message_bytes_max(job) - FRAME_BYTES)
+                            : room_bytes;
 }
 
 /* ---- waiting for room ---- */
@@ -322,6 +325,10 @@ bool etcd_answer_send(struct etcd_job *job, const ProtobufCMessage *response) {
     }
     size_t bytes_max = min_u64(sizes.bytes_max, message_bytes_max(job));
     if (bytes > bytes_max) return refuse(job, bytes_max);
+    uint64_t pause_us = 0; /* It is too late to wait. */
+    if (bytes > sizes.lane_bytes &&
+        answer_ticket_grow(ticket_of(job), bytes, &pause_us) != ANSWER_GRANTED)
+        return refuse(job, sizes.lane_bytes);
 
     struct gatherer gatherer = {.base.append = gather, .answer = answer, .left_bytes = bytes};
     if (answer->value_count > 1)

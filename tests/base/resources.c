@@ -166,3 +166,12 @@ Test(budget, shares_add_up_and_none_is_empty) {
         cr_assert_eq(router.client_bytes + router.rest_bytes, bytes);
     }
 }
+
+/* One request must not get a server in a small container killed. */
+Test(budget, a_large_answer_stays_within_the_machine) {
+    struct machine machine = large;
+    cr_assert_eq(budget_divide(BUDGET_NODE, &machine, 256 * MIB).answer_bytes_max, 256 * MIB);
+    machine.limit_bytes = 512 * MIB;
+    cr_assert_eq(budget_divide(BUDGET_NODE, &machine, 256 * MIB).answer_bytes_max, 128 * MIB);
+    cr_assert_eq(budget_divide(BUDGET_NODE, &machine, GIB).answer_bytes_max, 0);
+}

@@ -83,7 +83,7 @@ void rpc_server_bound_unread(struct rpc_server *server) {
     arena_done(&sweep.arena);
 
     struct client_share_view view = client_share_view(server->config.share);
-    server->overdrawn = view.used_bytes > RPC_OVERDRAFT_FACTOR * view.bytes;
+    server->overdrawn = view.used_bytes - view.excess_bytes > RPC_OVERDRAFT_FACTOR * view.bytes;
     metric_set(&metric_rpc_client_memory_bytes, (int64_t)view.used_bytes);
     metric_set(&metric_rpc_client_memory_limit_bytes, (int64_t)view.bytes);
 }

@@ -227,7 +227,7 @@ class EtcdKv(unittest.TestCase):
 
 
 class LittleMemory(unittest.TestCase):
-    """The gateway has room for 96 MiB of rows, and there are 40 MiB under big/."""
+    """The gateway has room for 96 MiB of rows, or one answer of 256. big/ has 40 MiB."""
     BIG = {"key": b"big/", "range_end": b"big0"}
 
     @classmethod
@@ -253,7 +253,7 @@ class LittleMemory(unittest.TestCase):
                              ([b"big/39"], 40, True))
 
     def test_reads_after_a_commit_are_bounded_too(self):
-        reads = [{"request_range": self.BIG}] * 3
+        reads = [{"request_range": self.BIG}] * 7
         self.assertEqual(refusal(call, self.channel, "KV/Txn",
                                  success=[*reads, {"request_put": {"key": b"written"}}]),
                          "UNAVAILABLE etcdserver: request timed out")
@@ -281,8 +281,24 @@ class LittleMemory(unittest.TestCase):
         rest = call(self.channel, "KV/Range", key=page.kvs[-1].key + b"\0", range_end=b"bih",
                     limit=500, revision=page.header.revision)
         self.assertEqual((len(rest.kvs), rest.count, rest.more), (5, 5, False))
+        whole = call(self.channel, "KV/Range", key=b"b", range_end=b"c", limit=500)
+        self.assertEqual((len(whole.kvs), whole.more), (100, False))
+
+    def test_an_answer_has_a_bound(self):
         self.assertIn("RESOURCE_EXHAUSTED this gateway's --memory", refusal(
-            call, self.channel, "KV/Range", key=b"b", range_end=b"c", limit=500))
+            call, self.channel, "KV/Txn", success=[{"request_range": self.BIG}] * 7))
+
+    def test_an_answer_far_beyond_the_share_keeps_no_small_call_out(self):
+        def held():
+            return metric(self.cluster.router, "rpc_client_memory_bytes")
+
+        request = gateway_test.pb.TxnRequest(success=[{"request_range": self.BIG}] * 5)
+        with cluster.grpc_channel(self.address) as channel:
+            unread = channel.unary_stream("/etcdserverpb.KV/Txn")(request.SerializeToString())
+            cluster.wait_until("it is built", lambda: held() >= 200 << 20, 60)
+            call(self.channel, "KV/Put", key=b"small")
+            unread.cancel()
+        cluster.wait_until("it is freed", lambda: held() < 1 << 20, 60)
 
 
 if __name__ == "__main__":

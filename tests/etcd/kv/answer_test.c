@@ -18,7 +18,8 @@ static char keys[100][8];
 static uint32_t key_count = 100;
 
 static void set_up(void) {
-    share = client_share_new(&(struct client_share_config){ROOM_BYTES, 100});
+    share =
+        client_share_new(&(struct client_share_config){.bytes = ROOM_BYTES, .user_percent = 100});
     account = account_open(share, SLICE_EMPTY);
     mock_init(&mock);
     mock.call.account = account;
@@ -248,6 +249,32 @@ Test(etcd_answer, half_built_answers_get_all_the_room_in_order) {
     answer_ticket_free(second);
     cr_assert(grow(third, ROOM_BYTES) == ANSWER_GRANTED && !answer_room_is_awaited(account));
     answer_ticket_free(third);
+}
+
+static void allow_one_answer(size_t bytes) {
+    account_unref(account);
+    client_share_unref(share);
+    share = client_share_new(&(struct client_share_config){
+        .bytes = ROOM_BYTES, .user_percent = 100, .answer_bytes_max = bytes});
+    mock.call.account = account = account_open(share, SLICE_EMPTY);
+}
+
+Test(etcd_answer, exceeds_the_share_only_alone_and_if_it_cannot_be_short) {
+    allow_one_answer((size_t)3 * ROOM_BYTES);
+    serve(&range.base);
+    expect_page(64);
+    range.limit = 0;
+    for (range.min_mod_revision = 0; range.min_mod_revision < 2; range.min_mod_revision++) {
+        struct answer_ticket *unsent = ticket_for(ROOM_BYTES / 4, ANSWER_GRANTED);
+        answer_ticket_finish(unsent, ROOM_BYTES / 4);
+        serve(&range.base);
+        cr_assert(mock.replies + mock.ends == 0);
+        answer_ticket_free(unsent);
+        resume(false);
+        expect_page(100);
+    }
+    allow_one_answer(ROOM_BYTES + VALUE_BYTES);
+    expect_refusal(&range.base);
 }
 
 Test(etcd_answer, a_full_line_is_a_failure_that_clients_retry) {

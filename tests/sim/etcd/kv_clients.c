@@ -14,7 +14,8 @@
 #define CLIENTS 4U
 #define BEAT_US 400000U /* clients begin their calls together, so that they conflict */
 #define RESHAPES 4U
-#define ROOM_BYTES 65536U /* for answers; any one of them fits */
+#define ROOM_BYTES 65536U     /* for answers; any one of them fits */
+#define HOG_BYTES_MAX 100000U /* of one that is alone there */
 #define HOGS 3U
 
 #define RULE_SERIAL "etcd transactions are serializable by revision"
@@ -265,7 +266,7 @@ static void hog(struct sim *sim, struct sim_timer *timer) {
     free_hogs(all);
     for (uint32_t i = 0; begins && i < HOGS; i++) {
         uint64_t pause_us = 0;
-        size_t bytes = i < 2 ? ROOM_BYTES / 8 - prng_below(&sim->prng, 500) : ROOM_BYTES;
+        size_t bytes = i < 2 ? ROOM_BYTES / 8 - prng_below(&sim->prng, 500) : HOG_BYTES_MAX;
         all->hogs[i] = answer_ticket_new(all->account);
         (void)answer_ticket_grow(all->hogs[i], bytes, &pause_us); /* In line it hinders too. */
     }
@@ -308,6 +309,7 @@ static const ProtobufCMessage *choose_request(struct client *client) {
     }
     char value[16];
     (void)snprintf(value, sizeof(value), "%u", ++all->calls * 7 % 10); /* it fits */
+#define HOG_BYTES_MAX 100000U /* of one that is alone there */
     client->record.op = client->audits
                             ? kv_read_all(&all->arena)
                             : kv_draw(&all->arena, &sim->prng, slice_from_text(value), past);
@@ -418,7 +420,8 @@ struct kv_clients *kv_clients_new(struct sim *sim) {
     struct kv_clients *all = MEMORY_NEW(struct kv_clients);
     all->sim = sim;
     all->counts = etcd_counts_new();
-    struct client_share *share = client_share_new(&(struct client_share_config){ROOM_BYTES, 100});
+    struct client_share *share = client_share_new(&(struct client_share_config){
+        .bytes = ROOM_BYTES, .user_percent = 100, .answer_bytes_max = HOG_BYTES_MAX});
     all->account = account_open(share, SLICE_EMPTY);
     client_share_unref(share);
     all->hog_timer.fire = hog;
