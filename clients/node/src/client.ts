@@ -250,10 +250,9 @@ export class Client {
     checkOptions(options, "idempotencyKey", "requestId", "readOnly", ...CALL_OPTIONS);
     const { session } = this;
     const [key, attempts] = [options.idempotencyKey, session.reading(options)];
-    const runs = key === undefined
-      ? new Runs<T>(session, options, attempts)
-      : new KeyedRuns<T>(session, key, options, attempts);
-    const done = session.places.run(attempts, () => runs.run(body));
+    const done = session.places.run(attempts, (place) => key === undefined
+      ? new Runs<T>(session, options, attempts, place).run(body)
+      : new KeyedRuns<T>(session, key, options, attempts, place).run(body));
     return withJson(await done.catch(withReason(options.signal)));
   }
 

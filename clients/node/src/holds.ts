@@ -7,7 +7,7 @@ import {
   type HoldStatus, type Written,
 } from "./values";
 import { KEY_VALUE, promised, type LeaseRequest, type LeaseResponse } from "./wire";
-import { writeRequest, written, type Step, type WriteRequest } from "./writes";
+import { withId, writeRequest, written, type Step, type WriteRequest } from "./writes";
 
 /** A delta for each key. Give pairs where a key is bytes, or has several adds. */
 export type Amounts =
@@ -103,7 +103,7 @@ export async function confirm(
   }
   const request = { id: toHoldId(hold), write, keep, stepAmounts: toAmounts(options.stepAmounts) };
   const attempts = session.writing(options, write, false);
-  return settled(write, await call(session, "ConfirmHold", request, attempts));
+  return withId(settled(write, await call(session, "ConfirmHold", request, attempts)), request.id);
 }
 
 export async function release(

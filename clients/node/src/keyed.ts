@@ -3,6 +3,7 @@
 // The key's record overrules whatever a later run reads or writes, so a lost commit is settled by
 // running the function again. Until a run gets an outcome, that commit may still be done.
 import { Aborted, Denied, Invalid, NotDone, Unknown, unknown } from "./errors";
+import type { Place } from "./places";
 import { isPassing, question, type Committed, type TransactOptions } from "./runs";
 import type { Attempts, Session } from "./session";
 import { Attempt, type Begin, type Transaction } from "./transaction";
@@ -26,7 +27,7 @@ export class KeyedRuns<T> {
 
   constructor(
     private readonly session: Session, key: Data, options: TransactOptions,
-    private attempts: Attempts,
+    private attempts: Attempts, private readonly place: Place,
   ) {
     if (options.readOnly) throw new Invalid("a read-only transaction takes no idempotencyKey");
     this.begin = { idempotencyKey: toIdempotencyKey(key, options.requestId), readOnly: false };
@@ -35,7 +36,7 @@ export class KeyedRuns<T> {
 
   async run(body: (txn: Transaction) => T | Promise<T>): Promise<Committed<T>> {
     for (;;) {
-      const attempt = new Attempt(this.session, this.begin, this.attempts);
+      const attempt = new Attempt(this.session, this.begin, this.attempts, this.place);
       const end = await attempt.run(body)
         .then((value) => ({ value, result: toResult(value) }))
         .then(

@@ -9,7 +9,7 @@ import { Waiter } from "./waiter";
 import { Watch } from "./watch";
 import { KEY_VALUE, promised, type LeaseRequest, type LeaseResponse } from "./wire";
 import {
-  ifAbsent, ifVersion, put, writeRequest, written, type Step, type WriteRequest,
+  ifAbsent, ifVersion, put, withId, writeRequest, written, type Step, type WriteRequest,
 } from "./writes";
 
 const RENEW_PAUSE_MS = 100;
@@ -48,7 +48,7 @@ export async function writeWithLease(
   const request = { id: toInt64(lease), write };
   const attempts = session.writing(options, write, false);
   const answer = await askLease(session, "WriteWithLease", request, attempts);
-  return written(write, promised(answer.write));
+  return withId(written(write, promised(answer.write)), request.id);
 }
 
 /** Keys that are written with `{ lease: lease.id }` are deleted when it ends. */

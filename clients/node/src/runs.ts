@@ -6,6 +6,7 @@
 //    is passed on only when the id's record says that none has.
 import { Draft } from "./drafts";
 import { Aborted, Conflict, Denied, Invalid, NotDone, Unavailable, Unknown } from "./errors";
+import type { Place } from "./places";
 import type { Attempts, Session } from "./session";
 import { Attempt, lost, type Begin, type Transaction } from "./transaction";
 import { toRequestId, type Abortable, type CallOptions, type Data, type Recorded } from "./values";
@@ -54,6 +55,7 @@ export class Runs<T> {
 
   constructor(
     private readonly session: Session, options: TransactOptions, private attempts: Attempts,
+    private readonly place: Place,
   ) {
     const { requestId, readOnly = false } = options;
     this.begin = { requestId: toRequestId(requestId), readOnly };
@@ -63,7 +65,7 @@ export class Runs<T> {
 
   async run(body: (txn: Transaction) => T | Promise<T>): Promise<Committed<T>> {
     for (const { attempts } = this; ;) {
-      const attempt = new Attempt(this.session, this.begin, attempts);
+      const attempt = new Attempt(this.session, this.begin, attempts, this.place);
       const result = await attempt.run(body).then(
         (value) => this.returned(attempt, value),
         (error: unknown) => this.threw(attempt, error),
@@ -115,7 +117,7 @@ export class Runs<T> {
   /** An attempt that has read nothing is settled as a write is: by sending it again. */
   private async commitAgain(first: Attempt, value: T): Promise<Committed<T>> {
     for (const attempts = this.session.reading(this.options); ;) {
-      const attempt = new Attempt(this.session, this.begin, attempts);
+      const attempt = new Attempt(this.session, this.begin, attempts, this.place);
       attempt.draft = new Draft(first.draft.entries);
       try {
         return await this.commit(attempt, value);

@@ -30,7 +30,7 @@ export class Attempts {
   unimplementedAt?: Set<string>; // addresses
   private failures = 0;
   private share: number;
-  private readonly deadline: number;
+  private deadline: number;
 
   constructor(
     readonly timeoutMs: number, readonly signal?: AbortSignal, private writes = false,
@@ -74,6 +74,7 @@ export class Attempts {
       line.leave();
     }
     this.checkSignal();
+    this.deadline = 0; // another attempt would only wait again
     throw new Unavailable("the call was not sent: its time ran out behind other calls");
   }
 

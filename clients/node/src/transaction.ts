@@ -7,6 +7,7 @@ import {
 } from "./errors";
 import { asFailure, encode, within, type Stream } from "./link";
 import { failureOf, GRACE_MS } from "./pipe";
+import type { Place } from "./places";
 import { getAll, Scan, toKeys, type ScanOptions } from "./reads";
 import { checkGuard } from "./required";
 import type { Attempts, Session } from "./session";
@@ -54,7 +55,10 @@ export class Attempt {
   private stream?: Stream<TransactResponse>;
   private turn: Promise<unknown> = Promise.resolve();
 
-  constructor(private session: Session, private begin: Begin, readonly attempts: Attempts) {
+  constructor(
+    private session: Session, private begin: Begin, readonly attempts: Attempts,
+    private place: Place,
+  ) {
     const { signal } = attempts;
     this.stopListening = signal ? onAbort(signal, () => this.abort()) : undefined;
   }
@@ -62,7 +66,7 @@ export class Attempt {
   /** A guard that does not hold counts as the function's error, even if the function caught it. */
   async run<T>(body: (txn: Transaction) => T | Promise<T>): Promise<T> {
     this.checkOpen();
-    const value = await body(new Transaction(this));
+    const value = await this.place.runFunction(() => body(new Transaction(this)));
     if (this.unmet) throw this.unmet;
     return value;
   }
@@ -151,7 +155,8 @@ export class Attempt {
 
   private enqueue(step: TransactRequest): Promise<TransactResponse> {
     const entries = this.draft.takeUnsent();
-    const answer = this.turn.then(() => this.take(step, entries)).catch((error: Error) => {
+    const take = (): Promise<TransactResponse> => this.take(step, entries);
+    const answer = this.turn.then(() => this.place.runStep(take)).catch((error: Error) => {
       throw this.fail(error);
     });
     this.turn = answer;

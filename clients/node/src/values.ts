@@ -21,11 +21,13 @@ export interface CallOptions extends Abortable {
   timeoutMs?: number;
 }
 
+// `insecure` needs no check, since nothing but `true` turns it on.
 const FLAGS = new Set([
-  "escrow", "everything", "forUpdate", "insecure", "keepAlive", "keysOnly", "ordered",
-  "previousValues", "readOnly", "reverse", "spread",
+  "escrow", "everything", "forUpdate", "keepAlive", "keysOnly", "ordered", "previousValues",
+  "readOnly", "reverse", "spread",
 ]);
 const FLAG_VALUES = new Set<unknown>([true, false, 0, 1, undefined, null]);
+const YES = /^(1|t|true|y|yes|on|enabled?)$/i;
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const TIMER_MS_MAX = 2 ** 30;
 
@@ -165,9 +167,10 @@ export function toTtlMs(ms: number): number {
   return toMs(ms);
 }
 
-export function toWaitMs(ms: number): number {
+export function toWaitMs(given: number | string): number {
+  const ms = typeof given === "string" && given.trim() ? Number(given) : given;
   if (typeof ms === "number" && !Number.isNaN(ms)) return ms;
-  throw new TypeError(`expected a number of milliseconds, not ${described(ms)}`);
+  throw new TypeError(`expected a number of milliseconds, not ${described(given)}`);
 }
 
 /** Node fires a timer at once if its time is too long. */
@@ -192,9 +195,15 @@ export function toIdempotencyKey(given: Data, requestId: Data | undefined): Buff
   return key;
 }
 
+/** Whether its truth is what was meant, unlike that of "false" or of a promise. */
+function isClear(flag: unknown): boolean {
+  if (typeof flag === "string") return flag === "" || YES.test(flag.trim());
+  return typeof flag !== "function" && !types.isPromise(flag);
+}
+
 function checkOption(name: string, value: unknown): void {
-  if (FLAGS.has(name) && !FLAG_VALUES.has(value)) {
-    throw new TypeError(`${name} is true or false, not ${kindOf(value)}`);
+  if (FLAGS.has(name) && !FLAG_VALUES.has(value) && (name === "everything" || !isClear(value))) {
+    throw new TypeError(`${name} is true or false, not ${described(value)}`);
   }
   if (name !== "signal" || value === undefined || value === null) return;
   const { aborted, addEventListener } = value as AbortSignal;
@@ -205,7 +214,7 @@ function checkOption(name: string, value: unknown): void {
 
 /** In JavaScript, a misspelt bound or request id would otherwise be dropped in silence. */
 export function checkOptions<T extends object>(options: T, ...known: (keyof T & string)[]): void {
-  if (!isRecord(options)) {
+  if (!isRecord(options) && !types.isModuleNamespaceObject(options)) {
     throw new TypeError(`expected { ${known.join(", ")} }, not ${kindOf(options)}`);
   }
   for (const name of Object.keys(options) as (keyof T & string)[]) {

@@ -151,6 +151,12 @@ export function refused(answer: WriteResponse | Outcome, key?: Buffer, number?: 
   return Object.assign(error, { replayed, stepsDiffered });
 }
 
+/** Adds the id of its lease or hold, which programs can read, but do not print or compare. */
+export function withId(done: Written, id: string): Written {
+  return Object.defineProperty(
+    done, "id", { value: BigInt(id), writable: true, configurable: true });
+}
+
 /** `otherKey` is that of a refused step which the server has added. */
 export function written(request: WriteRequest, answer: WriteResponse, otherKey?: Buffer): Written {
   const { refusal, replayed, result, stepsDiffered } = answer;

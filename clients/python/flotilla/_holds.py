@@ -1,5 +1,6 @@
 """The calls on holds."""
 
+import dataclasses
 import re
 from collections.abc import Iterable, Mapping
 from typing import cast
@@ -65,8 +66,7 @@ async def reserve(session: Session, write: kv.WriteRequest, ttl: float, on_confi
         request.on_confirm.append(step)
     answer = await call(session, "ReserveHold", request, session.writing(timeout, write))
     done = settled(request, answer)
-    return Hold(done.version, done.numbers, done.replayed, answer.lease.id, result=done.result,
-                steps_differed=done.steps_differed, state=state_of(answer))
+    return Hold(**dataclasses.asdict(done), id=answer.lease.id, state=state_of(answer))
 
 
 async def confirm(session: Session, hold: int | str, write: kv.WriteRequest, keep: Amounts | None,

@@ -69,9 +69,10 @@ class Link:
 
     async def open(self, ip: str, host: str, port: int, tls: ssl.SSLContext | None) -> None:
         """Raises OSError."""
+        authority = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
         self._head = (
             (":method", "POST"), (":scheme", "https" if tls else "http"),
-            (":authority", self.address), ("te", "trailers"), ("content-type", "application/grpc"),
+            (":authority", authority), ("te", "trailers"), ("content-type", "application/grpc"),
             ("user-agent", "flotilla-python"))
         transport, _ = await self.connection.loop.create_connection(
             lambda: self.connection, ip, port, ssl=tls, server_hostname=host if tls else None)

@@ -85,7 +85,8 @@ class RunsUnderId(Generic[T]):
             return await self._commit(attempt, value)
         except Unknown:
             if not attempt.read_key:
-                return await self._commit_again(attempt, value)
+                with self.turn.busy():
+                    return await self._commit_again(attempt, value)
             if version := await self._earlier_commit(attempt):
                 return self._committed(value, version, replayed=True)
             await self._pause_or_raise(Unavailable("the commit did not arrive in time"))
@@ -141,7 +142,8 @@ class RunsUnderId(Generic[T]):
         request_id = self._begin.request_id
         call = kv.PipeCall(write=question(attempt, request_id, request_id))
         try:
-            reply = await self._session.piped(call, self._session.reading(self._timeout))
+            with self.turn.busy():
+                reply = await self._session.piped(call, self._session.reading(self._timeout))
         except NotDone as error:
             if isinstance(error, (Denied, Invalid)) and not attempt.read_key:
                 return 0  # it cannot ask, and no earlier write can have misled the function
@@ -149,7 +151,7 @@ class RunsUnderId(Generic[T]):
         return reply.write.version if reply.write.refusal == kv.REFUSAL_NONE else 0
 
     async def _pause_or_raise(self, error: Error) -> None:
-        if not await self._attempts.pause():
+        if not await self.turn.pause(self._attempts):
             raise error from None
 
     def _unknown(self, why: Exception) -> Unknown:
@@ -205,8 +207,9 @@ class RunsUnderKey(Generic[T]):
         write = question(attempt, to_request_id(None), self._key)
         write.idempotency_key = self._key
         try:
-            reply = await self._session.piped(kv.PipeCall(write=write),
-                                              self._session.reading(self._timeout))
+            with self.turn.busy():
+                reply = await self._session.piped(kv.PipeCall(write=write),
+                                                  self._session.reading(self._timeout))
         except NotDone as error:
             if isinstance(error, (Denied, Invalid)) and not attempt.read_key:
                 return None  # it cannot ask, and no earlier write can have misled the function
@@ -217,7 +220,8 @@ class RunsUnderKey(Generic[T]):
     async def _pause_or_raise(self, error: Unknown | NotDone) -> None:
         if isinstance(error, Unknown) and not self._in_doubt:
             self._in_doubt, self._attempts = True, self._session.reading(self._timeout)
-        if isinstance(error, (Unknown, Conflict, Unavailable)) and await self._attempts.pause():
+        may_pass = isinstance(error, (Unknown, Conflict, Unavailable))
+        if may_pass and await self.turn.pause(self._attempts):
             return
         is_told = isinstance(error, Unknown) or not self._in_doubt
         raise (error if is_told else self._unknown(error)) from None

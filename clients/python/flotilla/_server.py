@@ -4,6 +4,7 @@ import asyncio
 import dataclasses
 import ipaddress
 import pathlib
+import re
 import ssl
 import time
 from collections.abc import Callable
@@ -17,6 +18,7 @@ from .v1 import auth_pb2 as auth
 CONNECT_S = 3.0
 LINK_S_MIN = 2.0  # a younger link is not given up, so failing calls cause no storm of connections
 HOST_MISMATCH = 62, 64  # OpenSSL's codes for a name and an address that a certificate lacks
+SCHEME = re.compile("^(dns:(///)?|ipv4:|ipv6:)")  # of gRPC's names
 
 
 @dataclasses.dataclass(repr=False)
@@ -84,6 +86,7 @@ class Server:
     def __init__(self, address: str, identity: Identity, insecure: bool, hints: str) -> None:
         """`hints`: which its pipes ask for, "all" or "advertised"."""
         host, _, port = address.rpartition(":")
+        host = SCHEME.sub("", host)
         if not host or "/" in host or not port.isdecimal() or not 0 < int(port) < 65536:
             raise Invalid(f"{address!r} is not an address of the form HOST:PORT")
         if not (identity.certs_dir or insecure or is_loopback(host)):

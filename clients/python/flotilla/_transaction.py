@@ -57,7 +57,8 @@ class Attempt:
         """Asks outside the transaction."""
         write = kv.WriteRequest(guards=[guard])
         try:
-            reply = await self._session.piped(kv.PipeCall(write=write), self._attempts)
+            with self._turn.busy():
+                reply = await self._session.piped(kv.PipeCall(write=write), self._attempts)
         except Error as error:
             self.error = error
             raise
@@ -99,20 +100,22 @@ class Attempt:
             try:
                 if self.error:
                     raise self.error
-                await self._turn.begin_step(self._attempts)
-                if not self._stream:
-                    self._begin.timeout_us = int(min(self._attempts.left_s(), TIMEOUT_S_MAX) * 1e6)
-                    self._begin.step_timeout_us = int(self._attempts.share_s() * 1e6)
-                    begun = await self._exchange(kv.TransactRequest(begin=self._begin))
-                    self._savepoints.append((0, begun.savepoint))
-                await self._send_writes()
-                return await self._exchange(step)
+                await self._turn.enter(self._attempts)
+                with self._turn.busy():
+                    if not self._stream:
+                        await self._send_begin()
+                    await self._send_writes()
+                    return await self._exchange(step)
             except BaseException as error:
                 self.error = error if isinstance(error, Error) else Invalid("a read was cancelled")
                 self.close()
                 raise
-            finally:
-                self._turn.end_step()
+
+    async def _send_begin(self) -> None:
+        self._begin.timeout_us = int(min(self._attempts.left_s(), TIMEOUT_S_MAX) * 1e6)
+        self._begin.step_timeout_us = int(self._attempts.share_s() * 1e6)
+        begun = await self._exchange(kv.TransactRequest(begin=self._begin))
+        self._savepoints.append((0, begun.savepoint))
 
     async def _send_writes(self) -> None:
         """Other tasks of the function may write or drop writes meanwhile."""

@@ -1,15 +1,18 @@
 """What calls take and return."""
 
 import dataclasses
+import inspect
 import math
 import os
 from typing import Generic, TypeVar
 
 from ._errors import HoldState, Invalid, quoted
+from ._shapes import Result, keyed, plain
 
 T = TypeVar("T")
 Data = str | bytes
 """A key, a value, a request id or a result. Text is stored as UTF-8."""
+YES = "1", "t", "true", "y", "yes", "on", "enable", "enabled"
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
@@ -43,14 +46,16 @@ class Event(Row):
     previous_value: bytes
 
 
-@dataclasses.dataclass(frozen=True, slots=True)
-class Written:
+@dataclasses.dataclass(frozen=True, eq=False)
+@plain
+class Written(Result):
     """A write that is done. `numbers` has the sum of each add without escrow. With `replayed`, an
     earlier attempt had done it, in this call or in another with the same request id or key.
 
     Under an idempotency key, `result` is what the run that was done has stored. With
     `steps_differed`, that run had other steps, and `numbers` are its sums."""
 
+    __slots__ = "version", "numbers", "replayed"
     version: int
     numbers: tuple[int, ...]
     replayed: bool
@@ -58,18 +63,27 @@ class Written:
     steps_differed: bool = dataclasses.field(default=False, kw_only=True)
 
 
-@dataclasses.dataclass(frozen=True, slots=True)
+@dataclasses.dataclass(frozen=True, eq=False)
+@plain
 class Hold(Written):
     """A write whose adds are undone unless `id` is confirmed in time. A repeated call may find
     that the hold has ended, so look at `state`. None: the server does not say."""
 
+    __slots__ = ("id",)
     id: int
     state: HoldState | None = dataclasses.field(default=None, kw_only=True)
+
+    def __post_init__(self, *state: HoldState | None) -> None:
+        if state:  # the keyed shape has it as a field
+            self._set({"state": state[0]})
 
     @property
     def name(self) -> str:
         """The id as text, which all clients and the command line take."""
         return f"{self.id % 2**64:016x}"
+
+
+delattr(Hold, "state")  # its default would hide the slot
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
@@ -82,8 +96,9 @@ class HoldStatus:
     give_back: tuple[tuple[bytes, int], ...]
 
 
-@dataclasses.dataclass(frozen=True)
-class Committed(Generic[T]):
+@dataclasses.dataclass(frozen=True, eq=False)
+@plain
+class Committed(Result, Generic[T]):
     """A transaction that is done. `value` is what the committed run of the function returned.
 
     With a request id of your own or an idempotency key, that run may belong to another call. Then
@@ -95,6 +110,26 @@ class Committed(Generic[T]):
     replayed: bool
     result: bytes = dataclasses.field(default=b"", kw_only=True)
     steps_differed: bool = dataclasses.field(default=False, kw_only=True)
+
+
+@keyed
+@dataclasses.dataclass(frozen=True, eq=False, slots=True, kw_only=True)
+class KeyedWritten(Written):
+    result: bytes = b""
+    steps_differed: bool = False
+
+
+@keyed
+@dataclasses.dataclass(frozen=True, eq=False, slots=True, kw_only=True)
+class KeyedHold(Hold, KeyedWritten):
+    state: HoldState | None = None
+
+
+@keyed
+@dataclasses.dataclass(frozen=True, eq=False, kw_only=True)
+class KeyedCommitted(Committed[T]):
+    result: bytes = b""
+    steps_differed: bool = False
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
@@ -133,12 +168,12 @@ def to_version(version: int) -> int:
 
 
 def to_flag(flag: object) -> bool:
-    """Numbers and None pass. So does text that means what Python makes of it, unlike "false"."""
-    if flag is None or hasattr(flag, "__float__"):
-        return bool(flag)
-    if isinstance(flag, str) and flag.lower() in ("", "1", "true", "yes", "on"):
-        return bool(flag)
-    raise TypeError(f"expected True or False, not {flag!r}")
+    """Its truth, unless that may not be what was meant, as with "false" or a missing await."""
+    text = flag.decode("latin-1") if isinstance(flag, bytes) else flag
+    is_unclear = isinstance(text, str) and text and text.strip().lower() not in YES
+    if is_unclear or callable(flag) or inspect.iscoroutine(flag):
+        raise TypeError(f"expected True or False, not {flag!r}")
+    return bool(flag)
 
 
 def to_wait(seconds: float | None) -> float:

@@ -96,6 +96,8 @@ def refused(answer: kv.WriteResponse | kv.Outcome, key: bytes | None,
 def written(request: kv.WriteRequest, answer: kv.WriteResponse, other_key: bytes = b"") -> Written:
     """`other_key` is that of a refused step which the server has added."""
     if answer.refusal == kv.REFUSAL_NONE:
+        if not request.idempotency_key:
+            return Written(answer.version, tuple(answer.numbers), answer.replayed)
         return Written(answer.version, tuple(answer.numbers), answer.replayed, result=answer.result,
                        steps_differed=answer.steps_differed)
     keys = []

@@ -1,8 +1,10 @@
 // What real programs ask of the Node client. node_programs_test.py provides the cluster.
 import assert from "node:assert/strict";
+import { AsyncResource } from "node:async_hooks";
 import { getEventListeners, once } from "node:events";
 import { connect, createServer } from "node:net";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import {
   Aborted, add, Client, ifAbsent, ifEquals, ifExists, ifUnchanged, ifVersion, insert, Invalid, put,
@@ -58,8 +60,9 @@ withClient("no mistaken argument means every key, or none", async (db, key) => {
     () => db.put(key, "", Promise.resolve({})), () => db.scan(key, { reverse: "false" }),
     () => db.get(key, { signal: new AbortController() }), () => add(key, 1, new Map()),
     () => db.confirm(1n, [], { stepAmounts: Promise.resolve({}) }),
-    () => db.lock(key, () => {}, { waitMs: "5" }), () => db.write([{ operation: { key } }]),
+    () => db.lock(key, () => {}, { waitMs: "5 s" }), () => db.write([{ operation: { key } }]),
     () => db.deleteSpan({ start: key, end: undefined }),
+    () => db.deleteSpan(key, { everything: "y" }),
   ]) {
     await assert.rejects(async () => call(), TypeError);
   }
@@ -252,13 +255,24 @@ withClient("a transaction's keys end with their lease", async (db, key) => {
   assert.deepEqual(await keysOf(db, key), ["b"]);
 });
 
-withClient("a burst of transactions waits in line, and may nest", async (db, key) => {
-  let [running, most] = [0, 0];
-  await Promise.all(range(100).map((at) => db.transact(async () => {
-    most = Math.max(most, ++running);
-    await db.transact((inner) => inner.put(key + at, "")).finally(() => running--);
-  }, { readOnly: true })));
-  assert.deepEqual([most, (await keysOf(db, key)).length], [64, 100]);
+withClient("a burst waits in line, while a lock's holder nests and commits", async (db, key) => {
+  const outside = AsyncResource.bind((start) => start()); // so that it does not count as nested
+  let waiters;
+  await db.transact(async (holder) => {
+    await holder.get(key, { forUpdate: true });
+    waiters ??= Promise.all(range(100).map(() => outside(() => db.transact(async (txn) => {
+      await txn.get(key, { forUpdate: true });
+      txn.add(key, 1);
+    }, { timeoutMs: 50_000 }))));
+    await sleep(50); // it gives up its place
+    let runs = 0;
+    const late = (txn) => txn.put(`${key}late`, `${++runs}`);
+    await assert.rejects(outside(() => db.transact(late, { timeoutMs: 200 })), /behind other/);
+    assert.equal(runs, 1);
+    await db.transact((inner) => inner.put(`${key}inner`, ""));
+  }, { timeoutMs: 50_000 });
+  await waiters;
+  assert.deepEqual([(await db.get(key)).number, await keysOf(db, key)], [100n, ["", "inner"]]);
 });
 
 withClient("results, events and errors become JSON", async (db, key) => {

@@ -3,6 +3,7 @@ python_client_test.py provides the cluster."""
 
 import asyncio
 import contextlib
+import contextvars
 import os
 import pickle
 import random
@@ -213,9 +214,28 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
             await txn.get(self.key)
             await everyone.wait()
 
-        self.enterContext(unittest.mock.patch.object(_turns, "IDLE_S", 0.01))
         everyone = asyncio.Barrier(10)
         await asyncio.gather(*(self.db.transact(meet) for _ in range(10)))
+
+    async def test_the_holder_of_a_lock_commits_while_its_waiters_have_all_places(self):
+        def start(function, timeout):  # not as a nested one
+            return asyncio.create_task(self.db.transact(function, timeout=timeout),
+                                       context=contextvars.Context())
+
+        async def count(txn):
+            await txn.get(self.key, for_update=True)
+            txn.add(self.key, 1)
+
+        async def hold(txn):
+            await count(txn)
+            waiters.extend(start(count, 60) for _ in range(8))
+            with self.assertRaisesRegex(flotilla.Unavailable, "behind others"):
+                await start(lambda late: late.get("other"), 0.3)
+
+        waiters = []
+        await start(hold, 60)
+        await asyncio.gather(*waiters)
+        self.assertEqual((await self.db.get(self.key)).number, 1 + len(waiters))
 
     async def test_passing_over_the_only_address_connects_anew_and_spares_other_calls(self):
         async def work(txn):
