@@ -1,0 +1,81 @@
+#!/usr/bin/python3
+"""Records what the programs in NAME/programs/ print with that release's own clients.
+
+    tests/releases/programs.py NAME TREE
+
+TREE is the release's checkout, with clients/node built. Existing records stay as they are."""
+
+import contextlib
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+
+import catalog
+
+sys.path.append(str(catalog.HERE.parents[1] / "bench/harness"))
+import cluster  # noqa: E402
+
+RUNNERS = {".py": sys.executable, ".mjs": "node"}
+VARYING = re.compile(r"\b[0-9a-f]{16}\b|-?\d{10,}")  # versions, ids, and names of holds
+
+
+def of_release(release):
+    return sorted(path for path in (catalog.HERE / release / "programs").iterdir()
+                  if path.suffix in RUNNERS)
+
+
+def record_of(program):
+    return program.with_name(f"{program.name}.txt")
+
+
+def run(*command, **options):
+    return subprocess.check_output(command, text=True, timeout=180, **options)
+
+
+def install_python(tree, home):
+    source = shutil.copytree(tree / "clients/python", home / "source")  # setuptools writes there
+    run(sys.executable, "-m", "pip", "install", "--no-index", "--no-deps", "--no-build-isolation",
+        "--no-compile", "--root-user-action=ignore", "--target", home, source)
+
+
+def install_node(tree, home):
+    """The package's dependencies are those of the checkout, so no registry is asked."""
+    package = home / "node_modules/flotilla-client"
+    package.mkdir(parents=True)
+    run("npm", "pack", "--offline", "--no-update-notifier", "--loglevel=error", "--ignore-scripts",
+        "--pack-destination", home, cwd=tree / "clients/node")
+    run("tar", "-xf", *home.glob("*.tgz"), "--strip-components=1", "-C", package)
+    (package / "node_modules").symlink_to(tree / "clients/node/node_modules")
+
+
+@contextlib.contextmanager
+def packages_of(tree):
+    """Builds and installs them. Yields a function that runs a program, and returns its output."""
+    def output_of(program):
+        environment = {**cluster.environment(), "FLOTILLA_ROUTER": c.router_address,
+                       "PYTHONPATH": ""}
+        code, _, error = cluster.run(["delete-span", "a", "z", "--router", c.router_address])
+        assert code == 0, error
+        return VARYING.sub("N", run(RUNNERS[program.suffix], shutil.copy(program, home),
+                                    env=environment))
+
+    with cluster.Cluster(nodes=1, ranges=1, secure=False) as c:
+        home = pathlib.Path(c.path("programs"))
+        install_python(tree, home)
+        install_node(tree, home)
+        yield output_of
+
+
+def main():
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
+    with packages_of(pathlib.Path(sys.argv[2]).resolve()) as output_of:
+        for program in of_release(sys.argv[1]):
+            if not record_of(program).exists():
+                record_of(program).write_text(output_of(program))
+
+
+if __name__ == "__main__":
+    main()
