@@ -115,6 +115,7 @@ cmd_sources = files(
   'server/member_identity.c',
   'server/node.c',
   'server/node_identity.c',
+  'server/node_predecessor.c',
   'server/placement.c',
   'server/placement_backup.c',
   'server/placement_join.c',

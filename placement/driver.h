@@ -204,12 +204,14 @@ struct placement_driver {
     uint64_t serving_term;       /* 0: not serving */
     uint64_t housekeeping_index; /* FORM or BIRTH on its way, until it is applied */
     uint64_t permit_index;       /* likewise, of a PERMIT */
+    uint64_t first_book_version; /* when this member began to serve */
     uint64_t note_synced_us;     /* when SYNCED may be proposed next */
     struct placement_timestamps timestamps;
     struct placement_wall wall;
     uint64_t confirm_us; /* when the others' clocks are looked at next */
     bool clock_refused;  /* and said */
     struct placement_membership membership;
+    struct placement_arrival *arrival; /* owned; NULL: the owner does not ask (arrival.h) */
     struct placement_following following;
     struct placement_view view;
     struct placement_planning planning;

@@ -23,6 +23,7 @@ placement_sources = files(
   'report/status_print.c',
   'report/upgrade.c',
   'service/alarms.c',
+  'service/arrival.c',
   'service/census.c',
   'service/clock.c',
   'service/events.c',

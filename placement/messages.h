@@ -30,6 +30,19 @@ static inline uint64_t placement_incarnation_starts(uint64_t incarnation) {
     return incarnation >> PLACEMENT_INCARNATION_NOISE_BITS;
 }
 
+/* A *site* tells apart the copies of a cluster. It is 0 at first, and changes whenever placement
+ * comes back at other addresses: the index of its log at that moment, above noise. */
+static inline uint64_t placement_site(uint64_t index, uint64_t noise) {
+    return placement_incarnation(index, noise);
+}
+
+static inline uint64_t placement_site_index(uint64_t site) {
+    return placement_incarnation_starts(site);
+}
+
+#define PLACEMENT_WAY_OUT_OF_A_COPY \
+    "; to run a copy of the whole cluster beside the original, use `flotilla new-identity`"
+
 /* What people want of a node. */
 enum placement_node_state {
     PLACEMENT_NODE_UP = 0,
@@ -91,6 +104,7 @@ struct placement_register_request {
     uint64_t node_id;    /* likewise */
     struct placement_uuid uuid;
     uint64_t incarnation; /* of this process: placement_incarnation */
+    uint64_t predecessor; /* the directory's last incarnation that was accepted; 0: not recorded */
     /* What the engine's synced sequence (storage/engine.h) was when this process opened it. */
     uint64_t synced_sequence;
     struct slice address; /* host:port where routers and other nodes reach this node */

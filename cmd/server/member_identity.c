@@ -126,6 +126,22 @@ enum status member_identity_past(struct storage_engine *engine, struct buf *erro
     return status;
 }
 
+static enum status save_with_past(struct storage_engine *engine, enum security_past past,
+                                  const struct member_identity *identity) {
+    struct storage_batch *batch = storage_batch_new(engine);
+    member_identity_put(batch, identity);
+    security_past_put(batch, past, identity->starts);
+    enum status status = storage_write(engine, batch, STORAGE_SYNCED);
+    storage_batch_free(batch);
+    return status;
+}
+
+enum status member_identity_undo_start(struct storage_engine *engine, enum security_past past,
+                                       struct member_identity *identity) {
+    identity->starts--;
+    return save_with_past(engine, past, identity);
+}
+
 enum status member_identity_start(struct storage_engine *engine, enum security_past past,
                                   struct buf *error, struct member_identity *ret_identity) {
     struct member_identity identity;
@@ -136,11 +152,7 @@ enum status member_identity_start(struct storage_engine *engine, enum security_p
     /* Kept before it is first told: placement sees the same directory however often a start is cut
      * short, and the others hear only its newest process. */
     identity.starts++;
-    struct storage_batch *batch = storage_batch_new(engine);
-    member_identity_put(batch, &identity);
-    security_past_put(batch, past, identity.starts);
-    status = storage_write(engine, batch, STORAGE_SYNCED);
-    storage_batch_free(batch);
+    status = save_with_past(engine, past, &identity);
     identity.fresh = !identity.member_id && !has_log;
     if (status == STATUS_OK)
         *ret_identity = identity;

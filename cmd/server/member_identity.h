@@ -34,6 +34,10 @@ enum status member_identity_past(struct storage_engine *engine, struct buf *erro
 enum status member_identity_start(struct storage_engine *engine, enum security_past past,
                                   struct buf *error,
                                   struct member_identity *ret_identity) MUST_CHECK;
+/* Takes back the count of a start that was refused. A supervisor that starts an old copy again and
+ * again would otherwise make it look like the newest. Durable on return. */
+enum status member_identity_undo_start(struct storage_engine *engine, enum security_past past,
+                                       struct member_identity *identity) MUST_CHECK;
 void member_identity_put(struct storage_batch *batch, const struct member_identity *identity);
 /* Durable on return. */
 enum status member_identity_save(struct storage_engine *engine,

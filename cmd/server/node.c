@@ -22,6 +22,7 @@
 #include "cmd/server/daemon.h"
 #include "cmd/server/disk_watch.h"
 #include "cmd/server/node_identity.h"
+#include "cmd/server/node_predecessor.h"
 #include "cmd/server/roster_file.h"
 #include "cmd/server/startup.h"
 #include "cmd/signals.h"
@@ -45,6 +46,7 @@
 #include "storage/metrics.h"
 
 #define LEAVE_TIMEOUT_MS 300u
+#define RECORD_LOOK_US 100000u
 /* Without an answer to its heartbeats for so long a node is not ready: longer than an election. */
 #define PLACEMENT_SILENCE_US 5000000u
 
@@ -183,6 +185,7 @@ struct node_process {
     struct daemon daemon;
     struct node_options options;
     struct placement_identity identity;
+    struct rpc_timer record_timer; /* until this process is on record for its successor */
     struct rpc_node *node;
     struct placement_client *placement;
     struct router_runtime *router; /* for clients, and for orphan locks */
@@ -376,6 +379,23 @@ static void tell_ready(struct node_process *process) {
     buf_done(&error);
 }
 
+/* The record waits for its cluster version, unless the directory has one already. */
+static void record_process(struct rpc_timer *timer) {
+    struct node_process *process = CONTAINER_OF(timer, struct node_process, record_timer);
+    struct daemon *daemon = &process->daemon;
+    if (!process->identity.predecessor &&
+        range_store_version(process->store) < RANGE_VERSION_LEDGER) {
+        rpc_timer_start(daemon->loop, timer, rpc_loop_now_us(daemon->loop) + RECORD_LOOK_US);
+        return;
+    }
+    enum status status =
+        node_predecessor_save(daemon->engine, placement_client_incarnation(process->placement),
+                              (const char *)daemon->address.data);
+    if (status != STATUS_OK)
+        fatal("cannot store the node's identity in %s: %s", process->options.data_dir,
+              status_text(status));
+}
+
 static void registered(void *ctx, enum status status, struct slice text,
                        const struct placement_identity *identity) {
     struct node_process *process = ctx;
@@ -399,6 +419,8 @@ static void registered(void *ctx, enum status status, struct slice text,
         daemon_fail(&process->daemon);
         goto out;
     }
+    process->record_timer.fire = record_process;
+    record_process(&process->record_timer);
     range_store_hold_history(process->store, RANGE_HISTORY_ALL);
     range_store_set_restore_phase(process->store,
                                   placement_client_restore_phase(process->placement));
@@ -541,12 +563,16 @@ static void tell_facts(void *ctx, struct rpc_node_facts *ret_facts) {
 static enum status open_node(void *ctx, struct buf *error) {
     struct node_process *process = ctx;
     const char *advertise = process->options.advertise;
+    enum status status = node_predecessor_check(process->daemon.engine, process->daemon.loop,
+                                                advertise, &process->identity, error);
+    if (status != STATUS_OK) return status;
+    if (process->daemon.state == DAEMON_STOPPED) return STATUS_SHUTDOWN;
     process->node = rpc_node_new(process->daemon.loop, process->daemon.server);
     rpc_node_serve_maintenance(process->node);
     rpc_node_serve_activity(process->node);
     process->console = console_leases_new(process->daemon.loop, process->daemon.server);
     rpc_node_set_facts(process->node, tell_facts, process);
-    enum status status = placement_client_new(
+    status = placement_client_new(
         &(struct placement_client_config){.loop = process->daemon.loop,
                                           .addresses = process->options.placement},
         error, &process->placement);
@@ -679,6 +705,7 @@ static enum status begin(void *ctx, struct buf *error) {
 static void end(void *ctx) {
     struct node_process *process = ctx;
     if (process->daemon.loop) rpc_timer_stop(process->daemon.loop, &process->drain_timer);
+    if (process->daemon.loop) rpc_timer_stop(process->daemon.loop, &process->record_timer);
     disk_watch_stop(&process->disk);
     console_leases_stop(process->console);
     rpc_catch_up_free(process->catch_up);

@@ -16,6 +16,7 @@
 #include "cmd/server/daemon.h"
 #include "cmd/server/disk_watch.h"
 #include "cmd/server/startup.h"
+#include "placement/arrival.h"
 #include "placement/metrics.h"
 #include "placement/report/ignored.h"
 #include "placement/report/upgrade.h"
@@ -61,7 +62,7 @@ static const struct config_option placement_option_table[] = {
                    "that is a wildcard such as 0.0.0.0"),
     PLACEMENT_KIND("join", CONFIG_ADDRESSES, join, "",
                    "addresses of existing members, comma-separated: join their cluster instead of "
-                   "creating one (first start only)"),
+                   "creating one, or find them after a move"),
     PLACEMENT_KIND("ca-dir", CONFIG_PATH, ca_dir, "",
                    "directory of the CA, to issue certificates to nodes that have a join token"),
     PLACEMENT_KIND("ready-file", CONFIG_PATH, daemon.ready_file, "",
@@ -268,6 +269,30 @@ static void removed(void *ctx, struct slice text) {
     daemon_fail(&process->daemon);
 }
 
+static void refused(void *ctx, struct slice text) {
+    struct placement_process *process = ctx;
+    enum status status =
+        member_identity_undo_start(process->daemon.engine, process->past, &process->identity);
+    if (status != STATUS_OK)
+        fatal("cannot store the member's identity in %s: %s", process->options.data_dir,
+              status_text(status));
+    log_error("refused", "data_dir=%s reason=\"%.*s\"", process->options.data_dir, (int)text.len,
+              (const char *)text.data);
+    daemon_fail(&process->daemon);
+}
+
+static void checked(void *ctx) {
+    struct daemon *daemon = ctx;
+    struct buf error = {0};
+    if (daemon->state != DAEMON_STARTING) return; /* a signal came first */
+    rpc_health_set(daemon->health, "", true);
+    if (daemon_ready(daemon, daemon->log_name, &error) != STATUS_OK) {
+        log_error("ready_file", "error=\"%s\"", buf_text(&error));
+        daemon_fail(daemon);
+    }
+    buf_done(&error);
+}
+
 /* With a wildcard to listen on and nothing to advertise, a lone member is found by those who were
  * told its address, and by itself. */
 static enum status start_member(struct placement_process *process, struct buf *error) {
@@ -283,9 +308,17 @@ static enum status start_member(struct placement_process *process, struct buf *e
         .incarnation = placement_incarnation(process->identity.starts, prng_seed_from_system()),
         .address = options->advertise[0] ? options->advertise : (wildcard ? "" : bound),
         .name = "",
-        .contacts = options->join[0] ? options->join : (wildcard ? local : bound),
+        .contacts = options->join,
+        .local = options->advertise[0] && options->join[0] ? options->advertise
+                                                           : (wildcard ? local : bound),
     };
-    return member_service_start(process->members, process->driver, &self, removed, process, error);
+    const struct placement_newcomer newcomer = {.incarnation = self.incarnation,
+                                                .address = slice_from_text(self.address),
+                                                .contacts = slice_from_text(self.contacts)};
+    placement_driver_arrive(process->driver, &newcomer);
+    placement_service_start(process->service);
+    const struct member_events events = {checked, refused, removed, process};
+    return member_service_start(process->members, process->driver, &self, &events, error);
 }
 
 static enum status open_member(void *ctx, struct buf *error) {
@@ -313,7 +346,6 @@ static enum status open_member(void *ctx, struct buf *error) {
     status = join_service_add(&process->join, process->daemon.server, error);
     if (!status) status = daemon_listen(&process->daemon, error);
     if (status) return status;
-    placement_service_start(process->service);
     console_serve_http(process->console, process->daemon.http);
     return start_member(process, error);
 }
@@ -348,9 +380,6 @@ static void follow_state(struct rpc_turn_hook *hook) {
 
 static enum status begin(void *ctx, struct buf *error) {
     struct placement_process *process = ctx;
-    rpc_health_set(process->daemon.health, "", true);
-    enum status status = daemon_ready(&process->daemon, process->daemon.log_name, error);
-    if (status) return status;
     disk_watch_start(&process->disk, process->daemon.loop, process->options.data_dir, 0, NULL);
     process->state_hook.end_of_turn = follow_state;
     rpc_loop_add_idle_hook(process->daemon.loop, &process->state_hook);

@@ -208,6 +208,7 @@ void placement_driver_free(struct placement_driver *driver) {
     arena_done(&driver->arena);
     arena_done(&driver->answer);
     memory_free(driver->queue);
+    memory_free(driver->arrival);
     memory_free(driver);
 }
 
@@ -219,6 +220,7 @@ static void begin_serving(struct placement_driver *driver) {
     placement_driver_begin_clock(driver);
     driver->housekeeping_index = 0;
     driver->permit_index = 0;
+    driver->first_book_version = driver->state.book_version;
     driver->range_ids = (struct placement_range_ids){0};
     driver->note_synced_us = driver->now_us;
     placement_view_done(&driver->view);
@@ -252,7 +254,8 @@ static void follow_leadership(struct placement_driver *driver) {
         placement_driver_fail_admin(driver, STATUS_UNAVAILABLE);
         placement_driver_fail_waiters(driver, STATUS_UNAVAILABLE);
         placement_driver_fail_timestamps(driver, STATUS_NOT_LEADER);
-    } else if (!driver->serving_term && driver->applied.term == term) {
+    } else if (!driver->serving_term && driver->applied.term == term &&
+               placement_driver_complete_arrival(driver)) {
         begin_serving(driver);
     }
 }

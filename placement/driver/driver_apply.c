@@ -106,6 +106,7 @@ static void follow_command(struct placement_driver *driver, const struct placeme
     case PLACEMENT_ACCESS:
     case PLACEMENT_JOIN_TOKEN:
     case PLACEMENT_PERMIT:
+    case PLACEMENT_RELOCATE:
         return;
     case PLACEMENT_NODE_SET:
     case PLACEMENT_SETTING_SET:
@@ -140,6 +141,10 @@ static void apply_command(struct placement_driver *driver, const struct raft_ent
     follow_command(driver, &command, &outcome);
     placement_driver_answer_waiter(driver, entry->id, &outcome);
     placement_driver_answer_admin(driver, entry->id, &command, &outcome);
+    if (command.kind == PLACEMENT_RELOCATE) {
+        log_info("placement_relocated", "site=%" PRIx64, command.site);
+        placement_driver_note_members(driver);
+    }
     if (command.kind != PLACEMENT_MEMBER) return;
     placement_driver_note_members(driver);
     placement_driver_answer_join(driver, entry->id, &outcome);

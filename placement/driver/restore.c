@@ -59,6 +59,15 @@ static void confirm_birth(struct placement_state *state) {
     state->unconfirmed = 0;
 }
 
+/* The nodes may have started again since the backup, or may still serve the former group. */
+static void unconfirm_nodes(struct placement_state *state) {
+    if (state->range_version < PLACEMENT_CLUSTER_VERSION_LEDGER) return;
+    for (uint32_t i = 0; i < state->node_count; i++) {
+        state->nodes[i].predecessor = 0;
+        state->nodes[i].unconfirmed = true;
+    }
+}
+
 /* As after a snapshot: who joins gets the state, which is in no entry. */
 static void put_group(const struct placement_backup *backup, uint64_t member_id,
                       struct storage_engine *engine, struct storage_batch *batch) {
@@ -89,6 +98,7 @@ enum status placement_backup_restore(struct placement_backup *backup,
     *ret_member_id = backup->state.members.next_id++;
     put_group(backup, *ret_member_id, engine, batch);
     confirm_birth(&backup->state);
+    unconfirm_nodes(&backup->state);
     backup->state.join_tokens.count = 0; /* they may have been spent since */
     placement_state_replace_records(&backup->state, batch);
     return STATUS_OK;

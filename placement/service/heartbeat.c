@@ -87,6 +87,12 @@ static enum status check_sender(struct placement_driver *driver,
                    request->node_id, (int)node->address.len, (const char *)node->address.data);
         return STATUS_EXISTS;
     }
+    if (node->unconfirmed) {
+        buf_printf(text,
+                   "placement has moved or was restored: node %" PRIu64 " has to register again",
+                   request->node_id);
+        return STATUS_NOT_FOUND;
+    }
     if (!well_formed(request)) {
         buf_printf(text, "malformed heartbeat of node %" PRIu64, request->node_id);
         return STATUS_INVALID;
@@ -179,6 +185,19 @@ static void add_wanted(const struct heartbeat_call *call) {
     call->reply->wanted = wanted;
 }
 
+/* Nodes that ran on through a move or a restore of placement register again one by one. A book that
+ * lacks the later ones would cut the streams to them. */
+static bool keeps_its_book(const struct placement_driver *driver, uint64_t book_version) {
+    if (book_version == 0 || book_version > driver->first_book_version ||
+        driver->now_us - driver->view.began_us >= driver->config.silence_ms * 1000)
+        return false;
+    for (uint32_t i = 0; i < driver->state.node_count; i++) {
+        const struct placement_node *node = &driver->state.nodes[i];
+        if (node->unconfirmed && node->state != PLACEMENT_NODE_GONE) return true;
+    }
+    return false;
+}
+
 static void answer_heartbeat(struct heartbeat_call *call) {
     struct placement_driver *driver = call->driver;
     const struct placement_state *state = &driver->state;
@@ -186,7 +205,9 @@ static void answer_heartbeat(struct heartbeat_call *call) {
     struct placement_heartbeat_reply *reply = call->reply;
     const struct placement_view_node *node = placement_view_node(&driver->view, request->node_id);
     reply->address_book_version = state->book_version;
-    if (request->address_book_version != state->book_version) {
+    if (keeps_its_book(driver, request->address_book_version)) {
+        reply->address_book_version = request->address_book_version;
+    } else if (request->address_book_version != state->book_version) {
         reply->nodes = placement_driver_addresses(driver, &reply->node_count);
     }
     add_wanted(call);

@@ -41,12 +41,7 @@ enum status placement_driver_propose_setting(struct placement_driver *driver, st
 }
 
 struct slice placement_driver_leader_address(const struct placement_driver *driver) {
-    const struct placement_members *members = &driver->state.members;
-    uint64_t leader = raft_leader(driver->raft);
-    for (uint32_t i = 0; i < members->count; i++)
-        if (members->items[i].member_id == leader)
-            return slice_from_text(members->items[i].address);
-    return SLICE_EMPTY;
+    return placement_driver_member_address(driver, raft_leader(driver->raft));
 }
 
 struct slice placement_driver_not_leader_text(struct placement_driver *driver) {

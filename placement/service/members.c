@@ -273,6 +273,7 @@ void placement_driver_join(struct placement_driver *driver,
     if (status != STATUS_OK) {
         refuse_join(driver, status, 0, done, ctx);
     } else if (!placement_driver_may_answer(driver)) {
+        placement_driver_note_caller(driver, request->address);
         placement_driver_not_leader_text(driver);
         refuse_join(driver, STATUS_NOT_LEADER, RETRY_MS, done, ctx);
     } else if (!driver->state.cluster_id) {
@@ -467,9 +468,10 @@ void placement_driver_members(struct placement_driver *driver, uint64_t now_us,
     bool serves = placement_driver_may_answer(driver);
     for (uint32_t i = 0; i < count; i++) {
         const struct placement_member *record = record_of(driver, looks[i].member_id);
+        const struct raft_progress_view *progress = progress_of(&view, looks[i].member_id);
         members[i] = (struct placement_member_status){
             .member_id = looks[i].member_id,
-            .address = record ? slice_from_text(record->address) : SLICE_EMPTY,
+            .address = placement_driver_member_address(driver, looks[i].member_id),
             .name = record ? slice_from_text(record->name) : SLICE_EMPTY,
             .voter = looks[i].voter,
             .learner = looks[i].learner,
@@ -477,6 +479,7 @@ void placement_driver_members(struct placement_driver *driver, uint64_t now_us,
             .fate = looks[i].fate,
             .alive = serves && looks[i].heard,
             .behind_entries = serves ? entries_behind(&view, looks[i].member_id) : UINT64_MAX,
+            .durable_index = serves && progress ? progress->match : 0,
         };
     }
     *ret_list = (struct placement_member_list){
@@ -484,6 +487,10 @@ void placement_driver_members(struct placement_driver *driver, uint64_t now_us,
         .self = driver->config.member_id,
         .leader = view.leader,
         .serves = serves,
+        .incarnation = placement_driver_incarnation(driver),
+        .site = driver->state.site,
+        .applied_index = driver->applied.index,
+        .moved = placement_driver_has_moved(driver),
         .count = count,
         .members = members,
     };

@@ -5,6 +5,7 @@
 
 #include <stdint.h>
 
+#include "placement/arrival.h"
 #include "placement/driver.h"
 
 /* leadership.c: what every service needs of Raft. The lease, a way into the log, and a leader
@@ -21,6 +22,17 @@ enum status placement_driver_propose(struct placement_driver *driver,
 /* Likewise. An empty value takes the setting away. */
 enum status placement_driver_propose_setting(struct placement_driver *driver, struct slice key,
                                              struct slice value);
+
+/* arrival.c: the start of a member, whose directory may be a copy (placement/arrival.h). */
+
+/* Whether a new leader may begin to serve. Proposes the RELOCATE that has to come first. */
+bool placement_driver_complete_arrival(struct placement_driver *driver);
+/* Empty if there is none, or if it may lead to the cluster that this one was copied from. */
+struct slice placement_driver_member_address(const struct placement_driver *driver,
+                                             uint64_t member_id);
+/* A member at this address has this one in its --join. */
+void placement_driver_note_caller(struct placement_driver *driver, struct slice address);
+uint64_t placement_driver_incarnation(const struct placement_driver *driver);
 
 /* clock.c: the leader's wall clock, and who bears it out (wall_clock.h).
  *
@@ -134,7 +146,7 @@ uint64_t placement_alarm_ms(const struct placement_driver *driver, uint64_t sinc
 
 /* status.c: the range map for routers, the status for the operator. */
 
-/* Every node that is not gone, in the memory of the answer under way. */
+/* Every node that is neither gone nor unconfirmed, in the memory of the answer under way. */
 const struct placement_node_address *placement_driver_addresses(struct placement_driver *driver,
                                                                 uint32_t *ret_count);
 /* The time that a timestamp would have now. */

@@ -8,12 +8,16 @@ uint64_t placement_driver_roster(const struct placement_driver *driver, struct b
     const struct placement_members *members = &driver->state.members;
     const char *separator = "";
     for (uint32_t i = 0; i < members->count; i++) {
-        if (!members->items[i].address[0]) continue;
+        if (!placement_driver_member_address(driver, members->items[i].member_id).len) continue;
         buf_printf(addresses, "%s%s", separator, members->items[i].address);
         separator = ",";
     }
     *ret_current = placement_driver_may_answer(driver);
-    return driver->state.cluster_id;
+    return *ret_current || !placement_driver_has_moved(driver) ? driver->state.cluster_id : 0;
+}
+
+uint64_t placement_driver_site(const struct placement_driver *driver) {
+    return driver->state.site;
 }
 
 const struct placement_node_address *placement_driver_addresses(struct placement_driver *driver,
@@ -23,7 +27,7 @@ const struct placement_node_address *placement_driver_addresses(struct placement
         ARENA_NEW_ARRAY(&driver->answer, struct placement_node_address, state->node_count);
     uint32_t count = 0;
     for (uint32_t i = 0; i < state->node_count; i++) {
-        if (state->nodes[i].state == PLACEMENT_NODE_GONE) continue;
+        if (state->nodes[i].state == PLACEMENT_NODE_GONE || state->nodes[i].unconfirmed) continue;
         nodes[count++] = (struct placement_node_address){
             .node_id = state->nodes[i].node_id,
             .incarnation = state->nodes[i].incarnation,

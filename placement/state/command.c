@@ -8,7 +8,7 @@
  *             address varint length ‖ bytes ‖ version likewise ‖
  *             synced sequence varint (0 in version 1, which has none) ‖
  *             range version varint (1 in version 1, which has none) ‖
- *             4: name, labels: varint length ‖ bytes, each
+ *             4: name, labels: varint length ‖ bytes, each ‖ 8: predecessor u64
  *   BIRTH     count varint ‖ node id varint*; empty in version 1: all who are registered
  *   CONFIRM   node id varint ‖ count varint ‖ range id varint*
  *   EXTEND    bound u64
@@ -23,6 +23,7 @@
  *   5: ACCESS       change (base/access/access_change.h)
  *   6: PERMIT       now, wanted: u64 each
  *   6: CONTROL      now u64 ‖ request (base/control/control.c, restoring.h)
+ *   8: RELOCATE     site u64
  *   6 and later: FINALIZE   cluster version varint, the one that has this version of commands
  *
  * Release d9f6cc8c wrote version 1. No release wrote version 2, and it is refused. */
@@ -30,7 +31,12 @@
 
 #include "base/assert.h"
 
+#define VERSION_COPIES PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_CLUSTER_VERSION_LEDGER)
+
 uint32_t placement_command_version(const struct placement_command *command) {
+    if (command->kind == PLACEMENT_RELOCATE ||
+        (command->kind == PLACEMENT_REGISTER && command->registration.predecessor))
+        return VERSION_COPIES;
     if (command->kind == PLACEMENT_FINALIZE)
         return PLACEMENT_COMMAND_VERSION_OF(command->cluster_version);
     if (command->kind == PLACEMENT_PERMIT || command->kind == PLACEMENT_CONTROL)
@@ -78,6 +84,7 @@ static void encode_registration(struct buf *out, uint32_t version,
     if (version == PLACEMENT_COMMAND_VERSION_FIRST) return;
     encode_bytes(out, request->name);
     encode_bytes(out, request->labels);
+    if (version >= VERSION_COPIES) encode_u64(out, request->predecessor);
 }
 
 void placement_command_encode(struct buf *out, const struct placement_command *command) {
@@ -133,6 +140,9 @@ void placement_command_encode(struct buf *out, const struct placement_command *c
     case PLACEMENT_FINALIZE:
         encode_varint(out, command->cluster_version);
         return;
+    case PLACEMENT_RELOCATE:
+        encode_u64(out, command->site);
+        return;
     case PLACEMENT_PERMIT:
         encode_u64(out, command->permit.now_ts);
         encode_u64(out, command->permit.wanted_ts);
@@ -186,6 +196,7 @@ static void decode_registration(struct decoder *in, uint8_t version,
     request->range_version = (uint32_t)range_version;
     if (version > 3) request->name = decode_bytes(in);
     if (version > 3) request->labels = decode_bytes(in);
+    if (version >= VERSION_COPIES) request->predecessor = decode_u64(in);
     if (!request->incarnation || !request->address.len ||
         request->address.len > PLACEMENT_ADDRESS_BYTES_MAX ||
         request->version.len > PLACEMENT_VERSION_BYTES_MAX ||
@@ -331,6 +342,10 @@ enum status placement_command_decode(struct slice bytes, struct placement_comman
         break;
     case PLACEMENT_FINALIZE:
         decode_finalize(&in, version, &command);
+        break;
+    case PLACEMENT_RELOCATE:
+        command.site = decode_u64(&in);
+        if (!command.site || version < VERSION_COPIES) return STATUS_CORRUPTION;
         break;
     case PLACEMENT_PERMIT:
         decode_permit(&in, &command.permit);

@@ -43,6 +43,7 @@ enum placement_command_kind {
     PLACEMENT_FINALIZE = 18, /* the cluster version rises, and older programs are refused */
     PLACEMENT_PERMIT = 19,   /* ranges may forget more */
     PLACEMENT_CONTROL = 20,  /* a history hold changes, or a restore begins or ends */
+    PLACEMENT_RELOCATE = 21, /* placement has moved: no recorded address is to be trusted */
 };
 
 struct placement_form {
@@ -85,6 +86,7 @@ struct placement_command {
         } synced;
         uint32_t range_id_count;  /* RANGE_IDS: 1..PLACEMENT_RANGE_IDS_BATCH */
         uint32_t cluster_version; /* FINALIZE */
+        uint64_t site;            /* RELOCATE */
         struct placement_member_command member;
         struct placement_node_change node;
         struct access_change access;

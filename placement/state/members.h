@@ -129,6 +129,8 @@ struct placement_member_status {
     /* As the leading member sees it; else false and UINT64_MAX. */
     bool alive;
     uint64_t behind_entries;
+    uint64_t durable_index; /* of its log, as the leading member knows it; else 0 */
+    uint64_t incarnation;   /* the newest that the transport has heard of; 0: none */
 };
 
 struct placement_member_list {
@@ -136,6 +138,9 @@ struct placement_member_list {
     uint64_t self;       /* who answers */
     uint64_t leader;     /* 0: it knows none */
     bool serves;         /* the answer is the leading member's, whose word counts */
+    /* Of the member that answers (placement/arrival.h); zero from an older program. */
+    uint64_t incarnation, site, applied_index;
+    bool moved;
     uint32_t count;
     const struct placement_member_status *members; /* borrowed until the next call */
 };
@@ -143,9 +148,11 @@ struct placement_member_list {
 void placement_driver_members(struct placement_driver *driver, uint64_t now_us,
                               struct placement_member_list *ret_list);
 /* Appends the members' addresses, comma-separated, as this member has applied them. Returns the
- * cluster's id. `ret_current`: it leads and holds its lease, so that no member knows better. */
+ * cluster's id, or 0 while this member moves and its site is open. `ret_current`: it leads and
+ * holds its lease, so that no member knows better. */
 uint64_t placement_driver_roster(const struct placement_driver *driver, struct buf *addresses,
                                  bool *ret_current);
+uint64_t placement_driver_site(const struct placement_driver *driver);
 /* Grows when a member's address changes, or who leads: cheap to look at after each turn. */
 uint64_t placement_driver_members_version(const struct placement_driver *driver);
 

@@ -153,6 +153,25 @@ static enum status refuse_set_back(const struct placement_node *node,
     return STATUS_MISMATCH;
 }
 
+/* A directory continues the process that registered last, or the same one as that process, which
+ * may never have heard its answer. Any other has served another copy of the cluster. Only a restore
+ * skips ids, and its backup may be any number of starts behind. */
+static bool is_fork(const struct placement_state *state, const struct placement_node *node,
+                    const struct placement_register_request *request) {
+    bool restored = state->next_node_id > (uint64_t)state->node_count + 1;
+    return request->predecessor != node->incarnation && request->predecessor != node->predecessor &&
+           !(restored && !node->predecessor);
+}
+
+static enum status refuse_fork(const struct placement_node *node, struct buf *text) {
+    buf_printf(text,
+               "the data directory of node %" PRIu64 " has served another copy of this cluster: "
+               "point --placement at that copy, or start the node with an empty "
+               "--data-dir" PLACEMENT_WAY_OUT_OF_A_COPY,
+               node->node_id);
+    return STATUS_MISMATCH;
+}
+
 static enum status refuse_gone(const struct placement_node *node, struct buf *text) {
     buf_printf(text,
                "node %" PRIu64 " was removed from the cluster for good: start this one with an "
@@ -203,6 +222,7 @@ enum status placement_state_check_registration(const struct placement_state *sta
     }
     if (placement_state_is_set_back(state, request, known_sequence))
         return refuse_set_back(same, request, known_sequence, text);
+    if (same && is_fork(state, same, request)) return refuse_fork(same, text);
     return placement_check_said_name(state, same, request, text);
 }
 
@@ -256,12 +276,14 @@ static void apply_registration(struct placement_state *state,
         if (name_taken) buf_assign(&node->said_name, request->name);
     }
     if (!slice_equal(slice_from_buf(&node->address), request->address) ||
-        node->incarnation != request->incarnation) {
+        node->incarnation != request->incarnation || node->unconfirmed) {
         buf_assign(&node->address, request->address);
         state->book_version++;
     }
     buf_assign(&node->version, request->version);
     node->incarnation = request->incarnation;
+    node->predecessor = request->predecessor;
+    node->unconfirmed = false;
     node->range_version = request->range_version;
     if (node->range_version < state->range_version) node->range_version = state->range_version;
     placement_hear_said(node, request);
@@ -269,6 +291,20 @@ static void apply_registration(struct placement_state *state,
     placement_raise_range_version(state);
     outcome->node_id = node->node_id;
     placement_put_node(node, batch);
+    placement_put_small(state, batch);
+}
+
+/* The recorded addresses may be those of the cluster that this one was copied from. */
+static void apply_relocation(struct placement_state *state, uint64_t site,
+                             struct storage_batch *batch) {
+    state->site = site;
+    for (uint32_t i = 0; i < state->members.count; i++)
+        state->members.items[i].address[0] = '\0';
+    for (uint32_t i = 0; i < state->node_count; i++) {
+        state->nodes[i].unconfirmed = true;
+        placement_put_node(&state->nodes[i], batch);
+    }
+    placement_put_members(state, batch);
     placement_put_small(state, batch);
 }
 
@@ -470,6 +506,9 @@ void placement_state_apply(struct placement_state *state, const struct placement
         return;
     case PLACEMENT_FINALIZE:
         apply_finalize(state, command->cluster_version, batch);
+        return;
+    case PLACEMENT_RELOCATE:
+        apply_relocation(state, command->site, batch);
         return;
     case PLACEMENT_PERMIT:
         placement_history_permit(&state->history, command->permit);

@@ -34,6 +34,8 @@ struct placement_node {
     uint64_t node_id;
     struct placement_uuid uuid; /* of its data directory, for ever */
     uint64_t incarnation;       /* of the process that registered last */
+    uint64_t predecessor;       /* that it named; 0: none, or not known since a restore */
+    bool unconfirmed;           /* its address is from before a move or a restore of placement */
     uint64_t synced_sequence;   /* highest that was noted of its engine; never goes back */
     uint32_t range_version;     /* placement_node_program has what its process understands */
     struct buf address, version;
@@ -54,6 +56,7 @@ struct placement_birth_range {
 
 struct placement_state {
     uint64_t cluster_id; /* 0: not formed */
+    uint64_t site;       /* placement_site */
     uint32_t replication_factor, birth_nodes;
     uint32_t split_key_count;
     struct buf split_keys; /* until birth */

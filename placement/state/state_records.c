@@ -1,16 +1,17 @@
 /* The replicated state as records: in the engine, and strung together as a snapshot. Every value
- * begins with a format version (u8 = 1; the small state's is 2, a node's 3 or 4). Each is written
+ * begins with a format version (u8 = 1; the small state's 2 or 3, a node's 3 to 5). Each is written
  * in the oldest that has everything of it: members with older programs get it in snapshots.
  *
  *   small state  cluster id u64 ‖ replication factor, birth nodes, split key count varints ‖
  *                born u8 ‖ next node id, next range id varints ‖ timestamp bound u64 ‖
- *                address book version varint ‖ range version varint (version 1 has none: 1)
+ *                address book version varint ‖ range version varint (version 1 has none: 1) ‖
+ *                3: site u64
  *   split keys   (varint length ‖ bytes)*
  *   node         node id varint ‖ uuid 16 bytes ‖ incarnation u64 ‖ address, version: varint length
  *                ‖ bytes ‖ synced sequence varint (version 1 has none: 0) ‖
  *                range version varint (version 1 has none: 1) ‖
  *                4: state u8 ‖ name, labels, and what its start said of both: varint length ‖
- *                bytes, each
+ *                bytes, each ‖ 5: predecessor u64 ‖ unconfirmed u8
  *   range        confirmed varint ‖ descriptor (messages.c)
  *   policy       base/access/access_rows.h
  *   members      members.h
@@ -25,8 +26,10 @@
 #include "placement/state/state.h"
 
 #define RECORD_VERSION 1u
-#define SMALL_RECORD_VERSION 2u
-#define NODE_RECORD_VERSION 4u
+#define SMALL_RECORD_VERSION 3u
+#define UNMOVED_SMALL_RECORD_VERSION 2u
+#define NODE_RECORD_VERSION 5u
+#define NAMED_NODE_RECORD_VERSION 4u
 #define PLAIN_NODE_RECORD_VERSION 3u /* of a node that nobody has said anything about */
 #define RECORD_PREFIX SLICE_LITERAL("\0p")
 #define RECORD_PREFIX_END SLICE_LITERAL("\0q")
@@ -75,7 +78,8 @@ static void record_done(struct record *record) {
 /* ---- encoding ---- */
 
 static void make_small(struct record *record, const struct placement_state *state) {
-    begin_record(record, RECORD_SMALL, 0);
+    begin_record_of(record, RECORD_SMALL, 0,
+                    state->site ? SMALL_RECORD_VERSION : UNMOVED_SMALL_RECORD_VERSION);
     struct buf *out = &record->value;
     encode_u64(out, state->cluster_id);
     encode_varint(out, state->replication_factor);
@@ -87,6 +91,7 @@ static void make_small(struct record *record, const struct placement_state *stat
     encode_u64(out, state->timestamp_bound);
     encode_varint(out, state->book_version);
     encode_varint(out, state->range_version);
+    if (state->site) encode_u64(out, state->site);
 }
 
 static void make_split_keys(struct record *record, const struct placement_state *state) {
@@ -97,8 +102,9 @@ static void make_split_keys(struct record *record, const struct placement_state 
 static void make_node(struct record *record, const struct placement_node *node) {
     bool plain = node->state == PLACEMENT_NODE_UP && !node->name.len && !node->labels.len &&
                  !node->said_name.len && !node->said_labels.len;
-    begin_record_of(record, RECORD_NODE, node->node_id,
-                    plain ? PLAIN_NODE_RECORD_VERSION : NODE_RECORD_VERSION);
+    uint8_t version = plain ? PLAIN_NODE_RECORD_VERSION : NAMED_NODE_RECORD_VERSION;
+    if (node->predecessor || node->unconfirmed) version = NODE_RECORD_VERSION;
+    begin_record_of(record, RECORD_NODE, node->node_id, version);
     struct buf *out = &record->value;
     encode_varint(out, node->node_id);
     buf_append(out, slice_make(node->uuid.bytes, sizeof(node->uuid.bytes)));
@@ -107,12 +113,15 @@ static void make_node(struct record *record, const struct placement_node *node) 
     encode_bytes(out, slice_from_buf(&node->version));
     encode_varint(out, node->synced_sequence);
     encode_varint(out, node->range_version);
-    if (plain) return;
+    if (version == PLAIN_NODE_RECORD_VERSION) return;
     encode_u8(out, (uint8_t)node->state);
     encode_bytes(out, slice_from_buf(&node->name));
     encode_bytes(out, slice_from_buf(&node->labels));
     encode_bytes(out, slice_from_buf(&node->said_name));
     encode_bytes(out, slice_from_buf(&node->said_labels));
+    if (version == NAMED_NODE_RECORD_VERSION) return;
+    encode_u64(out, node->predecessor);
+    encode_u8(out, node->unconfirmed);
 }
 
 static bool has_options(const struct placement_state *state) {
@@ -292,6 +301,7 @@ static void load_small(struct placement_state *state, uint8_t record_version, st
     state->timestamp_bound = decode_u64(in);
     state->book_version = decode_varint(in);
     state->range_version = load_range_version(in, record_version > 1);
+    if (record_version > 2) state->site = decode_u64(in);
     if (!decoder_finished(in) || !state->next_node_id || !state->next_range_id ||
         state->replication_factor > PLACEMENT_REPLICAS_MAX)
         in->failed = true;
@@ -323,6 +333,8 @@ static void load_node(struct placement_state *state, uint8_t record_version, str
     if (record_version > 1) node.synced_sequence = decode_varint(in);
     node.range_version = load_range_version(in, record_version > 1);
     if (record_version > 3) load_said(&node, in);
+    if (record_version > 4) node.predecessor = decode_u64(in);
+    if (record_version > 4) node.unconfirmed = decode_u8(in) != 0;
     uint64_t last = state->node_count ? state->nodes[state->node_count - 1].node_id : 0;
     if (!decoder_finished(in) || node.node_id <= last ||
         state->node_count >= PLACEMENT_NODE_RECORDS_MAX) {

@@ -203,6 +203,11 @@ const char *rpc_peers_address(const struct rpc_peers *peers, uint64_t id) {
     return peer ? peer->address : NULL;
 }
 
+uint64_t rpc_peers_incarnation(struct rpc_peers *peers, uint64_t id) {
+    const struct rpc_peer *peer = find_peer(peers, id);
+    return peer ? peer->incarnation : 0;
+}
+
 static void dial_needed(struct rpc_task *task) {
     struct rpc_peer_demand *demand = CONTAINER_OF(task, struct rpc_peer_demand, task);
     struct rpc_peers *peers = demand->peers;

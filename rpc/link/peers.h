@@ -112,6 +112,7 @@ void rpc_peers_remove(struct rpc_peers *peers, uint64_t peer_id);
  * refused until they are set. */
 void rpc_peers_end_book(struct rpc_peers *peers);
 const char *rpc_peers_address(const struct rpc_peers *peers, uint64_t peer_id); /* or NULL */
+uint64_t rpc_peers_incarnation(struct rpc_peers *peers, uint64_t peer_id);      /* or 0 */
 /* Closes the links to peers that were not used since the last call. A timer calls it. */
 void rpc_peers_close_unused(struct rpc_peers *peers);
 /* A stream that a peer has opened: takes or refuses it. */

@@ -9,9 +9,11 @@ struct question {
     struct rpc_client *client;
     bool ended;
     uint32_t other_protocol;
+    uint64_t node_id;
 };
 
 static void opened(void *ctx, struct rpc_stream *stream) {
+    ((struct question *)ctx)->node_id = rpc_stream_peer_node(stream);
     rpc_stream_close(stream, RPC_CANCELLED, "only the protocol was asked for");
 }
 
@@ -37,6 +39,15 @@ static void ask(struct rpc_loop *loop, const struct rpc_protocol_probe *probe, c
     question->client = rpc_client_new_patient(loop, address);
     (void)rpc_client_open(question->client, method, &options, &events,
                           question); /* it ends alone */
+}
+
+uint64_t rpc_protocol_probe_node(struct rpc_loop *loop, const struct rpc_protocol_probe *probe,
+                                 const char *address) {
+    struct question question = {0};
+    ask(loop, probe, address, &question);
+    rpc_loop_wait(loop, &question.ended);
+    rpc_client_free(question.client);
+    return question.node_id;
 }
 
 bool rpc_protocol_probe_run(struct rpc_loop *loop, const struct rpc_protocol_probe *probe,

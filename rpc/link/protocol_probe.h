@@ -1,4 +1,4 @@
-/* Asks servers whether they speak another internal protocol, by opening a stream to each.
+/* Asks servers who they are and which internal protocol they speak, by opening a stream to each.
  *
  * Threads: the loop's thread, outside of a turn; it runs the loop until it returns. */
 #ifndef FLOTILLA_RPC_PROTOCOL_PROBE_H
@@ -18,5 +18,8 @@ struct rpc_protocol_probe {
  * does not answer in time counts as one that does not. */
 bool rpc_protocol_probe_run(struct rpc_loop *loop, const struct rpc_protocol_probe *probe,
                             struct buf *out) MUST_CHECK;
+/* The id of the node of that cluster that serves at `address`; 0: there is none. */
+uint64_t rpc_protocol_probe_node(struct rpc_loop *loop, const struct rpc_protocol_probe *probe,
+                                 const char *address);
 
 #endif

@@ -73,6 +73,7 @@ static Flotilla__V1__PlacementMember *member_to_proto(struct arena *arena,
     to->alive = from->alive;
     to->behind_known = from->behind_entries != UINT64_MAX;
     to->behind_entries = to->behind_known ? from->behind_entries : 0;
+    to->durable_index = from->durable_index;
     return to;
 }
 
@@ -93,10 +94,16 @@ void member_serve_list(void *ctx, struct rpc_call *call, struct slice bytes) {
     response.self = list.self;
     response.leader = list.leader;
     response.serves = list.serves;
+    response.incarnation = list.incarnation;
+    response.applied_index = list.applied_index;
+    response.moved = list.moved;
     response.n_members = list.count;
     response.members = ARENA_NEW_ARRAY(arena, Flotilla__V1__PlacementMember *, list.count);
-    for (uint32_t i = 0; i < list.count; i++)
+    for (uint32_t i = 0; i < list.count; i++) {
         response.members[i] = member_to_proto(arena, &list.members[i]);
+        response.members[i]->incarnation =
+            rpc_peers_incarnation(&service->peers, list.members[i].member_id);
+    }
     rpc_call_reply_message(call, &response.base);
 }
 

@@ -8,6 +8,7 @@
 #include "rpc/placement/member_service.h"
 
 #include "base/assert.h"
+#include "base/log.h"
 #include "base/memory.h"
 #include "placement/state/command.h"
 #include "rpc/metrics.h"
@@ -15,6 +16,9 @@
 
 /* Many elections; who is unsettled for so long asks whether it still belongs here. */
 #define UNSETTLED_US (3u * 1000u * 1000u)
+/* Between the rounds of a member that has moved, and waits for the others. */
+#define ROUND_PAUSE_US 200000u
+#define ROUNDS_PER_COMPLAINT 50u
 
 static uint64_t now_us(const struct member_service *service) {
     return clock_monotonic_us(service->clock);
@@ -50,7 +54,7 @@ static void announced(void *ctx, const struct placement_join_reply *reply) {
     struct member_service *service = ctx;
     service->announcing = false;
     service->unsettled_us = now_us(service);
-    if (reply->status != STATUS_OK) service->removed(service->removed_ctx, reply->text);
+    if (reply->status != STATUS_OK) service->events.removed(service->events.ctx, reply->text);
 }
 
 static void announce(struct member_service *service) {
@@ -65,6 +69,34 @@ static void announce(struct member_service *service) {
     if (service->announcing) return;
     service->announcing = true;
     placement_client_join(service->client, &request, announced, service);
+}
+
+/* ---- finding the others ---- */
+
+static void found(void *ctx, uint64_t member_id, const char *address) {
+    struct member_service *service = ctx;
+    if (!rpc_peers_address(&service->peers, member_id))
+        rpc_peers_set(&service->peers, member_id, address, 0);
+    placement_client_learn(service->client, slice_from_text(address));
+}
+
+static void judge_round(struct member_service *service) {
+    const struct member_events *events = &service->events;
+    struct buf why = {0};
+    enum status status = placement_driver_judge_arrival(service->driver, found, service, &why);
+    service->unsettled_us = now_us(service);
+    if (status == STATUS_OK) {
+        service->admitted = true;
+        if (service->peers.started) announce(service);
+    } else if (status == STATUS_UNAVAILABLE) {
+        if (service->rounds % ROUNDS_PER_COMPLAINT == 0)
+            log_warn("placement_waiting", "what=members reason=\"%s\"", buf_text(&why));
+        member_round_start(service, ROUND_PAUSE_US, judge_round);
+    } else {
+        (service->admitted ? events->removed : events->refused)(events->ctx, slice_from_buf(&why));
+    }
+    if (service->rounds++ == 0 && status != STATUS_MISMATCH) events->checked(events->ctx);
+    buf_done(&why);
 }
 
 /* ---- following the group ---- */
@@ -96,7 +128,8 @@ static void follow_book(struct member_service *service, const struct placement_m
 static void follow_settling(struct member_service *service,
                             const struct placement_member_list *list) {
     const struct placement_member_status *self = find(list, list->self);
-    bool settled = list->leader && self && (self->voter || self->learner);
+    bool settled = list->leader && self && (self->voter || self->learner) &&
+                   (self->address.len > 0 || !service->address[0]);
     if (service->settled && !settled) service->unsettled_us = now_us(service);
     service->settled = settled;
 }
@@ -139,6 +172,7 @@ static void follow_cluster(struct member_service *service, uint64_t cluster_id) 
 
 static void end_of_turn(struct rpc_turn_hook *hook) {
     struct member_service *service = CONTAINER_OF(hook, struct member_service, hook);
+    if (!service->admitted) return;
     uint64_t version = placement_driver_members_version(service->driver);
     if (version != service->version || !service->peers.started) {
         struct placement_member_list list;
@@ -151,7 +185,7 @@ static void end_of_turn(struct rpc_turn_hook *hook) {
     }
     if (!service->settled && service->peers.started &&
         now_us(service) - service->unsettled_us > UNSETTLED_US)
-        announce(service);
+        member_round_start(service, 0, judge_round);
 }
 
 /* ---- life ---- */
@@ -197,13 +231,18 @@ const struct placement_transport *member_service_transport(struct member_service
 }
 
 enum status member_service_start(struct member_service *service, struct placement_driver *driver,
-                                 const struct member_self *self, member_removed_fn *removed,
-                                 void *ctx, struct buf *error) {
+                                 const struct member_self *self, const struct member_events *events,
+                                 struct buf *error) {
     ASSERT(!service->driver && self->member_id);
-    const struct placement_client_config config = {.loop = service->loop,
-                                                   .addresses = self->contacts};
+    struct placement_member_list list;
+    placement_driver_members(driver, now_us(service), &list);
+    /* A member that has a history checks its contacts before it tells them anything. */
+    bool joins = !list.cluster_id && self->contacts[0];
+    const struct placement_client_config config = {
+        .loop = service->loop, .addresses = joins ? self->contacts : self->local};
     enum status status = placement_client_new(&config, error, &service->client);
     if (status) return status;
+    placement_client_learn(service->client, slice_from_text(self->address));
     service->driver = driver;
     service->identity = (struct rpc_identity){.cluster_id = self->cluster_id,
                                               .node_id = self->member_id,
@@ -212,8 +251,8 @@ enum status member_service_start(struct member_service *service, struct placemen
     service->uuid = self->uuid;
     service->address = memory_copy_text(self->address);
     service->name = memory_copy_text(self->name);
-    service->removed = removed;
-    service->removed_ctx = ctx;
+    service->events = *events;
+    member_round_start(service, 0, judge_round);
     service->unsettled_us = now_us(service);
     rpc_loop_add_hook(service->loop, &service->hook);
     return STATUS_OK;
@@ -223,6 +262,7 @@ void member_service_stop(struct member_service *service) {
     if (!service || !service->driver) return;
     rpc_loop_remove_hook(service->loop, &service->hook);
     rpc_timer_stop(service->loop, &service->leave_timer);
+    member_round_stop(service);
     placement_client_free(service->client);
     rpc_peers_stop(&service->peers);
 }

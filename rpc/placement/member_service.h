@@ -3,7 +3,7 @@
  * and where this one is. It stands beside placement_service, which drives the same driver.
  *
  *   order at start:  member_service_new → placement_driver_open(member_service_transport) →
- *                    rpc_server_start → member_service_start
+ *                    rpc_server_start → placement_driver_arrive → member_service_start
  *   order at stop:   member_service_stop → rpc_server_free → placement_driver_free →
  *                    member_service_free, the loop not running meanwhile
  *
@@ -25,12 +25,17 @@ struct member_self {
     uint64_t incarnation;       /* placement_incarnation */
     const char *address;        /* for others; "": none that they can dial */
     const char *name;           /* "": none */
-    const char *contacts;       /* where members may be found, comma-separated; itself among them */
+    const char *contacts;       /* where members may be found, comma-separated; "": nowhere */
+    const char *local;          /* where it reaches itself */
 };
 
-/* This member does not belong to the group (any more) and must stop; `text` says why and the way
- * out. Called at most once. */
-typedef void member_removed_fn(void *ctx, struct slice text);
+/* After `refused` and `removed` the member must stop; `text` says why and the way out. */
+struct member_events {
+    void (*checked)(void *ctx);                    /* once: nobody objects to its start so far */
+    void (*refused)(void *ctx, struct slice text); /* it has taken no part (placement/arrival.h) */
+    void (*removed)(void *ctx, struct slice text); /* it does not belong to the group any more */
+    void *ctx;
+};
 
 /* Adds the service to a server that has not started yet. `clock` is the one given to the driver. */
 struct member_service *member_service_new(struct rpc_loop *loop, struct rpc_server *server,
@@ -39,8 +44,8 @@ struct member_service *member_service_new(struct rpc_loop *loop, struct rpc_serv
 const struct placement_transport *member_service_transport(struct member_service *service);
 /* INVALID: `error` says which of the contacts is no address. */
 enum status member_service_start(struct member_service *service, struct placement_driver *driver,
-                                 const struct member_self *self, member_removed_fn *removed,
-                                 void *ctx, struct buf *error) MUST_CHECK;
+                                 const struct member_self *self, const struct member_events *events,
+                                 struct buf *error) MUST_CHECK;
 /* For a clean stop: hands the lead over, if this member has it, and calls back when another leads,
  * or when nobody else can or `timeout_us` are over. It serves meanwhile. Once. */
 void member_service_leave(struct member_service *service, uint64_t timeout_us,

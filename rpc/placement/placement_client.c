@@ -10,7 +10,7 @@
 
 #define TIMEOUT_MS_DEFAULT 1000u
 #define BACKOFF_MS_MAX_DEFAULT 500u
-#define STRANGER "a placement of another cluster answers at this address"
+#define STRANGER "a placement of another cluster answers at this address, or a copy of this one"
 
 /* ---- members ---- */
 

@@ -76,6 +76,7 @@ struct placement_identity {
     /* What the engine had synced at the first of the starts that placement has not accepted yet,
      * before anything was written; 0: it accepted the last one. */
     uint64_t opened_sequence;
+    uint64_t predecessor; /* the last incarnation that placement has accepted; 0: not recorded */
 };
 
 struct placement_uuid placement_uuid_new(void); /* random (getrandom) */

@@ -141,7 +141,11 @@ struct placement_roster {
     uint32_t calls[PLACEMENT_CLIENT_MEMBERS_MAX]; /* under way */
     uint64_t cluster_id;                          /* that the members belong to; 0: not known */
     bool confirmed;                               /* by an answer to this process */
-    placement_roster_fn *changed;                 /* NULL: nobody keeps the roster */
+    bool has_site;
+    uint64_t site;                              /* of that cluster */
+    bool of_site[PLACEMENT_CLIENT_MEMBERS_MAX]; /* it has answered for that site, or was named by it
+                                                 */
+    placement_roster_fn *changed;               /* NULL: nobody keeps the roster */
     void *ctx;
 };
 
@@ -207,6 +211,8 @@ uint32_t placement_client_choices(const struct placement_client *client); /* not
  * passed over. Where only given addresses are known, the caller gets even that one, to explain. */
 bool placement_client_hear_response(struct placement_client *client, uint32_t asked,
                                     struct slice response);
+/* False: the member at `asked` belongs to another copy of the cluster. */
+bool placement_client_hear_site(struct placement_client *client, uint32_t asked, uint64_t site);
 /* False: the text is no roster. The addresses borrow from it. */
 bool placement_roster_parse(struct slice text, uint64_t *ret_cluster_id,
                             struct slice *ret_addresses);

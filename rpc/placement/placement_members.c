@@ -116,34 +116,44 @@ static struct placement_member_status member_from_proto(const Flotilla__V1__Plac
         .fate = (enum placement_member_fate)from->fate,
         .alive = from->alive,
         .behind_entries = from->behind_known ? from->behind_entries : UINT64_MAX,
+        .durable_index = from->durable_index,
+        .incarnation = from->incarnation,
     };
+}
+
+enum status placement_read_members(struct arena *arena, struct slice response,
+                                   struct slice *ret_text, struct placement_member_list *ret_list) {
+    ProtobufCMessage *message = NULL;
+    enum status status = placement_client_read(
+        arena, &flotilla__v1__list_members_response__descriptor, response, &message, ret_text);
+    if (status) return status;
+    const Flotilla__V1__ListMembersResponse *answer = (const void *)message;
+    struct placement_member_status *members =
+        ARENA_NEW_ARRAY(arena, struct placement_member_status, answer->n_members);
+    for (size_t i = 0; i < answer->n_members; i++)
+        members[i] = member_from_proto(answer->members[i]);
+    *ret_list = (struct placement_member_list){.cluster_id = answer->cluster_id,
+                                               .self = answer->self,
+                                               .leader = answer->leader,
+                                               .serves = answer->serves,
+                                               .incarnation = answer->incarnation,
+                                               .site = answer->outcome ? answer->outcome->site : 0,
+                                               .applied_index = answer->applied_index,
+                                               .moved = answer->moved,
+                                               .count = (uint32_t)answer->n_members,
+                                               .members = members};
+    return STATUS_OK;
 }
 
 static enum placement_verdict on_members(void *ctx, enum status status, struct slice text,
                                          struct slice response, bool last) {
     struct member_question *question = ctx;
     struct arena arena;
-    ProtobufCMessage *message = NULL;
     struct placement_member_list list = {0};
     arena_init(&arena, 0);
-    if (!status)
-        status = placement_client_read(&arena, &flotilla__v1__list_members_response__descriptor,
-                                       response, &message, &text);
-    const Flotilla__V1__ListMembersResponse *answer = (const void *)message;
-    bool elsewhere = placement_ask_elsewhere(status) || (!status && !answer->serves);
+    if (!status) status = placement_read_members(&arena, response, &text, &list);
+    bool elsewhere = placement_ask_elsewhere(status) || (!status && !list.serves);
     if (!elsewhere || last) {
-        if (!status) {
-            struct placement_member_status *members =
-                ARENA_NEW_ARRAY(&arena, struct placement_member_status, answer->n_members);
-            for (size_t i = 0; i < answer->n_members; i++)
-                members[i] = member_from_proto(answer->members[i]);
-            list = (struct placement_member_list){.cluster_id = answer->cluster_id,
-                                                  .self = answer->self,
-                                                  .leader = answer->leader,
-                                                  .serves = answer->serves,
-                                                  .count = (uint32_t)answer->n_members,
-                                                  .members = members};
-        }
         question->listed(question->ctx, status, text, status ? NULL : &list);
         memory_free(question);
     }

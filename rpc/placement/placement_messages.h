@@ -18,6 +18,11 @@ Flotilla__V1__PlacementOutcome *placement_outcome_of(struct arena *arena,
                                                      const struct placement_driver *driver,
                                                      enum status status, struct slice text,
                                                      uint32_t retry_after_ms);
+/* A ListMembersResponse, and its outcome. The results borrow from the arena. */
+struct placement_member_list;
+enum status placement_read_members(struct arena *arena, struct slice response,
+                                   struct slice *ret_text,
+                                   struct placement_member_list *ret_list) MUST_CHECK;
 Flotilla__V1__PlacementOutcome__Code placement_code_from_status(enum status status);
 /* A missing outcome is OK, as proto3 has it; an unknown code is UNAVAILABLE. */
 enum status placement_status_from_code(Flotilla__V1__PlacementOutcome__Code code);

@@ -123,6 +123,7 @@ static void send_registration(struct placement_client *client) {
     request.node_id = client->identity.node_id;
     request.uuid = rpc_bytes_from_slice(slice_make(client->identity.uuid.bytes, 16));
     request.incarnation = client->incarnation;
+    request.predecessor = client->identity.predecessor;
     request.synced_sequence = client->identity.opened_sequence;
     request.address = client->advertise;
     struct buf version = {0};

@@ -155,6 +155,10 @@ static void on_grants(void *ctx, struct rpc_stream *stream, struct slice bytes) 
             refusal = grant;
             continue;
         }
+        if (!placement_client_hear_site(client, oracle->member, response->site)) {
+            rpc_stream_close(stream, RPC_UNAVAILABLE, "it belongs to another copy of the cluster");
+            return;
+        }
         uint32_t worker = (uint32_t)(grant->id & ((1u << WORKER_BITS) - 1));
         bool sound = false;
         if (!take_ask(oracle, worker, grant->id >> WORKER_BITS, grant, &sound)) continue;

@@ -3,7 +3,8 @@
  *
  * Given addresses stay for good. Any answer adds members; only the leading member's retires those
  * that have left. An address that was learned may come to belong to another cluster, so answers
- * count only if they carry the cluster id that came with the addresses.
+ * count only if they carry the cluster id that came with the addresses. Copies of a cluster
+ * share that id, and differ in their site.
  *
  * As text, for a restart:  cluster id in 16 hexadecimal digits ‖ ' ' ‖ addresses, comma-separated
  */
@@ -20,6 +21,7 @@
 #define MEMBERS 5U
 #define MEMBERS_CURRENT 6U
 #define CLUSTER_ID 7U
+#define SITE 8U
 
 #define CLUSTER_DIGITS 16U
 
@@ -63,7 +65,7 @@ void placement_client_add(struct placement_client *client, struct slice address)
     struct rpc_client *former = client->members[at];
     client->members[at] = rpc_client_new(client->loop, text);
     rpc_client_expect(client->members[at], "placement");
-    client->roster.retired[at] = false;
+    client->roster.retired[at] = client->roster.of_site[at] = false;
     client->cursor.failed_us[at] = client->oracle.cursor.failed_us[at] = 0;
     if (at == client->member_count) client->member_count++;
     rpc_client_free(former);
@@ -153,6 +155,7 @@ struct news {
     struct slice leader, members;
     bool current;
     uint64_t cluster_id; /* 0: not formed yet, or an older program */
+    uint64_t site;
 };
 
 static struct news read_news(struct slice response) {
@@ -169,6 +172,7 @@ static struct news read_news(struct slice response) {
         } else {
             if (field.number == MEMBERS_CURRENT) news.current = field.value != 0;
             if (field.number == CLUSTER_ID) news.cluster_id = field.value;
+            if (field.number == SITE) news.site = field.value;
         }
     }
     return news;
@@ -186,9 +190,20 @@ static bool take_cluster_id(struct placement_client *client, uint32_t asked, uin
     return true;
 }
 
+/* Only an address that led to this client's own placement can tell it that placement has moved. */
+bool placement_client_hear_site(struct placement_client *client, uint32_t asked, uint64_t site) {
+    struct placement_roster *roster = &client->roster;
+    if (roster->has_site && site != roster->site && !roster->of_site[asked]) return false;
+    roster->site = site;
+    roster->has_site = roster->of_site[asked] = true;
+    return true;
+}
+
 static void take_members(struct placement_client *client, uint32_t asked, const struct news *news) {
     /* A lone member is the one that has just answered, under whatever name. */
     if (memchr(news->members.data, ',', news->members.len)) learn_all(client, news->members);
+    for (uint32_t at = 0; at < client->member_count; at++)
+        if (lists(news->members, address_at(client, at))) client->roster.of_site[at] = true;
     if (!news->current) return;
     retire_all_but(client, news->members);
     client->roster.retired[asked] = false;
@@ -201,6 +216,7 @@ bool placement_client_hear_response(struct placement_client *client, uint32_t as
     if (news.cluster_id && !take_cluster_id(client, asked, news.cluster_id))
         return asked < client->roster.given_count &&
                placement_client_choices(client) == client->roster.given_count;
+    if (news.cluster_id && !placement_client_hear_site(client, asked, news.site)) return false;
     if (news.cluster_id && news.members.len > 0) take_members(client, asked, &news);
     placement_client_hear_leader(client, &client->cursor, news.leader);
     client->answers += news.current;

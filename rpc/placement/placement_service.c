@@ -56,6 +56,7 @@ Flotilla__V1__PlacementOutcome *placement_outcome_of(struct arena *arena,
     struct buf members = {0};
     bool current;
     outcome->cluster_id = placement_driver_roster(driver, &members, &current);
+    outcome->site = placement_driver_site(driver);
     outcome->members = arena_copy_text(arena, slice_from_buf(&members));
     /* A caller that is refused may belong to another cluster, and must not keep these members. */
     outcome->members_current = current && status == STATUS_OK;
@@ -112,6 +113,7 @@ static void serve_register(void *ctx, struct rpc_call *call, struct slice bytes)
         .cluster_id = message->cluster_id,
         .node_id = message->node_id,
         .incarnation = message->incarnation,
+        .predecessor = message->predecessor,
         .synced_sequence = message->synced_sequence,
         .address = slice_from_text(message->address),
         .version = slice_from_text(message->version),
@@ -548,6 +550,7 @@ static void send_grants(struct placement_service *service) {
         struct timestamp_stream *stream = CONTAINER_OF(node, struct timestamp_stream, in_granted);
         arena_reset(&service->arena);
         Flotilla__V1__TimestampResponse response = FLOTILLA__V1__TIMESTAMP_RESPONSE__INIT;
+        response.site = placement_driver_site(service->driver);
         response.n_grants = stream->grant_count;
         /* All are refused for that, or none is. */
         if (stream->grants[0].code == FLOTILLA__V1__PLACEMENT_OUTCOME__CODE__NOT_LEADER)
