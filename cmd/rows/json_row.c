@@ -33,7 +33,7 @@ static size_t skip_blanks(struct slice line, size_t at) {
 }
 
 /* cJSON's strings end at a zero, and it reads \u with anything but four digits as one. */
-static enum status check_escapes(struct slice line, struct buf *error) {
+static enum status check_escapes(struct slice line, bool zero_allowed, struct buf *error) {
     for (size_t at = 0; at + 1 < line.len; at++) {
         if (line.data[at] != '\\' || line.data[++at] != 'u') continue;
         const uint8_t *digits = line.data + at + 1;
@@ -42,14 +42,15 @@ static enum status check_escapes(struct slice line, struct buf *error) {
             count++;
         if (count < 4)
             return refuse(error, "\\u needs four hexadecimal digits; a backslash is \\\\");
-        if (memcmp(digits, "0000", 4) == 0)
+        if (!zero_allowed && memcmp(digits, "0000", 4) == 0)
             return refuse(error,
                           "text cannot hold \\u0000; give the bytes as key_hex or value_hex");
     }
     return STATUS_OK;
 }
 
-static enum status parse_object(struct slice line, struct buf *error, cJSON **ret_object) {
+static enum status parse_object(struct slice line, bool zero_allowed, struct buf *error,
+                                cJSON **ret_object) {
     size_t first = skip_blanks(line, 0);
     if (first == line.len) return STATUS_NOT_FOUND;
     if (!json_is_text(line))
@@ -59,7 +60,7 @@ static enum status parse_object(struct slice line, struct buf *error, cJSON **re
         return refuse(error, "it begins an array, but " ONE_OBJECT "; `jq -c '.[]'` converts it");
     if (line.data[first] != '{')
         return refuse(error, "it is not a JSON object; " EXPECTED ", or give --format csv or tsv");
-    if (check_escapes(line, error) != STATUS_OK) return STATUS_INVALID;
+    if (check_escapes(line, zero_allowed, error) != STATUS_OK) return STATUS_INVALID;
     const char *text = (const char *)line.data, *end = text;
     cJSON *object = cJSON_ParseWithLengthOpts(text, line.len, &end, false);
     size_t stop = (size_t)(end - text);
@@ -161,7 +162,7 @@ enum status json_row_check(const struct json_row *row, struct buf *error) {
 enum status json_row_parse(struct slice line, struct json_row *row, struct buf *error) {
     struct field key = {"key", "key_hex", &row->key}, value = {"value", "value_hex", &row->value};
     cJSON *object;
-    enum status status = parse_object(line, error, &object);
+    enum status status = parse_object(line, false, error, &object);
     if (status != STATUS_OK) return status;
     size_t index = 0;
     for (const cJSON *member = object->child; member && status == STATUS_OK;
@@ -191,8 +192,9 @@ static enum status take_field(struct slice line, const cJSON *object, const char
     for (const cJSON *member = object->child; member; member = member->next, index++) {
         if (strcmp(member->string, name) != 0 || ++found > 1) continue;
         bool is_text = cJSON_IsString(member);
-        struct slice text =
-            is_text ? slice_from_text(member->valuestring) : source_of_member(line, index);
+        struct slice source = source_of_member(line, index);
+        if (is_text && check_escapes(source, false, error) != STATUS_OK) return STATUS_INVALID;
+        struct slice text = is_text ? slice_from_text(member->valuestring) : source;
         may_be_key = is_text || whole_number(text).len > 0;
         buf_assign(bytes, text);
     }
@@ -212,7 +214,7 @@ static enum status take_field(struct slice line, const cJSON *object, const char
 enum status json_row_parse_document(struct slice line, struct json_fields fields,
                                     struct json_row *row, struct buf *error) {
     cJSON *object;
-    enum status status = parse_object(line, error, &object);
+    enum status status = parse_object(line, true, error, &object);
     if (status != STATUS_OK) return status;
     status = take_field(line, object, fields.key ? fields.key : "key", true, &row->key, error);
     if (!fields.value)

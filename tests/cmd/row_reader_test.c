@@ -234,6 +234,7 @@ Test(row_reader, refuses_documents_without_one_clear_key) {
     refuses(&by_id, "{\"id\":1}\n{\"a\":{\"id\":2}}", "1={\"id\":1}|line 2:", "has no \"id\"");
     refuses(&by_id, "{\"id\":1,\"id\":2}", "line 1:", "more than once");
     refuses(&by_id, "{\"id\":1e3}", "line 1:", "whole number");
+    refuses(&by_id, "{\"id\":\"a\\u0000b\"}", "line 1:", "cannot hold");
     refuses(&by_id, "{\"id\":null}", "line 1:", "whole number");
     refuses(&by_id, "[{\"id\":1}]", "line 1:", "jq -c");
     refuses(&by_id, "{\n  \"id\": 1\n}", "line 1:", "jq -c");
@@ -249,9 +250,14 @@ Test(row_reader, keeps_reading_keys_and_values_as_rows) {
 }
 
 static void append_random_json(struct prng *prng, uint32_t depth, struct buf *out) {
-    static const char *const leaves[] = {
-        "1.10",         "-0", "1E400", "null", "[ ]", "18446744073709551617", "[\"\\\"},:\\\\\"]",
-        "[\"\\u00e9\"]"};
+    static const char *const leaves[] = {"1.10",
+                                         "-0",
+                                         "1E400",
+                                         "null",
+                                         "[ ]",
+                                         "18446744073709551617",
+                                         "[\"\\\"},:\\\\\"]",
+                                         "[\"\\u00e9\\u0000\"]"};
     if (depth == 0 || prng_below(prng, 3) == 0) {
         buf_printf(out, "%s", leaves[prng_below(prng, sizeof(leaves) / sizeof(leaves[0]))]);
         return;
