@@ -57,7 +57,8 @@ static void create(struct range_worker *worker, const struct range_descriptor *d
                                           .descriptor = *descriptor,
                                           .conf = range_conf_from_descriptor(descriptor)};
     /* Only unsafe recovery creates a range in a later epoch, and it asks until the range exists. */
-    bool replaces = descriptor->epoch.span_version > 1 && descriptor->replica_count == 1;
+    bool replaces = descriptor->epoch.span_version > 1 && descriptor->replica_count == 1 &&
+                    atomic_load(&worker->store->fence->count) > 0;
     struct range_state *state = &record.range_state;
     if (replaces && !range_unsafe_recovery_history_ts(worker, &state->history_ts)) return;
     range_snapshot_drop_birth(worker, descriptor->range_id);

@@ -438,6 +438,9 @@ Test(range_change_rules, a_removal_during_a_disk_write_is_not_taken_for_durable)
 
 static void fence(uint64_t node) {
     cr_assert_eq(range_fence_add(solo.store->fence, solo.engine, node), STATUS_OK);
+    uint64_t history_ts; /* so that no step has to wait for the oracle */
+    if (!range_unsafe_recovery_history_ts(range_store_worker(solo.store, 0), &history_ts))
+        script_run();
     solo.silent[node] = true;
 }
 

@@ -598,6 +598,7 @@ Test(range_unsafe, keys_without_a_survivor_get_one_empty_range) {
     lose_all_but(4);
     cr_assert_not(take_steps());
     cr_assert_eq(steps[0].verdict, RANGE_UNSAFE_GAP);
+    fence();
     for (int round = 0; round < 4; round++) { /* each worker first asks the oracle */
         ask(4, steps[0].request);
         ask(4, steps[0].request);
@@ -605,6 +606,7 @@ Test(range_unsafe, keys_without_a_survivor_get_one_empty_range) {
     }
     recover();
     cr_assert_eq(survivors.count, 1);
+    cr_assert_gt(replica_on(4, steps[0].descriptor->range_id)->range_state.history_ts, 0);
     expect_served(2, 0);
     cluster_free(cluster);
 }
