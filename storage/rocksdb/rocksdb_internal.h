@@ -50,6 +50,7 @@ struct storage_rocksdb_synced {
     uint64_t first_log;     /* of the last life */
     uint64_t life_sequence; /* the last number before that log's records */
     uint64_t sequence;      /* everything up to here is synced */
+    bool dirty;             /* the file has changed since it was synced */
 };
 
 #define STORAGE_ROCKSDB_RECLAIMS_MAX 1024u
@@ -239,11 +240,21 @@ struct storage_rocksdb_wal_bounds {
 #define STORAGE_ROCKSDB_NOTE_INSTALLING "flotilla installs a file"
 #define STORAGE_ROCKSDB_NOTE_INSTALLED "flotilla installed a file"
 
-/* Reads all needed logs. OK: complete, but for a tail that a power cut left unfinished
- * (`ret_torn`). CORRUPTION or IO: `reason` says what is wrong with which log. */
+/* What a power cut has left behind the last synced write. */
+struct storage_rocksdb_wal_end {
+    bool torn;                   /* a log ends early */
+    uint64_t first_stranded_log; /* it and all later ones follow lost writes; 0: none does */
+};
+
+/* Reads all needed logs. OK: they have all that was synced. CORRUPTION or IO: `reason` says what is
+ * wrong with which log. */
 enum status storage_rocksdb_wal_judge(const char *directory,
                                       const struct storage_rocksdb_wal_bounds *bounds,
-                                      struct buf *reason, bool *ret_torn) MUST_CHECK;
+                                      struct buf *reason,
+                                      struct storage_rocksdb_wal_end *ret_end) MUST_CHECK;
+/* Empties that log and all later ones, durably. IO: `reason` says why. */
+enum status storage_rocksdb_wal_discard(const char *directory, uint64_t first_log,
+                                        struct buf *reason) MUST_CHECK;
 /* 0 when there is none. -1 with errno. */
 int storage_rocksdb_wal_newest(const char *directory, uint64_t *ret_number) MUST_CHECK;
 
@@ -259,6 +270,8 @@ enum status storage_rocksdb_synced_check(struct storage_rocksdb *engine, bool re
 enum status storage_rocksdb_synced_start(struct storage_rocksdb *engine) MUST_CHECK;
 /* Writes down how far the database is synced; to be called before that is acknowledged. */
 enum status storage_rocksdb_synced_note(struct storage_rocksdb *engine) MUST_CHECK;
+/* Syncs what was written down. A failure stops all writes. */
+void storage_rocksdb_synced_persist(struct storage_rocksdb *engine);
 void storage_rocksdb_synced_stop(struct storage_rocksdb *engine);
 
 /* ---- rocksdb_options.c ---- */

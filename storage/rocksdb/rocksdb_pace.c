@@ -130,6 +130,7 @@ static void *run(void *ctx) {
     struct storage_rocksdb_pace *pace = &engine->pace;
     struct storage_trash *trash = NULL;
     do {
+        storage_rocksdb_synced_persist(engine);
         bool room = has_room(engine), backlog = has_backlog(engine);
         atomic_store(&pace->limited, room && !backlog);
         /* Concurrent compactions can overlook what is left (storage/patches/README.md). */

@@ -3,8 +3,9 @@
  *
  * A write-ahead log whose newest file is gone, or was cut between two records, replays without a
  * word: it just ends earlier. So the file SYNCED says up to which sequence number writes were
- * synced. It is written after each sync, before that is acknowledged, and not synced itself: what
- * it says is true at every instant, and after a power cut it may say less than it could.
+ * synced. It is written after each sync, before that is acknowledged. What it says is true at every
+ * instant. It is itself synced only in the background, about twice a second, so after a power cut
+ * it may say less than it could.
  *
  *   SYNCED = "FLOTSYNC" (8) ‖ version (4, LE): 1 ‖ opening (4, LE): 0 or 1 ‖ first log (8, LE)
  *            ‖ life sequence (8, LE) ‖ synced sequence (8, LE) ‖ checksum64 of all before (8, LE)
@@ -193,10 +194,15 @@ enum status storage_rocksdb_synced_check(struct storage_rocksdb *engine, bool re
         return STATUS_OK;
     enum status status = read_record(engine, read_only, reason);
     struct storage_rocksdb_wal_bounds bounds = {0};
+    struct storage_rocksdb_wal_end end = {0};
     if (status == STATUS_OK && record->found) status = find_bounds(engine, &bounds, reason);
     if (status == STATUS_OK)
-        status = storage_rocksdb_wal_judge(engine->directory, &bounds, reason, ret_torn);
+        status = storage_rocksdb_wal_judge(engine->directory, &bounds, reason, &end);
+    *ret_torn = end.torn;
     if (status != STATUS_OK || read_only || !record->found) return status;
+    if (end.first_stranded_log)
+        status = storage_rocksdb_wal_discard(engine->directory, end.first_stranded_log, reason);
+    if (status != STATUS_OK) return status;
     record->opening = true;
     return write_durably(record, reason);
 }
@@ -237,6 +243,7 @@ enum status storage_rocksdb_synced_note(struct storage_rocksdb *engine) {
     uint64_t sequence = storage_rocksdb_synced_sequence(&engine->base);
     if (sequence > record->sequence) {
         record->sequence = sequence; /* a failure stops all writes: it is not tried again */
+        record->dirty = true;
         status = write_record(record, &reason);
     }
     mutex_unlock(&record->mutex);
@@ -244,6 +251,19 @@ enum status storage_rocksdb_synced_note(struct storage_rocksdb *engine) {
         status = storage_rocksdb_stop_writes(engine, status, buf_text(&reason));
     buf_done(&reason);
     return status;
+}
+
+void storage_rocksdb_synced_persist(struct storage_rocksdb *engine) {
+    struct storage_rocksdb_synced *record = &engine->synced_record;
+    mutex_lock(&record->mutex);
+    bool dirty = record->dirty;
+    record->dirty = false;
+    mutex_unlock(&record->mutex);
+    if (!dirty || fdatasync(record->fd) == 0) return;
+    struct buf reason = {0};
+    enum status status = system_error(&reason, "sync");
+    (void)storage_rocksdb_stop_writes(engine, status, buf_text(&reason)); /* the next write fails */
+    buf_done(&reason);
 }
 
 void storage_rocksdb_synced_stop(struct storage_rocksdb *engine) {

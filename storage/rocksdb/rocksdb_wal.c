@@ -24,7 +24,12 @@
  * good ones without its last. The verdict is "torn" when no valid fragment stands behind the cut in
  * its file, and a later log begins with the very next number. A power cut that wrote unsynced
  * blocks out of order may look like damage; refusing is the safe side, and the window is what was
- * written since the last sync. */
+ * written since the last sync.
+ *
+ * RocksDB begins a new log without syncing the old one, so a power cut can lose the end of the old
+ * log and keep the new one. A sync covers all older logs first: if the first lost write was not
+ * synced, no later one was. The logs behind it are "stranded". RocksDB would replay them over the
+ * hole, so they are emptied first. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -38,6 +43,7 @@
 #include <unistd.h>
 
 #include "base/codec.h"
+#include "base/log.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 
 #define BLOCK_BYTES 32768u
@@ -117,8 +123,8 @@ struct judgement {
     struct buf *reason; /* gets the first fault; stays empty while there is none */
     const char *name;   /* of the log that is read */
     struct buf record;
-    bool torn; /* the log before, or this one, ended early */
-    bool any_torn;
+    struct storage_rocksdb_wal_end end;
+    uint64_t new_log;     /* the number of the log that is read, until its first record; then 0 */
     bool any_records;     /* in a log that was read */
     bool expects;         /* `expected` is known */
     uint64_t expected;    /* the sequence number of the next record */
@@ -192,6 +198,15 @@ static void judge_gap(struct judgement *judgement, uint64_t sequence) {
                    judgement->name, sequence, judgement->expected);
 }
 
+/* Whether a log that begins with `sequence` follows lost writes that were never synced. A table
+ * with a later number speaks against that: a flush syncs the logs first, and an installed file
+ * leaves a gap although nothing is lost. */
+static bool is_stranded(const struct judgement *judgement, uint64_t sequence) {
+    return judgement->expects && sequence > judgement->expected &&
+           judgement->expected > judgement->bounds->synced_sequence &&
+           judgement->expected > judgement->bounds->flushed_sequence;
+}
+
 static void judge_record(struct judgement *judgement) {
     struct decoder decoder = decoder_make(slice_from_buf(&judgement->record));
     uint64_t sequence = decode_u64(&decoder);
@@ -199,6 +214,12 @@ static void judge_record(struct judgement *judgement) {
     /* RocksDB begins a log with an empty record after a torn one, and numbers it behind the last
      * record that it read: an installed file may have taken that number. */
     if (count == 0 && decoder_left(&decoder) == 0 && !decoder.failed) return;
+    if (judgement->new_log && is_stranded(judgement, sequence)) {
+        judgement->end.torn = true;
+        judgement->end.first_stranded_log = judgement->new_log;
+        return;
+    }
+    judgement->new_log = 0;
     if (judgement->expects && sequence < judgement->expected)
         fault(judgement,
               "write-ahead log %s holds write %" PRIu64 " behind write %" PRIu64
@@ -218,7 +239,7 @@ static void judge_record(struct judgement *judgement) {
 static size_t judge_fragments(struct judgement *judgement, struct slice file, bool *ret_inside) {
     size_t at = 0;
     bool inside = false;
-    while (at < file.len) {
+    while (at < file.len && !judgement->end.first_stranded_log) {
         if (block_end(at) - at < HEADER_BYTES) {
             at = block_end(at);
             continue;
@@ -243,13 +264,13 @@ static size_t judge_fragments(struct judgement *judgement, struct slice file, bo
 static void judge_file(struct judgement *judgement, struct slice file) {
     bool chained = judgement->bounds->chained;
     /* Without numbers that are known to be complete, nothing may follow a torn log. */
-    if (!chained && judgement->torn && fragment_at(&judgement->table, file, 0))
+    if (!chained && judgement->end.torn && fragment_at(&judgement->table, file, 0))
         fault(judgement, "write-ahead log %s follows one that ends early", judgement->name);
     if (!chained) judgement->expects = false;
     bool inside = false;
     size_t valid = judge_fragments(judgement, file, &inside);
-    if (valid == file.len && !inside) return;
-    judgement->torn = judgement->any_torn = true;
+    if (judgement->end.first_stranded_log || (valid == file.len && !inside)) return;
+    judgement->end.torn = true;
     if (any_valid_behind(&judgement->table, file, valid))
         fault(judgement, "write-ahead log %s is damaged at byte %zu, in front of writes",
               judgement->name, valid);
@@ -304,6 +325,36 @@ int storage_rocksdb_wal_newest(const char *directory, uint64_t *ret_number) {
     return 0;
 }
 
+static enum status empty_log(const char *directory, const char *name, struct buf *reason) {
+    struct buf path = {0};
+    buf_printf(&path, "%s/%s", directory, name);
+    int fd = open(buf_text(&path), O_WRONLY | O_TRUNC | O_CLOEXEC);
+    bool emptied = fd >= 0 && fsync(fd) == 0;
+    if (emptied)
+        log_warn("storage_log_discarded", "file=%s reason=\"follows lost unsynced writes\"", name);
+    else
+        buf_printf(reason, "empty the write-ahead log %s: %s", name, strerror(errno));
+    if (fd >= 0) (void)close(fd); /* the sync has reported any error */
+    buf_done(&path);
+    return emptied ? STATUS_OK : STATUS_IO;
+}
+
+/* The newest goes first, so that the next open finds the same hole if this one is interrupted. */
+enum status storage_rocksdb_wal_discard(const char *directory, uint64_t first_log,
+                                        struct buf *reason) {
+    struct dirent **logs = NULL;
+    int count = scandir(directory, &logs, only_logs, by_number);
+    if (count < 0) {
+        buf_printf(reason, "list the write-ahead logs: %s", strerror(errno));
+        return STATUS_IO;
+    }
+    enum status status = STATUS_OK;
+    for (int i = count - 1; i >= 0 && number_of(logs[i]) >= first_log && status == STATUS_OK; i--)
+        status = empty_log(directory, logs[i]->d_name, reason);
+    free_list(logs, count);
+    return status;
+}
+
 /* The ends of the chain, once all logs are read. */
 static void judge_ends(struct judgement *judgement) {
     const struct storage_rocksdb_wal_bounds *bounds = judgement->bounds;
@@ -323,7 +374,7 @@ static int judge_logs(struct judgement *judgement, const char *directory, struct
     struct buf path = {0};
     int result = 0;
     bool first_seen = false;
-    for (int i = 0; i < count && result == 0; i++) {
+    for (int i = 0; i < count && result == 0 && !judgement->end.first_stranded_log; i++) {
         uint64_t number = number_of(logs[i]);
         if (number < bounds->first_log) continue;
         /* The first one that is needed knows where the chain begins, so it must be there, and hold
@@ -332,6 +383,7 @@ static int judge_logs(struct judgement *judgement, const char *directory, struct
         bool was_empty = first_seen && !judgement->any_records;
         first_seen = true;
         judgement->name = logs[i]->d_name;
+        judgement->new_log = number;
         buf_clear(&path);
         buf_printf(&path, "%s/%s", directory, logs[i]->d_name);
         result = judge_path(judgement, buf_text(&path));
@@ -347,7 +399,7 @@ static int judge_logs(struct judgement *judgement, const char *directory, struct
 
 enum status storage_rocksdb_wal_judge(const char *directory,
                                       const struct storage_rocksdb_wal_bounds *bounds,
-                                      struct buf *reason, bool *ret_torn) {
+                                      struct buf *reason, struct storage_rocksdb_wal_end *ret_end) {
     struct judgement judgement = {.bounds = bounds,
                                   .reason = reason,
                                   .expects = bounds->begins,
@@ -362,7 +414,7 @@ enum status storage_rocksdb_wal_judge(const char *directory,
     } else {
         if (bounds->chained) judge_ends(&judgement);
         if (reason->len > 0) status = STATUS_CORRUPTION;
-        *ret_torn = judgement.any_torn;
+        *ret_end = judgement.end;
     }
     free_list(logs, count);
     buf_done(&judgement.record);

@@ -21,7 +21,7 @@
 #define WRITES (3 * WRITES_PER_LOG + 5) /* four logs; the next one would start a flush */
 #define LOGS 4
 
-static void write_rows(struct storage_engine *engine, unsigned count) {
+static void write_partly_synced(struct storage_engine *engine, unsigned count, unsigned synced) {
     static uint8_t value[VALUE_BYTES];
     struct storage_batch *batch = storage_batch_new(engine);
     for (unsigned i = 0; i < count; i++) {
@@ -29,9 +29,14 @@ static void write_rows(struct storage_engine *engine, unsigned count) {
         snprintf(key, sizeof(key), "row%06u", i);
         storage_batch_clear(batch);
         storage_batch_put(batch, STORAGE_DATA, TEXT(key), slice_make(value, sizeof(value)));
-        CHILD_CHECK(storage_write(engine, batch, STORAGE_SYNCED) == STATUS_OK);
+        enum storage_durability durability = i < synced ? STORAGE_SYNCED : STORAGE_BUFFERED;
+        CHILD_CHECK(storage_write(engine, batch, durability) == STATUS_OK);
     }
     storage_batch_free(batch);
+}
+
+static void write_rows(struct storage_engine *engine, unsigned count) {
+    write_partly_synced(engine, count, count);
 }
 
 static int only_logs(const struct dirent *entry) {
@@ -267,6 +272,89 @@ Test(rocksdb_wal, hole_is_refused_with_the_way_out, .timeout = 240) {
         }
         remove_tree(directory);
     }
+}
+
+/* ---- a power cut at the change to a new log ---- */
+
+#define ROWS_BEFORE_MIDDLE_CUT (WRITES_PER_LOG + WRITES_PER_LOG / 2)
+
+struct log_switch {
+    enum damage damage;
+    unsigned kept; /* rows in front of the hole */
+    bool torn;     /* the cut is inside a record */
+    unsigned synced;
+    bool flushes; /* another family, after the rows */
+    char directory[64];
+};
+
+static int switch_logs_and_die(void *ctx) {
+    const struct log_switch *trial = ctx;
+    struct storage_engine *engine = child_open_buffered(trial->directory, WRITE_BUFFER_BYTES);
+    write_partly_synced(engine, trial->flushes ? WRITES - WRITES_PER_LOG : WRITES, trial->synced);
+    if (trial->flushes) {
+        struct storage_batch *batch = storage_batch_new(engine);
+        storage_batch_put(batch, STORAGE_LOCK, TEXT("later"), TEXT("1"));
+        CHILD_CHECK(storage_write(engine, batch, STORAGE_BUFFERED) == STATUS_OK);
+        CHILD_CHECK(storage_rocksdb_flush(storage_rocksdb_of(engine), STORAGE_LOCK, true) ==
+                    STATUS_OK);
+    }
+    raise(SIGKILL);
+    return 1;
+}
+
+static int find_kept_rows(void *ctx) {
+    const struct log_switch *trial = ctx;
+    struct storage_engine *engine = child_open(trial->directory);
+    struct buf value = {0};
+    for (unsigned i = 0; i < WRITES; i++) {
+        char key[32];
+        snprintf(key, sizeof(key), "row%06u", i);
+        CHILD_CHECK(storage_get(engine, NULL, STORAGE_DATA, TEXT(key), &value) ==
+                    (i < trial->kept ? STATUS_OK : STATUS_NOT_FOUND));
+    }
+    buf_done(&value);
+    write_rows(engine, 1);
+    storage_close(engine);
+    return 0;
+}
+
+static void expect_after_cut(struct log_switch *trial, enum status expected) {
+    struct logs logs;
+    scratch_directory(trial->directory);
+    cr_assert_eq(child_run(switch_logs_and_die, trial), 128 + SIGKILL);
+    list_logs(trial->directory, &logs);
+    do_damage(&logs, trial->damage);
+    if (trial->torn) cr_assert_eq(truncate(logs.paths[1], size_of(logs.paths[1]) - 100), 0);
+    struct opening opening = {{.directory = trial->directory, .read_only_check = true}, {NULL}};
+    cr_assert_eq(child_run(try_open, &opening), -expected, "damage %d", trial->damage);
+    opening.config.read_only_check = false;
+    if (expected != STATUS_OK) cr_assert_eq(child_run(try_open, &opening), -expected);
+    cr_assert_gt(size_of(logs.paths[2]), 0, "neither a look nor a refusal changes a log");
+    for (int times = 0; expected == STATUS_OK && times < 2; times++)
+        cr_assert_eq(child_run(find_kept_rows, trial), 0, "damage %d", trial->damage);
+    remove_tree(trial->directory);
+}
+
+/* Later logs have reached the disk, and the end of an older one has not. The engine opens with the
+ * writes in front of the hole and no others, unless even one of the lost writes was synced. */
+Test(rocksdb_wal, hole_behind_the_last_sync_ends_the_log, .timeout = 240) {
+    struct log_switch trials[] = {{MIDDLE_CUT, ROWS_BEFORE_MIDDLE_CUT},
+                                  {MIDDLE_CUT, ROWS_BEFORE_MIDDLE_CUT - 1, .torn = true},
+                                  {MIDDLE_EMPTIED, WRITES_PER_LOG},
+                                  {MIDDLE_REMOVED, WRITES_PER_LOG},
+                                  {MIDDLE_ZEROED, WRITES_PER_LOG}};
+    for (size_t i = 0; i < sizeof(trials) / sizeof(trials[0]); i++) {
+        trials[i].synced = trials[i].kept;
+        expect_after_cut(&trials[i], STATUS_OK);
+        trials[i].synced++;
+        expect_after_cut(&trials[i], STATUS_CORRUPTION);
+    }
+}
+
+/* A flush syncs the logs, although the file SYNCED does not hear of it. */
+Test(rocksdb_wal, hole_in_front_of_a_table_is_refused, .timeout = 60) {
+    struct log_switch trial = {MIDDLE_CUT, .synced = 1, .flushes = true};
+    expect_after_cut(&trial, STATUS_CORRUPTION);
 }
 
 /* Cuts the first file whose name begins and ends so to `kept` bytes; 0: removes it. */
