@@ -585,6 +585,33 @@ Test(range_unsafe, lost_nodes_are_not_heard_even_after_a_restart) {
     finish(1);
 }
 
+static enum range_reply_code watch_from_now(void) {
+    const struct range_watch_question question = {.position.after = RANGE_WATCH_FROM_NOW};
+    const struct range_descriptor *range = &replica_on(1, 1)->descriptor;
+    const struct range_request watch = {.kind = RANGE_WATCH,
+                                        .range_id = 1,
+                                        .epoch = range->epoch,
+                                        .end = slice_from_buf(&range->end),
+                                        .watch = &question};
+    struct cluster_call *call = cluster_send(cluster, 1, &watch);
+    cr_assert(cluster_await(cluster, call, SECOND));
+    enum range_reply_code code = call->reply.code;
+    cluster_call_free(cluster, call);
+    return code;
+}
+
+/* The range cannot tell whether it has its majority only because a forced leader committed it. */
+Test(range_unsafe, watches_wait_while_a_lost_replica_is_listed) {
+    start(1);
+    lose(3);
+    fence();
+    cr_assert_eq(watch_from_now(), RANGE_REPLY_BUSY);
+    recover();
+    cr_assert_eq(watch_from_now(), RANGE_REPLY_OK);
+    cr_assert_eq(replica_on(1, 1)->range_state.history_ts, 0);
+    finish(1);
+}
+
 Test(range_unsafe, a_majority_is_not_forced) {
     start(1);
     lose(1);
