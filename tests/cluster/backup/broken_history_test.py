@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""An unsafe recovery or a restore reaches every watch, feed and backup that may have lost writes."""
+"""A restore or unsafe recovery reaches every watch, feed and backup that may have lost writes."""
 
 # Takes about 20 s.
 
