@@ -21,6 +21,7 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
   'clients/transactions.c',
   'clients/watchers.c',
   'clients/workloads.c',
+  'faults/copies.c',
   'faults/crash_points.c',
   'faults/detours.c',
   'faults/full.c',

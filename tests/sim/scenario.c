@@ -44,6 +44,7 @@ struct scenario {
     bool plans;           /* placement moves replicas and leaders; nodes come and go for good */
     bool commands;        /* admin commands fail midway */
     bool spikes;          /* all disks are slow at once */
+    bool copies;          /* copies of the cluster are started */
     bool unfit;           /* a node half fails */
     bool large;           /* in every seventh seed: 24 to 48 ranges on 6 to 9 nodes */
     enum sim_programs_kind programs;
@@ -163,6 +164,10 @@ static const struct scenario scenarios[] = {
     {.name = "commands",
      .what = "each admin command's target or leader dies or pauses midway; service is demanded",
      .commands = true},
+    {.name = "copies",
+     .what = "copies of all directories start at other addresses, and their nodes at the original",
+     .faults = NETWORK | MACHINES | BIT(PLACEMENT),
+     .copies = true},
     {.name = "fitness",
      .what = "placement plans while one disk is full, one link is lossy, or all links are",
      .unfit = true},
@@ -563,6 +568,7 @@ void sim_config_make(struct sim *sim) {
     if (scenario->plans) choose_fates(sim);
     if (scenario->commands) choose_commands(sim);
     if (scenario->spikes) sim_spikes_configure(sim);
+    config->copies = scenario->copies;
     if (scenario->unfit) choose_unfit(sim);
     if (scenario->members) choose_member_changes(sim, scenario);
 }

@@ -22,6 +22,7 @@
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/clients/transactions.h"
 #include "tests/sim/etcd/etcd.h"
+#include "tests/sim/faults/copies.h"
 #include "tests/sim/faults/full.h"
 #include "tests/sim/faults/spikes.h"
 #include "tests/sim/faults/unfit.h"
@@ -355,6 +356,8 @@ static void run_phases(struct sim *sim, struct sim_result *ret_result) {
         sim_spikes_run(sim);
     else if (sim->config.unfit)
         sim_unfit_run(sim);
+    else if (sim->config.copies)
+        sim_copies_run(sim);
     else
         hurt(sim);
 

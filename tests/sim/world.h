@@ -112,6 +112,7 @@ struct sim_body {
     uint64_t wall_ms;      /* HEARTBEAT */
     uint64_t book_version; /* HEARTBEAT, HEARTBEAT_ANSWER */
     uint32_t address;      /* REGISTER */
+    uint64_t predecessor;  /* REGISTER */
     uint32_t worker;
     uint32_t next_heartbeat_ms;
     uint32_t report_count, refusal_count; /* HEARTBEAT */
@@ -253,6 +254,7 @@ struct sim_node {
     /* On disk since the first start: */
     struct placement_uuid uuid;
     uint64_t cluster_id, node_id; /* 0: not registered yet */
+    uint64_t accepted;            /* the last incarnation that was; 0: not recorded */
     uint32_t address;             /* 0: none yet */
     bool moves;                   /* with the next start, to another one */
     /* Of the process: */
@@ -369,6 +371,7 @@ enum sim_programs_kind {
 
 struct sim_config {
     enum sim_programs_kind programs; /* who starts those of programs.h */
+    bool copies;                     /* copies of the cluster are started */
     bool unfit;                      /* a node half fails, and nothing else is hurt */
     bool commands;                   /* admin commands fail midway, and nothing else is hurt */
     bool faultless;                  /* nothing is hurt at random */

@@ -242,6 +242,7 @@ static void receive_registration(struct sim_member *member, const struct sim_mes
     struct placement_register_request request = {.cluster_id = message->body->cluster_id,
                                                  .node_id = message->body->node_id,
                                                  .incarnation = message->body->incarnation,
+                                                 .predecessor = message->body->predecessor,
                                                  .synced_sequence = message->body->number};
     struct buf version = {0};
     request.range_version = placement_program_announce(

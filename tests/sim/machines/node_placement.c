@@ -20,7 +20,7 @@ uint32_t sim_next_member(struct sim *sim, uint32_t member) {
 
 /* ---- asking ---- */
 
-/* A host counts the starts of its process, and nobody makes copies of its disk. */
+/* A host counts the starts of its process. */
 static uint64_t incarnation(const struct sim_node *node) {
     return placement_incarnation(node->host.incarnation, 0);
 }
@@ -30,7 +30,7 @@ static uint64_t incarnation(const struct sim_node *node) {
 static bool is_old(const struct sim_node *node) {
     return node->host.sim->options.seed % 4 == 0 && node->host.number == 1 &&
            node->host.incarnation == 1 && !node->host.sim->config.programs &&
-           !node->host.sim->config.unfit;
+           !node->host.sim->config.unfit && !node->host.sim->config.copies;
 }
 
 static uint32_t range_version(const struct sim_node *node) {
@@ -61,6 +61,7 @@ static void send_registration(struct sim_node *node) {
     body->node_id = node->node_id;
     body->incarnation = incarnation(node);
     body->number = node->opened_sequence;
+    body->predecessor = node->accepted;
     body->address = node->address;
     body->range_version = range_version(node);
     sim_send(node->host.sim, SIM_REGISTER, node->host.index, member_host(node)->index,
@@ -183,6 +184,7 @@ static void registered(struct sim_node *node, const struct sim_message *message)
         ASSERT(node->node_id == 0 || node->node_id == body->node_id);
         node->cluster_id = body->cluster_id;
         node->node_id = body->node_id;
+        if (node->accepted) node->accepted = incarnation(node);
         node->member = node->host.sim->hosts[message->from]->number - 1;
         sim_note(node->host.sim, "node %u: registered as %u", node->host.number,
                  (unsigned)body->node_id);
@@ -223,6 +225,7 @@ static void heartbeat_answered(struct sim_node *node, const struct sim_message *
     node->member = sim->hosts[message->from]->number - 1;
     node->next_heartbeat_us = sim->now_us + body->next_heartbeat_ms * UINT64_C(1000);
     sim_book_learn(&node->book, body);
+    if (body->range_version >= RANGE_VERSION_LEDGER) node->accepted = incarnation(node);
     for (uint32_t i = 0; i < body->create_count; i++)
         range_store_create(node->store, &body->lists->creates[i].descriptor,
                            body->lists->creates[i].campaign);
