@@ -161,6 +161,26 @@ static bool knows_all_nodes(struct recovery *recovery) {
     return true;
 }
 
+/* After a move or a restore, the map lacks the nodes that have not registered again. They may hold
+ * the only replicas of a range, which the plan would replace by an empty one. */
+static bool has_asked_all_nodes(struct recovery *recovery) {
+    struct maintenance *session = &recovery->session;
+    const struct placement_admin_request request = {.what = PLACEMENT_ADMIN_NODES};
+    cJSON *answer = maintenance_ask_placement(session, &request);
+    bool all = answer != NULL;
+    for (const cJSON *node = admin_first(answer, "nodes"); node && all; node = node->next) {
+        uint64_t node_id = admin_number(node, "id");
+        if (!range_unsafe_is_lost(&recovery->loss, node_id) && !is_registered(session, node_id))
+            all =
+                maintenance_fail(session,
+                                 "node %" PRIu64 " has not registered since placement moved or was "
+                                                 "restored; start it, or name it as lost, too",
+                                 node_id);
+    }
+    cJSON_Delete(answer);
+    return all;
+}
+
 static uint64_t highest_of(uint64_t highest, struct range_epoch epoch, uint64_t term) {
     if (highest < epoch.conf_version) highest = epoch.conf_version;
     if (highest < epoch.span_version) highest = epoch.span_version;
@@ -364,7 +384,9 @@ static bool make_plan(struct recovery *recovery) {
     cJSON *lost = json_add_array(recovery->json, "lost_nodes");
     for (size_t i = 0; i < recovery->loss.count; i++)
         json_add_u64(lost, NULL, recovery->lost_ids[i]);
-    if (!survey(recovery) || !knows_all_nodes(recovery) || !find_followers(recovery)) return false;
+    if (!has_asked_all_nodes(recovery) || !survey(recovery) || !knows_all_nodes(recovery) ||
+        !find_followers(recovery))
+        return false;
     (void)tell_steps(recovery, "plan"); /* the nodes are given up in any case */
     followers_print(&recovery->followers, recovery->text, recovery->json);
     for (size_t i = 0; i < recovery->step_count; i++) {

@@ -109,6 +109,7 @@ def test_a_lost_node_is_newer_than_the_backup():
         flotilla("placement", "--data-dir", c.path("placement"), "--restore", c.path("backup"))
         c.placement.start()
         wait_down(c, {3})
+        assert "node 3 has not registered" in admin(c, "unsafe-recover", 4, "--yes", code=1)
         assert "node 4, which" in admin(c, "unsafe-recover", 3, "--yes", code=1)
         admin(c, "unsafe-recover", 3, 4, "--yes")
         assert "kept" in kv(c, "get", "a")
