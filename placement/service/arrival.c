@@ -4,6 +4,7 @@
  * 2. It is refused if its peers know of a later start or a longer log of its directory.
  * 3. At its recorded address, it takes part.
  * 4. At another address, it joins the members that have stayed, once they miss its predecessor.
+ *    If they start after it, that predecessor may be about to start too, and gets some time.
  * 5. If a majority has moved instead, it leaves the recorded addresses alone. Its first leader logs
  *    a RELOCATE before it serves, which begins a new site.
  * 6. A member follows to a later site only if it has applied nothing since that site began.
@@ -20,6 +21,8 @@
 #include "base/memory.h"
 #include "placement/service/service.h"
 #include "raft/membership/id_set.h"
+
+#define LATE_GROUP_PATIENCE_US (UINT64_C(30) * 1000 * 1000)
 
 enum phase { ASKING, RELOCATING, SETTLED };
 
@@ -45,6 +48,7 @@ struct placement_arrival {
     enum phase phase;
     uint64_t incarnation;
     char address[PLACEMENT_ADDRESS_BYTES_MAX + 1];
+    uint64_t patient_until_us; /* rule 4 */
     /* The state at the verdict, while RELOCATING. */
     uint64_t former_site;
     struct placement_members former;
@@ -253,14 +257,18 @@ static enum status check_answers(const struct placement_driver *driver, struct b
 }
 
 /* If --join names new addresses, it says who belongs here, and recorded addresses do not count. */
+static bool has_new_list(const struct placement_arrival *arrival) {
+    for (uint32_t i = 0; i < arrival->count; i++)
+        if (arrival->contacts[i].given && arrival->contacts[i].answer.moved) return true;
+    return false;
+}
+
 static bool counts(const struct placement_driver *driver, const struct contact *contact) {
     const struct placement_arrival *arrival = driver->arrival;
     if (!is_peer(driver, &contact->answer)) return false;
     if (contact->given || contact->answer.moved || !placement_driver_has_moved(driver)) return true;
     if (arrival->phase == RELOCATING) return contact->answer.site > driver->state.site;
-    for (uint32_t i = 0; i < arrival->count; i++)
-        if (arrival->contacts[i].given && arrival->contacts[i].answer.moved) return false;
-    return true;
+    return !has_new_list(arrival);
 }
 
 /* Only a leader hears everybody, so its followers cannot tell. */
@@ -268,8 +276,8 @@ static bool misses_predecessor(const struct answer *answer) {
     return !answer->leader || (answer->leader == answer->member_id && !answer->hears);
 }
 
-static enum phase choose(const struct placement_driver *driver) {
-    const struct placement_arrival *arrival = driver->arrival;
+static enum phase choose(struct placement_driver *driver) {
+    struct placement_arrival *arrival = driver->arrival;
     const struct raft_id_set *voters = &driver->conf.voters;
     bool stayed = false, missed = false, heard = false, later_site = false;
     struct raft_id_set moved = {.count = 1, .ids = {driver->config.member_id}};
@@ -292,7 +300,9 @@ static enum phase choose(const struct placement_driver *driver) {
     }
     if (heard) return ASKING;
     if (later_site) return RELOCATING;
-    if (stayed) return missed ? SETTLED : ASKING;
+    bool waited = has_new_list(arrival) || driver->now_us >= arrival->patient_until_us;
+    if (stayed) return missed && waited ? SETTLED : ASKING;
+    arrival->patient_until_us = driver->now_us + LATE_GROUP_PATIENCE_US;
     uint32_t votes = 0;
     for (uint32_t i = 0; i < moved.count; i++)
         votes += raft_id_set_has(voters, moved.ids[i]);

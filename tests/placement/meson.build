@@ -2,6 +2,7 @@ test_sources = files(
   'driver/admin_requests_test.c',
   'driver/admin_test.c',
   'driver/census_test.c',
+  'driver/copies_test.c',
   'driver/driver_plan_test.c',
   'driver/driver_test.c',
   'driver/durability_test.c',

@@ -24,6 +24,8 @@ static void same_node(const struct placement_node *a, const struct placement_nod
     ASSERT(placement_uuid_equal(&a->uuid, &b->uuid));
     SAME(node_id);
     SAME(incarnation);
+    SAME(predecessor);
+    SAME(unconfirmed);
     SAME(synced_sequence);
     SAME(range_version);
     SAME(state);
@@ -68,6 +70,7 @@ static void same_token(const struct placement_join_token *a, const struct placem
 
 void assert_same_state(const struct placement_state *a, const struct placement_state *b) {
     SAME(cluster_id);
+    SAME(site);
     SAME(replication_factor);
     SAME(birth_nodes);
     SAME(split_key_count);
