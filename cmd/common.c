@@ -48,6 +48,27 @@ static bool is_client(const struct security_options *options) {
     return options->certs_dir && !options->tls_mode;
 }
 
+/* NULL: the command has no such option, or it is empty. */
+static const char *given_text(const struct config_table *table, const void *values,
+                              const char *name) {
+    const struct config_option *option = config_find_option(table, slice_from_text(name));
+    const char *text =
+        option ? *(char *const *)(const void *)((const char *)values + option->offset) : NULL;
+    return text && text[0] ? text : NULL;
+}
+
+int common_allow_for_earlier_runs(const struct config_table *table, const void *values, int code) {
+    if (code != CMD_UNAVAILABLE && code != CMD_DENIED) return code;
+    const char *key = given_text(table, values, "idempotency-key");
+    const char *id = key ? key : given_text(table, values, "request-id");
+    if (!id) return code;
+    common_complain_text(table->command,
+                         "unknown whether an earlier run is committed. Run it again with "
+                         "%s '%s' to find out; it is never committed twice",
+                         key ? "--idempotency-key" : "--request-id", id);
+    return CMD_UNKNOWN;
+}
+
 static int apply_client(const struct security_options *options, const struct config_table *table,
                         const void *values) {
     struct buf error = {0};
@@ -80,6 +101,7 @@ int common_load(const struct config_table *table, const struct command_args *arg
     } else if (common) {
         apply_common(common);
         if (is_client(&common->security)) result = apply_client(&common->security, table, target);
+        result = common_allow_for_earlier_runs(table, target, result);
         if (result != COMMON_GO_ON) config_free_values(table, target);
     }
     buf_done(&text);

@@ -66,6 +66,9 @@ void common_complain_text(const char *command, const char *format, ...)
 
 /* Of a command that could not begin: called wrongly when the status is INVALID, else failed. */
 int common_exit_code(enum status status);
+/* A given request id or idempotency key may be that of an earlier run, which may have succeeded.
+ * With one, a code that says "nothing was changed" becomes CMD_UNKNOWN, and advice is printed. */
+int common_allow_for_earlier_runs(const struct config_table *table, const void *values, int code);
 
 /* Replaces a file atomically with one line of text. IO, NO_SPACE with a sentence. */
 enum status common_write_file(const char *path, const char *line, struct buf *error) MUST_CHECK;

@@ -76,6 +76,7 @@ int kv_main(const struct command_args *args, void *target, struct kv_options *op
     if (session.client) {
         session.signals = signals_watch(session.loop, signal_caught, &session);
         exit_code = check_output(&session, run(&session, target));
+        exit_code = common_allow_for_earlier_runs(table, target, exit_code);
         signals_free(session.signals);
     }
     library_client_free(session.client);

@@ -361,18 +361,6 @@ static int run_status(struct shell *shell) {
     return say_outcome(shell, code);
 }
 
-/* An id that was given is that of an earlier run, as far as anybody here knows. */
-static int allow_for_earlier_runs(const struct txn_options *options, int code) {
-    bool keyed = options->idempotency_key[0];
-    const char *id = keyed ? options->idempotency_key : options->request_id;
-    if (!id[0] || (code != CMD_UNAVAILABLE && code != CMD_DENIED)) return code;
-    common_complain_text("txn",
-                         "unknown whether an earlier run is committed. Run it again with "
-                         "%s '%s' to find out; it is never committed twice",
-                         keyed ? "--idempotency-key" : "--request-id", id);
-    return CMD_UNKNOWN;
-}
-
 static int cmd_txn(const struct command_args *args) {
     struct txn_options options = {0};
     if (!kv_check_key_flag(args)) return CMD_USAGE;
@@ -387,7 +375,7 @@ static int cmd_txn(const struct command_args *args) {
     if (shell.error.len > 0)
         common_complain_text("txn", "%s%.*s", shell.where, (int)shell.error.len,
                              (const char *)shell.error.data);
-    code = allow_for_earlier_runs(&options, code);
+    code = common_allow_for_earlier_runs(&txn_table, &options, code);
     buf_done(&shell.error);
     flotilla_close(shell.db);
     config_free_values(&txn_table, &options);

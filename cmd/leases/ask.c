@@ -60,7 +60,7 @@ bool lease_parse_ttl(const struct lease_asker *asker, const char *text, uint64_t
 static int say_failure(struct lease_asker *asker, const struct lease_question *question,
                        enum router_code code) {
     struct buf *text = &asker->caller.text;
-    bool in_doubt = asker->caller.in_doubt || (question->changes && code == ROUTER_UNAVAILABLE);
+    bool in_doubt = asker->caller.in_doubt;
     struct router_once once;
     if (in_doubt && question->command && kv_once(asker->session, &once))
         buf_printf(text, ". Run it again with the same --idempotency-key to find out");

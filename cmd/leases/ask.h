@@ -15,7 +15,6 @@ struct lease_question {
     uint32_t step_count;               /* these four as in lease_request */
     const struct txn_op *steps;
     struct lease_amounts keep, step_amounts;
-    bool changes;        /* an earlier run may have: a failure leaves a doubt */
     bool despite_signal; /* a clean-up */
     uint64_t timeout_us; /* 0: --timeout-ms */
 };

@@ -62,9 +62,7 @@ static int list(struct lease_asker *asker, struct lease_question question,
 
 /* A repeated put must be the same write, so the lease's id follows from the request. */
 static int grant_for_put(struct lease_asker *asker, const char *ttl, struct lease_question *put) {
-    /* A given request id may be that of an earlier run, which may have done the put. */
-    struct lease_question question = {
-        .op = LEASE_GRANT, .changes = kv_session_options(asker->session)->request_id[0] != 0};
+    struct lease_question question = {.op = LEASE_GRANT};
     if (!lease_parse_ttl(asker, ttl, &question.ttl_ms)) return CMD_USAGE;
     uint64_t bits = checksum64_seeded(slice_from_text(lease_request_id(asker)),
                                       checksum64_seeded(put->command->ops[0].key, question.ttl_ms));

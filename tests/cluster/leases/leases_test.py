@@ -91,7 +91,7 @@ class Leases(unittest.TestCase):
         self.shell("hold", "confirm", self.shell(*reserve, "ada/n +1", user="ada"), user="ada")
         self.shell("hold", "release", roots, user="ada", code=5)
         self.assertEqual(self.shell("get", "ada/n"), "2")
-        self.shell(*reserve, "other +1", user="ada", code=5)
+        self.shell(*reserve, "other +1", user="ada", code=4)
         self.shell("lease", "revoke", self.shell("lease", "grant", "10m"), user="ada", code=5)
         self.shell("put", "ada/k", "v", "--ttl", "10m", user="ada")
         self.shell("put", "other", "v", "--ttl", "10m", user="ada", code=5)

@@ -2,6 +2,7 @@
 """What a payment needs of holds, from the command line and in a Pipe, on a cluster with TLS."""
 
 import json
+import pathlib
 import unittest
 
 import cluster
@@ -83,6 +84,21 @@ class Payments(unittest.TestCase):
         self.shell("hold", "confirm", hold, user="ada", code=5)
         self.shell("hold", "release", hold, user="ada")
         self.assertEqual(self.shell("hold", "show", hold, user="ada"), "released")
+
+    def test_a_repeated_command_that_fails_does_not_say_that_nothing_changed(self):
+        holds = ["hold", "reserve", "1m", "--add", "b -1"], ["hold", "confirm", "1", "--put", "b 1"]
+        runs = [[*words, flag, "x"] for words in (*holds, ["write", "--put", "b 1"])
+                for flag in ("--request-id", "--idempotency-key")]
+        runs += [["put", "b", "1", *lease, "--request-id", "x"]
+                 for lease in (["--ttl", "1m"], ["--lease", "1"])]
+        for words in runs:
+            self.assertIn("unknown whether an earlier run", self.shell(*words, user="ada", code=4))
+        password = pathlib.Path(self.c.path("password"))
+        password.write_text("not her password")
+        password.chmod(0o600)
+        login = "put", "b", "1", "--user", "ada", "--password-file", str(password)
+        self.shell(*login, code=5)
+        self.shell(*login, "--request-id", "x", code=4)
 
     def test_bad_input_is_explained(self):
         reserve = "hold", "reserve", "1m", "--add", "k 1", "--on-confirm"
