@@ -39,6 +39,7 @@ struct lease_call {
     bool has_result;    /* `reply` has it, and stands even if a further request fails */
     bool has_guessed;   /* a confirmation has been sent before its timer was read */
     bool guess_is_void; /* the hold has turned out to be another than was guessed */
+    bool may_have_lost; /* its refusal may come from the writes of another confirmation */
     uint64_t drawn_id[2]; /* of its last write, if the caller gave none */
     /* ---- the timer, as last read ---- */
     lease_step_fn *decide; /* follows each read */

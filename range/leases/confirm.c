@@ -180,14 +180,19 @@ static bool make_command(struct lease_call *call, uint64_t marker_version,
 
 /* ---- the call ---- */
 
-/* If the hold's own part of the command was refused, the outcome points behind the user's. */
+/* If the hold's own part of the command was refused, the outcome points behind the user's.
+ *
+ * Over several ranges, a write may be refused before the marker's guard is judged. A replay keeps
+ * its first answer, unless that was about an inserting step, on which every loser can fail. */
 static void attribute_refusal(struct lease_call *call, struct txn_outcome *outcome) {
     const struct txn_command *own = call->request.command, *sent = &call->sent;
     enum txn_result result = outcome->result;
     uint32_t index = outcome->index;
     bool of_add = result == TXN_REFUSED_NOT_A_NUMBER || result == TXN_REFUSED_OVERFLOW ||
                   result == TXN_REFUSED_BOUND;
+    call->may_have_lost = !outcome->replayed && (of_add || result == TXN_REFUSED_EXISTS);
     if (result == TXN_REFUSED_GUARD && index > own->guard_count) {
+        call->may_have_lost = true;
         if (index < sent->guard_count) call->reply.refused_key = sent->guards[index].key;
         outcome->result = TXN_REFUSED_EXISTS;
         outcome->index = own->op_count;

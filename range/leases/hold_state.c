@@ -101,6 +101,10 @@ static void add_state(struct lease_call *call, const struct router_reply *reply)
     /* An end from before this reservation is that of an earlier hold with the same id. */
     bool predates = reply->rows[TIMER].version == 0 && reply->rows[END].version < call->reply.ts;
     call->reply.state = predates || !lease_call_owns(call, &timer) ? LEASE_HOLD_UNKNOWN : state;
+    if (call->may_have_lost && call->reply.state == LEASE_HOLD_CONFIRMED) {
+        call->reply.result = note_outcome(call, NULL);
+        call->reply.refused_key = SLICE_EMPTY;
+    }
     lease_call_answer(call, call->reply.result);
 }
 

@@ -202,6 +202,23 @@ Test(payments, an_extension_does_not_spoil_a_confirmation_under_way) {
     expect_balances("66", "30");
 }
 
+/* The bill's range refuses before that of the hold. */
+Test(payments, the_loser_of_two_confirmations_hears_that_the_hold_was_confirmed) {
+    const struct txn_op steps[] = {add(PAYEE, 600), insert("bill")};
+    int64_t hold = TOLD(DONE, OPEN, RESERVE, .ttl_ms = LONG_MS, .command = debit(30, ""),
+                        .step_count = 2, .steps = steps);
+    const struct txn_command *second = with(add("fees", 1), only("second"));
+    struct answer *loser = delay(SEND(client, CONFIRM, .id = hold, .command = second));
+    TOLD_BY(reaping, DONE, CONFIRMED, CONFIRM, .id = hold);
+    rig_run_ms(200);
+    rig.client.prompt_range = 1;
+    rig_run_ms(50);
+    go_on(loser, LEASE_NOT_FOUND, LEASE_HOLD_CONFIRMED);
+    cr_assert_str_empty(refused_key);
+    TOLD(NOT_FOUND, CONFIRMED, CONFIRM, .id = hold, .command = second);
+    expect_balances("70", "600");
+}
+
 /* ---- parts and steps ---- */
 
 Test(payments, a_part_is_kept_once_and_the_rest_returns) {

@@ -103,8 +103,12 @@ static void start_router(struct rig_router *own) {
 
 static void step_router(struct rig_router *own) {
     struct router_range ranges[RIG_LAST_RANGE];
-    while (!own->delays_writes && !list_empty(&own->delayed))
-        deliver(CONTAINER_OF(list_pop_front(&own->delayed), struct passage, link));
+    LIST_FOR_EACH_SAFE (link, &own->delayed) {
+        struct passage *passage = CONTAINER_OF(link, struct passage, link);
+        if (own->delays_writes && passage->request.range_id != own->prompt_range) continue;
+        list_remove(link);
+        deliver(passage);
+    }
     if (own->lacks_map) {
         own->lacks_map = false;
         for (uint32_t i = 0; i < RIG_LAST_RANGE; i++)

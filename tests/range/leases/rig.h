@@ -19,6 +19,7 @@ struct rig_router {
     bool lacks_map;
     bool delays_writes; /* set by the test; they arrive when it is cleared */
     struct list_node delayed;
+    uint64_t prompt_range; /* set by the test; its delayed writes arrive all the same */
     uint64_t silent_range; /* set by the test; requests to it are lost */
     uint32_t requests, writes, prewrites;
 };
