@@ -248,6 +248,9 @@ uint64_t range_store_request_window_ms(const struct range_store *store);
 void range_store_set_restore_phase(struct range_store *store, uint64_t phase);
 uint64_t range_store_restore_phase(const struct range_store *store);
 bool range_store_restoring(const struct range_store *store);
+/* When a restore opened the cluster, which renewed every lease and hold. Without a restore at
+ * cluster version 7 or later, it is below every version. */
+uint64_t range_store_opened_ts(const struct range_store *store);
 /* Ids that placement has set aside for this node: first .. first+count-1. What is not above all
  * earlier ones came twice, and is ignored. */
 void range_store_give_ids(struct range_store *store, uint64_t first, uint32_t count);

@@ -14,7 +14,8 @@ struct placement_history {
     uint64_t permitted_ts; /* 0 until the first command */
     uint64_t last_generation;
     /* Rises when a restore begins and when it ends, so it is odd while one is under way. Nodes
-     * keep the highest that they have heard, and a late answer cannot undo a change. */
+     * keep the highest that they have heard, and a late answer cannot undo a change. From cluster
+     * version 7, a restore that finishes raises it to the timestamp of that moment. */
     uint64_t restore_phase;
     uint64_t restore_id;
     struct history_hold *holds; /* ascending by name; it owns their names and notes */

@@ -24,3 +24,8 @@ uint64_t range_store_restore_phase(const struct range_store *store) {
 bool range_store_restoring(const struct range_store *store) {
     return range_store_restore_phase(store) % 2 == 1;
 }
+
+/* The end of a restore raises the phase to its timestamp (placement/state/history.h). */
+uint64_t range_store_opened_ts(const struct range_store *store) {
+    return range_store_restore_phase(store);
+}

@@ -65,8 +65,22 @@ static void got(struct lease_call *call, const struct router_reply *reply) {
     lease_call_answer(call, state == LEASE_HOLD_UNKNOWN ? LEASE_NOT_FOUND : LEASE_DONE);
 }
 
+static void timer_scanned(struct lease_call *call, const struct router_reply *reply) {
+    if (reply->row_count > 0)
+        got(call, reply);
+    else
+        read_rows(call, got);
+}
+
+/* Only a scan shows a restored hold with its own time to live (range/renewals/renewals.c). */
 void lease_hold_get(struct lease_call *call) {
-    read_rows(call, got);
+    const struct router_request request = {
+        .op = ROUTER_SCAN,
+        .user = call->request.user,
+        .at = RANGE_AT_NOW,
+        .start = call->timer_key,
+        .end = lease_row_end(&call->scratch, LEASE_ROW_TIMER, call->name)};
+    lease_call_send(call, request, timer_scanned);
 }
 
 /* ---- beside the result of another call ---- */

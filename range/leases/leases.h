@@ -3,10 +3,11 @@
 #ifndef FLOTILLA_RANGE_LEASES_LEASES_H
 #define FLOTILLA_RANGE_LEASES_LEASES_H
 
+#include "range/renew_message.h"
 #include "range/router/router.h"
 
 #define LEASE_TTL_MS_MIN 1000U
-#define LEASE_TTL_MS_MAX UINT64_C(9000000000000)
+#define LEASE_TTL_MS_MAX RANGE_TIMER_TTL_MS_MAX
 #define LEASE_LIST_MAX 100000U /* leases, holds or keys in one reply */
 #define LEASE_LIST_BYTES_MAX (3U << 20)
 #define LEASE_HOLD_ADDS_MAX 100U

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "range/leases/reaper/span.h"
 #include "range/store.h"
 
@@ -45,7 +46,8 @@ static void end_span(struct lease_reaper *reaper, struct lease_span *span) {
 
 /* ---- the ranges that the node leads ---- */
 
-static struct lease_span *find_span(struct lease_reaper *reaper, struct router_interval keys) {
+static struct lease_span *find_span(struct lease_reaper *reaper, struct router_interval keys,
+                                    uint64_t commit_ts) {
     LIST_FOR_EACH (link, &reaper->spans) {
         struct lease_span *span = span_of(link);
         if (slice_equal(slice_from_buf(&span->start), keys.start) &&
@@ -56,6 +58,7 @@ static struct lease_span *find_span(struct lease_reaper *reaper, struct router_i
     *span = (struct lease_span){.env = reaper->env,
                                 .start = buf_from_slice(keys.start),
                                 .end = buf_from_slice(keys.end),
+                                .inherited_ts = commit_ts,
                                 .restored_us = reaper->restored_us,
                                 .give_backs = reaper->give_backs};
     list_init(&span->link);
@@ -72,7 +75,7 @@ static void note_range(void *ctx, const struct range_status *status) {
     if (keys.end.len == 0 || slice_compare(keys.end, reaper->timers.end) > 0)
         keys.end = reaper->timers.end;
     if (slice_compare(keys.start, keys.end) >= 0) return;
-    struct lease_span *span = find_span(reaper, keys);
+    struct lease_span *span = find_span(reaper, keys, status->last_commit_ts);
     span->is_led = true;
     span->commit_ts = status->last_commit_ts;
 }
@@ -91,6 +94,7 @@ static void look(struct lease_reaper *reaper, struct range_store *store, uint64_
     LIST_FOR_EACH (link, &reaper->spans) {
         struct lease_span *span = span_of(link);
         span->records = range_store_version(store) >= RANGE_VERSION_SCALE_OUT;
+        span->opened_ts = range_store_opened_ts(store);
         if (span->is_led)
             lease_span_look(span, store);
         else
@@ -125,6 +129,7 @@ uint64_t lease_reaper_turn(struct lease_reaper *reaper, struct range_store *stor
         reaper->look_us = now + LOOK_US;
     }
     bool works = false;
+    uint64_t next_us = now + TURN_US;
     LIST_FOR_EACH_SAFE (link, &reaper->spans) {
         struct lease_span *span = span_of(link);
         if (span->phase == SPAN_FOLLOWING) lease_span_follow(span);
@@ -134,10 +139,11 @@ uint64_t lease_reaper_turn(struct lease_reaper *reaper, struct range_store *stor
         }
         if (span->phase == SPAN_FOLLOWING) lease_span_reap(span);
         works |= span->phase != SPAN_IDLE || span->reading;
+        if (span->served.next_us > now) next_us = min_u64(next_us, span->served.next_us);
     }
     lease_give_backs_turn(reaper->give_backs);
     works |= lease_give_backs_count(reaper->give_backs) > 0;
-    reaper->turn_us = works ? now + TURN_US : reaper->look_us;
+    reaper->turn_us = works ? next_us : reaper->look_us;
     return reaper->turn_us;
 }
 

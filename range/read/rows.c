@@ -161,7 +161,7 @@ static void send_get(struct range_disk_read *base, struct range_replica *replica
     }
     struct range_replica *served = range_worker_find(base->job.worker, base->range_id);
     if (served) range_work_get(served, keys, reply->row_count, tally.steps);
-    range_renewals_show(served, keys, reply);
+    range_renewals_show(base->job.worker, served, keys, reply);
     range_slow_read_reply(base, replica);
 }
 
@@ -230,7 +230,7 @@ static void send_scan(struct range_disk_read *base, struct range_replica *replic
     struct range_replica *served = range_worker_find(base->job.worker, base->range_id);
     range_rows_count_page(served, &slow->scan, &slow->read.reply, slow->steps);
     range_counted_note(base->job.worker, &slow->counted, &slow->scan, &slow->read.reply);
-    range_renewals_show(served, NULL, &slow->read.reply);
+    range_renewals_show(base->job.worker, served, NULL, &slow->read.reply);
     range_scan_ahead_begin(base->job.worker, base->range_id, &slow->scan, &slow->read.reply);
     range_slow_read_reply(base, replica);
 }
@@ -292,7 +292,7 @@ uint32_t range_rows_get(struct range_replica *replica, struct range_client *clie
     range_work_get(replica, get->keys, count, tally.steps);
     reply->rows = rows;
     reply->row_count = count;
-    range_renewals_show(replica, get->keys, reply);
+    range_renewals_show(worker, replica, get->keys, reply);
     range_client_reply(worker, client, reply);
     return count;
 }
@@ -335,7 +335,7 @@ bool range_rows_scan(struct range_replica *replica, struct range_client *client,
     range_rows_count_page(replica, &scan, &filled, steps);
     range_counted_note(worker, &counted, &scan, &filled);
     range_scan_ahead_begin(worker, range_replica_id(replica), &scan, &filled);
-    range_renewals_show(replica, NULL, &filled);
+    range_renewals_show(worker, replica, NULL, &filled);
     range_client_reply(worker, client, &filled);
     return true;
 }

@@ -57,7 +57,7 @@ static void answer(const struct range_page_ahead *page) {
     reply.resume = page->rows.resume;
     struct range_replica *served = range_worker_find(worker, page->base.range_id);
     range_rows_count_page(served, &page->scan, &reply, page->steps);
-    range_renewals_show(served, NULL, &reply);
+    range_renewals_show(worker, served, NULL, &reply);
     range_scan_ahead_begin(worker, page->base.range_id, &page->scan, &reply);
     struct range_client *client = range_client_get(worker, page->session);
     range_client_reply(worker, client, &reply);

@@ -16,6 +16,7 @@
 #include "range/requests/requests.h"
 #include "storage/mvcc.h"
 #include "txn/locks/locks.h"
+#include "txn/reserved.h"
 
 #define NOTE_LIFE_US (RANGE_RENEW_TTL_MS_MAX * UINT64_C(1000) + 2000000)
 #define NOTES_MAX (1U << 20)                     /* further leases are renewed through the log */
@@ -23,6 +24,8 @@
 #define TIMER_READ_STEPS 8U                      /* its key is long */
 #define TIMESTAMP_AGE_US_MAX UINT64_C(500000)    /* then a newer one is asked for */
 #define OPEN_TIMER SLICE_LITERAL("\x01\x00\x00") /* format 1, not closed, no refusal */
+#define HEAD_BYTES 3U                            /* those three; the time to live follows */
+#define CLOSED_OFFSET 1U
 
 struct note {
     struct idmap_node by_id;
@@ -235,8 +238,43 @@ static uint64_t renewed_ts(const struct range_replica *replica, struct slice key
     return now_ts > quiet ? now_ts - quiet : 1;
 }
 
-void range_renewals_show(const struct range_replica *replica, const struct slice *keys,
-                         struct range_reply *reply) {
+static struct slice lengthened(struct arena *arena, struct slice timer, uint64_t by_ms) {
+    struct decoder in = decoder_make(timer);
+    struct buf out = buf_from_slice(decode_fixed(&in, HEAD_BYTES));
+    encode_varint(&out, min_u64(decode_varint(&in) + by_ms, RANGE_TIMER_TTL_MS_MAX));
+    buf_append(&out, decode_fixed(&in, decoder_left(&in)));
+    if (!in.failed) timer = arena_copy(arena, slice_from_buf(&out));
+    buf_done(&out);
+    return timer;
+}
+
+static bool is_open_timer(struct slice key, struct slice value) {
+    return txn_key_is_reserved(key) && txn_reserved_name(key).data[0] == 't' &&
+           value.len > HEAD_BYTES && value.data[CLOSED_OFFSET] == 0;
+}
+
+/* A restore renews every timer (range/leases/rows.h) without writing it. Routers of all releases
+ * compute the time left from a timer's version and time to live, so a reply changes one of the two.
+ * An extension thus keeps the time that the restore gave, whichever router writes it. */
+static void show_restored(struct range_worker *worker, const struct slice *keys,
+                          struct range_reply *reply) {
+    uint64_t opened_ts = range_store_opened_ts(worker->store);
+    for (uint32_t i = 0; i < reply->row_count; i++) {
+        struct range_row *row = &reply->rows[i];
+        struct slice key = keys ? keys[i] : row->key;
+        if (row->version >= opened_ts || !is_open_timer(key, row->value)) continue;
+        int64_t lease;
+        if (!keys || range_timer_id(key, &lease)) {
+            row->version = opened_ts;
+        } else { /* a GET of a hold, whose version will guard a write */
+            uint64_t age_ms = (opened_ts - row->version) >> MVCC_TS_COUNTER_BITS;
+            row->value = lengthened(&worker->arena, row->value, age_ms + 1);
+        }
+    }
+}
+
+void range_renewals_show(struct range_worker *worker, const struct range_replica *replica,
+                         const struct slice *keys, struct range_reply *reply) {
     if (reply->with_meta || !reply->dated) return;
     for (uint32_t i = 0; i < reply->row_count; i++) {
         struct range_row *row = &reply->rows[i];
@@ -248,4 +286,5 @@ void range_renewals_show(const struct range_replica *replica, const struct slice
         row->version = row->meta.lease == RANGE_TIMER_IN_MEMORY ? max_u64(row->version, ts)
                                                                 : min_u64(row->version, ts);
     }
+    show_restored(worker, keys, reply);
 }

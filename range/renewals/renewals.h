@@ -15,9 +15,10 @@ void range_renewals_key_changed(struct range_replica *replica, struct slice key)
 
 /* Routers derive a lease's time left from the version of its timer. So in a dated reply without
  * meta, a marked timer gets the time of its last renewal as its version. `keys` are those of a GET,
- * and NULL for a SCAN. `replica` is NULL if it has left the worker. */
-void range_renewals_show(const struct range_replica *replica, const struct slice *keys,
-                         struct range_reply *reply);
+ * and NULL for a SCAN. `replica` is NULL if it has left the worker. A restore counts as a renewal.
+ */
+void range_renewals_show(struct range_worker *worker, const struct range_replica *replica,
+                         const struct slice *keys, struct range_reply *reply);
 
 /* The replica has begun to lead, or has gained keys: others may have renewed leases until now. */
 void range_renewals_begin(struct range_replica *replica);

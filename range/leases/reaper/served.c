@@ -1,6 +1,6 @@
 /* A new span gives every timer the grace. To keep elections from adding that for ever, it records
- * the time for which it has served, and its successors subtract that from the grace of the timers
- * that were overdue by then (tests/models/renewals.pml).
+ * the time for which it has served, and its successors subtract that
+ * (tests/models/renewals.pml).
  *
  * The record is a row of *stretches* (../rows.h). A span reads the row, waits for a stretch on its
  * steady clock, and appends one under a guard on what it has read. So no two stretches overlap,
@@ -14,21 +14,35 @@
 /* So long a time without a stretch is an outage, after which the grace begins anew. */
 #define OUTAGE_TS (LEASE_GRACE_MS << MVCC_TS_COUNTER_BITS)
 #define BACKLOG_US UINT64_C(60000000) /* holds of an unavailable range may wait for ever */
+/* So many inherited leases get a checkpoint after any election, and the others only after two in
+ * a row. Each checkpoint sends one renewal through the log. */
+#define PROMPT_CHECKPOINTS 4096U
 
 _Static_assert(LEASE_STRETCHES_MAX == LEASE_GRACE_MS / LEASE_STRETCH_MS, "they cover the grace");
 
+static bool needs_checkpoint(const struct lease_span *span, const struct lease_entry *entry) {
+    return span->served.follows_another ||
+           (entry->version <= span->inherited_ts && span->leases.count <= PROMPT_CHECKPOINTS);
+}
+
+/* A timer is due once leaders have served its whole time to live, or the grace behind its end by
+ * the oracle's clock, whichever comes first. */
 uint64_t lease_span_wait_ms(const struct lease_span *span, const struct lease_timer *timer,
                             const struct lease_entry *entry) {
-    uint64_t left_ms = lease_timer_left_ms(timer, entry->version, span->loaded_ts);
-    uint64_t wait_ms = min_u64(timer->ttl_ms, left_ms + LEASE_GRACE_MS);
-    if (entry->version > span->loaded_ts) return wait_ms;
+    uint64_t whole_ms = timer->ttl_ms;
+    if (entry->version > span->loaded_ts) return whole_ms;
     /* Former leaders may have renewed it at any time, so only a checkpoint lets time count. */
-    if (entry->in_memory) return span->served.follows_another ? 0 : wait_ms;
+    if (entry->in_memory) return needs_checkpoint(span, entry) ? 0 : whole_ms;
+    uint64_t renewed_ts = max_u64(entry->version, span->opened_ts);
+    uint64_t grace_ms = LEASE_GRACE_MS;
     const struct lease_stretches *stretches = &span->served.stretches;
-    for (uint32_t i = 0; i < stretches->count; i++)
-        if (lease_timer_left_ms(timer, entry->version, stretches->ts[i]) == 0)
-            wait_ms -= min_u64(wait_ms, LEASE_STRETCH_MS);
-    return wait_ms;
+    for (uint32_t i = 0; i < stretches->count; i++) {
+        if (stretches->ts[i] < renewed_ts) continue;
+        whole_ms -= min_u64(whole_ms, LEASE_STRETCH_MS);
+        if (lease_timer_left_ms(timer, renewed_ts, stretches->ts[i]) == 0)
+            grace_ms -= LEASE_STRETCH_MS;
+    }
+    return min_u64(whole_ms, lease_timer_left_ms(timer, renewed_ts, span->loaded_ts) + grace_ms);
 }
 
 static void keep_last(struct lease_stretches *stretches, uint32_t count) {
@@ -98,6 +112,7 @@ static void was_written(void *ctx, const struct router_reply *reply) {
     if (!lease_span_return(span)) return;
     span->served.busy = false;
     span->served.next_us = 0;
+    if (reply->code == ROUTER_OK && span->phase == SPAN_FOLLOWING) lease_span_record_served(span);
 }
 
 static void put(struct lease_span *span, const struct lease_stretches *stretches, uint64_t now) {
@@ -123,7 +138,7 @@ static void append(struct lease_span *span, uint64_t now) {
 }
 
 /* A span that outlasts the grace ends the overdue timers itself. It empties the row, so that the
- * next election causes no early checkpoints. */
+ * next election does not count as a repeated one. */
 static void clear(struct lease_span *span, uint64_t now) {
     if (span->served.stretches.count == 0) return;
     span->served.stretches.count = 0;

@@ -87,6 +87,8 @@ struct lease_span {
     bool is_led;           /* as of this look */
     bool records;          /* the cluster version allows stretches */
     uint64_t commit_ts;    /* of its range, then */
+    uint64_t inherited_ts; /* the same at the first look: older timers had another leader */
+    uint64_t opened_ts;    /* range_store_opened_ts */
     uint64_t restored_us;  /* when a restore was last seen to begin or end; 0: never */
     /* ---- entries.c ---- */
     struct idmap leases, holds;

@@ -5,6 +5,7 @@ import json
 import os
 import pathlib
 import tempfile
+import time
 import unittest
 
 import cluster
@@ -131,6 +132,16 @@ class Restore(unittest.TestCase):
             self.assertIn("feed drop audit --forget", feed(c, *AUDIT)[2])
             self.assertEqual(feed(c, "drop", "audit", "--forget", "--yes")[0], 0)
             self.assertEqual(feed(c, *AUDIT)[0], 0)
+
+    def test_a_hold_counts_from_the_opening_also_after_a_restart_and_an_extension(self):
+        with cluster.Cluster(nodes=1, ranges=1) as c:
+            began = time.monotonic()
+            self.backup.restore(c, "--at", self.paid["late"]["version"])
+            c.nodes[0].kill()
+            c.nodes[0].start()
+            for words in ["list"], ["show", self.hold], ["extend", self.hold, "1s"]:
+                shown = json.loads(client(c, "hold", *words, "--json")[1])
+                self.assertGreater(int(shown["left_ms"]) / 1000, 3600 - (time.monotonic() - began))
 
     def test_a_long_chain_is_merged_in_a_temporary_file(self):
         backup, temp = Backup(str(self.directory / "chain")), self.directory / "temp"

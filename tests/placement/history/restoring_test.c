@@ -43,6 +43,24 @@ Test(placement_restoring, only_the_same_restore_goes_on_and_none_begins_twice) {
     cr_assert_not(reply.facts.restoring);
 }
 
+static uint64_t phase_after_a_restore(void) {
+    pass(CONTROL_RESTORE_BEGIN);
+    pass(CONTROL_RESTORE_FINISH);
+    crash_all();
+    return driver->state.history.restore_phase;
+}
+
+Test(placement_restoring, the_phase_only_counts_before_version_7) {
+    cr_assert_eq(phase_after_a_restore(), 2);
+}
+
+Test(placement_restoring, the_phase_keeps_the_moment_of_opening) {
+    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE,
+                                              .cluster_version = PLACEMENT_CLUSTER_VERSION_LEDGER});
+    uint64_t before_ts = now_ts(), phase = phase_after_a_restore();
+    cr_assert(phase % 2 == 0 && before_ts < phase && phase < now_ts());
+}
+
 Test(placement_restoring, no_hold_spans_a_restore) {
     struct history_hold hold = {.name = TEXT("a"), .kind = HISTORY_HOLD_BACKUP, .owner = 1};
     cr_assert_eq(on_hold(CONTROL_ACQUIRE, hold), STATUS_OK);

@@ -7,6 +7,7 @@
 
 static void start(void) {
     rig_start_at(1, RANGE_VERSION_SCALE_OUT);
+    rig_run_ms(1000); /* the reaper has seen its range, and so inherits no lease */
 }
 
 TestSuite(renewals, .init = start, .fini = rig_done);
@@ -245,32 +246,60 @@ static void kill_leader(void) {
     cluster_start(rig.cluster, node);
 }
 
-static void expect_end_under_kills(const char *key, uint64_t first_ms, uint64_t last_ms) {
+/* The timer was renewed just now. Its bound is `served_ms` from the first kill, plus 2 s for each.
+ */
+struct crash_loop {
+    uint64_t ttl_ms, first_kill_ms, period_ms, served_ms;
+};
+
+static void expect_end_under_kills(const char *key, struct crash_loop loop) {
     uint64_t start_us = cluster_now_us(rig.cluster), ms = 0;
-    for (uint64_t kill_ms = 0; strcmp(rig_get(key), "1") == 0; rig_run_ms(100)) {
+    uint64_t kill_ms = loop.first_kill_ms, bound_ms = kill_ms + loop.served_ms;
+    for (; strcmp(rig_get(key), "1") == 0; rig_run_ms(100)) {
         ms = (cluster_now_us(rig.cluster) - start_us) / 1000;
-        cr_assert_lt(ms, last_ms);
+        cr_assert_lt(ms, bound_ms, "%lu ms, with a kill every %lu ms", ms, loop.period_ms);
         if (ms < kill_ms) continue;
         kill_leader();
-        kill_ms = ms + 4000;
+        kill_ms = ms + loop.period_ms;
+        bound_ms += 2000;
     }
-    cr_assert_geq(ms, first_ms);
+    cr_assert_geq(ms, loop.ttl_ms);
 }
 
+static const struct crash_loop loops[] = {{10000, 0, 4000, 10000},
+                                          {10000, 0, 7000, 10000},
+                                          {10000, 7000, 7000, 10000},
+                                          {10000, 9500, 9500, 10000},
+                                          {4000, 1000, 3000, 4000}};
+
+/* Each loop begins under a leader that has outlasted its grace. */
 Test(renewals, a_crash_loop_does_not_keep_a_short_lease) {
-    lease_a(10000);
-    keep_alive(8, 3000);
-    expect_end_under_kills("a", 10000, 35000);
+    for (size_t i = 0; i < sizeof(loops) / sizeof(loops[0]); i++) {
+        lease_a(loops[i].ttl_ms);
+        keep_alive(5, 3000);
+        expect_end_under_kills("a", loops[i]);
+    }
 }
 
 Test(renewals, a_crash_loop_does_not_keep_a_long_lease) {
     lease_a(20000);
-    expect_end_under_kills("a", 30000, 40000);
+    expect_end_under_kills("a", (struct crash_loop){20000, 0, 4000, 20000});
 }
 
 Test(renewals, a_crash_loop_does_not_keep_a_hold) {
-    cr_assert_eq(rig_result(reserve(7, 8000)), LEASE_DONE);
-    expect_end_under_kills("z", 8000, 23000);
+    for (size_t i = 0; i < sizeof(loops) / sizeof(loops[0]); i++) {
+        rig_run_ms(12000);
+        cr_assert_eq(rig_result(reserve(7, loops[i].ttl_ms)), LEASE_DONE);
+        expect_end_under_kills("z", loops[i]);
+    }
+}
+
+Test(renewals, time_that_was_served_before_a_renewal_does_not_count) {
+    cr_assert_eq(rig_result(reserve(7, 10000)), LEASE_DONE);
+    kill_leader();
+    rig_run_ms(8000);
+    EXPECT(DONE, HOLD_EXTEND, .id = 7, .ttl_ms = 10000);
+    expect_end_under_kills("z", loops[1]);
 }
 
 Test(renewals, leads_of_almost_the_grace_do_not_keep_a_lease) {
@@ -292,13 +321,13 @@ Test(renewals, a_crash_loop_ends_no_lease_that_is_renewed) {
     cr_assert_str_eq(rig_get("a"), "1");
 }
 
-Test(renewals, one_election_sends_no_renewal_through_the_log) {
+Test(renewals, an_election_sends_one_renewal_through_the_log) {
     lease_a(9000);
     keep_alive(4, 3000);
     rig.client.writes = rig.reaping.writes = 0;
     elect_another();
     keep_alive(3, 6000);
-    cr_assert_eq(rig.client.writes + rig.reaping.writes, 0);
+    cr_assert(rig.client.writes == 1 && rig.reaping.writes == 1);
 }
 
 Test(renewals, an_outage_renews_a_grace_that_was_almost_used_up) {
@@ -312,6 +341,35 @@ Test(renewals, an_outage_renews_a_grace_that_was_almost_used_up) {
     for (uint64_t node = 1; node <= RIG_NODES; node++)
         cluster_start(rig.cluster, node);
     expect_end_between(10000, 15000);
+}
+
+/* The nodes start after the opening, so no reaper has seen it. */
+Test(renewals, a_restore_counts_as_a_renewal_for_reapers_readers_and_extensions) {
+    lease_a(40000);
+    for (int64_t id = 1; id <= 2; id++)
+        cr_assert_eq(rig_result(reserve(id, 40000)), LEASE_DONE);
+    rig_run_ms(35000);
+    uint64_t phase = ASK(LIST)->reply.ts / 2 * 2;
+    for (uint64_t node = 1; node <= RIG_NODES; node++)
+        cluster_crash(rig.cluster, node);
+    rig_run_ms(15000);
+    for (uint64_t node = 1; node <= RIG_NODES; node++) {
+        cluster_start(rig.cluster, node);
+        range_store_set_restore_phase(cluster_store(rig.cluster, node), phase);
+    }
+    const struct lease_info shown[] = {ASK(LIST)->first, ASK(TIME_TO_LIVE, .id = 7)->reply.lease,
+                                       ASK(HOLD_LIST)->first, ASK(HOLD_GET, .id = 1)->reply.lease};
+    for (size_t i = 0; i < sizeof(shown) / sizeof(shown[0]); i++)
+        cr_assert(shown[i].ttl_ms == 40000 && shown[i].left_ms > 22000 &&
+                  shown[i].left_ms <= 25000);
+    uint64_t left_ms = ASK(HOLD_EXTEND, .id = 2, .ttl_ms = 1000)->reply.lease.left_ms;
+    cr_assert(left_ms > 22000 && left_ms <= 25000);
+    rig_run_ms(left_ms - 100);
+    cr_assert_str_eq(rig_get("z"), "2");
+    cr_assert_str_eq(rig_get("a"), "1");
+    rig_run_ms(LEASE_GRACE_MS + 1000);
+    cr_assert_str_eq(rig_get("z"), "0");
+    cr_assert_str_eq(rig_get("a"), "");
 }
 
 static void set_room(enum range_room room) {
@@ -389,6 +447,20 @@ static void grant_many(uint64_t ttl_ms) {
         answers[i] = SUBMIT(GRANT, .id = i + 1, .ttl_ms = ttl_ms);
     for (int i = 0; i < MANY; i++)
         cr_assert_eq(rig_result(answers[i]), LEASE_DONE);
+}
+
+Test(renewals, one_election_checkpoints_only_4096_leases_and_a_second_the_rest) {
+    for (int64_t id = 1; id <= 4097; id++) {
+        struct answer *grant = SUBMIT(GRANT, .id = id, .ttl_ms = 10000);
+        if (id % 256 == 1) cr_assert_eq(rig_result(grant), LEASE_DONE);
+    }
+    rig.client.writes = 0;
+    for (uint32_t writes = 0; writes < 2; writes++) {
+        elect_another();
+        rig_run_ms(3000);
+        EXPECT(DONE, KEEP_ALIVE, .id = 4097);
+        cr_assert_eq(rig.client.writes, writes);
+    }
 }
 
 static void note_result(void *ctx, const struct lease_reply *reply) {
