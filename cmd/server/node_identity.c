@@ -42,7 +42,7 @@ static enum status load(struct storage_engine *engine, struct buf *error,
         buf_printf(error, "cannot read the node's identity: %s", status_text(status));
         goto out;
     }
-    struct placement_identity identity;
+    struct placement_identity identity = {0};
     struct decoder in = decoder_make(slice_from_buf(&value));
     uint8_t version = decode_u8(&in);
     identity.cluster_id = decode_u64(&in);
