@@ -1,4 +1,5 @@
 /* What the file SYNCED says when two write at the same time. */
+#include <fcntl.h>
 #include <glob.h>
 #include <signal.h>
 #include <stdio.h>
@@ -84,5 +85,25 @@ Test(rocksdb_synced_record, does_not_cover_buffered_writes_of_others, .timeout =
     scratch_directory(directory);
     cr_assert_eq(child_run(write_beside_a_sync_and_lose_power, directory), 128 + SIGKILL);
     cr_assert_eq(child_run(find_synced_row, directory), 0);
+    remove_tree(directory);
+}
+
+/* /dev/null takes writes, but cannot be synced. */
+static int write_until_the_record_fails(void *directory) {
+    struct storage_engine *engine = child_open(directory);
+    struct storage_rocksdb *rocksdb = storage_rocksdb_of(engine);
+    CHILD_CHECK(dup2(open("/dev/null", O_WRONLY), rocksdb->synced_record.fd) >= 0);
+    put_one(engine, "synced", STORAGE_SYNCED);
+    while (storage_rocksdb_write_failure(rocksdb) != STATUS_IO)
+        usleep(1000);
+    storage_close(engine);
+    return 0;
+}
+
+/* A record that lags far behind after a power cut would let a hole pass for unsynced writes. */
+Test(rocksdb_synced_record, is_synced_in_the_background_or_stops_writes, .timeout = 60) {
+    char directory[64];
+    scratch_directory(directory);
+    cr_assert_eq(child_run(write_until_the_record_fails, directory), 0);
     remove_tree(directory);
 }
