@@ -1,10 +1,11 @@
 #!/usr/bin/python3
 """Packs the program with its libraries, for any Linux whose glibc is at least GLIBC_OLDEST.
 
-    archive.py PROGRAM DIRECTORY
+    archive.py PROGRAM ROCKSDB DIRECTORY
 
 Writes the archive and its checksum into the directory, and prints the archive's path. The libraries
-are those of this Debian. The same program, tree and libraries give the same bytes.
+are those of this Debian; ROCKSDB is the cache's entry of the RocksDB in the program. The same
+program, tree and libraries give the same bytes.
 
 The program finds lib/ by its DT_RPATH. That also holds for the libraries' own needs and for dlopen,
 comes before LD_LIBRARY_PATH, and is not inherited by other programs, as a wrapper's variable would
@@ -50,7 +51,9 @@ dynamically, and you may replace them.
 The source of each is at https://snapshot.debian.org/package/SOURCE/VERSION/, and on Debian,
 `apt-get source SOURCE=VERSION` fetches it. These files differ from Debian's:
 
-- RocksDB and gRPC in bin/flotilla have the patches in patches/.
+- RocksDB and gRPC in bin/flotilla have the patches for their versions in patches/. RocksDB,
+  copyright Facebook, Inc., is the upstream archive of Debian 13's source package, without Debian's
+  patches; `apt-get source --tar-only rocksdb/trixie` fetches it.
 - These libraries no longer ask for a version of arc4random or arc4random_buf, so that libbsd can
   supply them where glibc does not: {changed}. Their code is unchanged.
 
@@ -128,11 +131,20 @@ def packages_of(libraries: list[str]) -> dict[str, str]:
             for line in owners.splitlines()}
 
 
-def add_licences(libraries: list[str], changed: list[str], tree: pathlib.Path) -> None:
+def add_rocksdb_licence(rocksdb: pathlib.Path, tree: pathlib.Path) -> tuple[str, str, str]:
+    """Returns its row of the table."""
+    texts = [(rocksdb / f"LICENSE.{name}").read_bytes() for name in ("Apache", "leveldb")]
+    put(tree / "licenses/rocksdb.txt", b"\n".join(texts))
+    version = output_of("pkg-config", "--modversion", rocksdb / "lib/pkgconfig/rocksdb.pc")
+    return "bin/flotilla", "rocksdb", f"rocksdb {version}"
+
+
+def add_licences(libraries: list[str], changed: list[str], rocksdb: pathlib.Path,
+                 tree: pathlib.Path) -> None:
     (static,) = re.findall(r"^static = (.*)", (ROOT / "debian/rules").read_text(), re.MULTILINE)
     parts = [("bin/flotilla", package) for package in static.split()]
     parts += sorted(packages_of(libraries).items())
-    rows = [("FILE", "PACKAGE", "SOURCE VERSION")]
+    rows = [("FILE", "PACKAGE", "SOURCE VERSION"), add_rocksdb_licence(rocksdb, tree)]
     for file, package in parts:
         source = output_of("dpkg-query", "--show", "--showformat",
                            "${source:Package} ${source:Version}\n", package).splitlines()[0]
@@ -186,9 +198,9 @@ def pack(tree: pathlib.Path, archive: pathlib.Path) -> None:
 
 
 def main() -> None:
-    if len(sys.argv) != 3:
+    if len(sys.argv) != 4:
         sys.exit(__doc__)
-    program, directory = map(pathlib.Path, sys.argv[1:])
+    program, rocksdb, directory = map(pathlib.Path, sys.argv[1:])
     version = output_of(program.resolve(), "version").split()[1]
     name = f"flotilla-{version}-linux-{os.uname().machine}"
     archive = directory / f"{name}.tar.gz"
@@ -196,7 +208,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory(dir=directory) as scratch:
         tree = pathlib.Path(scratch, name)
         libraries, changed = add_libraries(add_program(program, tree), tree)
-        add_licences(libraries, changed, tree)
+        add_licences(libraries, changed, rocksdb, tree)
         for pattern in DOCUMENTS:
             for file in files_in(ROOT, pattern):
                 put(tree / file.relative_to(ROOT), file.read_bytes())

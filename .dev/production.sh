@@ -3,8 +3,8 @@
 #
 # Debian compiles RocksDB, gRPC and Abseil without -DNDEBUG: every step of a search in a memtable checks the
 # order of its neighbours with two more comparisons, checksums do without the processor's instruction, and
-# every step of a call checks what its author wanted to be sure of. Here the same source packages, patches
-# included, are compiled as their authors mean them to be in production, for link-time optimisation.
+# every step of a call checks what its author wanted to be sure of. Here Debian's source packages, with our
+# patches, are compiled as their authors mean them to be in production, for link-time optimisation.
 
 production_flags="-O3 -DNDEBUG -flto=auto -fPIC -fno-plt -w"
 production_flags+=" -fstack-protector-strong -fstack-clash-protection -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3"
@@ -40,20 +40,41 @@ Libs: -Wno-alloc-size-larger-than -Wno-stringop-overflow -Wno-lto-type-mismatch 
 PC
 }
 
-# The headers are the system's: both come from one source package.
+production_rocksdb=$pinned_rocksdb
+production_rocksdb_patches=("$root/storage/patches/rocksdb-$production_rocksdb"{,-rollback}.patch)
+
+fetch_production_rocksdb() {
+    local file
+    fetch_pinned_rocksdb
+    for file in "${production_rocksdb_patches[@]}"; do apply_patch rocksdb "$file"; done
+}
+
+# The library is optimized as a whole here, once, and not whenever a program is linked. The tests of
+# storage thus link in seconds, and run the very machine code that is shipped.
 compile_rocksdb() {
+    local production_flags="$production_flags -fno-semantic-interposition"
     local feature options=(-DWITH_LZ4=ON -DROCKSDB_BUILD_SHARED=OFF -DFAIL_ON_WARNINGS=OFF -DPORTABLE=ON)
-    for feature in TESTS TOOLS CORE_TOOLS BENCHMARK_TOOLS GFLAGS LIBURING PERF_CONTEXT IOSTATS_CONTEXT; do
+    for feature in TESTS TOOLS {CORE,BENCHMARK,TRACE}_TOOLS GFLAGS LIBURING {PERF,IOSTATS}_CONTEXT; do
         options+=("-DWITH_$feature=OFF")
     done
-    [[ $(uname -m) != x86_64 ]] || options+=(-DFORCE_SSE42=ON)
     # Most of the time goes into reading the same headers, so many files are compiled as one.
     options+=(-DCMAKE_UNITY_BUILD=ON -DCMAKE_UNITY_BUILD_BATCH_SIZE=40)
-    fetch_mended_rocksdb
-    compile rocksdb rocksdb "${options[@]}"
-    cp rocksdb-objects/librocksdb.a "$entry/lib/" &&
-        describe rocksdb "$(pkg-config --modversion rocksdb)" "-lrocksdb -llz4 -lstdc++ -lm -lpthread" || return
-    [[ -z $(rocksdb_patch) ]] || sed -i '1i flotilla_patched=yes' "$entry/lib/pkgconfig/rocksdb.pc"
+    fetch_production_rocksdb || return
+    SOURCE_DATE_EPOCH=$(stat -c %Y rocksdb/HISTORY.md) compile rocksdb rocksdb "${options[@]}"
+    say "Optimizing rocksdb as a whole"
+    # GCC 12 crashes if it may divide this work.
+    # shellcheck disable=SC2086 # the flags are words
+    g++ $production_flags -r -nostdlib -flinker-output=nolto-rel -flto-partition=one \
+        -Wl,--undefined=rocksdb_open rocksdb-objects/librocksdb.a -o rocksdb.o >>"$log" 2>&1 &&
+        ar rcs "$entry/lib/librocksdb.a" rocksdb.o &&
+        cp -r rocksdb/include rocksdb/LICENSE.* "$entry/" &&
+        describe rocksdb "$production_rocksdb" "$entry/lib/librocksdb.a -llz4 -lstdc++ -lm -lpthread" &&
+        echo "Cflags: -I$entry/include" >>"$entry/lib/pkgconfig/rocksdb.pc"
+}
+
+production_rocksdb_entry() {
+    cache_entry "rocksdb-$production_rocksdb-production" "$production_flags" "$pinned_rocksdb_sha256" \
+        "$(cat "${production_rocksdb_patches[@]}")" "$(declare -f compile describe compile_rocksdb)"
 }
 
 # The patch for the installed gRPC (rpc/patches/README.md); /dev/null if there is none.
@@ -94,12 +115,10 @@ compile_grpc() {
 
 # Prints the directories that pkg-config must search, as meson takes them; compiles what is missing.
 production_path() {
-    local rocksdb grpc patch
+    local rocksdb grpc
     command -v dpkg-query >/dev/null || die "the production libraries are compiled from Debian's source packages, so they need Debian"
     need "$packages_build $packages_libraries"
-    patch=$(rocksdb_patch)
-    rocksdb=$(cache_entry "rocksdb-$(installed_version librocksdb-dev)-production" "$production_flags" \
-        "$(cat "${patch:-/dev/null}")" "$(declare -f compile describe compile_rocksdb)")
+    rocksdb=$(production_rocksdb_entry)
     grpc=$(cache_entry "grpc-$(installed_version libgrpc-dev)-production" "$production_flags" \
         "$(installed_version libabsl-dev)" "$(cat "$(grpc_patch)")" \
         "$(declare -f compile describe compile_grpc)")

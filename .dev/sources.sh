@@ -58,6 +58,19 @@ apt_apart() { # what apt-get is to do...
         -o "Dir::State::lists=$PWD/apt/lists" -o APT::Sandbox::User= "$@" >>"$log" 2>&1
 }
 
+# Lets apt_apart see Debian 13, whichever Debian this is.
+debian_13_lists() { # deb or deb-src
+    local mirror
+    mirror=$(debian_mirror) || exit
+    mkdir -p apt/parts apt/lists/partial
+    echo "$1 $mirror trixie main" >apt/parts/trixie.list
+    apt_apart -o "Dir::Cache=$PWD/apt" update
+}
+
+apply_patch() { # directory, patch
+    patch --directory "$1" --strip 1 --fuzz 0 --input "$2" >>"$log" 2>&1 || die "$2 does not apply; see $log"
+}
+
 # Unpacks the source of an installed package into NAME/ under the working directory.
 fetch_source() { # source package, the binary package that gives the version
     local version
@@ -73,6 +86,20 @@ fetch_source() { # source package, the binary package that gives the version
 
 # ---- RocksDB -------------------------------------------------------------------------------------
 
+pinned_rocksdb=9.10.0
+pinned_rocksdb_sha256=fdccab16133c9d927a183c2648bcea8d956fb41eb1df2aacaa73eb0b95e43724
+
+# Unpacks the authors' archive of Debian 13's source package, which is the same in every revision.
+fetch_pinned_rocksdb() {
+    local file=rocksdb_$pinned_rocksdb.orig.tar.gz
+    say "Fetching RocksDB $pinned_rocksdb from Debian 13"
+    { debian_13_lists deb-src && apt_apart source --download-only --tar-only rocksdb/trixie; } ||
+        die "Debian 13's source package rocksdb cannot be downloaded; see $log"
+    sha256sum --check <<<"$pinned_rocksdb_sha256  $file" >>"$log" 2>&1 ||
+        die "Debian 13's source package does not have the expected $file; see $log"
+    { mkdir rocksdb && tar -xf "$file" -C rocksdb --strip-components 1; } || die "$file cannot be unpacked"
+}
+
 # The patch for the installed RocksDB; nothing if there is none. Configuring tries the library anyway.
 rocksdb_patch() {
     local file
@@ -81,34 +108,35 @@ rocksdb_patch() {
     [[ ! -f $file ]] || echo "$file"
 }
 
-fetch_mended_rocksdb() {
-    local file
-    file=$(rocksdb_patch)
-    fetch_source rocksdb librocksdb-dev
-    [[ -z $file ]] || patch --directory rocksdb --strip 1 --fuzz 0 --input "$file" >>"$log" 2>&1 ||
-        die "$file does not apply; see $log"
-}
-
 # As Debian compiles the library, assertions included: the classes must be laid out alike.
 mended_flags="-std=c++17 -O2 -fPIC -w -fstack-protector-strong -fstack-clash-protection
     -D_FORTIFY_SOURCE=2 -DOS_LINUX -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX"
 
-# The mended file goes into the program, where its symbols take precedence over those of the shared
+# The mended files go into the program, where their symbols take precedence over those of the shared
 # library. The rest stays shared, because the thread sanitizer can only excuse whole libraries.
-compile_mended_file() {
-    local symbol
-    fetch_mended_rocksdb
-    say "Compiling RocksDB's merging iterator with storage/patches/"
-    # shellcheck disable=SC2086 # the flags are words
-    g++ $mended_flags -Irocksdb -Irocksdb/include -c rocksdb/table/merging_iterator.cc >>"$log" 2>&1 &&
-        ar rcs "$entry/lib/librocksdb_mended.a" merging_iterator.o &&
-        symbol=$(nm --defined-only merging_iterator.o | awk '$2 == "T" && /NewMergingIterator/ { print $3 }') || return
+compile_mended_files() {
+    local file symbol wanted=""
+    if pkg-config --exact-version="$pinned_rocksdb" rocksdb; then
+        fetch_pinned_rocksdb
+    else
+        fetch_source rocksdb librocksdb-dev
+    fi
+    apply_patch rocksdb "$(rocksdb_patch)"
+    while read -r file; do
+        say "Compiling RocksDB's $file with storage/patches/"
+        # shellcheck disable=SC2086 # the flags are words
+        g++ $mended_flags -Irocksdb -Irocksdb/include -c "rocksdb/$file" -o "${file##*/}.o" >>"$log" 2>&1 &&
+            symbol=$(nm --defined-only "${file##*/}.o" | awk '$2 == "T" && !seen++ { print $3 }') || return
+        wanted+=",--undefined=$symbol"
+    done < <(sed -n 's|^+++ b/||p' "$(rocksdb_patch)")
+    ar rcs "$entry/lib/librocksdb_mended.a" ./*.o || return
     cat >"$entry/lib/pkgconfig/rocksdb.pc" <<PC
 flotilla_build=of the system, patched
+flotilla_ingestion=patched
 Name: rocksdb
-Description: the system's RocksDB with a mended merging iterator
+Description: the system's RocksDB with the files that Flotilla patches
 Version: $(pkg-config --modversion rocksdb)
-Libs: -Wl,--undefined=$symbol -L$entry/lib -lrocksdb_mended -lrocksdb -lstdc++
+Libs: -Wl$wanted -L$entry/lib -lrocksdb_mended -lrocksdb -lstdc++
 PC
 }
 
@@ -118,7 +146,7 @@ mended_rocksdb_path() {
     file=$(rocksdb_patch)
     [[ -n $file ]] || return 0
     entry=$(cache_entry "rocksdb-$(installed_version librocksdb-dev)" "$(cat "$file")" "$mended_flags" \
-        "$(declare -f compile_mended_file)")
-    fill_cache "$entry" compile_mended_file || return
+        "$(declare -f compile_mended_files)")
+    fill_cache "$entry" compile_mended_files || return
     echo "$entry/lib/pkgconfig"
 }

@@ -33,9 +33,9 @@ unpack_arm64_packages() { # directory
 mend_arm64_rocksdb() ( # sysroot
     sysroot=$1
     [[ -n $(rocksdb_patch) ]] || exit 0
-    # shellcheck disable=SC2317 # compile_mended_file calls it
+    # shellcheck disable=SC2317 # compile_mended_files calls it
     g++() { aarch64-linux-gnu-g++ "--sysroot=$sysroot" "$@"; }
-    compile_mended_file &&
+    compile_mended_files &&
         cp "$entry/lib/librocksdb_mended.a" "$sysroot/$sysroot_libraries/" &&
         sed "s| -L$entry/lib||" "$entry/lib/pkgconfig/rocksdb.pc" \
             >"$sysroot/$sysroot_libraries/pkgconfig/rocksdb.pc"
@@ -61,19 +61,15 @@ arm64_entry() {
     patch=$(rocksdb_patch)
     entry=$(cache_entry arm64 "$(arm64_packages)" "$(installed_version librocksdb-dev)" \
         "$(installed_version libgrpc-dev)" "$(cat "${patch:-/dev/null}")" "$mended_flags" \
-        "$(declare -f unpack_arm64_packages compile_mended_file)")
+        "$(declare -f unpack_arm64_packages compile_mended_files)")
     fill_cache "$entry" make_sysroot && echo "$entry"
 }
 
 # Debian 13's is a static program. Debian 12's aborts in a child that starts threads, as the crash
 # tests do.
 unpack_qemu() {
-    local mirror
-    mirror=$(debian_mirror) || exit
     say "Downloading Debian 13's qemu, once; the log is $log"
-    mkdir -p apt/parts apt/lists/partial
-    echo "deb $mirror trixie main" >apt/parts/trixie.list
-    apt_apart -o "Dir::Cache=$PWD/apt" update &&
+    debian_13_lists deb &&
         apt_apart -o "Dir::Cache=$PWD/apt" download qemu-user/trixie &&
         dpkg-deb --extract qemu-user_*.deb all && mv all/usr/bin/qemu-aarch64 "$entry/"
 }

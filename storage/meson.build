@@ -44,17 +44,8 @@ storage_rocksdb_sources = files(
   'rocksdb/trash.c',
 )
 
-# storage/patches/README.md says why these versions need it.
-manifest_guard = files('patches/manifest_guard.c')
-storage_rocksdb_link_args = []
-if rocksdb_dep.version().version_compare('>=8.9') and rocksdb_dep.version().version_compare('<9.5')
-  storage_rocksdb_sources += manifest_guard
-  storage_rocksdb_link_args += '-Wl,--undefined=storage_manifest_guard'
-endif
-
 storage_rocksdb_lib = static_library('storage_rocksdb', storage_rocksdb_sources,
   implicit_include_directories: false,
   include_directories: root_inc, dependencies: [storage_dep, rocksdb_dep])
 storage_rocksdb_dep = declare_dependency(link_with: storage_rocksdb_lib,
-  link_args: storage_rocksdb_link_args,
   include_directories: root_inc, dependencies: [storage_dep, rocksdb_dep])

@@ -5,12 +5,12 @@ command_help() {
     cat <<'TEXT'
 ./dev libraries [--build | --path | --remove]
 
-Builds RocksDB and gRPC (with Abseil) for production from Debian's own source packages: without the
-assertions that Debian's binary packages are compiled with. That takes about 15 minutes on two
-processors, once for each version and set of flags; ./dev package and ./dev bench compare do it
-automatically. The result stays in ~/.cache/flotilla, or under $XDG_CACHE_HOME. The demo and the
-tests use Debian's binaries, with one file of RocksDB patched. `flotilla version` says which are in
-use.
+Builds Debian 13's RocksDB and the system's gRPC (with Abseil) for production from Debian's source
+packages: without the assertions of its binary packages. That takes about 20 minutes on two
+processors, once for each version and set of flags; ./dev package, ./dev test --production and
+./dev bench compare do it automatically. The result stays in ~/.cache/flotilla, or under
+$XDG_CACHE_HOME. The demo and other tests use Debian's binaries, with parts of RocksDB patched.
+`flotilla version` says which are in use.
 
     --build     also build the program and the C library with them, in build/production/
     --path      only patch the system's RocksDB, and print the value of meson's -Dpkg_config_path

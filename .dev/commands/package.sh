@@ -49,7 +49,8 @@ stamp_tree() { # directory, version
 
 build_packages() { # version
     local tree=build/package/tree
-    local -x DEV_LIBRARY_PATH
+    local -x DEV_LIBRARY_PATH DEV_ROCKSDB
+    DEV_ROCKSDB=$(production_rocksdb_entry)
     DEV_LIBRARY_PATH=$(production_path) || exit
     # meson keeps the options of a directory that it has configured.
     grep -qsF "$DEV_LIBRARY_PATH" $tree/build/meson-private/cmd_line.txt || rm -rf $tree/build
@@ -63,7 +64,8 @@ build_packages() { # version
 build_archive() { # program
     say "Packing the archive"
     rm -f build/package/*.tar.gz{,.sha256}
-    /usr/bin/python3 -B .dev/archive.py "$1" build/package || die "packing the archive failed; see above"
+    /usr/bin/python3 -B .dev/archive.py "$1" "$(production_rocksdb_entry)" build/package ||
+        die "packing the archive failed; see above"
 }
 
 test_archive() { # archive

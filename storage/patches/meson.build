@@ -1,8 +1,13 @@
-# Refuses a RocksDB that hides failed reads. The library is tried, since a version does not tell
-# whether it was patched. Only what ./dev has patched for production is taken at its word: that one
-# is compiled while it is linked, which takes minutes.
-if rocksdb_dep.get_variable('flotilla_patched', default_value: 'no') == 'yes'
-  subdir_done()
+# Refuses a RocksDB that is known to lose rows.
+loses_rows = 'RocksDB @0@ loses rows in silence '.format(rocksdb_dep.version())
+way_out = ('Install RocksDB 9.8 or later, or use a patched one: on Debian 12, ./dev does that by '
+  + 'itself, and for meson add -Dpkg_config_path="$(./dev libraries --path)". '
+  + 'storage/patches/README.md has the details.')
+
+# This fault is a race, which a quick trial cannot show.
+if (rocksdb_dep.version().version_compare('<9.8')
+    and rocksdb_dep.get_variable('flotilla_ingestion', default_value: '') != 'patched')
+  error(loses_rows + 'when a snapshot is installed during a flush. ' + way_out)
 endif
 
 probe = meson.get_compiler('c').run(files('probe.c'), dependencies: rocksdb_dep,
@@ -10,11 +15,7 @@ probe = meson.get_compiler('c').run(files('probe.c'), dependencies: rocksdb_dep,
 if not probe.compiled()
   error('storage/patches/probe.c cannot be linked with RocksDB; see meson-logs/meson-log.txt')
 elif probe.returncode() == 1
-  error('RocksDB @0@ loses rows in silence when a read fails (@1@). '.format(rocksdb_dep.version(),
-      probe.stdout().strip())
-    + 'Install RocksDB 9.5 or later, or use a patched one: on Debian 12, ./dev does that by '
-    + 'itself, and for meson add -Dpkg_config_path="$(./dev libraries --path)". '
-    + 'storage/patches/README.md has the details.')
+  error(loses_rows + 'when a read fails (@0@). '.format(probe.stdout().strip()) + way_out)
 elif probe.returncode() != 0
   error('RocksDB could not be tried: ' + probe.stderr().strip())
 endif

@@ -154,7 +154,7 @@ class FaultyRocksdb(unittest.TestCase):
             done = subprocess.run(["meson", "setup", build, ROOT], env=environment, capture_output=True, text=True,
                                   check=False)
         self.assertNotEqual(done.returncode, 0)
-        self.assertRegex(done.stdout, "loses rows in silence.*dev libraries --path")
+        self.assertRegex(done.stdout, "loses rows in silence when a snapshot.*dev libraries --path")
 
 
 class SideBySide(unittest.TestCase):

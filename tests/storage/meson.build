@@ -21,5 +21,11 @@ endif
 test('storage_damage', executable('test_storage_damage', 'damage_sweep_test.c', 'harness.c',
   include_directories: root_inc, dependencies: [criterion_dep, storage_rocksdb_dep]), timeout: 300)
 
-test('storage_manifest_guard', executable('test_storage_manifest_guard', 'manifest_guard_test.c',
-  manifest_guard, dependencies: [criterion_dep, rocksdb_dep]), timeout: 300)
+test('storage_manifest', executable('test_storage_manifest', 'manifest_test.c',
+  dependencies: [criterion_dep, rocksdb_dep]), timeout: 300)
+
+# Only a patched RocksDB passes. The test replaces functions that the sanitizers must see.
+if not sanitized and rocksdb_dep.get_variable('flotilla_build', default_value: '') != ''
+  test('storage_late_flush', executable('test_storage_late_flush', 'late_flush_test.c', 'harness.c',
+    include_directories: root_inc, dependencies: [criterion_dep, storage_rocksdb_dep]), timeout: 300)
+endif

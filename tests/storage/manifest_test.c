@@ -1,5 +1,4 @@
-/* A database stays readable when the write of a new MANIFEST fails. This program always links
- * storage/patches/manifest_guard.c; the first test needs it with RocksDB 8.9 to 9.4. */
+/* RocksDB keeps its valid MANIFEST when it cannot write a new one. 8.9 to 9.4 did not. */
 #include <criterion/criterion.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -38,7 +37,7 @@ static void leave(void) {
     cr_assert_eq(rmdir(directory), 0);
 }
 
-TestSuite(storage_manifest_guard, .init = enter, .fini = leave, .timeout = 120);
+TestSuite(storage_manifest, .init = enter, .fini = leave, .timeout = 120);
 
 /* Each flush of it begins a new MANIFEST. */
 static rocksdb_t *open_database(void) {
@@ -76,7 +75,7 @@ static bool has(rocksdb_t *db, const char *key) {
     return len == 1;
 }
 
-Test(storage_manifest_guard, a_full_disk_under_a_new_manifest_loses_nothing) {
+Test(storage_manifest, a_full_disk_under_a_new_manifest_loses_nothing) {
     rocksdb_t *db = open_database();
     cr_assert(put_and_flush(db, "a"));
     for (int number = 1; number < FILE_NUMBERS; number++) {
@@ -91,17 +90,4 @@ Test(storage_manifest_guard, a_full_disk_under_a_new_manifest_loses_nothing) {
     db = open_database();
     cr_assert(has(db, "a") && has(db, "b"));
     rocksdb_close(db);
-}
-
-Test(storage_manifest_guard, only_the_manifest_that_current_names_is_kept) {
-    rocksdb_t *db = open_database();
-    cr_assert(put_and_flush(db, "a") && put_and_flush(db, "b"));
-    rocksdb_close(db);
-    glob_t found;
-    cr_assert_eq(glob("MANIFEST-*", 0, NULL, &found), 0);
-    cr_assert_eq(found.gl_pathc, 1);
-    cr_assert(unlink(found.gl_pathv[0]) < 0 && errno == EBUSY);
-    cr_assert_eq(unlink("CURRENT"), 0);
-    cr_assert_eq(unlink(found.gl_pathv[0]), 0);
-    globfree(&found);
 }
