@@ -212,9 +212,11 @@ configure_debug() {
     configure debug gcc -Djemalloc=false -Dstatic_grpc=true -Dc_link_args=-fuse-ld=lld
 }
 
+tested_build=debug
+
 # What a test of real processes expects: the program, and the harness that starts it.
 cluster_test_environment() {
-    export FLOTILLA_BIN=$root/build/debug/cmd/flotilla PYTHONDONTWRITEBYTECODE=1
+    export FLOTILLA_BIN=$root/build/$tested_build/cmd/flotilla PYTHONDONTWRITEBYTECODE=1
     export PYTHONPATH=$root/bench/harness:$root/tests/cluster/support
 }
 
@@ -227,12 +229,18 @@ build_release() { # targets...
     ninja -C build/release "$@" >&2 || die "the build failed; see above"
 }
 
-# What the packages hold, and published figures are measured with.
-build_production() { # targets...
+# The tests are switched in place, so that the program is not compiled and linked again for them.
+configure_production() { # whether the tests are enabled or disabled
     local libraries
     libraries=$(production_path) || exit
-    configure production gcc "${release_options[@]}" -Dtests=disabled "-Dpkg_config_path=$libraries" >&2 ||
-        die "configuring failed; see above"
+    configure production gcc "${release_options[@]}" "-Dpkg_config_path=$libraries" || return
+    grep -qx "tests = $1" build/production/meson-private/cmd_line.txt ||
+        meson configure build/production "-Dtests=$1"
+}
+
+# What the packages hold, and published figures are measured with.
+build_production() { # targets...
+    configure_production disabled >&2 || die "configuring failed; see above"
     ninja -C build/production "$@" >&2 || die "the build failed; see above"
 }
 

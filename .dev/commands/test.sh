@@ -45,6 +45,14 @@ run_stages() {
     fi
 }
 
+run_production_stages() {
+    stage build_production build_for_production
+    test_builds storage production
+    [[ $quick == false ]] && has_passed build_production || return 0
+    usual_clusters
+    [[ $ci == false ]] || long_clusters
+}
+
 # ---- the command ---------------------------------------------------------------------------------
 
 read_options() {
@@ -54,6 +62,7 @@ read_options() {
         --serial) serial=true ;;
         --sanitizers) sanitizers=true ;;
         --ci) ci=true ;;
+        --production) tested_build=production ;;
         --secure) clusters_secure=1 ;;
         --filter)
             [[ $# -ge 2 ]] || die "test: --filter needs a text"
@@ -65,6 +74,8 @@ read_options() {
         esac
         shift
     done
+    [[ $tested_build == debug || $sanitizers == false ]] ||
+        die "test: the production build has no sanitizers; choose --production or --sanitizers"
 }
 
 run_tests() {
@@ -75,13 +86,13 @@ run_tests() {
     mkdir -p "$stages"
     list_cluster_tests
     sanitizer_environment
-    interruptibly run_stages
+    if [[ $tested_build == debug ]]; then interruptibly run_stages; else interruptibly run_production_stages; fi
     .dev/summary.py "$stages" --wall-s "$(seconds_since "$start")" "${strict[@]}"
 }
 
 command_help() {
     cat <<'TEXT'
-./dev test [--quick] [--serial] [--sanitizers] [--ci] [--secure] [--filter TEXT]
+./dev test [--quick] [--serial] [--sanitizers] [--ci] [--production] [--secure] [--filter TEXT]
 
 Builds with gcc, and runs the unit tests, the simulations and the tests of real clusters side by
 side. Ends with the time of each stage, the cases that were skipped or failed, a line of JSON and a
@@ -93,6 +104,8 @@ line of text.
                      sanitizers, and those with threads under its thread sanitizer
     --ci             that, the long cluster tests, some with TLS, some on sanitized servers, and
                      ./dev lint --new; a skip fails, unless .dev/test/allowed_skips.txt has it
+    --production     only the tests of storage and of real clusters, on the build that is shipped
+                     (./dev libraries); --ci then adds only the long tests and those with TLS
     --secure         clusters use TLS, unless their test is about plaintext
     --filter TEXT    only tests whose name (suite/test, or file) contains TEXT, long ones too;
                      with --ci, @tls, @asan and @tsan select those runs

@@ -6,7 +6,8 @@ releases=(3931f12e 019a49df 747247ff "$first_release")
 
 command_help() {
     cat <<TEXT
-./dev upgrade-test [--from COMMIT] [--only SCENARIO] [--seed N] [--release COMMIT=BINARY]...
+./dev upgrade-test [--production] [--from COMMIT] [--only SCENARIO] [--seed N]
+                   [--release COMMIT=BINARY]...
 
 Builds the releases ${releases[*]} from git, once, into $cache.
 The first two scenarios run from each of them but $first_release.
@@ -23,6 +24,8 @@ contended
 continued
          From 019a49df on: a cluster rolls forward and back with leases and holds open. Each binary
          continues the other's backups and feeds, and restores the backups.
+engines  From 3931f12e, with --production: its RocksDB and the shipped one open each other's files
+         after crashes, also in rare layouts. Snapshots go both ways in a mixed cluster.
 spread   From 019a49df: its router and commands use a cluster with the setting spread-leases. The
          keys of users stay within their reach, and for other rows they are told to upgrade.
 backups  From 747247ff: backups, feeds and restores are refused until the upgrade is finalized.
@@ -30,6 +33,7 @@ cold     A rolling upgrade from $first_release must be refused with a clear mess
 
 Ends with a line "N passed, N failed". Exit code 0 only if none failed.
 
+    --production             upgrade to the build that is shipped (./dev libraries)
     --from COMMIT            only this release
     --seed N                 random seed for the last order of restarts
     --release COMMIT=BINARY  use this build of a release: cmd/flotilla in a build directory that has
@@ -97,9 +101,14 @@ add_release() { # commit, its binary or ""
 }
 
 command_run() {
-    local commit chosen=("${releases[@]}") options=()
+    local commit mended chosen=("${releases[@]}") options=()
     local -A binaries=()
     while [[ $# -gt 0 ]]; do
+        if [[ $1 == --production ]]; then
+            tested_build=production
+            shift
+            continue
+        fi
         [[ $# -ge 2 ]] || die "upgrade-test: '$1' needs a value; see ./dev upgrade-test --help"
         case $1 in
         --from)
@@ -121,8 +130,14 @@ command_run() {
     for commit in "${chosen[@]}"; do
         add_release "$commit" "${binaries[$commit]:-}"
     done
-    configure_debug >&2 || die "configuring failed; see above"
-    ninja -C build/debug cmd/flotilla >&2 || die "the build failed; see above"
+    if [[ $tested_build == production ]]; then
+        build_production cmd/flotilla
+        mended=$(mended_rocksdb_path) || exit
+        options+=(--engines "$mended" "$(production_rocksdb_entry)/lib/pkgconfig")
+    else
+        configure_debug >&2 || die "configuring failed; see above"
+        ninja -C build/debug cmd/flotilla >&2 || die "the build failed; see above"
+    fi
     cluster_test_environment
     exec tests/upgrade/upgrade_test.py "${options[@]}"
 }

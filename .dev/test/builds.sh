@@ -1,4 +1,4 @@
-# The three builds of ./dev test, and the options of their sanitizers.
+# The builds of ./dev test, and the options of their sanitizers.
 # shellcheck shell=bash disable=SC2154 # ./dev and its command set the shared variables
 
 # Errors a sanitizer finds end the process at once, with an exit code that no test expects.
@@ -22,6 +22,16 @@ sanitizer_options=("-Dc_args=-g1 -fno-sanitize-recover=all" -Dc_link_args=-fuse-
 
 build_with_gcc() {
     configure_debug && ninja -C build/debug | show_progress debug
+}
+
+storage_tests=(storage storage_damage storage_late_flush storage_manifest)
+
+# Only what the tests of storage and of clusters run: each link with gRPC takes minutes.
+build_for_production() {
+    local targets=("${storage_tests[@]/#/tests/storage/test_}")
+    [[ $quick == true ]] || targets+=(cmd/flotilla clients/c/libflotilla.so.1.0.0
+        tests/clients/c/{calls,driver} tests/backup/io/target_check examples/{transfer,reserve,seats})
+    configure_production enabled 2>&3 && ninja -C build/production "${targets[@]}" | show_progress production
 }
 
 build_with_sanitizer() { # build name, sanitizers, ninja's targets...

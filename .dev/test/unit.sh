@@ -34,8 +34,13 @@ run_unit_tests() { # build name
     return "$code"
 }
 
+run_storage_tests() { # build name
+    CRITERION_JOBS=1 meson_test "$1" --timeout-multiplier 3 ${filter:+"--test-args=--filter=*$filter*"} \
+        "${storage_tests[@]}"
+}
+
 # One stage for each build. A build that failed has been counted as a failure already.
-test_builds() { # realtime or unit, build names...
+test_builds() { # realtime, unit or storage; then build names...
     local name
     for name in "${@:2}"; do
         if has_passed "build_$name"; then stage "$1_$name" "run_$1_tests" "$name"; fi

@@ -20,6 +20,7 @@ import cluster
 from certificates import hand_lead_to
 from cluster import Cluster, Process, run, wait_until
 from continued import Continued
+from engines import engines
 from metrics import metric
 from spread import spread
 
@@ -514,18 +515,21 @@ def backups(options):
 SCENARIOS = {"rolling": lambda options: Rolling(options).run(),
              "contended": lambda options: Contended(options).run(),
              "continued": lambda options: Continued(options).run(),
-             "spread": spread, "backups": backups, "cold": cold}
+             "engines": engines, "spread": spread, "backups": backups, "cold": cold}
 
 
 def trials(arguments):
     """(scenario, release, its options). Leases, backups and feeds came with cluster version 5."""
     for commit, binary, library, include in arguments.release:
         options = argparse.Namespace(release=binary, library=library, include=include,
-                                     version=CLUSTER_VERSIONS[commit], seed=arguments.seed)
+                                     version=CLUSTER_VERSIONS[commit], seed=arguments.seed,
+                                     engines=arguments.engines)
         for name in "rolling", "contended", "continued" if options.version >= 5 else "backups":
             yield name, commit, options
         if options.version == 5:  # it has leases, but cannot follow their rows beyond a split
             yield "spread", commit, options
+        if arguments.engines and options.version >= 6:
+            yield "engines", commit, options
     if arguments.first_release:
         yield "cold", "d9f6cc8c", arguments
 
@@ -536,6 +540,8 @@ def main():
                         metavar=("COMMIT", "BINARY", "LIBRARY", "INCLUDE"),
                         help="a release, with the directories of its libflotilla.so and flotilla.h")
     parser.add_argument("--first-release", help="the first release's binary")
+    parser.add_argument("--engines", nargs=2, metavar=("OLD", "NEW"),
+                        help="where pkg-config finds the release's RocksDB, and this build's")
     parser.add_argument("--seed", type=int, default=1, help="of the shuffled order")
     parser.add_argument("--only", choices=SCENARIOS)
     arguments = parser.parse_args()
