@@ -11,8 +11,10 @@ powercut_writer = executable('powercut_writer', 'powercut/writer.c', include_dir
 
 test_sources += files('key_filter_test.c', 'pace_test.c', 'short_keys_test.c', 'sorted_rows_test.c', 'space_test.c', 'view_test.c')
 
+rocksdb_build = rocksdb_dep.get_variable('flotilla_build', default_value: '')
 if test_sources.length() > 0
   test('storage', executable('test_storage', test_sources, include_directories: root_inc,
+    c_args: rocksdb_build == 'for production' ? '-DTESTS_PRODUCTION_ROCKSDB' : [],
     link_depends: [powercut_preload, powercut_cut, powercut_writer],
     link_args: '-Wl,--wrap=rocksdb_write', # synced_record_test.c writes between a sync and its note
     dependencies: [criterion_dep, storage_rocksdb_dep]), timeout: 300, priority: 1)
@@ -25,7 +27,7 @@ test('storage_manifest', executable('test_storage_manifest', 'manifest_test.c',
   dependencies: [criterion_dep, rocksdb_dep]), timeout: 300)
 
 # Only a patched RocksDB passes. The test replaces functions that the sanitizers must see.
-if not sanitized and rocksdb_dep.get_variable('flotilla_build', default_value: '') != ''
+if not sanitized and rocksdb_build != ''
   test('storage_late_flush', executable('test_storage_late_flush', 'late_flush_test.c', 'harness.c',
     include_directories: root_inc, dependencies: [criterion_dep, storage_rocksdb_dep]), timeout: 300)
 endif

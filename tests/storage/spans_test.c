@@ -59,6 +59,9 @@ static uint64_t moves(rocksdb_perfcontext_t *perf) {
 
 /* Protects ranges beside a replica that was removed, and the next one in its place. */
 Test(rocksdb_spans, deleted_rows_are_in_nobodys_way) {
+#ifdef TESTS_PRODUCTION_ROCKSDB
+    cr_skip_test("the shipped RocksDB is compiled without these counters");
+#endif
     struct harness harness;
     harness_init(&harness, ENGINE_ROCKSDB);
     rocksdb_perfcontext_t *perf = rocksdb_perfcontext_create();

@@ -8,6 +8,7 @@ import os
 import pathlib
 
 FORCE_BOTTOMMOST = 2  # of RocksDB's BottommostLevelCompaction
+LZ4 = 4  # the shipped RocksDB cannot read the default, Snappy
 
 
 def announce_open(directory):
@@ -36,6 +37,7 @@ def data_family(directory):
         assert not error.value, error.value
         return result
     options = call("options_create")
+    call("options_set_compression", options, LZ4)
     names = call("list_column_families", options, path, ctypes.byref(count), ctypes.byref(error))
     families = (pointer * count.value)()
     db = call("open_column_families", options, path, count.value, names,
