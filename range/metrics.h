@@ -94,6 +94,8 @@
     X(range_snapshots_failed_total, COUNTER, "snapshots",                                          \
       "snapshots abandoned by this node as their sender")                                          \
     X(range_snapshots_installed_total, COUNTER, "snapshots", "snapshots installed on this node")   \
+    X(range_installation_mismatches_total, COUNTER, "installations",                               \
+      "snapshots and restored tables that did not read back as they were sent")                    \
     X(range_snapshots_outrun_total, COUNTER, "snapshots",                                          \
       "snapshots that were outrun by writes, so that the log after them was dropped")              \
     X(range_snapshot_followers, GAUGE, "replicas",                                                 \

@@ -197,6 +197,12 @@ enum status storage_ingest_prepare(struct storage_ingest *ingest, const struct s
     return ingest->ops->ingest_prepare(ingest, spans, span_count);
 }
 
+void storage_ingest_set_check(struct storage_ingest *ingest, enum status (*check)(void *ctx),
+                              void *ctx) {
+    ingest->check = check;
+    ingest->check_ctx = ctx;
+}
+
 enum status storage_ingest_install(struct storage_ingest *ingest, struct storage_batch *batch) {
     ASSERT(ingest->prepared && !ingest->committed);
     ASSERT(batch->ops == ingest->ops);

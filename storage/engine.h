@@ -142,6 +142,11 @@ enum status storage_ingest_add(struct storage_ingest *ingest, enum storage_famil
  * there. Takes as long as it takes to write the additions to the disk. */
 enum status storage_ingest_prepare(struct storage_ingest *ingest, const struct storage_span *spans,
                                    size_t span_count) MUST_CHECK;
+/* For an ingest with spans: the installation calls `check` when the new content can be read, and
+ * before it counts as finished. MISMATCH installs the content again, and `check` is called again.
+ * Any other error fails the installation. */
+void storage_ingest_set_check(struct storage_ingest *ingest, enum status (*check)(void *ctx),
+                              void *ctx);
 /* Clears the spans, installs what was added, writes `batch` (left as it was); durable on return.
  * The ingest can only be freed afterwards. */
 enum status storage_ingest_install(struct storage_ingest *ingest,

@@ -40,6 +40,8 @@ struct storage_ingest {
     bool any;                        /* something was added */
     bool prepared;                   /* nothing more may be added */
     bool committed;                  /* it was to be installed; nothing more may be done */
+    enum status (*check)(void *ctx); /* storage_ingest_set_check; or NULL */
+    void *check_ctx;
 };
 
 struct storage_ops {

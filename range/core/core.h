@@ -214,6 +214,8 @@ struct range_replica {
         bool broadcast_commit; /* the followers are to hear of the round at once */
         struct storage_fetched *fetched; /* rows for its next round (disk/fetch.c); or NULL */
         struct txn_verdict verdicts[TXN_FREE_INTERVALS]; /* from there too; they stay true */
+        uint64_t table_index; /* of the last import whose table has read back (import/table.c) */
+        uint32_t table_mismatches; /* how often a table has read back wrong since then */
     } apply;
 
     /* Leadership, followed by range_replica_follow_role. */
@@ -326,6 +328,10 @@ bool range_may_begin_at(const struct range_store *store, struct slice key);
 
 /* ---- fatal.c ---- */
 
+/* Counts and logs that installed rows have read back wrong. Returns whether to install them again;
+ * otherwise the process has to stop. Any thread. */
+bool range_installation_differs(const struct range_store *store, uint64_t range_id,
+                                uint32_t *mismatches);
 /* Names the failed operation, and ends the process: what was written is unknown from here on. */
 _Noreturn void range_worker_fatal(const struct range_worker *worker, const char *operation,
                                   uint64_t range_id, enum status status);

@@ -6,7 +6,20 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/log.h"
 #include "raft/peer.h"
+#include "range/metrics.h"
+
+#define INSTALLATION_ATTEMPTS_MAX 3U
+
+bool range_installation_differs(const struct range_store *store, uint64_t range_id,
+                                uint32_t *mismatches) {
+    ++*mismatches;
+    metric_add(&metric_range_installation_mismatches_total, 1);
+    log_error("range_installation_differs", "node=%" PRIu64 " range=%" PRIu64 " attempt=%" PRIu32,
+              store->config.node_id, range_id, *mismatches);
+    return *mismatches < INSTALLATION_ATTEMPTS_MAX;
+}
 
 void range_worker_fatal(const struct range_worker *worker, const char *operation, uint64_t range_id,
                         enum status status) {

@@ -66,6 +66,7 @@ static void tell_engine(struct range_worker *worker) {
         struct range_replica *replica =
             RANGE_REPLICA_OF(node, range_replica_forgetting, in_publishing);
         const struct range_descriptor *descriptor = &replica->descriptor;
+        if (replica->life == RANGE_INSTALLING) continue; /* every row has to read back */
         if (range_snapshot_reads(worker, descriptor)) continue;
         if (!range_disk_done_before(worker->store->disk, replica->forgetting->disk_ticket))
             continue;

@@ -80,7 +80,6 @@ bool range_import_alone(struct slice body) {
 }
 
 static void take(struct range_replica *replica, const struct range_import *import) {
-    if (import->rows.len > 0) range_import_store_rows(replica, import->rows);
     replica->apply.state.last_commit_ts =
         max_u64(replica->apply.state.last_commit_ts, import->newest_ts);
     txn_apply_forget(replica->worker->apply.txn);
@@ -102,6 +101,7 @@ void range_import_apply(struct range_replica *replica, const struct raft_entry *
         reply.code = RANGE_REPLY_INVALID;
         reply.text = SLICE_LITERAL("another run of this restore has completed the range");
     } else {
+        if (import.rows.len > 0 && !range_import_store_rows(replica, entry, &import)) return;
         take(replica, &import);
         reply.as_of = txn_expiry_after(state->expiry, import.begun_ts).requests;
     }

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "range/node/internal.h"
 #include "range/node/node.h"
+#include "range/snapshot/snapshot.h"
 #include "storage/engine_impl.h"
 #include "storage/shared_log.h"
 
@@ -68,6 +69,9 @@ static enum status recover_replica(struct recovery *recovery,
     if (!raft_host_consistent(&replica->host, &hard_state))
         return explain(error, range_id, "its log and its states do not fit together",
                        STATUS_CORRUPTION);
+    status = range_snapshot_check_interrupted(store->engine, &record->descriptor);
+    if (status != STATUS_OK)
+        return explain(error, range_id, "its last snapshot does not read back", status);
     if (range_descriptor_replica(&record->descriptor, record->replica_id))
         range_replica_activate(replica, &hard_state, true);
     else

@@ -13,6 +13,7 @@ struct range_snapshot_writer {
     struct storage_ingest *ingest;
     struct buf begin[RANGE_SNAPSHOT_SPANS], end[RANGE_SNAPSHOT_SPANS];
     uint64_t checksum, record_count;
+    uint64_t rows_hash; /* of all that is staged */
     enum storage_family last_family;
     struct buf last_key;
     struct buf long_key; /* scratch */
@@ -20,6 +21,11 @@ struct range_snapshot_writer {
 };
 
 void range_snapshot_writer_done(struct range_snapshot_writer *writer);
+
+/* ---- read_back.c ---- */
+
+/* The hash after one more row, whose key has its long form. It is stored, so it never changes. */
+uint64_t range_snapshot_hash_row(uint64_t hash, const struct range_snapshot_item *row);
 
 /* ---- compact.c ---- */
 
@@ -71,6 +77,7 @@ struct range_snapshot_receive {
     struct storage_batch *batch; /* what is installed with the content; NULL: not made */
     struct range_work work;      /* the rest of the ready work that holds the snapshot */
     struct raft_hard_state hard_state; /* that a birth begins with */
+    uint32_t mismatches;               /* how often its installation has read back wrong */
     uint64_t heard_us;
 };
 

@@ -20,6 +20,15 @@ void range_snapshot_writer_init(struct range_snapshot_writer *writer, struct sto
 enum status range_snapshot_writer_take(struct range_snapshot_writer *writer,
                                        struct slice body) MUST_CHECK;
 
+/* ---- read_back.c ---- */
+
+/* Installs a complete snapshot with its batch, beside the turns. CORRUPTION: the range kept reading
+ * back wrong. Other errors are the engine's. */
+enum status range_snapshot_install_checked(struct range_snapshot_receive *receive) MUST_CHECK;
+/* At the start: reads the range back if a crash interrupted its installation. Errors as above. */
+enum status range_snapshot_check_interrupted(struct storage_engine *engine,
+                                             const struct range_descriptor *descriptor) MUST_CHECK;
+
 /* ---- compact.c ---- */
 
 void range_compact(struct range_replica *replica, struct storage_batch *batch);

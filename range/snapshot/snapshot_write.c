@@ -58,6 +58,7 @@ static enum status stage_records(struct range_snapshot_writer *writer, struct de
         if (status != STATUS_OK) return status;
         writer->last_family = item.family;
         buf_assign(&writer->last_key, item.key);
+        writer->rows_hash = range_snapshot_hash_row(writer->rows_hash, &item);
         writer->record_count++;
     }
     return records.failed ? STATUS_INVALID : STATUS_OK;

@@ -9,7 +9,7 @@
  *             (range_snapshot_drop_unneeded)
  *   install   after the log batch is durable: the range's content, log, hard state, apply state and
  *             replica record change in one atomic engine operation, beside the turns again. Until
- *             it is done nobody else writes to any of them: the replica is INSTALLING (life.c)
+ *             it is read back nobody else writes to any of them: the replica is INSTALLING
  *
  * A replica that joins the range begins here (birth): nothing of it exists until the last chunk has
  * arrived, when the same atomic operation makes it. No core has to be asked, there is none. Its
@@ -294,7 +294,7 @@ static struct range_replica *make_replica(struct range_snapshot_receive *receive
 
 static void install(struct range_job *job) {
     struct range_snapshot_receive *receive = range_incoming_of_job(job);
-    enum status status = storage_ingest_install(receive->writer.ingest, receive->batch);
+    enum status status = range_snapshot_install_checked(receive);
     if (status != STATUS_OK)
         range_worker_fatal(receive->worker, "installation of a snapshot", receive->range_id,
                            status);

@@ -17,6 +17,7 @@
  *   1. finish and fsync the files, their tails and their directory       STAGED
  *   2. write the mark, synced                           -- decided --     MARKED
  *   3. for each family: install the copy of its file                      FAMILY (once each)
+ *      and again, as a redo does, for as long as the owner's check asks for it
  *   4. write the batch and the deletion of the mark in one synced write   APPLIED
  *   5. remove the files, when the ingest is freed                         FINISHED
  *
@@ -435,15 +436,30 @@ static enum status apply_batch(struct storage_rocksdb *engine, uint64_t id, stru
     return status;
 }
 
-/* Steps 3 and 4, at commit and again at open. */
-static enum status install(struct storage_rocksdb *engine, uint64_t id, uint8_t families,
-                           struct slice batch) {
-    for (unsigned family = 0; family < STORAGE_FAMILY_COUNT; family++) {
-        if (!(families & 1u << family)) continue;
-        enum status status = install_file(engine, id, family, true);
-        if (status != STATUS_OK) return status;
+/* Step 3. */
+static enum status install_files(struct storage_rocksdb *engine, uint64_t id, uint8_t families) {
+    enum status status = STATUS_OK;
+    for (unsigned family = 0; family < STORAGE_FAMILY_COUNT && status == STATUS_OK; family++)
+        if (families & 1u << family) status = install_file(engine, id, family, true);
+    return status;
+}
+
+static enum status redo_files(struct storage_rocksdb *engine, uint64_t id, uint8_t families) {
+    enum status status = STATUS_OK;
+    for (unsigned family = 0; family < STORAGE_FAMILY_COUNT && status == STATUS_OK; family++)
+        if (families & 1u << family) status = copy_file(engine, id, family);
+    return status == STATUS_OK ? install_files(engine, id, families) : status;
+}
+
+/* Steps 3 and 4. The mark stays until the check is content, so a crash leads to a redo. */
+static enum status install(const struct storage_rocksdb_ingest *ingest, struct slice batch) {
+    enum status status = install_files(ingest->engine, ingest->id, ingest->families);
+    while (status == STATUS_OK && ingest->base.check) {
+        status = ingest->base.check(ingest->base.check_ctx);
+        if (status != STATUS_MISMATCH) break;
+        status = redo_files(ingest->engine, ingest->id, ingest->families);
     }
-    return apply_batch(engine, id, batch);
+    return status == STATUS_OK ? apply_batch(ingest->engine, ingest->id, batch) : status;
 }
 
 /* Step 5. Failing to remove is harmless: open tries again. */
@@ -472,7 +488,7 @@ enum status storage_rocksdb_ingest_install(struct storage_ingest *base,
         status = write_mark(engine, ingest->id, ingest->families, batch_data);
     uint64_t generation = storage_key_filter_begin_write(engine->absent.filter, NULL);
     if (status == STATUS_OK)
-        status = marked ? install(engine, ingest->id, ingest->families, batch_data)
+        status = marked ? install(ingest, batch_data)
                         : install_file(engine, ingest->id,
                                        (unsigned)__builtin_ctz(ingest->families), false);
     storage_key_filter_end_write(engine->absent.filter, generation);
@@ -511,10 +527,8 @@ static enum status redo_mark(struct storage_rocksdb *engine, struct slice key, s
     if (!decoder_finished(&key_decoder) || !decoder_finished(&decoder)) return STATUS_CORRUPTION;
     if (version != MARK_VERSION) return STATUS_UNSUPPORTED;
     if (families >> STORAGE_FAMILY_COUNT != 0) return STATUS_CORRUPTION;
-    enum status status = STATUS_OK;
-    for (unsigned family = 0; family < STORAGE_FAMILY_COUNT && status == STATUS_OK; family++)
-        if (families & 1u << family) status = copy_file(engine, id, family);
-    return status == STATUS_OK ? install(engine, id, families, batch) : status;
+    enum status status = redo_files(engine, id, families);
+    return status == STATUS_OK ? apply_batch(engine, id, batch) : status;
 }
 
 /* The marks as they are now: redoing one changes the family that they are in. */

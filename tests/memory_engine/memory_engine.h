@@ -39,6 +39,17 @@ void memory_engine_fail(struct storage_engine *engine, unsigned operations, uint
 /* The same of every read and write. */
 void memory_engine_fail_after(struct storage_engine *engine, uint64_t countdown,
                               enum status status);
+/* Installations that go wrong in silence. Each takes the lowest bit of `pattern`, and is spoilt if
+ * that is set. So does each repetition, and the redo of a spoilt one that has failed. */
+enum memory_engine_spoiling {
+    MEMORY_ENGINE_LOSES_ALL,
+    MEMORY_ENGINE_LOSES_LAST_ROW,
+    MEMORY_ENGINE_CHANGES_LAST_VALUE,
+    MEMORY_ENGINE_KEEPS_OLD_ROWS,
+    MEMORY_ENGINE_SPOILING_COUNT,
+};
+void memory_engine_spoil(struct storage_engine *engine, enum memory_engine_spoiling how,
+                         uint64_t pattern);
 /* An operation has failed since the engine was made, or since the last crash. */
 bool memory_engine_failed(const struct storage_engine *engine);
 /* The process that used the engine ended in the midst of its work: its open snapshots, iterators

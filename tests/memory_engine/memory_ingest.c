@@ -6,6 +6,7 @@ struct memory_ingest {
     struct storage_ingest base;
     struct memory_engine *engine;
     struct memory_batch *cleared, *added;
+    bool spoilt; /* as it was last placed */
 };
 
 enum status memory_ingest_new(struct storage_engine *base, struct storage_ingest **ret_ingest) {
@@ -64,16 +65,59 @@ enum status memory_ingest_prepare(struct storage_ingest *base, const struct stor
     return status;
 }
 
+void memory_engine_spoil(struct storage_engine *base, enum memory_engine_spoiling how,
+                         uint64_t pattern) {
+    struct memory_engine *engine = memory_engine_of(base);
+    memory_lock(engine);
+    engine->spoiling = how;
+    engine->spoil_pattern = pattern;
+    memory_unlock(engine);
+}
+
+static bool suffers(const struct memory_ingest *ingest, enum memory_engine_spoiling how) {
+    return ingest->spoilt && ingest->engine->spoiling == how;
+}
+
+static void place(struct memory_ingest *ingest) {
+    struct memory_engine *engine = ingest->engine;
+    ingest->spoilt = engine->spoil_pattern & 1;
+    engine->spoil_pattern >>= 1;
+    if (!suffers(ingest, MEMORY_ENGINE_KEEPS_OLD_ROWS)) memory_apply(engine, ingest->cleared);
+    if (!suffers(ingest, MEMORY_ENGINE_LOSES_ALL)) memory_apply(engine, ingest->added);
+    if (!ingest->base.any) return;
+    struct memory_table *table = &engine->tables[ingest->base.last_family];
+    struct slice last = slice_from_buf(&ingest->base.last_key);
+    if (suffers(ingest, MEMORY_ENGINE_LOSES_LAST_ROW))
+        memory_table_delete(table, last, engine->sequence);
+    if (suffers(ingest, MEMORY_ENGINE_CHANGES_LAST_VALUE))
+        memory_table_put(table, last, SLICE_LITERAL("\1spoilt"), engine->sequence);
+}
+
+/* A compaction may come before each check. */
+static enum status place_until_accepted(struct memory_ingest *ingest) {
+    for (;;) {
+        memory_forget_now_and_then(ingest->engine);
+        memory_unlock(ingest->engine);
+        enum status status = ingest->base.check(ingest->base.check_ctx);
+        memory_lock(ingest->engine);
+        if (status != STATUS_MISMATCH) return status;
+        place(ingest);
+    }
+}
+
 enum status memory_ingest_install(struct storage_ingest *base, struct storage_batch *batch) {
     struct memory_ingest *ingest = CONTAINER_OF(base, struct memory_ingest, base);
     struct memory_engine *engine = ingest->engine;
     memory_lock(engine);
     enum status status = memory_begin_write(engine);
     if (status == STATUS_OK) {
-        memory_apply(engine, ingest->cleared);
-        memory_apply(engine, ingest->added);
+        place(ingest);
         memory_apply(engine, memory_batch_of(batch));
         status = memory_sync(engine);
+        if (status == STATUS_OK && base->check) status = place_until_accepted(ingest);
+        if (status != STATUS_OK) engine->write_failure = status;
+        /* The real engine does this when it is opened again. */
+        if (status != STATUS_OK && ingest->spoilt) place(ingest);
         memory_prune(engine);
     }
     memory_unlock(engine);

@@ -50,6 +50,8 @@ struct memory_engine {
     size_t open_ingests;      /* for the assert at crash and close */
     struct memory_forgetting forgetting;
     struct memory_cache cache;
+    enum memory_engine_spoiling spoiling; /* with the next: memory_engine_spoil */
+    uint64_t spoil_pattern;
     unsigned faulty;           /* enum memory_engine_operation: what the fault is about */
     enum status fault;         /* what operations fail with; OK: no fault is set */
     uint64_t fault_countdown;  /* operations that still succeed */

@@ -15,7 +15,9 @@ struct crash_plan {
     const char *directory;
     unsigned crash_at; /* the how-manieth instant; 0: never */
     unsigned reached;
-    bool decided; /* in: the new content must be there */
+    bool decided;       /* in: the new content must be there */
+    unsigned spoilings; /* so many checks of the installation damage it, and refuse it */
+    struct storage_engine *engine;
 };
 
 static void crash_when_reached(void *ctx, enum storage_rocksdb_ingest_step step) {
@@ -53,6 +55,16 @@ static int write_old_content(void *ctx) {
     return 0;
 }
 
+static enum status spoil_and_refuse(void *ctx) {
+    struct crash_plan *plan = ctx;
+    if (plan->spoilings == 0) return STATUS_OK;
+    plan->spoilings--;
+    write_pair(plan->engine, STORAGE_DATA, "c", "spoilt");
+    write_pair(plan->engine, STORAGE_LOCK, "d", "spoilt");
+    if (++plan->reached == plan->crash_at) _exit(CRASHED);
+    return STATUS_MISMATCH;
+}
+
 static int install_new_content(void *ctx) {
     struct crash_plan *plan = ctx;
     struct storage_engine *engine = child_open(plan->directory);
@@ -68,6 +80,8 @@ static int install_new_content(void *ctx) {
     struct storage_span spans[] = {{STORAGE_DATA, TEXT("b"), SLICE_EMPTY},
                                    {STORAGE_LOCK, TEXT("b"), TEXT("x")},
                                    {STORAGE_META, TEXT("b"), TEXT("x")}};
+    plan->engine = engine;
+    storage_ingest_set_check(ingest, spoil_and_refuse, plan);
     CHILD_CHECK(storage_ingest_commit(ingest, spans, 3, batch) == STATUS_OK);
     storage_ingest_free(ingest);
     storage_batch_free(batch);
@@ -149,6 +163,21 @@ Test(rocksdb_ingest, is_atomic_at_every_crash_instant) {
         cr_assert_eq(child_run(install_new_content, &plan),
                      instant <= INSTANTS ? CRASHED : SURVIVED, "instant %u", instant);
         cr_assert_eq(child_run(verify_content, &plan), 0, "instant %u", instant);
+        remove_tree(directory);
+    }
+}
+
+/* A crash comes never, in the first check, or in the midst of the repetition. */
+Test(rocksdb_ingest, is_repeated_until_its_check_accepts_it) {
+    const unsigned instants[] = {0, INSTANTS - 1, INSTANTS};
+    for (size_t i = 0; i < 3; i++) {
+        char directory[64];
+        scratch_directory(directory);
+        struct crash_plan plan = {
+            .directory = directory, .decided = true, .spoilings = 2, .crash_at = instants[i]};
+        cr_assert_eq(child_run(write_old_content, &plan), 0);
+        cr_assert_eq(child_run(install_new_content, &plan), i == 0 ? SURVIVED : CRASHED);
+        cr_assert_eq(child_run(verify_content, &plan), 0, "instant %u", instants[i]);
         remove_tree(directory);
     }
 }

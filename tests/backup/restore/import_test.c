@@ -1,5 +1,6 @@
 /* A range takes rows with old versions only during a restore, and only those that are its own. */
 #include "range/import_message.h"
+#include "range/metrics.h"
 #include "tests/range/harness/solo.h"
 #include "tests/seeds.h"
 
@@ -83,6 +84,54 @@ Test(range_import, refuses_what_the_range_could_not_read_or_does_not_hold) {
     rows[5].id = SLICE_LITERAL("rid");
     for (size_t i = 0; i < SOLO_COUNT(rows); i++)
         SOLO_EXPECT(solo_ask(import_of(rows[i], false)), RANGE_REPLY_INVALID);
+}
+
+static int64_t mismatches(void) {
+    return atomic_load(&metric_range_installation_mismatches_total.value);
+}
+
+Test(range_import, a_spoilt_table_is_installed_again) {
+    start();
+    memory_engine_spoil(solo.engine, MEMORY_ENGINE_LOSES_ALL, 3);
+    SOLO_EXPECT(solo_ask(import_of(put("h"), false)), RANGE_REPLY_OK);
+    memory_engine_spoil(solo.engine, MEMORY_ENGINE_CHANGES_LAST_VALUE, 3);
+    SOLO_EXPECT(solo_ask(import_of(put("i"), false)), RANGE_REPLY_OK);
+    range_store_set_restore_phase(solo.store, 2);
+    cr_assert_str_eq(solo_value("h"), "v");
+    cr_assert_str_eq(solo_value("i"), "v");
+    cr_assert_eq(mismatches(), 4);
+}
+
+Test(range_import, a_table_that_stays_wrong_stops_the_node) {
+    start();
+    memory_engine_spoil(solo.engine, MEMORY_ENGINE_LOSES_ALL, 7);
+    solo_send(import_of(put("h"), false));
+    solo_expect_fatal("import failed");
+}
+
+Test(range_import, is_applied_again_after_a_restart_before_its_check) {
+    start();
+    memory_engine_spoil(solo.engine, MEMORY_ENGINE_LOSES_ALL, 1);
+    solo.disk_held = true;
+    SOLO_EXPECT(solo_ask(import_of(put("h"), false)), SOLO_WAITS);
+    cr_assert_not(is_stored("h"));
+    cr_assert_eq(solo_open(), STATUS_OK);
+    solo_resume();
+    solo_depose(SOLO_MIDDLE);
+    solo_elect(SOLO_MIDDLE);
+    cr_assert(is_stored("h"));
+}
+
+Test(range_import, a_version_that_a_compaction_may_drop_is_not_missed) {
+    solo_start();
+    solo_safe_point(SOLO_MIDDLE, 10);
+    range_store_set_restore_phase(solo.store, 1);
+    struct range_export_row row = put("h");
+    SOLO_EXPECT(solo_ask(import_of(row, false)), RANGE_REPLY_OK);
+    row.ts--;
+    memory_engine_spoil(solo.engine, MEMORY_ENGINE_LOSES_ALL, 1);
+    SOLO_EXPECT(solo_ask(import_of(row, false)), RANGE_REPLY_OK);
+    cr_assert_eq(mismatches(), 0);
 }
 
 static void apply_unchecked(struct range_export_row row) {

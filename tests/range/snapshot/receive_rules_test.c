@@ -1,6 +1,7 @@
 /* Each rule of receiving a snapshot by itself. The test is the sender, on node 2. */
 #include "raft/internal.h"
 #include "raft/message_codec.h"
+#include "range/metrics.h"
 #include "range/replica/internal.h"
 #include "range/snapshot/internal.h"
 #include "storage/limits.h"
@@ -649,4 +650,86 @@ Test(range_receive_rules, one_that_is_whole_during_a_long_sync_is_followed_by_no
     solo.background_held = false;
     cr_assert_eq(answer(), RANGE_SNAPSHOT_INSTALLED);
     cr_assert_eq(replica->raft->progress.count, 3);
+}
+
+/* ---- reading back ---- */
+
+static int64_t mismatches(void) {
+    return atomic_load(&metric_range_installation_mismatches_total.value);
+}
+
+static void send_version(const char *key, uint64_t ts) {
+    struct buf records = {0}, stored = {0};
+    mvcc_encode_version_key(&stored, slice_from_text(key), ts);
+    range_snapshot_encode_record(&records, STORAGE_DATA, slice_from_buf(&stored), BYTES(1, 'v'));
+    stream.totals.record_count++;
+    cr_assert_eq(chunk(slice_from_buf(&records), false), RANGE_SNAPSHOT_CONTINUE);
+    buf_done(&records);
+    buf_done(&stored);
+}
+
+/* The replica has the key "d". The snapshot has "e" and "f" instead, and lacks only its end. */
+static void begin_over_old_rows(void) {
+    struct range_replica *replica = script_leader(2, "c", "m");
+    cr_assert_eq(script_count(replica, "d"), 1);
+    script_follow(replica, 2);
+    begin(2, "c", "m");
+    solo.next_ts = stream.header.state.last_commit_ts + 1;
+    send_version("e", 9);
+    send_version("e", 8);
+    send_version("f", 9);
+}
+
+Test(range_receive_rules, a_spoilt_installation_is_repeated_before_it_is_acknowledged) {
+    for (enum memory_engine_spoiling how = 0; how < MEMORY_ENGINE_SPOILING_COUNT; how++) {
+        script_reset();
+        begin_over_old_rows();
+        int64_t before = mismatches();
+        memory_engine_spoil(solo.engine, how, 3);
+        cr_assert_eq(finish(), RANGE_SNAPSHOT_INSTALLED);
+        cr_assert_eq(mismatches() - before, 2, "spoiling %d", (int)how);
+        cr_assert(!script_has_rows("d", "e") && script_has_rows("f", "g"));
+        cr_assert_eq(script_count(script_elect(script_find(2)), "d"), 1);
+        cr_assert_eq(solo_open(), STATUS_OK, "later writes are not held against the hash");
+    }
+}
+
+Test(range_receive_rules, an_installation_that_stays_wrong_stops_the_node) {
+    begin(2, "c", "m");
+    send_version("e", 9);
+    finish_but_hold();
+    memory_engine_spoil(solo.engine, MEMORY_ENGINE_LOSES_ALL, 7);
+    solo.background_held = false;
+    solo_expect_fatal_in(script_run, "installation of a snapshot failed");
+}
+
+/* The process ends at the first read of its check. The engine's redo then goes right, or wrong. */
+Test(range_receive_rules, a_start_reads_back_an_interrupted_installation) {
+    for (int stays_wrong = 0; stays_wrong < 2; stays_wrong++) {
+        script_reset();
+        begin_over_old_rows();
+        finish_but_hold();
+        memory_engine_spoil(solo.engine, MEMORY_ENGINE_LOSES_LAST_ROW, stays_wrong ? 3 : 1);
+        memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, STATUS_IO);
+        cr_assert_eq(range_snapshot_install_checked(script_find(2)->snapshots->receive), STATUS_IO);
+        solo_close();
+        memory_engine_crash(solo.engine, 0);
+        for (int start = 0; start < 2; start++)
+            cr_assert_eq(solo_open(), stays_wrong ? STATUS_CORRUPTION : STATUS_OK);
+        if (stays_wrong) continue;
+        cr_assert_eq(script_count(script_elect(script_find(2)), "d"), 1);
+        cr_assert_eq(solo_open(), STATUS_OK);
+    }
+}
+
+Test(range_receive_rules, no_compaction_drops_a_row_before_it_is_read_back) {
+    for (uint64_t seed = 0; seed < 16; seed++) {
+        script_reset();
+        begin_over_old_rows();
+        memory_engine_seed(solo.engine, seed);
+        storage_set_safe_point(solo.engine, SLICE_EMPTY, SLICE_EMPTY,
+                               (struct storage_safe_point){.versions = 10});
+        cr_assert_eq(finish(), RANGE_SNAPSHOT_INSTALLED);
+        cr_assert_eq(mismatches(), 0);
+    }
 }

@@ -66,7 +66,16 @@ void sim_disk_repair(struct sim_host *host) {
     if (host->engine && !sim_disk_failed(host)) memory_engine_fail(host->engine, 0, 0, STATUS_OK);
 }
 
+/* Two installations of each life go wrong, never in a row: a node has to get over that alone. */
+static void spoil_installations(const struct sim_host *host) {
+    uint64_t choice = host->sim->options.seed + host->index + host->incarnation;
+    memory_engine_spoil(host->engine,
+                        (enum memory_engine_spoiling)(choice % MEMORY_ENGINE_SPOILING_COUNT),
+                        UINT64_C(5) << choice % 3);
+}
+
 void sim_disk_process_starts(struct sim_host *host) {
+    if (host->kind == SIM_NODE) spoil_installations(host);
     if (host->disk_fault.until_us > host->sim->now_us) arm(host);
 }
 

@@ -250,14 +250,36 @@ static bool content_is_due(uint64_t index) {
     return index % every == 0;
 }
 
+static struct content *content_slot(struct sim *sim, const struct range_replica *replica) {
+    return &sim->rules->ranges[sim_range_slot(sim, range_replica_id(replica))]
+                .contents[replica->applied.applied.index / CONTENT_EVERY % CONTENTS_KEPT];
+}
+
+static void note_next_import(struct sim *sim, struct sim_node *node,
+                             const struct range_replica *replica) {
+    uint64_t index = replica->applied.applied.index;
+    if (replica->host.log.last_index <= index || !content_is_due(index)) return;
+    struct buf row = {0};
+    struct raft_entry next = {0};
+    enum range_entry_kind kind;
+    struct slice body;
+    if (sim_disk_entry(&node->host, range_replica_id(replica), index + 1, &row) == STATUS_OK &&
+        raft_decode_entry(slice_from_buf(&row), index + 1, &next) == STATUS_OK &&
+        range_entry_open(payload_slice(next.payload), &kind, &body) == STATUS_OK &&
+        next.kind == RAFT_ENTRY_NORMAL && kind == RANGE_ENTRY_IMPORT)
+        *content_slot(sim, replica) = (struct content){.index = index, .before_import = true};
+    payload_unref(next.payload);
+    buf_done(&row);
+}
+
 static void check_content(struct sim *sim, struct sim_node *node,
                           const struct range_replica *replica) {
     uint64_t index = replica->applied.applied.index;
     uint64_t last_commit_ts = replica->applied.last_commit_ts; /* of the next entry, perhaps */
     uint64_t range_id = replica->descriptor.range_id;
     uint64_t hash = sim_rules_content_hash(node, &replica->descriptor, &replica->range_state);
-    struct content *content = &sim->rules->ranges[sim_range_slot(sim, range_id)]
-                                   .contents[index / CONTENT_EVERY % CONTENTS_KEPT];
+    struct content *content = content_slot(sim, replica);
+    if (content->index == index && content->before_import) return;
     if (content->index == index && content->last_commit_ts == last_commit_ts &&
         content->hash != hash)
         sim_broken(sim, "replicas at one index have one content",
@@ -426,6 +448,7 @@ static void check_replica(struct sim *sim, struct sim_node *node,
         check_new_leader(sim, node, replica);
         sim_rules_lease_elected(sim, node, replica);
     }
+    note_next_import(sim, node, replica);
     bool grown = seen->applied != seen->compared;
     seen->compared = seen->applied;
     if (grown && content_is_due(seen->applied) && replica->life != RANGE_INSTALLING)

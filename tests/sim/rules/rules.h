@@ -12,6 +12,7 @@
 
 struct content {
     uint64_t index, last_commit_ts, hash;
+    bool before_import; /* whose table a replica may have at this index already */
 };
 
 struct leader {
