@@ -166,8 +166,13 @@ const char *placement_driver_next_to_ask(struct placement_driver *driver) {
 static bool shares_history(const struct placement_driver *driver, const struct answer *answer) {
     uint64_t site = driver->state.site;
     if (answer->site > site) return driver->applied.index < placement_site_index(answer->site);
-    return answer->site == site ||
-           (answer->moved && answer->applied_index < placement_site_index(site));
+    return answer->site == site || answer->applied_index < placement_site_index(site);
+}
+
+/* One that has stayed at an earlier site has to follow of its own accord. */
+static bool is_peer(const struct placement_driver *driver, const struct answer *answer) {
+    return answer->member_id && answer->member_id != driver->config.member_id &&
+           shares_history(driver, answer) && (answer->moved || answer->site >= driver->state.site);
 }
 
 void placement_driver_take_list(struct placement_driver *driver, const char *address,
@@ -180,7 +185,7 @@ void placement_driver_take_list(struct placement_driver *driver, const char *add
                               .site = list->site,
                               .applied_index = list->applied_index,
                               .moved = list->moved};
-    for (uint32_t i = 0; i < list->count && shares_history(driver, answer); i++) {
+    for (uint32_t i = 0; i < list->count && is_peer(driver, answer); i++) {
         const struct placement_member_status *member = &list->members[i];
         if (member->member_id == list->self && member->voter) answer->leader = list->leader;
         if (member->leads) add_contact(driver->arrival, member->address, contact->given);
@@ -197,11 +202,6 @@ uint64_t placement_driver_incarnation(const struct placement_driver *driver) {
 }
 
 /* ---- judging ---- */
-
-static bool is_peer(const struct placement_driver *driver, const struct answer *answer) {
-    return answer->member_id && answer->member_id != driver->config.member_id &&
-           shares_history(driver, answer);
-}
 
 /* Rule 1. A running member yields only to a successor that its own group has taken in. */
 static bool is_rival(const struct placement_driver *driver, const struct contact *contact) {
@@ -324,14 +324,28 @@ static enum status admit(struct placement_driver *driver, struct buf *why) {
     return STATUS_OK;
 }
 
+/* A member that dials a recorded address already must not link it with a later site. */
+static bool may_follow(struct placement_driver *driver) {
+    for (uint32_t i = 0; i < driver->state.members.count; i++) {
+        uint64_t member_id = driver->state.members.items[i].member_id;
+        struct slice address = placement_driver_member_address(driver, member_id);
+        const struct contact *contact = find_contact(driver->arrival, address);
+        if (member_id != driver->config.member_id && address.len > 0 &&
+            !(contact && contact->answer.site > driver->state.site))
+            return false;
+    }
+    return true;
+}
+
 enum status placement_driver_judge_arrival(struct placement_driver *driver,
                                            placement_peer_fn *found, void *ctx, struct buf *why) {
     struct placement_arrival *arrival = driver->arrival;
     enum status status = check_answers(driver, why);
     if (status == STATUS_OK && arrival->phase == ASKING) status = admit(driver, why);
+    bool follows = may_follow(driver);
     for (uint32_t i = 0; i < arrival->count; i++) {
         struct contact *contact = &arrival->contacts[i];
-        bool left_behind = phase_of(driver) == SETTLED && contact->answer.site > driver->state.site;
+        bool left_behind = !follows && contact->answer.site > driver->state.site;
         if (status == STATUS_OK && counts(driver, contact) && !left_behind)
             found(ctx, contact->answer.member_id, contact->address);
         contact->asked = false;

@@ -121,6 +121,26 @@ Test(placement_copies, a_member_follows_to_a_site_only_if_it_has_not_run_on) {
     cr_assert_eq(ROUND({"new:2", {.self = 2, .site = placement_site(applied + 1, 1)}}), STATUS_OK);
 }
 
+/* Crashes can make a group relocate twice, and leave a member at the first of the two sites. */
+Test(placement_copies, members_of_an_interrupted_move_come_together) {
+    commit_command(
+        (struct placement_command){.kind = PLACEMENT_RELOCATE, .site = placement_site(9, 1)});
+    group_run(&group, 200000);
+    restart_at("new:1", "new:2");
+    cr_assert_eq(ROUND({"new:2", {.self = 2, .applied_index = 8}}), STATUS_UNAVAILABLE);
+    restart_at("new:1", "new:2");
+    cr_assert_eq(ROUND({"new:2", {.self = 2, .site = placement_site(9, 1)}}), STATUS_OK);
+    cr_assert_eq(ROUND({"new:2", {.self = 2, .site = placement_site(1000, 1)}}), STATUS_OK);
+    cr_assert_eq(found_ids, 1 << 2);
+}
+
+Test(placement_copies, a_running_member_does_not_link_its_group_with_a_copy) {
+    restart_at("member:1", "new:2");
+    cr_assert_eq(ROUND({0}), STATUS_OK);
+    cr_assert_eq(ROUND({"new:2", {.self = 2, .site = placement_site(1000, 1)}}), STATUS_OK);
+    cr_assert_eq(found_ids, 0);
+}
+
 /* Through any starts, lost answers and moves, the one directory is taken and no other is. */
 Test(placement_copies, a_node_continues_its_predecessor) {
     struct placement_register_request node = group_node(1);
