@@ -2,7 +2,7 @@
 """Copies of data directories never touch the original, and a cluster can still move."""
 
 # Only in CI: it starts dozens of servers, and the simulator's scenario `copies` has the same rules.
-# Takes about 60 s.
+# Takes about 35 s.
 
 import shutil
 import sys
@@ -29,11 +29,13 @@ def stop_all(c):
 
 
 def put(server, value):
-    wait_until("a write", lambda: cluster.run(["put", "k", value, "--router", address(server)])[0] == 0, 60)
+    command = ["put", "k", value, "--router", address(server)]
+    wait_until("a write", lambda: cluster.run(command)[0] == 0, 60)
 
 
 def get(server):
-    return wait_until("a read", lambda: cluster.run(["get", "k", "--router", address(server)])[1].strip(), 60)
+    command = ["get", "k", "--router", address(server)]
+    return wait_until("a read", lambda: cluster.run(command)[1].strip(), 60)
 
 
 class Copies(unittest.TestCase):
@@ -69,7 +71,8 @@ class Copies(unittest.TestCase):
             put(c.router, "original")
             members, nodes = self.copy_all(c)
             for original, copy in zip(c.members + c.nodes, members + nodes):
-                self.assertRegex(self.refusal(copy), f"is running at {address(original)}.*new-identity")
+                self.assertRegex(self.refusal(copy),
+                                 f"is running at {address(original)}.*new-identity")
                 give(copy, "--advertise", address(original))  # as a cloned machine does
                 self.assertIn(f"is running at {address(original)}", self.refusal(copy))
             put(c.router, "unharmed")
@@ -103,7 +106,8 @@ class Copies(unittest.TestCase):
                 c.start()
                 put(c.router, "original")
                 put(nodes[0], "copy")
-                self.assertEqual([get(p) for p in c.nodes + nodes[:2]], ["original"] * 3 + ["copy"] * 2)
+                self.assertEqual([get(p) for p in c.nodes + nodes[:2]],
+                                 ["original"] * 3 + ["copy"] * 2)
                 for original in c.members + c.nodes:
                     self.assertNotIn(address(original), "".join(
                         line for copy in members[:2] + nodes[:2]
@@ -132,7 +136,8 @@ class Copies(unittest.TestCase):
             c.placement.kill()
             copy.start()
             wait_until("the copy serves", lambda: "placement_leader" in copy.log())
-            code, _, _ = cluster.run(["put", "k", "x", "--router", address(node), "--timeout-ms", 3000])
+            code, _, _ = cluster.run(
+                ["put", "k", "x", "--router", address(node), "--timeout-ms", 3000])
             self.assertNotEqual(code, 0, "it took the copy's timestamps")
             c.placement.start()
             put(node, "after")
