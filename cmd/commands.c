@@ -93,14 +93,17 @@ static const struct command command_help = {
     .name = "help", .help = "explain a command; `help --all` lists every one", .run = run_help};
 
 static const struct command *const top_parts[] = {
-    &command_dev_cluster, &command_demo,        &command_get,     &command_put,
-    &command_delete,      &command_delete_span, &command_scan,    &command_watch,
-    &command_write,       &command_txn,         &command_lease,   &command_hold,
-    &command_lock,        &command_elect,       &command_export,  &command_import,
-    &command_shell,       &command_placement,   &command_node,    &command_router,
-    &command_admin,       &command_backup,      &command_restore, &command_feed,
-    &command_top,         &command_cert,        &command_bench,   &command_completion,
-    &command_manual,      &command_version,     &command_help,    NULL};
+    &command_dev_cluster,  &command_demo,       &command_get,
+    &command_put,          &command_delete,     &command_delete_span,
+    &command_scan,         &command_watch,      &command_write,
+    &command_txn,          &command_lease,      &command_hold,
+    &command_lock,         &command_elect,      &command_export,
+    &command_import,       &command_shell,      &command_placement,
+    &command_node,         &command_router,     &command_admin,
+    &command_backup,       &command_restore,    &command_feed,
+    &command_new_identity, &command_top,        &command_cert,
+    &command_bench,        &command_completion, &command_manual,
+    &command_version,      &command_help,       NULL};
 
 static const struct command_heading top_headings[] = {
     {&command_dev_cluster, "Try it on this machine"},

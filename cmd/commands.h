@@ -50,7 +50,7 @@ struct command {
 extern const struct command command_dev_cluster, command_get, command_put, command_delete,
     command_delete_span, command_scan, command_watch, command_write, command_demo,
     command_placement, command_node, command_router;
-extern const struct command command_txn, command_cert, command_top;
+extern const struct command command_txn, command_cert, command_top, command_new_identity;
 extern const struct command command_completion, command_manual, command_shell, command_export,
     command_import;
 

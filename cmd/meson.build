@@ -113,6 +113,8 @@ cmd_sources = files(
   'server/disk_watch.c',
   'server/isolation_watch.c',
   'server/member_identity.c',
+  'server/new_identity.c',
+  'server/new_identity_placement.c',
   'server/node.c',
   'server/node_identity.c',
   'server/node_predecessor.c',

@@ -137,6 +137,7 @@ rpc_sources = files(
   'placement/placement_service.c',
   'placement/planner_thread.c',
   'placement/stall_messages.c',
+  'placement/start/list_check.c',
   'placement/start/member_arrival.c',
   'placement/timestamp_probe.c',
   'replaced_functions/accept4.c',

@@ -117,10 +117,10 @@ static void print_parts(FILE *out, const struct command *group) {
 void help_print_overview(FILE *out, const struct command *root) {
     fprintf(out, "flotilla %s: %s\nUsage: " HELP_USAGE, common_version(), root->help);
     print_parts(out, root);
-    print_wrapped(
-        out, "`flotilla help COMMAND` shows a command's options, or the commands of a group (...).",
-        0);
-    fputs("To get started: `flotilla dev-cluster`, which prints the next steps.\n", out);
+    print_wrapped(out,
+                  "`flotilla help COMMAND` explains a command or group (...). To get started: "
+                  "`flotilla dev-cluster`.",
+                  0);
     print_wrapped(out, "Exit codes: " HELP_EXIT_CODES, 0);
 }
 

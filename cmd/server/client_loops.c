@@ -49,6 +49,7 @@ static void open_loop(struct client_loop *client, const struct client_loops_firs
     if (first->node) rpc_node_serve_requests(first->node, client->loop, branch);
     if (!first->router) return;
     client->runtime = new_router(client->loop, first->router);
+    placement_client_bind(router_runtime_placement(client->runtime), first->cluster_id);
     if (first->only_etcd) return;
     client->service = kv_service_new(client->loop, branch, router_runtime_router(client->runtime));
     kv_service_give_hints(client->service, router_runtime_nodes(client->runtime));

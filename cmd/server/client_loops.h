@@ -39,6 +39,7 @@ struct client_loops_first {
     struct rpc_server *server;
     const struct router_runtime_config *router; /* NULL: it serves no clients */
     bool only_etcd;                             /* the router is for the gateway alone */
+    _Atomic uint64_t *cluster_id;               /* placement_client_bind */
     struct rpc_node *node;                      /* NULL in a router */
 };
 

@@ -23,6 +23,7 @@
 #include "rpc/grpc/server/dismiss.h"
 #include "rpc/http/metrics.h"
 #include "rpc/metrics.h"
+#include "rpc/placement/start/list_check.h"
 #include "rpc/replaced_functions/replaced.h"
 #include "rpc/security/tls/loopback.h"
 #include "rpc/security/tls/tls.h"
@@ -134,6 +135,12 @@ enum status daemon_admit(struct daemon *daemon, const char *placement,
     if (!status) status = plaintext_admit(&server, ret_past, error);
     if (!status && config && !exists) status = daemon_open_engine(daemon, *config, error);
     return status;
+}
+
+enum status daemon_check_placement(struct daemon *daemon, const char *addresses,
+                                   struct buf *error) {
+    enum status status = placement_list_check(daemon->loop, addresses, &daemon->cluster_id, error);
+    return !status && daemon->state == DAEMON_STOPPED ? STATUS_SHUTDOWN : status;
 }
 
 /* ---- cut off from all other servers ---- */

@@ -116,6 +116,7 @@ struct daemon {
     enum daemon_state state;
     int exit_code;
     char log_name[32];            /* how the log names the process, as "node=3"; set by the role */
+    _Atomic uint64_t cluster_id;  /* that its clients of placement are bound to; 0: none yet */
     struct rpc_identity identity; /* of the server; set by `open_directory`, or zero */
     struct buf engine_path, address; /* both end with a zero byte */
     struct budget budget;            /* of a node or a router; set by `prepare` */
@@ -192,5 +193,9 @@ enum status daemon_ready(struct daemon *daemon, const char *fields, struct buf *
 void daemon_drain(void *ctx); /* lets the calls in flight finish */
 void daemon_stop(void *ctx);
 void daemon_fail(struct daemon *daemon); /* stops with exit code 1; the caller has logged why */
+
+/* placement_list_check for daemon->cluster_id. SHUTDOWN: a signal came meanwhile. */
+enum status daemon_check_placement(struct daemon *daemon, const char *addresses,
+                                   struct buf *error) MUST_CHECK;
 
 #endif

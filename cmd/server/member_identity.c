@@ -66,8 +66,8 @@ static enum status check_cluster_version(const struct member_identity *identity,
     return STATUS_UNSUPPORTED;
 }
 
-static enum status load(struct storage_engine *engine, struct buf *error,
-                        struct member_identity *ret_identity) {
+enum status member_identity_load(struct storage_engine *engine, struct buf *error,
+                                 struct member_identity *ret_identity) {
     struct buf value = {0};
     enum status status = storage_get(engine, NULL, STORAGE_META, identity_key, &value);
     if (status == STATUS_OK) {
@@ -114,7 +114,7 @@ enum status member_identity_save(struct storage_engine *engine,
 enum status member_identity_past(struct storage_engine *engine, struct buf *error,
                                  enum security_past *ret_past) {
     struct member_identity identity;
-    enum status status = load(engine, error, &identity);
+    enum status status = member_identity_load(engine, error, &identity);
     if (status != STATUS_OK) return status;
     if (identity.starts > 0 || identity.member_id)
         return security_past_load(engine, identity.starts, error, ret_past);
@@ -146,7 +146,7 @@ enum status member_identity_start(struct storage_engine *engine, enum security_p
                                   struct buf *error, struct member_identity *ret_identity) {
     struct member_identity identity;
     bool has_log = false;
-    enum status status = load(engine, error, &identity);
+    enum status status = member_identity_load(engine, error, &identity);
     if (status == STATUS_OK && !identity.member_id) status = find_log(engine, error, &has_log);
     if (status != STATUS_OK) return status;
     /* Kept before it is first told: placement sees the same directory however often a start is cut

@@ -29,6 +29,9 @@ struct member_identity {
  * says what and the way out. */
 enum status member_identity_past(struct storage_engine *engine, struct buf *error,
                                  enum security_past *ret_past) MUST_CHECK;
+/* The record, or a new one. Errors as above. */
+enum status member_identity_load(struct storage_engine *engine, struct buf *error,
+                                 struct member_identity *ret_identity) MUST_CHECK;
 /* The record, or a new one, with this start counted and `past` beside it. Durable on return. Errors
  * as above. */
 enum status member_identity_start(struct storage_engine *engine, enum security_past past,

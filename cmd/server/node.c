@@ -535,6 +535,7 @@ static enum status open_router(struct node_process *process, struct buf *error) 
                                              .server = process->daemon.server,
                                              .router = routes ? &config : NULL,
                                              .only_etcd = !process->service,
+                                             .cluster_id = &process->daemon.cluster_id,
                                              .node = process->node};
     client_loops_start(&process->loops, process->daemon.budget.loop_threads, &first);
     return STATUS_OK;
@@ -565,8 +566,10 @@ static enum status open_node(void *ctx, struct buf *error) {
     const char *advertise = process->options.advertise;
     enum status status = node_predecessor_check(process->daemon.engine, process->daemon.loop,
                                                 advertise, &process->identity, error);
+    process->daemon.cluster_id = process->identity.cluster_id;
+    if (status == STATUS_OK)
+        status = daemon_check_placement(&process->daemon, process->options.placement, error);
     if (status != STATUS_OK) return status;
-    if (process->daemon.state == DAEMON_STOPPED) return STATUS_SHUTDOWN;
     process->node = rpc_node_new(process->daemon.loop, process->daemon.server);
     rpc_node_serve_maintenance(process->node);
     rpc_node_serve_activity(process->node);
@@ -582,6 +585,9 @@ static enum status open_node(void *ctx, struct buf *error) {
                                  process->options.placement, error, &process->policy);
     if (status == STATUS_OK) status = daemon_listen(&process->daemon, error);
     if (status != STATUS_OK) return status;
+    placement_client_bind(process->placement, &process->daemon.cluster_id);
+    if (process->policy)
+        placement_client_bind(policy_feed_client(process->policy), &process->daemon.cluster_id);
     process->daemon.router = router_runtime_router(process->router);
     process->daemon.runtime = process->router;
     process->daemon.client_address = process->options.advertise_client;

@@ -67,3 +67,11 @@ enum status node_predecessor_save(struct storage_engine *engine, uint64_t incarn
     buf_done(&value);
     return status;
 }
+
+enum status node_predecessor_forget_address(struct storage_engine *engine) {
+    struct buf address = {0};
+    uint64_t incarnation = 0;
+    enum status status = load(engine, &address, &incarnation);
+    buf_done(&address);
+    return !status && incarnation ? node_predecessor_save(engine, incarnation, "") : status;
+}

@@ -18,5 +18,7 @@ enum status node_predecessor_check(struct storage_engine *engine, struct rpc_loo
 /* Records this process for the next start. Durable on return. */
 enum status node_predecessor_save(struct storage_engine *engine, uint64_t incarnation,
                                   const char *address) MUST_CHECK;
+/* Keeps the recorded process, if there is one, but not its address. Durable on return. */
+enum status node_predecessor_forget_address(struct storage_engine *engine) MUST_CHECK;
 
 #endif

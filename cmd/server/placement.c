@@ -223,8 +223,10 @@ static enum status settle_identity(struct placement_process *process, struct buf
     enum status status =
         member_identity_start(process->daemon.engine, process->past, error, identity);
     if (status == STATUS_OK && identity->fresh && process->options.join[0]) {
-        status =
-            placement_join_cluster(process->daemon.loop, process->options.join, identity, error);
+        status = daemon_check_placement(&process->daemon, process->options.join, error);
+        if (status == STATUS_OK)
+            status = placement_join_cluster(process->daemon.loop, process->options.join, identity,
+                                            error);
         if (status == STATUS_OK) status = member_identity_save(process->daemon.engine, identity);
     }
     if (status == STATUS_OK && process->daemon.state == DAEMON_STOPPED) return STATUS_SHUTDOWN;

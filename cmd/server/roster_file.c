@@ -2,6 +2,7 @@
 #include "cmd/server/roster_file.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <unistd.h>
 
 #include "base/log.h"
@@ -75,4 +76,12 @@ void roster_file_start(struct roster_file *file, const char *directory,
 void roster_file_done(struct roster_file *file) {
     buf_done(&file->path);
     buf_done(&file->line);
+}
+
+enum status roster_file_remove(const char *directory, struct buf *error) {
+    int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool gone = fd >= 0 && (unlinkat(fd, FILE_NAME, 0) == 0 || errno == ENOENT) && fsync(fd) == 0;
+    if (!gone) buf_printf(error, "cannot remove " FILE_NAME ": %s", strerror(errno));
+    if (fd >= 0) (void)close(fd); /* only read */
+    return gone ? STATUS_OK : STATUS_IO;
 }

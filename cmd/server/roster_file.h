@@ -21,5 +21,7 @@ void roster_file_start(struct roster_file *file, const char *directory,
                        struct placement_client *client, struct policy_feed *feed);
 /* After the client is gone. A zeroed object is fine. */
 void roster_file_done(struct roster_file *file);
+/* Removes the file of a stopped server, if it has one; durable on return. IO, with a sentence. */
+enum status roster_file_remove(const char *directory, struct buf *error) MUST_CHECK;
 
 #endif

@@ -133,13 +133,17 @@ static enum status open_router(void *ctx, struct buf *error) {
         .unmapped = unmapped,
         .ctx = process,
     };
-    enum status status =
-        router_runtime_new(process->daemon.loop, &config, error, &process->runtime);
+    enum status status = daemon_check_placement(&process->daemon, options->placement, error);
+    if (status == STATUS_OK)
+        status = router_runtime_new(process->daemon.loop, &config, error, &process->runtime);
     if (status == STATUS_OK)
         status = policy_feed_new(process->daemon.loop, process->daemon.server, options->placement,
                                  error, &process->policy);
     if (status == STATUS_OK && options->state_dir[0]) status = keep_members(process, error);
     if (status != STATUS_OK) return status;
+    placement_client_bind(router_runtime_placement(process->runtime), &process->daemon.cluster_id);
+    if (process->policy)
+        placement_client_bind(policy_feed_client(process->policy), &process->daemon.cluster_id);
     process->daemon.router = router_runtime_router(process->runtime);
     process->daemon.runtime = process->runtime;
     process->daemon.loops = &process->loops;
@@ -147,8 +151,10 @@ static enum status open_router(void *ctx, struct buf *error) {
     process->service = kv_service_new(process->daemon.loop, process->daemon.server,
                                       router_runtime_router(process->runtime));
     kv_service_give_hints(process->service, router_runtime_nodes(process->runtime));
-    const struct client_loops_first first = {
-        .loop = process->daemon.loop, .server = process->daemon.server, .router = &config};
+    const struct client_loops_first first = {.loop = process->daemon.loop,
+                                             .server = process->daemon.server,
+                                             .router = &config,
+                                             .cluster_id = &process->daemon.cluster_id};
     client_loops_start(&process->loops, process->daemon.budget.loop_threads, &first);
     client_loops_recall(&process->loops, slice_from_buf(&process->roster.line));
     return daemon_listen(&process->daemon, error);

@@ -39,8 +39,9 @@ struct answer {
 
 struct contact {
     char address[PLACEMENT_ADDRESS_BYTES_MAX + 1];
-    bool given; /* by the operator, and not merely recorded */
-    bool asked; /* in the present round */
+    bool given;   /* by the operator, and not merely recorded */
+    bool asked;   /* in the present round */
+    bool foreign; /* it has answered for another cluster, which was logged */
     struct answer answer;
 };
 
@@ -175,9 +176,21 @@ static bool is_peer(const struct placement_driver *driver, const struct answer *
            shares_history(driver, answer) && (answer->moved || answer->site >= driver->state.site);
 }
 
+static void note_cluster(const struct placement_driver *driver, struct contact *contact,
+                         uint64_t cluster_id) {
+    bool foreign = cluster_id != 0 && cluster_id != driver->state.cluster_id;
+    if (foreign && !contact->foreign)
+        log_error("placement_foreign",
+                  "reason=\"this member belongs to cluster %016" PRIx64 ", but %s serves cluster "
+                  "%016" PRIx64 ": check --join\"",
+                  driver->state.cluster_id, contact->address, cluster_id);
+    contact->foreign = foreign;
+}
+
 void placement_driver_take_list(struct placement_driver *driver, const char *address,
                                 const struct placement_member_list *list) {
     struct contact *contact = find_contact(driver->arrival, slice_from_text(address));
+    if (contact) note_cluster(driver, contact, list->cluster_id);
     if (!contact || list->cluster_id != driver->state.cluster_id) return;
     struct answer *answer = &contact->answer;
     *answer = (struct answer){.member_id = list->self,

@@ -47,6 +47,10 @@ static enum status check_sender(struct placement_driver *driver,
                                 const struct placement_heartbeat_request *request) {
     struct buf *text = &driver->text;
     const struct placement_node *node = placement_state_node(&driver->state, request->node_id);
+    if (!driver->state.cluster_id) { /* a refusal without an id would pass for the node's own */
+        buf_printf(text, "the cluster is being formed");
+        return STATUS_UNAVAILABLE;
+    }
     if (request->cluster_id != driver->state.cluster_id) {
         buf_printf(text,
                    "node %" PRIu64 " is of cluster %016" PRIx64 ", this placement serves cluster "

@@ -28,6 +28,8 @@ const struct placement_node_address *placement_driver_addresses(struct placement
     uint32_t count = 0;
     for (uint32_t i = 0; i < state->node_count; i++) {
         if (state->nodes[i].state == PLACEMENT_NODE_GONE || state->nodes[i].unconfirmed) continue;
+        /* `flotilla new-identity` has made it void. */
+        if (memchr(state->nodes[i].address.data, '#', state->nodes[i].address.len)) continue;
         nodes[count++] = (struct placement_node_address){
             .node_id = state->nodes[i].node_id,
             .incarnation = state->nodes[i].incarnation,

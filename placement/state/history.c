@@ -18,6 +18,10 @@ static void replace_bytes(struct slice *owned, struct slice bytes) {
     *owned = slice_make(memcpy(memory_alloc(bytes.len), bytes.data, bytes.len), bytes.len);
 }
 
+void placement_history_set_note(struct history_hold *hold, struct slice note) {
+    replace_bytes(&hold->note, note);
+}
+
 static struct history_hold *insert(struct placement_history *history,
                                    const struct history_hold *from) {
     MEMORY_RESERVE(history->holds, history->hold_cap, history->hold_count + 1);

@@ -49,6 +49,8 @@ void placement_history_done(struct placement_history *history);
 /* NULL: there is none. Valid until the next change. */
 struct history_hold *placement_history_find(const struct placement_history *history,
                                             struct slice name);
+/* Copies the note into a hold of a history. */
+void placement_history_set_note(struct history_hold *hold, struct slice note);
 /* Whether `permit` would end a hold, or raise the permitted point by `step_ts` at least. */
 bool placement_history_is_due(const struct placement_history *history,
                               struct placement_permit permit, uint64_t step_ts);

@@ -25,6 +25,7 @@ struct member_round {
 };
 
 struct member_service {
+    _Atomic uint64_t cluster_id; /* that its client is bound to */
     struct rpc_loop *loop;
     struct rpc_server *server;
     const struct clock *clock;

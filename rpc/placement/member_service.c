@@ -243,6 +243,8 @@ enum status member_service_start(struct member_service *service, struct placemen
     enum status status = placement_client_new(&config, error, &service->client);
     if (status) return status;
     placement_client_learn(service->client, slice_from_text(self->address));
+    service->cluster_id = list.cluster_id ? list.cluster_id : self->cluster_id;
+    placement_client_bind(service->client, &service->cluster_id);
     service->driver = driver;
     service->identity = (struct rpc_identity){.cluster_id = self->cluster_id,
                                               .node_id = self->member_id,

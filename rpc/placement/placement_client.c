@@ -10,7 +10,6 @@
 
 #define TIMEOUT_MS_DEFAULT 1000u
 #define BACKOFF_MS_MAX_DEFAULT 500u
-#define STRANGER "a placement of another cluster answers at this address, or a copy of this one"
 
 /* ---- members ---- */
 
@@ -91,12 +90,14 @@ struct placement_call {
     uint32_t asked;  /* the last of them */
     struct buf told; /* by a member that was not the one to ask: better than no answer at the end */
     struct buf failure; /* of a member that may be alive: tells more than a refused connection */
+    bool probing;       /* that member was only asked for its cluster so far */
     placement_answer_fn *answer;
     void (*freed)(void *ctx);
     void *ctx;
 };
 
 static void call_member(struct placement_call *call);
+static void send_call(struct placement_call *call);
 
 static void call_done(struct placement_call *call) {
     buf_done(&call->request);
@@ -143,13 +144,21 @@ static void on_response(void *ctx, const struct rpc_status *outcome, struct slic
         return;
     }
     struct rpc_status status = *outcome;
-    if (status.code == RPC_OK && !placement_client_hear_response(client, call->asked, response))
-        status = (struct rpc_status){.code = RPC_UNAVAILABLE, .text = SLICE_LITERAL(STRANGER)};
+    if (status.code == RPC_OK && !placement_client_hear_response(client, call->asked, response)) {
+        status.code = RPC_UNAVAILABLE;
+        buf_clear(&call->failure);
+        placement_client_explain_foreign(client, call->asked, &call->failure);
+    } else if (status.code == RPC_OK && call->probing) {
+        call->probing = false;
+        send_call(call);
+        return;
+    } else if (status.code != RPC_OK && !rpc_connect_was_refused(status.text)) {
+        buf_assign(&call->failure, status.text);
+    }
     client->roster.calls[call->asked]--;
     bool answered = status.code == RPC_OK;
     if (answered) client->cursor.failed_us[call->asked] = 0;
     bool last = call->tried >= placement_client_choices(client);
-    if (!answered && !rpc_connect_was_refused(status.text)) buf_assign(&call->failure, status.text);
     if (!answered && call->failure.len > 0) status.text = slice_from_buf(&call->failure);
     if (hear(call, &status, response, last) == PLACEMENT_DONE) {
         call_done(call);
@@ -163,17 +172,25 @@ static void on_response(void *ctx, const struct rpc_status *outcome, struct slic
         call_member(call);
 }
 
-static void call_member(struct placement_call *call) {
+static void send_call(struct placement_call *call) {
     struct placement_client *client = call->client;
-    call->tried++;
     bool nobody_else = call->tried >= placement_client_choices(client) && call->told.len == 0;
     const struct rpc_call_options options = {.timeout_us = (uint64_t)client->timeout_ms * 1000,
                                              .retry_slow_connect = nobody_else,
                                              .tells_release = true};
+    rpc_client_call(
+        client->members[call->asked], call->probing ? PLACEMENT_LIST_METHOD : call->method,
+        call->probing ? SLICE_EMPTY : slice_from_buf(&call->request), &options, on_response, call);
+}
+
+/* Most requests name no cluster, so another cluster's member would carry them out. */
+static void call_member(struct placement_call *call) {
+    struct placement_client *client = call->client;
+    call->tried++;
     call->asked = client->cursor.at;
+    call->probing = placement_client_is_unproven(client, call->asked);
     client->roster.calls[call->asked]++;
-    rpc_client_call(client->members[call->asked], call->method, slice_from_buf(&call->request),
-                    &options, on_response, call);
+    send_call(call);
 }
 
 void placement_client_call_packed(struct placement_client *client, const char *method,

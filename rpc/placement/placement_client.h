@@ -35,6 +35,10 @@ void placement_client_free(struct placement_client *client);
 /* How many calls a leading member has served. Any other member may be as cut off as its caller. */
 uint64_t placement_client_answers(const struct placement_client *client);
 
+/* Before any answer: the client believes only the cluster `*cluster_id`. All clients of a server
+ * share that number, on any thread. While it is 0, the first answer to one of them sets it. */
+void placement_client_bind(struct placement_client *client, _Atomic uint64_t *cluster_id);
+
 /* One more address where a member may be asked. One that is no address, or beyond what a client
  * remembers, is ignored. */
 void placement_client_learn(struct placement_client *client, struct slice address);

@@ -23,6 +23,9 @@
 /* How long the same complaint is not repeated in the log. */
 #define PLACEMENT_CLIENT_LOG_PAUSE_US (10u * 1000u * 1000u)
 
+/* Any member answers it, and it changes nothing. */
+#define PLACEMENT_LIST_METHOD "/flotilla.v1.Member/List"
+
 /* Doubling pauses with jitter, so that many clients do not come back at once. */
 struct placement_backoff {
     uint32_t next_ms; /* 0: begins anew */
@@ -136,11 +139,13 @@ struct placement_joining {
 
 /* What is known of the members beside their addresses; arrays go by the place in `members`. */
 struct placement_roster {
-    uint32_t given_count;                         /* the first ones, which the user gave */
-    bool retired[PLACEMENT_CLIENT_MEMBERS_MAX];   /* it has left, and is passed over */
-    uint32_t calls[PLACEMENT_CLIENT_MEMBERS_MAX]; /* under way */
-    uint64_t cluster_id;                          /* that the members belong to; 0: not known */
-    bool confirmed;                               /* by an answer to this process */
+    uint32_t given_count;                           /* the first ones, which the user gave */
+    bool retired[PLACEMENT_CLIENT_MEMBERS_MAX];     /* it has left, and is passed over */
+    uint32_t calls[PLACEMENT_CLIENT_MEMBERS_MAX];   /* under way */
+    uint64_t cluster_id;                            /* that the members belong to; 0: not known */
+    bool confirmed;                                 /* by an answer to this process */
+    _Atomic uint64_t *bound_id;                     /* placement_client_bind; or NULL */
+    uint64_t foreign[PLACEMENT_CLIENT_MEMBERS_MAX]; /* the other cluster that it serves; or 0 */
     bool has_site;
     uint64_t site;                              /* of that cluster */
     bool of_site[PLACEMENT_CLIENT_MEMBERS_MAX]; /* it has answered for that site, or was named by it
@@ -202,13 +207,31 @@ enum status placement_client_read(struct arena *arena, const ProtobufCMessageDes
 bool placement_ask_elsewhere(enum status status); /* NOT_LEADER and its like */
 uint64_t placement_backoff_us(struct placement_client *client, struct placement_backoff *backoff);
 
+/* What every response says about its member. The slices borrow from it. */
+struct placement_news {
+    struct slice leader, members;
+    bool current;
+    uint64_t cluster_id; /* 0: not formed yet, or an older program */
+    uint64_t site;
+};
+
 /* placement_roster.c */
+struct placement_news placement_read_news(struct slice response);
+/* The member at `at` serves that cluster, which is not the client's. Logs it if it is new. */
+void placement_client_note_foreign(struct placement_client *client, uint32_t at,
+                                   uint64_t cluster_id);
+void placement_client_explain_foreign(const struct placement_client *client, uint32_t at,
+                                      struct buf *text);
+/* Whether the member has to name its cluster before it is sent a request. */
+bool placement_client_is_unproven(const struct placement_client *client, uint32_t at);
+/* Every given address leads to another cluster, and the client's own has never answered. */
+bool placement_client_is_misdirected(const struct placement_client *client);
 void placement_client_add(struct placement_client *client, struct slice address); /* is one */
 /* Its place in `members`; PLACEMENT_CLIENT_MEMBERS_MAX: it has none. */
 uint32_t placement_client_find(const struct placement_client *client, struct slice address);
 uint32_t placement_client_choices(const struct placement_client *client); /* not retired */
 /* Learns from the answer of the member at `asked`. False: it is another cluster's, and must be
- * passed over. Where only given addresses are known, the caller gets even that one, to explain. */
+ * passed over. */
 bool placement_client_hear_response(struct placement_client *client, uint32_t asked,
                                     struct slice response);
 /* False: the member at `asked` belongs to another copy of the cluster. */

@@ -53,8 +53,8 @@ static void send_probe(struct placement_client *client, uint32_t at) {
     struct placement_probe *probe = &client->distances.probes[at];
     probe->client = client;
     probe->sent_us = clock_monotonic_us(clock_system());
-    rpc_client_call(client->members[at], "/flotilla.v1.Member/List", SLICE_EMPTY, &options,
-                    on_answer, probe);
+    rpc_client_call(client->members[at], PLACEMENT_LIST_METHOD, SLICE_EMPTY, &options, on_answer,
+                    probe);
 }
 
 static void fire(struct rpc_timer *timer) {

@@ -106,6 +106,12 @@ static enum placement_verdict on_registered(void *ctx, enum status status, struc
         client->restore_phase = answer->restore_phase;
         placement_oracle_start(client);
         finish_registration(client, STATUS_OK, SLICE_EMPTY);
+    } else if (last && placement_client_is_misdirected(client)) {
+        struct buf why = {0};
+        placement_client_explain_foreign(client, 0, &why);
+        buf_printf(&why, " in --placement, or start the node with an empty --data-dir");
+        finish_registration(client, STATUS_MISMATCH, slice_from_buf(&why));
+        buf_done(&why);
     } else if (may_pass(client, status, retry_after_ms)) {
         if (placement_ask_elsewhere(status)) verdict = PLACEMENT_NEXT;
         uint64_t pause_us = placement_backoff_us(client, &client->register_backoff);

@@ -12,6 +12,7 @@
 
 #include "base/address.h"
 #include "base/assert.h"
+#include "base/log.h"
 #include "rpc/grpc/wire.h"
 #include "rpc/placement/placement_client_internal.h"
 
@@ -66,6 +67,7 @@ void placement_client_add(struct placement_client *client, struct slice address)
     client->members[at] = rpc_client_new(client->loop, text);
     rpc_client_expect(client->members[at], "placement");
     client->roster.retired[at] = client->roster.of_site[at] = false;
+    client->roster.foreign[at] = 0;
     client->cursor.failed_us[at] = client->oracle.cursor.failed_us[at] = 0;
     if (at == client->member_count) client->member_count++;
     rpc_client_free(former);
@@ -149,20 +151,57 @@ enum status placement_client_recall(struct placement_client *client, struct slic
     return STATUS_MISMATCH;
 }
 
+/* ---- members of other clusters ---- */
+
+void placement_client_bind(struct placement_client *client, _Atomic uint64_t *cluster_id) {
+    client->roster.bound_id = cluster_id;
+}
+
+static uint64_t bound_id(const struct placement_roster *roster) {
+    return roster->bound_id ? *roster->bound_id : 0;
+}
+
+void placement_client_explain_foreign(const struct placement_client *client, uint32_t at,
+                                      struct buf *text) {
+    const struct placement_roster *roster = &client->roster;
+    uint64_t own = bound_id(roster) ? bound_id(roster) : roster->cluster_id;
+    buf_printf(text,
+               "this process belongs to cluster %016" PRIx64
+               ", but this placement serves %scluster "
+               "%016" PRIx64 ": check the address %s",
+               own, own == roster->foreign[at] ? "another copy of " : "", roster->foreign[at],
+               rpc_client_address(client->members[at]));
+}
+
+void placement_client_note_foreign(struct placement_client *client, uint32_t at,
+                                   uint64_t cluster_id) {
+    if (client->roster.foreign[at] == cluster_id) return;
+    client->roster.foreign[at] = cluster_id;
+    struct buf text = {0};
+    placement_client_explain_foreign(client, at, &text);
+    log_error("placement_foreign", "reason=\"%s\"", buf_text(&text));
+    buf_done(&text);
+}
+
+bool placement_client_is_unproven(const struct placement_client *client, uint32_t at) {
+    const struct placement_roster *roster = &client->roster;
+    return roster->foreign[at] ||
+           (bound_id(roster) && roster->given_count > 1 && !roster->of_site[at]);
+}
+
+bool placement_client_is_misdirected(const struct placement_client *client) {
+    for (uint32_t at = 0; at < client->roster.given_count; at++)
+        if (!client->roster.foreign[at]) return false;
+    return !client->roster.confirmed;
+}
+
 /* ---- answers ---- */
 
-struct news {
-    struct slice leader, members;
-    bool current;
-    uint64_t cluster_id; /* 0: not formed yet, or an older program */
-    uint64_t site;
-};
-
-static struct news read_news(struct slice response) {
+struct placement_news placement_read_news(struct slice response) {
     struct decoder in = decoder_make(response);
     struct rpc_wire_field field;
     struct slice outcome = SLICE_EMPTY;
-    struct news news = {0};
+    struct placement_news news = {0};
     while (outcome.len == 0 && rpc_wire_next(&in, &field))
         if (field.number == OUTCOME && field.type == RPC_WIRE_BYTES) outcome = field.bytes;
     for (in = decoder_make(outcome); rpc_wire_next(&in, &field);) {
@@ -181,10 +220,13 @@ static struct news read_news(struct slice response) {
 /* What was only recalled counts less than the answer from an address that the user gave. */
 static bool take_cluster_id(struct placement_client *client, uint32_t asked, uint64_t cluster_id) {
     struct placement_roster *roster = &client->roster;
-    if (roster->cluster_id && roster->cluster_id != cluster_id) {
-        if (roster->confirmed || asked >= roster->given_count) return false;
-        retire_all_but(client, SLICE_EMPTY);
-    }
+    bool differs = roster->cluster_id && roster->cluster_id != cluster_id;
+    if (differs && (roster->confirmed || asked >= roster->given_count)) return false;
+    uint64_t bound = 0;
+    if (roster->bound_id && !atomic_compare_exchange_strong(roster->bound_id, &bound, cluster_id) &&
+        bound != cluster_id)
+        return false;
+    if (differs) retire_all_but(client, SLICE_EMPTY);
     roster->cluster_id = cluster_id;
     roster->confirmed = true;
     return true;
@@ -199,7 +241,8 @@ bool placement_client_hear_site(struct placement_client *client, uint32_t asked,
     return true;
 }
 
-static void take_members(struct placement_client *client, uint32_t asked, const struct news *news) {
+static void take_members(struct placement_client *client, uint32_t asked,
+                         const struct placement_news *news) {
     /* A lone member is the one that has just answered, under whatever name. */
     if (memchr(news->members.data, ',', news->members.len)) learn_all(client, news->members);
     for (uint32_t at = 0; at < client->member_count; at++)
@@ -212,11 +255,13 @@ static void take_members(struct placement_client *client, uint32_t asked, const 
 
 bool placement_client_hear_response(struct placement_client *client, uint32_t asked,
                                     struct slice response) {
-    const struct news news = read_news(response);
-    if (news.cluster_id && !take_cluster_id(client, asked, news.cluster_id))
-        return asked < client->roster.given_count &&
-               placement_client_choices(client) == client->roster.given_count;
-    if (news.cluster_id && !placement_client_hear_site(client, asked, news.site)) return false;
+    const struct placement_news news = placement_read_news(response);
+    if (news.cluster_id && (!take_cluster_id(client, asked, news.cluster_id) ||
+                            !placement_client_hear_site(client, asked, news.site))) {
+        placement_client_note_foreign(client, asked, news.cluster_id);
+        return false;
+    }
+    client->roster.foreign[asked] = 0;
     if (news.cluster_id && news.members.len > 0) take_members(client, asked, &news);
     placement_client_hear_leader(client, &client->cursor, news.leader);
     client->answers += news.current;

@@ -6,7 +6,7 @@
 #include "placement/placement.h"
 #include "rpc/grpc/loop.h"
 #include "rpc/metrics.h"
-#include "rpc/placement/placement_client.h"
+#include "rpc/placement/placement_client_internal.h"
 #include "rpc/placement/placement_service.h"
 #include "tests/memory_engine/memory_engine.h"
 #include "tests/rpc/harness/certified.h"
@@ -394,7 +394,7 @@ Test(rpc_placement, workers_hear_of_a_new_way_to_the_oracle) {
 }
 
 /* Another cluster's placement at the same address: its timestamps must not be taken, and the node
- * is told that it does not belong there. */
+ * waits for its own. */
 Test(rpc_placement, another_clusters_placement_is_not_believed) {
     struct node node;
     node_join(&node, 1, "127.0.0.1:7101");
@@ -405,8 +405,10 @@ Test(rpc_placement, another_clusters_placement_is_not_believed) {
     start_placement();
     struct range_oracle oracle = placement_client_oracle(node.client);
     oracle.request(oracle.ctx, 0, 1);
-    cr_assert(rpc_loop_run_until(loop, &node.fenced, PATIENCE_US));
+    while (!node.client->roster.foreign[0])
+        run_for(1000);
     run_for(300000);
+    cr_assert_not(node.fenced);
     cr_assert_eq(node.store.answers[0], 0);
     node_done(&node);
 }
