@@ -9,10 +9,16 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "base/telemetry/log_output.h"
+
+static _Noreturn void stop(void) {
+    log_output_flush();
+    abort();
+}
 
 void assert_fail(const char *file, int line, const char *expression) {
     log_write(LOG_ERROR, "assert_failed", "at=%s:%d expression=\"%s\"", file, line, expression);
-    abort();
+    stop();
 }
 
 void assert_fail_u64(const char *file, int line, const char *expression, uint64_t left,
@@ -20,7 +26,7 @@ void assert_fail_u64(const char *file, int line, const char *expression, uint64_
     log_write(LOG_ERROR, "assert_failed",
               "at=%s:%d expression=\"%s\" left=%" PRIu64 " right=%" PRIu64, file, line, expression,
               left, right);
-    abort();
+    stop();
 }
 
 static fatal_handler *handler_of_fatal;
@@ -38,5 +44,5 @@ void fatal(const char *format, ...) {
     va_end(arguments);
     if (handler_of_fatal) handler_of_fatal(len >= 0 ? reason : format);
     log_write(LOG_ERROR, "fatal", "%s", len >= 0 ? reason : format);
-    abort();
+    stop();
 }

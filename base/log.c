@@ -1,15 +1,15 @@
-/* A line is built on the stack and leaves in one write(2), so that lines of several threads, or of
- * several processes that share the descriptor, do not mix. */
+/* A line is built on the stack and handed over whole, so that lines of several threads do not mix.
+ */
 #include "base/log.h"
 
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/printable.h"
+#include "base/telemetry/log_output.h"
 
 #define LOG_LINE_BYTES_MAX 4096u
 #define KEY_RING_SLOTS 8u
@@ -17,7 +17,6 @@
 
 enum log_level log_level_current = LOG_INFO;
 
-static int log_fd = STDERR_FILENO;
 static bool user_keys_shown;
 
 static const char *const level_names[] = {
@@ -42,10 +41,6 @@ void log_set_user_keys(bool shown) {
     user_keys_shown = shown;
 }
 
-void log_set_fd(int fd) {
-    log_fd = fd;
-}
-
 /* "2026-11-21T03:04:05.678901Z info event " into the line; returns its length. */
 static size_t write_prefix(char *line, size_t size, enum log_level level, const char *event) {
     struct timespec now;
@@ -58,16 +53,6 @@ static size_t write_prefix(char *line, size_t size, enum log_level level, const 
     int added = snprintf(line + len, size - len, ".%06ldZ %s %s ", now.tv_nsec / 1000,
                          level_names[level], event);
     return len + (added > 0 ? (size_t)added : 0);
-}
-
-static void write_fully(const char *line, size_t len) {
-    while (len > 0) {
-        ssize_t written = write(log_fd, line, len);
-        if (written < 0 && errno == EINTR) continue;
-        if (written <= 0) return; /* nobody is left to tell that the log cannot be written */
-        line += written;
-        len -= (size_t)written;
-    }
 }
 
 void log_write(enum log_level level, const char *event, const char *format, ...) {
@@ -95,7 +80,7 @@ void log_write(enum log_level level, const char *event, const char *format, ...)
         len += sizeof(cut_mark) - 1;
     }
     line[len++] = '\n';
-    write_fully(line, len);
+    log_output_line(slice_make(line, len));
     errno = saved_errno;
 }
 

@@ -4,7 +4,7 @@
  *
  * The first argument is the event's name (snake_case), the rest is printf text made of key=value
  * pairs. User keys go through log_key(), which redacts them unless --log-user-keys is set.
- * Threads: any; a line is written by one write(2). */
+ * Threads: any. base/telemetry/log_output.h says when a line is written. */
 #ifndef FLOTILLA_BASE_LOG_H
 #define FLOTILLA_BASE_LOG_H
 

@@ -42,6 +42,7 @@ base_sources = files(
   'resources/whole_file.c',
   'telemetry/histogram.c',
   'telemetry/key_counts.c',
+  'telemetry/log_output.c',
   'telemetry/metrics.c',
   'telemetry/otlp.c',
   'telemetry/process.c',

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "base/resources/descriptors.h"
+#include "base/telemetry/log_output.h"
 #include "cmd/commands.h"
 #include "cmd/security_options.h"
 #include "cmd/signals.h"
@@ -25,6 +26,7 @@ const char *malloc_conf = "thp:always";
  * of memory that the kernel takes back anyway, comes after the last line of the log and keeps ports
  * and locks from who waits for the end. Sanitizers report at the exit, so they get theirs. */
 static int leave(int code) {
+    log_output_flush();
     if (LOOKS_FOR_LEAKS) return code;
     (void)fflush(NULL); /* nobody to tell when they are gone */
     _exit(code);

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/numbers.h"
 #include "base/prng.h"
+#include "base/telemetry/log_output.h"
 #include "cmd/backup/feed.h"
 #include "cmd/backup/moment.h"
 #include "cmd/kv/kv.h"
@@ -265,6 +266,7 @@ static int deliver(struct run *run) {
 
 static int run_feed(struct job *job, void *values) {
     struct run run = {.job = job, .options = values};
+    if (log_output_start(&job->error) != STATUS_OK) return CMD_FAILED;
     int exit_code = configure(&run, &job->error) ? job_connect(job) : CMD_USAGE;
     if (exit_code == CMD_OK) exit_code = open_sink(&run);
     if (exit_code == CMD_OK) exit_code = deliver(&run);

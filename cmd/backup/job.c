@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "base/prng.h"
+#include "base/telemetry/log_output.h"
 #include "cmd/admin/admin.h"
 #include "cmd/signals.h"
 
@@ -88,6 +89,7 @@ static void caught(void *ctx, uint32_t number) {
     running->job.signals = number;
     if (running->tick) return;
     common_complain_text(running->job.command, "interrupted");
+    log_output_flush();
     _exit(CMD_FAILED);
 }
 

@@ -4,6 +4,7 @@
 
 #include "backup/agent/agent.h"
 #include "base/numbers.h"
+#include "base/telemetry/log_output.h"
 #include "cmd/backup/job.h"
 #include "cmd/backup/moment.h"
 #include "cmd/cli/terminal.h"
@@ -187,6 +188,7 @@ static int copy_history(struct job *job, const struct run_options *options) {
 static int back_up(struct job *job, void *values) {
     const struct run_options *options = values;
     job->patience_us = options->continuous ? UINT64_MAX : options->retry_for_s * 1000000;
+    if (options->continuous && log_output_start(&job->error) != STATUS_OK) return CMD_FAILED;
     int exit_code = job_connect(job);
     if (exit_code == CMD_OK) exit_code = job_open_target(job, true);
     if (exit_code != CMD_OK) return exit_code;

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/printable.h"
+#include "base/telemetry/log_output.h"
 
 static bool write_all(struct slice data) {
     return data.len == 0 || fwrite(data.data, 1, data.len, stdout) == data.len;
@@ -38,7 +39,8 @@ void output_message(const char *format, ...) {
     va_end(arguments);
     struct buf shown = {0};
     printable_append(&shown, slice_from_text(text ? text : format));
-    (void)fprintf(stderr, "%s\n", buf_text(&shown)); /* there is no other place to report to */
+    buf_append_byte(&shown, '\n');
+    log_output_line(slice_from_buf(&shown));
     buf_done(&shown);
     free(text);
 }

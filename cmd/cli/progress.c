@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/telemetry/log_output.h"
 #include "cmd/cli/terminal.h"
 
 #define IN_PLACE_INTERVAL_US 200000u
@@ -28,11 +29,19 @@ void progress_init(struct progress *progress, const char *verb) {
                                   .in_place = terminal_is_capable(STDERR_FILENO)};
 }
 
-static void print_counts(const struct progress *progress) {
+/* It goes the way of the log, so that a continuous backup never waits for a reader. */
+static void print_counts(const struct progress *progress, bool is_final) {
     double seconds = (double)(clock_monotonic_us(clock_system()) - progress->began_us) / 1e6;
-    fprintf(stderr, "%s%s %" PRIu64 " row%s, %s in %.1f s",
-            progress->in_place ? ERASE_TO_THE_RIGHT : "", progress->verb, progress->rows,
-            progress->rows == 1 ? "" : "s", size_format(progress->bytes).text, seconds);
+    struct buf line = {0};
+    buf_printf(&line, "%s%s %" PRIu64 " row%s, %s in %.1f s",
+               progress->in_place ? ERASE_TO_THE_RIGHT : "", progress->verb, progress->rows,
+               progress->rows == 1 ? "" : "s", size_format(progress->bytes).text, seconds);
+    if (!is_final && progress->total_bytes > 0)
+        buf_printf(&line, " (%" PRIu64 " %%)", 100 * progress->bytes / progress->total_bytes);
+    /* The cursor waits at the start, so that a complaint writes over the line. */
+    buf_append_byte(&line, progress->in_place && !is_final ? '\r' : '\n');
+    log_output_line(slice_from_buf(&line));
+    buf_done(&line);
 }
 
 void progress_show(struct progress *progress) {
@@ -41,14 +50,9 @@ void progress_show(struct progress *progress) {
         (progress->in_place ? IN_PLACE_INTERVAL_US : LINE_INTERVAL_US))
         return;
     progress->shown_us = now_us;
-    print_counts(progress);
-    if (progress->total_bytes > 0)
-        fprintf(stderr, " (%" PRIu64 " %%)", 100 * progress->bytes / progress->total_bytes);
-    /* The cursor waits at the start, so that a complaint writes over the line. */
-    fputc(progress->in_place ? '\r' : '\n', stderr);
+    print_counts(progress, false);
 }
 
 void progress_finish(const struct progress *progress) {
-    print_counts(progress);
-    fputc('\n', stderr);
+    print_counts(progress, true);
 }

@@ -12,6 +12,7 @@
 #include "base/access/audit.h"
 #include "base/assert.h"
 #include "base/resources/reached.h"
+#include "base/telemetry/log_output.h"
 #include "base/telemetry/trace_file.h"
 #include "cmd/server/client_loops.h"
 #include "cmd/server/isolation_watch.h"
@@ -87,6 +88,7 @@ static enum status start(const struct daemon_options *options, struct buf *error
     audit_metrics_register();
     http_metrics_register();
     limit_metrics_register();
+    metrics_register(&metric_log_lines_dropped_total);
     return options->audit_log[0] ? open_audit_log(options, error) : STATUS_OK;
 }
 
@@ -387,7 +389,8 @@ static void signal_caught(void *ctx, uint32_t number) {
 static enum status open_all(struct daemon *daemon, struct buf *error) {
     const struct daemon_role *role = daemon->role;
     rpc_resolver_use_system();
-    enum status status = role->prepare(daemon, error);
+    enum status status = log_output_start(error);
+    if (!status) status = role->prepare(daemon, error);
     rpc_metrics_register();
     if (!status) status = start(daemon->options, error);
     if (!status && role->trace_service)

@@ -4,7 +4,7 @@ test_sources = files(
   'slice.c', 'status.c', 'time_and_chance.c')
 test_sources += files('key_counts.c', 'resources.c', 'tree.c', 'account.c', 'tenants.c')
 test_sources += files('config_forms.c', 'config_print.c', 'quantity.c')
-test_sources += files('audit.c', 'printable.c', 'secret.c')
+test_sources += files('audit.c', 'log_output.c', 'printable.c', 'secret.c')
 test_sources += files('prometheus.c', 'trace_file.c', 'whole_file.c')
 if test_sources.length() > 0
   test('base', executable('test_base', test_sources,

@@ -1,0 +1,123 @@
+/* A failed assertion is logged through this file, so nothing here asserts. Its mutex and condition
+ * are of the default kind, whose calls cannot fail. */
+#include "base/telemetry/log_output.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <pthread.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "base/memory.h"
+
+#define FLUSH_PATIENCE_S 1
+
+struct metric metric_log_lines_dropped_total = {
+    .name = "log_lines_dropped_total",
+    .unit = "lines",
+    .help = "lines of the log that were dropped because standard error was not read",
+    .kind = METRIC_COUNTER};
+
+static int log_fd = STDERR_FILENO;
+static _Thread_local bool is_writer; /* its notice of a gap must not be dropped */
+
+/* Callers fill one buffer while the thread writes the other. */
+static struct {
+    pthread_mutex_t mutex;
+    pthread_cond_t changed;
+    uint8_t *filling; /* NULL: there is no thread */
+    size_t len;
+    bool is_writing;
+    uint64_t dropped; /* lines, since the log last said so */
+} queue = {.mutex = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
+
+void log_set_fd(int fd) {
+    log_fd = fd;
+}
+
+/* One write(2) for each line, so that those of processes that share a pipe do not mix. */
+static void write_lines(struct slice lines) {
+    while (lines.len > 0) {
+        const uint8_t *end = memchr(lines.data, '\n', lines.len);
+        ssize_t written =
+            write(log_fd, lines.data, end ? (size_t)(end - lines.data) + 1 : lines.len);
+        if (written > 0)
+            lines = slice_make(lines.data + written, lines.len - (size_t)written);
+        else if (written < 0 && errno == EAGAIN && is_writer) /* the next write tells a failure */
+            (void)poll(&(struct pollfd){.fd = log_fd, .events = POLLOUT}, 1, -1);
+        else if (written == 0 || errno != EINTR)
+            return; /* nobody is left to tell that the log cannot be written */
+    }
+}
+
+static void *write_queue(void *spare) {
+    is_writer = true;
+    for (;;) {
+        pthread_mutex_lock(&queue.mutex);
+        queue.is_writing = false;
+        pthread_cond_broadcast(&queue.changed);
+        while (queue.len == 0)
+            pthread_cond_wait(&queue.changed, &queue.mutex);
+        uint8_t *full = queue.filling;
+        size_t len = queue.len;
+        uint64_t dropped = queue.dropped;
+        queue.filling = spare;
+        queue.len = queue.dropped = 0;
+        queue.is_writing = true;
+        pthread_mutex_unlock(&queue.mutex);
+        write_lines(slice_make(full, len));
+        if (dropped > 0)
+            log_warn("log_lines_dropped",
+                     "count=%" PRIu64 " advice=\"check the reader of standard error\"", dropped);
+        spare = full;
+    }
+    return NULL;
+}
+
+enum status log_output_start(struct buf *error) {
+    struct stat file;
+    if (fstat(log_fd, &file) == 0 && S_ISREG(file.st_mode)) return STATUS_OK;
+    uint8_t *buffers = memory_alloc(2 * LOG_QUEUE_BYTES_MAX); /* for the life of the process */
+    pthread_t thread;
+    int failure = pthread_create(&thread, NULL, write_queue, buffers + LOG_QUEUE_BYTES_MAX);
+    if (failure == 0) {
+        (void)pthread_setname_np(thread, "log"); /* the name is only for people */
+        (void)pthread_detach(thread);            /* it is joinable, so this cannot fail */
+        pthread_mutex_lock(&queue.mutex);
+        queue.filling = buffers;
+        pthread_mutex_unlock(&queue.mutex);
+        return STATUS_OK;
+    }
+    memory_free(buffers);
+    buf_printf(error, "the log's thread cannot start: %s; raise the limit of threads",
+               strerror(failure));
+    return STATUS_IO;
+}
+
+void log_output_line(struct slice line) {
+    pthread_mutex_lock(&queue.mutex);
+    bool is_queued = queue.filling && !is_writer;
+    if (is_queued && queue.len + line.len <= LOG_QUEUE_BYTES_MAX) {
+        memcpy(queue.filling + queue.len, line.data, line.len);
+        queue.len += line.len;
+        pthread_cond_broadcast(&queue.changed);
+    } else if (is_queued) {
+        queue.dropped++;
+        atomic_fetch_add(&metric_log_lines_dropped_total.value, 1);
+    }
+    pthread_mutex_unlock(&queue.mutex);
+    if (!is_queued) write_lines(line);
+}
+
+void log_output_flush(void) {
+    struct timespec end;
+    int late = clock_gettime(CLOCK_MONOTONIC, &end);
+    end.tv_sec += FLUSH_PATIENCE_S;
+    pthread_mutex_lock(&queue.mutex);
+    while (!late && (queue.len > 0 || queue.is_writing))
+        late = pthread_cond_clockwait(&queue.changed, &queue.mutex, CLOCK_MONOTONIC, &end);
+    pthread_mutex_unlock(&queue.mutex);
+}
