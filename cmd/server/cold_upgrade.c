@@ -1,5 +1,5 @@
 /* Looking for running processes of release d9f6cc8c. */
-#include "cmd/server/node_identity.h"
+#include "cmd/server/identity/node_identity.h"
 #include "cmd/server/startup.h"
 #include "placement/state/state.h"
 #include "rpc/link/other_protocol.h"

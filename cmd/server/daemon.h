@@ -13,7 +13,7 @@
 
 #include "base/resources/budget.h"
 #include "cmd/common.h"
-#include "cmd/server/security_past.h"
+#include "cmd/server/identity/security_past.h"
 #include "rpc/http/monitoring.h"
 #include "rpc/standard/services.h"
 #include "storage/rocksdb/rocksdb_engine.h"

@@ -7,7 +7,7 @@
 #include "cmd/admin/maintenance.h"
 #include "cmd/common.h"
 #include "cmd/kv/kv.h"
-#include "cmd/server/member_identity.h"
+#include "cmd/server/identity/member_identity.h"
 #include "cmd/server/startup.h"
 
 static enum status file_error(struct buf *error, const char *verb, const char *path) {

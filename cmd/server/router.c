@@ -4,7 +4,7 @@
 #include "base/prng.h"
 #include "cmd/server/client_loops.h"
 #include "cmd/server/daemon.h"
-#include "cmd/server/roster_file.h"
+#include "cmd/server/identity/roster_file.h"
 #include "range/router/metrics.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/placement/router_report.h"

@@ -1,5 +1,5 @@
 /* Keeping placement's members over a restart. */
-#include "cmd/server/roster_file.h"
+#include "cmd/server/identity/roster_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

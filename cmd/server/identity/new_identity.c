@@ -3,7 +3,7 @@
  * The new id keeps the lower half of the old one, and takes its upper half from the copy's name. So
  * all directories arrive at one id without talking to each other, and a repeat changes nothing. The
  * id changes in a directory's last synced write. */
-#include "cmd/server/new_identity.h"
+#include "cmd/server/identity/new_identity.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -12,10 +12,10 @@
 
 #include "cmd/admin/admin.h"
 #include "cmd/common.h"
-#include "cmd/server/member_identity.h"
-#include "cmd/server/node_identity.h"
-#include "cmd/server/node_predecessor.h"
-#include "cmd/server/roster_file.h"
+#include "cmd/server/identity/member_identity.h"
+#include "cmd/server/identity/node_identity.h"
+#include "cmd/server/identity/node_predecessor.h"
+#include "cmd/server/identity/roster_file.h"
 #include "storage/rocksdb/rocksdb_engine.h"
 
 struct options {

@@ -17,7 +17,7 @@
 #ifndef FLOTILLA_CMD_NODE_IDENTITY_H
 #define FLOTILLA_CMD_NODE_IDENTITY_H
 
-#include "cmd/server/security_past.h"
+#include "cmd/server/identity/security_past.h"
 #include "rpc/placement/placement_client.h"
 #include "storage/engine.h"
 

@@ -1,4 +1,4 @@
-#include "cmd/server/member_identity.h"
+#include "cmd/server/identity/member_identity.h"
 
 #include "base/codec.h"
 #include "placement/state/cluster_version.h"
@@ -8,7 +8,8 @@
 #define IDENTITY_VERSION_AUTOMATIC 1u /* without a cluster version; release 747247ff reads it */
 
 static const struct slice identity_key = {(const uint8_t *)"\0m", 2};
-static const struct slice node_key = {(const uint8_t *)"\0i", 2}; /* cmd/server/node_identity.h */
+static const struct slice node_key = {(const uint8_t *)"\0i",
+                                      2}; /* cmd/server/identity/node_identity.h */
 
 static enum status check_not_a_node(struct storage_engine *engine, struct buf *error) {
     struct buf value = {0};

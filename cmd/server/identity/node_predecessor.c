@@ -1,4 +1,4 @@
-#include "cmd/server/node_predecessor.h"
+#include "cmd/server/identity/node_predecessor.h"
 
 #include <inttypes.h>
 

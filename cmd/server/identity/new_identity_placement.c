@@ -4,7 +4,7 @@
  * because the state and every log entry get the same renaming, and no command's outcome depends on
  * it: equal ids and addresses stay equal, different ones stay different, and placement does not
  * read a feed's note. Deleting any of these would not have that property. */
-#include "cmd/server/new_identity.h"
+#include "cmd/server/identity/new_identity.h"
 
 #include "backup/feed/definition.h"
 #include "placement/driver.h"

@@ -1,4 +1,4 @@
-#include "cmd/server/node_identity.h"
+#include "cmd/server/identity/node_identity.h"
 
 #include "base/clock.h"
 #include "base/codec.h"

@@ -13,7 +13,7 @@
 #ifndef FLOTILLA_CMD_MEMBER_IDENTITY_H
 #define FLOTILLA_CMD_MEMBER_IDENTITY_H
 
-#include "cmd/server/security_past.h"
+#include "cmd/server/identity/security_past.h"
 #include "placement/messages.h"
 #include "storage/engine.h"
 

@@ -1,4 +1,4 @@
-#include "cmd/server/security_past.h"
+#include "cmd/server/identity/security_past.h"
 
 #include "base/codec.h"
 
