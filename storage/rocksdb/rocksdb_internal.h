@@ -283,7 +283,11 @@ void storage_rocksdb_set_strict_recovery(struct storage_rocksdb *engine, bool st
 void storage_rocksdb_make_options(struct storage_rocksdb *engine,
                                   const struct storage_rocksdb_config *config);
 void storage_rocksdb_free_options(struct storage_rocksdb *engine);
-const char *storage_rocksdb_family_name(unsigned family); /* also of the own one: "default" */
+
+static inline const char *storage_rocksdb_family_name(unsigned family) {
+    return family == STORAGE_ROCKSDB_OWN_FAMILY ? "default"
+                                                : storage_family_name((enum storage_family)family);
+}
 
 /* Bounds at which RocksDB slows writers down: memtables of a family, tables in its level 0. */
 #define STORAGE_ROCKSDB_MEMTABLES_MAX 10

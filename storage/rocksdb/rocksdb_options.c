@@ -32,11 +32,6 @@ _Static_assert(STORAGE_ROCKSDB_MEMTABLES_MAX == 2 * MEMTABLES_PER_FLUSH + 2, "se
 #define WAL_RECOVERY_POINT_IN_TIME 2
 #define INFO_LOG_WARN 2
 
-const char *storage_rocksdb_family_name(unsigned family) {
-    return family == STORAGE_ROCKSDB_OWN_FAMILY ? "default"
-                                                : storage_family_name((enum storage_family)family);
-}
-
 /* ---- the prefix of a data key: everything but its version ---- */
 
 static char *version_prefix(void *state, const char *key, size_t len, size_t *ret_len) {

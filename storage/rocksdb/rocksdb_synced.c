@@ -240,7 +240,7 @@ enum status storage_rocksdb_synced_note(struct storage_rocksdb *engine) {
     struct buf reason = {0};
     enum status status = STATUS_OK;
     mutex_lock(&record->mutex);
-    uint64_t sequence = storage_rocksdb_synced_sequence(&engine->base);
+    uint64_t sequence = atomic_load(&engine->synced_sequence);
     if (sequence > record->sequence) {
         record->sequence = sequence; /* a failure stops all writes: it is not tried again */
         record->dirty = true;
