@@ -125,7 +125,8 @@ class Restore(unittest.TestCase):
             self.assertGreater(write(c, *LOST), self.lost)
             self.assertEqual(client(c, "get", "a/sum")[1].strip(), "12")
             self.expect_keys_restored(c)
-            self.assertIn("retained", client(c, "watch", "--after", self.lost, "--limit", 1)[2])
+            self.assertIn("has broken the history",
+                          client(c, "watch", "--after", self.lost, "--limit", 1)[2])
             self.refused(c, "finished already", "--at", self.moment)
             self.refused(c, "not empty")
             c.admin("check")
