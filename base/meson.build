@@ -21,6 +21,7 @@ base_sources = files(
   'access/file_advice.c',
   'access/secret.c',
   'control/control.c',
+  'control/features.c',
   'config/config.c',
   'config/config_names.c',
   'config/config_text.c',

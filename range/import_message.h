@@ -13,7 +13,7 @@ struct range_import {
     uint64_t begun_ts; /* from the oracle, after the cluster was closed; above all rows */
     bool seals;        /* raises the range's safe point to `begun_ts` */
     /* The seal also makes `begun_ts` the range's `history_ts`. The leader sets this, from
-     * RANGE_VERSION_LEDGER on. */
+     * cluster version 7 on. */
     bool begins_history;
     struct slice rows; /* by ascending key, without deletions; there may be none */
     /* ---- set by decoding ---- */

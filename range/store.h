@@ -17,6 +17,7 @@
 
 #include "base/clock.h"
 #include "base/containers/mailbox.h"
+#include "base/control/features.h"
 #include "raft/raft.h"
 #include "range/compared.h"
 #include "range/descriptor.h"
@@ -26,20 +27,6 @@
 struct access_policy;
 struct range_store;
 struct range_worker;
-
-/* What a node understands beyond the first version of the store: log entries, records and frames of
- * a later one are proposed and sent only where every node of the cluster knows them
- * (range_store_set_version). */
-enum range_version {
-    RANGE_VERSION_FIRST = 1,
-    RANGE_VERSION_LIVING = 2,       /* ranges split, merge, and forget */
-    RANGE_VERSION_TRANSACTIONS = 3, /* over several ranges */
-    RANGE_VERSION_MAINTENANCE = 4,  /* consistency checks, unsafe recovery */
-    RANGE_VERSION_FINALIZED = 5,    /* the first one that waits for `admin upgrade finalize` */
-    RANGE_VERSION_SCALE_OUT = 6,    /* what keeps the cost of a node flat as nodes are added */
-    RANGE_VERSION_LEDGER = 7,       /* the first after release 0.3.0 */
-    RANGE_VERSION_NEWEST = RANGE_VERSION_LEDGER,
-};
 
 /* Where replies go: one per router→node stream. Implemented by rpc/ (and the simulator). */
 struct range_session {
@@ -257,9 +244,12 @@ void range_store_give_ids(struct range_store *store, uint64_t first, uint32_t co
 /* How many more the store would like to have; 0: it has enough. */
 uint32_t range_store_ids_wanted(struct range_store *store);
 /* Every node of the cluster knows this version, and always will. Never taken back. At first, and
- * after every start until placement has been heard, it is RANGE_VERSION_FIRST. */
+ * after every start until placement has been heard, it is CLUSTER_VERSION_UNKNOWN. */
 void range_store_set_version(struct range_store *store, uint32_t version);
 uint32_t range_store_version(const struct range_store *store);
+static inline bool range_store_has(const struct range_store *store, enum feature feature) {
+    return feature_is_on(feature, range_store_version(store));
+}
 /* Whether the ranges that this node leads may be split at reserved keys, from cluster version 6 on.
  * It is off after every start until placement has been heard. */
 void range_store_set_spreading(struct range_store *store, bool on);

@@ -703,14 +703,32 @@ bool txn_command_has_escrow(const struct txn_command *command) {
     return false;
 }
 
-bool txn_command_needs_version_6(const struct txn_command *command) {
+static bool serves_holds(const struct txn_command *command) {
     for (uint32_t i = 0; i < command->op_count; i++)
         if (command->ops[i].needs_key) return true;
     for (uint32_t i = 0; i < command->guard_count; i++)
         if (command->guards[i].presumed) return true;
-    bool has_members = command->part && command->part->members > 0;
-    return command->short_keys || command->fingerprint != 0 || txn_command_raises_fence(command) ||
-           (has_members && (command->guard_count > 0 || command->reserved));
+    return command->fingerprint != 0;
+}
+
+/* The newest features come first. */
+enum feature txn_command_feature(const struct txn_command *command) {
+    const struct txn_part *part = command->part;
+    if (command->short_keys) return FEATURE_SHORT_KEYS;
+    if (serves_holds(command)) return FEATURE_HOLD_STATES;
+    if (txn_command_raises_fence(command)) return FEATURE_FENCES;
+    if (part && part->members > 0 && (command->guard_count > 0 || command->reserved))
+        return FEATURE_GUARDED_GROUPS;
+    if (command->reserved || command->short_lived || txn_command_uses_meta(command))
+        return FEATURE_LEASES;
+    if (part && (part->phase == TXN_HEARTBEATS || txn_part_is_of_group(part) || part->early))
+        return FEATURE_SHARED_STEPS;
+    if (txn_command_is_attempt(command) ||
+        (part && command->guard_count + command->op_count > TXN_COMMAND_PARTS_MAX))
+        return FEATURE_ATTEMPTS;
+    if (part && part->phase >= TXN_HEARTBEAT) return FEATURE_HEARTBEATS;
+    if (part && part->budgeted) return FEATURE_WORK_BUDGETS;
+    return part || txn_command_has_escrow(command) ? FEATURE_TRANSACTIONS : FEATURE_PLAIN_WRITES;
 }
 
 bool txn_command_uses_meta(const struct txn_command *command) {

@@ -11,6 +11,7 @@
 
 #include "base/codec.h"
 #include "base/containers/arena.h"
+#include "base/control/features.h"
 #include "base/status.h"
 #include "txn/limits.h"
 
@@ -254,7 +255,8 @@ bool txn_command_within(const struct txn_command *command, struct slice start, s
 struct slice txn_command_anchor(const struct txn_command *command);
 bool txn_command_inserts(const struct txn_command *command); /* so its anchor is a key it inserts */
 bool txn_command_has_escrow(const struct txn_command *command);
-bool txn_command_needs_version_6(const struct txn_command *command);
+/* The newest feature that a replica needs to decode it. */
+enum feature txn_command_feature(const struct txn_command *command);
 /* It has a tracked put or a COMPARE guard. */
 bool txn_command_uses_meta(const struct txn_command *command);
 

@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
-#include "range/store.h"
 
 /* A daily run must be able to finish before the hold of the last one ends. */
 #define KEPT_HISTORY_MS (36ULL * 3600 * 1000)
@@ -227,7 +226,7 @@ static void on_manifest(void *ctx, enum status status, const char *error) {
 static void append(struct agent_keeper *keeper) {
     struct backup_addition addition = {.cluster_version = keeper->facts.cluster_version};
     struct backup_piece *pieces = NULL;
-    if (addition.cluster_version >= RANGE_VERSION_LEDGER)
+    if (feature_is_on(FEATURE_HISTORIES, addition.cluster_version))
         addition.history_ts = state_of(keeper)->report.history_ts;
     if (keeper->step == AGENT_APPEND) {
         pieces = agent_batches_pieces(keeper->batches, keeper->batch_count, &addition.piece_count);

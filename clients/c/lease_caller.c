@@ -2,7 +2,6 @@
 
 #include "base/numbers.h"
 #include "base/prng.h"
-#include "range/store.h"
 #include "rpc/grpc/client.h"
 #include "rpc/kv/lock/client.h"
 
@@ -183,9 +182,11 @@ static void lock_itself(struct attempt *attempt, const struct lease_lock_request
     static const struct lease_lock_events events = {on_lock_reply, on_lock_wake_at};
     struct library_lease_caller *caller = attempt->caller;
     struct router *router = library_route_router(library_client_route(caller->client));
-    caller->is_too_old = router_cluster_version(router) < RANGE_VERSION_SCALE_OUT;
-    attempt->code = caller->is_too_old ? ROUTER_INVALID : ROUTER_UNAVAILABLE;
-    if (caller->is_too_old) return;
+    buf_clear(&caller->text);
+    attempt->code = router_check_feature(router, FEATURE_LOCK_LINES, &caller->text);
+    caller->is_too_old = attempt->code == ROUTER_INVALID;
+    if (attempt->code != ROUTER_OK) return;
+    attempt->code = ROUTER_UNAVAILABLE;
     const struct lease_env env = {router, caller->client, now_us, draw};
     struct own_lock own = {.attempt = attempt, .timer.fire = on_lock_timer};
     own.lock = lease_lock_new(&env, request, &events, &own);

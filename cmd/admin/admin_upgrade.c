@@ -64,13 +64,13 @@ static void answer_from_status(struct admin_asker *asker, const cJSON *status, b
         memory_zalloc(((size_t)cJSON_GetArraySize(nodes) + 1) * sizeof(*processes));
     struct placement_upgrade upgrade = {
         .cluster_version = (uint32_t)admin_number(status, "range_version"),
-        .newest_version = PLACEMENT_CLUSTER_VERSION_NEWEST,
+        .newest_version = CLUSTER_VERSION_NEWEST,
         .processes = processes,
     };
     processes[upgrade.count++] = (struct placement_upgrade_process){
         .member = true,
         .id = admin_number(status, "leader_member"),
-        .program.cluster_version = PLACEMENT_CLUSTER_VERSION_AUTOMATIC,
+        .program.cluster_version = CLUSTER_VERSION_AUTOMATIC,
         .heard = true,
     };
     cJSON_ArrayForEach(node, nodes) {

@@ -2,7 +2,7 @@
 
 #include "backup/agent/hold.h"
 #include "backup/feed/definition.h"
-#include "range/store.h"
+#include "base/control/features.h"
 
 static bool may_lose(const struct range_unsafe_step *step, struct slice prefix) {
     return (step->verdict == RANGE_UNSAFE_FORCE || step->verdict == RANGE_UNSAFE_GAP) &&
@@ -58,7 +58,7 @@ void followers_print(const struct followers *followers, FILE *text, cJSON *objec
  * recovery has rolled back the rest of a transaction. */
 bool followers_break(const struct followers *followers, struct maintenance *session) {
     if (followers->facts.restoring) return true; /* the end of the restore ends all holds */
-    bool ranges_refuse = followers->facts.cluster_version >= RANGE_VERSION_LEDGER;
+    bool ranges_refuse = feature_is_on(FEATURE_HISTORIES, followers->facts.cluster_version);
     for (uint32_t i = 0; i < followers->count; i++) {
         const struct history_hold *hold = &followers->holds[i];
         if (hold->kind == HISTORY_HOLD_FEED && ranges_refuse) continue;

@@ -383,8 +383,7 @@ static void tell_ready(struct node_process *process) {
 static void record_process(struct rpc_timer *timer) {
     struct node_process *process = CONTAINER_OF(timer, struct node_process, record_timer);
     struct daemon *daemon = &process->daemon;
-    if (!process->identity.predecessor &&
-        range_store_version(process->store) < RANGE_VERSION_LEDGER) {
+    if (!process->identity.predecessor && !range_store_has(process->store, FEATURE_COPY_CHECKS)) {
         rpc_timer_start(daemon->loop, timer, rpc_loop_now_us(daemon->loop) + RECORD_LOOK_US);
         return;
     }

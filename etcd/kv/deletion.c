@@ -4,7 +4,6 @@
 #include "base/memory.h"
 #include "etcd/kv/job.h"
 #include "range/router/limits.h"
-#include "range/store.h"
 #include "storage/mvcc.h"
 
 /* What an event takes beyond its keys and its previous value, in a watcher or in a message. */
@@ -29,8 +28,9 @@ static size_t event_bytes_max(const struct etcd_job *job) {
 
 /* ---- the scan ---- */
 
-void etcd_deletion_begin(const struct etcd_job *job, struct etcd_read *read) {
-    if (router_cluster_version(job->call.caller.router) < RANGE_VERSION_SCALE_OUT) return;
+void etcd_deletion_begin(struct etcd_job *job, struct etcd_read *read) {
+    job->attempt.deletion.is_unweighed |= !router_has(job->call.caller.router, FEATURE_FENCES);
+    if (job->attempt.deletion.is_unweighed) return;
     read->weighs = true;
     read->rows_max = SIZE_MAX;
 }

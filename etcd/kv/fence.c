@@ -2,7 +2,6 @@
 #include "txn/locks/fence.h"
 
 #include "etcd/kv/job.h"
-#include "range/store.h"
 #include "txn/reserved.h"
 
 struct plan {
@@ -57,7 +56,7 @@ static void on_settled(void *ctx) {
 bool etcd_fence_raise(struct etcd_job *job, etcd_job_fn *then) {
     const struct etcd_caller *caller = &job->call.caller;
     job->has_tried_fence = true;
-    if (router_cluster_version(caller->router) < RANGE_VERSION_SCALE_OUT) return false;
+    if (!router_has(caller->router, FEATURE_FENCES)) return false;
     const struct plan plan = make_plan(job);
     if (plan.command.guard_count == 0 || (job->fence.call && plan.hash == job->fence_hash))
         return false;

@@ -47,6 +47,7 @@ struct etcd_deletion {
     uint64_t weight; /* their sum */
     size_t event_bytes;
     bool wants_fence;
+    bool is_unweighed;   /* the cluster version did not allow that, or was not known yet */
     struct slice excess; /* the first key that does not fit into the revision; empty: none */
     struct slice rest;   /* the same, once it begins the next portion */
     struct slice *cuts;  /* where the write's parts begin */
@@ -192,7 +193,7 @@ void etcd_step_answer(struct etcd_job *job, struct etcd_step *step);
 /* ---- deletion.c ---- */
 
 /* Before the read of an interval to delete. From cluster version 6, that read weighs its rows. */
-void etcd_deletion_begin(const struct etcd_job *job, struct etcd_read *read);
+void etcd_deletion_begin(struct etcd_job *job, struct etcd_read *read);
 /* For each row of such a read. False: the row is not kept. */
 bool etcd_deletion_weigh(struct etcd_job *job, const struct range_row *row);
 /* The read ends early, and the attempt cannot commit as it is. */

@@ -167,6 +167,8 @@ static bool follow_deletion(struct etcd_job *job) {
     const char *refusal = deletion->excess.len > 0 ? etcd_deletion_take_portion(job) : NULL;
     if (refusal)
         etcd_job_fail(job, ETCD_INVALID_ARGUMENT, refusal);
+    else if (deletion->is_unweighed && router_has(job->call.caller.router, FEATURE_FENCES))
+        begin_now(job);
     else if (!deletion->wants_fence)
         return false;
     else if (!etcd_fence_raise(job, begin_now))

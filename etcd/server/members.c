@@ -149,7 +149,7 @@ static void refuse(struct gateway_call *call) {
 /* ---- waiting for the first list ---- */
 
 static bool may_report(const struct gateway_members *members) {
-    return router_cluster_version(members->gateway->backend.router) >= RANGE_VERSION_SCALE_OUT;
+    return router_has(members->gateway->backend.router, FEATURE_GATEWAY_REPORTS);
 }
 
 /* The cluster version comes with the range map. Below version 6 a gateway names only itself. */

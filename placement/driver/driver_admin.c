@@ -322,12 +322,10 @@ static enum status check_kept_lead(struct placement_driver *driver, struct slice
 
 /* Release 0.2.0 could not read the ranges afterwards, so there must be no way back to it. */
 static enum status check_spreading(struct placement_driver *driver, struct slice value) {
-    if (!slice_equal(value, SLICE_LITERAL("on")) ||
-        driver->state.range_version >= PLACEMENT_CLUSTER_VERSION_SCALE_OUT)
-        return STATUS_OK;
-    buf_printf(&driver->text, "this needs cluster version %u: `flotilla admin upgrade finalize`",
-               PLACEMENT_CLUSTER_VERSION_SCALE_OUT);
-    return STATUS_INVALID;
+    if (!slice_equal(value, SLICE_LITERAL("on"))) return STATUS_OK;
+    enum status status =
+        feature_check(FEATURE_SPREAD_LEASES, driver->state.range_version, &driver->text);
+    return status == STATUS_UNSUPPORTED ? STATUS_INVALID : status;
 }
 
 static void set_setting(const struct admin_call *call, struct slice key, struct slice value) {

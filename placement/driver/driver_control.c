@@ -188,12 +188,7 @@ static enum status check_cluster(struct control_call *call) {
         buf_printf(&call->text, "the cluster has no ranges yet: start its nodes first");
         return STATUS_UNAVAILABLE;
     }
-    if (state->range_version >= PLACEMENT_CLUSTER_VERSION_HISTORY) return STATUS_OK;
-    buf_printf(&call->text,
-               "backups, restores and feeds need cluster version %u, and this cluster has %u: "
-               "upgrade all servers, then run `flotilla admin upgrade finalize`",
-               PLACEMENT_CLUSTER_VERSION_HISTORY, state->range_version);
-    return STATUS_UNSUPPORTED;
+    return feature_check(FEATURE_BACKUPS, state->range_version, &call->text);
 }
 
 static void stamped(void *ctx, enum status status, uint64_t first, uint32_t count) {

@@ -8,8 +8,8 @@
 /* Members answer several heartbeats within this time, even behind a slow sync. */
 #define MEMBER_HEARD_US 1000000u
 
-static const struct placement_command finalize = {
-    .kind = PLACEMENT_FINALIZE, .cluster_version = PLACEMENT_CLUSTER_VERSION_NEWEST};
+static const struct placement_command finalize = {.kind = PLACEMENT_FINALIZE,
+                                                  .cluster_version = CLUSTER_VERSION_NEWEST};
 
 uint32_t placement_driver_cluster_version(const struct placement_driver *driver) {
     return driver->state.range_version;
@@ -31,7 +31,7 @@ static struct placement_upgrade_process member_process(struct placement_driver *
             process.program.cluster_version = PLACEMENT_CLUSTER_VERSION_OF(record->command_version);
     }
     if (member_id == driver->config.member_id) {
-        process.program.cluster_version = PLACEMENT_CLUSTER_VERSION_NEWEST;
+        process.program.cluster_version = CLUSTER_VERSION_NEWEST;
         process.heard = true;
     }
     return process;
@@ -61,7 +61,7 @@ static struct placement_upgrade survey_upgrade(struct placement_driver *driver) 
         };
     }
     return (struct placement_upgrade){.cluster_version = status.range_version,
-                                      .newest_version = PLACEMENT_CLUSTER_VERSION_NEWEST,
+                                      .newest_version = CLUSTER_VERSION_NEWEST,
                                       .count = count,
                                       .processes = processes};
 }
@@ -96,15 +96,14 @@ static bool has_older_program(const struct placement_state *state) {
     for (uint32_t i = 0; i < state->node_count; i++) {
         const struct placement_node *node = &state->nodes[i];
         if (node->state != PLACEMENT_NODE_GONE &&
-            placement_node_program(node).cluster_version < PLACEMENT_CLUSTER_VERSION_NEWEST)
+            placement_node_program(node).cluster_version < CLUSTER_VERSION_NEWEST)
             return true;
     }
     return false;
 }
 
 bool placement_driver_finalize_before_birth(struct placement_driver *driver) {
-    if (driver->state.range_version >= PLACEMENT_CLUSTER_VERSION_NEWEST ||
-        has_older_program(&driver->state))
+    if (driver->state.range_version >= CLUSTER_VERSION_NEWEST || has_older_program(&driver->state))
         return true;
     return !some_process_starts(driver) &&
            placement_driver_propose(driver, &finalize, NULL) == STATUS_OK;

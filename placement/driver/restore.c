@@ -61,7 +61,7 @@ static void confirm_birth(struct placement_state *state) {
 
 /* The nodes may have started again since the backup, or may still serve the former group. */
 static void unconfirm_nodes(struct placement_state *state) {
-    if (state->range_version < PLACEMENT_CLUSTER_VERSION_LEDGER) return;
+    if (!feature_is_on(FEATURE_COPY_CHECKS, state->range_version)) return;
     for (uint32_t i = 0; i < state->node_count; i++) {
         state->nodes[i].predecessor = 0;
         state->nodes[i].unconfirmed = true;

@@ -160,7 +160,7 @@ static void print_held_back(const struct placement_status *status, struct buf *o
     for (uint32_t i = 0; i < status->node_count; i++)
         if (status->nodes[i].range_version > status->range_version) newer = true;
     if (!status->born || !newer) return;
-    if (status->range_version >= PLACEMENT_CLUSTER_VERSION_AUTOMATIC) {
+    if (status->range_version >= CLUSTER_VERSION_AUTOMATIC) {
         buf_printf(
             out,
             "cluster version %u; an upgrade is not finalized: `flotilla admin upgrade status`\n",

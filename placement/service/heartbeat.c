@@ -225,8 +225,7 @@ static void answer_heartbeat(struct heartbeat_call *call) {
         call->waits = true;
     if (!request->leaving) placement_driver_add_orders(driver, request->node_id, reply);
     reply->range_version = state->range_version;
-    if (state->range_version >= PLACEMENT_CLUSTER_VERSION_SCALE_OUT)
-        reply->unfit = driver->view.unfit;
+    if (feature_is_on(FEATURE_FITNESS, state->range_version)) reply->unfit = driver->view.unfit;
     reply->spreading = placement_settings_spreading(&state->options);
     reply->all_current = driver->planning.survey.all_current;
     reply->want_complete = !node->complete && node->next_part == 0;

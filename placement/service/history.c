@@ -40,7 +40,7 @@ void placement_driver_tell_history(struct placement_driver *driver,
                                    const struct placement_heartbeat_request *request,
                                    struct placement_heartbeat_reply *reply) {
     const struct placement_history *history = &driver->state.history;
-    if (driver->state.range_version < PLACEMENT_CLUSTER_VERSION_HISTORY) {
+    if (!feature_is_on(FEATURE_BACKUPS, driver->state.range_version)) {
         /* The first point that is replicated after the upgrade will not be lower. */
         reply->permitted_ts = driver->timestamps.next;
         return;

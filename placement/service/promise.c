@@ -10,7 +10,6 @@
 #define RECORD_KEY SLICE_LITERAL("\0e")
 #define RECORD_VERSION 1u
 /* From this cluster version on, every program that can start on the directory reads the record. */
-#define CLUSTER_VERSION_OF_RECORD 5u
 
 static uint64_t own_us(const struct placement_driver *driver) {
     return driver->config.election_ticks * driver->config.tick_us;
@@ -69,7 +68,7 @@ enum status placement_promise_open(struct placement_driver *driver, struct buf *
 
 static void follow_cluster_version(struct placement_driver *driver) {
     bool limited = own_us(driver) > PLACEMENT_PROMISE_USUAL_US && driver->state.born &&
-                   driver->state.range_version < CLUSTER_VERSION_OF_RECORD;
+                   !feature_is_on(FEATURE_PROMISE_RECORDS, driver->state.range_version);
     if (limited == driver->promise.limited) return;
     driver->promise.limited = limited;
     raft_limit_promises(driver->raft, limited ? PLACEMENT_PROMISE_USUAL_US : 0);

@@ -190,10 +190,10 @@ static void propose(const struct register_call *call) {
     struct placement_command command = {.kind = PLACEMENT_REGISTER, .registration = *call->request};
     struct raft_log_id id;
     /* An older member would raise the cluster version by it (cluster_version.h). */
-    if (command.registration.range_version > PLACEMENT_CLUSTER_VERSION_AUTOMATIC)
-        command.registration.range_version = PLACEMENT_CLUSTER_VERSION_AUTOMATIC;
+    if (command.registration.range_version > CLUSTER_VERSION_AUTOMATIC)
+        command.registration.range_version = CLUSTER_VERSION_AUTOMATIC;
     /* The backup of a restored placement may be older than the upgrade. */
-    if (driver->state.range_version < PLACEMENT_CLUSTER_VERSION_LEDGER)
+    if (!feature_is_on(FEATURE_COPY_CHECKS, driver->state.range_version))
         command.registration.predecessor = 0;
     if (!placement_driver_understood(driver, placement_command_version(&command))) {
         /* Without its labels the node would get replicas that belong elsewhere. Without the name

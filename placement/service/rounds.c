@@ -88,7 +88,7 @@ static void begin_survey(struct placement_driver *driver) {
     planning->restoring = placement_history_restoring(&driver->state.history);
     if (planning->restoring) settings.plan.paused |= 1U << PLAN_MERGE;
     /* Much copying would be unwelcome during an upgrade, which may yet be rolled back. */
-    if (driver->state.range_version < PLACEMENT_CLUSTER_VERSION_SCALE_OUT)
+    if (!feature_is_on(FEATURE_FEW_PEERS, driver->state.range_version))
         settings.plan.paused |= 1U << PLAN_PEERS;
     placement_survey_begin(&planning->next_survey, &planning->survey, &driver->state, &driver->view,
                            &settings, driver->now_us, driver->config.silence_ms * 1000);

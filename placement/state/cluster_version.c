@@ -10,7 +10,7 @@
 #define DIGITS_MAX 9u /* so many always fit into 32 bits */
 
 uint32_t placement_program_announce(struct placement_program program, struct buf *out) {
-    if (program.cluster_version <= PLACEMENT_CLUSTER_VERSION_AUTOMATIC) {
+    if (program.cluster_version <= CLUSTER_VERSION_AUTOMATIC) {
         buf_append(out, program.version);
         return program.cluster_version;
     }
@@ -21,7 +21,7 @@ uint32_t placement_program_announce(struct placement_program program, struct buf
     if (program.version.len > room) program.version.len = room;
     buf_append(out, program.version);
     buf_append(out, slice_from_text(suffix));
-    return PLACEMENT_CLUSTER_VERSION_AUTOMATIC;
+    return CLUSTER_VERSION_AUTOMATIC;
 }
 
 struct placement_program placement_program_of(struct slice version, uint32_t range_version) {

@@ -1,24 +1,16 @@
-/* The cluster version: which formats the processes of a cluster may write (docs/upgrading.md).
+/* How nodes announce the newest cluster version that they understand (base/control/features.h).
  *
- * Up to PLACEMENT_CLUSTER_VERSION_AUTOMATIC, the version follows the `range_version` that nodes
+ * Up to CLUSTER_VERSION_AUTOMATIC, the version follows the `range_version` that nodes
  * register with. Release 747247ff raises it by that rule too, without a bound, whenever it applies
  * a registration. So no registration and no node record holds a higher number before the upgrade
  * is finalized. That release also refuses a request with an unknown field. A node therefore
  * announces its newest version at the end of its program's version, a text that every release
- * stores unread and replaces at the node's next start: "0.2.0/cluster-5".
- *
- * To add a version, raise PLACEMENT_CLUSTER_VERSION_NEWEST and RANGE_VERSION_NEWEST
- * (range/store.h). The version of placement's commands follows (command.h). */
+ * stores unread and replaces at the node's next start: "0.2.0/cluster-5". */
 #ifndef FLOTILLA_PLACEMENT_CLUSTER_VERSION_H
 #define FLOTILLA_PLACEMENT_CLUSTER_VERSION_H
 
+#include "base/control/features.h"
 #include "base/slice.h"
-
-#define PLACEMENT_CLUSTER_VERSION_AUTOMATIC 4u /* the last that needs no finalizing */
-#define PLACEMENT_CLUSTER_VERSION_HISTORY 5u   /* history holds and restores */
-#define PLACEMENT_CLUSTER_VERSION_SCALE_OUT 6u /* the first after release 0.2.0 */
-#define PLACEMENT_CLUSTER_VERSION_LEDGER 7u    /* the first after release 0.3.0 */
-#define PLACEMENT_CLUSTER_VERSION_NEWEST PLACEMENT_CLUSTER_VERSION_LEDGER
 
 /* What a node runs. */
 struct placement_program {

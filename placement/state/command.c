@@ -31,7 +31,7 @@
 
 #include "base/assert.h"
 
-#define VERSION_COPIES PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_CLUSTER_VERSION_LEDGER)
+#define VERSION_COPIES PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_COPY_CHECKS))
 
 uint32_t placement_command_version(const struct placement_command *command) {
     if (command->kind == PLACEMENT_RELOCATE ||
@@ -40,12 +40,12 @@ uint32_t placement_command_version(const struct placement_command *command) {
     if (command->kind == PLACEMENT_FINALIZE)
         return PLACEMENT_COMMAND_VERSION_OF(command->cluster_version);
     if (command->kind == PLACEMENT_PERMIT || command->kind == PLACEMENT_CONTROL)
-        return PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_CLUSTER_VERSION_HISTORY);
+        return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_BACKUPS));
     if (command->kind == PLACEMENT_JOIN_TOKEN) return PLACEMENT_COMMAND_VERSION_JOIN_TOKEN;
     if (command->kind == PLACEMENT_RULE_SET && command->rule.followers_only)
         return PLACEMENT_COMMAND_VERSION_FOLLOWERS;
     if (command->kind == PLACEMENT_ACCESS && command->access.kind == ACCESS_USER_LIMIT)
-        return PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_CLUSTER_VERSION_SCALE_OUT);
+        return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_USER_LIMITS));
     if (command->kind == PLACEMENT_ACCESS) return PLACEMENT_COMMAND_VERSION_ACCESS;
     bool first = command->kind < PLACEMENT_NODE_SET || command->kind > PLACEMENT_RULE_SET;
     if (command->kind == PLACEMENT_REGISTER &&

@@ -13,13 +13,12 @@
 /* The newest; each command is written in the oldest that has it. One beyond
  * PLACEMENT_COMMAND_VERSION_FIRST is proposed only when every member is known to understand it
  * (placement_driver_understood): who cannot apply what is committed has to stop. From
- * PLACEMENT_CLUSTER_VERSION_AUTOMATIC on, each cluster version has one version of commands, which
+ * CLUSTER_VERSION_AUTOMATIC on, each cluster version has one version of commands, which
  * only FINALIZE brings into use. */
 #define PLACEMENT_COMMAND_VERSION_OF(cluster_version) ((cluster_version) + 1u)
 #define PLACEMENT_CLUSTER_VERSION_OF(command_version) ((command_version)-1u)
-#define PLACEMENT_COMMAND_VERSION PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_CLUSTER_VERSION_NEWEST)
-#define PLACEMENT_COMMAND_VERSION_AUTOMATIC \
-    PLACEMENT_COMMAND_VERSION_OF(PLACEMENT_CLUSTER_VERSION_AUTOMATIC)
+#define PLACEMENT_COMMAND_VERSION PLACEMENT_COMMAND_VERSION_OF(CLUSTER_VERSION_NEWEST)
+#define PLACEMENT_COMMAND_VERSION_AUTOMATIC PLACEMENT_COMMAND_VERSION_OF(CLUSTER_VERSION_AUTOMATIC)
 #define PLACEMENT_COMMAND_VERSION_JOIN_TOKEN 5u
 #define PLACEMENT_COMMAND_VERSION_FOLLOWERS 5u /* rules that pin only the followers */
 #define PLACEMENT_COMMAND_VERSION_ACCESS 5u    /* users and roles */

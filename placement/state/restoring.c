@@ -187,7 +187,7 @@ static enum status end(struct placement_state *state, const struct placement_con
         history->restore_phase++;
     } else if (restoring) {
         finish(history, control->now_ts);
-        if (state->range_version >= PLACEMENT_CLUSTER_VERSION_LEDGER)
+        if (feature_is_on(FEATURE_RESTORE_MOMENTS, state->range_version))
             history->restore_phase = max_u64(history->restore_phase, control->now_ts / 2 * 2);
         for (uint32_t i = 0; i < merged->feed_count; i++)
             reserve_feed(history, merged->feeds[i]);

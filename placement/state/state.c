@@ -205,8 +205,7 @@ enum status placement_state_check_registration(const struct placement_state *sta
     }
     uint32_t understood =
         placement_program_of(request->version, request->range_version).cluster_version;
-    if (understood < state->range_version &&
-        state->range_version > PLACEMENT_CLUSTER_VERSION_AUTOMATIC) {
+    if (understood < state->range_version && state->range_version > CLUSTER_VERSION_AUTOMATIC) {
         buf_printf(text,
                    "this node's binary is too old: it supports cluster version %u, and the cluster "
                    "is finalized at version %u; start it with a newer binary (its data is intact)",

@@ -9,7 +9,7 @@
  * 4. timestamp_bound never goes back.
  * 5. range_version never goes back, and no registered node understands less. Ranges write what
  *    only it has, so who understands less is refused from then on. Only FINALIZE raises it, or a
- *    node's, beyond PLACEMENT_CLUSTER_VERSION_AUTOMATIC (cluster_version.h).
+ *    node's, beyond CLUSTER_VERSION_AUTOMATIC (cluster_version.h).
  * 6. A node that is gone stays in the list: its id and its directory never return. Nothing else
  *    counts it: not the version of ranges, not the address book, not names.
  *

@@ -1,6 +1,6 @@
 /* The consistency check: each replica hashes its range as it is at one entry of the log.
  *
- *   CHECKSUM := check id u64 ‖ [mode u8, from RANGE_VERSION_FINALIZED on]
+ *   CHECKSUM := check id u64 ‖ [mode u8, from cluster version 5 on]
  *
  * The entry takes a snapshot of the engine, which is hashed beside the turns, a portion at a time.
  * Rows that an engine may have dropped by the range's safe point are left out, so it does not

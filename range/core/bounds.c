@@ -12,7 +12,7 @@ void range_store_set_spreading(struct range_store *store, bool on) {
 
 bool range_store_spreading(const struct range_store *store) {
     return atomic_load_explicit(&store->spreading, memory_order_relaxed) &&
-           range_store_version(store) >= RANGE_VERSION_SCALE_OUT;
+           range_store_has(store, FEATURE_SPREAD_LEASES);
 }
 
 bool range_may_begin_at(const struct range_store *store, struct slice key) {

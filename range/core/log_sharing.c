@@ -24,7 +24,7 @@ static bool can_be_shared(const struct range_replica *replica, const struct raft
 static bool should_join(const struct range_replica *replica, bool has_company) {
     const struct raft_log *log = &replica->host.log;
     return has_company && !log->tail.shared && log->last_index >= log->tail.join_index &&
-           range_store_version(replica->worker->store) >= RANGE_VERSION_FINALIZED;
+           range_store_has(replica->worker->store, FEATURE_SHARED_LOGS);
 }
 
 void range_log_choose_rows(struct range_replica *replica, const struct raft_ready *ready,

@@ -4,7 +4,7 @@
 
 void range_store_set_version(struct range_store *store, uint32_t version) {
     /* First, so that nothing that the version sets off finds the engine undecided. */
-    if (version >= RANGE_VERSION_SCALE_OUT) storage_allow_short_keys(store->engine);
+    if (feature_is_on(FEATURE_SHORT_KEYS, version)) storage_allow_short_keys(store->engine);
     uint32_t known = atomic_load(&store->version);
     while (version > known && !atomic_compare_exchange_weak(&store->version, &known, version)) {
     }

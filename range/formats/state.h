@@ -11,10 +11,10 @@
  *             varint ‖ term varint; the last three are 0 in the tombstone of a replica that was
  *             never frozen here
  *     bit 3   swept u64
- *     bit 4   compared (from RANGE_VERSION_FINALIZED on): at, damaged, unreadable node varints
+ *     bit 4   compared (from cluster version 5 on): at, damaged, unreadable node varints
  *     bit 5   expiry (likewise): requests, attempts, marks varints
- *     bit 6   what was forgotten (forgotten.h; from RANGE_VERSION_SCALE_OUT on)
- *     bit 7   history_ts u64 (from RANGE_VERSION_LEDGER on)
+ *     bit 6   what was forgotten (forgotten.h; from cluster version 6 on)
+ *     bit 7   history_ts u64 (from cluster version 7 on)
  *
  * A field that is zero has no bit and costs nothing; a state without any is not written at all. */
 #ifndef FLOTILLA_RANGE_STATE_H

@@ -4,7 +4,7 @@
  *   VERDICT := index varint ‖ span_version varint ‖ outcome u8 ‖ time in ms varint ‖
  *              unreadable node varint                          the body of a log entry
  *
- * The index is that of the CHECKSUM entry. Both exist from RANGE_VERSION_FINALIZED on. */
+ * The index is that of the CHECKSUM entry. Both exist from cluster version 5 on. */
 #ifndef FLOTILLA_RANGE_VERDICT_H
 #define FLOTILLA_RANGE_VERDICT_H
 

@@ -1,6 +1,6 @@
 /* The expiry of a range (txn/expiry.h): when its request records and marks may go.
  *
- *   body := requests u64 ‖ attempts u64 ‖ marks u64              from RANGE_VERSION_FINALIZED on
+ *   body := requests u64 ‖ attempts u64 ‖ marks u64              from cluster version 5 on
  *
  * The leader proposes the bounds by the oracle's time and its own settings. It goes on until they
  * have passed the range's last command. That follows from the replicated state, so it needs no
@@ -121,8 +121,7 @@ void range_expiry_tick(struct range_worker *worker) {
     uint64_t period_us = worker->store->config.attempt_life_ms * 1000;
     if (period_us == 0 || worker->now_us < forgetting->expiry_us) return;
     if (range_store_restoring(worker->store)) return; /* a restore reads its records back */
-    if (range_store_version(worker->store) >= RANGE_VERSION_FINALIZED && !propose_some(worker))
-        return;
+    if (range_store_has(worker->store, FEATURE_RECORD_EXPIRY) && !propose_some(worker)) return;
     forgetting->expiry_round++;
     forgetting->expiry_us = worker->now_us + period_us;
 }

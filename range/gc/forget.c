@@ -179,7 +179,7 @@ void range_forget_detach(struct range_replica *replica) {
 static bool propose(struct range_replica *replica, const struct range_safe_point *change) {
     struct raft_log_id id;
     struct range_safe_point entry = *change;
-    entry.summarizes = range_store_version(replica->worker->store) >= RANGE_VERSION_SCALE_OUT;
+    entry.summarizes = range_store_has(replica->worker->store, FEATURE_FORGOTTEN_SPANS);
     if (range_safe_point_propose(replica, &entry, &id) != STATUS_OK) return false;
     replica->forgetting->proposed_index = id.index;
     return true;
@@ -274,7 +274,7 @@ static bool look_after(struct range_replica *replica) {
     struct range_replica_forgetting *forgetting = replica->forgetting;
     struct range_worker *worker = replica->worker;
     if (!range_replica_may_propose(replica) ||
-        range_store_version(worker->store) < RANGE_VERSION_LIVING) {
+        !range_store_has(worker->store, FEATURE_SAFE_POINTS)) {
         enter_busy(replica, RETRY_US);
     } else if (forgetting->proposed_index > replica->applied.applied.index ||
                replica->disk_reads[RANGE_DISK_SWEEP]) {

@@ -2,7 +2,7 @@
  * An entry of the log raises it, and removes deleted keys.
  *
  *   body := safe point u64 ‖ swept u64 ‖ first key ‖ last key (length-prefixed; both empty: none) ‖
- *           1 (u8), if it summarizes (from RANGE_VERSION_SCALE_OUT on) ‖ [floor u64]
+ *           1 (u8), if it summarizes (from cluster version 6 on) ‖ [floor u64]
  *
  * Deleted keys from the first to the last one are removed (txn/sweep.h), as far as they are the
  * range's and its safe point allows. `swept`: the leader found no others up to there.
@@ -10,7 +10,7 @@
  * From the first entry that summarizes, the range notes what any entry removes
  * (formats/forgotten.h). The note and the removal are one write.
  *
- * Before RANGE_VERSION_LEDGER, an unsafe recovery sets the summary's floor to UINT64_MAX. The next
+ * Before cluster version 7, an unsafe recovery sets the summary's floor to UINT64_MAX. The next
  * entry that raises the safe point brings a floor from after the end of the lost history. */
 #include "range/gc/internal.h"
 

@@ -42,7 +42,7 @@ enum status range_import_propose(struct range_replica *replica, struct slice byt
                                  struct buf *text, struct raft_log_id *ret_id) {
     const struct range_store *store = replica->worker->store;
     struct range_import import;
-    if (!range_store_restoring(store) || range_store_version(store) < RANGE_VERSION_FINALIZED) {
+    if (!range_store_restoring(store) || !range_store_has(store, FEATURE_BACKUPS)) {
         buf_printf(text, "this node knows of no restore that is under way");
         return STATUS_UNAVAILABLE;
     }
@@ -57,7 +57,7 @@ enum status range_import_propose(struct range_replica *replica, struct slice byt
     if (!range_replica_may_propose(replica)) return STATUS_BUSY;
     struct buf seal = {0};
     if (import.seals) {
-        import.begins_history = range_store_version(store) >= RANGE_VERSION_LEDGER;
+        import.begins_history = range_store_has(store, FEATURE_HISTORIES);
         range_import_encode(&seal, &import);
         bytes = slice_from_buf(&seal);
     }

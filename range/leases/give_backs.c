@@ -24,7 +24,6 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "range/leases/give_back_batch.h"
-#include "range/store.h"
 
 #define BATCH_HOLDS_MAX 256U          /* its locks fit into the row of their part */
 #define BATCH_HOLDS_LONG_KEYS_MAX 16U /* before cluster version 6, each takes 12 KiB of the log */
@@ -390,7 +389,7 @@ static void written(void *ctx, const struct router_reply *reply) {
 }
 
 static bool records_ends(const struct lease_give_backs *all) {
-    return router_cluster_version(all->env.router) >= RANGE_VERSION_SCALE_OUT;
+    return router_has(all->env.router, FEATURE_HOLD_STATES);
 }
 
 /* One stale hold would make the write fail, and one that is locked would make it wait with a lock

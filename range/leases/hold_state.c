@@ -2,12 +2,10 @@
  * that deletes the first puts the second, so both are read at one moment. */
 #include "range/leases/holds.h"
 
-#include "range/store.h"
-
 enum { TIMER, END, ROWS };
 
 bool lease_hold_records_ends(const struct lease_call *call) {
-    return router_cluster_version(call->env.router) >= RANGE_VERSION_SCALE_OUT;
+    return router_has(call->env.router, FEATURE_HOLD_STATES);
 }
 
 static void read_rows(struct lease_call *call, lease_reply_fn *then) {

@@ -273,29 +273,20 @@ static bool adopt(struct lease_call *call, struct buf *error) {
            adopt_amounts(call, &request->step_amounts, error) && lease_hold_adopt_key(call, error);
 }
 
-static bool needs_version_6(const struct lease_request *request) {
-    return request->op == LEASE_HOLD_GET || request->op == LEASE_HOLD_EXTEND ||
-           request->step_count > 0 || request->keep.count > 0;
-}
-
-static void refuse_for_version(struct lease_call *call) {
-    if (router_cluster_version(call->env.router) == 0)
-        lease_call_fail(call, ROUTER_UNAVAILABLE,
-                        SLICE_LITERAL("this use of a hold needs cluster version 6, and placement "
-                                      "has told no version; start it, or upgrade it"));
-    else
-        lease_call_fail(call, ROUTER_INVALID,
-                        SLICE_LITERAL("this use of a hold needs cluster version 6; upgrade all "
-                                      "nodes and finalize the upgrade"));
+static enum router_code check_features(const struct lease_call *call, struct buf *error) {
+    const struct lease_request *request = &call->request;
+    bool needs_state = request->op == LEASE_HOLD_GET || request->op == LEASE_HOLD_EXTEND ||
+                       request->step_count > 0 || request->keep.count > 0;
+    return needs_state ? router_check_feature(call->env.router, FEATURE_HOLD_STATES, error)
+                       : ROUTER_OK;
 }
 
 void lease_hold_begin(struct lease_call *call) {
     struct buf error = {0};
     call->decide = decide;
-    if (!adopt(call, &error))
-        lease_call_fail(call, ROUTER_INVALID, slice_from_buf(&error));
-    else if (needs_version_6(&call->request) && !lease_hold_records_ends(call))
-        refuse_for_version(call);
+    enum router_code code = adopt(call, &error) ? check_features(call, &error) : ROUTER_INVALID;
+    if (code != ROUTER_OK)
+        lease_call_fail(call, code, slice_from_buf(&error));
     else if (call->request.op == LEASE_HOLD_RESERVE)
         reserve(call);
     else if (call->request.op == LEASE_HOLD_CONFIRM)

@@ -5,12 +5,11 @@
 #include "base/assert.h"
 #include "range/leases/call.h"
 #include "range/leases/renew.h"
-#include "range/store.h"
 
 void lease_mark_if_short(const struct lease_env *env, struct txn_op *put, uint64_t ttl_ms) {
     ASSERT(put->kind == TXN_OP_PUT);
-    put->tracked = ttl_ms <= RANGE_RENEW_TTL_MS_MAX &&
-                   router_cluster_version(env->router) >= RANGE_VERSION_SCALE_OUT;
+    put->tracked =
+        ttl_ms <= RANGE_RENEW_TTL_MS_MAX && router_has(env->router, FEATURE_RENEWALS_IN_MEMORY);
     put->lease = put->tracked ? RANGE_TIMER_IN_MEMORY : RANGE_TIMER_LOGGED;
 }
 

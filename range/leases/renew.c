@@ -12,7 +12,6 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "range/leases/call.h"
-#include "range/store.h"
 
 #define ARENA_BLOCK_BYTES 1024U
 
@@ -261,7 +260,7 @@ void lease_renew(const struct lease_env *env, const struct lease_request *reques
     ASSERT(request->op == LEASE_KEEP_ALIVE);
     struct lease_request each = *request;
     if (each.deadline_us == 0) each.deadline_us = env->now_us(env->ctx) + LEASE_TIMEOUT_US;
-    if (router_cluster_version(env->router) < RANGE_VERSION_SCALE_OUT) {
+    if (!router_has(env->router, FEATURE_RENEWALS_IN_MEMORY)) {
         for (uint32_t i = 0; i < count; i++) {
             each.id = renewals[i].id;
             lease_begin_call(env, &each, done, renewals[i].ctx);

@@ -189,7 +189,7 @@ uint64_t lease_sweeper_turn(struct lease_sweeper *sweeper, struct range_store *s
     if (sweeper->span_count == 0 && now >= sweeper->pass_us) {
         sweeper->pass_us = now + period_us(sweeper);
         sweeper->now_ts = 0;
-        if (range_store_version(store) >= RANGE_VERSION_SCALE_OUT)
+        if (range_store_has(store, FEATURE_HOLD_STATES))
             range_store_status(store, add_spans, sweeper);
     }
     while (sweeper->span_count > 0 && range_store_restoring(store))

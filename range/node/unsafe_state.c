@@ -30,7 +30,7 @@ bool range_unsafe_recovery_history_ts(struct range_worker *worker, uint64_t *ret
         worker->fenced.count = count;
         worker->fenced.asked = worker->oracle.asked;
     }
-    bool is_named = range_store_version(worker->store) >= RANGE_VERSION_LEDGER;
+    bool is_named = range_store_has(worker->store, FEATURE_HISTORIES);
     if (is_named && worker->oracle.newest_ask <= worker->fenced.asked) {
         worker->oracle.time_wanted = true;
         return false;

@@ -23,7 +23,7 @@ static void list_targets(struct range_worker *worker, struct range_beat_targets 
 static void send_beats(struct range_worker *worker, const struct range_beat_targets *targets) {
     uint64_t seed = worker->store->config.seed;
     const struct range_beat beat = {.incarnation = seed ? seed : 1, .worker = 0, .workers = 1};
-    bool echoes = range_store_version(worker->store) >= RANGE_VERSION_SCALE_OUT;
+    bool echoes = range_store_has(worker->store, FEATURE_FEW_PEERS);
     for (uint32_t i = 0; i < targets->count; i++) {
         const struct range_beat_target *target = &targets->items[i];
         range_outbox_add_beat(worker, target->node_id, &beat, echoes && !target->shares);

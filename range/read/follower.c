@@ -16,7 +16,7 @@
 
 bool range_read_follower_may_ask(const struct range_replica *replica) {
     /* A leader of an older program takes the question for a breach of protocol. */
-    return range_store_version(replica->worker->store) >= RANGE_VERSION_FINALIZED &&
+    return range_store_has(replica->worker->store, FEATURE_FOLLOWER_READS) &&
            replica->life == RANGE_ACTIVE && raft_leader(replica->raft) != RAFT_NO_REPLICA;
 }
 

@@ -94,11 +94,9 @@ enum status range_store_maintain(struct range_store *store, struct slice bytes, 
         buf_printf(reply, "it cannot read the request: use a binary of the same version");
         return STATUS_CORRUPTION;
     }
-    if (request.kind != RANGE_MAINTAIN_REPLICAS &&
-        range_store_version(store) < RANGE_VERSION_MAINTENANCE) {
-        buf_printf(reply, "a node of the cluster runs an older version (upgrade it), or placement "
-                          "has not been heard since this node started");
-        return STATUS_UNSUPPORTED;
+    if (request.kind != RANGE_MAINTAIN_REPLICAS) {
+        enum status status = feature_check(FEATURE_MAINTENANCE, range_store_version(store), reply);
+        if (status != STATUS_OK) return status;
     }
     switch (request.kind) {
     case RANGE_MAINTAIN_CHECKSUM:
@@ -127,7 +125,7 @@ void range_maintenance_take(struct range_worker *worker, struct slice bytes) {
     ASSERT(status == STATUS_OK); /* checked on arrival */
     struct range_replica *replica = range_worker_find(worker, request.range_id);
     if (!replica || replica->life != RANGE_ACTIVE) return;
-    bool finalized = range_store_version(worker->store) >= RANGE_VERSION_FINALIZED;
+    bool finalized = range_store_has(worker->store, FEATURE_COMPARISONS);
     if (request.kind == RANGE_MAINTAIN_CHECKSUM) /* refused: the command asks again */
         (void)range_checksum_propose(replica, request.check_id,
                                      finalized ? RANGE_CHECKSUM_AT_ONCE : RANGE_CHECKSUM_ALONE);

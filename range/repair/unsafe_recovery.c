@@ -20,8 +20,8 @@
  * old span_version, and is recovered in its turn.
  *
  * The third part is there because a watcher may have heard of writes that are lost. From
- * RANGE_VERSION_LEDGER on it begins a new history (formats/state.h), and the second part is always
- * there, with the id 0 if nothing is ceded. In RANGE_VERSION_SCALE_OUT it only makes the floor of
+ * cluster version 7 on it begins a new history (formats/state.h), and the second part is always
+ * there, with the id 0 if nothing is ceded. In cluster version 6 it only makes the floor of
  * the range's summary unknown (gc/safe_point.c).
  *
  * Whatever is refused here is tried again by the next step. */
@@ -73,7 +73,7 @@ static void propose_epoch(struct range_replica *replica, const struct range_main
         encode_bytes(&body, request->start);
         encode_bytes(&body, request->end);
     }
-    if (range_store_version(replica->worker->store) >= RANGE_VERSION_SCALE_OUT) encode_u8(&body, 1);
+    if (range_store_has(replica->worker->store, FEATURE_FORGOTTEN_SPANS)) encode_u8(&body, 1);
     if (history_ts != 0) encode_u64(&body, history_ts);
     range_propose_only_above(replica, history_ts);
     (void)!range_admin_propose(replica, RANGE_ENTRY_RAISE_EPOCH, slice_from_buf(&body), true, &id);

@@ -66,7 +66,7 @@ static void create(struct range_worker *worker, const struct range_descriptor *d
     /* Unsafe recovery creates ranges over keys that a removed replica may have had here. */
     txn_apply_forget(worker->apply.txn);
     if (replaces && state->history_ts == 0 &&
-        range_store_version(worker->store) >= RANGE_VERSION_SCALE_OUT)
+        range_store_has(worker->store, FEATURE_FORGOTTEN_SPANS))
         range_forgotten_keep(&state->forgotten, UINT64_MAX); /* see gc/safe_point.c */
     struct range_creation creation = {
         .replica = range_replica_new(worker, &record),

@@ -207,9 +207,9 @@ static void move_to_proposed(struct range_replica *replica, uint32_t count, stru
 static uint32_t propose_entry(struct range_replica *replica, uint32_t count, uint64_t first_ts) {
     struct range_worker *worker = replica->worker;
     struct buf *entry = &worker->scratch;
-    bool budgeted = range_store_version(worker->store) >= RANGE_VERSION_MAINTENANCE;
-    bool marks_plain = range_store_version(worker->store) >= RANGE_VERSION_FINALIZED;
-    bool knows_unmarked = range_store_version(worker->store) >= RANGE_VERSION_SCALE_OUT;
+    bool budgeted = range_store_has(worker->store, FEATURE_WORK_BUDGETS);
+    bool marks_plain = range_store_has(worker->store, FEATURE_PLAIN_MARKS);
+    bool knows_unmarked = range_store_has(worker->store, FEATURE_UNMARKED_RELEASES);
     uint32_t used = 0;
     buf_clear(entry);
     range_entry_begin(entry, replica->descriptor.epoch.span_version, count);

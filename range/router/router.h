@@ -8,6 +8,7 @@
 #ifndef FLOTILLA_RANGE_ROUTER_H
 #define FLOTILLA_RANGE_ROUTER_H
 
+#include "base/control/features.h"
 #include "range/request.h"
 #include "txn/locks/priority.h"
 
@@ -230,10 +231,21 @@ void router_node_down(struct router *router, uint64_t node_id, uint64_t now_us);
 void router_node_up(struct router *router, uint64_t node_id, uint64_t now_us);
 /* Stale reads go to this node's replicas, where it has one; 0, and at first: to all in turn. */
 void router_set_near_node(struct router *router, uint64_t node_id);
-/* The cluster version (range/store.h) never falls, so a lower one is ignored. A node may hear of a
- * new one a moment later than a router: it then answers UNAVAILABLE, and the router tries again. */
+/* The cluster version (base/control/features.h) never falls, so a lower one is ignored. A node may
+ * hear of a new one a moment later than a router: it then answers UNAVAILABLE, and the router tries
+ * again. */
 void router_set_cluster_version(struct router *router, uint32_t version);
-uint32_t router_cluster_version(const struct router *router); /* 0: none was heard of yet */
+uint32_t router_cluster_version(const struct router *router); /* known once a map has come */
+static inline bool router_has(const struct router *router, enum feature feature) {
+    return feature_is_on(feature, router_cluster_version(router));
+}
+/* As feature_check: OK, UNAVAILABLE while the version is not known, or INVALID. */
+static inline enum router_code router_check_feature(const struct router *router,
+                                                    enum feature feature, struct buf *error) {
+    enum status status = feature_check(feature, router_cluster_version(router), error);
+    if (status == STATUS_OK) return ROUTER_OK;
+    return status == STATUS_UNAVAILABLE ? ROUTER_UNAVAILABLE : ROUTER_INVALID;
+}
 struct router_range {
     struct range_descriptor descriptor;
     uint64_t leader_node; /* 0: unknown */

@@ -108,7 +108,7 @@ static enum status read_back(void *ctx) {
 
 enum status range_snapshot_install_checked(struct range_snapshot_receive *receive) {
     const struct range_store *store = receive->worker->store;
-    bool stores_hash = range_store_version(store) >= RANGE_VERSION_LEDGER;
+    bool stores_hash = range_store_has(store, FEATURE_SNAPSHOT_HASHES);
     if (stores_hash) put_hash(receive);
     /* No compaction may drop a new row before it is read back. One that runs already has only older
      * tables. The replica names its safe point again once it is active. */

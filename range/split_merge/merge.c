@@ -119,11 +119,8 @@ enum status range_merge_propose(struct range_replica *replica, struct slice key,
                    range_replica_id(replica), log_key(key));
         return STATUS_INVALID;
     }
-    if (range_store_version(worker->store) < RANGE_VERSION_LIVING) {
-        buf_printf(text, "a node of the cluster runs a version that does not support merges, or "
-                         "placement has not been heard since this node started");
-        return STATUS_INVALID;
-    }
+    enum status status = feature_check(FEATURE_SPLITS, range_store_version(worker->store), text);
+    if (status != STATUS_OK) return status == STATUS_UNSUPPORTED ? STATUS_INVALID : status;
     if (!range_replica_may_propose(replica) || range_merge_binds(replica)) return STATUS_BUSY;
     uint64_t right_id = range_spans_begin_at(worker->store->spans, key);
     if (right_id == 0) { /* not for good: its snapshot may be on the way */
@@ -132,7 +129,7 @@ enum status range_merge_propose(struct range_replica *replica, struct slice key,
         return STATUS_UNAVAILABLE;
     }
     if (!range_neighbour_hold(worker, right_id, &right)) return STATUS_BUSY;
-    enum status status = propose_with(replica, right.replica, text, ret_id);
+    status = propose_with(replica, right.replica, text, ret_id);
     range_neighbour_release(&right);
     return status;
 }

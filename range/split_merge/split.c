@@ -56,14 +56,8 @@ enum status range_split_propose(struct range_replica *replica, struct slice key,
             buf_printf(text, " and before its end %s", log_key(slice_from_buf(&descriptor->end)));
         return STATUS_INVALID;
     }
-    if (range_store_version(replica->worker->store) < RANGE_VERSION_LIVING) {
-        buf_printf(text,
-                   "range %" PRIu64
-                   " cannot be split: a node of the cluster runs a version that does not support "
-                   "splits, or placement has not been heard since this node started",
-                   descriptor->range_id);
+    if (feature_check(FEATURE_SPLITS, range_store_version(replica->worker->store), text))
         return STATUS_UNAVAILABLE;
-    }
     uint64_t right_id;
     if (!range_replica_may_propose(replica) || descriptor->joint || range_merge_binds(replica))
         return STATUS_BUSY;

@@ -64,7 +64,7 @@ static void sample_writes(struct range_replica *replica) {
 
 /* Until placement hears of extra work, it would merge again what that has split. */
 static uint64_t load_per_s(const struct range_replica *replica) {
-    return range_store_version(replica->worker->store) >= RANGE_VERSION_SCALE_OUT
+    return range_store_has(replica->worker->store, FEATURE_WORK_REPORTS)
                ? range_rates_work_per_s(replica)
                : range_rates_operations_per_s(replica);
 }

@@ -32,7 +32,7 @@ static const char *objection(const struct range_replica *replica,
     if (!range_may_begin_at(replica->worker->store, slice_from_buf(&measure->between_keys.key)))
         return "the rows of leases, holds and idempotency keys are cut only after `flotilla admin "
                "settings set spread-leases on`";
-    if (range_store_version(replica->worker->store) < RANGE_VERSION_FINALIZED)
+    if (!range_store_has(replica->worker->store, FEATURE_SPLITS_IN_GROUPS))
         return "a group of keys is cut only after `flotilla admin upgrade finalize`";
     return NULL;
 }
@@ -79,7 +79,7 @@ void range_split_when_large(struct range_replica *replica) {
     set_oversized(replica, reason != NULL);
     if (reason) warn(replica, reason);
     if (!cut || worker->now_us < replica->splits->retry_us || !range_replica_may_propose(replica) ||
-        range_store_version(worker->store) < RANGE_VERSION_LIVING)
+        !range_store_has(worker->store, FEATURE_SPLITS))
         return;
     struct buf text = {0};
     struct raft_log_id id;

@@ -223,48 +223,24 @@ static bool check_disk(const struct admission *call, const struct txn_command *c
     return range_reserve_admits(call->replica, call->client, call->request.call_id, command);
 }
 
-/* INVALID, as a node of an older program says: routers then do without (coordinator/recovery.c). */
-static bool check_part(const struct admission *call, const struct txn_part *part) {
-    uint32_t needed = RANGE_VERSION_FIRST;
-    if (part->phase >= TXN_HEARTBEAT || part->budgeted) needed = RANGE_VERSION_MAINTENANCE;
-    if (part->phase == TXN_HEARTBEATS) needed = RANGE_VERSION_FINALIZED;
-    if (txn_part_is_of_group(part) || part->early) needed = RANGE_VERSION_FINALIZED;
-    if (range_store_version(call->worker->store) >= needed) return true;
+/* A router does without these if it hears INVALID, which is also what an older program says. */
+static bool is_optional(enum feature feature) {
+    return feature == FEATURE_HEARTBEATS || feature == FEATURE_WORK_BUDGETS ||
+           feature == FEATURE_SHARED_STEPS || feature == FEATURE_CLOSED_TIMESTAMPS ||
+           feature == FEATURE_ISSUED_TIMESTAMPS;
+}
+
+/* A router may hear of a new version before this node does, so it tries again. */
+static bool check_feature(const struct admission *call, enum feature feature) {
     struct buf text = {0};
-    buf_printf(&text, "this step of a transaction needs cluster version %u; upgrade all nodes",
-               needed);
-    range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_INVALID,
+    enum status status = feature_check(feature, range_store_version(call->worker->store), &text);
+    if (status == STATUS_OK) return true;
+    bool is_final = status == STATUS_UNSUPPORTED && is_optional(feature);
+    range_refuse_text(call->worker, call->client, call->request.call_id,
+                      is_final ? RANGE_REPLY_INVALID : RANGE_REPLY_UNAVAILABLE,
                       slice_from_buf(&text));
     buf_done(&text);
     return false;
-}
-
-/* Older replicas could not decode such a command. */
-static bool check_new_formats(const struct admission *call, const struct txn_command *command) {
-    uint32_t version = range_store_version(call->worker->store);
-    if (version < RANGE_VERSION_SCALE_OUT && txn_command_needs_version_6(command)) {
-        range_refuse_text(call->worker, call->client, call->request.call_id,
-                          RANGE_REPLY_UNAVAILABLE,
-                          SLICE_LITERAL("this write needs cluster version 6; upgrade all nodes and "
-                                        "finalize the upgrade, or wait until placement is heard"));
-        return false;
-    }
-    if (version >= RANGE_VERSION_FINALIZED) return true;
-    if (!command->reserved && !command->short_lived && !txn_command_uses_meta(command)) return true;
-    range_refuse_text(
-        call->worker, call->client, call->request.call_id, RANGE_REPLY_UNAVAILABLE,
-        SLICE_LITERAL("leases and the etcd API need cluster version 5; upgrade all nodes "
-                      "and finalize the upgrade, or wait until placement is heard"));
-    return false;
-}
-
-/* From this cluster version on, all replicas can decode it. */
-static uint32_t version_needed(const struct txn_command *command) {
-    if (txn_command_is_attempt(command)) return RANGE_VERSION_MAINTENANCE;
-    if (command->part && command->guard_count + command->op_count > TXN_COMMAND_PARTS_MAX)
-        return RANGE_VERSION_MAINTENANCE;
-    if (command->part || txn_command_has_escrow(command)) return RANGE_VERSION_TRANSACTIONS;
-    return RANGE_VERSION_FIRST;
 }
 
 /* A group of many ranges would need an entry in each of them to release its locks. Watches and
@@ -293,15 +269,9 @@ static void admit_write(struct admission *call) {
     }
     call->client->takes_short_keys |= command.short_keys;
     if (!check_disk(call, &command)) return;
-    if (range_store_version(call->worker->store) < version_needed(&command)) {
-        range_refuse_text(
-            call->worker, call->client, call->request.call_id, RANGE_REPLY_UNAVAILABLE,
-            SLICE_LITERAL("an escrow or a transaction needs all nodes to support transactions; "
-                          "upgrade the others, or wait until placement is heard"));
-        return;
-    }
-    if (!check_open_for(call, &command) || !check_new_formats(call, &command)) return;
-    if (command.part && !check_part(call, command.part)) return;
+    enum feature feature = txn_command_feature(&command);
+    if (feature != FEATURE_PLAIN_WRITES && !check_feature(call, feature)) return;
+    if (!check_open_for(call, &command)) return;
     bool is_step = command.part != NULL;
     if (!check_command(call, &command) || !check_room_for(call, bytes.len, is_step)) return;
     if (!check_time(call, is_step)) return;
@@ -431,16 +401,11 @@ static bool check_bounds(const struct admission *call) {
     return false;
 }
 
-/* A node that has just started may not have heard the cluster version, so routers try again. */
 static bool check_export(const struct admission *call) {
-    bool understood = range_store_version(call->worker->store) >= RANGE_VERSION_FINALIZED;
-    const char *problem =
-        understood
-            ? range_export_problem(call->replica, &call->request)
-            : "a backup needs cluster version 5; upgrade all servers and finalize the upgrade";
+    if (!check_feature(call, FEATURE_BACKUPS)) return false;
+    const char *problem = range_export_problem(call->replica, &call->request);
     if (problem)
-        range_refuse_text(call->worker, call->client, call->request.call_id,
-                          understood ? RANGE_REPLY_INVALID : RANGE_REPLY_UNAVAILABLE,
+        range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_INVALID,
                           slice_from_text(problem));
     return !problem;
 }
@@ -481,16 +446,11 @@ static void admit_watch(const struct admission *call) {
     range_watch_enqueue(pending);
 }
 
-/* It is the worker's business, not one range's. INVALID is what a node of an older program says. */
+/* It is the worker's business, not one range's. */
 static void admit_close(const struct admission *call) {
     bool issued = call->request.close->issued;
-    uint32_t needed = issued ? RANGE_VERSION_SCALE_OUT : RANGE_VERSION_FINALIZED;
-    if (range_store_version(call->worker->store) >= needed)
+    if (check_feature(call, issued ? FEATURE_ISSUED_TIMESTAMPS : FEATURE_CLOSED_TIMESTAMPS))
         range_closing_begin(call->worker, call->client, &call->request, deadline_of(call));
-    else
-        range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_INVALID,
-                          issued ? SLICE_LITERAL("bringing a timestamp needs cluster version 6")
-                                 : SLICE_LITERAL("closing a timestamp needs cluster version 5"));
 }
 
 static void admit_transfer(struct admission *call) {

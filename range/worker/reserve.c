@@ -81,7 +81,7 @@ static void tell_peers(struct range_worker *worker, const struct range_descripto
 
 void range_reserve_tick(struct range_worker *worker) {
     if (worker->room.room == RANGE_ROOM_ROOMY) return;
-    if (range_store_version(worker->store) < RANGE_VERSION_SCALE_OUT) return;
+    if (!range_store_has(worker->store, FEATURE_FITNESS)) return;
     struct range_reserve *reserve = reserve_of(worker);
     if (worker->now_us < reserve->notice_us) return;
     reserve->notice_us = worker->now_us + NOTICE_US;

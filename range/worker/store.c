@@ -59,7 +59,7 @@ enum status range_store_open(const struct range_store_config *config, struct sto
     store->transport = *transport;
     store->oracle = *oracle;
     store->clock = clock;
-    atomic_init(&store->version, RANGE_VERSION_FIRST);
+    atomic_init(&store->version, CLUSTER_VERSION_UNKNOWN);
     atomic_init(&store->history_held, UINT64_MAX);
     range_authorizer_init(store->authorizer);
     range_ids_init(store->ids);

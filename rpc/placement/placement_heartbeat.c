@@ -149,12 +149,12 @@ static void report_range(void *ctx, const struct range_status *status) {
     report->reads_per_s = status->reads_per_s;
     report->hot_key = status->hot_key;
     /* Until then placement may be of a release that refuses a heartbeat with these fields. */
-    if (range_store_version(heartbeats->node.store) >= RANGE_VERSION_FINALIZED) {
+    if (range_store_has(heartbeats->node.store, FEATURE_SIZE_REPORTS)) {
         report->oversized = status->oversized;
         report->merge_bytes_max = status->merge_bytes_max;
         add_partners(&list->arena, status, report);
     }
-    if (range_store_version(heartbeats->node.store) >= RANGE_VERSION_SCALE_OUT) {
+    if (range_store_has(heartbeats->node.store, FEATURE_WORK_REPORTS)) {
         report->extra_writes_per_s = status->extra_writes_per_s;
         report->extra_reads_per_s = status->extra_reads_per_s;
     }
@@ -187,14 +187,14 @@ static void add_disk(const struct placement_heartbeats *heartbeats,
 }
 
 static void add_history(const struct range_store *store, Flotilla__V1__HeartbeatRequest *request) {
-    if (range_store_version(store) < RANGE_VERSION_FINALIZED) return;
+    if (!range_store_has(store, FEATURE_BACKUPS)) return;
     request->retention_ms = range_store_retention_ms(store);
     request->restore_phase = range_store_restore_phase(store);
 }
 
 static void add_stalls(struct range_store *store, struct arena *arena,
                        Flotilla__V1__HeartbeatRequest *request) {
-    if (range_store_version(store) < RANGE_VERSION_SCALE_OUT) return;
+    if (!range_store_has(store, FEATURE_FITNESS)) return;
     const struct stalls stalls = range_store_stalls(store);
     placement_stalls_to_proto(arena, &stalls, request);
 }
@@ -227,7 +227,7 @@ static void add_symptoms(struct report_list *list, Flotilla__V1__HeartbeatReques
     struct range_store *store = list->heartbeats->node.store;
     struct range_symptoms symptoms;
     range_store_symptoms(store, &symptoms);
-    if (range_store_version(store) < RANGE_VERSION_SCALE_OUT) return;
+    if (!range_store_has(store, FEATURE_FITNESS)) return;
     request->full = symptoms.full;
     request->unapplied_entries = at_most_u32(list->unapplied_entries);
     request->n_links = symptoms.link_count;
@@ -382,7 +382,8 @@ static void obey(struct range_store *store, const Flotilla__V1__HeartbeatRespons
 /* A placement of an older release tells no permitted point, and grants no holds. */
 static void follow_history(struct range_store *store,
                            const Flotilla__V1__HeartbeatResponse *response) {
-    bool none_yet = !response->permitted_ts && response->range_version >= RANGE_VERSION_FINALIZED;
+    bool none_yet =
+        !response->permitted_ts && feature_is_on(FEATURE_BACKUPS, response->range_version);
     range_store_set_restore_phase(store, response->restore_phase);
     range_store_hold_history(store, none_yet ? RANGE_HISTORY_ALL : response->permitted_ts);
 }
@@ -411,7 +412,7 @@ static void follow_answer(struct placement_client *client,
     range_store_set_version(heartbeats->node.store, response->range_version);
     range_store_set_spreading(heartbeats->node.store, response->spreading);
     follow_addresses(client, response); /* the version says which of them are dialled */
-    client->distances.understood = response->range_version >= RANGE_VERSION_FINALIZED;
+    client->distances.understood = feature_is_on(FEATURE_DISTANCE_REPORTS, response->range_version);
     if (response->all_current) range_store_all_current(heartbeats->node.store);
     range_store_give_ids(heartbeats->node.store, response->range_ids_first,
                          response->range_ids_count);

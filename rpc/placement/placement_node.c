@@ -11,10 +11,6 @@
  * takes to notice that the other one is gone. */
 #define EXISTS_PATIENCE_US (10u * 1000u * 1000u)
 
-_Static_assert(RANGE_VERSION_NEWEST == PLACEMENT_CLUSTER_VERSION_NEWEST &&
-                   RANGE_VERSION_MAINTENANCE == PLACEMENT_CLUSTER_VERSION_AUTOMATIC,
-               "ranges and placement count the same cluster versions");
-
 static void retry_registration(struct rpc_timer *timer);
 
 static void node_done(struct placement_client *client) {
@@ -134,7 +130,7 @@ static void send_registration(struct placement_client *client) {
     request.address = client->advertise;
     struct buf version = {0};
     request.range_version = placement_program_announce(
-        (struct placement_program){slice_from_text(client->version), RANGE_VERSION_NEWEST},
+        (struct placement_program){slice_from_text(client->version), CLUSTER_VERSION_NEWEST},
         &version);
     request.version = buf_text(&version);
     request.name = client->name;

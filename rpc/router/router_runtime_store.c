@@ -24,8 +24,7 @@ static void collect_records(struct router_runtime *runtime, uint64_t now_us) {
         runtime->reads_records = false;
         router_record_gc_go_on(gc, now_us);
     }
-    if (range_store_version(runtime->store) >= RANGE_VERSION_FINALIZED)
-        router_record_gc_set_finalized(gc);
+    if (range_store_has(runtime->store, FEATURE_RECORD_EXPIRY)) router_record_gc_set_finalized(gc);
     /* If there is no thread to be had, the next sweep tries again. */
     if (runtime->mapped && router_record_gc_due(gc, now_us))
         runtime->reads_records =
@@ -79,7 +78,7 @@ static void start_sweeper(struct router_runtime *runtime) {
 static void follow_version(struct rpc_timer *timer) {
     struct router_runtime *runtime = CONTAINER_OF(timer, struct router_runtime, version_timer);
     router_set_cluster_version(runtime->router, range_store_version(runtime->store));
-    if (router_cluster_version(runtime->router) < RANGE_VERSION_NEWEST)
+    if (router_cluster_version(runtime->router) < CLUSTER_VERSION_NEWEST)
         rpc_timer_start(runtime->loop, timer, rpc_loop_now_us(runtime->loop) + VERSION_PAUSE_US);
 }
 

@@ -229,10 +229,10 @@ Test(range_history, a_lock_a_reader_and_an_old_version_hold_the_safe_point) {
     uint64_t held = solo_write(solo_put("h", "2"));
     solo_run_us(2 * STEP_US);
     uint64_t locked = solo_write(solo_lock("i"));
-    atomic_store(&solo.store->version, RANGE_VERSION_FIRST);
+    atomic_store(&solo.store->version, CLUSTER_VERSION_FIRST);
     solo_run_us(2 * SOLO_SECOND_US);
     cr_assert_eq(state()->safe_point, 0);
-    range_store_set_version(solo.store, RANGE_VERSION_LIVING);
+    range_store_set_version(solo.store, 2);
     range_store_hold_history(solo.store, held);
     solo_run_us(SOLO_SECOND_US);
     cr_assert_eq(state()->safe_point, held);

@@ -126,7 +126,7 @@ static void start_node(struct cluster *cluster, uint64_t id) {
                          &node->store) != STATUS_OK)
         fatal("%s", buf_text(&error));
     buf_done(&error);
-    range_store_set_version(node->store, RANGE_VERSION_NEWEST);
+    range_store_set_version(node->store, CLUSTER_VERSION_NEWEST);
 }
 
 /* The nodes stand in a ring. A range's followers lie at most peers / 2 places behind its leader. */

@@ -341,7 +341,7 @@ static void hurt(struct sim *sim) {
 static bool version_is_free(struct sim *sim) {
     if (sim->nodes[0].fate != SIM_GONE) return true;
     const struct sim_member *leader = sim_rules_placement_leader(sim);
-    return leader && leader->driver->state.range_version >= RANGE_VERSION_MAINTENANCE;
+    return leader && leader->driver->state.range_version >= 4;
 }
 
 static void run_phases(struct sim *sim, struct sim_result *ret_result) {

@@ -59,11 +59,11 @@ static enum status decode(struct slice bytes, struct member_identity *ret_identi
 
 static enum status check_cluster_version(const struct member_identity *identity,
                                          struct buf *error) {
-    if (identity->cluster_version <= PLACEMENT_CLUSTER_VERSION_NEWEST) return STATUS_OK;
+    if (identity->cluster_version <= CLUSTER_VERSION_NEWEST) return STATUS_OK;
     buf_printf(error,
                "this member's binary is too old: it supports cluster version %u, and the cluster "
                "is finalized at version %u; start it with a newer binary (its data is intact)",
-               PLACEMENT_CLUSTER_VERSION_NEWEST, identity->cluster_version);
+               CLUSTER_VERSION_NEWEST, identity->cluster_version);
     return STATUS_UNSUPPORTED;
 }
 
@@ -165,7 +165,7 @@ enum status member_identity_start(struct storage_engine *engine, enum security_p
 enum status member_identity_follow_version(struct storage_engine *engine,
                                            struct member_identity *identity,
                                            uint32_t cluster_version) {
-    if (cluster_version <= PLACEMENT_CLUSTER_VERSION_AUTOMATIC ||
+    if (cluster_version <= CLUSTER_VERSION_AUTOMATIC ||
         cluster_version <= identity->cluster_version)
         return STATUS_OK;
     identity->cluster_version = cluster_version;

@@ -85,7 +85,7 @@ static void send_pulse(struct lease_span *span, enum pulse_kind kind, router_don
                                      .at = RANGE_AT_NOW,
                                      .key_count = 1,
                                      .keys = &key};
-    if (kind != READS && router_cluster_version(span->env.router) >= RANGE_VERSION_SCALE_OUT)
+    if (kind != READS && router_has(span->env.router, FEATURE_HOLD_STATES))
         request = (struct router_request){.op = ROUTER_WRITE, .command = &command};
     request.deadline_us = now + SPAN_OUTAGE_US;
     router_submit(span->env.router, &request, now, done, span);

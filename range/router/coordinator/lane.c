@@ -1,7 +1,6 @@
 #include "range/router/coordinator/lane.h"
 
 #include "base/numbers.h"
-#include "range/store.h"
 #include "txn/group/group.h"
 
 static void free_lane(struct router_lane *lane) {
@@ -81,7 +80,7 @@ static bool admits(const struct router_lanes *lanes, const struct txn_command *c
         if (!inserts && !txn_key_is_reserved(guard->key)) return false;
     }
     return txn_group_admits(command) &&
-           (lanes->router->cluster_version >= RANGE_VERSION_SCALE_OUT ||
+           (feature_is_on(FEATURE_GUARDED_GROUPS, lanes->router->cluster_version) ||
             !txn_command_names_reserved(command));
 }
 

@@ -1,7 +1,6 @@
 /* An attempt of a part: how it is encoded for a node, and how long its answer is waited for. */
 #include "base/numbers.h"
 #include "range/router/core/operations.h"
-#include "range/store.h"
 #include "txn/reserved.h"
 
 static struct slice *keys_in_order(const struct router_part *part) {
@@ -76,7 +75,7 @@ static bool reaches_reserved_rows(const struct range_request *request) {
 
 /* A write says so in its command. */
 static bool wants_short_keys(const struct router *router, const struct range_request *request) {
-    if (router->cluster_version < RANGE_VERSION_SCALE_OUT) return false;
+    if (!feature_is_on(FEATURE_SHORT_KEYS, router->cluster_version)) return false;
     if (request->kind == RANGE_GET || request->kind == RANGE_SCAN) return request->reserved;
     if (request->kind == RANGE_WATCH) return request->reserved || request->watch->exports;
     return request->kind == RANGE_EXPORT;

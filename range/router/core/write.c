@@ -1,12 +1,11 @@
 /* WRITE: one command for one range. */
 #include "range/router/core/operations.h"
-#include "range/store.h"
 #include "txn/reserved/short_form.h"
 
 static void encode(struct router *router, const struct txn_command *command) {
     struct txn_command sent = *command;
-    sent.short_keys =
-        router->cluster_version >= RANGE_VERSION_SCALE_OUT && txn_command_can_be_shortened(command);
+    sent.short_keys = feature_is_on(FEATURE_SHORT_KEYS, router->cluster_version) &&
+                      txn_command_can_be_shortened(command);
     buf_clear(&router->encoded);
     txn_command_encode(&router->encoded, &sent);
 }

@@ -22,7 +22,6 @@
 #include "base/resources/account.h"
 #include "range/router/coordinator/coordinator.h"
 #include "range/router/once/record.h"
-#include "range/store.h"
 #include "txn/status_probe.h"
 
 #define RUN_BLOCK_BYTES 512U
@@ -387,15 +386,9 @@ static enum router_code admit(struct router *router, const struct router_request
     struct txn_command command = *request->command;
     if (!request->narrowed) command.reserved = true;
     if (router_once_check(request->once, &command, error) != STATUS_OK) return ROUTER_INVALID;
-    if (router->cluster_version >= RANGE_VERSION_SCALE_OUT) return ROUTER_OK;
-    if (!router->map_seen) {
-        buf_printf(error, "the cluster version is not known yet, because placement has not "
-                          "answered; this attempt changed nothing");
-        return ROUTER_UNAVAILABLE;
-    }
-    buf_printf(error, "idempotency keys need cluster version 6; upgrade all nodes and finalize "
-                      "the upgrade, or use a request id");
-    return ROUTER_INVALID;
+    enum router_code code = router_check_feature(router, FEATURE_IDEMPOTENCY_KEYS, error);
+    if (code == ROUTER_INVALID) buf_printf(error, "; or use a request id");
+    return code;
 }
 
 void router_once_submit(struct router *router, const struct router_request *request,

@@ -3,7 +3,6 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "range/leases/lock/queue.h"
-#include "range/store.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/kv/service_internal.h"
@@ -158,17 +157,23 @@ static void on_open(void *ctx, struct rpc_stream *stream) {
                                                     .on_stopping = on_stopping,
                                                     .on_close = on_close};
     const struct lock_service *service = ctx;
+    struct buf error = {0};
+    enum router_code code =
+        *service->ready ? router_check_feature(service->backend->router, FEATURE_LOCK_LINES, &error)
+                        : ROUTER_OK;
     if (!*service->ready) {
         rpc_stream_refuse_status(stream, &kv_not_ready);
-    } else if (router_cluster_version(service->backend->router) < RANGE_VERSION_SCALE_OUT) {
-        rpc_stream_refuse(stream, RPC_UNIMPLEMENTED,
-                          "waiting in line for a lock needs cluster version 6; finalize the "
-                          "upgrade, or take the key with WriteWithLease");
+    } else if (code == ROUTER_UNAVAILABLE) {
+        rpc_stream_refuse(stream, RPC_UNAVAILABLE, buf_text(&error));
+    } else if (code != ROUTER_OK) {
+        buf_printf(&error, "; or take the key with WriteWithLease");
+        rpc_stream_refuse(stream, RPC_UNIMPLEMENTED, buf_text(&error));
     } else {
         struct lock_call *call = MEMORY_NEW(struct lock_call);
         *call = (struct lock_call){service->backend, stream, .timer.fire = on_timer};
         rpc_stream_accept(stream, &events, call);
     }
+    buf_done(&error);
 }
 
 struct lock_service *lock_service_new(const struct kv_backend *backend, const bool *ready) {

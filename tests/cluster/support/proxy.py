@@ -41,10 +41,12 @@ def local_ports_of(pid):
 
 class Proxy:
     """Listens on a port of its own and passes bytes to the target port and back. Nobody is cut off
-    at first. With a delay, each connection waits so long before its first byte passes."""
+    at first. With a delay, each connection waits so long before its first byte passes. With
+    a latency, each chunk from the target waits."""
 
-    def __init__(self, port, target_port, delay_s=0):
+    def __init__(self, port, target_port, delay_s=0, latency_s=0):
         self.delay_s = delay_s
+        self.latency_s = latency_s
         self.target_port = target_port
         self.cut_pid = None
         self.silent = False
@@ -120,6 +122,8 @@ class Proxy:
                         raise OSError("closed")
                     if judged_pid != self.cut_pid:
                         judged_pid, cut = self.cut_pid, self._is_cut(caller)
+                    if self.latency_s and end is target:
+                        time.sleep(self.latency_s)
                     if not cut:
                         other[end].sendall(data)
         with self.lock:

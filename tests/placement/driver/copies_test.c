@@ -18,8 +18,7 @@ static uint64_t found_ids; /* bits */
 static void setup(void) {
     calls_begin();
     announce_founders(PLACEMENT_COMMAND_VERSION);
-    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE,
-                                              .cluster_version = PLACEMENT_CLUSTER_VERSION_LEDGER});
+    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 7});
     group_run(&group, 200000);
 }
 
@@ -148,7 +147,7 @@ Test(placement_copies, a_node_continues_its_predecessor) {
     struct buf version = {0};
     prng_init(&prng, 1);
     node.range_version = placement_program_announce(
-        (struct placement_program){node.version, PLACEMENT_CLUSTER_VERSION_NEWEST}, &version);
+        (struct placement_program){node.version, CLUSTER_VERSION_NEWEST}, &version);
     node.version = slice_from_buf(&version);
     for (int i = 0; i < 40; i++) {
         uint32_t listed = 0;

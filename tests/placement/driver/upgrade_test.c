@@ -4,8 +4,8 @@
 #include "placement/service/service.h"
 #include "tests/placement/harness/calls.h"
 
-#define OLD PLACEMENT_CLUSTER_VERSION_AUTOMATIC
-#define NEW PLACEMENT_CLUSTER_VERSION_NEWEST
+#define OLD CLUSTER_VERSION_AUTOMATIC
+#define NEW CLUSTER_VERSION_NEWEST
 
 static struct placement_register_request nodes[4]; /* by id: the process that started last */
 static struct buf versions[4];
@@ -176,7 +176,7 @@ Test(placement_upgrade, finalizing_survives_restarts_and_is_done_once) {
 
 /* Release 0.2.0 has finalized its own version, and may come back until the next one is. */
 Test(placement_upgrade, a_finalized_cluster_is_finalized_again_for_the_next_version) {
-    const uint32_t released = PLACEMENT_CLUSTER_VERSION_HISTORY;
+    const uint32_t released = 5;
     struct result result;
     bear(released);
     commit_command(

@@ -174,8 +174,7 @@ Test(placement_holds_upgrade, no_hold_reaches_back_before_it, .init = calls_begi
     cr_assert_eq(on_hold(CONTROL_ACQUIRE, hold), STATUS_UNSUPPORTED);
     hold.ts = beat_for_ms(200) - 1;
     cr_assert_leq(driver->state.command_version, PLACEMENT_COMMAND_VERSION_AUTOMATIC);
-    commit_command((struct placement_command){
-        .kind = PLACEMENT_FINALIZE, .cluster_version = PLACEMENT_CLUSTER_VERSION_HISTORY});
+    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 5});
     cr_assert_eq(on_hold(CONTROL_ACQUIRE, hold), STATUS_COMPACTED);
     cr_assert_gt(beat_for_ms(200), hold.ts);
 }

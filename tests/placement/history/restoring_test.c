@@ -55,8 +55,7 @@ Test(placement_restoring, the_phase_only_counts_before_version_7) {
 }
 
 Test(placement_restoring, the_phase_keeps_the_moment_of_opening) {
-    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE,
-                                              .cluster_version = PLACEMENT_CLUSTER_VERSION_LEDGER});
+    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 7});
     uint64_t before_ts = now_ts(), phase = phase_after_a_restore();
     cr_assert(phase % 2 == 0 && before_ts < phase && phase < now_ts());
 }

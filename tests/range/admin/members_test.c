@@ -152,7 +152,7 @@ static int64_t beats_in_a_second(struct cluster *cluster) {
 Test(range_members, former_peers_fall_silent_once_the_upgrade_is_finalized) {
     enum { FORMER = 4, BEATS_PER_PAIR = 2 * 20 };
     struct cluster_config config = cluster_config_default(32);
-    config.version = RANGE_VERSION_FINALIZED;
+    config.version = 5;
     config.workers = 2;
     struct cluster *cluster = five_nodes_as(config);
     change(cluster, RANGE_ADD_LEARNER, FORMER);
@@ -161,7 +161,7 @@ Test(range_members, former_peers_fall_silent_once_the_upgrade_is_finalized) {
     cluster_run_us(cluster, RANGE_PEERS_REVIEW_US + SECOND);
     cr_assert_eq(beats_in_a_second(cluster), 6 * BEATS_PER_PAIR);
     for (uint64_t node = 1; node <= FORMER; node++) {
-        range_store_set_version(cluster_store(cluster, node), RANGE_VERSION_SCALE_OUT);
+        range_store_set_version(cluster_store(cluster, node), 6);
         cluster_run_us(cluster, SECOND / 2);
     }
     cr_assert_eq(beats_in_a_second(cluster), 3 * BEATS_PER_PAIR);

@@ -291,7 +291,7 @@ Test(range_compare, nothing_is_written_before_the_upgrade_is_final_or_when_it_is
         if (off)
             config.compare_period_ms = 0;
         else
-            config.version = RANGE_VERSION_MAINTENANCE;
+            config.version = 4;
         start(config);
         cluster_run_us(cluster, SECOND / 2);
         uint64_t index = status_of(1).applied_index;

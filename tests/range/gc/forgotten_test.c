@@ -212,12 +212,12 @@ Test(range_forgotten, a_key_that_exists_does_not_depend_on_the_summary) {
 
 Test(range_forgotten, an_upgraded_range_has_forgotten_all_up_to_its_safe_point) {
     start();
-    atomic_store(&solo.store->version, RANGE_VERSION_FINALIZED);
+    atomic_store(&solo.store->version, 5);
     uint64_t before = solo_write(solo_put("b", "1"));
     forget_all();
     cr_assert_not(solo_replica(SOLO_LEFT)->range_state.forgotten.kept);
     cr_assert(is_compacted("b", NULL, before));
-    range_store_set_version(solo.store, RANGE_VERSION_SCALE_OUT);
+    range_store_set_version(solo.store, 6);
     uint64_t since = solo_write(solo_put("c", "1"));
     forget_all();
     cr_assert(is_compacted("b", NULL, before) && !is_compacted("b", NULL, since));

@@ -98,7 +98,7 @@ struct cluster_config cluster_config_default(uint64_t seed) {
                                    .delay_max_us = 150,
                                    .sync_us = 100,
                                    .oracle_us = 100,
-                                   .version = RANGE_VERSION_NEWEST,
+                                   .version = CLUSTER_VERSION_NEWEST,
                                    .log_entries_kept = 10000,
                                    .log_bytes_kept = 64u << 20,
                                    .snapshot_bytes_per_s = 100u << 20};

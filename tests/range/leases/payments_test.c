@@ -17,11 +17,11 @@ static void start_at(uint32_t cluster_version) {
 }
 
 static void start(void) {
-    start_at(RANGE_VERSION_SCALE_OUT);
+    start_at(6);
 }
 
 static void start_before_finalizing(void) {
-    start_at(RANGE_VERSION_FINALIZED);
+    start_at(5);
 }
 
 TestSuite(payments, .init = start, .fini = rig_done);
@@ -335,8 +335,8 @@ Test(payments, a_confirmation_does_not_reach_a_later_hold_with_the_id) {
 /* The client's router does not hear of it, and so goes on sending what release 0.2.0 sends. */
 static void finalize(void) {
     for (uint32_t node = 1; node <= RIG_NODES; node++)
-        range_store_set_version(cluster_store(rig.cluster, node), RANGE_VERSION_SCALE_OUT);
-    router_set_cluster_version(rig.reaping.env.router, RANGE_VERSION_SCALE_OUT);
+        range_store_set_version(cluster_store(rig.cluster, node), 6);
+    router_set_cluster_version(rig.reaping.env.router, 6);
 }
 
 Test(upgraded_payments, new_calls_wait_for_the_finalization) {

@@ -6,7 +6,7 @@
 #include "tests/range/leases/rig.h"
 
 static void start(void) {
-    rig_start_at(1, RANGE_VERSION_SCALE_OUT);
+    rig_start_at(1, 6);
     rig_run_ms(1000); /* the reaper has seen its range, and so inherits no lease */
 }
 

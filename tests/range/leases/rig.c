@@ -143,7 +143,7 @@ static void step(void) {
 }
 
 void rig_start(uint64_t seed) {
-    rig_start_at(seed, RANGE_VERSION_FINALIZED);
+    rig_start_at(seed, 5);
 }
 
 void rig_start_at(uint64_t seed, uint32_t cluster_version) {

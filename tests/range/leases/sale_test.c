@@ -27,7 +27,7 @@ static void start_at(uint32_t version) {
 }
 
 static void start(void) {
-    start_at(RANGE_VERSION_SCALE_OUT);
+    start_at(6);
 }
 
 static void finish(void) {
@@ -198,7 +198,7 @@ Test(sale, only_the_holds_that_do_not_fit_are_refused) {
 }
 
 Test(sale_before_version_6, batches_use_the_released_formats) {
-    start_at(RANGE_VERSION_FINALIZED);
+    start_at(5);
     expect_own_fates();
     cr_assert_eq(rig_rows(), 1 + 38);
 }

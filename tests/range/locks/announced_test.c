@@ -5,7 +5,7 @@
 static void start(void) {
     solo_init();
     solo_start();
-    range_store_set_version(solo.store, RANGE_VERSION_FINALIZED);
+    range_store_set_version(solo.store, 5);
 }
 
 TestSuite(range_announced, .init = start, .fini = solo_done);
@@ -131,10 +131,10 @@ Test(range_announced, the_locks_of_another_part_stay) {
 Test(range_announced_upgrade, a_part_from_before_version_5_waits_for_its_plain_release,
      .init = solo_init, .fini = solo_done) {
     solo_start();
-    atomic_store(&solo.store->version, RANGE_VERSION_MAINTENANCE);
+    atomic_store(&solo.store->version, 4);
     uint64_t commit_ts = prewrite(1, "a", "1");
     SOLO_EXPECT(announce(commit_ts), RANGE_REPLY_INVALID);
-    range_store_set_version(solo.store, RANGE_VERSION_FINALIZED);
+    range_store_set_version(solo.store, 5);
     const struct range_reply *release = announce(commit_ts);
     solo_run_us(SOLO_TICK_US);
     SOLO_EXPECT(release, RANGE_REPLY_OK);

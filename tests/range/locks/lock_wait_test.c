@@ -131,12 +131,12 @@ Test(range_lock_wait, write_meets_the_first_lock_of_its_own_entry) {
 }
 
 Test(range_lock_wait, escrow_needs_all_nodes_to_know_it) {
-    start(RANGE_VERSION_TRANSACTIONS - 1);
+    start(3 - 1);
     cr_assert_eq(escrow(0)->reply.code, RANGE_REPLY_UNAVAILABLE);
 }
 
 Test(range_lock_wait, heartbeats_need_all_nodes_to_know_them) {
-    start(RANGE_VERSION_TRANSACTIONS);
+    start(3);
     for (enum txn_phase phase = TXN_HEARTBEAT; phase <= TXN_PUSH; phase++) {
         struct txn_part part = part_of(1, phase);
         struct buf command = cluster_command(&(struct txn_command){.part = &part});
@@ -224,7 +224,7 @@ Test(range_lock_wait, release_has_a_budget) {
 }
 
 Test(range_lock_wait, budget_needs_all_nodes_to_know_it) {
-    start(RANGE_VERSION_TRANSACTIONS);
+    start(3);
     cr_assert_not(large_release_stops_early());
 }
 
@@ -243,12 +243,12 @@ static enum txn_result attempt_after_a_put(bool marks_plain) {
 }
 
 Test(range_lock_wait, leader_marks_the_record_of_a_plain_write) {
-    start(RANGE_VERSION_FINALIZED);
+    start(5);
     cr_assert_eq(attempt_after_a_put(false), TXN_REFUSED_REQUEST_ID_REUSED);
 }
 
 Test(range_lock_wait, no_record_is_marked_before_the_upgrade_is_final) {
-    start(RANGE_VERSION_MAINTENANCE);
+    start(4);
     cr_assert_eq(attempt_after_a_put(true), TXN_DONE);
 }
 
@@ -282,7 +282,7 @@ static struct cluster_call *lock_interval(struct txn_part part) {
 }
 
 Test(range_lock_wait, write_with_a_pass_does_not_go_on_to_wait_for_a_fence) {
-    start(RANGE_VERSION_SCALE_OUT);
+    start(6);
     struct txn_part fence = part_of(2, TXN_PREWRITE);
     txn_id_make_fence(&fence.id);
     uint64_t commit_ts = done_at(escrow(1));

@@ -51,12 +51,12 @@ Test(range_ids, a_stock_has_an_end) {
 /* Who sends what another node cannot read stops that node. */
 Test(range_ids, the_clusters_version_never_goes_back) {
     struct cluster_config config = cluster_config_default(3);
-    config.version = RANGE_VERSION_FIRST;
+    config.version = CLUSTER_VERSION_FIRST;
     struct cluster *cluster = cluster_new(&config);
     struct range_store *store = cluster_store(cluster, 1);
-    cr_assert_eq(range_store_version(store), RANGE_VERSION_FIRST);
-    range_store_set_version(store, RANGE_VERSION_LIVING);
-    range_store_set_version(store, RANGE_VERSION_FIRST);
-    cr_assert_eq(range_store_version(store), RANGE_VERSION_LIVING);
+    cr_assert_eq(range_store_version(store), CLUSTER_VERSION_FIRST);
+    range_store_set_version(store, 2);
+    range_store_set_version(store, CLUSTER_VERSION_FIRST);
+    cr_assert_eq(range_store_version(store), 2);
     cluster_free(cluster);
 }

@@ -82,10 +82,10 @@ Test(range_beats, an_outsider_gets_echoes_while_it_beats_and_is_then_forgotten) 
 
 Test(range_beats, no_echo_leaves_before_cluster_version_6) {
     start(1);
-    atomic_store(&solo.store->version, RANGE_VERSION_FINALIZED);
+    atomic_store(&solo.store->version, 5);
     cr_assert_eq(hear_outsider(false, 10), 10);
     cr_assert_eq(solo.peers[OUTSIDER].echoes, 0);
-    range_store_set_version(solo.store, RANGE_VERSION_SCALE_OUT);
+    range_store_set_version(solo.store, 6);
     cr_assert_eq(hear_outsider(false, 10), 10);
     cr_assert_eq(solo.peers[OUTSIDER].echoes, 10);
 }

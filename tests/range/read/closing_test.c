@@ -210,7 +210,7 @@ Test(range_closing, witnessed_messages_keep_their_fields_and_end_only_between_th
 Test(range_closing, no_timestamp_is_brought_before_cluster_version_6_nor_one_of_0) {
     start_watching();
     SOLO_EXPECT(ask(0, true), RANGE_REPLY_INVALID);
-    atomic_store(&solo.store->version, RANGE_VERSION_FINALIZED);
+    atomic_store(&solo.store->version, 5);
     SOLO_EXPECT(ask(last_ts, true), RANGE_REPLY_INVALID);
     SOLO_EXPECT(ask(last_ts, false), RANGE_REPLY_OK);
 }
@@ -265,7 +265,7 @@ Test(range_closing, a_node_vouches_for_its_replicas_that_are_in_no_higher_term) 
 
 Test(range_closing, an_older_cluster_refuses) {
     start_watching();
-    atomic_store(&solo.store->version, RANGE_VERSION_MAINTENANCE);
+    atomic_store(&solo.store->version, 4);
     SOLO_EXPECT(ask_to_close(0), RANGE_REPLY_INVALID);
 }
 

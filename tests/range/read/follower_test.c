@@ -147,7 +147,7 @@ Test(range_follower, a_snapshot_that_is_applied_needs_no_leader) {
 
 Test(range_follower, a_leader_of_an_older_program_is_never_asked) {
     begin_following();
-    solo.store->version = RANGE_VERSION_MAINTENANCE;
+    solo.store->version = 4;
     SOLO_EXPECT(solo_ask(follower_get("a")), RANGE_REPLY_NOT_LEADER);
     cr_assert_eq(solo.peers[2].got[RAFT_MSG_READ_INDEX], 0);
 }

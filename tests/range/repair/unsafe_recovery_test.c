@@ -16,7 +16,7 @@
 static struct cluster *cluster;
 static uint64_t lost_ids[NODES_MAX];
 static uint32_t node_count = 4;
-static uint32_t version = RANGE_VERSION_NEWEST;
+static uint32_t version = CLUSTER_VERSION_NEWEST;
 static struct range_unsafe_loss loss;
 static struct range_survivors survivors;
 static struct range_unsafe_step *steps;
@@ -146,7 +146,7 @@ Test(range_unsafe, a_new_history_begins_above_the_lost_one) {
 }
 
 Test(range_unsafe, before_version_7_no_watch_outlasts_the_retention_across_a_recovery) {
-    version = RANGE_VERSION_SCALE_OUT;
+    version = 6;
     start(1);
     lose_all_but(2);
     recover();

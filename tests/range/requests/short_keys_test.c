@@ -43,10 +43,10 @@ static const struct range_reply *scan(bool short_keys) {
 /* A replica of the last release could not decode the entry. */
 Test(range_short_keys, log_takes_none_before_cluster_version_6) {
     solo_start();
-    atomic_store(&solo.store->version, RANGE_VERSION_FINALIZED);
+    atomic_store(&solo.store->version, 5);
     SOLO_EXPECT(solo_ask(put(true)), RANGE_REPLY_UNAVAILABLE);
     uint64_t commit_ts = solo_write(put(false));
-    range_store_set_version(solo.store, RANGE_VERSION_SCALE_OUT);
+    range_store_set_version(solo.store, 6);
     const struct range_reply *retry = solo_ask(put(true));
     cr_assert(retry->outcome.replayed && retry->outcome.commit_ts == commit_ts);
 }
@@ -170,11 +170,10 @@ static bool reads_short_keys(struct slice key) {
 
 /* Other requests must not depend on a node having heard of the version. */
 Test(router_short_keys, sends_them_from_cluster_version_6_and_only_where_they_help) {
-    for (uint32_t version = RANGE_VERSION_FINALIZED; version <= RANGE_VERSION_SCALE_OUT;
-         version++) {
+    for (uint32_t version = 5; version <= 6; version++) {
         router_set_cluster_version(wire.router, version);
-        cr_assert_eq(writes_short_keys(timer(&wire.arena)), version == RANGE_VERSION_SCALE_OUT);
-        cr_assert_eq(reads_short_keys(timer(&wire.arena)), version == RANGE_VERSION_SCALE_OUT);
+        cr_assert_eq(writes_short_keys(timer(&wire.arena)), version == 6);
+        cr_assert_eq(reads_short_keys(timer(&wire.arena)), version == 6);
         cr_assert(!writes_short_keys(S("q")) && !reads_short_keys(S("q")));
     }
 }

@@ -94,14 +94,14 @@ Test(router_once, waits_for_cluster_version_6) {
     const struct router_once once = {.key = S("pay")};
     const struct txn_command empty = {0};
     cr_assert_eq(refusal_of(0, once, empty), ROUTER_UNAVAILABLE);
-    cr_assert_eq(refusal_of(RANGE_VERSION_FINALIZED, once, empty), ROUTER_INVALID);
-    cr_assert_eq(refusal_of(RANGE_VERSION_SCALE_OUT, once, empty), ROUTER_OK);
+    cr_assert_eq(refusal_of(5, once, empty), ROUTER_INVALID);
+    cr_assert_eq(refusal_of(6, once, empty), ROUTER_OK);
 }
 
 Test(router_once, opens_no_reserved_row_to_a_user) {
     struct arena arena = {0};
     struct txn_op op = {.kind = TXN_OP_DELETE, .key = router_once_row_key(&arena, S(""), S("x"))};
-    cr_assert_eq(refusal_of(RANGE_VERSION_SCALE_OUT, (struct router_once){.key = S("pay")},
+    cr_assert_eq(refusal_of(6, (struct router_once){.key = S("pay")},
                             (struct txn_command){.op_count = 1, .ops = &op}),
                  ROUTER_INVALID);
     arena_done(&arena);

@@ -87,12 +87,12 @@ Test(range_size, a_group_is_cut_at_twice_that_and_a_crumb_is_not_cut_off) {
 
 Test(range_size, a_group_with_a_hot_add_is_cut_once_the_upgrade_is_finalized) {
     lead(SPLIT_BYTES);
-    solo.store->version = RANGE_VERSION_FINALIZED - 1;
+    solo.store->version = 5 - 1;
     add("d/1/exposure", 50);
     write_rows((struct rows){"d/1/", 0, 130, KIB});
     cr_assert_str_eq(end_soon(), "t");
     cr_assert(solo_status(RANGE).oversized);
-    range_store_set_version(solo.store, RANGE_VERSION_FINALIZED);
+    range_store_set_version(solo.store, 5);
     cr_assert(is_cut_in("d/1/"));
     cr_assert_not(solo_status(RANGE).oversized);
 }

@@ -722,6 +722,6 @@ static int64_t bytes_sent_for_runs(uint32_t version) {
 }
 
 Test(range_snapshots, carry_short_keys_once_every_node_reads_them) {
-    cr_assert_gt(bytes_sent_for_runs(RANGE_VERSION_FINALIZED), 50 * 4000);
-    cr_assert_lt(bytes_sent_for_runs(RANGE_VERSION_SCALE_OUT), 50 * 4000 / 2);
+    cr_assert_gt(bytes_sent_for_runs(5), 50 * 4000);
+    cr_assert_lt(bytes_sent_for_runs(6), 50 * 4000 / 2);
 }

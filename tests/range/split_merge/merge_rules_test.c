@@ -91,9 +91,9 @@ Test(range_merge_rules, needs_a_neighbour_here_and_a_cluster_that_knows_merges) 
     cr_assert_eq(propose_at(SLICE_EMPTY), STATUS_INVALID);
     led_by(1, 1);
     cr_assert_eq(propose_at(BYTES('c')), STATUS_INVALID);
-    solo.store->version = RANGE_VERSION_FIRST;
+    solo.store->version = CLUSTER_VERSION_FIRST;
     cr_assert_eq(propose(), STATUS_INVALID);
-    solo.store->version = RANGE_VERSION_LIVING;
+    solo.store->version = 2;
     script_stall(1, true);
     cr_assert_eq(propose(), STATUS_BUSY);
     script_stall(1, false);

@@ -44,9 +44,9 @@ Test(range_split_rules, an_entry_that_does_not_fit_is_void) {
 Test(range_split_rules, is_not_proposed_without_ids_or_in_a_merge_or_among_old_nodes) {
     struct range_replica *parent = script_leader(2, "c", "t");
     uint64_t last = script_last_index(parent), id;
-    solo.store->version = RANGE_VERSION_FIRST;
+    solo.store->version = CLUSTER_VERSION_FIRST;
     cr_assert_eq(script_ask(parent, SPLIT_AT('m'))->code, RANGE_REPLY_UNAVAILABLE);
-    solo.store->version = RANGE_VERSION_LIVING;
+    solo.store->version = 2;
     while (range_ids_take(solo.store, &id)) {
     }
     cr_assert_eq(script_ask(parent, SPLIT_AT('m'))->code, RANGE_REPLY_BUSY);

@@ -31,9 +31,9 @@ Test(range_spread, a_split_needs_the_setting_and_the_cluster_version) {
     solo_start();
     SOLO_EXPECT(split_at(reserved("t")), RANGE_REPLY_INVALID);
     range_store_set_spreading(solo.store, true);
-    solo.store->version = RANGE_VERSION_FINALIZED;
+    solo.store->version = 5;
     SOLO_EXPECT(split_at(reserved("t")), RANGE_REPLY_INVALID);
-    solo.store->version = RANGE_VERSION_SCALE_OUT;
+    solo.store->version = 6;
     SOLO_EXPECT(split_at(reserved("C")), RANGE_REPLY_INVALID);
     SOLO_EXPECT(split_at(S(solo_text('z', TXN_KEY_BYTES_MAX + 1))), RANGE_REPLY_INVALID);
     static const uint8_t longest[TXN_RESERVED_NAME_BYTES_MAX] = {'t'};

@@ -374,7 +374,7 @@ Test(range_tracked, the_largest_values_are_read_and_watched) {
 }
 
 Test(range_tracked, nothing_new_enters_a_log_before_cluster_version_5) {
-    atomic_store(&solo.store->version, RANGE_VERSION_MAINTENANCE);
+    atomic_store(&solo.store->version, 4);
     struct txn_op ops[] = {tracked("a", "1", 0), {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("a")}};
     struct txn_guard guard = {.kind = TXN_GUARD_COMPARE,
                               .target = TXN_COMPARE_MOD,

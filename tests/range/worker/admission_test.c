@@ -230,9 +230,9 @@ Test(range_admission, large_part_waits_for_its_cluster_version) {
                                         .ops = &op,
                                         .part = &part};
     solo_start();
-    atomic_store(&solo.store->version, RANGE_VERSION_TRANSACTIONS);
+    atomic_store(&solo.store->version, 3);
     SOLO_EXPECT(solo_ask(solo_command(command)), RANGE_REPLY_UNAVAILABLE);
-    range_store_set_version(solo.store, RANGE_VERSION_MAINTENANCE);
+    range_store_set_version(solo.store, 4);
     solo_write(solo_command(command));
 }
 
@@ -241,23 +241,23 @@ Test(range_admission, new_commands_wait_for_their_cluster_version) {
         .kind = TXN_OP_ADD, .escrow = true, .key = SLICE_LITERAL("b"), .maximum = 9};
     struct range_request escrow = solo_command((struct txn_command){.op_count = 1, .ops = &add});
     solo_start();
-    atomic_store(&solo.store->version, RANGE_VERSION_FIRST);
+    atomic_store(&solo.store->version, CLUSTER_VERSION_FIRST);
     SOLO_EXPECT(solo_ask(split_at("c")), RANGE_REPLY_UNAVAILABLE);
-    range_store_set_version(solo.store, RANGE_VERSION_LIVING);
+    range_store_set_version(solo.store, 2);
     SOLO_EXPECT(solo_ask(solo_lock("a")), RANGE_REPLY_UNAVAILABLE);
     SOLO_EXPECT(solo_ask(escrow), RANGE_REPLY_UNAVAILABLE);
     struct txn_guard anchor = {.kind = TXN_GUARD_ANCHOR, .key = add.key};
     struct txn_command attempt = {.guard_count = 1, .guards = &anchor};
     SOLO_EXPECT(solo_ask(solo_command(attempt)), RANGE_REPLY_UNAVAILABLE);
     solo_write(solo_put("a", "1"));
-    range_store_set_version(solo.store, RANGE_VERSION_TRANSACTIONS);
+    range_store_set_version(solo.store, 3);
     solo_write(solo_lock("a"));
     solo_write(escrow);
     struct txn_part part = {.phase = TXN_HEARTBEAT, .anchor = add.key, .key = add.key};
     struct range_request heartbeat = solo_command((struct txn_command){.part = &part});
     expect_invalid(heartbeat, "cluster version 4");
     SOLO_EXPECT(solo_ask(solo_command(attempt)), RANGE_REPLY_UNAVAILABLE);
-    range_store_set_version(solo.store, RANGE_VERSION_MAINTENANCE);
+    range_store_set_version(solo.store, 4);
     SOLO_EXPECT(solo_ask(heartbeat), RANGE_REPLY_OK);
     anchor.key = SLICE_LITERAL("c");
     solo_write(solo_command(attempt));
@@ -266,7 +266,7 @@ Test(range_admission, new_commands_wait_for_their_cluster_version) {
     part.others = SLICE_LITERAL("\x11-sixteen--bytes-b");
     heartbeat = solo_command((struct txn_command){.part = &part});
     expect_invalid(heartbeat, "cluster version 5");
-    range_store_set_version(solo.store, RANGE_VERSION_FINALIZED);
+    range_store_set_version(solo.store, 5);
     SOLO_EXPECT(solo_ask(heartbeat), RANGE_REPLY_OK);
 }
 

@@ -53,7 +53,7 @@ static enum range_reply_code ask(enum txn_op_kind kind) {
 
 Test(range_reserve, only_deletions_use_its_upper_half_and_nothing_the_lower) {
     struct buf value = {0};
-    start(RANGE_VERSION_NEWEST, 0);
+    start(CLUSTER_VERSION_NEWEST, 0);
     cr_assert_eq(ask(TXN_OP_PUT), RANGE_REPLY_OK);
     set_all(RANGE_ROOM_SCARCE);
     cr_assert_eq(ask(TXN_OP_PUT), RANGE_REPLY_UNAVAILABLE);
@@ -68,7 +68,7 @@ Test(range_reserve, only_deletions_use_its_upper_half_and_nothing_the_lower) {
 }
 
 Test(range_reserve, a_transaction_ends_when_deletions_have_used_their_part) {
-    start(RANGE_VERSION_NEWEST, 0);
+    start(CLUSTER_VERSION_NEWEST, 0);
     uint64_t ts = cluster_lock(cluster, 1, SLICE_LITERAL("locked"));
     set_all(RANGE_ROOM_TIGHT);
     cr_assert_eq(ask(TXN_OP_DELETE), RANGE_REPLY_UNAVAILABLE);
@@ -78,7 +78,7 @@ Test(range_reserve, a_transaction_ends_when_deletions_have_used_their_part) {
 
 /* Else they would fill up until they take no deletion either. */
 Test(range_reserve, a_leader_with_room_spares_the_reserve_of_a_majority) {
-    start(RANGE_VERSION_NEWEST, 0);
+    start(CLUSTER_VERSION_NEWEST, 0);
     uint64_t first = cluster_leader(cluster, 1) % 3 + 1, second = first % 3 + 1;
     set_room(first, RANGE_ROOM_SCARCE);
     cluster_run_us(cluster, SECOND / 10);
@@ -95,7 +95,7 @@ Test(range_reserve, a_leader_with_room_spares_the_reserve_of_a_majority) {
 }
 
 Test(range_reserve, a_leader_with_room_stops_deletions_before_a_majority_takes_no_entries) {
-    start(RANGE_VERSION_NEWEST, 0);
+    start(CLUSTER_VERSION_NEWEST, 0);
     uint64_t ts = cluster_lock(cluster, 1, SLICE_LITERAL("locked"));
     uint64_t first = cluster_leader(cluster, 1) % 3 + 1, second = first % 3 + 1;
     set_room(first, RANGE_ROOM_TIGHT);
@@ -109,7 +109,7 @@ Test(range_reserve, a_leader_with_room_stops_deletions_before_a_majority_takes_n
 }
 
 Test(range_reserve, a_silent_voter_has_no_room) {
-    start(RANGE_VERSION_NEWEST, 0);
+    start(CLUSTER_VERSION_NEWEST, 0);
     uint64_t first = cluster_leader(cluster, 1) % 3 + 1;
     set_room(first, RANGE_ROOM_SCARCE);
     cluster_kill(cluster, first % 3 + 1);
@@ -120,7 +120,7 @@ Test(range_reserve, a_silent_voter_has_no_room) {
 
 /* Release 0.2.0 would close the stream. */
 Test(range_reserve, no_notice_is_sent_before_version_6) {
-    start(RANGE_VERSION_FINALIZED, 0);
+    start(5, 0);
     uint64_t first = cluster_leader(cluster, 1) % 3 + 1;
     set_room(first, RANGE_ROOM_SCARCE);
     set_room(first % 3 + 1, RANGE_ROOM_SCARCE);
@@ -131,7 +131,7 @@ Test(range_reserve, no_notice_is_sent_before_version_6) {
 /* A step of the safe point takes 2 s here, and no leadership lasts so long. */
 Test(range_reserve, history_is_given_up_while_leaderships_are_passed_around) {
     struct range_status before, after;
-    start(RANGE_VERSION_NEWEST, 16000);
+    start(CLUSTER_VERSION_NEWEST, 16000);
     set_all(RANGE_ROOM_SCARCE);
     cr_assert_eq(ask(TXN_OP_DELETE), RANGE_REPLY_OK);
     cr_assert(cluster_status(cluster, cluster_wait_leader(cluster, 1), 1, &before));

@@ -76,7 +76,7 @@ static void send_until_heard(struct node *from, struct node *to) {
 
 /* Either node dials when it has a frame for the other, and the answers need no second stream. */
 Test(rpc_node, streams_are_dialled_when_needed_and_closed_when_unused) {
-    one.store.version = two.store.version = RANGE_VERSION_SCALE_OUT;
+    one.store.version = two.store.version = 6;
     node_introduce(&one, &two);
     for (int round = 0; round < 2; round++) {
         struct node *from = round ? &one : &two, *to = round ? &two : &one;
@@ -95,7 +95,7 @@ Test(rpc_node, streams_are_dialled_when_needed_and_closed_when_unused) {
 
 /* Release 0.2.0 refuses a higher id, and waits for the streams of the lower ones. */
 Test(rpc_node, before_cluster_version_6_only_the_lower_id_dials_and_for_good) {
-    one.store.version = two.store.version = RANGE_VERSION_FINALIZED;
+    one.store.version = two.store.version = 5;
     rpc_node_set_address(two.rpc, one.id, one.address, 0);
     two.transport->send_raft(two.transport->ctx, one.id, SLICE_LITERAL("hi"));
     ECHO_WAIT(loop, !peer_of(&two, &one)->needed);
@@ -104,13 +104,13 @@ Test(rpc_node, before_cluster_version_6_only_the_lower_id_dials_and_for_good) {
     for (int look = 0; look < 2; look++)
         rpc_peers_close_unused(&one.rpc->peers);
     cr_assert_not_null(link_of(&one, &two));
-    one.store.version = RANGE_VERSION_SCALE_OUT;
+    one.store.version = 6;
     rpc_peers_close_unused(&one.rpc->peers);
     cr_assert_null(link_of(&one, &two));
 }
 
 Test(rpc_node, a_node_without_beats_keeps_its_streams_and_still_dials_lower_ids) {
-    one.store.version = two.store.version = RANGE_VERSION_SCALE_OUT;
+    one.store.version = two.store.version = 6;
     rpc_node_keep_streams(one.rpc);
     rpc_node_keep_streams(two.rpc);
     rpc_node_set_address(two.rpc, one.id, one.address, 0);

@@ -187,7 +187,7 @@ Test(rpc_placement, a_node_registers_makes_its_replicas_and_reports_them) {
     cr_assert_eq(status.replicas_unconfirmed, 0);
     cr_assert_eq(node.store.id_count, 5, "ids for new ranges, as many as it wanted");
     cr_assert_gt(node.store.first_id, 4, "which no other range has");
-    cr_assert_eq(node.store.version, RANGE_VERSION_NEWEST);
+    cr_assert_eq(node.store.version, CLUSTER_VERSION_NEWEST);
     node_done(&node);
 }
 

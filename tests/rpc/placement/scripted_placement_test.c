@@ -485,9 +485,9 @@ static const struct beat *complete_beat_in(uint32_t version) {
 
 /* Placement of the last release refuses a heartbeat that has a field which it does not know. */
 Test(rpc_scripted_placement, sizes_are_reported_only_in_a_finalized_cluster) {
-    const struct beat *beat = complete_beat_in(RANGE_VERSION_FINALIZED - 1);
+    const struct beat *beat = complete_beat_in(5 - 1);
     cr_assert(!beat->oversized && !beat->limits_merges && !beat->has_partner);
-    beat = complete_beat_in(RANGE_VERSION_FINALIZED);
+    beat = complete_beat_in(5);
     cr_assert(beat->oversized && beat->limits_merges && beat->has_partner);
     answer_beat(held_beat, NULL);
 }

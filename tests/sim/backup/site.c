@@ -143,7 +143,8 @@ static void stop_home(struct sim_guest *guest) {
 
 static bool is_ready(struct sim *sim) {
     for (uint32_t i = 0; i < sim->config.nodes; i++)
-        if (!sim->nodes[i].store || range_store_version(sim->nodes[i].store) < RANGE_VERSION_NEWEST)
+        if (!sim->nodes[i].store ||
+            range_store_version(sim->nodes[i].store) < CLUSTER_VERSION_NEWEST)
             return false;
     return sim_rules_led(sim);
 }

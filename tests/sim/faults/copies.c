@@ -273,7 +273,7 @@ static struct storage_engine *copy_disk(struct storage_engine *original) {
 }
 
 static void copy_node(struct node_copy *node, const struct sim_node *original) {
-    const struct placement_program program = {SLICE_LITERAL("copied"), RANGE_VERSION_NEWEST};
+    const struct placement_program program = {SLICE_LITERAL("copied"), CLUSTER_VERSION_NEWEST};
     (void)snprintf(node->address, sizeof(node->address), COPY_PREFIX "%u:7101",
                    original->host.number);
     node->sim = original->host.sim;

@@ -34,13 +34,12 @@ static bool is_old(const struct sim_node *node) {
 }
 
 static uint32_t range_version(const struct sim_node *node) {
-    return is_old(node) ? RANGE_VERSION_FIRST : RANGE_VERSION_NEWEST;
+    return is_old(node) ? CLUSTER_VERSION_FIRST : CLUSTER_VERSION_NEWEST;
 }
 
 /* Until the upgrade is finalized, nodes keep to the version of one of the releases. */
 static uint32_t version_in_force(const struct sim *sim, uint32_t told) {
-    uint32_t released =
-        sim->options.seed / 5 % 2 ? RANGE_VERSION_FINALIZED : RANGE_VERSION_MAINTENANCE;
+    uint32_t released = sim->options.seed / 5 % 2 ? 5 : 4;
     return told > released && sim->now_us < sim->config.finalized_us ? released : told;
 }
 
@@ -225,7 +224,7 @@ static void heartbeat_answered(struct sim_node *node, const struct sim_message *
     node->member = sim->hosts[message->from]->number - 1;
     node->next_heartbeat_us = sim->now_us + body->next_heartbeat_ms * UINT64_C(1000);
     sim_book_learn(&node->book, body);
-    if (body->range_version >= RANGE_VERSION_LEDGER) node->accepted = incarnation(node);
+    if (body->range_version >= 7) node->accepted = incarnation(node);
     for (uint32_t i = 0; i < body->create_count; i++)
         range_store_create(node->store, &body->lists->creates[i].descriptor,
                            body->lists->creates[i].campaign);

@@ -202,7 +202,7 @@ static bool errands_ended(struct sim *sim) {
 
 static bool nodes_report_stalls(const struct sim *sim) {
     for (const struct sim_node *node = sim->nodes; node < sim->nodes + sim->config.nodes; node++)
-        if (node->store && range_store_version(node->store) < RANGE_VERSION_SCALE_OUT) return false;
+        if (node->store && range_store_version(node->store) < 6) return false;
     return true;
 }
 

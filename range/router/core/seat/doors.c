@@ -2,7 +2,6 @@
  * and so make room for others. */
 #include "base/resources/tenants.h"
 #include "range/router/core/calls.h"
-#include "range/store.h"
 
 static void let_in(struct fair_ticket *ticket) {
     struct router_call *call = CONTAINER_OF(ticket, struct router_call, seat.ticket);
@@ -36,7 +35,7 @@ void router_door_done(struct router_door *door) {
 
 void router_door_tell(struct router_door *door, struct buf *frame) {
     struct range_plea plea;
-    if (door->router->cluster_version < RANGE_VERSION_SCALE_OUT ||
+    if (!feature_is_on(FEATURE_LOAD_SIGNALS, door->router->cluster_version) ||
         !fair_tell(&door->fair, door->router->now_us, &plea))
         return;
     range_request_encode(frame, &(struct range_request){.call_id = range_plea_pack(plea),

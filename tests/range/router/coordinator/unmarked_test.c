@@ -72,9 +72,9 @@ static enum txn_result prewrite_after_release(uint32_t cluster_version) {
 }
 
 Test(range_unmarked, nothing_is_left_of_the_part) {
-    cr_assert_eq(prewrite_after_release(RANGE_VERSION_SCALE_OUT), TXN_DONE);
+    cr_assert_eq(prewrite_after_release(6), TXN_DONE);
 }
 
 Test(range_unmarked, the_log_of_an_older_cluster_gets_a_plain_release) {
-    cr_assert_eq(prewrite_after_release(RANGE_VERSION_FINALIZED), TXN_ENDED);
+    cr_assert_eq(prewrite_after_release(5), TXN_ENDED);
 }

@@ -1,0 +1,82 @@
+/* What each cluster version enables (docs/upgrading.md). A process writes a new format, or sends
+ * a new request, only when every server of the cluster understands it, and always will.
+ *
+ * Nothing else compares a cluster version with a number. To add a feature, give it a row. To add a
+ * version, raise CLUSTER_VERSION_NEWEST. */
+#ifndef FLOTILLA_BASE_CONTROL_FEATURES_H
+#define FLOTILLA_BASE_CONTROL_FEATURES_H
+
+#include "base/slice.h"
+#include "base/status.h"
+
+#define CLUSTER_VERSION_UNKNOWN 0U /* a process has not heard from placement since its start */
+#define CLUSTER_VERSION_FIRST 1U
+#define CLUSTER_VERSION_AUTOMATIC 4U /* the last that needs no `admin upgrade finalize` */
+#define CLUSTER_VERSION_NEWEST 7U
+
+/* Enumerator, first cluster version, and what a refusal calls it. */
+#define FEATURES(X)                                                            \
+    X(PLAIN_WRITES, 1, "writes within one range")                              \
+    X(SPLITS, 2, "splits and merges")                                          \
+    X(SAFE_POINTS, 2, "safe points")                                           \
+    X(TRANSACTIONS, 3, "escrows and writes across ranges")                     \
+    X(ATTEMPTS, 4, "interactive and very large transactions")                  \
+    X(HEARTBEATS, 4, "heartbeats of transactions")                             \
+    X(WORK_BUDGETS, 4, "limits on the work of a command")                      \
+    X(MAINTENANCE, 4, "consistency checks and unsafe recoveries")              \
+    X(BACKUPS, 5, "backups, restores and feeds")                               \
+    X(LEASES, 5, "leases, holds and etcd's calls")                             \
+    X(SHARED_STEPS, 5, "groups of writes, early steps and batched heartbeats") \
+    X(PLAIN_MARKS, 5, "marks of plain writes")                                 \
+    X(RECORD_EXPIRY, 5, "windows of request ids")                              \
+    X(CLOSED_TIMESTAMPS, 5, "closed timestamps")                               \
+    X(FOLLOWER_READS, 5, "follower reads")                                     \
+    X(COMPARISONS, 5, "comparisons of replicas in the background")             \
+    X(SHARED_LOGS, 5, "logs that ranges share")                                \
+    X(SPLITS_IN_GROUPS, 5, "splits inside a group of keys")                    \
+    X(SIZE_REPORTS, 5, "reports of oversized ranges and of partners")          \
+    X(DISTANCE_REPORTS, 5, "reports of the distance to placement")             \
+    X(PROMISE_RECORDS, 5, "longer leases of placement's leader")               \
+    X(IDEMPOTENCY_KEYS, 6, "idempotency keys")                                 \
+    X(HOLD_STATES, 6, "the state, extensions, steps and parts of a hold")      \
+    X(RENEWALS_IN_MEMORY, 6, "renewals of leases in memory")                   \
+    X(LOCK_LINES, 6, "lines of waiters for a lock")                            \
+    X(SPREAD_LEASES, 6, "leases over several ranges")                          \
+    X(SHORT_KEYS, 6, "reserved keys without their prefix")                     \
+    X(GUARDED_GROUPS, 6, "groups of writes with guards or reserved keys")      \
+    X(UNMARKED_RELEASES, 6, "releases that leave no mark")                     \
+    X(FENCES, 6, "fences and large deletions of etcd's API")                   \
+    X(GATEWAY_REPORTS, 6, "lists of etcd gateways")                            \
+    X(ISSUED_TIMESTAMPS, 6, "rounds of watches that bring their timestamp")    \
+    X(FORGOTTEN_SPANS, 6, "summaries of removed keys")                         \
+    X(USER_LIMITS, 6, "limits on the rates of users")                          \
+    X(LOAD_SIGNALS, 6, "congestion signals between routers")                   \
+    X(WORK_REPORTS, 6, "reports of the work of large requests")                \
+    X(FITNESS, 6, "reports of stalls, full disks and unfit nodes")             \
+    X(FEW_PEERS, 6, "connections on demand, and the scheduler of peers")       \
+    X(LANES, 6, "Raft frames in pieces")                                       \
+    X(HISTORIES, 7, "identities of histories")                                 \
+    X(RESTORE_MOMENTS, 7, "records of when a restore ended")                   \
+    X(SNAPSHOT_HASHES, 7, "stored hashes of snapshots")                        \
+    X(COPY_CHECKS, 7, "predecessors of nodes, and sites of placement")
+
+#define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,
+enum feature { FEATURES(FEATURE_ENUMERATOR) };
+
+#define FEATURE_VERSION(name, version, what) version,
+static inline uint32_t feature_version(enum feature feature) {
+    static const uint8_t versions[] = {FEATURES(FEATURE_VERSION)};
+    return versions[feature];
+}
+
+/* For code that can do without the feature: it is off while the version is unknown. */
+static inline bool feature_is_on(enum feature feature, uint32_t cluster_version) {
+    return cluster_version >= feature_version(feature);
+}
+
+/* For a request that needs the feature. UNAVAILABLE: the version is not known yet, so the caller
+ * tries again. UNSUPPORTED: the cluster lacks it. Both append a sentence to `error`. */
+enum status feature_check(enum feature feature, uint32_t cluster_version,
+                          struct buf *error) MUST_CHECK;
+
+#endif
