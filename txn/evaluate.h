@@ -71,6 +71,7 @@ struct txn_verdict {
 struct txn_span {
     struct slice start, end; /* empty end: no end */
     uint64_t safe_point;     /* deletions up to this commit timestamp may be forgotten (sweep.h) */
+    uint64_t history_ts;     /* a read before it may have seen writes that this history lacks */
     struct txn_expiry expiry;
     bool unlocked; /* the caller knows that it has no locks: none is looked for */
     const struct txn_observer *observer; /* NULL: none */

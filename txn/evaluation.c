@@ -76,8 +76,8 @@ static __attribute__((noinline)) enum status guard_interval(struct txn_evaluatio
                                                             uint32_t index, bool *ret_holds) {
     const struct txn_guard *guard = &eval->command->guards[index];
     uint32_t ordinal = eval->intervals++;
-    if (guard->version <
-        eval->span->safe_point) { /* a key may have come and gone without a trace */
+    /* A key may have come and gone without a trace. */
+    if (guard->version < eval->span->safe_point || guard->version < eval->span->history_ts) {
         refuse(eval, TXN_REFUSED_TOO_OLD, index);
         return STATUS_OK;
     }
@@ -89,6 +89,13 @@ static __attribute__((noinline)) enum status guard_interval(struct txn_evaluatio
         status = walk_interval(eval, guard, txn_interval_is_free(eval->command, ordinal), &verdict);
     if (status == STATUS_OK && spend(eval, verdict.steps, index)) *ret_holds = verdict.holds;
     return status;
+}
+
+/* Whether the reader may have seen a write that the key no longer shows: a deletion that was
+ * forgotten, or one of an earlier history. It has not if it names the newest version itself. */
+static bool may_hide_a_write(const struct txn_span *span, uint64_t newest_ts, uint64_t read_ts) {
+    return (newest_ts == 0 && read_ts < span->safe_point) ||
+           (newest_ts < read_ts && read_ts < span->history_ts);
 }
 
 /* Leaves *ret_holds alone when it refuses. */
@@ -121,7 +128,7 @@ static enum status guard_holds(struct txn_evaluation *eval, uint32_t index, bool
         if (!*ret_holds) eval->outcome->commit_ts = eval->command->commit_ts;
         return STATUS_OK;
     case TXN_GUARD_UNCHANGED:
-        if (key->newest.commit_ts == 0 && guard->version < eval->span->safe_point)
+        if (may_hide_a_write(eval->span, key->newest.commit_ts, guard->version))
             refuse(eval, TXN_REFUSED_TOO_OLD, index);
         else
             *ret_holds = key->newest.commit_ts <= guard->version;

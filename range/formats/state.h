@@ -52,7 +52,7 @@ struct range_state {
      * joins two ranges keeps the greater safe point and the lower one of these.) */
     uint64_t swept;
     /* Names the range's history by the timestamp at which a restore or an unsafe recovery began it;
-     * 0: the first one. Every timestamp of an earlier history is lower. A reader or watcher with
+     * 0: the first one. Every timestamp of an earlier history is lower. A read, watch or guard with
      * such a timestamp may have seen writes that this history lacks, and is refused. A merge keeps
      * the greater one. */
     uint64_t history_ts;

@@ -94,6 +94,7 @@ static struct txn_span span_of(struct range_replica *replica) {
     struct txn_span span = {.start = slice_from_buf(&replica->descriptor.start),
                             .end = slice_from_buf(&replica->descriptor.end),
                             .safe_point = replica->range_state.safe_point,
+                            .history_ts = replica->range_state.history_ts,
                             .expiry = replica->range_state.expiry,
                             .verdicts = replica->apply.verdicts};
     span.unlocked = txn_locks_count(locks) == 0 ||

@@ -206,6 +206,25 @@ static struct txn_outcome attempt(uint64_t snapshot_ts, uint64_t since_ts) {
     return run();
 }
 
+static enum txn_result put_if_unchanged(const char *key, const char *end, uint64_t version) {
+    build_begin(&build, "");
+    build_unchanged(&build, key, end, version);
+    build_put(&build, "x", "1");
+    return run().result;
+}
+
+/* The reader may have seen a later value of "k", which a recovery has lost. */
+Test(txn_phases, a_read_of_an_earlier_history_guards_nothing) {
+    uint64_t written_ts = put("k", "1").commit_ts;
+    range.span.history_ts = written_ts + 2;
+    range.next_ts += 3;
+    cr_assert_eq(put_if_unchanged("k", "", written_ts + 1), TXN_REFUSED_TOO_OLD);
+    cr_assert_eq(put_if_unchanged("m", "", written_ts + 1), TXN_REFUSED_TOO_OLD);
+    cr_assert_eq(put_if_unchanged("k", "n", written_ts + 1), TXN_REFUSED_TOO_OLD);
+    cr_assert_eq(put_if_unchanged("k", "", written_ts), TXN_DONE);
+    cr_assert_eq(put_if_unchanged("k", "n", written_ts + 2), TXN_DONE);
+}
+
 Test(txn_phases, too_old_keeps_out_older_attempts_alone) {
     uint64_t ts = range.next_ts;
     range.span.safe_point = 10;
