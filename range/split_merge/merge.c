@@ -23,6 +23,7 @@
 #include <inttypes.h>
 
 #include "base/log.h"
+#include "base/numbers.h"
 #include "range/metrics.h"
 #include "range/node/node.h"
 #include "range/peers/peers.h"
@@ -82,6 +83,14 @@ static enum status propose_begin(struct range_replica *left, const struct range_
     return status;
 }
 
+/* A merge keeps the later history, which would end a feed that lags on the other range's keys. */
+static bool would_break_followers(const struct range_replica *left,
+                                  const struct range_replica *right) {
+    uint64_t left_ts = left->range_state.history_ts, right_ts = right->range_state.history_ts;
+    return left_ts != right_ts &&
+           atomic_load(&left->worker->store->history_held) < max_u64(left_ts, right_ts);
+}
+
 static enum status propose_with(struct range_replica *left, struct range_replica *right,
                                 struct buf *text, struct raft_log_id *ret_id) {
     if (!right || right->life != RANGE_ACTIVE || range_merge_binds(right)) return STATUS_BUSY;
@@ -91,6 +100,13 @@ static enum status propose_with(struct range_replica *left, struct range_replica
                    "on the same nodes" HOW_TO_ALIGN,
                    range_replica_id(left), range_replica_id(right));
         return STATUS_INVALID;
+    }
+    if (would_break_followers(left, right)) {
+        buf_printf(text,
+                   "ranges %" PRIu64 " and %" PRIu64 " cannot be merged while history from before "
+                   "an unsafe recovery is kept; wait, or drop the feeds that it has ended",
+                   range_replica_id(left), range_replica_id(right));
+        return STATUS_UNAVAILABLE;
     }
     /* One leader for both sees all that is needed, before anybody has to stand still. */
     if (!right->leads) {

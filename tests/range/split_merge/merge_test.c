@@ -108,6 +108,24 @@ Test(range_merge, one_range_has_what_both_had) {
     cluster_free(cluster);
 }
 
+Test(range_merge, waits_for_a_hold_from_before_the_other_ranges_history) {
+    struct cluster *cluster = cluster_of(cluster_config_default(1));
+    lead_together(cluster);
+    for (uint64_t node = 1; node <= 3; node++) {
+        replica_on(cluster, node, 2)->range_state.history_ts = 2;
+        range_store_hold_history(cluster_store(cluster, node), 1);
+    }
+    struct cluster_call *call = ask_to_merge(cluster);
+    cluster_run_us(cluster, SECOND);
+    cluster_call_free(cluster, call);
+    cr_assert_not(is_merged(cluster));
+    for (uint64_t node = 1; node <= 3; node++)
+        range_store_hold_history(cluster_store(cluster, node), 2);
+    merge(cluster);
+    cr_assert(is_merged(cluster));
+    cluster_free(cluster);
+}
+
 /* What either has forgotten cannot be read; what either has not swept is still to be swept. */
 Test(range_merge, keeps_the_stricter_bounds_of_both) {
     for (uint64_t ahead = 1; ahead <= 2; ahead++) {
