@@ -174,7 +174,7 @@ static bool has_asked_all_nodes(struct recovery *recovery) {
             all =
                 maintenance_fail(session,
                                  "node %" PRIu64 " has not registered since placement moved or was "
-                                                 "restored; start it, or name it as lost, too",
+                                 "restored; start it, or name it as lost, too",
                                  node_id);
     }
     cJSON_Delete(answer);
@@ -369,9 +369,16 @@ static bool find_followers(struct recovery *recovery) {
                           recovery->step_count);
 }
 
-/* They may have changed while the question was open. */
+/* They may have changed while the question was open. An agent may also note a later moment between
+ * the list and the release. It cannot afterwards, so the second pass marks its hold. */
 static bool break_history(struct recovery *recovery) {
-    return find_followers(recovery) && followers_break(&recovery->followers, &recovery->session);
+    struct followers again = {0};
+    bool done = find_followers(recovery) &&
+                followers_break(&recovery->followers, &recovery->session) &&
+                followers_find(&again, &recovery->session, recovery->steps, recovery->step_count) &&
+                followers_break(&again, &recovery->session);
+    followers_done(&again);
+    return done;
 }
 
 static bool make_plan(struct recovery *recovery) {
