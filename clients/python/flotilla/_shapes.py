@@ -4,6 +4,7 @@ Programs unpack results and turn them into JSON, so a released dataclass never g
 `result`, `steps_differed` and a hold's `state` are therefore plain attributes. They are fields only
 under an idempotency key, in a subclass that prints, compares and pickles as its parent."""
 
+import copy
 import dataclasses
 import functools
 from typing import Any, TypeVar
@@ -63,6 +64,10 @@ class Result:
         if state := getattr(self, "state", None):
             named["state"] = state
         return functools.partial(self._plain(), **named), ()
+
+    def __deepcopy__(self, memo: dict[int, Any]) -> Any:
+        call = self.__reduce__()[0]
+        return call.func(**copy.deepcopy(call.keywords, memo))
 
     def __setstate__(self, stored: list[Any] | dict[str, Any]) -> None:
         """Release 0.2.0 pickled the fields of the plain shape, and 0.3.0 those of the keyed one."""

@@ -4,6 +4,7 @@ python_client_test.py provides the cluster."""
 import asyncio
 import contextlib
 import contextvars
+import copy
 import os
 import pickle
 import random
@@ -107,6 +108,11 @@ class Blocking(unittest.TestCase):
         self.assertTrue(self.db.outcome(pickle.loads(pickle.dumps(caught.exception))).committed)
         for vague in flotilla.Unknown("", b"id"), flotilla.Unknown("", None, b"key"):
             self.assertRaises(flotilla.Invalid, self.db.outcome, vague)
+
+    def test_a_deep_copy_of_a_result_shares_nothing(self):
+        done = self.db.transact(lambda txn: [txn.put(self.key, "1")])
+        self.assertEqual(copy.deepcopy(done), done)
+        self.assertIsNot(copy.deepcopy(done).value, done.value)
 
     def test_a_ping(self):
         self.assertTrue(0 < self.db.ping() < 15)
