@@ -159,8 +159,9 @@ static enum status refuse_set_back(const struct placement_node *node,
 static bool is_fork(const struct placement_state *state, const struct placement_node *node,
                     const struct placement_register_request *request) {
     bool restored = state->next_node_id > (uint64_t)state->node_count + 1;
+    bool unheard = node->unconfirmed || !feature_is_on(FEATURE_COPY_CHECKS, state->range_version);
     return request->predecessor != node->incarnation && request->predecessor != node->predecessor &&
-           !(restored && !node->predecessor);
+           !(restored && unheard && !node->predecessor);
 }
 
 static enum status refuse_fork(const struct placement_node *node, struct buf *text) {

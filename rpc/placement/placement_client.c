@@ -155,6 +155,8 @@ static void on_response(void *ctx, const struct rpc_status *outcome, struct slic
     } else if (status.code != RPC_OK && !rpc_connect_was_refused(status.text)) {
         buf_assign(&call->failure, status.text);
     }
+    if (status.reason == REASON_WRONG_PORT && placement_client_choices(client) > 1)
+        status.code = RPC_UNAVAILABLE; /* one mistyped address must not hide the others */
     client->roster.calls[call->asked]--;
     bool answered = status.code == RPC_OK;
     if (answered) client->cursor.failed_us[call->asked] = 0;

@@ -148,8 +148,8 @@ struct placement_roster {
     uint64_t foreign[PLACEMENT_CLIENT_MEMBERS_MAX]; /* the other cluster that it serves; or 0 */
     bool has_site;
     uint64_t site;                              /* of that cluster */
-    bool of_site[PLACEMENT_CLIENT_MEMBERS_MAX]; /* it has answered for that site, or was named by it
-                                                 */
+    bool of_site[PLACEMENT_CLIENT_MEMBERS_MAX]; /* it has answered for that site, or is listed */
+    bool listed[PLACEMENT_CLIENT_MEMBERS_MAX];  /* as a member, by that site */
     placement_roster_fn *changed;               /* NULL: nobody keeps the roster */
     void *ctx;
 };

@@ -436,7 +436,9 @@ static void fence(struct placement_client *client, struct slice text) {
 static void registered_again(void *ctx, enum status status, struct slice text,
                              const struct placement_identity *identity) {
     struct placement_client *client = ctx;
-    if (status != STATUS_OK && !client->heartbeats.left) fence(client, text);
+    /* UNSUPPORTED: no member answers there. The next heartbeat that is heard registers again. */
+    if (status != STATUS_OK && status != STATUS_UNSUPPORTED && !client->heartbeats.left)
+        fence(client, text);
 }
 
 static void finish_leaving(struct placement_client *client) {

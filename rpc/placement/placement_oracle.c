@@ -192,7 +192,9 @@ static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_stat
     mutex_unlock(&oracle->mutex);
     if (client->closing) return;
     complain(client, rpc_code_name(status->code), status->text);
-    bool stranger = status->code == rpc_code_from_status(STATUS_MISMATCH); /* of another cluster */
+    /* It belongs to another cluster, or is no member of placement. */
+    bool stranger =
+        status->code == rpc_code_from_status(STATUS_MISMATCH) || status->code == RPC_UNIMPLEMENTED;
     if (status->code == RPC_UNAVAILABLE || stranger || oracle->silent)
         placement_client_move_on(client, &client->oracle.cursor, oracle->member, true);
     oracle->silent = false;

@@ -66,7 +66,7 @@ void placement_client_add(struct placement_client *client, struct slice address)
     struct rpc_client *former = client->members[at];
     client->members[at] = rpc_client_new(client->loop, text);
     rpc_client_expect(client->members[at], "placement");
-    client->roster.retired[at] = client->roster.of_site[at] = false;
+    client->roster.retired[at] = client->roster.of_site[at] = client->roster.listed[at] = false;
     client->roster.foreign[at] = 0;
     client->cursor.failed_us[at] = client->oracle.cursor.failed_us[at] = 0;
     if (at == client->member_count) client->member_count++;
@@ -245,8 +245,13 @@ static void take_members(struct placement_client *client, uint32_t asked,
                          const struct placement_news *news) {
     /* A lone member is the one that has just answered, under whatever name. */
     if (memchr(news->members.data, ',', news->members.len)) learn_all(client, news->members);
-    for (uint32_t at = 0; at < client->member_count; at++)
-        if (lists(news->members, address_at(client, at))) client->roster.of_site[at] = true;
+    struct placement_roster *roster = &client->roster;
+    for (uint32_t at = 0; at < client->member_count; at++) {
+        if (lists(news->members, address_at(client, at)))
+            roster->listed[at] = roster->of_site[at] = true;
+        else if (news->current && roster->listed[at] && at != asked) /* a copy may start there */
+            roster->listed[at] = roster->of_site[at] = false;
+    }
     if (!news->current) return;
     retire_all_but(client, news->members);
     client->roster.retired[asked] = false;

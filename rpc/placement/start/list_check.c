@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "base/log.h"
 #include "rpc/placement/placement_client_internal.h"
 
 #define TIMEOUT_US 1000000U
@@ -15,6 +16,9 @@ struct answer {
 static void on_answer(void *ctx, const struct rpc_status *status, struct slice response) {
     struct placement_news news =
         placement_read_news(status->code == RPC_OK ? response : SLICE_EMPTY);
+    if (status->reason == REASON_WRONG_PORT)
+        log_error("placement_foreign", "reason=\"%.*s\"", (int)status->text.len,
+                  (const char *)status->text.data);
     *(struct answer *)ctx = (struct answer){true, news.cluster_id, news.site};
 }
 

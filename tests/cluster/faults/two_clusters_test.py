@@ -114,6 +114,17 @@ class TwoClusters(unittest.TestCase):
             put(nodes[0].start(), "later")
             self.assertIn("zone=set", run(["admin", "nodes", *copy])[1])
 
+    def test_a_wrong_port_in_the_list_is_reported_and_passed_over(self):
+        with Cluster(nodes=1, ranges=1, secure=False) as c:
+            node = c.nodes[0]
+            node.kill()
+            give(node, "--placement", address(c.router, c.placement)).start()
+            self.assertRegex(node.log(), f"placement_foreign.*{address(c.router)}")
+            c.placement.kill()
+            wait_until("the node looks elsewhere", lambda: "placement_waiting" in node.log())
+            c.placement.start()
+            put(node, "served")
+
     def test_a_mixed_list_is_reported_and_ends_no_running_server(self):
         with Cluster(nodes=1, ranges=1, loops=3, secure=False) as c, \
                 Cluster(nodes=1, ranges=1, secure=False) as other:

@@ -168,3 +168,20 @@ Test(placement_copies, a_node_continues_its_predecessor) {
     }
     buf_done(&version);
 }
+
+Test(placement_copies, a_restore_excuses_a_fork_only_until_the_node_has_registered) {
+    struct placement_register_request fork = group_node(1);
+    struct buf version = {0}, why = {0};
+    fork.range_version = placement_program_announce(
+        (struct placement_program){fork.version, CLUSTER_VERSION_NEWEST}, &version);
+    fork.version = slice_from_buf(&version);
+    fork.predecessor = fork.incarnation ^ 2;
+    group_start_again(&fork);
+    struct placement_state *state = &driver->state;
+    state->next_node_id += 1000; /* as a restore does */
+    cr_assert_eq(placement_state_check_registration(state, &fork, 0, &why), STATUS_MISMATCH);
+    state->nodes[0].unconfirmed = true;
+    cr_assert_eq(placement_state_check_registration(state, &fork, 0, &why), STATUS_OK);
+    buf_done(&version);
+    buf_done(&why);
+}

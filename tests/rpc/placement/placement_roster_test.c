@@ -97,6 +97,14 @@ Test(rpc_placement_roster, another_cluster_is_passed_over) {
     cr_assert_str_eq(kept, KEPT(A "," B "," C));
 }
 
+Test(rpc_placement_roster, a_copy_at_a_former_members_address_is_passed_over) {
+    start(A "," B "," C);
+    cr_assert(hear(A, CLUSTER, A "," B "," C, true));
+    cr_assert(hear(A, CLUSTER, A "," B, true));
+    cr_assert_not(placement_client_hear_site(client, 2, 77));
+    cr_assert(placement_client_hear_site(client, 1, 77));
+}
+
 Test(rpc_placement_roster, the_command_line_counts_more_than_what_was_kept) {
     cr_assert_eq(placement_client_recall(client, SLICE_LITERAL(KEPT(B "," C))), STATUS_MISMATCH);
     cr_assert_eq(placement_client_choices(client), 1);
