@@ -9,7 +9,7 @@
 
 #include "base/prng.h"
 #include "bench/history.h"
-#include "range/router/interactive/interactive.h"
+#include "router/interactive/interactive.h"
 
 #define BENCH_APPEND_SLOTS \
     8u /* lists in use at a time; their keys begin with PREFIX/0 to PREFIX/7 */

@@ -14,7 +14,7 @@
 #include "base/clock.h"
 #include "base/prng.h"
 #include "base/telemetry/histogram.h"
-#include "range/router/router.h"
+#include "router/router.h"
 
 enum bench_outcome {
     BENCH_DONE,

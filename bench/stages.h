@@ -1,5 +1,5 @@
 /* Where the time of writes went, over a whole cluster: the histograms that router and nodes keep
- * (range/router/core/stages.c, range/stats/stages.c), read as text from their metrics service
+ * (router/core/stages.c, range/stats/stages.c), read as text from their metrics service
  * before and after a run, and subtracted. Pure: no network, no clock. */
 #ifndef FLOTILLA_BENCH_STAGES_H
 #define FLOTILLA_BENCH_STAGES_H

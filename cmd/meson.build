@@ -153,7 +153,7 @@ foreach name, library : {'ROCKSDB': rocksdb_dep, 'GRPC': grpc_core_dep}
   library_args += '-DFLOTILLA_@0@="@1@, @2@"'.format(name, library.version(),
     library.get_variable('flotilla_build', default_value: 'of the system'))
 endforeach
-cmd_deps = [base_dep, storage_dep, storage_rocksdb_dep, range_dep, placement_dep, rpc_dep, http_dep, bench_dep, library_dep]
+cmd_deps = [base_dep, storage_dep, storage_rocksdb_dep, router_dep, placement_dep, rpc_dep, http_dep, bench_dep, library_dep]
 cmd_deps += [rpc_backup_dep, rpc_gateway_dep, etcd_json_dep, etcd_import_dep]
 cmd_deps += dependency('libedit').partial_dependency(link_args: true, links: true)
 cmd_lib = static_library('cmd', cmd_sources,

@@ -4,7 +4,7 @@
 
 #include "base/prng.h"
 #include "etcd/kv.pb-c.h"
-#include "range/router/watch.h"
+#include "router/watch.h"
 
 /* The status codes of etcd's errors, with gRPC's numbers. */
 enum etcd_code {

@@ -1,5 +1,5 @@
 /* A plea says that a party's requests at a node are slow, and how little that party asks for. Every
- * router then holds back the parties that ask for more (range/router/fair/door.h).
+ * router then holds back the parties that ask for more (router/fair/door.h).
  *
  * It travels as the call id of a GET for the range RANGE_PLEA_RANGE_ID, which cannot exist:
  *

@@ -15,7 +15,7 @@
 #define RANGE_RENEW_TTL_MS_MAX 10000U /* a longer lease is renewed through the log */
 #define RANGE_TIMER_TTL_MS_MAX UINT64_C(9000000000000)
 
-/* In `meta.lease` of a lease's timer row (range/leases/rows.h). The row thus keeps the value that
+/* In `meta.lease` of a lease's timer row (leases/rows.h). The row thus keeps the value that
  * released routers read, and any plain write of it takes the mark away. */
 enum range_timer_mark {
     RANGE_TIMER_LOGGED = 0,     /* the row's version is the time of the last renewal */

@@ -5,9 +5,9 @@
 set -euo pipefail
 cd "${1:-$(dirname "$0")/..}"
 
-folders="base raft storage txn range placement rpc backup etcd clients bench cmd"
+folders="base raft storage txn range router leases placement rpc backup etcd clients bench cmd"
 # Libraries inside of a folder, with dependencies of their own.
-inner_folders="raft/host placement/plan range/leases backup/io etcd/kv etcd/lock etcd/server etcd/json etcd/import bench/etcd_client"
+inner_folders="raft/host placement/plan backup/io etcd/kv etcd/lock etcd/server etcd/json etcd/import bench/etcd_client"
 
 # What each folder may include besides itself.
 allowed_for() {
@@ -20,13 +20,14 @@ allowed_for() {
     placement/plan) echo base ;;
     placement) echo placement/plan raft raft/host txn storage base ;;
     range) echo raft raft/host txn storage base ;;
-    rpc) echo range range/leases placement placement/plan raft raft/host txn storage base ;;
-    backup | range/leases | etcd) echo range txn storage base ;;
+    router) echo range txn storage base ;;
+    rpc) echo range router leases placement placement/plan raft raft/host txn storage base ;;
+    backup | leases | etcd) echo router range txn storage base ;;
     backup/io) echo rpc backup "$(allowed_for rpc)" ;;
-    etcd/kv | etcd/lock) echo etcd range/leases range txn storage base ;;
+    etcd/kv | etcd/lock) echo etcd leases router range txn storage base ;;
     etcd/server | etcd/json) echo etcd etcd/kv etcd/lock etcd/server rpc "$(allowed_for rpc)" ;;
     etcd/import) echo backup/io txn base ;;
-    clients) echo rpc range range/leases placement txn base ;;
+    clients) echo rpc range router leases placement txn base ;;
     bench* | cmd | tests) echo "$folders $inner_folders" ;;
     esac
 }
@@ -38,7 +39,7 @@ range_order="formats lanes core apply node inbox disk requests stats snapshot pe
     compare size gc import split_merge admin replica repair worker"
 range_orchestrators="replica worker"
 # Sub-folders of which only the order is checked. "." stands for the sources directly in the folder.
-declare -A orders=([range/router]="claims fair core coordinator once watching . interactive"
+declare -A orders=([router]="claims fair core coordinator once watching . interactive"
     [backup]=". archive agent restore feed io"
     [placement]="plan state oracle view service . report driver")
 SOURCES_PER_FOLDER_MAX=32
@@ -61,7 +62,7 @@ RULES
 }
 
 # Deterministic state machines are handed time, threads, disk and network; they fetch none of it.
-pure_folders="raft raft/host txn placement/plan backup range/leases etcd etcd/kv etcd/lock"
+pure_folders="raft raft/host txn placement/plan backup leases etcd etcd/kv etcd/lock"
 impure_headers='^(pthread|threads|time|unistd|fcntl|poll|signal|sys/.*|netinet/.*|arpa/.*)(\.h)?$|^base/(containers/mailbox|mutex)\.h$'
 
 libraries=$(library_rules)
@@ -112,11 +113,9 @@ check_range() { # file included
     [[ $2 =~ ^range/([a-z_]+)/(.*)$ && $1 != tests/* ]] || return 0
     local theirs=${BASH_REMATCH[1]} header=${BASH_REMATCH[2]} own=""
     [[ ! $1 =~ ^range/([a-z_]+)/ ]] || own=${BASH_REMATCH[1]}
-    ! contains "$inner_folders" "range/$theirs" || return 0 # check_own covers these libraries
-    [[ $theirs != router ]] || ! contains "$inner_folders" "range/$own" || return 0
     # The lanes hold no state of a store: transports run them, and routers share their time-outs.
     [[ $2 != range/lanes/lanes.h || $own == formats ]] || return 0
-    if [[ $own == "$theirs" || ($theirs == router && $1 != range/*) ]]; then
+    if [[ $own == "$theirs" ]]; then
         return 0
     elif ! is_below "$theirs" "$own" "$range_order"; then
         complain "$1" "\"$2\" is not below it (range_order in tests/layering.sh)"

@@ -5,8 +5,8 @@ command_help() {
     cat <<'EOF'
 ./dev sweep PATH... [--seconds S] [--seeds N] [--tests PATTERN] [--fresh]
 
-Makes every small mutant of files in raft/, txn/, range/ or placement/, and lists those that no test
-notices. It shows where a test is missing: tests/sweep/README.md. Ends with one line of JSON.
+Makes every small mutant of files in raft/, txn/, range/, router/ or placement/, and lists those that
+no test notices. It shows where a test is missing: tests/sweep/README.md. Ends with one line of JSON.
 
     ./dev sweep range/split_merge/merge.c
 EOF

@@ -8,7 +8,7 @@
 #define FLOTILLA_BACKUP_AGENT_AGENT_H
 
 #include "backup/archive/archive.h"
-#include "range/router/router.h"
+#include "router/router.h"
 
 struct backup_agent;
 

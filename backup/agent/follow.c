@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
-#include "range/router/watch.h"
+#include "router/watch.h"
 
 #define STALLED_US 20000000U
 

@@ -4,7 +4,7 @@
 #define FLOTILLA_BACKUP_AGENT_SCAN_H
 
 #include "backup/agent/batches.h"
-#include "range/router/export.h"
+#include "router/export.h"
 
 /* Zeroed except `batches` is ready for use, for one coverage after the other. */
 struct agent_scan {

@@ -15,7 +15,7 @@
 #include "backup/control.h"
 #include "backup/feed/definition.h"
 #include "backup/feed/sink.h"
-#include "range/router/router.h"
+#include "router/router.h"
 
 struct backup_feed;
 

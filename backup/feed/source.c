@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
-#include "range/router/watch.h"
+#include "router/watch.h"
 
 /* The router answers every call, so this may outlive its source. */
 struct backup_scan_call {

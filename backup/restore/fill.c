@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "range/import_message.h"
-#include "range/router/export.h"
+#include "router/export.h"
 
 #define IMPORTS_MAX 3U
 #define IMPORT_SLACK_BYTES 64U /* the headers of an import and of one row */

@@ -8,7 +8,7 @@
 
 #include "backup/archive/upkeep.h"
 #include "backup/control.h"
-#include "range/router/router.h"
+#include "router/router.h"
 
 struct backup_restore;
 

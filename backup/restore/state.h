@@ -4,7 +4,7 @@
 
 #include "backup/archive/plan.h"
 #include "backup/restore/restore.h"
-#include "range/router/export.h"
+#include "router/export.h"
 
 struct backup_restoring {
     struct backup_restore_config config; /* with its defaults */

@@ -17,7 +17,7 @@
 #ifndef FLOTILLA_BENCH_ETCD_CLIENT_CLIENT_H
 #define FLOTILLA_BENCH_ETCD_CLIENT_CLIENT_H
 
-#include "range/router/router.h"
+#include "router/router.h"
 #include "rpc/grpc/loop.h"
 
 struct etcd_client;

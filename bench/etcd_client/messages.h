@@ -4,7 +4,7 @@
 #define FLOTILLA_BENCH_ETCD_CLIENT_MESSAGES_H
 
 #include "etcd/kv.pb-c.h"
-#include "range/router/router.h"
+#include "router/router.h"
 #include "rpc/grpc/message.h"
 
 #define ETCD_RANGE "/etcdserverpb.KV/Range"

@@ -6,7 +6,7 @@
 #include "clients/c/client.h"
 #include "clients/c/flotilla.h"
 #include "clients/c/lease_caller.h"
-#include "range/router/watch.h"
+#include "router/watch.h"
 
 /* A report is made in the arena that the former one does not use: a call's arguments may lie there.
  */

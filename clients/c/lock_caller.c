@@ -2,7 +2,7 @@
 
 #include "base/numbers.h"
 #include "base/prng.h"
-#include "range/leases/lock/queue.h"
+#include "leases/lock/queue.h"
 
 enum router_code library_lock_round(struct library_lease_caller *caller, struct library_lock *lock,
                                     uint64_t wait_us, uint64_t timeout_us) {

@@ -1,11 +1,11 @@
 /* Where a client's requests go: to routers, or through a router of its own straight to the nodes.
- * Requests and replies are those of range/router/router.h either way.
+ * Requests and replies are those of router/router.h either way.
  *
  * Threads: the loop thread. */
 #ifndef FLOTILLA_RPC_LIBRARY_ROUTE_H
 #define FLOTILLA_RPC_LIBRARY_ROUTE_H
 
-#include "range/router/interactive/interactive.h"
+#include "router/interactive/interactive.h"
 #include "rpc/grpc/loop.h"
 
 struct library_route;

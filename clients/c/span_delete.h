@@ -3,7 +3,7 @@
 #define FLOTILLA_LIBRARY_SPAN_DELETE_H
 
 #include "clients/c/client.h"
-#include "range/router/span_delete.h"
+#include "router/span_delete.h"
 
 /* Initialises the deletion, which the caller ends, and goes on until it is finished or a request
  * fails. `timeout_us` is for each request. After a failure, `why` has the reason. */

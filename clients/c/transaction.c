@@ -1,4 +1,4 @@
-/* Transactions: range/router/interactive/interactive.h, whose steps are waited for. */
+/* Transactions: router/interactive/interactive.h, whose steps are waited for. */
 #include "base/memory.h"
 #include "clients/c/earlier_runs.h"
 #include "clients/c/internal.h"

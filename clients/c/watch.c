@@ -1,5 +1,5 @@
 /* A watch lasts as long as its call. A router runs it (rpc/kv/watch_client.h), or the connection's
- * own one (range/router/watch.h). */
+ * own one (router/watch.h). */
 #include "clients/c/internal.h"
 #include "rpc/kv/watch_client.h"
 

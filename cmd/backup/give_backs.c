@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "base/printable.h"
-#include "range/leases/leases.h"
+#include "leases/leases.h"
 
 #define NAMED_MAX 100U
 #define READ_KEYS_MAX 100U

@@ -8,7 +8,7 @@
 #include "base/numbers.h"
 #include "base/telemetry/process.h"
 #include "cmd/console/budget.h"
-#include "range/leases/survey/survey.h"
+#include "leases/survey/survey.h"
 #include "rpc/security/viewer.h"
 
 #define NUMBER_BYTES 24U /* of any 64 bits as text */

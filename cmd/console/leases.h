@@ -4,7 +4,7 @@
 #ifndef FLOTILLA_CMD_CONSOLE_LEASES_H
 #define FLOTILLA_CMD_CONSOLE_LEASES_H
 
-#include "range/router/router.h"
+#include "router/router.h"
 #include "rpc/placement/console_service.h"
 
 struct console_leases;

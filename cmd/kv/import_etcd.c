@@ -14,7 +14,7 @@
 #include "cmd/cli/password.h"
 #include "cmd/cli/terminal.h"
 #include "etcd/import/source.h"
-#include "range/leases/leases.h"
+#include "leases/leases.h"
 #include "rpc/router/router_runtime.h"
 
 #define BATCH_KEYS 256U /* with a lease, each brings a reserved key */

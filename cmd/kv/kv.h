@@ -8,7 +8,7 @@
 #define FLOTILLA_CMD_KV_H
 
 #include "cmd/common.h"
-#include "range/router/router.h"
+#include "router/router.h"
 
 struct kv_options {
     struct common_options common;

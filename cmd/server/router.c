@@ -5,7 +5,7 @@
 #include "cmd/server/client_loops.h"
 #include "cmd/server/daemon.h"
 #include "cmd/server/identity/roster_file.h"
-#include "range/router/metrics.h"
+#include "router/metrics.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/placement/router_report.h"
 #include "rpc/router/node_client.h"

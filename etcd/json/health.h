@@ -5,7 +5,7 @@
 #ifndef FLOTILLA_ETCD_JSON_HEALTH_H
 #define FLOTILLA_ETCD_JSON_HEALTH_H
 
-#include "range/router/router.h"
+#include "router/router.h"
 #include "rpc/http/server.h"
 
 struct etcd_health;

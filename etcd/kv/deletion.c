@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 #include "etcd/kv/job.h"
-#include "range/router/limits.h"
+#include "router/limits.h"
 #include "storage/mvcc.h"
 
 /* What an event takes beyond its keys and its previous value, in a watcher or in a message. */

@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "etcd/compaction.h"
-#include "range/leases/leases.h"
+#include "leases/leases.h"
 #include "txn/reserved.h"
 
 /* ---- life ---- */

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "etcd/kv/answer.h"
 #include "etcd/kv/kv.h"
-#include "range/router/bulk.h"
+#include "router/bulk.h"
 
 #define ETCD_COMPACTED "etcdserver: mvcc: required revision has been compacted"
 #define ETCD_FUTURE "etcdserver: mvcc: required revision is a future revision"

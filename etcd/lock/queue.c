@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
-#include "range/leases/leases.h"
+#include "leases/leases.h"
 
 #define PAGE_ROWS 1000U
 #define REQUEST_US 7000000U

@@ -5,7 +5,7 @@
 #include "base/prng.h"
 #include "etcd/kv/kv.h"
 #include "etcd/server/gateway.h"
-#include "range/leases/leases.h"
+#include "leases/leases.h"
 #include "rpc/grpc/message.h"
 #include "rpc/kv/service_internal.h"
 

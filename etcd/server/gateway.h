@@ -6,7 +6,7 @@
 #ifndef FLOTILLA_ETCD_SERVER_GATEWAY_H
 #define FLOTILLA_ETCD_SERVER_GATEWAY_H
 
-#include "range/router/router.h"
+#include "router/router.h"
 #include "rpc/security/login/login_service.h"
 
 /* From 3.5.13 on Kubernetes lists from its cache, and kubeadm 1.34.3 refuses anything below 3.5.24.

@@ -6,7 +6,7 @@
 #include "base/containers/hashmap.h"
 #include "base/memory.h"
 #include "etcd/revision.h"
-#include "range/leases/renew.h"
+#include "leases/renew.h"
 #include "rpc/grpc/server/stream_token.h"
 
 #define RENEWALS_MAX                                                            \

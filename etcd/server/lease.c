@@ -1,4 +1,4 @@
-/* The unary methods of the service Lease, over range/leases/. etcd counts in seconds. */
+/* The unary methods of the service Lease, over leases/. etcd counts in seconds. */
 #include <stdlib.h>
 
 #include "etcd/revision.h"

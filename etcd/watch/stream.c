@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "etcd/compaction.h"
 #include "etcd/revision.h"
-#include "range/router/limits.h"
+#include "router/limits.h"
 
 #define TICK_US 1000000U
 #define PROBE_US 3000000U

@@ -6,7 +6,7 @@
 #define FLOTILLA_ETCD_WATCH_WATCH_H
 
 #include "base/containers/list.h"
-#include "range/router/watch.h"
+#include "router/watch.h"
 
 #define ETCD_WATCHERS_MAX 10000U /* of one stream */
 /* Only the events of one revision make a larger response. */

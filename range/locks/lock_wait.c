@@ -1,7 +1,7 @@
 /* Requests that met the lock of a transaction over several ranges (txn/locks/locks.h). They wait
  * until the lock is gone, and are then begun anew: nothing of them was done. Whoever waits too long
  * is told whose lock it is, and its router sees to the transaction
- * (range/router/coordinator/recovery.c).
+ * (router/coordinator/recovery.c).
  *
  * Deadlocks. A command of one range and a read hold nothing while they wait. A prewrite holds the
  * locks of its transaction's other parts, so it waits only for younger transactions; for an older

@@ -108,7 +108,7 @@ void range_renewals_begin(struct range_replica *replica) {
 
 /* ---- requests ---- */
 
-/* What a marked timer says (range/leases/rows.h). */
+/* What a marked timer says (leases/rows.h). */
 struct timer {
     uint32_t ttl_ms;
     struct slice owner;
@@ -253,7 +253,7 @@ static bool is_open_timer(struct slice key, struct slice value) {
            value.len > HEAD_BYTES && value.data[CLOSED_OFFSET] == 0;
 }
 
-/* A restore renews every timer (range/leases/rows.h) without writing it. Routers of all releases
+/* A restore renews every timer (leases/rows.h) without writing it. Routers of all releases
  * compute the time left from a timer's version and time to live, so a reply changes one of the two.
  * An extension thus keeps the time that the restore gave, whichever router writes it. */
 static void show_restored(struct range_worker *worker, const struct slice *keys,

@@ -12,7 +12,7 @@
 #include "placement/view/gateways.h"
 #include "range/activity.h"
 #include "range/limits.h"
-#include "range/router/watch.h"
+#include "router/watch.h"
 #include "rpc/grpc/wire.h"
 #include "rpc/limits.h"
 #include "rpc/node/lock_waits.h"

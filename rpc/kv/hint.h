@@ -5,7 +5,7 @@
 #ifndef FLOTILLA_RPC_KV_HINT_H
 #define FLOTILLA_RPC_KV_HINT_H
 
-#include "range/router/router.h"
+#include "router/router.h"
 
 /* The slices are borrowed. */
 struct kv_hint {

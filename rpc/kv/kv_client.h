@@ -1,6 +1,6 @@
 /* A client of a router's public face (flotilla.v1.KeyValue, rpc/proto/flotilla/v1/kv.proto), for
  * programs that live on a loop: the bench and tests. Requests and replies are those of the router
- * library (range/router/router.h), so a program can use either the library or the hop.
+ * library (router/router.h), so a program can use either the library or the hop.
  *
  * By default many requests travel together: what was submitted during one turn of the loop leaves
  * as one message of the Pipe stream at the end of the turn. With `unary` every request is a gRPC
@@ -16,7 +16,7 @@
 #ifndef FLOTILLA_RPC_KV_CLIENT_H
 #define FLOTILLA_RPC_KV_CLIENT_H
 
-#include "range/router/router.h"
+#include "router/router.h"
 #include "rpc/grpc/client.h"
 #include "rpc/kv/hint.h"
 #include "rpc/kv/lease_client.h"

@@ -6,7 +6,7 @@
 #define FLOTILLA_RPC_KV_MESSAGES_H
 
 #include "flotilla/v1/kv.pb-c.h"
-#include "range/router/router.h"
+#include "router/router.h"
 #include "rpc/grpc/message.h"
 
 typedef Flotilla__V1__PipeCall__RequestCase kv_request_case;

@@ -5,7 +5,7 @@
 #ifndef FLOTILLA_RPC_KV_SERVICE_H
 #define FLOTILLA_RPC_KV_SERVICE_H
 
-#include "range/router/router.h"
+#include "router/router.h"
 #include "rpc/grpc/server/server.h"
 
 struct kv_service;

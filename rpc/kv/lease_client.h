@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_RPC_KV_LEASE_CLIENT_H
 #define FLOTILLA_RPC_KV_LEASE_CLIENT_H
 
-#include "range/leases/leases.h"
+#include "leases/leases.h"
 
 struct kv_lease {
     int64_t id;

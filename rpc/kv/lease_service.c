@@ -1,7 +1,7 @@
-/* The methods of KeyValue for leases and holds, over range/leases/leases.h. */
+/* The methods of KeyValue for leases and holds, over leases/leases.h. */
 #include "base/memory.h"
 #include "base/prng.h"
-#include "range/leases/leases.h"
+#include "leases/leases.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/kv/lease_client.h"

@@ -2,9 +2,9 @@
 #ifndef FLOTILLA_RPC_KV_SERVICE_INTERNAL_H
 #define FLOTILLA_RPC_KV_SERVICE_INTERNAL_H
 
-#include "range/router/interactive/interactive.h"
-#include "range/router/router.h"
-#include "range/router/watch.h"
+#include "router/interactive/interactive.h"
+#include "router/router.h"
+#include "router/watch.h"
 #include "rpc/grpc/server/server.h"
 
 /* The sender of a request to flotilla.v1.KeyValue, and the router that serves it. */
@@ -107,7 +107,7 @@ void txn_service_set_ready(struct txn_service *service, bool ready);
 void txn_service_free(struct txn_service *service);
 
 /* watch_service.c: KeyValue.Watch (rpc/proto/flotilla/v1/kv.proto): a stream of events per client,
- * from the router's watches (range/router/watch.h). What a client does not read is not asked for:
+ * from the router's watches (router/watch.h). What a client does not read is not asked for:
  * it waits in the store, as versions. Part of kv_service.c; the same threads and order at stop. */
 
 struct watch_service;

@@ -1,9 +1,9 @@
-/* KeyValue.DeleteSpan: sends the requests of range/router/span_delete.h in the caller's name, until
+/* KeyValue.DeleteSpan: sends the requests of router/span_delete.h in the caller's name, until
  * the span is done or the call's time is nearly over. */
 #include "base/memory.h"
 #include "base/prng.h"
 #include "base/resources/account.h"
-#include "range/router/span_delete.h"
+#include "router/span_delete.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/kv/service_internal.h"

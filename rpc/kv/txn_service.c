@@ -1,4 +1,4 @@
-/* A stream is one transaction of range/router/interactive/interactive.h, and each of its messages
+/* A stream is one transaction of router/interactive/interactive.h, and each of its messages
  * one step.
  *
  *   NEW ──begin──▶ IDLE ◀──▶ BUSY        the router has a read or the commit; the stream is held
@@ -15,8 +15,8 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/prng.h"
-#include "range/leases/write.h"
-#include "range/router/interactive/interactive.h"
+#include "leases/write.h"
+#include "router/interactive/interactive.h"
 #include "rpc/grpc/server/silence.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/service_internal.h"

@@ -5,7 +5,7 @@
 #ifndef FLOTILLA_RPC_WATCH_CLIENT_H
 #define FLOTILLA_RPC_WATCH_CLIENT_H
 
-#include "range/router/watch.h"
+#include "router/watch.h"
 #include "rpc/link/failover.h"
 
 struct watch_client;

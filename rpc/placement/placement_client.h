@@ -10,8 +10,8 @@
 
 #include "placement/admin.h"
 #include "placement/state/members.h"
-#include "range/router/router.h"
 #include "range/store.h"
+#include "router/router.h"
 
 struct rpc_loop;
 struct placement_client;

@@ -3,7 +3,7 @@
 #include <sys/utsname.h>
 
 #include "base/telemetry/process.h"
-#include "range/router/metrics.h"
+#include "router/metrics.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
 #include "rpc/placement/placement_client_internal.h"

@@ -9,8 +9,8 @@
 #ifndef FLOTILLA_RPC_NODE_CLIENT_H
 #define FLOTILLA_RPC_NODE_CLIENT_H
 
-#include "range/router/router.h"
 #include "range/store.h"
+#include "router/router.h"
 #include "rpc/grpc/client.h"
 
 struct rpc_node_client;

@@ -2,7 +2,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
-#include "range/router/record_gc.h"
+#include "router/record_gc.h"
 #include "rpc/grpc/unreachable.h"
 #include "rpc/link/other_protocol.h"
 #include "rpc/placement/placement_client.h"

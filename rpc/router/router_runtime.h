@@ -5,7 +5,7 @@
 #ifndef FLOTILLA_CMD_ROUTER_RUNTIME_H
 #define FLOTILLA_CMD_ROUTER_RUNTIME_H
 
-#include "range/router/router.h"
+#include "router/router.h"
 #include "rpc/grpc/loop.h"
 #include "rpc/placement/placement_client.h"
 

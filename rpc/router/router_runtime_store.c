@@ -1,9 +1,9 @@
 /* A node's own router: it asks the store directly, and ends what dead routers have left there. */
 #include "base/assert.h"
 #include "base/telemetry/process.h"
-#include "range/leases/reaper.h"
-#include "range/leases/sweeper.h"
-#include "range/router/record_gc.h"
+#include "leases/reaper.h"
+#include "leases/sweeper.h"
+#include "router/record_gc.h"
 #include "rpc/router/node_client.h"
 #include "rpc/router/router_runtime_internal.h"
 

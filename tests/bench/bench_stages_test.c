@@ -5,7 +5,7 @@
 
 #include "bench/stages.h"
 #include "range/metrics.h"
-#include "range/router/metrics.h"
+#include "router/metrics.h"
 
 static struct bench_stages *stages_new(void) {
     struct bench_stages *stages = calloc(1, sizeof(*stages));

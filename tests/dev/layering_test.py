@@ -7,7 +7,7 @@ import tempfile
 import unittest
 
 CHECK = pathlib.Path(__file__).resolve().parents[1] / "layering.sh"
-TOP = "base raft storage txn range placement rpc backup etcd clients bench cmd tests".split()
+TOP = "base raft storage txn range router leases placement rpc backup etcd clients bench cmd tests".split()
 
 
 def check(files):
@@ -32,10 +32,10 @@ class Layering(unittest.TestCase):
                 ("range/locks/a.c", "range/read/read.h", False),
                 ("range/replica/a.c", "range/worker/worker.h", False),
                 ("range/unlisted/a.c", "range/core/core.h", False),
-                ("range/router/a.c", "range/core/core.h", False),
+                ("router/a.c", "range/core/core.h", False),
                 ("rpc/a.c", "range/core/core.h", False),
-                ("range/router/coordinator/a.c", "range/router/core/core.h", True),
-                ("range/router/core/a.c", "range/router/coordinator/coordinator.h", False),
+                ("router/coordinator/a.c", "router/core/core.h", True),
+                ("router/core/a.c", "router/coordinator/coordinator.h", False),
                 ("placement/state/a.c", "placement/view/view.h", False),
                 ("rpc/a.c", "backup/objects.h", False),
                 ("etcd/kv/a.c", "rpc/grpc/loop.h", False),

@@ -7,7 +7,7 @@ test('layering', find_program('layering_test.py'), suite: 'program')
 test('version', find_program('version_test.py'), suite: 'program')
 test('symbol_checks', find_program('symbol_checks_test.py'), suite: 'program')
 
-libraries = [base_lib, storage_lib, storage_rocksdb_lib, raft_host_lib, txn_lib, range_lib, range_leases_lib, plan_lib,
+libraries = [base_lib, storage_lib, storage_rocksdb_lib, raft_host_lib, txn_lib, range_lib, router_lib, leases_lib, plan_lib,
              placement_lib, rpc_lib, rpc_etcd_lib, http_lib, library_lib, bench_lib, cmd_lib,
              backup_lib, rpc_backup_lib, etcd_import_lib, etcd_json_lib, etcd_kv_lib, etcd_lock_lib,
              etcd_watch_lib, rpc_gateway_lib]

@@ -1,7 +1,7 @@
 /* Any bytes as a timer, as a hold's end, as stretches, and as the name of a row: what was decoded
  * encodes to the same. */
 #include "base/assert.h"
-#include "range/leases/rows.h"
+#include "leases/rows.h"
 #include "txn/reserved.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

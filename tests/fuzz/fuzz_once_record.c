@@ -1,6 +1,6 @@
 /* Any bytes as the record of an idempotency key: what was decoded encodes to the same. */
 #include "base/assert.h"
-#include "range/router/once/record.h"
+#include "router/once/record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,4 +1,4 @@
-/* Runs under one idempotency key (range/router/once/once.c). README.md says what is left out.
+/* Runs under one idempotency key (router/once/once.c). README.md says what is left out.
  *
  * Each run is a write or an attempt of a transaction, and confirms one of two holds. Its own steps
  * may hold or be refused, and an attempt may have a conflict. Its router may die between any two

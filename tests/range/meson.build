@@ -21,8 +21,6 @@ test_sources = files(
   'gc/expiry_test.c',
   'gc/forget_test.c',
   'harness/cluster_locks.c',
-  'harness/coordinator_script.c',
-  'harness/router_fake.c',
   'harness/router_wire.c',
   'harness/script.c',
   'harness/solo.c',
@@ -59,36 +57,6 @@ test_sources = files(
   'requests/overload_test.c',
   'requests/proposal_test.c',
   'requests/ride_test.c',
-  'router/once_test.c',
-  'router/router_chaos_test.c',
-  'router/router_ordered_test.c',
-  'router/router_positions_test.c',
-  'router/router_test.c',
-  'router/router_users_test.c',
-  'router/router_watch_test.c',
-  'router/span_delete_test.c',
-  'router/coordinator/admission_test.c',
-  'router/coordinator/coordinator_conflicts_test.c',
-  'router/coordinator/coordinator_stall_test.c',
-  'router/coordinator/hand_over_test.c',
-  'router/coordinator/coordinator_test.c',
-  'router/coordinator/group_test.c',
-  'router/coordinator/lane_test.c',
-  'router/coordinator/router_locks_test.c',
-  'router/coordinator/router_transaction_test.c',
-  'router/coordinator/state_test.c',
-  'router/coordinator/unmarked_test.c',
-  'router/core/router_calls_test.c',
-  'router/core/router_map_test.c',
-  'router/core/router_overload_test.c',
-  'router/core/router_ranges_test.c',
-  'router/core/router_reads_test.c',
-  'router/core/router_replicas_test.c',
-  'router/core/router_rows_test.c',
-  'router/core/router_search_test.c',
-  'router/core/router_stages_test.c',
-  'router/interactive/interactive_rules_test.c',
-  'router/interactive/router_interactive_test.c',
   'size/size_test.c',
   'snapshot/install_test.c',
   'snapshot/receive_rules_test.c',
@@ -117,7 +85,7 @@ if not threads_only
   test('range', executable('test_range', test_sources,
     dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 900, priority: 2)
   test('range_export', executable('test_range_export', 'read/export_test.c',
-    'router/router_export_test.c', 'harness/solo.c', 'harness/router_wire.c',
+    'harness/solo.c', 'harness/router_wire.c',
     dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 300)
   test('range_reserved', executable('test_range_reserved', 'read/reserved_test.c',
     'requests/short_keys_test.c',
@@ -126,8 +94,6 @@ if not threads_only
   test('range_spread', executable('test_range_spread', 'split_merge/spread_test.c',
     'harness/solo.c', 'harness/router_wire.c',
     dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 300)
-  test('range_fair', executable('test_range_fair', 'router/fair/door_test.c',
-    dependencies: [criterion_dep, range_dep]), timeout: 300)
   test('range_restoring', executable('test_range_restoring', 'gc/restoring_test.c', 'harness/solo.c',
     dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 300)
   test('range_forgotten', executable('test_range_forgotten', 'gc/forgotten_test.c', 'harness/solo.c',
@@ -135,7 +101,6 @@ if not threads_only
   test('range_lanes', executable('test_range_lanes', 'lanes/lanes_test.c',
     dependencies: [criterion_dep, range_dep]), timeout: 300)
   subdir('tracked')
-  subdir('leases')
 endif
 
 # The tests that start threads: all that the thread sanitizer runs of this folder.

@@ -61,7 +61,7 @@ sim_sources = sim_backup_sources + sim_etcd_sources + files(
 )
 # Neither gRPC nor RocksDB: if this does not link, the layering is broken.
 sim_deps = [base_dep, memory_engine_dep, raft_dep, txn_dep, range_dep, placement_dep, backup_dep,
-            memory_objects_dep, range_leases_dep, etcd_watch_dep, sim_etcd_clients_dep]
+            memory_objects_dep, leases_dep, etcd_watch_dep, sim_etcd_clients_dep]
 sim_lib = static_library('sim', sim_sources, dependencies: sim_deps, implicit_include_directories: false)
 sim_deps += single_threaded_dep
 

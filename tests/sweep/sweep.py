@@ -21,7 +21,7 @@ import time
 
 from schemata import Schemata
 
-CORE = ["storage", "raft", "txn", "range", "placement", "backup", "etcd"]
+CORE = ["storage", "raft", "txn", "range", "router", "leases", "placement", "backup", "etcd"]
 OUT = pathlib.Path("build/sweep")
 RULES = """builddir = build/sweep
 rule cc

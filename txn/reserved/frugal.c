@@ -2,7 +2,7 @@
 
 #include "txn/reserved.h"
 
-/* Timers, ends of holds, and the reaper's stretches (range/leases/rows.h). A new lease or hold
+/* Timers, ends of holds, and the reaper's stretches (leases/rows.h). A new lease or hold
  * needs a marker too, which is not among them. */
 static bool is_upkeep_row(struct slice key) {
     if (!txn_key_is_reserved(key)) return false;

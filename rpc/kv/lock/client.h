@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_RPC_KV_LOCK_CLIENT_H
 #define FLOTILLA_RPC_KV_LOCK_CLIENT_H
 
-#include "range/leases/lock/queue.h"
+#include "leases/lock/queue.h"
 
 #define KV_LOCK_METHOD "/flotilla.v1.KeyValue/Lock"
 

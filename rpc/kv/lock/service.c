@@ -1,8 +1,8 @@
-/* KeyValue.Lock, over range/leases/lock/queue.h. Clients see a unary call. It is served as a
+/* KeyValue.Lock, over leases/lock/queue.h. Clients see a unary call. It is served as a
  * stream, because only a stream learns that its client has gone. */
 #include "base/memory.h"
 #include "base/prng.h"
-#include "range/leases/lock/queue.h"
+#include "leases/lock/queue.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/kv/service_internal.h"

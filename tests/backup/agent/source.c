@@ -5,8 +5,8 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
-#include "range/router/export.h"
-#include "range/router/watch.h"
+#include "router/export.h"
+#include "router/watch.h"
 #include "storage/mvcc.h"
 
 #define CALLS_MAX 4

@@ -18,7 +18,7 @@ import cluster
 
 PREFIX = b"\xff" * 4096  # the last key of users, and the start of every reserved key
 LEASE, HOLD = 7, 8
-ROW = PREFIX + b"ol" + LEASE.to_bytes(8, "big")  # range/leases/rows.h
+ROW = PREFIX + b"ol" + LEASE.to_bytes(8, "big")  # leases/rows.h
 SHORT_ROW = PREFIX + b"C"  # etcd's compaction; as a bound it is not too long
 WITHOUT_KEYS = set("""GrantLease RenewLease RevokeLease GetLease ListLeases ReleaseHold ListHolds
     LeaseGrant LeaseRevoke LeaseTimeToLive LeaseLeases LeaseKeepAlive Compact MemberList Alarm

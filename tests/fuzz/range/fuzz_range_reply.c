@@ -1,7 +1,7 @@
 /* Any bytes as a frame of replies, as a router receives them: decoded replies encode to the bytes
  * they came from, and a router with requests under way survives the frame. */
 #include "base/assert.h"
-#include "range/router/router.h"
+#include "router/router.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

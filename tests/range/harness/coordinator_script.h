@@ -12,8 +12,8 @@
 
 #include <criterion/criterion.h>
 
-#include "range/router/coordinator/transaction.h"
-#include "range/router/entry.h"
+#include "router/coordinator/transaction.h"
+#include "router/entry.h"
 #include "txn/locks/locks.h"
 
 #define COORDINATOR_SUITE(name) TestSuite(name, .init = leader_init, .fini = leader_done)

@@ -1,14 +1,14 @@
 /* A make-believe cluster around a real router: nodes that answer as range leaders and followers do,
  * a network with delays and losses, placement, all in virtual time and from one seed. What the
  * nodes hold is one engine that every range shares; commands are really evaluated. */
-#ifndef FLOTILLA_TESTS_RANGE_ROUTER_FAKE_H
-#define FLOTILLA_TESTS_RANGE_ROUTER_FAKE_H
+#ifndef FLOTILLA_TESTS_ROUTER_FAKE_H
+#define FLOTILLA_TESTS_ROUTER_FAKE_H
 
 #include <criterion/criterion.h>
 
 #include "base/containers/heap.h"
 #include "base/prng.h"
-#include "range/router/router.h"
+#include "router/router.h"
 #include "tests/memory_engine/memory_engine.h"
 #include "txn/evaluate.h"
 #include "txn/locks/locks.h"

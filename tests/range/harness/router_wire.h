@@ -1,14 +1,14 @@
 /* A real router whose peers the test plays: it sees each decoded request, and chooses the reply
  * and the time. After every step the router is flushed, and its invariants and accounts are
  * checked. Whatever is returned here lives until wire_done. */
-#ifndef FLOTILLA_TESTS_RANGE_ROUTER_WIRE_H
-#define FLOTILLA_TESTS_RANGE_ROUTER_WIRE_H
+#ifndef FLOTILLA_TESTS_ROUTER_WIRE_H
+#define FLOTILLA_TESTS_ROUTER_WIRE_H
 
 #include <criterion/criterion.h>
 
-#include "range/router/coordinator/transaction.h"
-#include "range/router/core/routes.h"
-#include "range/router/entry.h"
+#include "router/coordinator/transaction.h"
+#include "router/core/routes.h"
+#include "router/entry.h"
 
 #define WIRE_NODES 4
 #define WIRE_SENT_MAX 8192

@@ -1,5 +1,5 @@
 /* Reads at followers: they show all that the leader has committed, or they go to the leader. */
-#include "range/router/limits.h"
+#include "router/limits.h"
 #include "tests/range/harness/router_fake.h"
 #include "tests/range/harness/solo.h"
 

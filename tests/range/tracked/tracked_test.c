@@ -1,5 +1,5 @@
 /* Tracked rows and the guard COMPARE, through a real router and a store with three ranges. */
-#include "range/router/watch.h"
+#include "router/watch.h"
 #include "tests/backup/restore/site.h"
 
 #define KEYS 6U

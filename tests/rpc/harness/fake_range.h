@@ -5,8 +5,8 @@
 
 #include <stdatomic.h>
 
-#include "range/router/router.h"
 #include "range/store.h"
+#include "router/router.h"
 
 /* ---- the store ---- */
 struct range_store {

@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_TESTS_SIM_BACKUP_EXPORTER_H
 #define FLOTILLA_TESTS_SIM_BACKUP_EXPORTER_H
 
-#include "range/router/export.h"
+#include "router/export.h"
 #include "tests/sim/backup/model.h"
 #include "tests/sim/backup/site.h"
 

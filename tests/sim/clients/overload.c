@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "range/router/metrics.h"
+#include "router/metrics.h"
 #include "tests/sim/clients/flood.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/rules/rules.h"

@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_TESTS_SIM_PROGRAMS_H
 #define FLOTILLA_TESTS_SIM_PROGRAMS_H
 
-#include "range/router/interactive/interactive.h"
+#include "router/interactive/interactive.h"
 #include "tests/sim/rules/serial.h"
 #include "tests/sim/world.h"
 

@@ -9,7 +9,7 @@
 #include <inttypes.h>
 
 #include "base/numbers.h"
-#include "range/router/watch.h"
+#include "router/watch.h"
 #include "storage/mvcc.h"
 #include "tests/sim/rules/rules.h"
 

@@ -1,9 +1,9 @@
 #include "tests/sim/etcd/etcd.h"
 
 #include "base/numbers.h"
-#include "range/leases/reaper.h"
-#include "range/leases/sweeper.h"
-#include "range/router/record_gc.h"
+#include "leases/reaper.h"
+#include "leases/sweeper.h"
+#include "router/record_gc.h"
 #include "tests/sim/etcd/buyers.h"
 #include "tests/sim/etcd/contest.h"
 #include "tests/sim/etcd/follower.h"

@@ -8,7 +8,7 @@
 
 #include "etcd/kv/kv.h"
 #include "etcd/revision.h"
-#include "range/router/bulk.h"
+#include "router/bulk.h"
 #include "tests/sim/etcd/kv_model.h"
 
 #define CLIENTS 4U

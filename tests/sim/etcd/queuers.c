@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "base/containers/list.h"
-#include "range/leases/lock/queue.h"
+#include "leases/lock/queue.h"
 #include "tests/sim/etcd/tenant.h"
 
 #define QUEUERS 3U

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "base/numbers.h"
-#include "range/router/watch.h"
+#include "router/watch.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/rules/rules.h"
 

@@ -3,8 +3,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "range/leases/write.h"
-#include "range/router/interactive/interactive.h"
+#include "leases/write.h"
+#include "router/interactive/interactive.h"
 
 #define TTL_US (LEASE_TTL_MS_MIN * UINT64_C(1000))
 #define SURE_US (TTL_US * 9 / 10) /* a reaper's clock may run fast */

@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_TESTS_SIM_ETCD_TENANT_H
 #define FLOTILLA_TESTS_SIM_ETCD_TENANT_H
 
-#include "range/leases/leases.h"
+#include "leases/leases.h"
 #include "tests/sim/world.h"
 
 struct tenant;

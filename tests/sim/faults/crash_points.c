@@ -8,8 +8,8 @@
  *
  * In the end each seed plays one transaction of which a range stalls, and one that is handed over
  * while its anchor hears nothing. */
-#include "range/router/core/core.h"
-#include "range/router/record_gc.h"
+#include "router/core/core.h"
+#include "router/record_gc.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/rules/rules.h"
 #include "txn/participant/open_records.h"

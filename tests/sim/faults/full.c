@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "range/router/span_delete.h"
+#include "router/span_delete.h"
 #include "storage/mvcc.h"
 #include "tests/sim/world.h"
 

@@ -99,7 +99,7 @@ static void described(void *ctx, const struct router_reply *reply) {
     errand_free(errand);
 }
 
-/* DESCRIBE tells (range/router/router.h). */
+/* DESCRIBE tells (router/router.h). */
 static void look_what_became(struct sim *sim, const struct order *order) {
     struct sim_router *router = some_router(sim);
     if (!router) return;

@@ -5,8 +5,8 @@
 #include <inttypes.h>
 
 #include "range/metrics.h"
-#include "range/router/limits.h"
 #include "range/worker/worker.h"
+#include "router/limits.h"
 #include "tests/sim/rules/rules.h"
 
 #define BEFORE_US 1500000U

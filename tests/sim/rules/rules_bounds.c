@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "range/limits.h"
-#include "range/router/core/core.h"
+#include "router/core/core.h"
 #include "tests/sim/rules/rules.h"
 
 /* Heartbeats and timestamps go on; what they put in a queue is gone with the next turn. */

@@ -1,7 +1,7 @@
 /* What transactions hold in routers and nodes, and must give back. */
 #include "base/log.h"
 #include "range/locks/internal.h"
-#include "range/router/coordinator/coordinator.h"
+#include "router/coordinator/coordinator.h"
 #include "storage/mvcc.h"
 #include "tests/sim/rules/rules.h"
 #include "txn/locks/locks.h"

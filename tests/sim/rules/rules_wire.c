@@ -11,7 +11,7 @@
 #include "placement/driver.h"
 #include "raft/message_codec.h"
 #include "range/formats/raft_frame.h"
-#include "range/router/core/core.h"
+#include "router/core/core.h"
 #include "tests/sim/rules/rules.h"
 
 /* ---- Raft messages ---- */

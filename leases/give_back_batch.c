@@ -1,0 +1,125 @@
+#include "leases/give_back_batch.h"
+
+#include "base/assert.h"
+#include "leases/call.h"
+
+void lease_batch_encode_shape(struct buf *out, const struct lease_timer *timer) {
+    for (uint32_t i = 0; i < timer->add_count; i++) {
+        encode_bytes(out, timer->adds[i].key);
+        encode_u8(out, timer->adds[i].delta < 0);
+    }
+}
+
+uint32_t lease_batch_shape_keys(struct slice shape, struct slice ret_keys[LEASE_HOLD_ADDS_MAX]) {
+    struct decoder in = decoder_make(shape);
+    uint32_t count = 0;
+    while (decoder_left(&in) > 0 && count < LEASE_HOLD_ADDS_MAX) {
+        ret_keys[count++] = decode_bytes(&in);
+        (void)decode_u8(&in); /* the direction */
+    }
+    ASSERT(decoder_finished(&in)); /* it was encoded here */
+    return count;
+}
+
+/* Adds to one key see each other, so their sums would not pass through the same values. */
+static bool repeats_a_key(const struct lease_timer *timer) {
+    for (uint32_t i = 0; i < timer->add_count; i++)
+        for (uint32_t earlier = 0; earlier < i; earlier++)
+            if (slice_equal(timer->adds[earlier].key, timer->adds[i].key)) return true;
+    return false;
+}
+
+static bool sums_fit(const struct lease_batch *batch, const struct lease_timer *timer) {
+    ASSERT_CMP(timer->add_count, ==, batch->members->timer.add_count);
+    for (uint32_t i = 0; i < timer->add_count; i++) {
+        const struct txn_op *add = &timer->adds[i];
+        int64_t sum;
+        ASSERT(slice_equal(add->key, batch->sums[i].key));
+        ASSERT((add->delta < 0) == (batch->sums[i].delta < 0));
+        if (__builtin_add_overflow(batch->sums[i].delta, add->delta, &sum)) return false;
+    }
+    return true;
+}
+
+bool lease_batch_take(struct lease_batch *batch, const struct lease_batch_member *member) {
+    const struct lease_timer *timer = &member->timer;
+    if (batch->count == 1 && repeats_a_key(timer)) return false;
+    if (batch->count > 0 && !sums_fit(batch, timer)) return false;
+    if (batch->count == 0)
+        batch->sums = ARENA_NEW_ARRAY(batch->arena, struct txn_op, timer->add_count);
+    for (uint32_t i = 0; i < timer->add_count; i++) {
+        const struct txn_op *add = &timer->adds[i];
+        struct txn_op *sum = &batch->sums[i];
+        if (batch->count == 0) {
+            *sum = *add;
+            continue;
+        }
+        sum->delta += add->delta;
+        if (add->minimum > sum->minimum) sum->minimum = add->minimum;
+        if (add->maximum < sum->maximum) sum->maximum = add->maximum;
+    }
+    batch->members[batch->count++] = *member;
+    return true;
+}
+
+/* With room for so many operations per member, and for the sums and their guards. */
+static struct txn_command guard_versions(const struct lease_batch *batch, uint32_t ops_each) {
+    ASSERT_CMP(batch->count, >, 0);
+    size_t adds = batch->members->timer.add_count;
+    struct txn_command command = {
+        .guards = ARENA_NEW_ARRAY(batch->arena, struct txn_guard, batch->count + adds),
+        .ops =
+            ARENA_NEW_ARRAY(batch->arena, struct txn_op, (size_t)batch->count * ops_each + adds)};
+    for (uint32_t i = 0; i < batch->count; i++) {
+        const struct lease_lapsed_hold *hold = &batch->members[i].hold;
+        const struct lease_name name = {LEASE_KIND_HOLD, hold->id};
+        ASSERT_CMP(hold->version, >, 0);
+        command.guards[command.guard_count++] = lease_guard_version(
+            lease_row_key(batch->arena, LEASE_ROW_TIMER, name, SLICE_EMPTY), hold->version);
+    }
+    return command;
+}
+
+/* A timer comes first, and so is the anchor. If a counter's range stalls, the write can then be
+ * rolled back, and leaves no lock on a timer. No add may count a deleted key as 0, or it would
+ * bring back seats of a show that is cancelled. */
+struct txn_command lease_batch_give_back(const struct lease_batch *batch) {
+    struct txn_command command = guard_versions(batch, LEASE_HOLD_END_OPS);
+    for (uint32_t i = 0; i < batch->count; i++) {
+        const struct lease_batch_member *member = &batch->members[i];
+        lease_hold_add_end(&command, batch->arena, member->hold.id, &member->timer,
+                           LEASE_HOLD_LAPSED);
+        if (!batch->records_ends) command.op_count--; /* the last one records it */
+    }
+    for (uint32_t i = 0; i < batch->members->timer.add_count; i++) {
+        struct txn_op add = batch->sums[i];
+        add.escrow = add.needs_key = batch->records_ends;
+        command.ops[command.op_count++] = add;
+        if (!add.needs_key)
+            command.guards[command.guard_count++] =
+                (struct txn_guard){.kind = TXN_GUARD_EXISTS, .key = add.key};
+    }
+    return command;
+}
+
+struct txn_command lease_batch_store_refusal(const struct lease_batch *batch,
+                                             enum txn_result refusal) {
+    struct txn_command command = guard_versions(batch, LEASE_HOLD_REFUSAL_OPS);
+    for (uint32_t i = 0; i < batch->count; i++)
+        lease_hold_add_refusal(&command, batch->arena, batch->members[i].hold.id,
+                               &batch->members[i].timer, refusal);
+    return command;
+}
+
+enum txn_result lease_batch_refusal_of(const struct lease_batch *batch, uint32_t member,
+                                       const struct txn_outcome *outcome) {
+    const struct lease_timer *timer = &batch->members[member].timer;
+    if (outcome->result == TXN_REFUSED_GUARD) return TXN_REFUSED_NOT_A_NUMBER;
+    if (batch->count == 1 || outcome->result == TXN_REFUSED_NOT_A_NUMBER) return outcome->result;
+    uint32_t position = outcome->index - batch->count * (LEASE_HOLD_END_OPS - !batch->records_ends);
+    if (outcome->result != TXN_REFUSED_BOUND || position >= timer->add_count) return TXN_DONE;
+    const struct txn_op *add = &timer->adds[position];
+    int64_t sum;
+    if (__builtin_add_overflow(outcome->number, add->delta, &sum)) return TXN_DONE;
+    return sum < add->minimum || sum > add->maximum ? TXN_REFUSED_BOUND : TXN_DONE;
+}

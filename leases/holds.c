@@ -1,0 +1,299 @@
+/* Holds: the checks of their requests, and reserving, extending and releasing. A confirmation
+ * (confirm.c) and a give-back each delete the rows that the other is guarded by, so exactly one of
+ * them commits. */
+#include "leases/holds.h"
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "base/numbers.h"
+
+/* ---- reserving ---- */
+
+static void reserved(struct lease_call *call, const struct router_reply *reply) {
+    const struct txn_outcome *outcome = reply->outcome;
+    if (outcome->result == TXN_REFUSED_GUARD &&
+        outcome->index >= call->request.command->guard_count)
+        lease_call_answer(call, LEASE_EXISTS);
+    else if (outcome->result != TXN_DONE)
+        lease_hold_answer(call, outcome, LEASE_HOLD_UNTOLD);
+    else if (outcome->replayed)
+        lease_hold_answer_with_state(call, outcome);
+    else
+        lease_hold_answer(call, outcome, LEASE_HOLD_OPEN);
+}
+
+/* Only the bound that the give-back moves towards can be a reason to refuse it. */
+static struct txn_op undo(const struct txn_op *add) {
+    return (struct txn_op){.kind = TXN_OP_ADD,
+                           .key = add->key,
+                           .delta = -add->delta,
+                           .minimum = add->delta > 0 ? add->minimum : INT64_MIN,
+                           .maximum = add->delta < 0 ? add->maximum : INT64_MAX};
+}
+
+/* The fingerprint depends on the request alone, and is that of release 0.2.0's command. So a
+ * repeated request finds its record through any router. */
+static struct txn_command reservation(struct lease_call *call, const struct lease_timer *timer) {
+    struct arena *arena = &call->scratch;
+    struct txn_command command = *call->request.command;
+    lease_command_grow(&command, arena, 3);
+    command.guards[command.guard_count++] = lease_guard_version(call->timer_key, 0);
+    command.ops[command.op_count++] =
+        lease_op_put(call->timer_key, lease_timer_encode(arena, timer));
+    command.ops[command.op_count++] = lease_op_put(
+        lease_hold_marker_key(arena, call->name.id, timer), lease_hold_marker_value(arena, timer));
+    if (!lease_hold_records_ends(call)) return command;
+    command.fingerprint = txn_command_fingerprint_of(&command);
+    /* A released router records no end, so that of an earlier hold would pass for this one's. */
+    command.ops[command.op_count++] =
+        lease_op_delete(lease_row_key(arena, LEASE_ROW_END, call->name, SLICE_EMPTY));
+    return command;
+}
+
+static void reserve(struct lease_call *call) {
+    const struct txn_command *own = call->request.command;
+    struct txn_op adds[LEASE_HOLD_ADDS_MAX];
+    call->timer.ttl_ms = call->request.ttl_ms;
+    call->timer.owner = call->request.user;
+    struct lease_timer timer = call->timer; /* it has the steps */
+    timer.adds = adds;
+    bool fits = true;
+    for (uint32_t i = own->op_count; fits && i-- > 0;) {
+        if (own->ops[i].kind != TXN_OP_ADD) continue;
+        fits = timer.add_count < LEASE_HOLD_ADDS_MAX && own->ops[i].delta != INT64_MIN;
+        if (fits) adds[timer.add_count++] = undo(&own->ops[i]);
+    }
+    if (fits && timer.add_count > 0)
+        lease_call_write(call, reservation(call, &timer), call->request.user, reserved);
+    else
+        lease_call_fail(call, ROUTER_INVALID,
+                        SLICE_LITERAL("a hold needs 1 to 100 adds (--add), none of them of -2^63"));
+}
+
+/* ---- giving back ---- */
+
+static void refusal_stored(struct lease_call *call, const struct router_reply *reply) {
+    if (reply->outcome->result != TXN_DONE) {
+        lease_call_read(call);
+        return;
+    }
+    call->reply.lease.refusal = call->refusal.result;
+    lease_hold_answer(call, &call->refusal, LEASE_HOLD_GIVE_BACK_REFUSED);
+}
+
+static void store_refusal(struct lease_call *call, const struct txn_outcome *outcome) {
+    call->refusal = (struct txn_outcome){
+        .result = outcome->result, .index = outcome->index, .number = outcome->number};
+    struct txn_guard guard = lease_guard_version(call->timer_key, call->version);
+    struct txn_op ops[LEASE_HOLD_REFUSAL_OPS];
+    struct txn_command command = {.guard_count = 1, .guards = &guard, .ops = ops};
+    lease_hold_add_refusal(&command, &call->scratch, call->name.id, &call->timer, outcome->result);
+    lease_call_write(call, command, SLICE_EMPTY, refusal_stored);
+}
+
+static enum lease_hold_state end_of_give_back(const struct lease_call *call) {
+    return call->due.version > 0 ? LEASE_HOLD_LAPSED : LEASE_HOLD_RELEASED;
+}
+
+/* The last guard is the timer's, and any before it are those of the keys. */
+static void given_back(struct lease_call *call, const struct router_reply *reply) {
+    struct txn_outcome outcome = *reply->outcome;
+    if (outcome.result == TXN_REFUSED_GUARD && outcome.index + 1 < call->sent.guard_count)
+        outcome.result = TXN_REFUSED_NOT_A_NUMBER;
+    if (outcome.result == TXN_DONE)
+        lease_hold_answer(call, reply->outcome, end_of_give_back(call));
+    else if (outcome.result == TXN_REFUSED_GUARD)
+        lease_call_read(call);
+    else
+        store_refusal(call, &outcome);
+}
+
+/* In the router's name: permissions were checked with the reservation. A plain add would count a
+ * deleted key as 0, and so bring back seats of a show that is cancelled. */
+static void give_back(struct lease_call *call) {
+    ASSERT(call->version > 0 && !lease_call_is_stale(call) && lease_call_owns(call, &call->timer));
+    bool records_end = lease_hold_records_ends(call) || call->timer.step_count > 0;
+    struct txn_command command = {.op_count = call->timer.add_count, .ops = call->timer.adds};
+    lease_command_grow(&command, &call->scratch, command.op_count + LEASE_HOLD_END_OPS);
+    for (uint32_t i = 0; i < command.op_count; i++) {
+        if (records_end)
+            command.ops[i].needs_key = true;
+        else
+            command.guards[command.guard_count++] =
+                (struct txn_guard){.kind = TXN_GUARD_EXISTS, .key = command.ops[i].key};
+    }
+    command.guards[command.guard_count++] = lease_guard_version(call->timer_key, call->version);
+    if (records_end) {
+        lease_hold_add_end(&command, &call->scratch, call->name.id, &call->timer,
+                           end_of_give_back(call));
+    } else {
+        command.ops[command.op_count++] = lease_op_delete(call->timer_key);
+        command.ops[command.op_count++] = lease_op_delete(call->marker_key);
+    }
+    call->sent = command;
+    lease_call_write(call, command, SLICE_EMPTY, given_back);
+}
+
+/* ---- extending ---- */
+
+static void extended(struct lease_call *call, const struct router_reply *reply) {
+    if (reply->outcome->result != TXN_DONE) {
+        lease_call_read(call);
+        return;
+    }
+    call->reply.ts = reply->outcome->commit_ts;
+    call->reply.state = LEASE_HOLD_OPEN;
+    call->reply.lease.ttl_ms = call->reply.lease.left_ms = call->timer.ttl_ms;
+    lease_call_answer(call, LEASE_DONE);
+}
+
+/* It never takes time away, so a late copy of an earlier extension is harmless. */
+static void extend(struct lease_call *call) {
+    uint64_t left_ms = lease_timer_left_ms(&call->timer, call->version, call->reply.ts);
+    call->timer.ttl_ms = max_u64(call->request.ttl_ms, left_ms);
+    struct txn_guard guard = lease_guard_version(call->timer_key, call->version);
+    struct txn_op op =
+        lease_op_put(call->timer_key, lease_timer_encode(&call->scratch, &call->timer));
+    const struct txn_command command = {
+        .guard_count = 1, .guards = &guard, .op_count = 1, .ops = &op};
+    lease_call_write(call, command, call->request.user, extended);
+}
+
+static void decide(struct lease_call *call) {
+    bool extends = call->request.op == LEASE_HOLD_EXTEND;
+    if (call->version != 0 && !lease_call_owns(call, &call->timer))
+        lease_call_deny(call);
+    else if (lease_call_is_stale(call))
+        lease_call_answer(call, LEASE_NOT_FOUND);
+    else if (call->version == 0 || (extends && call->timer.closed))
+        lease_hold_answer_with_state(call, NULL);
+    else if (extends)
+        extend(call);
+    else
+        give_back(call);
+}
+
+/* ---- requests: each is checked, and the call gets a copy of what it borrows ---- */
+
+static bool adopt_command(struct lease_call *call, struct buf *error) {
+    struct arena *arena = &call->arena;
+    struct txn_command *command = ARENA_NEW_ARRAY(arena, struct txn_command, 1);
+    *command = call->request.command ? *call->request.command : (struct txn_command){0};
+    call->request.command = command;
+    command->reserved = false;
+    if (command->guard_count + command->op_count > 0 &&
+        txn_command_check(command, error) != STATUS_OK)
+        return false;
+    command->request_id = arena_copy(arena, command->request_id);
+    lease_command_grow(command, arena, 0);
+    for (uint32_t i = 0; i < command->guard_count; i++) {
+        struct txn_guard *guard = &command->guards[i];
+        guard->key = arena_copy(arena, guard->key);
+        guard->end = arena_copy(arena, guard->end);
+        guard->value = arena_copy(arena, guard->value);
+    }
+    for (uint32_t i = 0; i < command->op_count; i++) {
+        struct txn_op *op = &command->ops[i];
+        if (op->tracked && op->lease != 0) {
+            buf_printf(error, "a hold cannot put a key with a lease; use a separate write");
+            return false;
+        }
+        op->key = arena_copy(arena, op->key);
+        op->value = arena_copy(arena, op->value);
+    }
+    return true;
+}
+
+/* An insert is judged before all operations (confirm.c), so it cannot see another step. */
+static bool check_insert(const struct txn_command *steps, uint32_t insert, struct buf *error) {
+    for (uint32_t i = 0; i < steps->op_count; i++) {
+        if (i == insert || !slice_equal(steps->ops[i].key, steps->ops[insert].key)) continue;
+        buf_printf(error, "a step inserts key %s, so no other step may write it",
+                   log_bytes(steps->ops[i].key));
+        return false;
+    }
+    return true;
+}
+
+/* They are encoded before the call first waits, so their bytes stay borrowed. */
+static bool adopt_steps(struct lease_call *call, struct buf *error) {
+    const struct lease_request *request = &call->request;
+    size_t bytes = 0;
+    if (request->step_count == 0) return true;
+    for (uint32_t i = 0; i < request->step_count; i++)
+        bytes += request->steps[i].key.len + request->steps[i].value.len;
+    if (request->step_count > LEASE_HOLD_STEPS_MAX || bytes > LEASE_HOLD_STEP_BYTES_MAX) {
+        buf_printf(error,
+                   "the hold has %u steps with %zu bytes; the limits are %u and %u. Pass larger "
+                   "writes to the confirmation itself",
+                   request->step_count, bytes, LEASE_HOLD_STEPS_MAX, LEASE_HOLD_STEP_BYTES_MAX);
+        return false;
+    }
+    struct txn_command steps = {.op_count = request->step_count};
+    steps.ops = ARENA_NEW_ARRAY(&call->arena, struct txn_op, steps.op_count);
+    memcpy(steps.ops, request->steps, steps.op_count * sizeof(*steps.ops));
+    if (txn_command_check(&steps, error) != STATUS_OK) {
+        buf_printf(error, " (among the steps on confirmation)");
+        return false;
+    }
+    for (uint32_t i = 0; i < steps.op_count; i++) {
+        ASSERT(!steps.ops[i].tracked && !steps.ops[i].needs_key); /* no API offers them */
+        if (steps.ops[i].kind == TXN_OP_INSERT && !check_insert(&steps, i, error)) return false;
+    }
+    call->timer.step_count = steps.op_count;
+    call->timer.steps = steps.ops;
+    return true;
+}
+
+static bool adopt_amounts(struct lease_call *call, struct lease_amounts *amounts,
+                          struct buf *error) {
+    if (amounts->count == 0) return true;
+    if (amounts->count > LEASE_HOLD_ADDS_MAX || call->request.keep.count == 0) {
+        buf_printf(error, "a partial confirmation needs one amount to keep for each add of the "
+                          "reservation, and one for each add among its steps");
+        return false;
+    }
+    struct lease_amount *items = ARENA_NEW_ARRAY(&call->arena, struct lease_amount, amounts->count);
+    for (uint32_t i = 0; i < amounts->count; i++)
+        items[i] = (struct lease_amount){arena_copy(&call->arena, amounts->items[i].key),
+                                         amounts->items[i].delta};
+    amounts->items = items;
+    return true;
+}
+
+static bool adopt(struct lease_call *call, struct buf *error) {
+    struct lease_request *request = &call->request;
+    if (request->op == LEASE_HOLD_EXTEND &&
+        (request->ttl_ms < LEASE_TTL_MS_MIN || request->ttl_ms > LEASE_TTL_MS_MAX)) {
+        buf_printf(error, "a time to live must be from 1 to 9,000,000,000 seconds");
+        return false;
+    }
+    return adopt_command(call, error) && adopt_steps(call, error) &&
+           adopt_amounts(call, &request->keep, error) &&
+           adopt_amounts(call, &request->step_amounts, error) && lease_hold_adopt_key(call, error);
+}
+
+static enum router_code check_features(const struct lease_call *call, struct buf *error) {
+    const struct lease_request *request = &call->request;
+    bool needs_state = request->op == LEASE_HOLD_GET || request->op == LEASE_HOLD_EXTEND ||
+                       request->step_count > 0 || request->keep.count > 0;
+    return needs_state ? router_check_feature(call->env.router, FEATURE_HOLD_STATES, error)
+                       : ROUTER_OK;
+}
+
+void lease_hold_begin(struct lease_call *call) {
+    struct buf error = {0};
+    call->decide = decide;
+    enum router_code code = adopt(call, &error) ? check_features(call, &error) : ROUTER_INVALID;
+    if (code != ROUTER_OK)
+        lease_call_fail(call, code, slice_from_buf(&error));
+    else if (call->request.op == LEASE_HOLD_RESERVE)
+        reserve(call);
+    else if (call->request.op == LEASE_HOLD_CONFIRM)
+        lease_hold_confirm(call);
+    else if (call->request.op == LEASE_HOLD_GET)
+        lease_hold_get(call);
+    else
+        lease_call_read(call);
+    buf_done(&error);
+}

@@ -1,0 +1,79 @@
+/* Reservations and confirmations under an idempotency key. The key's record has a label, because a
+ * repeat may name another hold, or have another number of steps:
+ *
+ *   label  hold id u64 ‖ count of the user's guards u32 ‖ count of the user's operations u32 */
+#include "leases/holds.h"
+
+/* Stored in records. 0 is a write or a transaction. */
+enum { KIND_RESERVE = 1, KIND_CONFIRM = 2 };
+
+static void encode_amounts(struct buf *out, struct lease_amounts amounts) {
+    encode_varint(out, amounts.count);
+    for (uint32_t i = 0; i < amounts.count; i++) {
+        encode_bytes(out, amounts.items[i].key);
+        encode_zigzag(out, amounts.items[i].delta);
+    }
+}
+
+/* Of what was asked for, so without an id that was drawn or a timer that was read. Never 0. */
+static uint64_t fingerprint_of(const struct lease_call *call) {
+    const struct lease_request *request = &call->request;
+    const struct txn_command steps = {.op_count = call->timer.step_count, .ops = call->timer.steps};
+    struct buf asked = {0};
+    encode_u64(&asked, (uint64_t)request->id);
+    encode_u64(&asked, request->ttl_ms);
+    encode_u64(&asked, txn_command_fingerprint_of(request->command));
+    encode_u64(&asked, txn_command_fingerprint_of(&steps));
+    encode_amounts(&asked, request->keep);
+    encode_amounts(&asked, request->step_amounts);
+    uint64_t fingerprint = checksum64(slice_from_buf(&asked)) | 1;
+    buf_done(&asked);
+    return fingerprint;
+}
+
+bool lease_hold_adopt_key(struct lease_call *call, struct buf *error) {
+    const struct router_once *given = call->request.once;
+    const struct txn_command *command = call->request.command;
+    if (!given) return true;
+    if (router_once_check(given, command, error) != STATUS_OK) return false;
+    struct buf label = {0};
+    encode_u64(&label, (uint64_t)call->name.id);
+    encode_u32(&label, command->guard_count);
+    encode_u32(&label, command->op_count);
+    struct router_once *once = ARENA_NEW_ARRAY(&call->arena, struct router_once, 1);
+    *once = (struct router_once){.key = arena_copy(&call->arena, given->key),
+                                 .result = arena_copy(&call->arena, given->result),
+                                 .kind = call->request.op == LEASE_HOLD_RESERVE ? KIND_RESERVE
+                                                                                : KIND_CONFIRM,
+                                 .steps = fingerprint_of(call),
+                                 .label = arena_copy(&call->arena, slice_from_buf(&label))};
+    call->request.once = once;
+    buf_done(&label);
+    return true;
+}
+
+/* The caller of a confirmation has named its hold, and must not take another's outcome for it. */
+static const struct txn_outcome reused = {.result = TXN_REFUSED_REQUEST_ID_REUSED};
+static const struct router_reply of_other_hold = {.code = ROUTER_OK, .outcome = &reused};
+
+/* From here on only the counts of the user's command are looked at, to place a refusal's index. */
+const struct router_reply *lease_hold_follow_key(struct lease_call *call,
+                                                 const struct router_reply *reply) {
+    if (!reply->once) return reply;
+    struct decoder label = decoder_make(reply->once->label);
+    struct txn_command *first = ARENA_NEW_ARRAY(&call->arena, struct txn_command, 1);
+    int64_t id = (int64_t)decode_u64(&label);
+    *first = (struct txn_command){.guard_count = decode_u32(&label)};
+    first->op_count = decode_u32(&label);
+    if (!decoder_finished(&label)) return NULL;
+    if (call->request.op != LEASE_HOLD_RESERVE && id != call->name.id) return &of_other_hold;
+    call->request.command = first;
+    if (reply->once->steps_differed) call->sent = (struct txn_command){0};
+    call->name.id = call->reply.lease.id = id;
+    call->timer_key = lease_row_key(&call->arena, LEASE_ROW_TIMER, call->name, SLICE_EMPTY);
+    call->marker_key = lease_row_key(&call->arena, LEASE_ROW_MARKER, call->name, SLICE_EMPTY);
+    call->reply.once =
+        (struct router_once_reply){.result = arena_copy(&call->arena, reply->once->result),
+                                   .steps_differed = reply->once->steps_differed};
+    return reply;
+}

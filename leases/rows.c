@@ -1,0 +1,229 @@
+#include "leases/rows.h"
+
+#include "base/assert.h"
+#include "storage/mvcc.h"
+#include "txn/reserved.h"
+
+#define TIMER_FORMAT 1U
+#define TIMER_FORMAT_STEPS 2U
+#define END_FORMAT 1U
+#define STRETCHES_FORMAT 1U
+#define NAME_BYTES 10U /* row, kind and id */
+
+struct slice lease_row_key(struct arena *arena, enum lease_row row, struct lease_name name,
+                           struct slice suffix) {
+    uint8_t bytes[TXN_RESERVED_NAME_BYTES_MAX + 1], *at = bytes; /* a bound has one more */
+    ASSERT_CMP(NAME_BYTES + suffix.len, <=, sizeof(bytes));
+    *at++ = (uint8_t)row;
+    *at++ = (uint8_t)name.kind;
+    for (int shift = 56; shift >= 0; shift -= 8)
+        *at++ = (uint8_t)((uint64_t)name.id >> shift);
+    if (suffix.len > 0) memcpy(at, suffix.data, suffix.len);
+    return txn_reserved_key(arena, slice_make(bytes, NAME_BYTES + suffix.len));
+}
+
+struct slice lease_row_end(struct arena *arena, enum lease_row row, struct lease_name name) {
+    struct buf bytes = {0};
+    /* There is an end, since the key has letters. */
+    (void)buf_assign_prefix_end(&bytes, lease_row_key(arena, row, name, SLICE_EMPTY));
+    struct slice end = arena_copy(arena, slice_from_buf(&bytes));
+    buf_done(&bytes);
+    return end;
+}
+
+bool lease_row_parse(struct slice key, struct lease_name *ret_name, struct slice *ret_suffix) {
+    if (!txn_key_is_reserved(key)) return false;
+    struct decoder in = decoder_make(txn_reserved_name(key));
+    (void)decode_u8(&in); /* the caller knows which rows it has asked for */
+    uint8_t kind = decode_u8(&in);
+    int64_t id = (int64_t)decode_u64_be(&in);
+    if (in.failed || (kind != LEASE_KIND_HOLD && kind != LEASE_KIND_LEASE)) return false;
+    *ret_name = (struct lease_name){(enum lease_kind)kind, id};
+    *ret_suffix = decode_fixed(&in, decoder_left(&in));
+    return true;
+}
+
+static struct slice keep_take(struct arena *arena, struct buf *bytes) {
+    struct slice kept = arena_copy(arena, slice_from_buf(bytes));
+    buf_done(bytes);
+    return kept;
+}
+
+/* ---- timers ---- */
+
+static void encode_op(struct buf *out, enum txn_op_kind kind, const struct txn_op *op) {
+    encode_bytes(out, op->key);
+    if (kind == TXN_OP_PUT || kind == TXN_OP_INSERT) encode_bytes(out, op->value);
+    if (kind != TXN_OP_ADD) return;
+    encode_zigzag(out, op->delta);
+    encode_zigzag(out, op->minimum);
+    encode_zigzag(out, op->maximum);
+}
+
+static struct txn_op decode_op(struct decoder *in, enum txn_op_kind kind) {
+    struct txn_op op = {.kind = kind, .key = decode_bytes(in)};
+    if (kind == TXN_OP_PUT || kind == TXN_OP_INSERT) op.value = decode_bytes(in);
+    if (kind != TXN_OP_ADD) return op;
+    op.delta = decode_zigzag(in);
+    op.minimum = decode_zigzag(in);
+    op.maximum = decode_zigzag(in);
+    return op;
+}
+
+struct slice lease_timer_encode(struct arena *arena, const struct lease_timer *timer) {
+    struct buf out = {0};
+    encode_u8(&out, timer->step_count > 0 ? TIMER_FORMAT_STEPS : TIMER_FORMAT);
+    encode_u8(&out, timer->closed);
+    encode_u8(&out, (uint8_t)timer->refusal);
+    encode_varint(&out, timer->ttl_ms);
+    encode_bytes(&out, timer->owner);
+    encode_varint(&out, timer->add_count);
+    for (uint32_t i = 0; i < timer->add_count; i++)
+        encode_op(&out, TXN_OP_ADD, &timer->adds[i]);
+    if (timer->step_count > 0) encode_varint(&out, timer->step_count);
+    for (uint32_t i = 0; i < timer->step_count; i++) {
+        encode_u8(&out, (uint8_t)timer->steps[i].kind);
+        encode_op(&out, timer->steps[i].kind, &timer->steps[i]);
+    }
+    return keep_take(arena, &out);
+}
+
+static bool decode_steps(struct decoder *in, struct arena *arena, struct lease_timer *timer) {
+    uint64_t count = decode_varint(in);
+    if (count == 0 || count > LEASE_HOLD_STEPS_MAX) return false;
+    timer->step_count = (uint32_t)count;
+    timer->steps = ARENA_NEW_ARRAY(arena, struct txn_op, count);
+    for (uint32_t i = 0; i < timer->step_count; i++) {
+        uint8_t kind = decode_u8(in);
+        if (kind < TXN_OP_PUT || kind > TXN_OP_ADD) return false;
+        timer->steps[i] = decode_op(in, (enum txn_op_kind)kind);
+    }
+    return true;
+}
+
+bool lease_timer_decode(struct slice bytes, struct arena *arena, struct lease_timer *ret_timer) {
+    struct decoder in = decoder_make(bytes);
+    uint8_t format = decode_u8(&in);
+    if (format != TIMER_FORMAT && format != TIMER_FORMAT_STEPS) return false;
+    uint8_t closed = decode_u8(&in);
+    uint8_t refusal = decode_u8(&in);
+    if (closed > 1 || refusal > TXN_REFUSED_TOO_OLD) return false;
+    struct lease_timer timer = {.closed = closed, .refusal = (enum txn_result)refusal};
+    timer.ttl_ms = decode_varint(&in);
+    timer.owner = decode_bytes(&in);
+    uint64_t count = decode_varint(&in);
+    if (timer.ttl_ms > LEASE_TTL_MS_MAX || count > LEASE_HOLD_ADDS_MAX) return false;
+    timer.add_count = (uint32_t)count;
+    timer.adds = ARENA_NEW_ARRAY(arena, struct txn_op, count);
+    for (uint32_t i = 0; i < timer.add_count; i++)
+        timer.adds[i] = decode_op(&in, TXN_OP_ADD);
+    if (format == TIMER_FORMAT_STEPS && !decode_steps(&in, arena, &timer)) return false;
+    if (!decoder_finished(&in)) return false;
+    *ret_timer = timer;
+    return true;
+}
+
+uint64_t lease_timer_left_ms(const struct lease_timer *timer, uint64_t version, uint64_t now_ts) {
+    uint64_t age_ms = now_ts > version ? (now_ts - version) >> MVCC_TS_COUNTER_BITS : 0;
+    return timer->closed || age_ms >= timer->ttl_ms ? 0 : timer->ttl_ms - age_ms;
+}
+
+/* ---- the other rows of a hold ---- */
+
+static struct slice hold_key(struct arena *arena, enum lease_row row, int64_t id) {
+    return lease_row_key(arena, row, (struct lease_name){LEASE_KIND_HOLD, id}, SLICE_EMPTY);
+}
+
+struct slice lease_hold_marker_key(struct arena *arena, int64_t id,
+                                   const struct lease_timer *timer) {
+    return lease_row_key(arena, LEASE_ROW_MARKER, (struct lease_name){LEASE_KIND_HOLD, id},
+                         timer->step_count > 0 ? SLICE_LITERAL("s") : SLICE_EMPTY);
+}
+
+struct slice lease_hold_marker_value(struct arena *arena, const struct lease_timer *timer) {
+    if (timer->step_count == 0) return timer->owner;
+    struct lease_timer timeless = *timer;
+    timeless.ttl_ms = 0;
+    struct buf out = {0};
+    encode_u64_be(&out, checksum64(lease_timer_encode(arena, &timeless)));
+    return keep_take(arena, &out);
+}
+
+static void add_op(struct txn_command *command, enum txn_op_kind kind, struct slice key,
+                   struct slice value) {
+    command->ops[command->op_count++] = (struct txn_op){.kind = kind, .key = key, .value = value};
+}
+
+void lease_hold_add_end(struct txn_command *command, struct arena *arena, int64_t id,
+                        const struct lease_timer *timer, enum lease_hold_state state) {
+    const struct lease_hold_end end = {state, timer->owner};
+    add_op(command, TXN_OP_DELETE, hold_key(arena, LEASE_ROW_TIMER, id), SLICE_EMPTY);
+    add_op(command, TXN_OP_DELETE, lease_hold_marker_key(arena, id, timer), SLICE_EMPTY);
+    add_op(command, TXN_OP_PUT, hold_key(arena, LEASE_ROW_END, id),
+           lease_hold_end_encode(arena, &end));
+}
+
+void lease_hold_add_refusal(struct txn_command *command, struct arena *arena, int64_t id,
+                            const struct lease_timer *timer, enum txn_result refusal) {
+    struct lease_timer closed = *timer;
+    closed.closed = true;
+    closed.refusal = refusal;
+    add_op(command, TXN_OP_PUT, hold_key(arena, LEASE_ROW_TIMER, id),
+           lease_timer_encode(arena, &closed));
+    add_op(command, TXN_OP_DELETE, lease_hold_marker_key(arena, id, timer), SLICE_EMPTY);
+}
+
+static bool is_end(unsigned state) {
+    return state >= LEASE_HOLD_CONFIRMED && state <= LEASE_HOLD_LAPSED;
+}
+
+struct slice lease_hold_end_encode(struct arena *arena, const struct lease_hold_end *end) {
+    ASSERT(is_end(end->state));
+    struct buf out = {0};
+    encode_u8(&out, END_FORMAT);
+    encode_u8(&out, (uint8_t)end->state);
+    encode_bytes(&out, end->owner);
+    return keep_take(arena, &out);
+}
+
+bool lease_hold_end_decode(struct slice bytes, struct lease_hold_end *ret_end) {
+    struct decoder in = decoder_make(bytes);
+    uint8_t format = decode_u8(&in);
+    uint8_t state = decode_u8(&in);
+    struct slice owner = decode_bytes(&in);
+    if (format != END_FORMAT || !is_end(state) || !decoder_finished(&in)) return false;
+    *ret_end = (struct lease_hold_end){(enum lease_hold_state)state, owner};
+    return true;
+}
+
+/* ---- stretches ---- */
+
+struct slice lease_stretches_key(struct arena *arena, struct slice start, struct slice end) {
+    struct buf out = {0};
+    encode_bytes(&out, start);
+    encode_bytes(&out, end);
+    uint64_t checksum = checksum64(slice_from_buf(&out));
+    buf_assign(&out, txn_reserved_prefix());
+    encode_u8(&out, LEASE_ROW_STRETCHES);
+    encode_u64_be(&out, checksum);
+    return keep_take(arena, &out);
+}
+
+struct slice lease_stretches_encode(struct arena *arena, const struct lease_stretches *stretches) {
+    struct buf out = {0};
+    encode_u8(&out, STRETCHES_FORMAT);
+    for (uint32_t i = 0; i < stretches->count; i++)
+        encode_u64_be(&out, stretches->ts[i]);
+    return keep_take(arena, &out);
+}
+
+bool lease_stretches_decode(struct slice bytes, struct lease_stretches *ret_stretches) {
+    struct decoder in = decoder_make(bytes);
+    struct lease_stretches stretches = {0};
+    if (decode_u8(&in) != STRETCHES_FORMAT) return false;
+    while (!in.failed && decoder_left(&in) > 0 && stretches.count < LEASE_STRETCHES_MAX)
+        stretches.ts[stretches.count++] = decode_u64_be(&in);
+    if (!decoder_finished(&in)) return false;
+    *ret_stretches = stretches;
+    return true;
+}

@@ -1,0 +1,101 @@
+/* The reserved rows of leases and holds. A kind is 'l' or 'h'; an id has 8 bytes, big-endian.
+ *
+ *   row         name                    value
+ *   timer       't' ‖ kind ‖ id         below; its version is the time of the last renewal
+ *   marker      'o' ‖ kind ‖ id         the owner; present while the timer is not closed
+ *   marker      'o' ‖ 'h' ‖ id ‖ 's'    in its place, of a hold with steps: checksum u64
+ *   attachment  'a' ‖ 'l' ‖ id ‖ key    empty
+ *   end         'e' ‖ 'h' ‖ id          format u8 (1) ‖ enum lease_hold_state u8 ‖ owner (bytes)
+ *   stretches   'g' ‖ checksum u64      format u8 (1) ‖ (timestamp u64)*, the oldest first
+ *
+ *   timer  format u8 (1) ‖ closed u8 ‖ refusal u8 ‖ ttl_ms varint ‖ owner (varint length, bytes) ‖
+ *          count varint ‖ (key (likewise) ‖ delta ‖ minimum ‖ maximum, as signed varints)*
+ *
+ * The timer of a hold with steps has format 2, and goes on:
+ *
+ *          count varint (not 0) ‖ (enum txn_op_kind u8 ‖ key ‖ rest)*
+ *   rest   of a put or insert the value (bytes); of an add delta ‖ minimum ‖ maximum
+ *
+ * Routers of release 0.2.0 would skip the steps. They refuse that format, and the marker that
+ * guards their confirmations is absent. Steps, ends and stretches are written from cluster version
+ * 6 on. */
+#ifndef FLOTILLA_LEASES_ROWS_H
+#define FLOTILLA_LEASES_ROWS_H
+
+#include "leases/leases.h"
+
+enum lease_row {
+    LEASE_ROW_ATTACHMENT = 'a',
+    LEASE_ROW_END = 'e',
+    LEASE_ROW_STRETCHES = 'g',
+    LEASE_ROW_MARKER = 'o',
+    LEASE_ROW_TIMER = 't',
+};
+enum lease_kind { LEASE_KIND_HOLD = 'h', LEASE_KIND_LEASE = 'l' };
+
+struct lease_name {
+    enum lease_kind kind;
+    int64_t id;
+};
+
+struct lease_timer {
+    bool closed; /* a lease whose keys are being deleted, or a hold with a refusal */
+    enum txn_result refusal;
+    uint64_t ttl_ms;
+    struct slice owner;
+    uint32_t add_count; /* a hold's give-back */
+    struct txn_op *adds;
+    uint32_t step_count; /* what its confirmation does */
+    struct txn_op *steps;
+};
+
+struct lease_hold_end {
+    enum lease_hold_state state; /* CONFIRMED, RELEASED or LAPSED */
+    struct slice owner;
+};
+
+struct slice lease_row_key(struct arena *arena, enum lease_row row, struct lease_name name,
+                           struct slice suffix);
+/* The least key behind all such rows of that name. */
+struct slice lease_row_end(struct arena *arena, enum lease_row row, struct lease_name name);
+bool lease_row_parse(struct slice key, struct lease_name *ret_name, struct slice *ret_suffix);
+
+struct slice lease_timer_encode(struct arena *arena, const struct lease_timer *timer);
+/* The result borrows from `bytes`. */
+bool lease_timer_decode(struct slice bytes, struct arena *arena, struct lease_timer *ret_timer);
+/* By the oracle's clock, for a timer row of that version. */
+uint64_t lease_timer_left_ms(const struct lease_timer *timer, uint64_t version, uint64_t now_ts);
+
+/* The marker of a hold with this timer. Its value does not depend on the time to live. */
+struct slice lease_hold_marker_key(struct arena *arena, int64_t id,
+                                   const struct lease_timer *timer);
+struct slice lease_hold_marker_value(struct arena *arena, const struct lease_timer *timer);
+
+#define LEASE_HOLD_END_OPS 3U
+/* Appends the operations that end a hold: they delete its timer, then its marker, and record the
+ * state. The command must have room for LEASE_HOLD_END_OPS more. The caller adds the guard. */
+void lease_hold_add_end(struct txn_command *command, struct arena *arena, int64_t id,
+                        const struct lease_timer *timer, enum lease_hold_state state);
+#define LEASE_HOLD_REFUSAL_OPS 2U
+/* Likewise for a give-back that was refused: they close the timer, and delete the marker. */
+void lease_hold_add_refusal(struct txn_command *command, struct arena *arena, int64_t id,
+                            const struct lease_timer *timer, enum txn_result refusal);
+struct slice lease_hold_end_encode(struct arena *arena, const struct lease_hold_end *end);
+/* The result borrows from `bytes`. */
+bool lease_hold_end_decode(struct slice bytes, struct lease_hold_end *ret_end);
+
+#define LEASE_STRETCH_MS 500U
+#define LEASE_STRETCHES_MAX 20U
+
+/* Times in which the timers of one range could be renewed (reaper/served.c). */
+struct lease_stretches {
+    uint32_t count;
+    uint64_t ts[LEASE_STRETCHES_MAX];
+};
+
+/* For the timers in [start, end). The key has a checksum of these bounds. */
+struct slice lease_stretches_key(struct arena *arena, struct slice start, struct slice end);
+struct slice lease_stretches_encode(struct arena *arena, const struct lease_stretches *stretches);
+bool lease_stretches_decode(struct slice bytes, struct lease_stretches *ret_stretches);
+
+#endif

@@ -1,0 +1,86 @@
+/* Large writes and fences (router/bulk.h). Both are transactions even within one range. */
+#include "router/bulk.h"
+
+#include "router/coordinator/transaction.h"
+#include "txn/locks/fence.h"
+
+static struct coordinator_client *take_over(struct router_coordinator *coordinator,
+                                            struct router_call *call) {
+    struct coordinator_client *client = coordinator_client(coordinator, call);
+    client->member.alone = true;
+    return client;
+}
+
+bool router_coordinator_begin_bulk(struct router_coordinator *coordinator,
+                                   struct router_call *call) {
+    const struct coordinator_client *client = coordinator_client_of(call);
+    if (!client || (!client->fence && client->large.cut_count == 0)) return false;
+    struct txn_command command;
+    enum status status = txn_command_decode(call->command, &call->router->scratch, &command);
+    ASSERT_CMP(status, ==, STATUS_OK); /* the router encoded it */
+    router_coordinator_begin(coordinator, call, &command);
+    return true;
+}
+
+/* ---- large writes ---- */
+
+/* The prewrites are the router's own requests, which may name reserved keys. */
+static enum status check_operations(const struct txn_command *whole, struct buf *error) {
+    enum status status = STATUS_OK;
+    for (uint32_t i = 0; status == STATUS_OK && i < whole->op_count; i++) {
+        const struct txn_command one = {
+            .reserved = whole->reserved, .op_count = 1, .ops = &whole->ops[i]};
+        ASSERT(one.ops->kind == TXN_OP_PUT || one.ops->kind == TXN_OP_DELETE);
+        status = txn_command_check(&one, error);
+    }
+    return status;
+}
+
+/* The call has the write's guards, and its first operation, which names the anchor. */
+void coordinator_submit_large(struct router_coordinator *coordinator,
+                              const struct router_request *request, router_done_fn *done,
+                              void *ctx) {
+    const struct txn_command *whole = request->command;
+    ASSERT(whole->op_count > 1 && whole->request_id.len > 0 && !txn_command_is_attempt(whole));
+    struct buf error = {0};
+    if (check_operations(whole, &error) != STATUS_OK) {
+        done(ctx, &(struct router_reply){.code = ROUTER_INVALID, .text = slice_from_buf(&error)});
+        buf_done(&error);
+        return;
+    }
+    struct txn_command head = *whole;
+    struct router_request shortened = *request;
+    head.op_count = 1;
+    shortened.command = &head;
+    struct router_call *call =
+        router_call_start(coordinator->router, &shortened, CALL_CLIENT, 0, done, ctx);
+    if (!call) return;
+    take_over(coordinator, call)->large =
+        (struct coordinator_large){.ops = whole->ops,
+                                   .op_count = whole->op_count,
+                                   .cuts = request->keys,
+                                   .cut_count = request->key_count};
+}
+
+/* ---- fences ---- */
+
+static void on_fence_down(void *ctx, const struct router_reply *reply) {
+    struct router_fence *fence = ctx;
+    const struct router_fence was = *fence;
+    *fence = (struct router_fence){0};
+    if (was.standing)
+        coordinator_give_up(was.standing);
+    else if (was.settled)
+        was.settled(was.ctx);
+}
+
+void router_coordinator_submit_fence(struct router_coordinator *coordinator,
+                                     const struct router_request *request,
+                                     struct router_fence *fence) {
+    struct router_call *call =
+        router_call_start(coordinator->router, request, CALL_CLIENT, 0, on_fence_down, fence);
+    if (!call) return;
+    call->age = TXN_FENCE_AGE;
+    fence->call = call;
+    take_over(coordinator, call)->fence = fence;
+}

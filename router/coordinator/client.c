@@ -1,0 +1,149 @@
+/* The client's side of a write that the coordinator has taken over: what lasts from one attempt to
+ * the next, and what the client hears. The core keeps the call and its deadline. */
+#include <inttypes.h>
+
+#include "router/coordinator/group.h"
+#include "router/metrics.h"
+
+static void on_end(void *ctx, const struct router_reply *reply) {
+    struct coordinator_client *client = ctx;
+    if (client->transaction) coordinator_client_detach(client->transaction);
+    coordinator_member_leave(client);
+    router_admission_leave(&client->applicant);
+    coordinator_client_stop_waiting(client);
+    client->done(client->ctx, reply);
+}
+
+struct coordinator_client *coordinator_client_of(const struct router_call *call) {
+    return call->done == on_end ? call->ctx : NULL;
+}
+
+struct coordinator_client *coordinator_client(struct router_coordinator *coordinator,
+                                              struct router_call *call) {
+    if (coordinator_client_of(call)) return coordinator_client_of(call);
+    struct coordinator_client *client = arena_alloc(&call->arena, sizeof(*client));
+    *client = (struct coordinator_client){.coordinator = coordinator,
+                                          .call = call,
+                                          .done = call->done,
+                                          .ctx = call->ctx,
+                                          .applicant.call = call};
+    call->done = on_end;
+    call->ctx = client;
+    return client;
+}
+
+/* ---- contended keys ---- */
+
+void router_coordinator_on_attempt(const struct router_call *call) {
+    struct coordinator_client *client = coordinator_client_of(call);
+    if (client && client->key_wait.claims) router_key_wait_note_attempt(&client->key_wait);
+}
+
+/* Others wait for the write, so its back-off ends. One of a single range pauses only briefly. */
+void coordinator_client_wake(struct router_key_wait *wait) {
+    struct router_part *part =
+        router_call_part(CONTAINER_OF(wait, struct coordinator_client, key_wait)->call);
+    if (wait->claims && part->fits) return;
+    if (wait->claims) part->pauses = 0;
+    if (part->state == PART_PAUSED) router_part_pause(part, 0);
+}
+
+void coordinator_client_claim_keys(struct coordinator_client *client) {
+    const struct router_call *call = client->call;
+    const struct router_refused_write write = {.command = call->command,
+                                               .age = call->age,
+                                               .begun_us = call->begun_us,
+                                               .one_range = router_call_part(call)->fits};
+    router_key_wait_claim(&client->coordinator->key_waits, &client->key_wait, &write);
+}
+
+void coordinator_client_stop_waiting(struct coordinator_client *client) {
+    router_key_wait_leave(&client->coordinator->key_waits, &client->key_wait);
+    if (client->key_wait.claims) router_key_wait_drop_claims(&client->key_wait);
+}
+
+/* ---- the end of an attempt ---- */
+
+void coordinator_client_prewritten(const struct participant *participant,
+                                   const struct router_call *prewrite,
+                                   const struct router_reply *reply) {
+    const struct router_transaction *transaction = participant->transaction;
+    struct router_coordinator *coordinator = transaction->coordinator;
+    if (reply->code == ROUTER_OK) {
+        router_admission_hear(&coordinator->admission, prewrite, reply->outcome->result);
+        coordinator->lanes.queue_us =
+            router_admission_queue_us(&coordinator->admission, prewrite->last_node_id);
+    }
+    if (transaction->client)
+        router_admission_return(&transaction->client->applicant, prewrite->last_range_id);
+    for (uint32_t i = 0; i < participant->share_count; i++) {
+        struct coordinator_client *client =
+            transaction->group->clients[participant->shares[i].member];
+        if (client) router_admission_return(&client->applicant, prewrite->last_range_id);
+    }
+}
+
+void coordinator_client_detach(struct router_transaction *transaction) {
+    coordinator_heartbeat_stop(transaction);
+    if (transaction->group) coordinator_group_detach(transaction);
+    if (!transaction->client) return;
+    coordinator_member_leave(transaction->client);
+    router_admission_leave(&transaction->client->applicant);
+    transaction->client->transaction = NULL;
+    transaction->client = NULL;
+}
+
+/* The write is over: the next in line may go. Returns the call, for the caller to end. */
+static struct router_call *dismiss(struct coordinator_client *client) {
+    coordinator_client_detach(client->transaction);
+    router_key_wait_leave(&client->coordinator->key_waits, &client->key_wait);
+    return client->call;
+}
+
+void coordinator_client_answer(struct router_transaction *transaction) {
+    struct coordinator_client *client = transaction->client;
+    if (transaction->group) coordinator_group_answer(transaction);
+    if (!client) return;
+    if (transaction->outcome)
+        router_call_answer(dismiss(client), transaction->outcome);
+    else if (transaction->commit_ts > 0 && !client->call->has_request_id)
+        router_call_abandon(dismiss(client),
+                            SLICE_LITERAL("the write was done, and its results were lost"));
+}
+
+/* The write fails if a stalled range is still silent. A withdrawn question is no reason to. */
+static void blame_stalled_range(struct router_transaction *transaction) {
+    const struct participant *stalled = NULL;
+    for (uint32_t i = 0; i < transaction->participant_count && !stalled; i++)
+        if (transaction->participants[i].stalled) stalled = &transaction->participants[i];
+    if (!stalled) transaction->failed = ROUTER_OK;
+    if (!stalled || transaction->failed != ROUTER_OK) return;
+    const struct route *route = coordinator_route(stalled);
+    transaction->failed = ROUTER_UNAVAILABLE;
+    if (route)
+        buf_printf(&transaction->why, "range %" PRIu64, route->descriptor.range_id);
+    else
+        buf_printf(&transaction->why, "a range");
+    buf_printf(&transaction->why, " does not answer (see `flotilla admin status`)");
+}
+
+/* After a commit whose results were lost, the next attempt finds them in the request's record. */
+void coordinator_client_give_back(struct router_transaction *transaction) {
+    struct coordinator_client *client = transaction->client;
+    if (transaction->group) coordinator_group_give_back(transaction);
+    if (!client) return;
+    struct router_part *part = router_call_part(client->call);
+    part->uncertain = client->was_uncertain || transaction->commit_ts > 0;
+    if (transaction->state == COORDINATOR_AWAITING_RANGE) blame_stalled_range(transaction);
+    if (transaction->failed != ROUTER_OK && !part->uncertain) {
+        /* The first prewrite to run out of time may have been one at a healthy range. */
+        if (transaction->failed == ROUTER_TIMEOUT || transaction->failed == ROUTER_UNAVAILABLE)
+            (void)coordinator_blame(client->call, &transaction->why); /* else the text stays */
+        client->call->retry_after_us = ROUTER_RETRY_AFTER_US;
+        router_call_fail(dismiss(client), transaction->failed, slice_from_buf(&transaction->why));
+        return;
+    }
+    coordinator_client_detach(transaction);
+    metric_add(&metric_router_transactions_retried_total, 1);
+    router_part_back_off(part);
+}

@@ -1,0 +1,242 @@
+/* Where work enters the coordinator: requests, writes that span ranges, and locks in the way. */
+#include "router/coordinator/coordinator.h"
+
+#include "router/bulk.h"
+#include "router/coordinator/group.h"
+#include "router/metrics.h"
+#include "storage/mvcc.h"
+#include "txn/expiry.h"
+#include "txn/locks/fence.h"
+
+/* A queued write is woken when its turn has come; it looks by itself only so often. */
+#define LOOK_AGAIN_US 1000000u
+
+static void port_submit(void *ctx, const struct router_request *request, router_done_fn *done,
+                        void *done_ctx) {
+    router_coordinator_submit(ctx, request, done, done_ctx);
+}
+
+static uint64_t port_now_us(void *ctx) {
+    return ((const struct router_coordinator *)ctx)->router->now_us;
+}
+
+struct router_coordinator *router_coordinator_new(struct router *router) {
+    struct router_coordinator *coordinator = MEMORY_NEW(struct router_coordinator);
+    coordinator->router = router;
+    router->blame = coordinator_blame;
+    coordinator->admission.router = router;
+    coordinator->key_waits =
+        (struct router_key_waits){.port = {coordinator, port_submit, port_now_us},
+                                  .prng = &router->prng,
+                                  .wake = coordinator_client_wake};
+    coordinator->stall_us = ROUTER_STALL_ATTEMPT_TIMEOUTS * router->config.attempt_timeout_us;
+    coordinator->linger_alarm.fire = coordinator_linger_alarm;
+    list_init(&coordinator->lingering);
+    coordinator->handed_over_alarm.fire = coordinator_handed_over_alarm;
+    list_init(&coordinator->handed_over);
+    coordinator->shortcuts.port = coordinator->key_waits.port;
+    router_lanes_init(&coordinator->lanes, router, &coordinator->key_waits.table);
+    return coordinator;
+}
+
+void router_coordinator_free(struct router_coordinator *coordinator) {
+    ASSERT(router_coordinator_idle(coordinator));
+    bytesmap_done(&coordinator->transactions);
+    idmap_done(&coordinator->heartbeats);
+    bytesmap_done(&coordinator->shortcuts.reads);
+    txn_wait_table_done(&coordinator->key_waits.table);
+    router_admission_done(&coordinator->admission);
+    router_lanes_done(&coordinator->lanes);
+    memory_free(coordinator);
+}
+
+void router_coordinator_stop_handing_over(struct router_coordinator *coordinator) {
+    coordinator->hands_over_from_us = UINT64_MAX;
+}
+
+bool router_coordinator_idle(const struct router_coordinator *coordinator) {
+    return coordinator->transactions.count == 0 && coordinator->key_waits.table.queues.count == 0 &&
+           coordinator->lanes.waiting == 0;
+}
+
+/* Then the clean-up that lingers travels with its group. */
+static bool may_wait_in_lane(const struct router_coordinator *coordinator,
+                             const struct router_request *request) {
+    return request->op == ROUTER_WRITE &&
+           router_lanes_may_take(&coordinator->lanes, request->command);
+}
+
+void router_coordinator_submit(struct router_coordinator *coordinator,
+                               const struct router_request *request, router_done_fn *done,
+                               void *ctx) {
+    if (router_request_has_cuts(request)) {
+        coordinator_submit_large(coordinator, request, done, ctx);
+        return;
+    }
+    const struct txn_part *header = request->op == ROUTER_WRITE ? request->command->part : NULL;
+    if (coordinator->transactions.count > 0 && request->op != ROUTER_WRITE)
+        coordinator_linger_suspend(coordinator);
+    else if (coordinator->transactions.count > 0 && !header &&
+             !may_wait_in_lane(coordinator, request))
+        router_coordinator_drain(coordinator);
+    const struct router_callback callback = router_shortcuts_attach(
+        &coordinator->shortcuts, request, (struct router_callback){done, ctx});
+    router_call_start(coordinator->router, request,
+                      header ? coordinator_service(header->phase) : CALL_CLIENT, 0, callback.done,
+                      callback.ctx);
+}
+
+static void refuse_too_many_pieces(struct router_call *call) {
+    struct buf text = {0};
+    buf_printf(&text,
+               "the write has more than %u guards and operations, as an interval counts once "
+               "for each range that it lies in; guard fewer or shorter intervals",
+               TXN_COMMAND_PARTS_MAX);
+    if (router_call_part(call)->uncertain)
+        router_call_abandon(call, slice_from_buf(&text));
+    else
+        router_call_fail(call, ROUTER_INVALID, slice_from_buf(&text));
+    buf_done(&text);
+}
+
+/* It is dated (txn/expiry.h) once the coordinator can estimate the oracle's time. */
+static struct txn_id draw_id(const struct router_coordinator *coordinator) {
+    struct prng *prng = &coordinator->router->prng;
+    struct txn_id id;
+    const uint64_t words[2] = {prng_next(prng), prng_next(prng)};
+    _Static_assert(sizeof(words) == sizeof(id.bytes), "an id is two random words");
+    memcpy(id.bytes, words, sizeof(words));
+    uint64_t since_ms = (coordinator->router->now_us - coordinator->heard_us) / 1000;
+    if (coordinator->heard_ts > 0)
+        txn_id_date(&id, coordinator->heard_ts + (since_ms << MVCC_TS_COUNTER_BITS));
+    return id;
+}
+
+static void begin_transaction(struct coordinator_client *client) {
+    struct router_call *call = client->call;
+    struct router_part *part = router_call_part(call);
+    struct txn_id id = draw_id(client->coordinator);
+    if (client->fence) txn_id_make_fence(&id);
+    struct router_transaction *transaction =
+        coordinator_new(client->coordinator, &id, COORDINATOR_OWNER);
+    if (!coordinator_cut(transaction, call->command, &client->large, &call->missing)) {
+        call->missing = arena_copy(&call->arena, call->missing);
+        coordinator_member_leave(client);
+        router_admission_leave(&client->applicant);
+        coordinator_end(transaction);
+        router_part_await_map(part);
+        return;
+    }
+    metric_add(&metric_router_transactions_total, 1);
+    transaction->age = call->age;
+    if (call->user.len > 0) transaction->user = arena_copy(&transaction->arena, call->user);
+    transaction->client = client;
+    transaction->hands_over =
+        call->holds_claims && call->router->now_us >= client->coordinator->hands_over_from_us;
+    client->transaction = transaction;
+    client->was_uncertain = part->uncertain;
+    part->state = PART_HELD;
+    part->uncertain = true; /* should its deadline pass meanwhile */
+    coordinator_heartbeat_start(transaction);
+    bool stalled = coordinator_watch_for_stalls(transaction);
+    coordinator_prewrite(transaction, stalled ? COORDINATOR_GIVING_UP : COORDINATOR_PREWRITING);
+}
+
+bool router_coordinator_begin_group(struct router_coordinator *coordinator) {
+    if (list_empty(&coordinator->lanes.due)) return false;
+    router_coordinator_drain(coordinator); /* it brings back the members that were left out */
+    struct router_lane *lane = router_lanes_depart(&coordinator->lanes);
+    if (!lane) return true;
+    const struct txn_id id = draw_id(coordinator);
+    struct router_transaction *transaction = coordinator_new(coordinator, &id, COORDINATOR_OWNER);
+    if (!coordinator_group_cut(transaction, lane)) {
+        coordinator_end(transaction);
+        return true;
+    }
+    metric_add(&metric_router_groups_total, 1);
+    metric_add(&metric_router_group_members_total, transaction->group->members);
+    metric_add(&metric_router_transactions_total, transaction->group->members);
+    coordinator_heartbeat_start(transaction);
+    bool stalled = coordinator_watch_for_stalls(transaction);
+    ASSERT(!stalled); /* such a range gets no members */
+    coordinator_prewrite(transaction, COORDINATOR_PREWRITING);
+    return true;
+}
+
+/* Not one that has claims, or whose earlier attempt may be open. One that has taken turns at a key
+ * makes way for the next, so a queue of lone writes turns into a group. */
+static bool waits_in_lane(struct coordinator_client *client, const struct txn_command *command) {
+    struct router_coordinator *coordinator = client->coordinator;
+    bool skips = client->member.skips_lane;
+    client->member.skips_lane = false;
+    if (skips || client->member.alone || client->key_wait.claims ||
+        router_call_part(client->call)->uncertain ||
+        !router_lane_enter(&coordinator->lanes, &client->member.place, client->call, command))
+        return false;
+    router_key_wait_leave(&coordinator->key_waits, &client->key_wait);
+    return true;
+}
+
+bool router_coordinator_hold(struct router_coordinator *coordinator, struct router_call *call) {
+    struct router_lane *lane = router_lanes_find_departing(&coordinator->lanes, call);
+    if (!lane) return false;
+    struct coordinator_member *member = &coordinator_client(coordinator, call)->member;
+    if (member->alone || member->skips_lane) return false;
+    router_lane_ride(lane, &member->place);
+    router_call_part(call)->state = PART_HELD;
+    return true;
+}
+
+static void await_turn(struct coordinator_client *client) {
+    coordinator_member_leave(client);
+    router_admission_leave(&client->applicant);
+    router_part_pause(router_call_part(client->call), LOOK_AGAIN_US);
+}
+
+static void begin_attempt(struct coordinator_client *client, const struct txn_command *command) {
+    if (waits_in_lane(client, command))
+        router_call_part(client->call)->state = PART_HELD;
+    else if (router_key_wait_take_turn(&client->coordinator->key_waits, &client->key_wait,
+                                       client->call->age, command))
+        begin_transaction(client);
+    else
+        await_turn(client);
+}
+
+void router_coordinator_begin(struct router_coordinator *coordinator, struct router_call *call,
+                              const struct txn_command *command) {
+    struct coordinator_client *client = coordinator_client(coordinator, call);
+    struct router_part *part = router_call_part(call);
+    if (!router_intervals_fit(&coordinator->router->cache, command))
+        refuse_too_many_pieces(call);
+    else if (part->uncertain && !call->has_request_id)
+        router_part_abandon(part, "the range was split while it was written to");
+    else if (router_admission_enter(&coordinator->admission, &client->applicant, command,
+                                    txn_waiter_holds(&client->key_wait.waiter)))
+        begin_attempt(client, command);
+}
+
+/* The leader has waited for a while. Behind the lock that was met it may name all that are old
+ * (range_lock_refuse), which are resolved side by side. */
+void router_coordinator_on_locked(struct router_coordinator *coordinator, struct router_part *part,
+                                  struct slice detail) {
+    struct router_call *call = part->call;
+    struct txn_lock lock;
+    coordinator_linger_suspend(coordinator);
+    /* A lock for update expires by itself: there is nothing to recover, and no age to compare. */
+    if (txn_lock_decode(detail, &lock) == STATUS_OK && lock.ts == 0) detail = SLICE_EMPTY;
+    if (call->service != CALL_CLIENT) {
+        router_call_answer(call, &(struct txn_outcome){.result = TXN_LOCKED, .detail = detail});
+    } else {
+        if (detail.len == 0 && call->op == ROUTER_WRITE)
+            coordinator_client_claim_keys(coordinator_client(coordinator, call));
+        bool has_holder = txn_lock_decode(detail, &lock) == STATUS_OK;
+        if (has_holder) coordinator_note_holder(call, &lock);
+        if (++part->locks_met >= ROUTER_LOCKS_MET_MAX && has_holder)
+            coordinator_recover(coordinator, &lock);
+        router_part_pause_for_lock(part);
+    }
+    struct decoder in = decoder_make(detail);
+    if (txn_lock_decode_next(&in, &lock) == STATUS_OK)
+        router_coordinator_resolve(coordinator, decode_fixed(&in, decoder_left(&in)));
+}

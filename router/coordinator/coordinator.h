@@ -1,0 +1,49 @@
+/* The coordinator of two-phase commit. It takes over a client's write that spans ranges, and
+ * recovers transactions whose locks are in the way. It sends its commands through the routing core,
+ * and hears of their ends as any client does. Threads: the router's, inside an entry point. */
+#ifndef FLOTILLA_ROUTER_COORDINATOR_COORDINATOR_H
+#define FLOTILLA_ROUTER_COORDINATOR_COORDINATOR_H
+
+#include "router/core/core.h"
+
+struct router_fence;
+
+struct router_coordinator *router_coordinator_new(struct router *router);
+void router_coordinator_free(struct router_coordinator *coordinator); /* it is idle */
+/* No transaction is under way, and no write waits for its turn. */
+bool router_coordinator_idle(const struct router_coordinator *coordinator);
+/* Sends the clean-up that lingers. */
+void router_coordinator_drain(struct router_coordinator *coordinator);
+/* For a router whose owner waits for the clean-up: leaders would let that of a hand-over linger. */
+void router_coordinator_stop_handing_over(struct router_coordinator *coordinator);
+
+/* Hands any request to the core, together with the clean-up that should travel with it. */
+void router_coordinator_submit(struct router_coordinator *coordinator,
+                               const struct router_request *request, router_done_fn *done,
+                               void *ctx);
+/* As router_fence_raise, with the intervals as the command of a WRITE. */
+void router_coordinator_submit_fence(struct router_coordinator *coordinator,
+                                     const struct router_request *request,
+                                     struct router_fence *fence);
+/* As router_coordinator_begin, for a large write or a fence. False: the call is neither. */
+bool router_coordinator_begin_bulk(struct router_coordinator *coordinator,
+                                   struct router_call *call);
+/* Before each attempt of a write, whether it spans ranges or not. */
+void router_coordinator_on_attempt(const struct router_call *call);
+/* Begins a transaction for a client's write, `command`, that does not fit its range. The write may
+ * have to wait for admission, for its turn or for the range map first; then it becomes ready again.
+ */
+void router_coordinator_begin(struct router_coordinator *coordinator, struct router_call *call,
+                              const struct txn_command *command);
+/* True: a client's write that fits its range waits for a group that is about to leave, to share its
+ * log entry. It stays a command of its own, and becomes ready again. */
+bool router_coordinator_hold(struct router_coordinator *coordinator, struct router_call *call);
+/* Before frames are sent. False: no lane has writes that are due. */
+bool router_coordinator_begin_group(struct router_coordinator *coordinator);
+/* A leader has refused the part for the locks in `detail`. The part pauses, or its call ends. */
+void router_coordinator_on_locked(struct router_coordinator *coordinator, struct router_part *part,
+                                  struct slice detail);
+/* As router_resolve_locks. */
+void router_coordinator_resolve(struct router_coordinator *coordinator, struct slice locks);
+
+#endif

@@ -1,0 +1,202 @@
+/* What becomes of the members of a group. */
+#include "router/coordinator/group.h"
+
+#include "router/metrics.h"
+
+static void leave_group(struct coordinator_client *client) {
+    struct router_transaction *transaction = client->member.of;
+    if (!transaction) return;
+    client->member.of = NULL;
+    transaction->group->clients[client->member.index] = NULL;
+    if (--transaction->group->client_count == 0) coordinator_heartbeat_stop(transaction);
+}
+
+void coordinator_member_leave(struct coordinator_client *client) {
+    leave_group(client);
+    router_lane_leave(&client->member.place);
+}
+
+void coordinator_member_go_alone(struct coordinator_client *client) {
+    coordinator_member_leave(client);
+    client->member.skips_lane = true;
+    router_part_pause(router_call_part(client->call), 0);
+}
+
+/* ---- questions ---- */
+
+void coordinator_group_fill(const struct participant *participant, struct txn_part *header) {
+    struct router_transaction *transaction = participant->transaction;
+    if (header->commit_ts > 0) header->decision = transaction->group->decision;
+    if (header->phase != TXN_PREWRITE) return;
+    struct buf shares = {0};
+    for (uint32_t i = 0; i < participant->share_count; i++)
+        txn_share_encode(&shares, &participant->shares[i]);
+    header->members = (uint8_t)transaction->group->members;
+    header->patience = participant->patience;
+    header->shares = arena_copy(&transaction->arena, slice_from_buf(&shares));
+    buf_done(&shares);
+}
+
+bool coordinator_group_waits_for(const struct participant *participant, struct slice key) {
+    const struct txn_command *command = &participant->command;
+    for (const struct txn_op *op = command->ops; op < command->ops + command->op_count; op++)
+        if (txn_group_op_takes_turns(op) && slice_equal(op->key, key)) return true;
+    return false;
+}
+
+static bool names_key(const struct txn_op *ops, uint32_t count, struct slice key) {
+    for (uint32_t i = 0; i < count; i++)
+        if (key.len == 0 || slice_equal(ops[i].key, key)) return true;
+    return false;
+}
+
+/* A copy of the earlier prewrite may still come first. Then its verdicts are the part's. */
+bool coordinator_group_withdraw(struct participant *participant, struct slice key) {
+    struct coordinator_client **clients = participant->transaction->group->clients;
+    struct txn_op *ops = participant->command.ops;
+    struct txn_guard *guards = participant->command.guards;
+    uint32_t passed = 0;
+    uint32_t kept = 0;
+    participant->command.guard_count = 0;
+    for (uint32_t i = 0; i < participant->share_count; i++) {
+        struct txn_share *share = &participant->shares[i];
+        uint32_t count = txn_share_op_count(share);
+        uint32_t guard_count = txn_share_guard_count(share);
+        if (names_key(ops + passed, count, key)) {
+            *share = (struct txn_share){.member = share->member};
+            if (key.len == 0 && clients[share->member]) clients[share->member]->member.alone = true;
+        } else {
+            memmove(ops + kept, ops + passed, count * sizeof(*ops));
+            kept += count;
+            for (uint32_t at = 0; at < guard_count; at++)
+                participant->command.guards[participant->command.guard_count++] = guards[at];
+        }
+        passed += count;
+        guards += guard_count;
+    }
+    participant->command.op_count = kept;
+    return kept < passed;
+}
+
+/* ---- the decision ---- */
+
+void coordinator_group_learn(struct router_transaction *transaction, uint32_t members,
+                             struct slice decision) {
+    if (members == 0 && decision.len == 0) return;
+    if (!transaction->group) {
+        transaction->group = arena_alloc(&transaction->arena, sizeof(*transaction->group));
+        *transaction->group = (struct router_group){.members = members};
+    }
+    if (decision.len > 0) transaction->group->decision = arena_copy(&transaction->arena, decision);
+}
+
+bool coordinator_group_decide(struct router_transaction *transaction) {
+    struct arena *arena = &transaction->arena;
+    struct slice *verdicts = ARENA_NEW_ARRAY(arena, struct slice, transaction->participant_count);
+    struct buf decision = {0};
+    for (uint32_t i = 0; i < transaction->participant_count; i++)
+        verdicts[i] = transaction->participants[i].verdicts;
+    enum status status = txn_group_decide(transaction->group->members, verdicts,
+                                          transaction->participant_count, arena, &decision);
+    if (status == STATUS_OK) coordinator_group_learn(transaction, 0, slice_from_buf(&decision));
+    buf_done(&decision);
+    return status == STATUS_OK;
+}
+
+/* ---- the members ---- */
+
+/* It stays until its locks are released, because its next attempt would meet them. */
+static void leave_out(struct coordinator_client *client) {
+    router_call_part(client->call)->uncertain = false;
+    router_lane_arrive(&client->member.place);
+    router_admission_leave(&client->applicant);
+}
+
+/* Each range costs a group an entry, however few members it has. Without this, clients that wait
+ * for their answers would stay in two groups that take turns. At a key that groups overwrite, the
+ * first client to return would use up a whole turn alone. Members that hardly share a range gain
+ * nothing by waiting. */
+static void expect_return(const struct router_transaction *transaction) {
+    const struct router_group *group = transaction->group;
+    bool thin = group->members < ROUTER_GROUP_THIN_MEMBERS * transaction->participant_count;
+    bool shares_keys = transaction->participants->patience == TXN_NEVER_WAITS;
+    bool sparse = shares_keys && group->members >= ROUTER_SPARSE_MEMBERS_MIN &&
+                  group->members < transaction->participant_count;
+    for (uint32_t i = 0; i < group->members; i++) {
+        if (!group->clients[i]) continue;
+        const struct router_lane_place *place = &group->clients[i]->member.place;
+        place->lane->sparse = sparse;
+        if (!sparse && (thin || !shares_keys)) router_lane_expect_return(place);
+    }
+}
+
+void coordinator_group_answer(struct router_transaction *transaction) {
+    struct router_group *group = transaction->group;
+    struct txn_decision decision;
+    if (transaction->commit_ts == 0 || group->client_count == 0) return;
+    if (txn_decision_decode(group->decision, transaction->commit_ts, &transaction->arena,
+                            &decision) != STATUS_OK ||
+        decision.members != group->members) {
+        coordinator_group_detach(transaction);
+        return;
+    }
+    for (uint32_t i = 0; i < group->members; i++) {
+        struct coordinator_client *client = group->clients[i];
+        const struct txn_outcome *outcome = &decision.outcomes[i];
+        if (!client) continue;
+        client->member.alone |= outcome->result == TXN_ENDED;
+        if (txn_member_is_left_out(outcome)) leave_out(client);
+    }
+    expect_return(transaction);
+    for (uint32_t i = 0; i < group->members; i++)
+        if (group->clients[i] && !txn_member_is_left_out(&decision.outcomes[i]))
+            router_call_answer(group->clients[i]->call, &decision.outcomes[i]);
+}
+
+/* After a roll-back all members pause equally long, so that they stay together. */
+static uint64_t pause_of(const struct router_transaction *transaction) {
+    const struct router_group *group = transaction->group;
+    struct router *router = transaction->coordinator->router;
+    uint32_t first = 0;
+    if (transaction->commit_ts > 0 || group->client_count == 0) return 0;
+    while (!group->clients[first])
+        first++;
+    return router_backoff_us(router, router->config.backoff_min_us, ROUTER_LANE_PATIENCE_US,
+                             group->clients[first]->member.misses);
+}
+
+/* Of the writes that overwrite one key, only the first goes alone, and clears the way. Were it all,
+ * the groups behind them would lose to them and break up in turn, for ever. */
+static bool is_out_of_tries(struct coordinator_member *member, bool first) {
+    if (++member->misses < ROUTER_GROUP_MISSES_MAX) return false;
+    member->misses = 0;
+    return first || member->place.lane->key.len == 0;
+}
+
+void coordinator_group_give_back(struct router_transaction *transaction) {
+    struct router_group *group = transaction->group;
+    struct router_lanes *lanes = &transaction->coordinator->lanes;
+    uint64_t pause_us = pause_of(transaction);
+    if (transaction->failed == ROUTER_INVALID)
+        lanes->closed_until_us = lanes->router->now_us + ROUTER_LANES_CLOSED_US;
+    for (uint32_t i = group->members; group->client_count > 0 && i-- > 0;) {
+        struct coordinator_client *client = group->clients[i];
+        if (!client) continue;
+        metric_add(&metric_router_transactions_retried_total, 1);
+        leave_out(client);
+        leave_group(client);
+        if (transaction->failed != ROUTER_OK ||
+            is_out_of_tries(&client->member, group->client_count == 0))
+            client->member.alone = true;
+        if (client->member.alone)
+            coordinator_member_go_alone(client);
+        else
+            router_lane_wait_again(&client->member.place, pause_us);
+    }
+}
+
+void coordinator_group_detach(struct router_transaction *transaction) {
+    struct router_group *group = transaction->group;
+    for (uint32_t i = 0; group->client_count > 0; i++)
+        if (group->clients[i]) coordinator_member_leave(group->clients[i]);
+}

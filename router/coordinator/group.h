@@ -1,0 +1,50 @@
+/* A transaction that has several clients, its members (txn/group/group.h). It passes through the
+ * same states as any other, and has no `client`. Private to router/coordinator/.
+ *
+ * A member that the decision leaves out, or whose group is rolled back, waits for another group or
+ * goes alone. Only a lone write waits for locks of every kind, and hears of failures. */
+#ifndef FLOTILLA_ROUTER_COORDINATOR_GROUP_H
+#define FLOTILLA_ROUTER_COORDINATOR_GROUP_H
+
+#include "router/coordinator/transaction.h"
+#include "txn/group/group.h"
+
+/* It lies in the arena of its transaction. */
+struct router_group {
+    uint32_t members;
+    struct slice decision; /* empty: it is not known to be committed */
+    /* ---- of an owner ---- */
+    struct coordinator_client **clients; /* by member; NULL: that one is gone */
+    uint32_t client_count;
+    uint64_t deadline_us; /* the earliest of theirs */
+};
+
+/* ---- group_cut.c ---- */
+/* Makes the lane's first writes the members of a new transaction, and makes its participants.
+ * False: none was fit, and they go alone. The lane may be gone afterwards. */
+bool coordinator_group_cut(struct router_transaction *transaction, struct router_lane *lane);
+
+/* ---- group.c ---- */
+/* The write leaves its lane and its group, if it has any. */
+void coordinator_member_leave(struct coordinator_client *client);
+void coordinator_member_go_alone(struct coordinator_client *client); /* for one attempt */
+/* Adds what a question has because it is a group's. */
+void coordinator_group_fill(const struct participant *participant, struct txn_part *header);
+/* Whether the part waits for a lock on the key. */
+bool coordinator_group_waits_for(const struct participant *participant, struct slice key);
+/* Takes the shares that name the key out of the part; empty: all of them. False: there is none. */
+bool coordinator_group_withdraw(struct participant *participant, struct slice key);
+/* A range has said that the transaction is a group of so many, or has told its decision. With 0 and
+ * an empty one, nothing happens. */
+void coordinator_group_learn(struct router_transaction *transaction, uint32_t members,
+                             struct slice decision);
+/* When all parts are locked. False: their verdicts are malformed. */
+bool coordinator_group_decide(struct router_transaction *transaction);
+/* Tells the members what is decided, if anything is. */
+void coordinator_group_answer(struct router_transaction *transaction);
+/* The outcome is final, and what the members that are left have locked is being released. */
+void coordinator_group_give_back(struct router_transaction *transaction);
+/* Members that are left hear UNKNOWN at their deadlines. */
+void coordinator_group_detach(struct router_transaction *transaction);
+
+#endif

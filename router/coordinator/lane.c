@@ -1,0 +1,294 @@
+#include "router/coordinator/lane.h"
+
+#include "base/numbers.h"
+#include "txn/group/group.h"
+
+static void free_lane(struct router_lane *lane) {
+    ASSERT_CMP(lane->writes, ==, 0);
+    ASSERT(bytesmap_remove(&lane->lanes->by_name, lane->by_name.key));
+    router_timer_clear(lane->lanes->router, &lane->alarm.timer);
+    list_remove(&lane->in_due);
+    memory_free(lane);
+}
+
+static bool is_held(const struct router_lane *lane) {
+    return lane->lanes->router->now_us < lane->held_until_us && lane->waiting < lane->expected;
+}
+
+/* A group that sets out while the last one stands in a queue would only stand there too. */
+static uint64_t patience_end_us(const struct router_lane *lane) {
+    return lane->departed_us + ROUTER_LANE_PATIENCE_US +
+           min_u64(2 * lane->lanes->queue_us, ROUTER_GROUP_SILENCE_US);
+}
+
+static uint32_t full_group(const struct router_lane *lane) {
+    if (!lane->sparse) return TXN_GROUP_MEMBERS_MAX;
+    uint32_t share = lane->writes / ROUTER_SPARSE_GROUPS;
+    return (uint32_t)min_u64(max_u64(share, ROUTER_SPARSE_MEMBERS_MIN), TXN_GROUP_MEMBERS_MAX);
+}
+
+/* A second group that overwrites the same key would only wait at its leader. */
+static bool is_due(const struct router_lane *lane) {
+    if (lane->waiting == 0 || is_held(lane)) return false;
+    bool overflows = lane->left_behind || lane->waiting >= full_group(lane);
+    return lane->under_way == 0 || (lane->key.len == 0 && overflows) ||
+           lane->lanes->router->now_us >= patience_end_us(lane);
+}
+
+static void set_alarm(struct router_lane *lane, uint64_t at_us) {
+    struct router_timer *timer = &lane->alarm.timer;
+    if (timer->node.slot == 0 || timer->node.key != at_us)
+        router_timer_set(lane->lanes->router, timer, at_us);
+}
+
+/* After every change. It may free a lane that has no writes. */
+static void review(struct router_lane *lane) {
+    list_remove(&lane->in_due);
+    if (is_due(lane))
+        list_push_back(&lane->lanes->due, &lane->in_due);
+    else if (lane->waiting > 0)
+        set_alarm(lane, is_held(lane) ? lane->held_until_us : patience_end_us(lane));
+    else if (lane->writes == 0 && lane->lanes->router->now_us < lane->crowded_until_us)
+        set_alarm(lane, lane->crowded_until_us);
+    else if (lane->writes == 0)
+        free_lane(lane);
+}
+
+static void on_alarm(struct router_alarm *alarm) {
+    review(CONTAINER_OF(alarm, struct router_lane, alarm));
+}
+
+void router_lanes_init(struct router_lanes *lanes, struct router *router,
+                       const struct txn_wait_table *turns) {
+    *lanes = (struct router_lanes){.router = router, .turns = turns};
+    list_init(&lanes->due);
+}
+
+void router_lanes_done(struct router_lanes *lanes) {
+    while (lanes->by_name.count > 0)
+        free_lane(CONTAINER_OF(bytesmap_next(&lanes->by_name, NULL), struct router_lane, by_name));
+    bytesmap_done(&lanes->by_name);
+    buf_done(&lanes->name);
+}
+
+/* A user's guard is often on a hot key, where a group would settle only one of its members. The
+ * inserts among a hold's steps are puts under a guard, though. */
+static bool admits(const struct router_lanes *lanes, const struct txn_command *command) {
+    for (uint32_t i = 0; i < command->guard_count; i++) {
+        const struct txn_guard *guard = &command->guards[i];
+        bool inserts = guard->kind == TXN_GUARD_ABSENT && txn_command_names_reserved(command);
+        if (!inserts && !txn_key_is_reserved(guard->key)) return false;
+    }
+    return txn_group_admits(command) &&
+           (feature_is_on(FEATURE_GUARDED_GROUPS, lanes->router->cluster_version) ||
+            !txn_command_names_reserved(command));
+}
+
+bool router_lanes_may_take(const struct router_lanes *lanes, const struct txn_command *command) {
+    if (lanes->router->now_us >= lanes->crowded_until_us || command->op_count < 2) return false;
+    if (command->guard_count == 0) return true;
+    for (uint32_t i = 0; i < command->op_count; i++)
+        if (!txn_key_is_reserved(command->ops[i].key)) return admits(lanes, command);
+    return false;
+}
+
+bool router_lane_takes_turns(const struct txn_command *command, const struct txn_op *op) {
+    for (uint32_t i = 0; i < command->guard_count; i++)
+        if (command->guards[i].kind == TXN_GUARD_ABSENT &&
+            slice_equal(command->guards[i].key, op->key))
+            return false;
+    return txn_group_op_takes_turns(op);
+}
+
+static struct slice first_overwritten(const struct txn_command *command) {
+    struct slice first = SLICE_EMPTY;
+    for (const struct txn_op *op = command->ops; op < command->ops + command->op_count; op++)
+        if (router_lane_takes_turns(command, op) &&
+            (first.len == 0 || slice_compare(op->key, first) < 0))
+            first = op->key;
+    return first;
+}
+
+static uint8_t priority_of(const struct router_call *call) {
+    return (uint8_t)(call->age >> TXN_AGE_TS_BITS);
+}
+
+/* Leaves its name in lanes->name. */
+static struct router_lane *find_lane(struct router_lanes *lanes, const struct router_call *call,
+                                     struct slice key) {
+    struct buf *name = &lanes->name;
+    buf_clear(name);
+    encode_u8(name, key.len > 0 ? 0 : priority_of(call));
+    encode_bytes(name, call->user);
+    buf_append(name, key);
+    struct bytesmap_node *node = bytesmap_get(&lanes->by_name, slice_from_buf(name));
+    return node ? CONTAINER_OF(node, struct router_lane, by_name) : NULL;
+}
+
+static struct router_lane *lane_for(struct router_lanes *lanes, const struct router_call *call,
+                                    struct slice key) {
+    const struct buf *name = &lanes->name;
+    struct router_lane *lane = find_lane(lanes, call, key);
+    if (lane) return lane;
+    lane = memory_alloc(sizeof(*lane) + name->len);
+    *lane = (struct router_lane){
+        .lanes = lanes, .alarm.fire = on_alarm, .departure = 1, .priority = priority_of(call)};
+    memcpy(lane->name, name->data, name->len);
+    lane->key = slice_make(lane->name + name->len - key.len, key.len);
+    list_init(&lane->queue);
+    list_init(&lane->in_due);
+    bytesmap_put(&lanes->by_name, &lane->by_name, slice_make(lane->name, name->len));
+    return lane;
+}
+
+/* ---- the places of writes ---- */
+
+static void vacate(struct router_lane_place *place) {
+    struct router_lane *lane = place->lane;
+    if (place->departure == lane->departure) lane->under_way--;
+    place->departure = 0;
+    if (!place->waits) return;
+    place->waits = false;
+    list_remove(&place->in_queue);
+    lane->waiting--;
+    lane->lanes->waiting--;
+}
+
+static void wait_before(struct router_lane_place *place, struct list_node *next) {
+    place->waits = true;
+    list_insert_before(next, &place->in_queue);
+    place->lane->waiting++;
+    place->lane->lanes->waiting++;
+    review(place->lane);
+}
+
+static void set_out(struct router_lane_place *place) {
+    struct router_lane *lane = place->lane;
+    place->departure = lane->departure;
+    lane->under_way++;
+    lane->departed_us = lane->lanes->router->now_us;
+    review(lane);
+}
+
+/* Two writes of one key are a crowd, since one would wait for the other anyway. */
+static bool is_crowded(struct router_lane *lane) {
+    const struct router *router = lane->lanes->router;
+    uint32_t room = router->config.lone_writes_max;
+    if (room == 0) room = lane->key.len > 0 ? 1 : ROUTER_LONE_WRITES_MAX_DEFAULT;
+    const struct txn_wait_queue *turns =
+        lane->key.len > 0 ? txn_wait_find(lane->lanes->turns, lane->key) : NULL;
+    if (lane->waiting + lane->under_way + (turns ? turns->length - 1 : 0) >= room)
+        lane->lanes->crowded_until_us = lane->crowded_until_us =
+            router->now_us + ROUTER_LANE_CROWDED_US;
+    return router->now_us < lane->crowded_until_us;
+}
+
+/* Only lone writes get a key in the order of their priorities (key_wait.h). */
+static bool is_mixed(struct router_lane *lane, const struct router_call *call) {
+    uint64_t now_us = call->router->now_us;
+    if (priority_of(call) != lane->priority) lane->mixed_until_us = now_us + ROUTER_LANE_CROWDED_US;
+    return now_us < lane->mixed_until_us;
+}
+
+bool router_lane_enter(struct router_lanes *lanes, struct router_lane_place *place,
+                       const struct router_call *call, const struct txn_command *command) {
+    ASSERT(!place->lane);
+    if (lanes->router->now_us < lanes->closed_until_us || !admits(lanes, command)) return false;
+    struct router_lane *lane = lane_for(lanes, call, first_overwritten(command));
+    if (is_mixed(lane, call)) return false;
+    place->lane = lane;
+    place->lane->writes++;
+    if (is_crowded(place->lane))
+        wait_before(place, &place->lane->queue);
+    else
+        set_out(place);
+    return place->waits;
+}
+
+static bool departs_soon(const struct router_lane *lane) {
+    return lane->under_way == 0 && is_held(lane) &&
+           lane->held_until_us <= lane->lanes->router->now_us + ROUTER_LANE_RETURN_US;
+}
+
+/* Alone, the write would wait at the leader, and keep the next group out meanwhile. */
+static bool keeps_key_locked(const struct router_lane *lane, const struct router_call *call) {
+    uint64_t now_us = call->router->now_us;
+    return now_us < lane->crowded_until_us && now_us >= lane->mixed_until_us &&
+           priority_of(call) == lane->priority;
+}
+
+struct router_lane *router_lanes_find_departing(struct router_lanes *lanes,
+                                                const struct router_call *call) {
+    struct router *router = lanes->router;
+    struct txn_command command;
+    if (router->now_us >= lanes->crowded_until_us || call->service != CALL_CLIENT ||
+        call->attempts > 0 || router_call_part(call)->uncertain ||
+        call->deadline.node.key < router->now_us + ROUTER_LANE_PATIENCE_US)
+        return NULL;
+    enum status status = txn_command_decode(call->command, &router->scratch, &command);
+    ASSERT_CMP(status, ==, STATUS_OK); /* it was encoded here */
+    if (!admits(lanes, &command)) return NULL;
+    struct router_lane *lane = find_lane(lanes, call, first_overwritten(&command));
+    if (!lane) return NULL;
+    if (lane->key.len > 0) return keeps_key_locked(lane, call) ? lane : NULL;
+    return departs_soon(lane) && txn_command_has_escrow(&command) ? lane : NULL;
+}
+
+void router_lane_ride(struct router_lane *lane, struct router_lane_place *place) {
+    ASSERT(!place->lane);
+    place->lane = lane;
+    lane->writes++;
+    wait_before(place, &lane->queue);
+}
+
+void router_lane_leave(struct router_lane_place *place) {
+    if (!place->lane) return;
+    place->lane->writes--;
+    router_lane_arrive(place);
+    place->lane = NULL;
+}
+
+void router_lane_arrive(struct router_lane_place *place) {
+    vacate(place);
+    review(place->lane);
+}
+
+void router_lane_expect_return(const struct router_lane_place *place) {
+    struct router_lane *lane = place->lane;
+    uint64_t now_us = lane->lanes->router->now_us;
+    if (place->departure != lane->departure) return;
+    lane->expected = (uint32_t)min_u64(lane->waiting + lane->under_way, TXN_GROUP_MEMBERS_MAX);
+    lane->held_until_us = now_us + min_u64((now_us - lane->departed_us) / 2, ROUTER_LANE_RETURN_US);
+}
+
+void router_lane_wait_again(struct router_lane_place *place, uint64_t pause_us) {
+    if (pause_us > 0) {
+        place->lane->held_until_us = place->lane->lanes->router->now_us + pause_us;
+        place->lane->expected = UINT32_MAX;
+    }
+    vacate(place);
+    wait_before(place, place->lane->queue.next);
+}
+
+struct router_lane *router_lanes_depart(struct router_lanes *lanes) {
+    if (list_empty(&lanes->due)) return NULL;
+    struct router_lane *lane = CONTAINER_OF(lanes->due.next, struct router_lane, in_due);
+    lane->departure++;
+    lane->under_way = lane->expected = 0;
+    lane->left_behind = false;
+    return lane;
+}
+
+void router_lane_depart_again(struct router_lane *lane) {
+    lane->left_behind = true;
+    review(lane);
+}
+
+struct router_lane_place *router_lane_board(struct router_lane *lane) {
+    if (lane->waiting == 0) return NULL;
+    struct router_lane_place *place =
+        CONTAINER_OF(lane->queue.next, struct router_lane_place, in_queue);
+    vacate(place);
+    set_out(place);
+    return place;
+}

@@ -1,0 +1,91 @@
+/* Lanes: where writes that span ranges wait for each other, to go as a group (group.h).
+ *
+ * Writes of one user and priority share a lane if they only insert and make escrow adds, or if the
+ * first key that they overwrite is the same. Reserved keys do not count. While a lane is not
+ * crowded, its writes go alone and at once. In a crowded one, those that come while a group is
+ * under way form the next.
+ *
+ * Waiting saves work and decides nothing. Each waiting write is a call, which bounds their number.
+ * Private to router/coordinator/. */
+#ifndef FLOTILLA_ROUTER_COORDINATOR_LANE_H
+#define FLOTILLA_ROUTER_COORDINATOR_LANE_H
+
+#include "router/core/core.h"
+#include "txn/locks/wait_queue.h"
+
+struct router_lanes {
+    struct router *router;
+    const struct txn_wait_table *turns; /* of lone writes (key_wait.h) */
+    struct bytesmap by_name;
+    struct list_node due;      /* lanes whose next group begins at the next flush */
+    uint64_t closed_until_us;  /* a range has shown that it knows no groups */
+    uint64_t crowded_until_us; /* the latest of any lane */
+    uint64_t queue_us;         /* that prewrites have lately spent in a node's queue */
+    uint32_t waiting;          /* in all lanes */
+    struct buf name;           /* scratch */
+};
+
+/* It lives while it has writes, or is crowded. */
+struct router_lane {
+    struct bytesmap_node by_name;
+    struct list_node in_due;
+    struct router_lanes *lanes;
+    struct router_alarm alarm;
+    struct slice key; /* that its writes overwrite; empty: none */
+    struct list_node queue;
+    uint32_t writes, waiting; /* all of them; those in the queue */
+    /* Only the newest departure is waited for, so one that is stuck holds the lane up once. */
+    uint64_t departure, departed_us;
+    uint32_t under_way;
+    bool left_behind; /* it had no room for the ranges of the writes that wait */
+    bool sparse;      /* its last group had more ranges than members; set by that group */
+    /* The next departure is put off until then, or until so many writes wait. */
+    uint64_t held_until_us;
+    uint32_t expected;
+    uint64_t crowded_until_us;
+    uint8_t priority;        /* of its writes, as in their ages */
+    uint64_t mixed_until_us; /* one of another priority has wanted its key */
+    uint8_t name[];
+};
+
+/* Of a write; zeroed at first. */
+struct router_lane_place {
+    struct router_lane *lane; /* NULL: it is in none */
+    struct list_node in_queue;
+    bool waits;
+    uint64_t departure; /* with which it is under way; 0: none */
+};
+
+void router_lanes_init(struct router_lanes *lanes, struct router *router,
+                       const struct txn_wait_table *turns);
+void router_lanes_done(struct router_lanes *lanes); /* no write is left */
+/* Whether a member's operation makes its group wait for the key. A put of an absent key does not.
+ */
+bool router_lane_takes_turns(const struct txn_command *command, const struct txn_op *op);
+/* A guess, before a new write is routed, whether it will wait in a lane. */
+bool router_lanes_may_take(const struct router_lanes *lanes, const struct txn_command *command);
+/* True: the write waits. False: it is to go alone now, and leaves when that attempt is over. */
+bool router_lane_enter(struct router_lanes *lanes, struct router_lane_place *place,
+                       const struct router_call *call, const struct txn_command *command);
+/* For a new write of one range: the lane in which it would wait if it spanned ranges, provided that
+ * groups take turns at its key. With only escrow adds and inserts: provided that the next group
+ * leaves within ROUTER_LANE_RETURN_US. Else NULL. */
+struct router_lane *router_lanes_find_departing(struct router_lanes *lanes,
+                                                const struct router_call *call);
+void router_lane_ride(struct router_lane *lane, struct router_lane_place *place);
+void router_lane_leave(struct router_lane_place *place); /* if it is in one */
+/* Its group has left it out, so nobody waits for it. */
+void router_lane_arrive(struct router_lane_place *place);
+/* At the front. No group departs before the pause is over. */
+void router_lane_wait_again(struct router_lane_place *place, uint64_t pause_us);
+/* Its group is about to be answered. The next one waits a little for those clients' next writes. */
+void router_lane_expect_return(const struct router_lane_place *place);
+
+/* Begins the next departure of a lane that is due; NULL: none is. */
+struct router_lane *router_lanes_depart(struct router_lanes *lanes);
+/* The first write that waits joins it; NULL: none waits. */
+struct router_lane_place *router_lane_board(struct router_lane *lane);
+/* The departure is too wide for the writes that still wait. They would gain nothing by waiting. */
+void router_lane_depart_again(struct router_lane *lane);
+
+#endif

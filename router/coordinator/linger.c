@@ -1,0 +1,89 @@
+/* The clean-up of a committed transaction lingers, so that it travels with the next request.
+ *
+ * Sent at once, each of its three steps takes a timestamp, a log entry and a sync of its own, and
+ * the client's next prewrite waits behind them. Sent in one frame with that prewrite, they share
+ * all three.
+ *
+ * This saves work and decides nothing. But locks stay longer, so steps that remove locks do not
+ * linger while there are signs that somebody may wait for them: reads, and conflicts. Every request
+ * empties the list, so it is no longer than the number of requests that were under way.
+ *
+ * A transaction that has handed its keys over has only records left. It waits for the next write.
+ */
+#include "router/coordinator/transaction.h"
+
+static void resume_all(struct router *router, struct list_node *list, struct router_alarm *alarm) {
+    struct list_node *link;
+    router_timer_clear(router, &alarm->timer);
+    while ((link = list_pop_front(list)))
+        coordinator_resume(CONTAINER_OF(link, struct router_transaction, in_lingering));
+}
+
+void router_coordinator_drain(struct router_coordinator *coordinator) {
+    resume_all(coordinator->router, &coordinator->lingering, &coordinator->linger_alarm);
+    resume_all(coordinator->router, &coordinator->handed_over, &coordinator->handed_over_alarm);
+}
+
+void coordinator_handed_over_alarm(struct router_alarm *alarm) {
+    router_coordinator_drain(CONTAINER_OF(alarm, struct router_coordinator, handed_over_alarm));
+}
+
+void coordinator_linger_alarm(struct router_alarm *alarm) {
+    router_coordinator_drain(CONTAINER_OF(alarm, struct router_coordinator, linger_alarm));
+}
+
+void coordinator_linger_suspend(struct router_coordinator *coordinator) {
+    coordinator->linger_suspended_until_us = coordinator->router->now_us + ROUTER_LINGER_SUSPEND_US;
+    resume_all(coordinator->router, &coordinator->lingering, &coordinator->linger_alarm);
+}
+
+/* Groups of other routers are likely to wait for the keys that it overwrites. */
+static bool holds_hot_key(const struct router_transaction *transaction) {
+    enum txn_patience patience = transaction->participants->patience;
+    if (transaction->state == COORDINATOR_COMMITTED) return patience != TXN_NEVER_WAITS;
+    return transaction->state == COORDINATOR_RECORDED && patience == TXN_WAITS;
+}
+
+/* A group waits for the next group, which comes within about the time that it has taken itself. */
+static uint64_t linger_us(const struct router_transaction *transaction) {
+    uint64_t taken_us = transaction->coordinator->router->now_us - transaction->begun_us;
+    if (!transaction->group || taken_us < ROUTER_LINGER_US) return ROUTER_LINGER_US;
+    return taken_us < ROUTER_LANE_PATIENCE_US ? taken_us : ROUTER_LANE_PATIENCE_US;
+}
+
+static bool has_handed_over(const struct router_transaction *transaction) {
+    if (!transaction->hands_over || transaction->client) return false;
+    for (uint32_t i = 0; i < transaction->participant_count; i++) {
+        const struct participant *participant = &transaction->participants[i];
+        if (participant->first.len > 0 && !participant->released_early) return false;
+    }
+    return true;
+}
+
+static void linger_without_locks(struct router_transaction *transaction) {
+    struct router_coordinator *coordinator = transaction->coordinator;
+    if (list_empty(&coordinator->handed_over))
+        router_timer_set(coordinator->router, &coordinator->handed_over_alarm.timer,
+                         coordinator->router->now_us + ROUTER_HANDED_OVER_LINGER_US);
+    list_push_back(&coordinator->handed_over, &transaction->in_lingering);
+}
+
+void coordinator_linger(struct router_transaction *transaction) {
+    struct router_coordinator *coordinator = transaction->coordinator;
+    struct router *router = coordinator->router;
+    bool holds_locks = transaction->state != COORDINATOR_RELEASED;
+    if (has_handed_over(transaction)) {
+        linger_without_locks(transaction);
+        return;
+    }
+    if (transaction->role == COORDINATOR_RECOVERER || transaction->hands_over ||
+        transaction->client || holds_hot_key(transaction) ||
+        (holds_locks && router->now_us < coordinator->linger_suspended_until_us)) {
+        coordinator_resume(transaction);
+        return;
+    }
+    if (list_empty(&coordinator->lingering))
+        router_timer_set(router, &coordinator->linger_alarm.timer,
+                         router->now_us + linger_us(transaction));
+    list_push_back(&coordinator->lingering, &transaction->in_lingering);
+}

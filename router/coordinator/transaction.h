@@ -1,0 +1,242 @@
+/* The coordinator's state. Private to router/coordinator/.
+ *
+ * A *client* is a write, over all its attempts. A *transaction* is one attempt, and may outlive its
+ * client. A *participant* is the transaction's share of one range. A *question* is a command to a
+ * participant, with a `header` (struct txn_part) that names the phase. */
+#ifndef FLOTILLA_ROUTER_COORDINATOR_TRANSACTION_H
+#define FLOTILLA_ROUTER_COORDINATOR_TRANSACTION_H
+
+#include "router/claims/shortcuts.h"
+#include "router/coordinator/admission.h"
+#include "router/coordinator/coordinator.h"
+#include "router/coordinator/key_wait.h"
+#include "router/coordinator/lane.h"
+#include "router/coordinator/state.h"
+#include "txn/locks/locks.h"
+
+struct router_coordinator {
+    struct router *router;
+    struct bytesmap transactions; /* by id */
+    struct router_admission admission;
+    struct router_key_waits key_waits;
+    struct router_lanes lanes;
+    uint64_t stall_us;                /* after which an unanswered participant is stalled */
+    struct list_node lingering;       /* transactions */
+    struct router_alarm linger_alarm; /* when the first has waited long enough */
+    uint64_t linger_suspended_until_us;
+    struct list_node handed_over; /* transactions that linger without locks, and for longer */
+    struct router_alarm handed_over_alarm;
+    uint64_t hands_over_from_us; /* no commit hands its keys over before then */
+    struct router_shortcuts shortcuts;
+    struct idmap heartbeats;        /* struct router_heartbeat, by range */
+    uint64_t beats_singly_until_us; /* a range has refused a batch of heartbeats */
+    uint64_t leaves_marks_until_us; /* a node has refused an `unmarked` step */
+    uint64_t heard_ts, heard_us; /* the newest timestamp of a prewrite, and when it came; 0: none */
+};
+
+/* A client as a member of groups (group.h). */
+struct coordinator_member {
+    struct router_lane_place place;
+    struct router_transaction *of; /* NULL: it is in none */
+    uint32_t index;
+    uint32_t misses; /* groups that have not decided it */
+    bool alone;      /* it joins no more */
+    bool skips_lane; /* its next attempt goes alone */
+};
+
+/* What a large write (router/bulk.h) has beyond its call's command. It is borrowed. */
+struct coordinator_large {
+    struct txn_op *ops;
+    const struct slice *cuts;
+    uint32_t op_count, cut_count; /* no cuts: the write is not large */
+};
+
+/* Lives in the arena of its call, from when the write first spans ranges or claims keys. */
+struct coordinator_client {
+    struct router_coordinator *coordinator;
+    struct router_call *call;
+    router_done_fn *done; /* the client's own; the coordinator's stands in its place in the call */
+    void *ctx;
+    struct router_transaction *transaction; /* NULL: between two attempts */
+    struct router_applicant applicant;
+    struct router_key_wait key_wait;
+    struct coordinator_member member;
+    struct coordinator_large large;
+    struct router_fence *fence; /* NULL: it is none */
+    bool was_uncertain;         /* before that transaction began */
+    uint32_t stalls;            /* attempts that were given up, up to a maximum */
+};
+
+enum hold {
+    HOLD_UNKNOWN,
+    HOLD_LOCKED,
+    HOLD_NEVER, /* it locks nothing, and never will (unless all is over, which the anchor knows) */
+};
+
+struct participant {
+    struct router_transaction *transaction;
+    struct slice key;           /* its record's */
+    struct slice first, last;   /* keys that it locks; first is empty: none is left to release */
+    struct txn_command command; /* its guards and operations, and which those are of the whole */
+    uint32_t *guard_of, *op_of;
+    struct router_call *question; /* that is not answered; NULL: none */
+    enum txn_phase phase;         /* of its last question */
+    uint64_t unanswered_us;       /* since when its range owes an answer; 0: it owes none */
+    uint32_t resends;
+    struct participant *next; /* in its line (transaction_cut.c); NULL: none */
+    bool follows;             /* it is the `next` of another */
+    bool sent_once; /* its prewrite, which that attempt has answered: no copy is on its way */
+    bool unmarked;  /* its last question said so */
+    /* ---- what its range has answered ---- */
+    enum hold hold;
+    bool untouched; /* its range has not even heard of it */
+    bool refused;   /* it was evaluated, and a guard or an operation failed */
+    bool stalled;   /* its range was silent: the next attempt waits until that has released it */
+    bool recorded;  /* the anchor alone: it has answered with the outcome, which is final */
+    bool released_early; /* all its locks are gone, and its record is left */
+    uint64_t lock_ts;
+    uint32_t number_count, next_number; /* results of its adds */
+    int64_t *numbers;
+    /* ---- of a group ---- */
+    uint32_t share_count;
+    struct txn_share *shares;
+    enum txn_patience patience;
+    struct slice verdicts;
+};
+
+struct router_transaction {
+    struct bytesmap_node by_id; /* coordinator.transactions */
+    struct list_node in_lingering;
+    struct router_coordinator *coordinator;
+    struct arena arena;
+    enum coordinator_role role;
+    enum coordinator_state state; /* only coordinator_enter writes it */
+    uint32_t open;                /* questions of this round that are not answered */
+    uint32_t failures;            /* rounds that had to be repeated */
+    /* ---- what it is ---- */
+    struct txn_id id;
+    uint64_t age, fingerprint;
+    struct slice anchor, request_id;
+    bool inserts;
+    uint32_t participant_count;
+    struct participant *participants; /* the first is the anchor's */
+    uint32_t guard_count;             /* of the whole */
+    uint32_t number_count;
+    uint32_t *number_sources;   /* the participant of each result */
+    struct router_group *group; /* NULL: it is none, as far as is known */
+    /* ---- what became of it ---- */
+    uint64_t commit_ts;          /* 0: not committed, as far as is known */
+    struct txn_outcome *outcome; /* a commit, or a refusal for good; NULL: none to tell */
+    bool guessed_wrong;          /* that refusal is told, but not recorded */
+    enum router_code failed;     /* a participant could not be asked; OK: all could */
+    struct buf why;
+    /* ---- of an owner ---- */
+    struct coordinator_client *client;  /* NULL: it was answered */
+    struct router_heartbeat *heartbeat; /* NULL: it was stopped, with the client at the latest */
+    struct list_node in_heartbeat;
+    uint64_t begun_us;
+    bool hands_over; /* its commit goes to all participants at once */
+    struct router_alarm stall_alarm;
+    struct slice user; /* of its prewrites; the other steps must not depend on a permission */
+    /* ---- of a recoverer ---- */
+    struct txn_lock met; /* the lock that was in the way */
+    struct slice swept;  /* its locks that a sweep has named, encoded */
+};
+
+static inline void coordinator_enter(struct router_transaction *transaction,
+                                     enum coordinator_state next) {
+    coordinator_state_enter(&transaction->state, transaction->role, next);
+}
+
+/* Everything but a prewrite keeps or frees locks, for which others may be waiting. */
+static inline enum call_service coordinator_service(enum txn_phase phase) {
+    return phase == TXN_PREWRITE ? CALL_STEP : CALL_URGENT_STEP;
+}
+
+static inline struct route *coordinator_route(const struct participant *participant) {
+    return route_cache_find(&participant->transaction->coordinator->router->cache,
+                            participant->key);
+}
+
+/* The holder of a lock; NULL: this router has nothing to do with it. */
+static inline struct router_transaction *
+coordinator_find(const struct router_coordinator *coordinator, const struct txn_lock *lock) {
+    struct bytesmap_node *node = bytesmap_get(&coordinator->transactions,
+                                              slice_make(lock->id.bytes, sizeof(lock->id.bytes)));
+    return node ? CONTAINER_OF(node, struct router_transaction, by_id) : NULL;
+}
+
+/* ---- heartbeat.c ---- */
+/* Keeps the transaction's locks alive until it is stopped, which may be done more than once. */
+void coordinator_heartbeat_start(struct router_transaction *transaction);
+void coordinator_heartbeat_stop(struct router_transaction *transaction);
+
+/* ---- intervals.c, transaction_cut.c ---- */
+/* Whether the command stays within TXN_COMMAND_PARTS_MAX when it is cut. */
+bool router_intervals_fit(const struct route_cache *cache, const struct txn_command *command);
+/* Replaces the guards of one that fits by their pieces. Returns the guard that each came from. */
+const uint32_t *router_intervals_cut(const struct route_cache *cache, struct arena *arena,
+                                     struct txn_command *command);
+/* Copies the encoded command and makes the participants. False: no range is known for
+ * `ret_missing`, which lies in the transaction's arena. */
+bool coordinator_cut(struct router_transaction *transaction, struct slice command,
+                     const struct coordinator_large *large, struct slice *ret_missing);
+/* Links the participants that share a range, and may have locks there. */
+void coordinator_form_lines(struct router_transaction *transaction);
+
+/* ---- bulk.c ---- */
+void coordinator_submit_large(struct router_coordinator *coordinator,
+                              const struct router_request *request, router_done_fn *done,
+                              void *ctx);
+
+/* ---- blame.c ---- */
+void coordinator_note_holder(struct router_call *call, const struct txn_lock *lock);
+bool coordinator_blame(const struct router_call *call, struct buf *text); /* as router.blame */
+
+/* ---- client.c ---- */
+struct coordinator_client *coordinator_client_of(const struct router_call *call); /* or NULL */
+/* Made on first use. */
+struct coordinator_client *coordinator_client(struct router_coordinator *coordinator,
+                                              struct router_call *call);
+void coordinator_client_wake(struct router_key_wait *wait);
+void coordinator_client_claim_keys(struct coordinator_client *client);
+void coordinator_client_stop_waiting(struct coordinator_client *client);
+/* A prewrite is over: the clients that it was for give back their permits of its range. */
+void coordinator_client_prewritten(const struct participant *participant,
+                                   const struct router_call *prewrite,
+                                   const struct router_reply *reply);
+/* These three do nothing when the client is gone. */
+void coordinator_client_detach(struct router_transaction *transaction);
+/* Tells the outcome. Without one, of a commit, the client stays if its retry can find that. */
+void coordinator_client_answer(struct router_transaction *transaction);
+/* The client hears what stood in the way, or its write is tried again. */
+void coordinator_client_give_back(struct router_transaction *transaction);
+
+/* ---- transaction.c; a function that moves a transaction on may free it ---- */
+struct router_transaction *coordinator_new(struct router_coordinator *coordinator,
+                                           const struct txn_id *id, enum coordinator_role role);
+void coordinator_end(struct router_transaction *transaction); /* frees it; no question is open */
+void coordinator_prewrite(struct router_transaction *transaction, enum coordinator_state state);
+void coordinator_give_up(struct router_transaction *transaction); /* withdraws its questions */
+void coordinator_decide(struct router_transaction *transaction);  /* by the answers so far */
+void coordinator_resume(struct router_transaction *transaction);  /* from a state that lingers */
+void coordinator_keep_numbers(struct participant *participant, const struct txn_outcome *outcome);
+void coordinator_set_committed(struct router_transaction *transaction, uint64_t commit_ts);
+
+/* ---- recovery.c ---- */
+/* A lock has stood in the way for long: its transaction is finished, unless that is alive. */
+void coordinator_recover(struct router_coordinator *coordinator, const struct txn_lock *lock);
+void coordinator_on_checked(struct participant *participant, const struct router_reply *reply);
+
+/* ---- linger.c ---- */
+void coordinator_linger(struct router_transaction *transaction); /* resumes it now or soon */
+void coordinator_linger_alarm(struct router_alarm *alarm);
+void coordinator_handed_over_alarm(struct router_alarm *alarm);
+void coordinator_linger_suspend(struct router_coordinator *coordinator); /* a lock is waited for */
+
+/* ---- stall.c ---- */
+/* Before the prewrites. True: a range is known to be stalled, so the attempt is given up from the
+ * start, and all participants but the anchor's are HOLD_NEVER. */
+bool coordinator_watch_for_stalls(struct router_transaction *transaction);
+
+#endif

@@ -1,0 +1,160 @@
+/* More writes than a range can do: the router must not make it worse.
+ *
+ *   - What the range has of this router's writes and has not answered is the queue that the next
+ * one waits in, wherever it is: in this router's stream, in the node's mailbox, in the log. When
+ *     that takes half of the time that a write has left, it is refused here (base/pace.h), and
+ *     costs the node nothing.
+ *   - BUSY is waited out as long as the range answers others: what it has done pays for a
+ *     tenth of an attempt more. So attempts exceed requests by a tenth at most, whatever happens.
+ *   - A node that answers others of the range is not silent: who waits in its queue is not sent
+ *     once more (router_part_timer). Nor is one that does writes of other ranges after a long
+ *     wait, since its ranges take turns.
+ *   - A node whose writes all take long has a slow disk. A write waits twice that long for it. */
+#include "base/numbers.h"
+#include "range/lanes/lanes.h"
+#include "router/core/routes.h"
+
+/* A rate is learnt only from writes that are served. After a stall it may be so low that one write
+ * shuts out all others. If that one's client is too impatient, the rate would never rise again. */
+#define RATE_PER_S_MIN (UINT64_C(10) * ROUTER_WORK_PER_WRITE)
+#define WRITE_US_AGE_MAX 10000000U
+#define PATIENCE_ATTEMPTS_MAX 4U
+
+static uint64_t left_us(const struct router_call *call) {
+    uint64_t now_us = call->router->now_us, deadline_us = call->deadline.node.key;
+    return deadline_us > now_us ? deadline_us - now_us : 0;
+}
+
+/* NULL: the part was sent to another one, which is forgotten. */
+static struct route *route_of(const struct router_part *part) {
+    struct route *route = router_part_last_route(part);
+    return route && route->serial == part->route_serial ? route : NULL;
+}
+
+/* Of a part that was sent. */
+static struct router_node *node_of(const struct router_part *part) {
+    struct idmap_node *node = idmap_get(&part->call->router->nodes, part->node_id);
+    ASSERT(node != NULL);
+    return CONTAINER_OF(node, struct router_node, by_id);
+}
+
+/* The steps of transactions pass a range's queue, and their coordinator bounds their number. */
+static bool is_paced(const struct router_call *call) {
+    return call->op == ROUTER_WRITE && call->service == CALL_CLIENT;
+}
+
+void router_overload_send(struct router_part *part, struct route *route) {
+    struct router_call *call = part->call;
+    if (call->op != ROUTER_WRITE) return;
+    part->route_serial = route->serial;
+    if (route->writes_open++ == 0) route->writes_since_us = call->router->now_us;
+    part->is_open_write = true;
+    if (!is_paced(call)) return;
+    part->work = call->command.len + ROUTER_WORK_PER_WRITE;
+    pace_enter(&route->pace, part->work, call->router->now_us);
+}
+
+void router_overload_leave(struct router_part *part) {
+    if (!part->is_open_write) return;
+    struct route *route = route_of(part);
+    if (route) {
+        ASSERT_CMP(route->writes_open, >, 0);
+        route->writes_open--;
+        pace_withdraw(&route->pace, part->work);
+    }
+    part->is_open_write = false;
+    part->work = 0;
+}
+
+uint64_t router_part_transfer_us(const struct router_part *part) {
+    return range_lanes_allowance_us(part->call->command.len);
+}
+
+static uint64_t usual_write_us(const struct router *router, const struct router_node *node) {
+    return router->now_us < node->wrote_us + WRITE_US_AGE_MAX ? node->write_us : 0;
+}
+
+uint64_t router_overload_patience_us(const struct router_part *part, uint64_t node_id) {
+    const struct router *router = part->call->router;
+    struct idmap_node *node = idmap_get(&router->nodes, node_id);
+    if (part->call->op != ROUTER_WRITE || !node) return 0;
+    return min_u64(2 * usual_write_us(router, CONTAINER_OF(node, struct router_node, by_id)),
+                   PATIENCE_ATTEMPTS_MAX * router->config.attempt_timeout_us);
+}
+
+/* It rises by halves and falls by eighths, so that a few writes are enough to show a slow disk.
+ * A large write shows the link instead, and has an allowance of its own. */
+static void time_write(const struct router_part *part) {
+    const struct router *router = part->call->router;
+    struct router_node *node = node_of(part);
+    uint64_t took_us = router->now_us - min_u64(part->call->last_sent_us, router->now_us);
+    uint64_t usual_us = usual_write_us(router, node);
+    node->write_us = took_us > usual_us ? usual_us + (took_us - usual_us) / 2
+                                        : usual_us - (usual_us - took_us) / 8;
+    node->wrote_us = router->now_us;
+}
+
+void router_overload_served(struct router_part *part) {
+    if (part->call->op == ROUTER_WRITE && router_part_transfer_us(part) == 0) time_write(part);
+    struct route *route = router_part_last_route(part);
+    if (route && route->retry_credit < ROUTER_RETRY_CREDIT_MAX) route->retry_credit++;
+    route = route_of(part);
+    if (part->work == 0 || !route) return;
+    pace_serve(&route->pace, part->work, part->call->router->now_us);
+    pace_allow_for_bursts(&route->pace, node_of(part)->write_us);
+    if (route->pace.rate_per_s > 0)
+        route->pace.rate_per_s = max_u64(route->pace.rate_per_s, RATE_PER_S_MIN);
+    part->work = 0;
+    struct router *router = part->call->router;
+    if (router->now_us > part->call->last_sent_us + router->config.attempt_timeout_us / 2)
+        node_of(part)->queues_us = router->now_us;
+}
+
+static uint32_t retry_after_us(struct router *router, struct route *route) {
+    uint32_t us = pace_refuse(&route->pace, router->now_us);
+    return (uint32_t)prng_between(&router->prng, us / 2 + 1, us + us / 2);
+}
+
+/* What may have been done already goes on until it is known: its client is told nothing sooner. So
+ * does an urgent step. */
+bool router_overload_persists(const struct router_part *part) {
+    return part->uncertain || part->call->service == CALL_URGENT_STEP;
+}
+
+/* A step waits only for a range that stands still. If nothing is open there, it is sent whatever
+ * went unanswered before: nothing else might ever ask that range again. */
+static uint64_t expected_wait_us(const struct router_call *call, const struct route *route) {
+    uint64_t now_us = call->router->now_us;
+    if (is_paced(call)) return pace_wait_us(&route->pace, now_us);
+    if (route->unheard_us == 0 || route->writes_open == 0) return 0;
+    uint64_t stands_us = now_us - max_u64(route->unheard_us, route->writes_since_us);
+    return stands_us >= PACE_STALL_US ? stands_us : 0;
+}
+
+bool router_overload_refuses(struct router_part *part, struct route *route) {
+    struct router_call *call = part->call;
+    struct router *router = call->router;
+    if (call->op != ROUTER_WRITE) return false;
+    if (expected_wait_us(call, route) <= left_us(call) / 2) return false;
+    part->obstacle = OBSTACLE_BUSY;
+    call->retry_after_us = retry_after_us(router, route);
+    return true;
+}
+
+/* Whether a part that was told BUSY is worth another attempt after the pause. */
+bool router_overload_may_retry(struct router_part *part, struct route *route, uint64_t pause_us) {
+    if (router_overload_persists(part)) return true;
+    if (part->busy > ROUTER_BUSY_MAX ||
+        pause_us + ROUTER_ANSWER_MARGIN_US_MAX >= left_us(part->call))
+        return false;
+    if (!route) return true;
+    if (route->retry_credit < ROUTER_RETRY_COST) return false;
+    route->retry_credit -= ROUTER_RETRY_COST;
+    return true;
+}
+
+/* When the part's node last showed that the part only stands in its queue. 0: it has not. */
+uint64_t router_overload_heard_us(const struct router_part *part, const struct route *route) {
+    if (!route || route->searching || route->leader_node != part->node_id) return 0;
+    return max_u64(route->heard_us, node_of(part)->queues_us);
+}

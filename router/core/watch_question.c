@@ -1,0 +1,77 @@
+/* WATCH: one question of a watch, to the range that holds its first key. */
+#include "router/core/operations.h"
+
+bool router_watch_begin(struct router_call *call, const struct router_request *request) {
+    call->start = arena_copy(&call->arena, request->start);
+    call->end = arena_copy(&call->arena, request->end);
+    call->watch = arena_alloc(&call->arena, sizeof(*call->watch));
+    *call->watch = *request->watch;
+    call->watch->position.key = arena_copy(&call->arena, request->watch->position.key);
+    call->watch->position.within = arena_copy(&call->arena, request->watch->position.within);
+    return true;
+}
+
+/* What is asked of one range ends where the range ends. */
+void router_watch_fit(struct router_part *part, const struct route *route) {
+    struct router_call *call = part->call;
+    struct slice end = route_end_for(route, call->narrowed);
+    bool ends_here = end.len == 0 || (call->end.len > 0 && slice_compare(call->end, end) <= 0);
+    call->piece_end = ends_here ? call->end : arena_copy(&call->arena, end);
+}
+
+struct range_watch_position router_position_within(const struct range_watch_position *position,
+                                                   struct slice start, struct slice end) {
+    struct range_watch_position within = *position;
+    if (position->until == 0) return within;
+    if (end.len > 0 && slice_compare(position->key, end) >= 0)
+        return (struct range_watch_position){.after = position->until};
+    if (slice_compare(position->key, start) < 0) {
+        within.key = start;
+        within.key_after = position->after;
+        within.within = SLICE_EMPTY;
+    }
+    return within;
+}
+
+/* While a question for a part of the interval waits, nobody would watch the rest. */
+uint64_t router_watch_wait_us(const struct router_call *call) {
+    bool from_now = call->watch->position.after == RANGE_WATCH_FROM_NOW; /* it never waits */
+    if (!from_now && !slice_equal(call->piece_end, call->end)) return 1;
+    uint64_t now_us = call->router->now_us, deadline_us = call->deadline.node.key;
+    return deadline_us > now_us + ROUTER_WATCH_MARGIN_US
+               ? deadline_us - now_us - ROUTER_WATCH_MARGIN_US
+               : 1;
+}
+
+void router_watch_fill(const struct router_call *call, struct range_request *request) {
+    request->start = call->start;
+    request->end = call->piece_end;
+    struct range_watch_question *watch = arena_alloc(&call->router->scratch, sizeof(*watch));
+    watch->position = router_position_within(&call->watch->position, call->start, call->piece_end);
+    watch->previous_values = call->watch->previous_values;
+    watch->with_meta = call->watch->with_meta;
+    watch->exports = call->watch->exports;
+    request->watch = watch;
+}
+
+static bool events_are_sound(const struct router_call *call, const struct range_reply *reply) {
+    if (reply->watch->exports != call->watch->exports) return false;
+    if (reply->watch->exports) return router_export_rows_are_sound(call, reply->watch->rows);
+    for (uint32_t i = 0; i < reply->watch->event_count; i++) {
+        const struct range_event *event = &reply->watch->events[i];
+        if (event->version <= event->previous_version ||
+            slice_compare(event->key, call->start) < 0 ||
+            (call->piece_end.len > 0 && slice_compare(event->key, call->piece_end) >= 0))
+            return false;
+    }
+    return true;
+}
+
+enum status router_watch_reply(struct router_part *part, const struct range_reply *reply) {
+    struct router_call *call = part->call;
+    struct router_reply done = {
+        .code = ROUTER_OK, .resume = call->piece_end, .watch = reply->watch};
+    if (!events_are_sound(call, reply)) return STATUS_CORRUPTION;
+    router_call_finish(call, &done);
+    return STATUS_OK;
+}

@@ -1,0 +1,66 @@
+/* WRITE: one command for one range. */
+#include "router/core/operations.h"
+#include "txn/reserved/short_form.h"
+
+static void encode(struct router *router, const struct txn_command *command) {
+    struct txn_command sent = *command;
+    sent.short_keys = feature_is_on(FEATURE_SHORT_KEYS, router->cluster_version) &&
+                      txn_command_can_be_shortened(command);
+    buf_clear(&router->encoded);
+    txn_command_encode(&router->encoded, &sent);
+}
+
+bool router_write_begin(struct router_call *call, const struct router_request *request) {
+    struct router *router = call->router;
+    const struct txn_command *command = request->command;
+    struct txn_command widened;
+    if (!request->narrowed && txn_command_names_reserved(command)) {
+        widened = *command;
+        widened.reserved = true;
+        command = &widened;
+    }
+    struct buf error = {0};
+    if (txn_command_check(command, &error) != STATUS_OK) {
+        router_call_fail(call, ROUTER_INVALID, slice_from_buf(&error));
+        buf_done(&error);
+        return false;
+    }
+    ASSERT_CMP(command->commit_ts, ==, 0); /* the range's leader stamps it */
+    encode(router, command);
+    call->command = arena_copy(&call->arena, slice_from_buf(&router->encoded));
+    call->anchor = arena_copy(&call->arena, txn_command_anchor(command));
+    if (call->service == CALL_CLIENT) call->age = txn_age(request->priority, ++router->logical_ts);
+    call->holds_claims = request->claim_age > 0;
+    call->has_private_id = request->has_private_id;
+    call->has_request_id = command->request_id.len > 0 || call->service != CALL_CLIENT;
+    return true;
+}
+
+bool router_write_fits(struct router_part *part, const struct route *route,
+                       struct txn_command *ret_command) {
+    const struct router_call *call = part->call;
+    const struct range_descriptor *range = &route->descriptor;
+    if (part->fits && part->range_id == range->range_id &&
+        part->sent.span_version == range->epoch.span_version)
+        return true;
+    enum status status = txn_command_decode(call->command, &call->router->scratch, ret_command);
+    ASSERT_CMP(status, ==, STATUS_OK); /* it was encoded here */
+    part->fits =
+        txn_command_within(ret_command, slice_from_buf(&range->start), slice_from_buf(&range->end));
+    return part->fits;
+}
+
+enum status router_write_reply(struct router_part *part, const struct range_reply *reply) {
+    struct router_call *call = part->call;
+    struct router *router = call->router;
+    if (reply->outcome.result == TXN_REFUSED_WRONG_RANGE && call->service != CALL_STEP) {
+        /* The range was split before the command was evaluated: nothing happened. */
+        router_want_refresh(router);
+        router_part_back_off(part);
+        return STATUS_OK;
+    }
+    if (reply->outcome.commit_ts > router->logical_ts)
+        router->logical_ts = reply->outcome.commit_ts;
+    router_call_answer(call, &reply->outcome);
+    return STATUS_OK;
+}

@@ -1,0 +1,129 @@
+/* Interactive transactions, by optimistic concurrency control (Kung and Robinson, 1981) as in
+ * FoundationDB. Reads see one snapshot and the transaction's own writes. Writes are buffered. The
+ * commit is one write, guarded by "what was read is unchanged". Before it the cluster holds nothing
+ * for a transaction but the locks for update that it asks for. The promises are in
+ * docs/transactions.md.
+ *
+ * Deterministic: requests and time go through a port, behind which is a router or a client of one.
+ * One owner thread, that of the port. A transaction has one read or commit under way at most;
+ * meanwhile it may only be renewed or freed. A callback comes exactly once, possibly before its
+ * call returns, and may go on with the transaction or free it. */
+#ifndef FLOTILLA_ROUTER_INTERACTIVE_H
+#define FLOTILLA_ROUTER_INTERACTIVE_H
+
+#include "router/claims/lock_set.h"
+
+#define ROUTER_TXN_TIMEOUT_US_MAX 300000000u
+#define ROUTER_TXN_CALL_TIMEOUT_US_DEFAULT 5000000u
+/* The version of a row that the transaction itself has written. */
+#define ROUTER_TXN_OWN_VERSION UINT64_MAX
+
+struct router_txn;
+
+struct router_txn_options {
+    /* Copied; needed unless it is read-only. Of the attempts under one id, one commits at most. As
+     * a key it is their anchor. */
+    struct slice request_id;
+    bool fresh_id; /* no other attempt may commit: one without writes need not ask the anchor */
+    /* Copied; needs `fresh_id`. Of the transactions and writes under one key, the first that
+     * commits or is refused decides (struct router_once). */
+    struct slice idempotency_key;
+    uint64_t timeout_us;      /* for all of it; 0: ROUTER_TXN_TIMEOUT_US_MAX */
+    uint64_t call_timeout_us; /* for each read and the commit; 0: the default */
+    bool snapshot_isolation;  /* what is written must be unchanged, instead of what was read */
+    bool read_only;           /* it may read any amount */
+    uint64_t at;              /* read-only, at this timestamp; 0: the first read takes one */
+    enum txn_priority priority;
+    uint64_t age; /* in deadlocks: a time of the port, another for each attempt; 0: now */
+};
+
+enum router_txn_state {
+    ROUTER_TXN_OPEN = 0,
+    ROUTER_TXN_COMMITTED,
+    ROUTER_TXN_UNKNOWN, /* settled by committing again, another attempt, or router_txn_status */
+    /* ---- not committed; another attempt may succeed ---- */
+    ROUTER_TXN_CONFLICT,
+    ROUTER_TXN_UNAVAILABLE, /* overload, no quorum */
+    /* ---- not committed ---- */
+    ROUTER_TXN_ABORTED, /* all that router_txn_status knows; or `lease_ended` */
+    ROUTER_TXN_REFUSED, /* by an insert or an add, or for its request id */
+    ROUTER_TXN_DEADLINE,
+    ROUTER_TXN_TOO_LARGE,
+    ROUTER_TXN_INVALID,
+    ROUTER_TXN_DENIED, /* a permission is missing */
+};
+
+/* What it means for a transaction that a request has failed, and has changed nothing. */
+enum router_txn_state router_txn_state_of_failure(enum router_code code);
+
+struct router_txn_outcome {
+    enum router_txn_state state;
+    uint64_t commit_ts; /* COMMITTED; without writes, that of the snapshot (0: no reads) */
+    bool replayed; /* COMMITTED, REFUSED: an earlier attempt was; this one has changed nothing */
+    enum txn_result refusal; /* REFUSED */
+    struct slice key;        /* CONFLICT, REFUSED: which; of an interval, its start */
+    struct slice text;       /* for people; empty when OPEN or COMMITTED */
+    /* Under an idempotency key, as in router_once_reply: */
+    struct slice result;
+    bool steps_differed;
+    bool lease_ended; /* ABORTED: a write named a lease that has ended, or never existed */
+};
+/* The outcome is valid during the call, and no longer than its transaction. */
+typedef void router_txn_done_fn(void *ctx, const struct router_txn_outcome *outcome);
+
+/* Slices are valid until the transaction is freed. */
+struct router_txn_view {
+    struct router_txn_outcome outcome;
+    /* Both are empty under an idempotency key, which only a repeat settles. */
+    struct slice request_id;
+    struct slice anchor; /* the same from its beginning on */
+    uint64_t start_ts;   /* 0: nothing was read yet */
+    uint64_t deadline_us;
+    uint64_t savepoint; /* names the present for router_txn_roll_back_to */
+    size_t memory_bytes;
+};
+
+/* The port is copied. With bad options the transaction is INVALID from the start. */
+struct router_txn *router_txn_new(const struct router_port *port,
+                                  const struct router_txn_options *options);
+/* Rolls back, unless a commit was sent. No callback comes any more. NULL is fine. */
+void router_txn_free(struct router_txn *txn);
+struct router_txn_view router_txn_view(const struct router_txn *txn);
+
+/* A GET or SCAN, answered as by the router; its mode, timestamp and deadline are ignored.
+ * `for_update`: what it shows must be unchanged at the commit, under snapshot isolation and without
+ * writes, too. A read that fails may be repeated while the transaction is OPEN. */
+void router_txn_read(struct router_txn *txn, const struct router_request *request, bool for_update,
+                     router_done_fn *done, void *ctx);
+/* Locks the keys of a GET, and then reads their newest values for update. It waits until the
+ * transaction's deadline at most. A lock that cannot be had ends the transaction. Locks go when it
+ * ends or is freed, for which the port must still work. */
+void router_txn_lock(struct router_txn *txn, const struct router_request *request,
+                     router_done_fn *done, void *ctx);
+/* What keeps its locks alive, if the owner gives it to router_txn_notify every
+ * RANGE_CLAIM_RENEW_US. No keys: it holds none. The keys stay as they are until it is freed, the
+ * claim until the next call. */
+struct router_request router_txn_renewal(struct router_txn *txn);
+/* Buffers a copy. Inserts and bounds are judged at the commit. A write that cannot be taken ends
+ * the transaction, so that no commit is without it. */
+void router_txn_write(struct router_txn *txn, const struct txn_op *op);
+/* Likewise for a put or insert whose key ends with the lease. The commit has a tracked put for it,
+ * so the port must attach those (leases/write.h). The failure of a guard that the port has
+ * added means `lease_ended`. */
+void router_txn_write_with_lease(struct router_txn *txn, const struct txn_op *op, int64_t lease);
+/* Copies what the commit stores under the idempotency key. Without a key, or with a result that is
+ * too large, the transaction ends. */
+void router_txn_set_result(struct router_txn *txn, struct slice result);
+/* Drops the writes made since the savepoint. Reads stay: the caller may have acted on them. */
+void router_txn_roll_back_to(struct router_txn *txn, uint64_t savepoint);
+/* Ends the transaction. Of one that has ended it tells the outcome again; an UNKNOWN one is sent
+ * again, until its deadline. */
+void router_txn_commit(struct router_txn *txn, router_txn_done_fn *done, void *ctx);
+
+/* What became of a transaction or write of the last TXN_REQUEST_WINDOW_MS: COMMITTED, or ABORTED,
+ * and then it never will be. UNKNOWN: ask again. INVALID: the question is. Arguments are copied;
+ * the deadline is as in a request. An empty anchor is that of an interactive transaction. */
+void router_txn_status(const struct router_port *port, struct slice request_id, struct slice anchor,
+                       uint64_t deadline_us, router_txn_done_fn *done, void *ctx);
+
+#endif

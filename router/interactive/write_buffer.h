@@ -1,0 +1,42 @@
+/* The writes of an interactive transaction, and what they make of rows that were read. Private to
+ * router/. A zeroed buffer is empty. */
+#ifndef FLOTILLA_ROUTER_WRITE_BUFFER_H
+#define FLOTILLA_ROUTER_WRITE_BUFFER_H
+
+#include "base/containers/hashmap.h"
+#include "router/router.h"
+
+struct router_buffered {
+    struct bytesmap_node by_key; /* while it is the newest of its key */
+    struct txn_op op;
+    uint64_t serial;
+    struct router_buffered *previous; /* of any key */
+    struct router_buffered *shadowed; /* the previous one of its key */
+    const struct txn_op *base;        /* the key's last write that is no add; NULL: there is none */
+    __int128 added;                   /* since then */
+};
+
+struct router_write_buffer {
+    struct bytesmap by_key;
+    struct router_buffered *last;
+    uint32_t count;
+    uint64_t serial; /* writes so far, dropped ones too */
+};
+
+void router_buffer_done(struct router_write_buffer *buffer);
+/* Copies into the arena, which must last as long as the buffer. */
+void router_buffer_add(struct router_write_buffer *buffer, struct arena *arena,
+                       const struct txn_op *op);
+void router_buffer_drop_after(struct router_write_buffer *buffer, uint64_t serial);
+/* Whether a read of the key shows nothing of what is stored. */
+bool router_buffer_hides(const struct router_write_buffer *buffer, struct slice key);
+/* Lays the writes over the answer to a GET or SCAN, within the limits of the request; the new rows
+ * are in the arena. The reply becomes INVALID where an add gives no number. */
+void router_buffer_overlay(const struct router_write_buffer *buffer,
+                           const struct router_request *request, struct arena *arena,
+                           struct router_reply *reply);
+/* The interval that a page of a scan covers; empty end: no end. */
+void router_page_span(const struct router_request *request, const struct router_reply *reply,
+                      struct slice *ret_start, struct slice *ret_end);
+
+#endif

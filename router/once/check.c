@@ -1,0 +1,38 @@
+/* What is wrong with a write under an idempotency key, apart from the state of the cluster. */
+#include "router/router.h"
+
+enum status router_once_check(const struct router_once *once, const struct txn_command *command,
+                              struct buf *error) {
+    bool attempt = txn_command_is_attempt(command);
+    uint32_t parts = command->guard_count + command->op_count;
+    if (once->key.len == 0) {
+        buf_printf(error, "a result is stored under an idempotency key; give one");
+        return STATUS_INVALID;
+    }
+    if (!attempt && command->request_id.len > 0) {
+        buf_printf(error, "give either an idempotency key or a request id, not both");
+        return STATUS_INVALID;
+    }
+    if (attempt && !slice_equal(command->guards[0].key, command->request_id)) {
+        buf_printf(error, "under an idempotency key, an anchor guard must name the request id");
+        return STATUS_INVALID;
+    }
+    if (once->key.len > ROUTER_ONCE_KEY_BYTES_MAX) {
+        buf_printf(error, "the idempotency key has %zu bytes; the limit is %u", once->key.len,
+                   ROUTER_ONCE_KEY_BYTES_MAX);
+        return STATUS_TOO_LARGE;
+    }
+    if (once->result.len > ROUTER_ONCE_RESULT_BYTES_MAX) {
+        buf_printf(error, "the result has %zu bytes; the limit is %u", once->result.len,
+                   ROUTER_ONCE_RESULT_BYTES_MAX);
+        return STATUS_TOO_LARGE;
+    }
+    enum status status = parts > 0 ? txn_command_check(command, error) : STATUS_OK;
+    if (status != STATUS_OK) return status;
+    if ((attempt ? command->op_count : parts) >= TXN_COMMAND_PARTS_MAX) {
+        buf_printf(error, "the record of an idempotency key counts as one of the %u operations",
+                   TXN_COMMAND_PARTS_MAX);
+        return STATUS_TOO_LARGE;
+    }
+    return STATUS_OK;
+}

@@ -1,0 +1,12 @@
+/* Writes under an idempotency key (docs/internals/transactions.md, "Idempotency keys").
+ * Threads: the router's, inside an entry point. */
+#ifndef FLOTILLA_ROUTER_ONCE_ONCE_H
+#define FLOTILLA_ROUTER_ONCE_ONCE_H
+
+#include "router/router.h"
+
+/* As router_coordinator_submit, for a WRITE that has `once`. */
+void router_once_submit(struct router *router, const struct router_request *request,
+                        router_done_fn *done, void *ctx);
+
+#endif

@@ -1,0 +1,178 @@
+/* The router's entry points. They drive the routing core, and hand the coordinator what the core
+ * cannot settle: a write that spans ranges, and a lock in the way. */
+#include "router/coordinator/coordinator.h"
+#include "router/core/core.h"
+#include "router/entry.h"
+#include "router/once/once.h"
+
+struct router *router_new(const struct router_config *config, const struct router_io *io) {
+    struct router *router = MEMORY_NEW(struct router);
+    router_core_init(router, config, io);
+    router->coordinator = router_coordinator_new(router);
+    return router;
+}
+
+void router_free(struct router *router) {
+    if (!router) return;
+    ASSERT(router_enter(router, 0)); /* not inside a callback */
+    router->closing = true; /* what callbacks submit is refused, and nothing else happens */
+    router_coordinator_drain(router->coordinator);
+    while (!list_empty(&router->calls))
+        router_call_abandon(CONTAINER_OF(router->calls.next, struct router_call, in_router),
+                            SLICE_LITERAL("the router is shutting down"));
+    router_coordinator_free(router->coordinator);
+    router_core_done(router);
+    memory_free(router);
+}
+
+static void dispatch(struct router *router, struct router_part *part) {
+    struct router_call *call = part->call;
+    struct route *route = router_part_route(part);
+    struct txn_command command;
+    if (!route || !router_seat_pass(part, route)) return;
+    if (call->op == ROUTER_WRITE) router_coordinator_on_attempt(call);
+    if (call->op == ROUTER_WRITE && router_coordinator_begin_bulk(router->coordinator, call))
+        return;
+    bool fits = call->op != ROUTER_WRITE || router_write_fits(part, route, &command);
+    if (fits && call->op == ROUTER_WRITE && router_coordinator_hold(router->coordinator, call))
+        return;
+    if (fits)
+        router_part_dispatch(part, route);
+    else if (call->service == CALL_CLIENT)
+        router_coordinator_begin(router->coordinator, call, &command);
+    else /* its range was split since its transaction was cut */
+        router_call_answer(call, &(struct txn_outcome){.result = TXN_REFUSED_WRONG_RANGE});
+}
+
+static void settle(struct router *router) {
+    do {
+        while (!list_empty(&router->ready))
+            dispatch(router, CONTAINER_OF(router->ready.next, struct router_part, link));
+    } while (router_timer_fire_next(router));
+}
+
+bool router_enter(struct router *router, uint64_t now_us) {
+    bool outermost = !router->entered;
+    if (now_us > router->now_us) router->now_us = now_us;
+    router->entered = true;
+    return outermost;
+}
+
+void router_leave(struct router *router, bool outermost) {
+    if (!outermost) return;
+    settle(router);
+    router->entered = false;
+}
+
+void router_submit(struct router *router, const struct router_request *request, uint64_t now_us,
+                   router_done_fn *done, void *ctx) {
+    bool outermost = router_enter(router, now_us);
+    if (request->once)
+        router_once_submit(router, request, done, ctx);
+    else
+        router_coordinator_submit(router->coordinator, request, done, ctx);
+    router_leave(router, outermost);
+}
+
+void router_submit_narrowed(struct router *router, const struct router_request *request,
+                            uint64_t now_us, router_done_fn *done, void *ctx) {
+    struct router_request narrowed = *request;
+    narrowed.narrowed = true;
+    router_submit(router, &narrowed, now_us, done, ctx);
+}
+
+/* Groups begin last, so that they have all writes of the batch. */
+static bool has_frames(struct router *router, bool outermost) {
+    while (outermost && router_coordinator_begin_group(router->coordinator))
+        settle(router);
+    return !list_empty(&router->unflushed);
+}
+
+/* A node that does not take its frame makes its parts ready again, perhaps for other nodes; it is
+ * then down, or they pause, so this ends. */
+void router_flush(struct router *router, uint64_t now_us) {
+    bool outermost = router_enter(router, now_us);
+    if (outermost) settle(router);
+    while (has_frames(router, outermost)) {
+        router_node_send(router,
+                         CONTAINER_OF(router->unflushed.next, struct router_node, in_unflushed));
+        if (outermost) settle(router);
+    }
+    router_stages_flush(router);
+    router_leave(router, outermost);
+}
+
+void router_tick(struct router *router, uint64_t now_us) {
+    router_leave(router, router_enter(router, now_us));
+}
+
+bool router_drain(struct router *router, uint64_t now_us) {
+    bool outermost = router_enter(router, now_us);
+    router_coordinator_stop_handing_over(router->coordinator);
+    router_coordinator_drain(router->coordinator);
+    router_leave(router, outermost);
+    LIST_FOR_EACH (link, &router->calls) { /* what watches ask holds nothing */
+        enum router_op op = CONTAINER_OF(link, struct router_call, in_router)->op;
+        if (op != ROUTER_WATCH && op != ROUTER_CLOSE) return false;
+    }
+    return router_coordinator_idle(router->coordinator);
+}
+
+enum status router_replies(struct router *router, uint64_t node_id, struct slice frame,
+                           uint64_t now_us) {
+    bool outermost = router_enter(router, now_us);
+    router_node(router, node_id)->silent = false;
+    struct decoder calls;
+    struct slice call;
+    enum status status = range_frame_open(frame, &calls);
+    while (status == STATUS_OK && range_frame_next(&calls, &call)) {
+        struct range_reply reply;
+        struct router_part *locked = NULL;
+        arena_reset(&router->reply_arena);
+        status = range_reply_decode(call, &router->reply_arena, &router->reply_descriptor, &reply);
+        if (status == STATUS_OK) status = router_on_reply(router, node_id, &reply, &locked);
+        if (locked) router_coordinator_on_locked(router->coordinator, locked, reply.text);
+    }
+    if (status == STATUS_OK && calls.failed) status = STATUS_CORRUPTION;
+    router_leave(router, outermost);
+    return status == STATUS_OK ? STATUS_OK : STATUS_CORRUPTION;
+}
+
+void router_node_down(struct router *router, uint64_t node_id, uint64_t now_us) {
+    bool outermost = router_enter(router, now_us);
+    router_on_node_down(router, node_id);
+    router_leave(router, outermost);
+}
+
+void router_node_up(struct router *router, uint64_t node_id, uint64_t now_us) {
+    bool outermost = router_enter(router, now_us);
+    router_on_node_up(router, node_id);
+    router_leave(router, outermost);
+}
+
+void router_set_ranges(struct router *router, const struct router_range *ranges, size_t count,
+                       uint64_t now_us) {
+    bool outermost = router_enter(router, now_us);
+    router_on_ranges(router, ranges, count);
+    router_leave(router, outermost);
+}
+
+void router_set_cluster_version(struct router *router, uint32_t version) {
+    if (version > router->cluster_version) router->cluster_version = version;
+}
+
+uint32_t router_cluster_version(const struct router *router) {
+    return router->cluster_version;
+}
+
+void router_no_range(struct router *router, uint64_t range_id, uint64_t now_us) {
+    bool outermost = router_enter(router, now_us);
+    router_on_no_range(router, range_id);
+    router_leave(router, outermost);
+}
+
+void router_resolve_locks(struct router *router, struct slice locks, uint64_t now_us) {
+    bool outermost = router_enter(router, now_us);
+    router_coordinator_resolve(router->coordinator, locks);
+    router_leave(router, outermost);
+}

@@ -1,0 +1,279 @@
+/* The range router: finds the range of a key, its leader, and sees a request through: redirects
+ * healed from refusals, retries with back-off inside the client's deadline, many requests coalesced
+ * into frames. A deterministic state machine with one owner thread; time and network are handed in.
+ * A C program may link it and skip the hop; `flotilla router` gives it a gRPC face.
+ *
+ * What a client is told is one of three: done, refused (nothing changed), or unknown. A write is
+ * sent again after an unknown outcome only when it carries a request id. */
+#ifndef FLOTILLA_ROUTER_H
+#define FLOTILLA_ROUTER_H
+
+#include "base/control/features.h"
+#include "range/request.h"
+#include "txn/locks/priority.h"
+
+struct account;
+struct router;
+
+/* What a router lacks of the range map. */
+struct router_lack {
+    enum {
+        ROUTER_LACKS_KEY,     /* the range that has `key` */
+        ROUTER_LACKS_BEFORE,  /* the range that has the last keys before `key`; empty: the last one
+                               */
+        ROUTER_LACKS_RANGE,   /* the one with this id */
+        ROUTER_LACKS_CHANGES, /* what it knows is out of date: whatever has changed */
+    } kind;
+    struct slice key; /* borrowed */
+    uint64_t range_id;
+};
+
+struct router_io {
+    void *ctx;
+    /* One frame of requests to a node (borrowed). UNAVAILABLE: no connection; BUSY: queue full;
+     * NOT_FOUND: no map has told the node's address yet. In each case nothing was sent. */
+    enum status (*send)(void *ctx, uint64_t node_id, struct slice frame);
+    /* Ask placement for this part of the range map, and as much of what is behind it as pays; the
+     * answer comes by router_set_ranges or router_no_range (or nothing, and the router asks again
+     * with back-off). */
+    void (*refresh)(void *ctx, const struct router_lack *lack);
+};
+
+struct router_config {
+    uint64_t default_timeout_us; /* 5 s */
+    uint64_t backoff_min_us;     /* 2 ms, doubled with jitter up to */
+    uint64_t backoff_max_us;     /* 200 ms */
+    uint64_t attempt_timeout_us; /* resend elsewhere when a node stays silent; 500 ms */
+    uint32_t outstanding_max;    /* calls; beyond: BUSY */
+    size_t outstanding_bytes_max;
+    uint64_t seed;
+    uint64_t slow_us;         /* calls that take so long are logged with their stages; 0: none */
+    uint32_t lone_writes_max; /* of a lane, before they form groups; 8, or 1 if they conflict */
+    uint32_t window_min;      /* prewrites that may be open at a node however slow it is; 128 */
+    bool plaintext;           /* its callers may be anybody: users may repeat their keyed writes */
+};
+
+enum router_code {
+    ROUTER_OK = 0,
+    ROUTER_INVALID,     /* text: what and the limit */
+    ROUTER_CROSS_RANGE, /* from a server of before transactions: a write spans ranges */
+    ROUTER_BUSY,        /* retry after a pause; nothing changed */
+    ROUTER_TIMEOUT,     /* deadline passed; nothing was proposed anywhere */
+    ROUTER_UNKNOWN, /* deadline passed or contact lost after a proposal: retry with the same request
+                       id */
+    ROUTER_UNAVAILABLE, /* text: no placement, no quorum, shutting down; nothing changed */
+    ROUTER_DENIED,      /* text: which permission is missing; nothing changed */
+};
+
+enum router_op {
+    ROUTER_GET,
+    ROUTER_SCAN,
+    ROUTER_WRITE,
+    /* ---- operators: to whoever leads the range of the given id ---- */
+    ROUTER_TRANSFER,
+    ROUTER_CHANGE_REPLICAS,
+    ROUTER_DESCRIBE,
+    ROUTER_SPLIT,  /* the range that holds the given key, before it */
+    ROUTER_MERGE,  /* the range that begins at the given key, with the one before it */
+    ROUTER_WATCH,  /* of router/watch.h alone */
+    ROUTER_CLOSE,  /* likewise; to the given node */
+    ROUTER_EXPORT, /* of router/export.h alone */
+    ROUTER_IMPORT, /* to the range that holds `start` */
+    ROUTER_RENEW,  /* of leases/ alone; to the range of the first lease */
+};
+
+#define ROUTER_ONCE_KEY_BYTES_MAX 256U
+#define ROUTER_ONCE_RESULT_BYTES_MAX 1024U
+
+/* An idempotency key: of a user's writes under one key, the first that is done or refused decides.
+ * The command may be empty. It has no request id, unless it is an attempt (txn/attempt.h), whose
+ * failed guards are conflicts: they are not recorded, and never `replayed`. Since cluster
+ * version 6. */
+struct router_once {
+    struct slice key;
+    struct slice result; /* stored if the write is done */
+    /* ---- for the cluster's own code, which adds steps to a user's ---- */
+    uint8_t kind;   /* 0: a write or transaction. A repeat of another kind is REQUEST_ID_REUSED. */
+    uint64_t steps; /* the fingerprint of what the user has asked for; 0: that of the command */
+    struct slice label; /* a few bytes that are stored with any outcome */
+};
+
+/* Of the run that has decided. */
+struct router_once_reply {
+    struct slice result, label;
+    bool steps_differed; /* the outcome's index and numbers are of other steps */
+};
+
+/* What can be checked without state. INVALID or TOO_LARGE, with a sentence in `error`. */
+enum status router_once_check(const struct router_once *once, const struct txn_command *command,
+                              struct buf *error) MUST_CHECK;
+
+/* A client's request. Slices are copied by router_submit. */
+struct router_request {
+    enum router_op op;
+    struct slice user;    /* whose permissions the nodes check; empty: the router asks for itself */
+    uint64_t deadline_us; /* on the router's clock; 0: now + default */
+    /* What the call and its answer are charged to (base/resources/account.h); the call takes a
+     * reference. Without room a request is BUSY, a page shrinks, and an answer waits. NULL: none.
+     */
+    struct account *account;
+    enum range_read_mode read_mode;
+    /* LINEARIZABLE: each range is read at its own instant. Without it, a SCAN, and a GET
+     * that needs several answers, are read as by READ_AT with RANGE_AT_NOW. */
+    bool per_range;
+    /* LINEARIZABLE, which is then read `per_range`, and READ_AT: the nearest replica is asked, and
+     * the leader only if that one cannot answer. */
+    bool follower;
+    uint64_t at;         /* READ_AT: a timestamp that a reply has told, or RANGE_AT_NOW */
+    uint64_t max_age_ms; /* READ_STALE: leaders answer where no replica asked is so fresh; 0: none
+                            has to be */
+    uint32_t key_count;  /* GET: any number of keys, over any ranges */
+    const struct slice *keys;
+    /* GET; not NULL: the keys are locked or released, not read. ACQUIRE is answered for the first
+     * keys alone, those of one range, unless it has `then_read`. */
+    const struct range_claim *claim;
+    struct slice start, end; /* SCAN, WATCH, over any ranges, in order; empty end: no end */
+    bool reverse, keys_only;
+    /* Since cluster version 5: */
+    bool with_meta;                    /* GET, SCAN: rows have `meta` */
+    bool count_only;                   /* SCAN: the reply has `count` in place of rows */
+    bool narrowed;                     /* set by router_submit_narrowed alone */
+    uint32_t row_limit, byte_limit;    /* SCAN; 0: the most there may be (range/request.h) */
+    const struct txn_command *command; /* WRITE */
+    const struct router_once *once;    /* WRITE; NULL: it has no idempotency key */
+    enum txn_priority priority;        /* WRITE over several ranges */
+    /* WRITE: nobody else knows its request id, which only lets this router send it again. */
+    bool has_private_id;
+    /* WRITE; not 0: the claim of this age and the command's request id holds the keys that it
+     * writes. GET, SCAN: its transaction holds locks; this is not sent to another router. */
+    uint64_t claim_age;
+    uint64_t range_id; /* operators */
+    uint64_t to_node;  /* TRANSFER, CLOSE */
+    /* CHANGE_REPLICAS: one step, for the descriptor of this epoch and no other. BUSY: it was not
+     * made; the descriptor has changed, or the range is not ready for it. UNKNOWN: DESCRIBE tells.
+     */
+    struct range_epoch epoch;
+    uint32_t change_count;
+    const struct range_replica_change *changes;
+    struct slice split_key;                     /* SPLIT, MERGE */
+    const struct range_watch_question *watch;   /* WATCH */
+    const struct range_close_request *close;    /* CLOSE */
+    const struct range_renew_request *renew;    /* RENEW */
+    const struct range_export_question *export; /* EXPORT, of [start, end) */
+    struct slice import;                        /* IMPORT, into [start, end): encoded */
+};
+
+/* Valid during the callback. */
+struct router_reply {
+    enum router_code code;
+    enum reason reason; /* INVALID: COMPACTED or FUTURE, if the timestamp is at fault */
+    union {
+        struct slice text;   /* any but OK */
+        struct slice resume; /* SCAN, OK, more: what remains begins at this key (reverse: ends
+                                before it); WATCH, OK: the answer is about the keys before it */
+    };
+    uint32_t retry_after_us; /* BUSY */
+    uint32_t advice_offset;  /* WRITE: where the advice on its request id begins in `text`, or 0 */
+    /* GET: one per key, in the asked order; for the first keys alone, and at least one, when more
+     * would not fit into ROUTER_REPLY_BYTES_MAX. SCAN: in key order. */
+    uint32_t row_count;
+    const struct range_row *rows;
+    uint64_t count; /* SCAN, count_only: of the keys up to `resume` */
+    bool more; /* SCAN: a limit or the deadline ended it, perhaps before any row; go on at `resume`
+                */
+    /* READ_AT: the timestamp of the cut. Stale reads: every write of the ranges read up to this
+     * timestamp is shown (the smallest of what the ranges said, each of which shows nothing above
+     * its own); 0: no more than that. */
+    uint64_t as_of;
+    const struct txn_outcome *outcome; /* WRITE, OK: done or refused */
+    bool released;       /* WRITE, OK: the router releases the claims of `claim_age` */
+    struct slice anchor; /* WRITE, OK or UNKNOWN, from a router itself: for Status */
+    const struct router_once_reply *once;     /* WRITE, OK; NULL: it has nothing to tell */
+    const struct range_replicas *replicas;    /* DESCRIBE, OK */
+    const struct range_descriptor *right;     /* SPLIT, MERGE, OK: the range that has the key now */
+    const struct range_watch_answer *watch;   /* WATCH, OK */
+    const struct range_close_reply *close;    /* CLOSE, OK */
+    const struct range_renew_reply *renew;    /* RENEW, OK */
+    const struct range_export_answer *export; /* EXPORT, OK */
+};
+typedef void router_done_fn(void *ctx, const struct router_reply *reply);
+
+struct router *router_new(const struct router_config *config, const struct router_io *io);
+/* Every outstanding call is answered (UNKNOWN or UNAVAILABLE) first. */
+void router_free(struct router *router);
+
+/* For the cluster's own code: the request sees all rows, the reserved ones too (txn/reserved.h).
+ * The callback comes exactly once, possibly before submit returns. */
+void router_submit(struct router *router, const struct router_request *request, uint64_t now_us,
+                   router_done_fn *done, void *ctx);
+/* Likewise, for a request whose keys or bounds come from a user, root included. A reserved key is
+ * INVALID, and a scan ends with the users' keys. A command that says `reserved` may name such keys:
+ * the cluster has added them to the user's (lease_attach). */
+void router_submit_narrowed(struct router *router, const struct router_request *request,
+                            uint64_t now_us, router_done_fn *done, void *ctx);
+/* Sends the frames gathered since the last flush: call it once after a batch of events. */
+void router_flush(struct router *router, uint64_t now_us);
+/* Retries, time-outs. */
+void router_tick(struct router *router, uint64_t now_us);
+uint64_t router_next_us(
+    const struct router *router); /* when router_tick is due; UINT64_MAX: nothing waits */
+/* For an owner that is about to stop. Begins the clean-up that waits for a later request to travel
+ * with; router_flush sends it. True: nothing is under way, so no lock waits for this router. */
+bool router_drain(struct router *router, uint64_t now_us);
+
+/* ---- inputs ---- */
+/* CORRUPTION: close that node's stream. */
+enum status router_replies(struct router *router, uint64_t node_id, struct slice frame,
+                           uint64_t now_us) MUST_CHECK;
+/* The stream broke: what was sent there may or may not have arrived. */
+void router_node_down(struct router *router, uint64_t node_id, uint64_t now_us);
+/* There is a new stream, which takes all that is sent from now on. */
+void router_node_up(struct router *router, uint64_t node_id, uint64_t now_us);
+/* Stale reads go to this node's replicas, where it has one; 0, and at first: to all in turn. */
+void router_set_near_node(struct router *router, uint64_t node_id);
+/* The cluster version (base/control/features.h) never falls, so a lower one is ignored. A node may
+ * hear of a new one a moment later than a router: it then answers UNAVAILABLE, and the router tries
+ * again. */
+void router_set_cluster_version(struct router *router, uint32_t version);
+uint32_t router_cluster_version(const struct router *router); /* known once a map has come */
+static inline bool router_has(const struct router *router, enum feature feature) {
+    return feature_is_on(feature, router_cluster_version(router));
+}
+/* As feature_check: OK, UNAVAILABLE while the version is not known, or INVALID. */
+static inline enum router_code router_check_feature(const struct router *router,
+                                                    enum feature feature, struct buf *error) {
+    enum status status = feature_check(feature, router_cluster_version(router), error);
+    if (status == STATUS_OK) return ROUTER_OK;
+    return status == STATUS_UNAVAILABLE ? ROUTER_UNAVAILABLE : ROUTER_INVALID;
+}
+struct router_range {
+    struct range_descriptor descriptor;
+    uint64_t leader_node; /* 0: unknown */
+    uint64_t leader_term; /* for people */
+};
+void router_set_ranges(struct router *router, const struct router_range *ranges, size_t count,
+                       uint64_t now_us);
+/* Placement has never heard of a range with this id. */
+void router_no_range(struct router *router, uint64_t range_id, uint64_t now_us);
+/* Locks that may be orphans (range/orphans.h; borrowed): their transactions are finished
+ * unless they are alive. A router that is half full leaves the rest for the next time. */
+void router_resolve_locks(struct router *router, struct slice locks, uint64_t now_us);
+
+/* ---- reports ---- */
+struct router_view {
+    size_t ranges, outstanding;
+    uint64_t retries_total, redirects_total, refreshes_total;
+};
+void router_view(const struct router *router, struct router_view *ret_view);
+/* The range of a key as cached, and its leader's node (0: unknown). false: not known. */
+bool router_locate(const struct router *router, struct slice key, uint64_t *ret_range_id,
+                   uint64_t *ret_leader_node);
+/* The same with the whole descriptor, which is borrowed until the next entry point. NULL: not
+ * known.
+ */
+const struct range_descriptor *router_range_of(const struct router *router, struct slice key,
+                                               uint64_t *ret_leader_node);
+/* When the key's range was last asked, it had no leader, or one that did not serve. */
+bool router_range_is_failing(const struct router *router, struct slice key);
+
+#endif

@@ -1,0 +1,50 @@
+/* Deleting the keys of a span, a portion at a time: a scan finds them, and one write removes them.
+ * This only says which request comes next. Its owner sends that, to a router or through a client.
+ *
+ * 1. Only keys whose version is at most `as_of` are deleted, each under a guard on that version. So
+ *    a deletion may be repeated or resumed at any later time, and never removes a later write.
+ * 2. All such keys before `start` are gone.
+ * 3. A portion that a guard refuses is scanned again. The key that has changed is then too new, so
+ *    writers cannot hold a deletion up for ever. */
+#ifndef FLOTILLA_ROUTER_SPAN_DELETE_H
+#define FLOTILLA_ROUTER_SPAN_DELETE_H
+
+#include "router/router.h"
+
+#define ROUTER_PORTION_KEYS_MAX 1000u
+
+struct router_span_delete_config {
+    struct slice start, end; /* empty end: no end */
+    uint64_t as_of;          /* of an earlier deletion that this one resumes; 0: now */
+    uint64_t nonce[2];       /* random; makes the request ids of the portions unique */
+};
+
+struct router_span_delete {
+    /* ---- for the owner to read ---- */
+    struct buf start, end; /* what remains */
+    uint64_t as_of;        /* 0 until the first scan is answered, unless it was given */
+    uint64_t deleted;      /* keys, by the portions that are known to be done */
+    uint64_t portions;     /* writes that are known to be done */
+    bool finished;
+    /* ---- private ---- */
+    uint64_t id[3]; /* the nonce, and the number of the write */
+    uint32_t portion_keys;
+    struct arena arena;         /* of the portion */
+    struct txn_command portion; /* no operations: a scan comes next */
+    struct slice behind;        /* where the portion ends; empty: at the end of the span */
+};
+
+void router_span_delete_init(struct router_span_delete *deletion,
+                             const struct router_span_delete_config *config);
+void router_span_delete_done(struct router_span_delete *deletion);
+
+/* A SCAN or a WRITE without a deadline, which borrows from the deletion until the next answer is
+ * taken. After a failure the same request may be sent again. */
+struct router_request router_span_delete_next(const struct router_span_delete *deletion);
+/* The memory that the portion takes; 0 unless a WRITE comes next. */
+size_t router_span_delete_portion_bytes(const struct router_span_delete *deletion);
+/* Takes the answer to that request. Returns it if it is no success, else one with ROUTER_OK. */
+struct router_reply router_span_delete_take(struct router_span_delete *deletion,
+                                            const struct router_reply *reply);
+
+#endif

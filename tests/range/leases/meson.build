@@ -1,7 +1,0 @@
-test('range_leases', executable('test_range_leases', 'holds_test.c', 'leases_test.c', 'rig.c',
-  'overdue_test.c', 'payments_test.c',
-  'sale_test.c',
-  'renewals_test.c', '../harness/cluster_locks.c',
-  'lock_queue_test.c',
-  dependencies: [criterion_dep, range_cluster_dep, range_leases_dep, single_threaded_dep]),
-  timeout: 300)

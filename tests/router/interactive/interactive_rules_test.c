@@ -1,0 +1,743 @@
+/* What an interactive transaction sends, and makes of each answer. The test is its port. Keys are
+ * single letters; "?a5" guards "a" since version 5, "?a-c5" an interval, and "=a" writes. */
+#include <criterion/criterion.h>
+#include <inttypes.h>
+
+#include "router/interactive/interactive.h"
+#include "txn/status_probe.h"
+
+#define KEYS_MAX 16u
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+
+static struct router_txn *txn;
+static struct router_txn_outcome told;
+static struct router_reply shown; /* without its rows, which are in `trace` */
+static struct buf trace;
+static uint64_t now_us = 1000;
+static struct {
+    struct router_request request;
+    router_done_fn *done;
+    void *ctx;
+} call;
+
+/* A long key is shown by its length. */
+static void trace_key(const char *before, struct slice key) {
+    if (key.len == 1)
+        buf_printf(&trace, "%s%c", before, key.data[0] ? key.data[0] : '0');
+    else
+        buf_printf(&trace, "%s(%zu)", before, key.len);
+}
+
+static void trace_command(const struct txn_command *command) {
+    bool probes = txn_is_status_probe(command);
+    buf_printf(&trace, "%s", probes ? "probe" : "commit");
+    for (uint32_t i = 1; i < command->guard_count && !probes; i++) {
+        trace_key(" ?", command->guards[i].key);
+        if (command->guards[i].end.len > 0) trace_key("-", command->guards[i].end);
+        buf_printf(&trace, "%" PRIu64, command->guards[i].version);
+    }
+    for (uint32_t i = 0; i < command->op_count; i++)
+        trace_key(command->ops[i].kind == TXN_OP_INSERT ? " !" : " =", command->ops[i].key);
+    buf_printf(&trace, ";");
+}
+
+static void submit(void *ctx, const struct router_request *request, router_done_fn *done,
+                   void *done_ctx) {
+    static const char *const actions[] = {"",        "acquire",   "renew",
+                                          "blocked", "unblocked", "release"};
+    if (request->op == ROUTER_WRITE) trace_command(request->command);
+    if (request->claim) {
+        buf_printf(&trace, "%s ", actions[request->claim->action]);
+        for (uint32_t i = 0; i < request->key_count; i++)
+            trace_key("", request->keys[i]);
+        buf_printf(&trace, ";");
+    }
+    if (request->claim && request->claim->action != RANGE_CLAIM_ACQUIRE) {
+        cr_expect_eq(request->deadline_us, now_us + RANGE_CLAIM_RENEW_US);
+        return;
+    }
+    cr_assert(!call.done);
+    call.request = *request;
+    call.done = done;
+    call.ctx = done_ctx;
+}
+
+static uint64_t read_clock(void *ctx) {
+    return now_us;
+}
+
+static const struct router_port port = {.submit = submit, .now_us = read_clock};
+
+#define TRACED(wanted)                                                              \
+    do {                                                                            \
+        buf_append_byte(&trace, 0);                                                 \
+        cr_assert_str_eq((char *)trace.data, wanted, "traced: \"%s\"", trace.data); \
+        buf_clear(&trace);                                                          \
+    } while (0)
+
+static void reply_with(struct router_reply reply) {
+    router_done_fn *done = call.done;
+    cr_assert(done);
+    call.done = NULL;
+    done(call.ctx, &reply);
+}
+
+static void fail(enum router_code code) {
+    reply_with((struct router_reply){.code = code, .text = SLICE_LITERAL("why")});
+}
+
+static void decide(struct txn_outcome outcome) {
+    reply_with((struct router_reply){.outcome = &outcome});
+}
+
+static void tear_down(void) {
+    router_txn_free(txn);
+    if (call.done) call.done(call.ctx, &(struct router_reply){.code = ROUTER_TIMEOUT});
+    call.done = NULL;
+    buf_done(&trace);
+}
+
+static void begin_with(struct router_txn_options options) {
+    if (!options.request_id.data) options.request_id = SLICE_LITERAL("id");
+    tear_down();
+    txn = router_txn_new(&port, &options);
+}
+
+#define BEGIN(...) begin_with((struct router_txn_options){__VA_ARGS__})
+
+static void begin(void) {
+    BEGIN(0);
+}
+
+TestSuite(router_interactive_rules, .init = begin, .fini = tear_down);
+
+static enum router_txn_state state(void) {
+    return router_txn_view(txn).outcome.state;
+}
+
+/* With a context, the rows are traced; those of the transaction itself with a star. */
+static void on_read(void *ctx, const struct router_reply *reply) {
+    shown = *reply;
+    for (uint32_t i = 0; ctx && i < reply->row_count; i++) {
+        trace_key(reply->rows[i].version == ROUTER_TXN_OWN_VERSION ? "*" : "", reply->rows[i].key);
+        buf_append(&trace, reply->rows[i].value);
+        buf_printf(&trace, ",");
+    }
+    if (ctx && reply->more) trace_key("..", reply->resume);
+}
+
+static void on_outcome(void *ctx, const struct router_txn_outcome *outcome) {
+    *(struct router_txn_outcome *)ctx = *outcome;
+}
+
+static void commit(void) {
+    told = (struct router_txn_outcome){0};
+    router_txn_commit(txn, on_outcome, &told);
+}
+
+static struct router_request *get_of(const char *letters) {
+    static struct slice keys[KEYS_MAX];
+    static struct router_request request;
+    request = (struct router_request){.op = ROUTER_GET, .keys = keys};
+    for (; *letters; letters++)
+        keys[request.key_count++] = slice_make(letters, 1);
+    return &request;
+}
+
+/* Each of the keys holds "1". */
+static void serve(const char *letters, const char *resume, uint64_t now_ts) {
+    struct range_row rows[KEYS_MAX];
+    struct router_reply reply = {.rows = rows,
+                                 .more = resume[0] != 0,
+                                 .resume = slice_from_text(resume),
+                                 .as_of =
+                                     call.request.at == RANGE_AT_NOW ? now_ts : call.request.at};
+    cr_assert(call.request.read_mode == RANGE_READ_AT && !call.request.claim);
+    for (; *letters; letters++)
+        rows[reply.row_count++] =
+            (struct range_row){slice_make(letters, 1), slice_make("1", !call.request.keys_only), 1};
+    reply_with(reply);
+}
+
+static void get(const char *letters, bool for_update, uint64_t now_ts) {
+    router_txn_read(txn, get_of(letters), for_update, on_read, NULL);
+    serve(letters, "", now_ts);
+}
+
+static void scan(struct router_request request, const char *stored, const char *resume) {
+    request.op = ROUTER_SCAN;
+    router_txn_read(txn, &request, false, on_read, &trace);
+    serve(stored, resume, 5);
+}
+
+/* For each key: Waiting, Held or Deadlock. */
+static void grant(const char *answers) {
+    struct range_row rows[KEYS_MAX] = {0};
+    uint32_t count = 0;
+    for (; *answers; answers++)
+        rows[count++].version = *answers == 'H'   ? RANGE_CLAIM_HELD
+                                : *answers == 'D' ? RANGE_CLAIM_DEADLOCK
+                                                  : RANGE_CLAIM_WAITING;
+    reply_with((struct router_reply){.row_count = count, .rows = rows});
+}
+
+static void want(const char *letters) {
+    router_txn_lock(txn, get_of(letters), on_read, NULL);
+}
+
+static void lock(const char *key, uint64_t now_ts) {
+    want(key);
+    grant("H");
+    serve(key, "", now_ts);
+    buf_clear(&trace);
+}
+
+/* NULL deletes. */
+static void put(const char *key, const char *value) {
+    router_txn_write(txn, &(struct txn_op){.kind = value ? TXN_OP_PUT : TXN_OP_DELETE,
+                                           .key = slice_from_text(key),
+                                           .value = slice_from_text(value ? value : "")});
+}
+
+static void add(const char *key, int64_t delta) {
+    router_txn_write(
+        txn, &(struct txn_op){.kind = TXN_OP_ADD, .key = slice_from_text(key), .delta = delta});
+}
+
+static struct slice zeros(size_t len) {
+    static uint8_t bytes[TXN_VALUE_BYTES_MAX + 1];
+    return slice_make(bytes, len);
+}
+
+/* ---- options and limits ---- */
+
+Test(router_interactive_rules, options_are_checked_at_their_bounds) {
+    for (uint32_t over = 0; over < 2; over++) {
+        const struct router_txn_options cases[] = {
+            {.priority = TXN_PRIORITY_HIGH + over},
+            {.timeout_us = ROUTER_TXN_TIMEOUT_US_MAX + over},
+            {.request_id = zeros(TXN_REQUEST_ID_BYTES_MAX + over)},
+            {.request_id = zeros(0), .read_only = !over}};
+        for (size_t i = 0; i < COUNT(cases); i++) {
+            begin_with(cases[i]);
+            cr_assert_eq(state(), over ? ROUTER_TXN_INVALID : ROUTER_TXN_OPEN, "case %zu", i);
+        }
+    }
+}
+
+Test(router_interactive_rules, calls_end_with_their_own_time_or_that_of_the_transaction) {
+    get("a", false, 5);
+    cr_assert_eq(call.request.deadline_us, now_us + ROUTER_TXN_CALL_TIMEOUT_US_DEFAULT);
+    BEGIN(.timeout_us = 100, .call_timeout_us = UINT64_MAX);
+    get("a", false, 5);
+    cr_assert_eq(call.request.deadline_us, now_us + 100);
+    BEGIN(.timeout_us = 100, .call_timeout_us = 30);
+    get("a", false, 5);
+    cr_assert_eq(call.request.deadline_us, now_us + 30);
+    now_us += 99;
+    router_txn_read(txn, get_of("a"), false, on_read, NULL);
+    cr_assert_eq(call.request.deadline_us, ++now_us);
+    serve("a", "", 5);
+    cr_assert(shown.code == ROUTER_TIMEOUT && state() == ROUTER_TXN_DEADLINE);
+}
+
+Test(router_interactive_rules, read_only_one_keeps_nothing_and_takes_nothing_for_update) {
+    for (int locks = 0; locks < 2; locks++) {
+        BEGIN(.at = RANGE_AT_NOW);
+        size_t bytes = router_txn_view(txn).memory_bytes;
+        get("ab", false, 5);
+        cr_assert(router_txn_view(txn).start_ts == 5 && router_txn_view(txn).memory_bytes == bytes);
+        if (locks)
+            want("a");
+        else
+            router_txn_read(txn, get_of("a"), true, on_read, NULL);
+        cr_assert(!call.done && shown.code == ROUTER_INVALID && state() == ROUTER_TXN_INVALID);
+    }
+}
+
+Test(router_interactive_rules, reads_count_against_the_limit_once) {
+    for (uint32_t i = 1; i < TXN_COMMAND_PARTS_MAX; i++)
+        put("a", "");
+    router_txn_roll_back_to(txn, 0);
+    get("bb", false, 5);
+    cr_assert_eq(state(), ROUTER_TXN_OPEN);
+    get("cd", false, 5);
+    cr_assert(shown.code == ROUTER_INVALID && state() == ROUTER_TXN_TOO_LARGE);
+}
+
+Test(router_interactive_rules, key_that_is_read_and_written_counts_once) {
+    get("a", false, 5);
+    put("b", "");
+    get("b", true, 5);
+    for (uint32_t i = 1; i < TXN_COMMAND_PARTS_MAX; i++)
+        put("a", "");
+    cr_assert_eq(state(), ROUTER_TXN_OPEN);
+    put("b", "");
+    cr_assert_eq(state(), ROUTER_TXN_TOO_LARGE);
+}
+
+Test(router_interactive_rules, commit_that_outgrows_a_write_is_not_sent) {
+    struct txn_op op = {
+        .kind = TXN_OP_PUT, .key = zeros(1), .value = zeros(TXN_VALUE_BYTES_MAX - 1)};
+    for (int i = 0; i < 10; i++)
+        router_txn_write(txn, &op);
+    cr_assert_eq(state(), ROUTER_TXN_OPEN);
+    commit();
+    cr_assert(!call.done && told.state == ROUTER_TXN_TOO_LARGE);
+    begin();
+    op.value.len += 2;
+    router_txn_write(txn, &op);
+    cr_assert_eq(state(), ROUTER_TXN_TOO_LARGE);
+}
+
+Test(router_interactive_rules, write_beyond_the_limit_of_bytes_is_not_buffered) {
+    for (int i = 0; i < 10; i++)
+        router_txn_write(txn, &(struct txn_op){.kind = TXN_OP_PUT,
+                                               .key = zeros(1),
+                                               .value = zeros(TXN_VALUE_BYTES_MAX)});
+    cr_assert(state() == ROUTER_TXN_TOO_LARGE && router_txn_view(txn).savepoint == 9);
+}
+
+Test(router_interactive_rules, savepoint_of_the_future_ends_it) {
+    put("a", "");
+    router_txn_roll_back_to(txn, 1);
+    cr_assert_eq(state(), ROUTER_TXN_OPEN);
+    for (int i = 0; i < 2; i++)
+        router_txn_roll_back_to(txn, 2);
+    cr_assert_eq(state(), ROUTER_TXN_INVALID);
+}
+
+/* ---- reads and their guards ---- */
+
+Test(router_interactive_rules, read_that_fails_leaves_nothing) {
+    router_txn_read(txn, get_of("a"), true, on_read, NULL);
+    fail(ROUTER_BUSY);
+    cr_assert(shown.code == ROUTER_BUSY && state() == ROUTER_TXN_OPEN);
+    get("b", true, 5);
+    commit();
+    TRACED("commit ?b5;");
+}
+
+Test(router_interactive_rules, read_copies_its_keys_and_ignores_other_modes) {
+    char keys[] = "ac";
+    struct router_request *request = get_of(keys);
+    request->max_age_ms = request->at = 3;
+    request->claim = &(struct range_claim){0};
+    router_txn_read(txn, request, true, on_read, NULL);
+    cr_assert_eq(call.request.max_age_ms, 0);
+    keys[0] = 'b';
+    serve("a", "", 5);
+    *request = (struct router_request){
+        .op = ROUTER_SCAN, .start = slice_make(keys, 1), .end = slice_make(keys + 1, 1)};
+    router_txn_read(txn, request, false, on_read, NULL);
+    keys[0] = keys[1] = 'x';
+    serve("", "", 6);
+    commit();
+    TRACED("commit ?a5 ?b-c5;");
+}
+
+Test(router_interactive_rules, keeps_copies_of_its_id_its_writes_and_its_locks) {
+    char text[] = "a";
+    BEGIN(.request_id = slice_from_text(text));
+    put(text, text);
+    lock(text, 5);
+    text[0] = 'x';
+    router_txn_notify(&port, router_txn_renewal(txn));
+    router_txn_read(txn, get_of("a"), false, on_read, &trace);
+    reply_with((struct router_reply){.row_count = 1, .rows = &(struct range_row){.version = 0}});
+    TRACED("renew a;*aa,");
+    cr_assert(slice_equal(router_txn_view(txn).request_id, SLICE_LITERAL("a")));
+}
+
+Test(router_interactive_rules, may_be_freed_while_it_reads) {
+    router_txn_read(txn, get_of("a"), false, on_read, NULL);
+    begin();
+    cr_assert_neq(shown.code, ROUTER_TIMEOUT, "no callback has come");
+}
+
+Test(router_interactive_rules, takes_nothing_once_it_is_over) {
+    BEGIN(.read_only = true);
+    now_us += ROUTER_TXN_TIMEOUT_US_MAX;
+    put("", "no key");
+    put("a", "1");
+    cr_assert(state() == ROUTER_TXN_DEADLINE && router_txn_view(txn).savepoint == 0);
+}
+
+Test(router_interactive_rules, own_write_hides_a_key_unless_it_is_read_for_update) {
+    put("a", "1");
+    put("b", "1");
+    add("c", 1);
+    get("ac", false, 5);
+    get("b", true, 6);
+    commit();
+    TRACED("commit ?c5 ?b5 =a =b =c;");
+    cr_assert(call.request.command->guards[0].version == 5 && call.request.command->ops[2].escrow);
+}
+
+Test(router_interactive_rules, blind_writes_have_no_snapshot) {
+    BEGIN(.snapshot_isolation = true, .priority = TXN_PRIORITY_LOW);
+    put("a", "1");
+    commit();
+    TRACED("commit =a;");
+    cr_assert_eq(call.request.command->guards[0].version, UINT64_MAX);
+    cr_assert_eq(call.request.priority, TXN_PRIORITY_LOW);
+}
+
+Test(router_interactive_rules, scan_guards_what_its_page_covers) {
+    const struct slice b = SLICE_LITERAL("b"), y = SLICE_LITERAL("y");
+    const struct {
+        struct router_request request;
+        const char *resume, *wanted;
+    } cases[] = {{{.start = b, .end = y}, "m", "..mcommit ?b-m5 =z;"},
+                 {{.start = b, .end = y, .reverse = true}, "m", "..mcommit ?m-y5 =z;"},
+                 {{.start = b, .end = y, .reverse = true}, "", "commit ?b-y5 =z;"},
+                 {{.start = b, .end = b}, "", "commit =z;"},
+                 {{.start = zeros(TXN_BOUND_BYTES_MAX), .end = b}, "", "commit ?(4096)-b5 =z;"},
+                 {{.end = zeros(TXN_KEY_BYTES_MAX)}, "", "commit ?0-(4096)5 =z;"},
+                 {{.end = zeros(TXN_BOUND_BYTES_MAX)}, "", "commit ?0-(4096)5 ?(4096)5 =z;"}};
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        begin();
+        scan(cases[i].request, "", cases[i].resume);
+        put("z", "");
+        commit();
+        TRACED(cases[i].wanted);
+    }
+}
+
+Test(router_interactive_rules, own_writes_keep_to_the_bounds_of_a_page) {
+    const uint32_t two_rows = 2 * (RANGE_ROW_BYTES + 2);
+    const struct {
+        struct router_request request;
+        const char *stored, *resume, *wanted;
+    } cases[] = {{{.row_limit = UINT32_MAX}, "bcde", "", "*a7,b1,*c3,*d4,"},
+                 {{.keys_only = true}, "bcde", "", "*a,b,*c,*d,"},
+                 {{.start = SLICE_LITERAL("c"), .end = SLICE_LITERAL("d")}, "", "", "*c2,"},
+                 {{.reverse = true}, "e", "d", "*d4,..d"},
+                 {{.reverse = false}, "b", "c", "*a7,b1,..c"},
+                 {{.byte_limit = 1}, "b", "", "*a7,..b"},
+                 {{.byte_limit = two_rows - 1}, "b", "", "*a7,..b"},
+                 {{.byte_limit = two_rows}, "b", "", "*a7,b1,..c"}};
+    add("a", 1);
+    put("a", "7");
+    add("c", 2);
+    add("d", 1);
+    put("d", NULL);
+    add("d", 4);
+    put("e", NULL);
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        scan(cases[i].request, cases[i].stored, cases[i].resume);
+        TRACED(cases[i].wanted);
+    }
+}
+
+Test(router_interactive_rules, own_values_do_not_outgrow_a_reply) {
+    for (const char *key = "abc"; *key; key++)
+        router_txn_write(txn, &(struct txn_op){.kind = TXN_OP_PUT,
+                                               .key = slice_make(key, 1),
+                                               .value = zeros(TXN_VALUE_BYTES_MAX)});
+    get("abcd", false, 5);
+    cr_assert_eq(shown.row_count, 2);
+    scan((struct router_request){.byte_limit = UINT32_MAX}, "", "");
+    cr_assert(shown.row_count == 2 && shown.more);
+}
+
+Test(router_interactive_rules, add_that_gives_no_number_ends_it_when_it_is_read) {
+    static const struct {
+        const char *value;
+        int64_t delta;
+        bool fits;
+    } cases[] = {{"x", 1, false},
+                 {"0", INT64_MAX, true},
+                 {"1", INT64_MAX, false},
+                 {"0", INT64_MIN, true},
+                 {"-1", INT64_MIN, false}};
+    for (size_t i = 0; i < 2 * COUNT(cases); i++) {
+        begin();
+        put("a", cases[i / 2].value);
+        add("a", cases[i / 2].delta);
+        if (i % 2)
+            lock("a", 5);
+        else
+            get("a", false, 5);
+        cr_assert_eq(shown.code, cases[i / 2].fits ? ROUTER_OK : ROUTER_INVALID);
+        cr_assert_eq(state(), cases[i / 2].fits ? ROUTER_TXN_OPEN : ROUTER_TXN_INVALID);
+    }
+}
+
+/* ---- the commit ---- */
+
+Test(router_interactive_rules, reader_commits_at_its_snapshot_and_asks_only_about_other_attempts) {
+    for (int i = 0; i < 3; i++) {
+        BEGIN(.fresh_id = i == 1, .read_only = i == 2);
+        get("a", false, 5);
+        commit();
+        TRACED(i == 0 ? "commit;" : "");
+        if (i == 0) decide((struct txn_outcome){.commit_ts = 9});
+        cr_assert(told.state == ROUTER_TXN_COMMITTED && told.commit_ts == 5);
+        router_txn_read(txn, get_of("a"), false, on_read, NULL);
+        cr_assert(shown.code == ROUTER_INVALID && shown.text.len > 0);
+        now_us += ROUTER_TXN_TIMEOUT_US_MAX;
+        commit();
+        cr_assert(!call.done && told.state == ROUTER_TXN_COMMITTED);
+    }
+}
+
+Test(router_interactive_rules, failed_commit_says_whether_another_attempt_may_succeed) {
+    static const enum router_txn_state states[] = {
+        [ROUTER_INVALID] = ROUTER_TXN_INVALID,  [ROUTER_CROSS_RANGE] = ROUTER_TXN_INVALID,
+        [ROUTER_BUSY] = ROUTER_TXN_UNAVAILABLE, [ROUTER_TIMEOUT] = ROUTER_TXN_UNAVAILABLE,
+        [ROUTER_UNKNOWN] = ROUTER_TXN_UNKNOWN,  [ROUTER_UNAVAILABLE] = ROUTER_TXN_UNAVAILABLE,
+        [ROUTER_DENIED] = ROUTER_TXN_DENIED};
+    for (enum router_code code = ROUTER_INVALID; code <= ROUTER_DENIED; code++) {
+        begin();
+        commit();
+        fail(code);
+        cr_assert(told.state == states[code] && slice_equal(told.text, SLICE_LITERAL("why")));
+        begin();
+        commit();
+        now_us += ROUTER_TXN_TIMEOUT_US_MAX;
+        fail(code);
+        cr_assert_eq(told.state, code == ROUTER_UNKNOWN ? ROUTER_TXN_UNKNOWN : ROUTER_TXN_DEADLINE);
+    }
+}
+
+Test(router_interactive_rules, unknown_stays_unknown_and_is_sent_again_until_the_deadline) {
+    put("a", "1");
+    for (int i = 0; i < 3; i++) {
+        commit();
+        TRACED("commit =a;");
+        fail(i == 1 ? ROUTER_BUSY : ROUTER_UNKNOWN);
+        cr_assert_eq(told.state, ROUTER_TXN_UNKNOWN);
+    }
+    now_us += ROUTER_TXN_TIMEOUT_US_MAX;
+    commit();
+    cr_assert(!call.done && told.state == ROUTER_TXN_UNKNOWN);
+}
+
+Test(router_interactive_rules, refusal_names_a_key_only_of_its_own_attempt) {
+    static const struct {
+        enum txn_result result;
+        uint32_t index;
+        bool other_attempt, fresh_id;
+        enum router_txn_state state;
+        const char *key;
+    } cases[] = {{TXN_REFUSED_TOO_OLD, 1, false, false, ROUTER_TXN_CONFLICT, "a"},
+                 {TXN_REFUSED_GUARD, 1, true, false, ROUTER_TXN_CONFLICT, ""},
+                 {TXN_REFUSED_GUARD, 1, true, true, ROUTER_TXN_CONFLICT, "a"},
+                 {TXN_REFUSED_GUARD, UINT32_MAX, false, false, ROUTER_TXN_CONFLICT, ""},
+                 {TXN_REFUSED_EXISTS, 0, false, false, ROUTER_TXN_REFUSED, "b"},
+                 {TXN_REFUSED_EXISTS, 0, true, true, ROUTER_TXN_REFUSED, ""},
+                 {TXN_REFUSED_EXISTS, UINT32_MAX, false, false, ROUTER_TXN_REFUSED, ""},
+                 {TXN_REFUSED_REQUEST_ID_REUSED, 0, false, false, ROUTER_TXN_REFUSED, ""},
+                 {TXN_REFUSED_WORK, 0, false, false, ROUTER_TXN_TOO_LARGE, ""}};
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        bool refused = cases[i].state == ROUTER_TXN_REFUSED;
+        BEGIN(.fresh_id = cases[i].fresh_id);
+        get("a", false, 5);
+        put("b", "1");
+        commit();
+        decide((struct txn_outcome){.result = cases[i].result,
+                                    .index = cases[i].index,
+                                    .other_attempt = cases[i].other_attempt});
+        cr_assert(told.state == cases[i].state && told.text.len > 0, "case %zu", i);
+        cr_assert(slice_equal(told.key, slice_from_text(cases[i].key)), "case %zu", i);
+        cr_assert_eq(told.refusal, refused ? cases[i].result : TXN_DONE);
+        cr_assert_eq(told.replayed, refused && cases[i].other_attempt);
+    }
+}
+
+Test(router_interactive_rules, resent_commit_is_a_replay_only_if_another_attempt_may_equal_it) {
+    for (int i = 0; i < 8; i++) {
+        BEGIN(.fresh_id = i & 2);
+        if (i & 4) get("a", false, 5);
+        put("a", "1");
+        commit();
+        decide((struct txn_outcome){.commit_ts = 9, .replayed = i & 1});
+        cr_assert(told.commit_ts == 9 && told.replayed == (i == 1));
+    }
+}
+
+/* ---- locks for update ---- */
+
+Test(router_interactive_rules, claim_has_the_rank_of_its_transaction) {
+    static const int32_t ranks[] = {[TXN_PRIORITY_LOW] = -1, [TXN_PRIORITY_HIGH] = 1};
+    for (uint32_t i = 0; i < COUNT(ranks); i++) {
+        BEGIN(.priority = i, .age = i);
+        want("a");
+        const struct range_claim *claim = call.request.claim;
+        cr_assert(claim->priority == ranks[i] && claim->age == (i > 0 ? i : now_us));
+        cr_assert(!claim->holds_others && slice_equal(claim->request_id, SLICE_LITERAL("id")));
+    }
+}
+
+Test(router_interactive_rules, locks_are_taken_in_order_and_holders_say_when_they_are_blocked) {
+    want("ecabda");
+    grant("WH");
+    grant("HW");
+    TRACED("acquire abcde;acquire abcde;acquire bcde;");
+    cr_assert(call.request.claim->holds_others);
+    grant("H");
+    grant("W");
+    grant("W");
+    TRACED("acquire cde;blocked ab;acquire cde;acquire cde;");
+    now_us += RANGE_CLAIM_RENEW_US;
+    grant("W");
+    router_txn_notify(&port, router_txn_renewal(txn));
+    TRACED("blocked ab;acquire cde;renew ab;");
+    grant("HHHH");
+    serve("ecabda", "", 5);
+    want("zay");
+    TRACED("unblocked abcde;acquire yz;");
+    router_txn_free(txn);
+    txn = NULL;
+    TRACED("release abcdeyz;");
+}
+
+Test(router_interactive_rules, deadlock_ends_it_and_frees_all_claims) {
+    want("abc");
+    grant("HDW");
+    TRACED("acquire abc;release abc;");
+    commit();
+    cr_assert(told.state == ROUTER_TXN_CONFLICT && slice_equal(told.key, SLICE_LITERAL("b")));
+    cr_assert(shown.code == ROUTER_INVALID && router_txn_renewal(txn).key_count == 0);
+}
+
+Test(router_interactive_rules, lock_that_cannot_be_had_ends_it) {
+    static const struct {
+        enum router_code code;
+        uint32_t left_us;
+        enum router_txn_state state;
+    } cases[] = {{ROUTER_OK, 0, ROUTER_TXN_DEADLINE},
+                 {ROUTER_TIMEOUT, RANGE_CLAIM_RENEW_US, ROUTER_TXN_DEADLINE},
+                 {ROUTER_TIMEOUT, RANGE_CLAIM_RENEW_US + 1, ROUTER_TXN_UNAVAILABLE},
+                 {ROUTER_BUSY, 1, ROUTER_TXN_UNAVAILABLE},
+                 {ROUTER_INVALID, 1, ROUTER_TXN_INVALID}};
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        begin();
+        want("a");
+        now_us += ROUTER_TXN_TIMEOUT_US_MAX - cases[i].left_us;
+        fail(cases[i].code);
+        TRACED("acquire a;release a;");
+        cr_assert_eq(state(), cases[i].state);
+        cr_assert_eq(memmem(shown.text.data, shown.text.len, "why", 3) != NULL, i > 0);
+    }
+}
+
+Test(router_interactive_rules, locks_are_bounded) {
+    static struct slice keys[TXN_COMMAND_PARTS_MAX + 1];
+    static uint16_t numbers[COUNT(keys) + TXN_KEY_BYTES_MAX];
+    for (size_t i = 0; i < COUNT(numbers); i++)
+        numbers[i] = (uint16_t)i;
+    router_txn_lock(txn, &(struct router_request){.key_count = 1, .keys = keys}, on_read, NULL);
+    cr_assert_eq(state(), ROUTER_TXN_INVALID);
+    for (uint32_t i = 0; i < 4; i++) {
+        uint32_t over = i % 2, len = i < 2 ? 2 : TXN_KEY_BYTES_MAX;
+        uint32_t count = (i < 2 ? TXN_COMMAND_PARTS_MAX : TXN_COMMAND_BYTES_MAX / len) + over;
+        for (uint32_t k = 0; k < count; k++)
+            keys[k] = slice_make(&numbers[k], len);
+        begin();
+        router_txn_lock(txn, &(struct router_request){.key_count = count, .keys = keys}, on_read,
+                        NULL);
+        cr_assert_eq(state(), over ? ROUTER_TXN_TOO_LARGE : ROUTER_TXN_OPEN);
+        cr_assert(over ? !call.done : call.request.key_count == RANGE_CLAIM_KEYS_MAX);
+    }
+}
+
+Test(router_interactive_rules, key_is_guarded_from_its_oldest_read_on) {
+    lock("a", 4);
+    lock("b", 5);
+    get("ac", false, 6);
+    lock("c", 7);
+    lock("d", 8);
+    lock("e", 9);
+    put("e", "1");
+    get("de", false, 10);
+    commit();
+    TRACED("commit ?a4 ?b5 ?c5 ?d5 ?e9 =e;");
+}
+
+Test(router_interactive_rules, holder_locks_what_it_writes_and_releases_after_the_commit) {
+    lock("b", 5);
+    put("a", "1");
+    put("b", "1");
+    put("c", "1");
+    commit();
+    grant("HH");
+    TRACED("acquire ac;commit ?b5 =a =b =c;");
+    decide((struct txn_outcome){.commit_ts = 9});
+    TRACED("release bac;");
+}
+
+/* ---- the status of a request ---- */
+
+Test(router_interactive_rules, status_is_unknown_unless_both_probes_are_answered) {
+    for (int i = 0; i < 4; i++) {
+        told = (struct router_txn_outcome){0};
+        router_txn_status(&port, SLICE_LITERAL("i"), slice_make("k", i >= 2), 77, on_outcome,
+                          &told);
+        if (i >= 2) decide((struct txn_outcome){.result = TXN_REFUSED_GUARD});
+        TRACED(i >= 2 ? "probe =k;probe !k;" : "probe =i;");
+        cr_assert_eq(call.request.deadline_us, 77);
+        if (i % 2)
+            fail(ROUTER_TIMEOUT);
+        else
+            decide((struct txn_outcome){.result = TXN_REFUSED_REQUEST_ID_REUSED});
+        cr_assert(told.state == ROUTER_TXN_UNKNOWN && told.text.len > 0);
+    }
+}
+
+Test(router_interactive_rules, question_for_a_status_is_checked) {
+    static const size_t lens[][2] = {{TXN_REQUEST_ID_BYTES_MAX, TXN_KEY_BYTES_MAX},
+                                     {0, 1},
+                                     {TXN_REQUEST_ID_BYTES_MAX + 1, 1},
+                                     {1, TXN_KEY_BYTES_MAX + 1}};
+    for (size_t i = 0; i < COUNT(lens); i++) {
+        router_txn_status(&port, zeros(lens[i][0]), zeros(lens[i][1]), 0, on_outcome, &told);
+        if (call.done) decide((struct txn_outcome){0});
+        cr_assert_eq(told.state, i == 0 ? ROUTER_TXN_COMMITTED : ROUTER_TXN_INVALID);
+    }
+}
+
+/* ---- a router that takes shortcuts ---- */
+
+static void lock_with_values(void) {
+    const struct range_row rows[] = {{.value = SLICE_LITERAL("1"), .version = 3},
+                                     {.value = SLICE_LITERAL("2"), .version = 4}};
+    router_txn_lock(txn, get_of("ba"), on_read, &trace);
+    cr_assert(call.request.claim->then_read);
+    reply_with((struct router_reply){.row_count = 2, .rows = rows, .as_of = 5});
+    TRACED("acquire ab;b2,a1,");
+}
+
+static void commit_and_hear_released(void) {
+    commit();
+    cr_assert_neq(call.request.claim_age, 0);
+    buf_clear(&trace);
+    reply_with(
+        (struct router_reply){.outcome = &(struct txn_outcome){.commit_ts = 9}, .released = true});
+}
+
+Test(router_interactive_rules, releases_only_what_its_router_may_have_left) {
+    for (int left = 0; left < 3; left++) {
+        begin();
+        lock_with_values();
+        put("a", "");
+        if (left != 1) put("b", "");
+        if (left == 2) now_us += RANGE_CLAIM_RENEW_US;
+        commit_and_hear_released();
+        TRACED(left ? "release ab;" : "");
+    }
+}
+
+Test(router_interactive_rules, names_no_claim_to_an_older_router) {
+    lock_with_values();
+    commit();
+    fail(ROUTER_INVALID);
+    cr_assert_eq(call.request.claim_age, 0);
+    fail(ROUTER_INVALID);
+    cr_assert_eq(told.state, ROUTER_TXN_INVALID);
+    begin();
+    lock("a", 5);
+    commit();
+    cr_assert_eq(call.request.claim_age, 0);
+}

@@ -1,0 +1,108 @@
+/* Idempotency keys: their rows, and what a router refuses without asking anybody. The simulator
+ * (tests/sim/etcd/payer.c) runs them against each other. */
+#include <criterion/criterion.h>
+
+#include "base/prng.h"
+#include "range/store.h"
+#include "router/once/record.h"
+#include "tests/seeds.h"
+#include "txn/reserved.h"
+
+#define S(text) slice_from_text(text)
+
+Test(router_once, no_two_users_or_keys_share_a_row) {
+    struct arena arena = {0};
+    struct slice row = router_once_row_key(&arena, S("ab"), S("c"));
+    cr_assert(txn_key_is_reserved(row));
+    cr_assert_eq(txn_reserved_name(row).data[0], 'k');
+    cr_assert(slice_equal(row, router_once_row_key(&arena, S("ab"), S("c"))));
+    cr_assert(!slice_equal(row, router_once_row_key(&arena, S("a"), S("bc"))));
+    cr_assert(!slice_equal(row, router_once_row_key(&arena, S(""), S("abc"))));
+    arena_done(&arena);
+}
+
+static struct router_once_record random_record(struct prng *prng) {
+    static const enum txn_result refusals[] = {TXN_DONE, TXN_REFUSED_GUARD, TXN_REFUSED_BOUND,
+                                               TXN_REFUSED_TOO_OLD};
+    static const uint8_t filler[ROUTER_ONCE_RESULT_BYTES_MAX] = "any bytes";
+    uint64_t bits = prng_next(prng);
+    struct router_once_record record = {.plaintext = bits & 1,
+                                        .fence = bits & 2,
+                                        .attempt = bits & 4,
+                                        .refusal = refusals[bits >> 3 & 3],
+                                        .kind = (uint8_t)(bits >> 8)};
+    record.steps = prng_next(prng);
+    record.number = (int64_t)prng_next(prng);
+    record.index = (uint32_t)prng_below(prng, TXN_ATTEMPT_PARTS_MAX);
+    record.request_id = slice_make(filler, prng_below(prng, TXN_REQUEST_ID_BYTES_MAX + 1));
+    record.label = slice_make(filler + 1, prng_below(prng, 20));
+    record.result = slice_make(filler, prng_below(prng, sizeof(filler) + 1));
+    return record;
+}
+
+Test(router_once, a_record_comes_back_whole_or_not_at_all) {
+    struct arena arena = {0};
+    struct prng prng;
+    prng_init(&prng, 1);
+    for (uint64_t round = 0; round < seeds_of(2000); round++) {
+        const struct router_once_record in = random_record(&prng);
+        struct router_once_record out;
+        struct slice bytes = router_once_record_encode(&arena, &in);
+        cr_assert(router_once_record_decode(bytes, &out));
+        cr_assert(out.plaintext == in.plaintext && out.fence == in.fence &&
+                  out.attempt == in.attempt && out.kind == in.kind && out.steps == in.steps);
+        cr_assert(out.refusal == in.refusal && out.index == in.index && out.number == in.number);
+        cr_assert(slice_equal(out.request_id, in.request_id) && slice_equal(out.label, in.label) &&
+                  slice_equal(out.result, in.result));
+        cr_assert(
+            !router_once_record_decode(slice_make(bytes.data, prng_below(&prng, bytes.len)), &out));
+        arena_reset(&arena);
+    }
+    arena_done(&arena);
+}
+
+static enum status send_nothing(void *ctx, uint64_t node_id, struct slice frame) {
+    cr_assert_fail("a refused write was sent");
+    return STATUS_UNAVAILABLE;
+}
+
+static void refresh(void *ctx, const struct router_lack *lack) {
+    /* The test gives the map. */
+}
+
+static void keep_code(void *ctx, const struct router_reply *reply) {
+    *(enum router_code *)ctx = reply->code;
+}
+
+/* OK: it was not refused at once. */
+static enum router_code refusal_of(uint32_t cluster_version, struct router_once once,
+                                   struct txn_command command) {
+    const struct router_io io = {.send = send_nothing, .refresh = refresh};
+    struct router *router = router_new(&(struct router_config){0}, &io);
+    const struct router_request request = {.op = ROUTER_WRITE, .command = &command, .once = &once};
+    enum router_code code = ROUTER_OK;
+    router_set_cluster_version(router, cluster_version);
+    const struct router_range all = {.descriptor = {.range_id = 1}};
+    if (cluster_version > 0) router_set_ranges(router, &all, 1, 1);
+    router_submit_narrowed(router, &request, 1, keep_code, &code);
+    const enum router_code at_once = code;
+    router_free(router);
+    return at_once;
+}
+
+Test(router_once, waits_for_cluster_version_6) {
+    const struct router_once once = {.key = S("pay")};
+    const struct txn_command empty = {0};
+    cr_assert_eq(refusal_of(0, once, empty), ROUTER_UNAVAILABLE);
+    cr_assert_eq(refusal_of(5, once, empty), ROUTER_INVALID);
+    cr_assert_eq(refusal_of(6, once, empty), ROUTER_OK);
+}
+
+Test(router_once, opens_no_reserved_row_to_a_user) {
+    struct arena arena = {0};
+    struct txn_op op = {.kind = TXN_OP_DELETE, .key = router_once_row_key(&arena, S(""), S("x"))};
+    cr_assert_eq(refusal_of(6, (struct router_once){.key = S("pay")},
+                            (struct txn_command){.op_count = 1, .ops = &op}),
+                 ROUTER_INVALID);
+    arena_done(&arena);
+}

@@ -1,0 +1,143 @@
+/* The requests that delete a span, against a sorted table that stands for the cluster. */
+#include "router/span_delete.h"
+
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define KEYS 2500u
+#define NAME_BYTES 5u
+
+static char names[KEYS][NAME_BYTES + 1];
+static uint64_t versions[KEYS]; /* 0: deleted */
+static uint64_t now;
+static uint32_t work_max;
+static struct router_span_delete deletion;
+
+static struct slice key_of(uint32_t number) {
+    return slice_make(names[number], NAME_BYTES);
+}
+
+static uint32_t number_of(struct slice key) {
+    char name[NAME_BYTES + 1] = {0};
+    memcpy(name, key.data, NAME_BYTES);
+    return (uint32_t)strtoul(name, NULL, 10);
+}
+
+static void set_up(void) {
+    for (uint32_t i = 0; i < KEYS; i++) {
+        cr_assert_eq(snprintf(names[i], sizeof(names[i]), "%05u", i), NAME_BYTES);
+        versions[i] = ++now;
+    }
+    work_max = KEYS;
+}
+
+static void tear_down(void) {
+    router_span_delete_done(&deletion);
+}
+
+TestSuite(span_delete, .init = set_up, .fini = tear_down);
+
+static void begin(struct slice start, struct slice end, uint64_t as_of) {
+    const struct router_span_delete_config config = {.start = start, .end = end, .as_of = as_of};
+    router_span_delete_done(&deletion);
+    router_span_delete_init(&deletion, &config);
+}
+
+static enum router_code answer_scan(const struct router_request *request) {
+    static struct range_row rows[KEYS];
+    struct router_reply reply = {.rows = rows, .as_of = ++now};
+    uint32_t end = request->end.len > 0 ? number_of(request->end) : KEYS;
+    for (uint32_t i = number_of(request->start); i < end && !reply.more; i++) {
+        reply.more = reply.row_count == request->row_limit;
+        reply.resume = key_of(i);
+        if (!reply.more && versions[i] > 0)
+            rows[reply.row_count++] = (struct range_row){.key = key_of(i), .version = versions[i]};
+    }
+    return router_span_delete_take(&deletion, &reply).code;
+}
+
+static enum router_code answer_write(const struct txn_command *command) {
+    struct txn_outcome outcome = {.result = command->op_count > work_max ? TXN_REFUSED_WORK : 0};
+    for (uint32_t i = 0; i < command->guard_count; i++)
+        if (versions[number_of(command->guards[i].key)] != command->guards[i].version)
+            outcome.result = TXN_REFUSED_GUARD;
+    for (uint32_t i = 0; outcome.result == TXN_DONE && i < command->op_count; i++)
+        versions[number_of(command->ops[i].key)] = 0;
+    return router_span_delete_take(&deletion, &(struct router_reply){.outcome = &outcome}).code;
+}
+
+static enum router_code step(void) {
+    const struct router_request request = router_span_delete_next(&deletion);
+    return request.op == ROUTER_SCAN ? answer_scan(&request) : answer_write(request.command);
+}
+
+static void finish(void) {
+    while (!deletion.finished)
+        cr_assert_eq(step(), ROUTER_OK);
+}
+
+static uint32_t keys_left(void) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < KEYS; i++)
+        count += versions[i] > 0;
+    return count;
+}
+
+Test(span_delete, takes_its_keys_and_no_others_in_portions) {
+    begin(key_of(1), key_of(KEYS - 1), 0);
+    finish();
+    cr_assert_eq(deletion.deleted, KEYS - 2);
+    cr_assert_eq(deletion.portions, 3);
+    cr_assert(keys_left() == 2 && versions[0] > 0 && versions[KEYS - 1] > 0);
+}
+
+Test(span_delete, keeps_what_is_written_between_its_scan_and_its_write) {
+    begin(key_of(0), SLICE_EMPTY, 0);
+    cr_assert_eq(step(), ROUTER_OK);
+    versions[7] = ++now;
+    versions[2000] = ++now;
+    finish();
+    cr_assert_eq(deletion.deleted, KEYS - 2);
+    cr_assert(keys_left() == 2 && versions[7] > 0 && versions[2000] > 0);
+}
+
+Test(span_delete, is_resumed_without_taking_later_writes) {
+    begin(key_of(0), SLICE_EMPTY, 0);
+    cr_assert(step() == ROUTER_OK && step() == ROUTER_OK);
+    cr_assert_eq(number_of(slice_from_buf(&deletion.start)), ROUTER_PORTION_KEYS_MAX);
+    versions[7] = ++now;
+    begin(key_of(0), SLICE_EMPTY, deletion.as_of);
+    finish();
+    cr_assert(keys_left() == 1 && versions[7] > 0);
+}
+
+Test(span_delete, repeats_a_failed_write_under_its_id_and_no_other) {
+    begin(key_of(0), SLICE_EMPTY, 0);
+    cr_assert_eq(step(), ROUTER_OK);
+    struct buf id = buf_from_slice(router_span_delete_next(&deletion).command->request_id);
+    const struct router_reply unknown = {.code = ROUTER_UNKNOWN};
+    cr_assert_eq(router_span_delete_take(&deletion, &unknown).code, ROUTER_UNKNOWN);
+    cr_assert(
+        slice_equal(router_span_delete_next(&deletion).command->request_id, slice_from_buf(&id)));
+    cr_assert(step() == ROUTER_OK && step() == ROUTER_OK);
+    cr_assert(
+        !slice_equal(router_span_delete_next(&deletion).command->request_id, slice_from_buf(&id)));
+    buf_done(&id);
+}
+
+Test(span_delete, takes_smaller_portions_of_large_values) {
+    work_max = 9;
+    begin(key_of(0), SLICE_EMPTY, 0);
+    finish();
+    cr_assert(deletion.deleted == KEYS && keys_left() == 0);
+}
+
+Test(span_delete, gives_up_on_a_key_that_cannot_be_deleted) {
+    enum router_code code = ROUTER_OK;
+    work_max = 0;
+    begin(key_of(0), SLICE_EMPTY, 0);
+    for (unsigned i = 0; i < 100 && code == ROUTER_OK; i++)
+        code = step();
+    cr_assert_eq(code, ROUTER_INVALID);
+}
