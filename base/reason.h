@@ -1,7 +1,7 @@
 /* Why a request failed, where its code does not tell a program enough. Texts are for people.
  *
- * The numbers travel in replies (range/request.h, and Reason of kv.proto), and the names in gRPC's
- * trailers, so neither may change. A reason that the reader does not know means OTHER. */
+ * The numbers travel in replies (range/protocol/request.h, and Reason of kv.proto), and the names
+ * in gRPC's trailers, so neither may change. A reason that the reader does not know means OTHER. */
 #ifndef FLOTILLA_BASE_REASON_H
 #define FLOTILLA_BASE_REASON_H
 

@@ -5,7 +5,7 @@
 #ifndef FLOTILLA_ETCD_COMPACTION_H
 #define FLOTILLA_ETCD_COMPACTION_H
 
-#include "range/request.h"
+#include "range/protocol/request.h"
 #include "txn/reserved.h"
 
 static inline struct slice etcd_compaction_key(struct arena *arena) {

@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_LEASES_LEASES_H
 #define FLOTILLA_LEASES_LEASES_H
 
-#include "range/renew_message.h"
+#include "range/protocol/renew_message.h"
 #include "router/router.h"
 
 #define LEASE_TTL_MS_MIN 1000U

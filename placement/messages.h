@@ -56,7 +56,7 @@ struct placement_epoch {
     uint64_t span_version; /* grows with every split and merge */
 };
 
-/* As range/descriptor.h has them; the last three exist only in a joint configuration. */
+/* As range/protocol/descriptor.h has them; the last three exist only in a joint configuration. */
 enum placement_role {
     PLACEMENT_VOTER = 1,
     PLACEMENT_LEARNER = 2,

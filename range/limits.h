@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 #include "raft/raft.h"
-#include "range/request.h"
+#include "range/protocol/request.h"
 #include "txn/limits.h"
 
 #define RANGE_WORKERS_MAX 64u

@@ -12,7 +12,7 @@
 #define FLOTILLA_RANGE_MAINTENANCE_H
 
 #include "raft/raft.h"
-#include "range/descriptor.h"
+#include "range/protocol/descriptor.h"
 
 /* Leaves terms and epochs room to grow. */
 #define RANGE_FLOOR_MAX (UINT64_C(1) << 52)

@@ -7,7 +7,7 @@
 
 #include "base/access/access.h"
 #include "base/access/audit.h"
-#include "range/claim.h"
+#include "range/protocol/claim.h"
 #include "txn/command.h"
 
 /* Said with UNAVAILABLE: a server that has no policy yet cannot tell what is allowed. */

@@ -5,7 +5,7 @@
 #ifndef FLOTILLA_RANGE_REPLICA_GOAL_H
 #define FLOTILLA_RANGE_REPLICA_GOAL_H
 
-#include "range/request.h"
+#include "range/protocol/request.h"
 
 /* Node `to` shall have a voter, node `from` no replica; 0: none such. At least one is not 0, and
  * they differ. */

@@ -20,8 +20,8 @@
 #include "base/control/features.h"
 #include "raft/raft.h"
 #include "range/compared.h"
-#include "range/descriptor.h"
-#include "range/request.h"
+#include "range/protocol/descriptor.h"
+#include "range/protocol/request.h"
 #include "storage/engine.h"
 
 struct access_policy;

@@ -1,6 +1,7 @@
-/* Reads the rows of a span in (after, until] (range/export_message.h): in order, each once, page by
- * page, from whichever ranges hold them. It retries without limit, and settles the locks of dead
- * routers. It reads one page ahead, and so holds two at most. It needs the permission `backup`.
+/* Reads the rows of a span in (after, until] (range/protocol/export_message.h): in order, each
+ * once, page by page, from whichever ranges hold them. It retries without limit, and settles the
+ * locks of dead routers. It reads one page ahead, and so holds two at most. It needs the permission
+ * `backup`.
  *
  * Reading wakes each range. To follow changes as they happen, use a watch with the `exported` event
  * (watch.h), which lets quiet ranges stay quiet.

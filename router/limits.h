@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_ROUTER_LIMITS_H
 #define FLOTILLA_ROUTER_LIMITS_H
 
-#include "range/request.h"
+#include "range/protocol/request.h"
 
 /* Defaults for zeros in struct router_config. */
 #define ROUTER_TIMEOUT_US_DEFAULT 5000000u
@@ -107,7 +107,7 @@ _Static_assert(ROUTER_WATCH_IDLE_US_MAX < ROUTER_WATCH_WAIT_US_MAX,
 #define ROUTER_GET_BYTES_MAX (1u << 20)
 /* A frame that has grown to this leaves before the flush. */
 #define ROUTER_FRAME_BYTES (1u << 20)
-/* Rows of one answer to a client, counted as range/request.h does. */
+/* Rows of one answer to a client, counted as range/protocol/request.h does. */
 #define ROUTER_REPLY_BYTES_MAX RANGE_REPLY_BYTES_MAX
 /* The page of a scan does not shrink below this for lack of memory (room.c). */
 #define ROUTER_PAGE_BYTES_MIN (64u << 10)

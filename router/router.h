@@ -9,7 +9,7 @@
 #define FLOTILLA_ROUTER_H
 
 #include "base/control/features.h"
-#include "range/request.h"
+#include "range/protocol/request.h"
 #include "txn/locks/priority.h"
 
 struct account;
@@ -135,10 +135,10 @@ struct router_request {
     struct slice start, end; /* SCAN, WATCH, over any ranges, in order; empty end: no end */
     bool reverse, keys_only;
     /* Since cluster version 5: */
-    bool with_meta;                    /* GET, SCAN: rows have `meta` */
-    bool count_only;                   /* SCAN: the reply has `count` in place of rows */
-    bool narrowed;                     /* set by router_submit_narrowed alone */
-    uint32_t row_limit, byte_limit;    /* SCAN; 0: the most there may be (range/request.h) */
+    bool with_meta;                 /* GET, SCAN: rows have `meta` */
+    bool count_only;                /* SCAN: the reply has `count` in place of rows */
+    bool narrowed;                  /* set by router_submit_narrowed alone */
+    uint32_t row_limit, byte_limit; /* SCAN; 0: the most there may be (range/protocol/request.h) */
     const struct txn_command *command; /* WRITE */
     const struct router_once *once;    /* WRITE; NULL: it has no idempotency key */
     enum txn_priority priority;        /* WRITE over several ranges */

@@ -1,6 +1,7 @@
 /* Watches: what happens to the keys of some intervals, over whatever ranges hold them by then. A
- * watch asks each range for what is new, again and again (range/watch_message.h), and goes on where
- * it was when the answer comes from another leader, another half, or a range that has merged.
+ * watch asks each range for what is new, again and again (range/protocol/watch_message.h), and goes
+ * on where it was when the answer comes from another leader, another half, or a range that has
+ * merged.
  *
  * Per key, the versions come in their order, none twice and none left out. Between keys of
  * different ranges there is no order; `progress` tells up to where everything was told. An
@@ -37,9 +38,9 @@ struct router_watch_events {
     bool (*committed)(void *ctx, const struct range_event *events, uint32_t count,
                       uint64_t progress);
     /* If set, it comes in place of `changed`, and the watch follows for a backup: it tells versions
-     * and request records as encoded rows (range/export_message.h), each once. Only the rows of one
-     * call are in order. `progress` covers records as well. Such a watch begins at a timestamp,
-     * cannot be ordered, and needs the permission `backup`. False: as for `changed`. */
+     * and request records as encoded rows (range/protocol/export_message.h), each once. Only the
+     * rows of one call are in order. `progress` covers records as well. Such a watch begins at a
+     * timestamp, cannot be ordered, and needs the permission `backup`. False: as for `changed`. */
     bool (*exported)(void *ctx, struct slice rows);
     /* An ordered watch holds back this many bytes of events. Returns how many it may hold. It drops
      * the newest ones to comply, and fetches them again later; but it keeps the batch that is being

@@ -34,8 +34,9 @@ allowed_for() {
 
 # The components of a node's store, from low to high. Each includes only those before it, by their
 # one header range/NAME/NAME.h; formats/ has no state, and a header for each format. Only the two
-# that orchestrate include the state of others. Headers directly in range/ are everybody's.
-range_order="formats lanes core apply node inbox disk requests stats snapshot peers locks renewals read
+# that orchestrate include the state of others. Headers directly in range/ and in protocol/ are
+# everybody's, but a router includes only protocol/ and the limits.
+range_order="protocol formats lanes core apply node inbox disk requests stats snapshot peers locks renewals read
     compare size gc import split_merge admin replica repair worker"
 range_orchestrators="replica worker"
 # Sub-folders of which only the order is checked. "." stands for the sources directly in the folder.
@@ -110,9 +111,14 @@ is_below() { # lower higher order
 }
 
 check_range() { # file included
+    if [[ $1 == router/* && $2 == range/* && ! $2 =~ ^range/(protocol/|limits.h|lanes/lanes.h) ]]; then
+        complain "$1" "a router shares only range/protocol/ with a node, not \"$2\""
+        return
+    fi
     [[ $2 =~ ^range/([a-z_]+)/(.*)$ && $1 != tests/* ]] || return 0
     local theirs=${BASH_REMATCH[1]} header=${BASH_REMATCH[2]} own=""
     [[ ! $1 =~ ^range/([a-z_]+)/ ]] || own=${BASH_REMATCH[1]}
+    [[ $theirs != protocol ]] || return 0
     # The lanes hold no state of a store: transports run them, and routers share their time-outs.
     [[ $2 != range/lanes/lanes.h || $own == formats ]] || return 0
     if [[ $own == "$theirs" ]]; then

@@ -1,7 +1,7 @@
 /* Writing and reading pieces: rows by range_export_row_compare, in sealed blocks (block.h).
  *
  *   piece = "FLOTPIEC" ‖ format u8 (1) ‖ block of rows* ‖ block of the index
- *   rows  = row*, as range/export_message.h encodes them
+ *   rows  = row*, as range/protocol/export_message.h encodes them
  *   index = (offset of a block varint ‖ its last key bytes)*
  *
  * The manifest has the piece's id, which seals its blocks, and the offset of the index. */
@@ -9,7 +9,7 @@
 #define FLOTILLA_BACKUP_ARCHIVE_PIECE_H
 
 #include "backup/archive/archive.h"
-#include "range/export_message.h"
+#include "range/protocol/export_message.h"
 
 #define BACKUP_PIECE_HEADER SLICE_LITERAL("FLOTPIEC\x01")
 

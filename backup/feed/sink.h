@@ -3,7 +3,7 @@
 #define FLOTILLA_BACKUP_FEED_SINK_H
 
 #include "base/status.h"
-#include "range/watch_message.h"
+#include "range/protocol/watch_message.h"
 
 struct backup_feed_batch {
     uint64_t feed_id;  /* the same for the same cluster, name and prefix */

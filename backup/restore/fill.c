@@ -1,7 +1,7 @@
 #include "backup/restore/fill.h"
 
 #include "base/memory.h"
-#include "range/import_message.h"
+#include "range/protocol/import_message.h"
 #include "router/export.h"
 
 #define IMPORTS_MAX 3U

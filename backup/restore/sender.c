@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
-#include "range/import_message.h"
+#include "range/protocol/import_message.h"
 
 struct call {
     struct list_node link;

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "range/descriptor.h"
+#include "range/protocol/descriptor.h"
 #include "txn/limits.h"
 
 /* Writes within a group of keys are cheapest in one range, so only a large group is cut. With the

@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_ETCD_KV_PACKED_ROW_H
 #define FLOTILLA_ETCD_KV_PACKED_ROW_H
 
-#include "range/request.h"
+#include "range/protocol/request.h"
 
 size_t etcd_packed_row_bytes(const struct range_row *row, bool keys_only);
 /* Writes so many bytes, and returns their end. `ret_key` is the key among them. */

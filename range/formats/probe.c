@@ -1,6 +1,6 @@
 #include "range/formats/probe.h"
 
-#include "range/close_message.h"
+#include "range/protocol/close_message.h"
 
 #define NO_ROOM_KIND 2U
 #define TIGHT_KIND 3U

@@ -24,7 +24,7 @@
 
 #include "base/codec.h"
 #include "raft/raft.h"
-#include "range/descriptor.h"
+#include "range/protocol/descriptor.h"
 
 #define RANGE_RAFT_FRAME_VERSION 1u
 

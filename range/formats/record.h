@@ -17,8 +17,8 @@
 #define FLOTILLA_RANGE_RECORD_H
 
 #include "raft/raft.h"
-#include "range/descriptor.h"
 #include "range/formats/state.h"
+#include "range/protocol/descriptor.h"
 #include "storage/engine.h"
 
 struct range_replica_record {

@@ -24,8 +24,8 @@
 #include "base/status.h"
 #include "raft/raft.h"
 #include "range/compared.h"
-#include "range/descriptor.h"
 #include "range/formats/forgotten.h"
+#include "range/protocol/descriptor.h"
 #include "txn/expiry.h"
 
 /* The last merge that a range has begun with its right neighbour, unless it has absorbed it

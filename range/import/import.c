@@ -1,4 +1,4 @@
-/* The entry's body is that of the request (range/import_message.h).
+/* The entry's body is that of the request (range/protocol/import_message.h).
  *
  * 1. Applying an import twice leaves the same rows, so it may be sent any number of times.
  * 2. Its rows are void once the safe point has reached its `begun_ts`. A restore seals every range
@@ -9,7 +9,7 @@
 #include "base/numbers.h"
 #include "range/gc/gc.h"
 #include "range/import/internal.h"
-#include "range/import_message.h"
+#include "range/protocol/import_message.h"
 #include "range/read/read.h"
 #include "range/requests/requests.h"
 #include "range/size/size.h"

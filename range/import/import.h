@@ -4,7 +4,8 @@
 
 #include "range/core/core.h"
 
-/* `bytes`: range/import_message.h. INVALID and UNAVAILABLE append to `text`. BUSY: not now. */
+/* `bytes`: range/protocol/import_message.h. INVALID and UNAVAILABLE append to `text`. BUSY: not
+ * now. */
 enum status range_import_propose(struct range_replica *replica, struct slice bytes,
                                  struct buf *text, struct raft_log_id *ret_id) MUST_CHECK;
 

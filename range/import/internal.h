@@ -2,7 +2,7 @@
 #define FLOTILLA_RANGE_IMPORT_INTERNAL_H
 
 #include "range/core/core.h"
-#include "range/import_message.h"
+#include "range/protocol/import_message.h"
 
 /* ---- rows.c ---- */
 

@@ -10,7 +10,7 @@
 #include "range/formats/snapshot.h"
 #include "range/metrics.h"
 #include "range/node/node.h"
-#include "range/request.h"
+#include "range/protocol/request.h"
 
 void range_item_ref(struct range_item *item) {
     item->refs++;

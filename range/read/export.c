@@ -1,4 +1,4 @@
-/* Exports (range/export_message.h), and the answers of watches that export.
+/* Exports (range/protocol/export_message.h), and the answers of watches that export.
  *
  * A page has every row of its span in (after, until], and no such row can follow, because:
  *

@@ -1,4 +1,5 @@
-/* A leader's notes of the leases that it has renewed without a write (range/renew_message.h). */
+/* A leader's notes of the leases that it has renewed without a write
+ * (range/protocol/renew_message.h). */
 #ifndef FLOTILLA_RANGE_RENEWALS_H
 #define FLOTILLA_RANGE_RENEWALS_H
 

@@ -1,8 +1,8 @@
-/* A node passes pleas (range/plea.h) from the router of a light party to those of heavy ones. They
- * are advice, so workers that race for the two words do no harm. */
+/* A node passes pleas (range/protocol/plea.h) from the router of a light party to those of heavy
+ * ones. They are advice, so workers that race for the two words do no harm. */
 #include <stdatomic.h>
 
-#include "range/plea.h"
+#include "range/protocol/plea.h"
 #include "range/requests/internal.h"
 
 static uint64_t plea_age_us(const struct range_worker *worker) {

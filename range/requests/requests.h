@@ -246,7 +246,7 @@ void range_ride_offer(struct range_worker *worker);
 
 /* ---- pleas.c ---- */
 
-/* True: the request was a plea (range/plea.h), and is dealt with. */
+/* True: the request was a plea (range/protocol/plea.h), and is dealt with. */
 bool range_pleas_take(struct range_worker *worker, struct range_client *client,
                       const struct range_request *request);
 /* A client has just found this node slow, so background work should yield. */

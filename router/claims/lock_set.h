@@ -1,5 +1,5 @@
-/* The locks for update of one transaction or write (range/claim.h). A zeroed set is empty; its
- * owner fills in `claim`. Requests borrow from the set until it changes. */
+/* The locks for update of one transaction or write (range/protocol/claim.h). A zeroed set is empty;
+ * its owner fills in `claim`. Requests borrow from the set until it changes. */
 #ifndef FLOTILLA_ROUTER_LOCK_SET_H
 #define FLOTILLA_ROUTER_LOCK_SET_H
 

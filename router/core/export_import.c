@@ -1,6 +1,6 @@
 /* EXPORT and IMPORT go to the range that holds the span's first key. It gives one page, or gets its
  * share of the rows. */
-#include "range/import_message.h"
+#include "range/protocol/import_message.h"
 #include "router/core/operations.h"
 
 bool router_export_begin(struct router_call *call, const struct router_request *request) {

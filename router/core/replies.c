@@ -146,7 +146,7 @@ static void on_busy(struct router_part *part, const struct range_reply *reply) {
                  call->op == ROUTER_EXPORT;
     if (reply->retry_after_us == 0 && reads) {
         hear_leader(part);
-        router_room_wait(part); /* the node has withheld its answer (range/request.h) */
+        router_room_wait(part); /* the node has withheld its answer (range/protocol/request.h) */
         return;
     }
     call->retry_after_us = reply->retry_after_us;

@@ -243,7 +243,7 @@ struct router_call {
     /* ---- GET, SCAN ---- */
     struct range_row *rows;
     uint32_t row_count, row_cap; /* SCAN */
-    size_t row_bytes;            /* of the rows, as range/request.h counts them */
+    size_t row_bytes;            /* of the rows, as range/protocol/request.h counts them */
     bool stale_seen;             /* a part of a stale read was answered: */
     uint64_t as_of;              /* the least that one of them said */
     /* ---- SCAN: [start, end) shrinks from its front (or back, when reverse) ---- */

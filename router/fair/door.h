@@ -2,8 +2,8 @@
  * queues behind the door stay short for everybody else.
  *
  * A *party* is a user, or else a host. Its *load* is the mean of the work that it has open. A party
- * whose request was slow *pleads* (range/plea.h) with its lowest load of late, and the node tells
- * other routers.
+ * whose request was slow *pleads* (range/protocol/plea.h) with its lowest load of late, and the
+ * node tells other routers.
  *
  * 1. Nobody waits without the plea of another party. So a lone party is never held back.
  * 2. After a plea, a party with a quarter more load than the pleader is *governed*: it may have
@@ -20,7 +20,7 @@
 
 #include "base/containers/hashmap.h"
 #include "base/containers/list.h"
-#include "range/plea.h"
+#include "range/protocol/plea.h"
 
 #define FAIR_FLOOR_DEFAULT 32U
 /* A party with this bit is one connection, or one router of a program, and may be just a part of a

@@ -1,7 +1,7 @@
 #include "router/fair/window.h"
 
 #include "base/numbers.h"
-#include "range/plea.h"
+#include "range/protocol/plea.h"
 
 #define DESCENT_DIVISOR 4U
 /* A period lasts two latencies, and at least this. In a descent, the first answers end it. */

@@ -4,7 +4,7 @@
 
 #include "base/containers/list.h"
 #include "base/memory.h"
-#include "range/request.h"
+#include "range/protocol/request.h"
 
 struct held_event {
     struct heap_node node;

@@ -4,7 +4,7 @@
 #define FLOTILLA_ROUTER_WATCHING_HELD_H
 
 #include "base/containers/heap.h"
-#include "range/watch_message.h"
+#include "range/protocol/watch_message.h"
 
 struct held_event;
 

@@ -1,6 +1,6 @@
 /* Rounds raise the positions of pieces in which nothing happens. A round sends one CLOSE to each
- * worker at which questions of the watch wait (range/close_message.h). A watch has one round under
- * way at most.
+ * worker at which questions of the watch wait (range/protocol/close_message.h). A watch has one
+ * round under way at most.
  *
  * A round is due when an event, or the owner, wants the frontier to be further. An ordered watch
  * then begins it at once, since it holds events back; any other within ROUTER_WATCH_PROGRESS_US.

@@ -7,7 +7,7 @@
 #ifndef FLOTILLA_ROUTER_WITNESSES_H
 #define FLOTILLA_ROUTER_WITNESSES_H
 
-#include "range/close_message.h"
+#include "range/protocol/close_message.h"
 
 #define ROUTER_WITNESS_NODES_MAX 3u
 

@@ -5,7 +5,7 @@
 
 #include "flotilla/v1/placement.pb-c.h"
 #include "placement/placement.h"
-#include "range/descriptor.h"
+#include "range/protocol/descriptor.h"
 #include "rpc/grpc/message.h"
 
 #define PLACEMENT_METHOD(name) "/flotilla.v1.Placement/" name

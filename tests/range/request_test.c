@@ -3,7 +3,7 @@
 
 #include "base/prng.h"
 #include "range/formats/record.h"
-#include "range/request.h"
+#include "range/protocol/request.h"
 
 static struct slice text(const char *literal) {
     return slice_from_text(literal);

@@ -6,7 +6,7 @@
 #include "raft/message_codec.h"
 #include "range/formats/lane_frame.h"
 #include "range/formats/raft_frame.h"
-#include "range/request.h"
+#include "range/protocol/request.h"
 #include "range/worker/worker.h"
 
 /* What has no name in these tables is "other". */

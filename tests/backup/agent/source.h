@@ -6,7 +6,7 @@
 
 #include "backup/control.h"
 #include "base/prng.h"
-#include "range/export_message.h"
+#include "range/protocol/export_message.h"
 
 #define SOURCE_KEYS 40
 #define SOURCE_RANGES 2

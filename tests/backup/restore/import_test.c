@@ -1,6 +1,6 @@
 /* A range takes rows with old versions only during a restore, and only those that are its own. */
-#include "range/import_message.h"
 #include "range/metrics.h"
+#include "range/protocol/import_message.h"
 #include "tests/range/harness/solo.h"
 #include "tests/seeds.h"
 

@@ -1,7 +1,7 @@
 /* Any bytes as a range descriptor: what was decoded is sound enough to be encoded again, to the
  * same bytes; what was not leaves nothing behind. */
 #include "base/assert.h"
-#include "range/descriptor.h"
+#include "range/protocol/descriptor.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,8 +3,8 @@
 #include "base/assert.h"
 #include "range/formats/entry.h"
 #include "range/gc/gc.h"
-#include "range/import_message.h"
 #include "range/limits.h"
+#include "range/protocol/import_message.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

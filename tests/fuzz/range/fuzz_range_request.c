@@ -1,7 +1,7 @@
 /* Any bytes as a frame of requests, as a node receives them: no wild read; every request that was
  * decoded encodes to the bytes it came from, and its head says the same. */
 #include "base/assert.h"
-#include "range/request.h"
+#include "range/protocol/request.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

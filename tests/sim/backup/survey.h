@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_TESTS_SIM_BACKUP_SURVEY_H
 #define FLOTILLA_TESTS_SIM_BACKUP_SURVEY_H
 
-#include "range/export_message.h"
+#include "range/protocol/export_message.h"
 #include "tests/sim/backup/model.h"
 
 struct survey {

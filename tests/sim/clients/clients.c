@@ -7,7 +7,7 @@
 #include "tests/sim/clients/programs.h"
 
 #define RETRY_US 20000u
-/* Of a page's limit, about (range/request.h): key, value, what is around them. */
+/* Of a page's limit, about (range/protocol/request.h): key, value, what is around them. */
 #define SCAN_ROW_BYTES 60u
 #define STATEMENT_ROW_BYTES 70u
 #define STALE_EVERY 8u /* operations, if they are reads: no chance of its own */

@@ -1,4 +1,4 @@
-#include "range/export_message.h"
+#include "range/protocol/export_message.h"
 
 #include "base/assert.h"
 #include "storage/row_meta.h"

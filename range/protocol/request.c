@@ -1,4 +1,4 @@
-/* Frames, and the bodies of requests (the heads are in range/request.h):
+/* Frames, and the bodies of requests (the heads are in range/protocol/request.h):
  *
  *   GET       mode ‖ key_count varint ‖ keys (varint length, bytes each)
  *   SCAN      mode ‖ flags u8 (bit 0 reverse, bit 1 keys only) ‖ row_limit varint ‖
@@ -26,11 +26,11 @@
  *
  * The length before a call is a fixed u32, because it is filled in after the call was written in
  * place. */
-#include "range/request.h"
+#include "range/protocol/request.h"
 
 #include "base/access/access.h"
 #include "base/assert.h"
-#include "range/formats/call.h"
+#include "range/protocol/call.h"
 #include "txn/reserved/short_form.h"
 
 #define KIND_HAS_USER 0x80u

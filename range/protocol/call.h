@@ -1,10 +1,10 @@
 /* What the bytes of a request (request.c) and of a reply (reply.c) have in common. Only those two
- * files include this; their interface is range/request.h. Threads: any. */
+ * files include this; their interface is range/protocol/request.h. Threads: any. */
 #ifndef FLOTILLA_RANGE_FORMATS_CALL_H
 #define FLOTILLA_RANGE_FORMATS_CALL_H
 
 #include "base/assert.h"
-#include "range/request.h"
+#include "range/protocol/request.h"
 #include "txn/reserved/short_form.h"
 
 #define LENGTH_BYTES 4U

@@ -1,4 +1,4 @@
-#include "range/close_message.h"
+#include "range/protocol/close_message.h"
 
 enum { ISSUED_MARK = 1, WITNESSED_MARK = 2 };
 enum { RESULT_PLAIN = 0, RESULT_ELSEWHERE = 1, RESULT_CLAIMS = 2 };

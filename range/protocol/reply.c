@@ -1,4 +1,4 @@
-/* Bodies of replies, by code (the heads are in range/request.h):
+/* Bodies of replies, by code (the heads are in range/protocol/request.h):
  *
  *   OK                    kind u8 ‖ by kind:
  *     GET                   row_count varint ‖ (version varint ‖ value, only when version > 0)* ‖
@@ -36,10 +36,10 @@
  * From cluster version 6, bit 7 of the code says that the body is folded
  * (txn/reserved/short_form.h). A node folds replies only to a session that has sent a folded
  * request, or a command with `short_keys`. Released routers send neither. */
-#include "range/request.h"
+#include "range/protocol/request.h"
 
 #include "base/assert.h"
-#include "range/formats/call.h"
+#include "range/protocol/call.h"
 #include "txn/reserved/short_form.h"
 
 #define CODE_SHORT_KEYS 0x80U

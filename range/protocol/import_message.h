@@ -5,7 +5,7 @@
 #ifndef FLOTILLA_RANGE_IMPORT_MESSAGE_H
 #define FLOTILLA_RANGE_IMPORT_MESSAGE_H
 
-#include "range/export_message.h"
+#include "range/protocol/export_message.h"
 
 #define RANGE_IMPORT_BYTES_MAX (4U << 20)
 

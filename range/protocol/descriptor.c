@@ -12,7 +12,7 @@
  * and its routers are never sent one (requests/released.h).
  *
  * What is written is asserted and what is read is checked by the same function. */
-#include "range/descriptor.h"
+#include "range/protocol/descriptor.h"
 
 #include "base/assert.h"
 #include "txn/limits.h"

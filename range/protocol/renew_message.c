@@ -1,4 +1,4 @@
-#include "range/renew_message.h"
+#include "range/protocol/renew_message.h"
 
 #include "txn/reserved.h"
 

@@ -8,18 +8,18 @@
  *   reply    call_id varint ‖ code u8 ‖ body
  *
  * A node that knows no users or no options refuses a request with them, as of an unknown kind.
- * Bodies are laid out in formats/request.c and formats/reply.c. Decoded slices borrow from the
+ * Bodies are laid out in protocol/request.c and protocol/reply.c. Decoded slices borrow from the
  * frame, or with `short_keys` from the arena. */
 #ifndef FLOTILLA_RANGE_REQUEST_H
 #define FLOTILLA_RANGE_REQUEST_H
 
 #include "base/reason.h"
-#include "range/claim.h"
-#include "range/close_message.h"
-#include "range/descriptor.h"
-#include "range/export_message.h"
-#include "range/renew_message.h"
-#include "range/watch_message.h"
+#include "range/protocol/claim.h"
+#include "range/protocol/close_message.h"
+#include "range/protocol/descriptor.h"
+#include "range/protocol/export_message.h"
+#include "range/protocol/renew_message.h"
+#include "range/protocol/watch_message.h"
 #include "txn/command.h"
 
 #define RANGE_FRAME_VERSION 2u

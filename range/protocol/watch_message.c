@@ -1,4 +1,4 @@
-#include "range/watch_message.h"
+#include "range/protocol/watch_message.h"
 
 #define DELETED 1u
 #define HAS_META 2u

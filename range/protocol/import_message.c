@@ -1,4 +1,4 @@
-#include "range/import_message.h"
+#include "range/protocol/import_message.h"
 
 #include "base/numbers.h"
 #include "storage/mvcc.h"
