@@ -8,6 +8,7 @@
 #define TIMEOUT_US 1000000U
 
 struct answer {
+    const char *address;
     bool ended;
     uint64_t cluster_id; /* 0: the member has named none */
     uint64_t site;
@@ -16,17 +17,20 @@ struct answer {
 static void on_answer(void *ctx, const struct rpc_status *status, struct slice response) {
     struct placement_news news =
         placement_read_news(status->code == RPC_OK ? response : SLICE_EMPTY);
+    struct answer *answer = ctx;
     if (status->reason == REASON_WRONG_PORT)
-        log_error("placement_foreign", "reason=\"%.*s\"", (int)status->text.len,
-                  (const char *)status->text.data);
-    *(struct answer *)ctx = (struct answer){true, news.cluster_id, news.site};
+        log_error("placement_foreign", "address=%s reason=\"%.*s\"", answer->address,
+                  (int)status->text.len, (const char *)status->text.data);
+    *answer = (struct answer){answer->address, true, news.cluster_id, news.site};
 }
 
 static void ask_all(const struct placement_client *client, struct answer *answers) {
     const struct rpc_call_options options = {.timeout_us = TIMEOUT_US};
-    for (uint32_t at = 0; at < client->member_count; at++)
+    for (uint32_t at = 0; at < client->member_count; at++) {
+        answers[at].address = rpc_client_address(client->members[at]);
         rpc_client_call(client->members[at], PLACEMENT_LIST_METHOD, SLICE_EMPTY, &options,
                         on_answer, &answers[at]);
+    }
     for (uint32_t at = 0; at < client->member_count; at++)
         if (!rpc_loop_run_until(client->loop, &answers[at].ended, TIMEOUT_US)) return;
 }
@@ -45,8 +49,7 @@ static enum status judge(struct placement_client *client, const struct answer *a
             buf_printf(error,
                        "the list of placement members names different clusters: %s serves cluster "
                        "%016" PRIx64 ", and %s serves %scluster %016" PRIx64 "; correct the list",
-                       rpc_client_address(client->members[first - answers]), first->cluster_id,
-                       rpc_client_address(client->members[at]),
+                       first->address, first->cluster_id, answer->address,
                        answer->cluster_id == first->cluster_id ? "another copy of " : "",
                        answer->cluster_id);
             return STATUS_MISMATCH;

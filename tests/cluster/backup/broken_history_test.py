@@ -127,8 +127,9 @@ class BrokenHistory(unittest.TestCase):
         flotilla(*c.feed("a", "a/"), "--once")
         c.admin("split", "--key", "p")
         expect_refusals()
-        for key in "pm":
-            c.admin("merge", "--key", key)
+        c.admin("merge", "--key", "p")
+        with self.assertRaisesRegex(AssertionError, "history from before an unsafe recovery"):
+            c.admin("merge", "--key", "m")
         node.kill()
         node.start()
         expect_refusals()

@@ -264,6 +264,8 @@ class LittleMemory(unittest.TestCase):
 
     def test_an_unread_answer_gives_way(self):
         request = gateway_test.pb.RangeRequest(**self.BIG, limit=20).SerializeToString()
+        cluster.wait_until("the gauge has forgotten earlier answers", lambda: metric(
+            self.cluster.router, "rpc_client_memory_bytes") < 20 << 20, 20)
         with cluster.grpc_channel(self.address) as channel:
             unread = channel.unary_stream("/etcdserverpb.KV/Range")(request)
             cluster.wait_until("it is built", lambda: metric(

@@ -123,6 +123,7 @@ Test(range_merge, waits_for_a_hold_from_before_the_other_ranges_history) {
         range_store_hold_history(cluster_store(cluster, node), 2);
     merge(cluster);
     cr_assert(is_merged(cluster));
+    cr_assert_eq(replica_on(cluster, 1, 1)->range_state.history_ts, 2);
     cluster_free(cluster);
 }
 
