@@ -44,6 +44,7 @@ base_sources = files(
   'telemetry/histogram.c',
   'telemetry/key_counts.c',
   'telemetry/log_output.c',
+  'telemetry/log_writer.c',
   'telemetry/metrics.c',
   'telemetry/otlp.c',
   'telemetry/process.c',

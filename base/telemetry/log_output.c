@@ -3,7 +3,6 @@
 #include "base/telemetry/log_output.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <poll.h>
 #include <pthread.h>
 #include <sys/stat.h>
@@ -11,7 +10,6 @@
 #include <unistd.h>
 
 #include "base/log.h"
-#include "base/memory.h"
 
 #define FLUSH_PATIENCE_S 1
 
@@ -28,7 +26,7 @@ static _Thread_local bool is_writer; /* its notice of a gap must not be dropped 
 static struct {
     pthread_mutex_t mutex;
     pthread_cond_t changed;
-    uint8_t *filling; /* NULL: there is no thread */
+    uint8_t *filling, *spare; /* NULL: there is no thread */
     size_t len;
     bool is_writing;
     uint64_t dropped; /* lines, since the log last said so */
@@ -53,48 +51,35 @@ static void write_lines(struct slice lines) {
     }
 }
 
-static void *write_queue(void *spare) {
-    is_writer = true;
-    for (;;) {
-        pthread_mutex_lock(&queue.mutex);
-        queue.is_writing = false;
-        pthread_cond_broadcast(&queue.changed);
-        while (queue.len == 0)
-            pthread_cond_wait(&queue.changed, &queue.mutex);
-        uint8_t *full = queue.filling;
-        size_t len = queue.len;
-        uint64_t dropped = queue.dropped;
-        queue.filling = spare;
-        queue.len = queue.dropped = 0;
-        queue.is_writing = true;
-        pthread_mutex_unlock(&queue.mutex);
-        write_lines(slice_make(full, len));
-        if (dropped > 0)
-            log_warn("log_lines_dropped",
-                     "count=%" PRIu64 " advice=\"check the reader of standard error\"", dropped);
-        spare = full;
-    }
-    return NULL;
+void log_output_open_queue(uint8_t *buffers) {
+    pthread_mutex_lock(&queue.mutex);
+    queue.filling = buffers;
+    queue.spare = buffers + LOG_QUEUE_BYTES_MAX;
+    pthread_mutex_unlock(&queue.mutex);
 }
 
-enum status log_output_start(struct buf *error) {
+uint64_t log_output_write_queue(void) {
+    is_writer = true;
+    pthread_mutex_lock(&queue.mutex);
+    queue.is_writing = false;
+    pthread_cond_broadcast(&queue.changed);
+    while (queue.len == 0)
+        pthread_cond_wait(&queue.changed, &queue.mutex);
+    uint8_t *full = queue.filling;
+    size_t len = queue.len;
+    uint64_t dropped = queue.dropped;
+    queue.filling = queue.spare;
+    queue.spare = full;
+    queue.len = queue.dropped = 0;
+    queue.is_writing = true;
+    pthread_mutex_unlock(&queue.mutex);
+    write_lines(slice_make(full, len));
+    return dropped;
+}
+
+bool log_output_is_file(void) {
     struct stat file;
-    if (fstat(log_fd, &file) == 0 && S_ISREG(file.st_mode)) return STATUS_OK;
-    uint8_t *buffers = memory_alloc(2 * LOG_QUEUE_BYTES_MAX); /* for the life of the process */
-    pthread_t thread;
-    int failure = pthread_create(&thread, NULL, write_queue, buffers + LOG_QUEUE_BYTES_MAX);
-    if (failure == 0) {
-        (void)pthread_setname_np(thread, "log"); /* the name is only for people */
-        (void)pthread_detach(thread);            /* it is joinable, so this cannot fail */
-        pthread_mutex_lock(&queue.mutex);
-        queue.filling = buffers;
-        pthread_mutex_unlock(&queue.mutex);
-        return STATUS_OK;
-    }
-    memory_free(buffers);
-    buf_printf(error, "the log's thread cannot start: %s; raise the limit of threads",
-               strerror(failure));
-    return STATUS_IO;
+    return fstat(log_fd, &file) == 0 && S_ISREG(file.st_mode);
 }
 
 void log_output_line(struct slice line) {

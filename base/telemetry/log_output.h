@@ -21,4 +21,10 @@ void log_output_line(struct slice line); /* with its line ending */
 /* Waits until the queue is written, but for a second at most. Call it before the process ends. */
 void log_output_flush(void);
 
+/* ---- for log_writer.c ---- */
+bool log_output_is_file(void);
+void log_output_open_queue(uint8_t *buffers); /* two of LOG_QUEUE_BYTES_MAX, which it keeps */
+/* Waits for lines, and writes them. Returns how many were dropped behind those. */
+uint64_t log_output_write_queue(void);
+
 #endif
