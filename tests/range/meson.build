@@ -21,6 +21,7 @@ test_sources = files(
   'gc/expiry_test.c',
   'gc/forget_test.c',
   'harness/cluster_locks.c',
+  'harness/router_fake.c',
   'harness/router_wire.c',
   'harness/script.c',
   'harness/solo.c',

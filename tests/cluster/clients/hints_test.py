@@ -125,7 +125,8 @@ class Hints(unittest.TestCase):
             answered = Growth("rpc_client_messages_sent_total", c.nodes[0])
             code, out, error = cluster.run(
                 ["bench", "get", "--router", ",".join(map(address, c.nodes)), "--keys", 10,
-                 "--in-flight", 1, "--count", GETS, "--no-verify", *options])
+                 "--in-flight", 1, "--count", GETS, "--duration-s", 0, "--no-verify",
+                 *options])
             self.assertEqual((code, json.loads(out)["acked"]), (0, GETS), error)
             return answered.so_far()
         for options in ["--clients", 1], ["--clients", 3], ["--clients", 3, "--leaders", "own"]:

@@ -40,7 +40,7 @@ struct cluster_config {
     uint64_t slow_us;                                                /* as range_store_config */
     uint64_t retention_ms; /* likewise; not 0: timestamps of the oracle follow the time */
     uint64_t compare_period_ms, compare_bytes_per_s; /* likewise; they need a retention */
-    uint32_t version;                                /* enum range_version that every node knows */
+    uint32_t version;                                /* the cluster version that every node knows */
     int32_t clock_ppm; /* node n's clock runs off by up to this, alternating in sign */
 };
 

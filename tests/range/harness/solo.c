@@ -200,7 +200,7 @@ enum status solo_open(void) {
     buf_done(&error);
     if (status != STATUS_OK) return status;
     solo.worker = range_store_worker(solo.store, 0);
-    ASSERT_CMP(range_store_version(solo.store), ==, CLUSTER_VERSION_FIRST);
+    ASSERT_CMP(range_store_version(solo.store), ==, CLUSTER_VERSION_UNKNOWN);
     range_store_set_version(solo.store, CLUSTER_VERSION_NEWEST);
     range_store_give_ids(solo.store, solo.first_range_id, RANGE_IDS_STOCK);
     return STATUS_OK;

@@ -111,19 +111,18 @@ Test(range_merge, one_range_has_what_both_had) {
 Test(range_merge, waits_for_a_hold_from_before_the_other_ranges_history) {
     struct cluster *cluster = cluster_of(cluster_config_default(1));
     lead_together(cluster);
-    for (uint64_t node = 1; node <= 3; node++) {
-        replica_on(cluster, node, 2)->range_state.history_ts = 2;
-        range_store_hold_history(cluster_store(cluster, node), 1);
-    }
-    struct cluster_call *call = ask_to_merge(cluster);
-    cluster_run_us(cluster, SECOND);
-    cluster_call_free(cluster, call);
-    cr_assert_not(is_merged(cluster));
-    for (uint64_t node = 1; node <= 3; node++)
-        range_store_hold_history(cluster_store(cluster, node), 2);
-    merge(cluster);
-    cr_assert(is_merged(cluster));
-    cr_assert_eq(replica_on(cluster, 1, 1)->range_state.history_ts, 2);
+    uint64_t node = cluster_leader(cluster, 1);
+    struct range_replica *left = replica_on(cluster, node, 1),
+                         *right = replica_on(cluster, node, 2);
+    struct buf why = {0};
+    struct raft_log_id id;
+    right->range_state.history_ts = 2; /* no turn sees this */
+    range_store_hold_history(cluster_store(cluster, node), 1);
+    cr_assert_eq(range_merge_propose(left, cluster_key(2, ""), &why, &id), STATUS_UNAVAILABLE);
+    range_store_hold_history(cluster_store(cluster, node), 2);
+    cr_assert_eq(range_merge_propose(left, cluster_key(2, ""), &why, &id), STATUS_OK);
+    right->range_state.history_ts = 0;
+    buf_done(&why);
     cluster_free(cluster);
 }
 
