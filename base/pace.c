@@ -117,7 +117,7 @@ static void adapt_retry(struct pace *pace, uint64_t now_us) {
     pace->refused = pace->served = 0;
 }
 
-uint32_t pace_refuse(struct pace *pace, uint64_t now_us) {
+uint32_t pace_refuse(struct pace *pace, uint64_t now_us, struct prng *prng) {
     uint64_t since_us = now_us - pace->retry_since_us;
     /* Not refused for long: what was told then is not true any more. */
     if (since_us >= PACE_RETRY_US_MAX) {
@@ -128,5 +128,7 @@ uint32_t pace_refuse(struct pace *pace, uint64_t now_us) {
         adapt_retry(pace, now_us);
     }
     pace->refused++;
-    return pace->retry_us < PACE_RETRY_US_MIN ? PACE_RETRY_US_MIN : pace->retry_us;
+    if (pace->retry_us < PACE_RETRY_US_MIN) pace->retry_us = PACE_RETRY_US_MIN;
+    return (uint32_t)prng_between(prng, pace->retry_us / 2 + 1,
+                                  pace->retry_us + pace->retry_us / 2);
 }

@@ -19,6 +19,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/prng.h"
+
 /* A while that a rate is measured over, at least. */
 #define PACE_SAMPLE_US 50000u
 /* Nothing has left for so long although something waits: the server stands, and a rate that was
@@ -61,8 +63,13 @@ void pace_clear(struct pace *pace);
 uint64_t pace_wait_us(const struct pace *pace, uint64_t now_us);
 /* How much work is done in `us`; UINT64_MAX: not known. */
 uint64_t pace_work_in(const struct pace *pace, uint64_t us);
-/* To be called for each request that is refused for want of time or room: when to come back. The
- * owner adds chance, so that those who were refused together do not come back together. */
-uint32_t pace_refuse(struct pace *pace, uint64_t now_us);
+/* The one rule of shedding: a request may wait for half of the time that it has left. One that
+ * would wait longer is refused, while it is certain that it has changed nothing. */
+static inline uint64_t pace_patience_us(uint64_t now_us, uint64_t deadline_us) {
+    return deadline_us > now_us ? (deadline_us - now_us) / 2 : 0;
+}
+/* To be called for each request that is refused for want of time or room: when to come back. It
+ * varies by a half, so that those who were refused together do not come back together. */
+uint32_t pace_refuse(struct pace *pace, uint64_t now_us, struct prng *prng);
 
 #endif

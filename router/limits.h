@@ -63,8 +63,6 @@
 
 /* What a client is told to wait when the router's own bounds are reached. */
 #define ROUTER_RETRY_AFTER_US 10000u
-/* Likewise, at most, when it has waited in vain for its share of a node (core/seat/). */
-#define ROUTER_DOOR_RETRY_US 200000u
 
 /* A node is given less time than the client by a sixteenth, at most by this: so that it can still
  * say "nothing was proposed" where the router alone would have to say "unknown". */
@@ -131,15 +129,8 @@ _Static_assert(RANGE_ROW_BYTES + TXN_KEY_BYTES_MAX + TXN_TRACKED_VALUE_BYTES_MAX
 /* After a range has refused a hand-over for its cluster version, none is tried for so long. */
 #define ROUTER_HAND_OVER_PAUSE_US 1000000u
 
-/* Admission (coordinator/admission.h). A node's window has so many permits at least, and grows
- * until prewrites queue there for about so long. Three such rounds end a transaction's locks, which
- * must leave them most of their time to live. */
+/* A node's admission queue has so many permits at least. */
 #define ROUTER_WINDOW_MIN_DEFAULT 128u
-#define ROUTER_PREWRITE_QUEUE_US 50000u
-/* A prewrite that takes longer is waiting for something other than its turn at the node. */
-#define ROUTER_PERMIT_LIFE_US (TXN_LOCK_TTL_MS * UINT64_C(1000))
-
-_Static_assert(3 * ROUTER_PREWRITE_QUEUE_US < ROUTER_PERMIT_LIFE_US / 2, "locks do not expire");
 
 /* Groups (coordinator/lane.h). More writes than these in a lane make it crowded, for a while. */
 #define ROUTER_LONE_WRITES_MAX_DEFAULT 8u

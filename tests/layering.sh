@@ -40,7 +40,7 @@ range_order="protocol formats lanes core apply node inbox disk requests stats sn
     compare size gc import split_merge admin replica repair worker"
 range_orchestrators="replica worker"
 # Sub-folders of which only the order is checked. "." stands for the sources directly in the folder.
-declare -A orders=([router]="claims fair core coordinator once watching . interactive"
+declare -A orders=([router]="claims admission core coordinator once watching . interactive"
     [backup]=". archive agent restore feed io"
     [placement]="plan state oracle view service . report driver")
 SOURCES_PER_FOLDER_MAX=32

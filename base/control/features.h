@@ -55,6 +55,7 @@
     X(FITNESS, 6, "reports of stalls, full disks and unfit nodes")             \
     X(FEW_PEERS, 6, "connections on demand, and the scheduler of peers")       \
     X(LANES, 6, "Raft frames in pieces")                                       \
+    X(SIGNAL_REQUESTS, 7, "congestion signals as a kind of request")           \
     X(HISTORIES, 7, "identities of histories")                                 \
     X(RESTORE_MOMENTS, 7, "records of when a restore ended")                   \
     X(SNAPSHOT_HASHES, 7, "stored hashes of snapshots")                        \

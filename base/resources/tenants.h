@@ -55,7 +55,7 @@ void tenant_charge(struct tenant *tenant, uint64_t bytes, uint64_t now_us);
 
 /* ---- of accounts (account.c) ---- */
 
-/* Accounts of one party share a line at a router's doors (router/fair/door.h). */
+/* Accounts of one party are one tenant of admission (router/admission/queue.h). */
 struct account_party {
     uint32_t hash;
     bool is_connection; /* and not a user or a host */

@@ -171,7 +171,7 @@ static void portion_done(struct range_job *base) {
         log_error("range_checksum_failed", "range=%" PRIu64 " status=%s",
                   job->result.descriptor.range_id, status_name(job->status));
     mutex_lock(&checksums->lock);
-    uint64_t slowdown = range_pleas_are_fresh(base->worker) ? 2 : 1; /* clients come first */
+    uint64_t slowdown = range_is_congested(base->worker) ? 2 : 1; /* clients come first */
     if (job->paced)
         checksums->next_portion_us = job->submitted_us + slowdown * job->read_bytes * 1000000 /
                                                              bytes_per_s(base->worker->store);

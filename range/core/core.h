@@ -58,14 +58,14 @@ struct range_store {
     struct range_transport transport;
     struct range_oracle oracle;
     const struct clock *clock;
-    _Atomic size_t claim_bytes;     /* of the locks for update of all its ranges */
-    _Atomic uint32_t version;       /* that every node of the cluster knows */
-    _Atomic bool spreading;         /* range_store_set_spreading */
-    _Atomic bool visit_waits;       /* one worker waits for another (neighbour.c) */
-    _Atomic uint64_t history_held;  /* no safe point passes it; UINT64_MAX: nobody holds it */
-    _Atomic uint64_t restore_phase; /* range_store_set_restore_phase */
-    _Atomic uint64_t plea, plea_us; /* packed, or 0; and when it came (requests/pleas.c) */
-    _Atomic uint64_t long_sync_us;  /* of any worker's last sync, if it outlasted a tick; or 0 */
+    _Atomic size_t claim_bytes;         /* of the locks for update of all its ranges */
+    _Atomic uint32_t version;           /* that every node of the cluster knows */
+    _Atomic bool spreading;             /* range_store_set_spreading */
+    _Atomic bool visit_waits;           /* one worker waits for another (neighbour.c) */
+    _Atomic uint64_t history_held;      /* no safe point passes it; UINT64_MAX: nobody holds it */
+    _Atomic uint64_t restore_phase;     /* range_store_set_restore_phase */
+    _Atomic uint64_t signal, signal_us; /* packed, or 0; and when it came (requests/congestion.c) */
+    _Atomic uint64_t long_sync_us; /* of any worker's last sync, if it outlasted a tick; or 0 */
     /* Held while a replica changes its worker, and while all are counted. */
     pthread_mutex_t migrating;
     uint32_t worker_count;

@@ -91,7 +91,7 @@ static void wait(struct range_pending *pending, struct slice detail) {
     }
     pending->since_us = worker->now_us;
     list_push_back(&waiters->requests, &pending->link);
-    range_gather_hurry(pending->replica);
+    range_company_hurry(pending->replica);
     metric_add(&metric_range_lock_waits_total, 1);
     if (list_empty(&waiters->in_worker))
         list_push_back(&worker->lock_waits->behind_locks, &waiters->in_worker);
@@ -185,7 +185,7 @@ bool range_lock_wait_bars(struct range_replica *replica, const struct txn_comman
 }
 
 static void line_up(struct range_pending *pending, struct slice detail) {
-    range_ride_offer(pending->replica->worker);
+    range_company_expect(pending->replica->worker);
     pending->state = RANGE_PENDING_LOCKED_COMMAND;
     wait(pending, detail);
 }
@@ -273,7 +273,7 @@ static void await_successor(struct range_replica *replica, const struct txn_part
                            slice_from_buf(&replica->descriptor.end), &finish->id, &worker->arena,
                            &lock) &&
         lock.age == TXN_AGE_PAST_WAITING)
-        range_gather_linger(replica);
+        range_company_linger(replica);
 }
 
 /* One-range writes leave the key free, so they all go ahead of the next prewrite. */

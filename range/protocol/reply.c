@@ -20,6 +20,7 @@
  *     MERGE                 descriptor
  *     CLOSE                 see close_message.h
  *     RENEW                 see renew_message.h
+ *     SIGNAL                see congestion.h
  *   NOT_LEADER            leader_node varint ‖ present u8 ‖ descriptor when present is 1
  *   STALE_EPOCH           count u8 (0 to 2) ‖ descriptors: of the range, and of the half that was
  *                         split off
@@ -132,6 +133,9 @@ static void encode_result(struct buf *frame, const struct range_reply *reply) {
     case RANGE_SPLIT:
         range_descriptor_encode(frame, reply->descriptor);
         range_descriptor_encode(frame, reply->sibling);
+        break;
+    case RANGE_SIGNAL:
+        encode_u64(frame, reply->signal);
         break;
     case RANGE_RENEW:
         range_renew_reply_encode(frame, reply->renew);
@@ -305,6 +309,9 @@ static enum status decode_result(struct decoder *in, struct arena *arena,
         reply->descriptor = storage;
         if (range_descriptor_decode(in, storage) != STATUS_OK) return STATUS_CORRUPTION;
         return decode_sibling(in, arena, reply);
+    case RANGE_SIGNAL:
+        reply->signal = decode_u64(in);
+        return STATUS_OK;
     case RANGE_RENEW:
         reply->renew = range_renew_reply_decode(in, arena);
         return STATUS_OK;

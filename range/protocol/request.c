@@ -20,6 +20,7 @@
  *   IMPORT    start ‖ end ‖ see import_message.h
  *   CLOSE     see close_message.h; the range id only selects a worker, and the epoch is ignored
  *   RENEW     see renew_message.h
+ *   SIGNAL    see congestion.h; the range id and the epoch are ignored
  *
  * Options: bit 0 with_meta, bit 1 count_only, bit 2 reserved. From cluster version 6, bit 7 says
  * that the body is folded (txn/reserved/short_form.h). Released routers never send that.
@@ -147,6 +148,9 @@ void range_request_encode(struct buf *frame, const struct range_request *request
     case RANGE_SPLIT:
     case RANGE_MERGE:
         buf_append(frame, request->split_key);
+        break;
+    case RANGE_SIGNAL:
+        encode_u64(frame, request->signal);
         break;
     case RANGE_RENEW:
         range_renew_request_encode(frame, request->renew);
@@ -329,6 +333,9 @@ enum status range_request_decode(struct slice call, struct arena *arena,
     case RANGE_SPLIT:
     case RANGE_MERGE:
         request->split_key = decode_fixed(&in, decoder_left(&in));
+        break;
+    case RANGE_SIGNAL:
+        request->signal = decode_u64(&in);
         break;
     case RANGE_RENEW:
         request->renew = range_renew_request_decode(&in, arena);

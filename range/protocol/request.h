@@ -51,6 +51,7 @@ enum range_request_kind {
     RANGE_EXPORT = 11,         /* rows for a backup (export_message.h); cluster version 5 */
     RANGE_IMPORT = 12,         /* rows from a backup; cluster version 5 */
     RANGE_RENEW = 13,          /* leases, in memory (renew_message.h); cluster version 6 */
+    RANGE_SIGNAL = 14,         /* of congestion (congestion.h); cluster version 7 */
 };
 
 /* One change of a range's replicas, named by the node. */
@@ -112,6 +113,7 @@ struct range_request {
         struct slice split_key; /* SPLIT, MERGE: the first of the right one */
     };
     uint64_t to_node; /* TRANSFER */
+    uint64_t signal;  /* SIGNAL */
     /* CHANGE_REPLICAS: at least one, each of another node; several are one joint step. The epoch
      * must be the present one. OK comes when the change is applied, and the joint configuration
      * left; a descriptor with a higher conf_version settles UNKNOWN. */
@@ -208,7 +210,8 @@ struct range_reply {
     /* DESCRIBE: of a leader that may have been followed by another meanwhile. What is done about it
      * names the descriptor's epoch, and is refused if that is not the present one. */
     uint64_t term, commit_index;
-    uint64_t count; /* SCAN, count_only: of the keys up to `resume` */
+    uint64_t count;  /* SCAN, count_only: of the keys up to `resume` */
+    uint64_t signal; /* SIGNAL */
     uint32_t progress_count;
     struct range_replica_progress *progress;
 };

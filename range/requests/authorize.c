@@ -126,6 +126,7 @@ static bool permits(struct range_permission_check *check, struct range_worker *w
     case RANGE_CHANGE_REPLICAS: /* it goes past placement's rules, and uses other nodes' disks */
         return permits_everywhere(check, ACCESS_ADMIN);
     case RANGE_DESCRIBE:
+    case RANGE_SIGNAL:
     case RANGE_CLOSE: /* it speaks of watches that were permitted */
         return permits_direct(check, request);
     case RANGE_RENEW: /* as for a renewal through the log */
@@ -149,6 +150,7 @@ static const struct {
     [RANGE_WATCH] = {"range watch", false},
     [RANGE_CLOSE] = {"range close", false},
     [RANGE_RENEW] = {"range renew", false},
+    [RANGE_SIGNAL] = {"range signal", false},
     [RANGE_EXPORT] = {"range export", false},
     [RANGE_IMPORT] = {"range import", false},
     [RANGE_DESCRIBE] = {"range describe", false},

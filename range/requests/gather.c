@@ -8,14 +8,8 @@
  *
  * A slow disk gathers commands by itself: those that come during a sync share the next entry.
  *
- * The end of a round brings a turn. Only a command that lingers needs a timer. */
+ * The end of a round brings a turn, so none of this needs a timer. */
 #include "range/requests/internal.h"
-
-#include "base/numbers.h"
-
-#define LINGER_US 2000u
-/* The locks of a group last so much longer at most. Any request that meets one ends the wait. */
-#define DEFER_US 50000u
 
 /* A way, and the rounds that are on it. */
 struct way {
@@ -35,33 +29,6 @@ static bool has_room(const struct range_worker *worker, const struct way *way, u
     uint64_t rounds = overlap(worker, way->round_trip_us);
     return rounds > 0 &&
            (waiting * rounds >= way->commands || way->newest_age_us * rounds >= way->round_trip_us);
-}
-
-/* ---- lingering ---- */
-
-void range_gather_linger(struct range_replica *replica) {
-    if (replica->commands->waiting_count != 1) return;
-    replica->commands->linger_until_us = replica->worker->now_us + LINGER_US;
-    replica->worker->commands->linger_until_us = replica->commands->linger_until_us;
-}
-
-/* The wait ends with the first tick behind it, so it needs no timer. */
-void range_gather_enqueued(const struct range_pending *pending) {
-    struct range_replica *replica = pending->replica;
-    if (!pending->may_defer)
-        range_gather_hurry(replica);
-    else if (replica->commands->waiting_count == 1)
-        replica->commands->linger_until_us = replica->worker->now_us + DEFER_US;
-}
-
-void range_gather_hurry(struct range_replica *replica) {
-    replica->commands->linger_until_us = 0;
-}
-
-uint64_t range_gather_next_us(const struct range_worker *worker) {
-    const struct range_worker_commands *commands = worker->commands;
-    bool lingers = commands->linger_until_us > worker->now_us && !list_empty(&commands->waiting);
-    return min_u64(lingers ? commands->linger_until_us : UINT64_MAX, range_ride_next_us(worker));
 }
 
 /* ---- the way to a quorum ---- */
@@ -104,7 +71,7 @@ bool range_gather_for_entry(const struct range_replica *replica) {
     const struct range_replica_commands *commands = replica->commands;
     if (range_overload_log_room(replica, range_pending_of(commands->waiting.next)->passes) == 0)
         return true;
-    if (worker->now_us < commands->linger_until_us) return true;
+    if (range_company_holds(replica)) return true;
     if (list_empty(&commands->proposed) || range_worker_syncs_slowly(worker)) return false;
     if (commands->waiting_count >= RANGE_GATHER_COMMANDS_MAX) return false;
     uint64_t oldest_us = range_pending_of(commands->proposed.next)->since_us;

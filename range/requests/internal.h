@@ -53,8 +53,6 @@ struct range_distance {
     struct round_trip trip;
 };
 
-/* A command has joined those that wait. Clean-up alone waits for the range's next entry. */
-void range_gather_enqueued(const struct range_pending *pending);
 /* Whether the replica's waiting commands go on waiting, for an entry that more of them share. */
 bool range_gather_for_entry(const struct range_replica *replica);
 /* Of a worker that has an ask under way: whether it may have one more; and if so, whether the
@@ -98,7 +96,6 @@ struct range_replica_commands {
     struct list_node proposed;   /* for their entries to be applied */
     uint32_t waiting_count, pending_count;
     size_t pending_bytes;
-    uint64_t linger_until_us;  /* those that wait ask for no timestamp before then */
     uint64_t last_proposed_ts; /* of the present leadership; 0: none */
 };
 
@@ -109,12 +106,12 @@ struct range_ask {
 
 /* Of a worker: what it asks the oracle for. */
 struct range_worker_commands {
-    uint64_t linger_until_us;                     /* the latest of its replicas */
     struct list_node waiting;                     /* replicas with commands that wait */
     struct range_ask asks[RANGE_ORACLE_ASKS_MAX]; /* those under way, by number */
     bool has_lost_passer;                         /* range_propose_take_lost_passer */
     struct round_trip oracle_trip;
-    uint64_t ride_offered_us, ride_until_us; /* the last offer; the end of the first (ride.c) */
+    uint64_t expecting_us; /* when a group last lined up for a key (company.c) */
+    uint64_t next_due_us;  /* of the commands that wait for company */
     struct range_distance nodes[RANGE_DISTANCES]; /* by node id; one may displace another */
 };
 
@@ -123,10 +120,12 @@ static inline struct range_ask *range_ask_of(const struct range_worker *worker, 
     return &worker->commands->asks[number % RANGE_ORACLE_ASKS_MAX];
 }
 
-/* ---- ride.c ---- */
+/* ---- company.c ---- */
 
-/* True: all commands that wait are riders, so no ask is to be made yet. */
-bool range_ride_awaited(struct range_worker *worker);
-uint64_t range_ride_next_us(const struct range_worker *worker); /* UINT64_MAX: none waits */
+void range_company_enqueued(struct range_pending *pending);
+/* Whether any command, or the time, is to be asked for now. */
+bool range_company_is_due(struct range_worker *worker);
+/* Whether the range's commands go on waiting although the worker makes a round. */
+bool range_company_holds(const struct range_replica *replica);
 
 #endif

@@ -42,16 +42,15 @@ static struct pace *common_pace(const struct range_worker *worker, uint64_t work
 bool range_overload_admits_large(const struct range_worker *worker, size_t command_bytes,
                                  uint64_t deadline_us) {
     if (!if_large(work_of(command_bytes))) return true;
-    return worker->now_us + 2 * pace_wait_us(&worker->load->large_pace, worker->now_us) <=
-           deadline_us;
+    return pace_wait_us(&worker->load->large_pace, worker->now_us) <=
+           pace_patience_us(worker->now_us, deadline_us);
 }
 
 bool range_overload_admits(const struct range_replica *replica, uint64_t deadline_us) {
     const struct range_worker *worker = replica->worker;
-    uint64_t left_us = deadline_us > worker->now_us ? deadline_us - worker->now_us : 0;
     uint64_t wait_us = max_u64(pace_wait_us(&replica->load->pace, worker->now_us),
                                pace_wait_us(&worker->load->pace, worker->now_us));
-    return wait_us <= left_us / 2;
+    return wait_us <= pace_patience_us(worker->now_us, deadline_us);
 }
 
 uint64_t range_overload_queued_work(const struct range_worker *worker) {
@@ -198,15 +197,12 @@ bool range_overload_late(const struct range_pending *pending) {
 
 /* ---- refusing ---- */
 
-static uint32_t retry_after_us(struct range_replica *replica) {
-    uint32_t us = pace_refuse(&replica->load->pace, replica->worker->now_us);
-    return (uint32_t)prng_between(&replica->worker->prng, us / 2 + 1, us + us / 2);
-}
-
 void range_overload_refuse(struct range_replica *replica, struct range_client *client,
                            uint64_t call_id) {
     limit_reached(LIMIT_RANGE_REQUESTS);
-    range_refuse_busy(replica->worker, client, call_id, retry_after_us(replica));
+    range_refuse_busy(
+        replica->worker, client, call_id,
+        pace_refuse(&replica->load->pace, replica->worker->now_us, &replica->worker->prng));
 }
 
 void range_overload_refuse_pending(struct range_pending *pending) {

@@ -59,7 +59,7 @@ void range_propose_enqueue(struct range_pending *pending) {
     replica->commands->pending_bytes += pending->bytes.len;
     replica->worker->clients->pending_bytes += pending->bytes.len;
     range_overload_enter(pending);
-    range_gather_enqueued(pending);
+    range_company_enqueued(pending);
 }
 
 uint64_t range_propose_oracle_wait_us(const struct range_worker *worker) {
@@ -128,12 +128,13 @@ static uint32_t count_for_worker(struct range_worker *worker, uint64_t ask) {
 
 /* One ask serves all commands that wait together. */
 void range_propose_ask(struct range_worker *worker) {
+    bool is_due = range_company_is_due(worker);
     if (worker->oracle.answered < worker->oracle.asked) {
         refuse_when_late(worker);
         if (!range_gather_asks_overlap(worker)) return;
         if (range_gather_for_ask(worker, count_for_worker(worker, 0))) return;
     }
-    if (range_ride_awaited(worker)) return;
+    if (!is_due) return;
     uint32_t count = count_for_worker(worker, worker->oracle.asked + 1);
     if (count == 0) return;
     worker->oracle.time_wanted = false;

@@ -56,22 +56,23 @@ struct range_pending {
     bool quorum;           /* READ: a ReadIndex whatever the lease says */
     bool minds_read_locks; /* READ: it exports records, so locks for reading delay it too */
     bool holds_nothing;    /* CLAIM: of a transaction that has no lock for update yet */
-    bool may_ride, rides;  /* WAITING: by its kind, and by its time of arrival too (ride.c) */
-    bool passes;           /* WAITING: a transaction's step, or it has waited for a key already */
-    bool may_defer;        /* WAITING: nobody waits for it, so it needs no entry of its own */
-    uint32_t position;     /* PROPOSED: which command of its entry */
-    bool changed; /* CHANGE: its entry is applied; the joint configuration may not be left */
-    struct raft_log_id id; /* PROPOSED, CHANGE, ADMIN */
-    uint64_t arrived_us;   /* a command: when its frame came in */
-    uint64_t admitted_us;  /* a command: the time of the turn that took it out of the mailbox */
-    uint64_t first_ask;    /* WAITING: number of the first ask of the oracle for it; 0: none */
-    uint64_t last_ask;     /* WAITING: of the last; an answer may leave commands over */
-    uint64_t asked_us;     /* with an ask, PROPOSED: when its timestamp was asked for */
-    uint64_t since_us;     /* WAITING, PROPOSED, LOCKED: when */
-    uint64_t turn;         /* PROPOSED: number of the turn (stages.c) */
-    uint64_t index;        /* READ, in reads.indexed: what must be applied */
-    uint64_t index_least;  /* READ: whatever the index that it gets says */
-    uint64_t seen;         /* WATCH: nothing happened to its keys up to this commit timestamp */
+    bool may_piggyback, piggybacks; /* WAITING: by its kind; by its time of arrival too */
+    bool passes;       /* WAITING: a transaction's step, or it has waited for a key already */
+    bool may_defer;    /* WAITING: nobody waits for it, so it needs no entry of its own */
+    uint32_t position; /* PROPOSED: which command of its entry */
+    bool changed;      /* CHANGE: its entry is applied; the joint configuration may not be left */
+    struct raft_log_id id;  /* PROPOSED, CHANGE, ADMIN */
+    uint64_t arrived_us;    /* a command: when its frame came in */
+    uint64_t admitted_us;   /* a command: the time of the turn that took it out of the mailbox */
+    uint64_t not_before_us; /* WAITING: it makes no round of its own before (company.c) */
+    uint64_t first_ask;     /* WAITING: number of the first ask of the oracle for it; 0: none */
+    uint64_t last_ask;      /* WAITING: of the last; an answer may leave commands over */
+    uint64_t asked_us;      /* with an ask, PROPOSED: when its timestamp was asked for */
+    uint64_t since_us;      /* WAITING, PROPOSED, LOCKED: when */
+    uint64_t turn;          /* PROPOSED: number of the turn (stages.c) */
+    uint64_t index;         /* READ, in reads.indexed: what must be applied */
+    uint64_t index_least;   /* READ: whatever the index that it gets says */
+    uint64_t seen;          /* WATCH: nothing happened to its keys up to this commit timestamp */
     struct range_sleeper *sleeper; /* WATCH: its place in the index by key; NULL: awake */
     uint64_t lock_bytes;           /* a prewrite: reserved in the table of locks */
     uint64_t to_node;              /* TRANSFER */
@@ -172,13 +173,18 @@ bool range_authorize(struct range_worker *worker, struct range_client *client,
 /* A lock names keys of its whole transaction. So only those see it who may recover transactions. */
 bool range_may_see_locks(struct range_worker *worker, const struct range_client *client);
 
-/* ---- gather.c ---- */
+/* ---- company.c ---- */
 
+bool range_company_suits(const struct txn_part *part); /* it may piggyback */
+/* A group has lined up for a key in this turn, so the holder's FINISH is expected. */
+void range_company_expect(struct range_worker *worker);
 /* If only one command waits, it waits a little for the next one. */
-void range_gather_linger(struct range_replica *replica);
-void range_gather_hurry(struct range_replica *replica); /* ends that wait */
+void range_company_linger(struct range_replica *replica);
+void range_company_hurry(struct range_replica *replica); /* makes all of them due */
 /* When the worker needs a turn for it; UINT64_MAX: never. */
-uint64_t range_gather_next_us(const struct range_worker *worker);
+uint64_t range_company_next_us(const struct range_worker *worker);
+
+/* ---- gather.c ---- */
 
 /* A message came from that node. Responses tell how far away it is. */
 void range_gather_hear(struct range_worker *worker, uint64_t from_node,
@@ -238,18 +244,12 @@ void range_propose_lead(struct range_replica *replica);
 void range_propose_step_down(struct range_replica *replica);
 void range_propose_detach(struct range_replica *replica);
 
-/* ---- ride.c ---- */
+/* ---- congestion.c ---- */
 
-bool range_ride_suits(const struct txn_part *part);
-/* A group has lined up for a key in this turn, so the holder's FINISH is expected. */
-void range_ride_offer(struct range_worker *worker);
-
-/* ---- pleas.c ---- */
-
-/* True: the request was a plea (range/protocol/plea.h), and is dealt with. */
-bool range_pleas_take(struct range_worker *worker, struct range_client *client,
-                      const struct range_request *request);
+/* True: the request was a congestion signal, and is dealt with. */
+bool range_congestion_take(struct range_worker *worker, struct range_client *client,
+                           const struct range_request *request);
 /* A client has just found this node slow, so background work should yield. */
-bool range_pleas_are_fresh(const struct range_worker *worker);
+bool range_is_congested(const struct range_worker *worker);
 
 #endif

@@ -387,7 +387,7 @@ static void refill_tokens(struct range_worker *worker) {
         return;
     }
     uint64_t elapsed_us = worker->now_us - worker->snapshots->refill_us;
-    if (range_pleas_are_fresh(worker)) rate -= rate / 2; /* clients come first */
+    if (range_is_congested(worker)) rate -= rate / 2; /* clients come first */
     if (elapsed_us > 1000000) elapsed_us = 1000000;
     int64_t burst =
         (int64_t)(rate / 10 > RANGE_SNAPSHOT_CHUNK_BYTES ? rate / 10 : RANGE_SNAPSHOT_CHUNK_BYTES);

@@ -291,7 +291,7 @@ static void admit_write(struct admission *call) {
     pending->admitted_us = call->worker->now_us;
     pending->has_request_id = command.request_id.len > 0;
     pending->settles = only_settles(command.part);
-    pending->may_ride = command.part && range_ride_suits(command.part);
+    pending->may_piggyback = command.part && range_company_suits(command.part);
     pending->passes = is_step;
     pending->may_defer = may_defer(call->replica, command.part);
     range_lock_room_reserve(pending, &command);
@@ -574,7 +574,7 @@ static void admit_call(struct admission *call) {
         return;
     }
     if (!range_authorize(call->worker, call->client, &call->request)) return;
-    if (range_pleas_take(call->worker, call->client, &call->request)) return;
+    if (range_congestion_take(call->worker, call->client, &call->request)) return;
     if (!check_open(call)) return;
     if (call->request.kind == RANGE_CLOSE) {
         admit_close(call);

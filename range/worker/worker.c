@@ -513,7 +513,7 @@ void range_worker_synced(struct range_worker *worker, uint64_t now_us) {
 }
 
 uint64_t range_worker_next_us(const struct range_worker *worker) {
-    uint64_t linger_us = range_gather_next_us(worker);
+    uint64_t linger_us = range_company_next_us(worker);
     return linger_us < worker->next_tick_us ? linger_us : worker->next_tick_us;
 }
 

@@ -9,7 +9,6 @@ static void on_end(void *ctx, const struct router_reply *reply) {
     struct coordinator_client *client = ctx;
     if (client->transaction) coordinator_client_detach(client->transaction);
     coordinator_member_leave(client);
-    router_admission_leave(&client->applicant);
     coordinator_client_stop_waiting(client);
     client->done(client->ctx, reply);
 }
@@ -22,11 +21,8 @@ struct coordinator_client *coordinator_client(struct router_coordinator *coordin
                                               struct router_call *call) {
     if (coordinator_client_of(call)) return coordinator_client_of(call);
     struct coordinator_client *client = arena_alloc(&call->arena, sizeof(*client));
-    *client = (struct coordinator_client){.coordinator = coordinator,
-                                          .call = call,
-                                          .done = call->done,
-                                          .ctx = call->ctx,
-                                          .applicant.call = call};
+    *client = (struct coordinator_client){
+        .coordinator = coordinator, .call = call, .done = call->done, .ctx = call->ctx};
     call->done = on_end;
     call->ctx = client;
     return client;
@@ -70,16 +66,16 @@ void coordinator_client_prewritten(const struct participant *participant,
     const struct router_transaction *transaction = participant->transaction;
     struct router_coordinator *coordinator = transaction->coordinator;
     if (reply->code == ROUTER_OK) {
-        router_admission_hear(&coordinator->admission, prewrite, reply->outcome->result);
+        router_admit_hear(prewrite, reply->outcome->result);
         coordinator->lanes.queue_us =
-            router_admission_queue_us(&coordinator->admission, prewrite->last_node_id);
+            router_admit_queue_us(coordinator->router, prewrite->last_node_id);
     }
     if (transaction->client)
-        router_admission_return(&transaction->client->applicant, prewrite->last_range_id);
+        router_admit_return(transaction->client->call, prewrite->last_range_id);
     for (uint32_t i = 0; i < participant->share_count; i++) {
         struct coordinator_client *client =
             transaction->group->clients[participant->shares[i].member];
-        if (client) router_admission_return(&client->applicant, prewrite->last_range_id);
+        if (client) router_admit_return(client->call, prewrite->last_range_id);
     }
 }
 
@@ -88,7 +84,7 @@ void coordinator_client_detach(struct router_transaction *transaction) {
     if (transaction->group) coordinator_group_detach(transaction);
     if (!transaction->client) return;
     coordinator_member_leave(transaction->client);
-    router_admission_leave(&transaction->client->applicant);
+    router_admit_release(transaction->client->call);
     transaction->client->transaction = NULL;
     transaction->client = NULL;
 }

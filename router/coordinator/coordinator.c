@@ -24,7 +24,6 @@ struct router_coordinator *router_coordinator_new(struct router *router) {
     struct router_coordinator *coordinator = MEMORY_NEW(struct router_coordinator);
     coordinator->router = router;
     router->blame = coordinator_blame;
-    coordinator->admission.router = router;
     coordinator->key_waits =
         (struct router_key_waits){.port = {coordinator, port_submit, port_now_us},
                                   .prng = &router->prng,
@@ -32,7 +31,6 @@ struct router_coordinator *router_coordinator_new(struct router *router) {
     coordinator->stall_us = ROUTER_STALL_ATTEMPT_TIMEOUTS * router->config.attempt_timeout_us;
     coordinator->linger_alarm.fire = coordinator_linger_alarm;
     list_init(&coordinator->lingering);
-    coordinator->handed_over_alarm.fire = coordinator_handed_over_alarm;
     list_init(&coordinator->handed_over);
     coordinator->shortcuts.port = coordinator->key_waits.port;
     router_lanes_init(&coordinator->lanes, router, &coordinator->key_waits.table);
@@ -45,7 +43,6 @@ void router_coordinator_free(struct router_coordinator *coordinator) {
     idmap_done(&coordinator->heartbeats);
     bytesmap_done(&coordinator->shortcuts.reads);
     txn_wait_table_done(&coordinator->key_waits.table);
-    router_admission_done(&coordinator->admission);
     router_lanes_done(&coordinator->lanes);
     memory_free(coordinator);
 }
@@ -122,7 +119,7 @@ static void begin_transaction(struct coordinator_client *client) {
     if (!coordinator_cut(transaction, call->command, &client->large, &call->missing)) {
         call->missing = arena_copy(&call->arena, call->missing);
         coordinator_member_leave(client);
-        router_admission_leave(&client->applicant);
+        router_admit_release(client->call);
         coordinator_end(transaction);
         router_part_await_map(part);
         return;
@@ -189,7 +186,7 @@ bool router_coordinator_hold(struct router_coordinator *coordinator, struct rout
 
 static void await_turn(struct coordinator_client *client) {
     coordinator_member_leave(client);
-    router_admission_leave(&client->applicant);
+    router_admit_release(client->call);
     router_part_pause(router_call_part(client->call), LOOK_AGAIN_US);
 }
 
@@ -211,8 +208,7 @@ void router_coordinator_begin(struct router_coordinator *coordinator, struct rou
         refuse_too_many_pieces(call);
     else if (part->uncertain && !call->has_request_id)
         router_part_abandon(part, "the range was split while it was written to");
-    else if (router_admission_enter(&coordinator->admission, &client->applicant, command,
-                                    txn_waiter_holds(&client->key_wait.waiter)))
+    else if (router_admit_prewrites(call, command, txn_waiter_holds(&client->key_wait.waiter)))
         begin_attempt(client, command);
 }
 

@@ -109,7 +109,7 @@ bool coordinator_group_decide(struct router_transaction *transaction) {
 static void leave_out(struct coordinator_client *client) {
     router_call_part(client->call)->uncertain = false;
     router_lane_arrive(&client->member.place);
-    router_admission_leave(&client->applicant);
+    router_admit_release(client->call);
 }
 
 /* Each range costs a group an entry, however few members it has. Without this, clients that wait

@@ -30,8 +30,7 @@ static bool is_healthy(const struct router *router, const struct route *route) {
         return false;
     uint64_t due_us = route->unheard_us + ROUTER_GROUP_SILENCE_US;
     if (route->unheard_us == 0 || router->now_us < due_us) return true;
-    const struct router_admission *admission = &router->coordinator->admission;
-    return router->now_us < due_us + 2 * router_admission_queue_us(admission, route->leader_node);
+    return router->now_us < due_us + 2 * router_admit_queue_us(router, route->leader_node);
 }
 
 /* False: a range is not fit, or one has all keys of a write that `must_span`. */

@@ -12,20 +12,16 @@
  */
 #include "router/coordinator/transaction.h"
 
-static void resume_all(struct router *router, struct list_node *list, struct router_alarm *alarm) {
+static void resume_all(struct list_node *list) {
     struct list_node *link;
-    router_timer_clear(router, &alarm->timer);
     while ((link = list_pop_front(list)))
         coordinator_resume(CONTAINER_OF(link, struct router_transaction, in_lingering));
 }
 
 void router_coordinator_drain(struct router_coordinator *coordinator) {
-    resume_all(coordinator->router, &coordinator->lingering, &coordinator->linger_alarm);
-    resume_all(coordinator->router, &coordinator->handed_over, &coordinator->handed_over_alarm);
-}
-
-void coordinator_handed_over_alarm(struct router_alarm *alarm) {
-    router_coordinator_drain(CONTAINER_OF(alarm, struct router_coordinator, handed_over_alarm));
+    router_timer_clear(coordinator->router, &coordinator->linger_alarm.timer);
+    resume_all(&coordinator->lingering);
+    resume_all(&coordinator->handed_over);
 }
 
 void coordinator_linger_alarm(struct router_alarm *alarm) {
@@ -34,7 +30,9 @@ void coordinator_linger_alarm(struct router_alarm *alarm) {
 
 void coordinator_linger_suspend(struct router_coordinator *coordinator) {
     coordinator->linger_suspended_until_us = coordinator->router->now_us + ROUTER_LINGER_SUSPEND_US;
-    resume_all(coordinator->router, &coordinator->lingering, &coordinator->linger_alarm);
+    if (list_empty(&coordinator->handed_over))
+        router_timer_clear(coordinator->router, &coordinator->linger_alarm.timer);
+    resume_all(&coordinator->lingering);
 }
 
 /* Groups of other routers are likely to wait for the keys that it overwrites. */
@@ -60,30 +58,26 @@ static bool has_handed_over(const struct router_transaction *transaction) {
     return true;
 }
 
-static void linger_without_locks(struct router_transaction *transaction) {
+/* All go when the first of them is due. */
+static void linger_in(struct list_node *list, struct router_transaction *transaction, uint64_t us) {
     struct router_coordinator *coordinator = transaction->coordinator;
-    if (list_empty(&coordinator->handed_over))
-        router_timer_set(coordinator->router, &coordinator->handed_over_alarm.timer,
-                         coordinator->router->now_us + ROUTER_HANDED_OVER_LINGER_US);
-    list_push_back(&coordinator->handed_over, &transaction->in_lingering);
+    struct router_timer *timer = &coordinator->linger_alarm.timer;
+    uint64_t not_before_us = coordinator->router->now_us + us;
+    if (timer->node.slot == 0 || not_before_us < timer->node.key)
+        router_timer_set(coordinator->router, timer, not_before_us);
+    list_push_back(list, &transaction->in_lingering);
 }
 
 void coordinator_linger(struct router_transaction *transaction) {
     struct router_coordinator *coordinator = transaction->coordinator;
     struct router *router = coordinator->router;
     bool holds_locks = transaction->state != COORDINATOR_RELEASED;
-    if (has_handed_over(transaction)) {
-        linger_without_locks(transaction);
-        return;
-    }
-    if (transaction->role == COORDINATOR_RECOVERER || transaction->hands_over ||
-        transaction->client || holds_hot_key(transaction) ||
-        (holds_locks && router->now_us < coordinator->linger_suspended_until_us)) {
+    if (has_handed_over(transaction))
+        linger_in(&coordinator->handed_over, transaction, ROUTER_HANDED_OVER_LINGER_US);
+    else if (transaction->role == COORDINATOR_RECOVERER || transaction->hands_over ||
+             transaction->client || holds_hot_key(transaction) ||
+             (holds_locks && router->now_us < coordinator->linger_suspended_until_us))
         coordinator_resume(transaction);
-        return;
-    }
-    if (list_empty(&coordinator->lingering))
-        router_timer_set(router, &coordinator->linger_alarm.timer,
-                         router->now_us + linger_us(transaction));
-    list_push_back(&coordinator->lingering, &transaction->in_lingering);
+    else
+        linger_in(&coordinator->lingering, transaction, linger_us(transaction));
 }

@@ -88,7 +88,7 @@ bool coordinator_watch_for_stalls(struct router_transaction *transaction) {
         participant->hold = HOLD_NEVER;
         participant->untouched = true;
         if (route && !participant->stalled)
-            router_admission_return(&transaction->client->applicant, route->descriptor.range_id);
+            router_admit_return(transaction->client->call, route->descriptor.range_id);
     }
     return true;
 }

@@ -7,17 +7,16 @@
 #define FLOTILLA_ROUTER_COORDINATOR_TRANSACTION_H
 
 #include "router/claims/shortcuts.h"
-#include "router/coordinator/admission.h"
 #include "router/coordinator/coordinator.h"
 #include "router/coordinator/key_wait.h"
 #include "router/coordinator/lane.h"
 #include "router/coordinator/state.h"
+#include "router/core/core.h"
 #include "txn/locks/locks.h"
 
 struct router_coordinator {
     struct router *router;
     struct bytesmap transactions; /* by id */
-    struct router_admission admission;
     struct router_key_waits key_waits;
     struct router_lanes lanes;
     uint64_t stall_us;                /* after which an unanswered participant is stalled */
@@ -25,8 +24,7 @@ struct router_coordinator {
     struct router_alarm linger_alarm; /* when the first has waited long enough */
     uint64_t linger_suspended_until_us;
     struct list_node handed_over; /* transactions that linger without locks, and for longer */
-    struct router_alarm handed_over_alarm;
-    uint64_t hands_over_from_us; /* no commit hands its keys over before then */
+    uint64_t hands_over_from_us;  /* no commit hands its keys over before then */
     struct router_shortcuts shortcuts;
     struct idmap heartbeats;        /* struct router_heartbeat, by range */
     uint64_t beats_singly_until_us; /* a range has refused a batch of heartbeats */
@@ -58,7 +56,6 @@ struct coordinator_client {
     router_done_fn *done; /* the client's own; the coordinator's stands in its place in the call */
     void *ctx;
     struct router_transaction *transaction; /* NULL: between two attempts */
-    struct router_applicant applicant;
     struct router_key_wait key_wait;
     struct coordinator_member member;
     struct coordinator_large large;
@@ -231,7 +228,6 @@ void coordinator_on_checked(struct participant *participant, const struct router
 /* ---- linger.c ---- */
 void coordinator_linger(struct router_transaction *transaction); /* resumes it now or soon */
 void coordinator_linger_alarm(struct router_alarm *alarm);
-void coordinator_handed_over_alarm(struct router_alarm *alarm);
 void coordinator_linger_suspend(struct router_coordinator *coordinator); /* a lock is waited for */
 
 /* ---- stall.c ---- */

@@ -92,7 +92,7 @@ void router_part_free(struct router_part *part) {
 void router_call_finish(struct router_call *call, const struct router_reply *reply) {
     struct router *router = call->router;
     router_stages_done(call, reply->code);
-    router_seat_end(call, reply);
+    router_admit_end(call, reply);
     LIST_FOR_EACH_SAFE (link, &call->parts) {
         router_part_free(CONTAINER_OF(link, struct router_part, in_call));
     }

@@ -102,13 +102,4 @@ uint64_t router_overload_heard_us(const struct router_part *part, const struct r
 void router_stages_sent(const struct router_part *part); /* its frame has left */
 void router_stages_done(struct router_call *call, enum router_code code);
 
-/* ---- seat/ ---- */
-void router_seat_begin(struct router_call *call, const struct router_request *request);
-void router_seat_end(struct router_call *call, const struct router_reply *reply);
-void router_door_init(struct router_door *door, struct router *router);
-void router_door_done(struct router_door *door);
-void router_door_review(struct router_door *door); /* lets in who has room, and sets the alarm */
-/* Adds a plea, or the question for one, to a frame that is about to leave, if that is due. */
-void router_door_tell(struct router_door *door, struct buf *frame);
-
 #endif

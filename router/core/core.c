@@ -52,6 +52,7 @@ void router_core_done(struct router *router) {
         router_evict(router, router->cache.ordered[router->cache.count - 1]);
     memory_free(router->cache.ordered);
     idmap_done(&router->cache.by_id);
+    router_range_queues_done(router);
     router_nodes_done(router);
     free_spares(router);
     idmap_done(&router->attempts);
@@ -173,7 +174,7 @@ struct router_call *router_call_start(struct router *router, const struct router
     call->ctx = ctx;
     if (!call_begin(call, request) || !router_room_begin(call, request->account)) return NULL;
     if (!of_watch) router_call_charge(call);
-    router_seat_begin(call, request);
+    router_admit_begin(call, request);
     uint64_t deadline_us = request->deadline_us > 0
                                ? request->deadline_us
                                : router->now_us + pause_us + config->default_timeout_us;

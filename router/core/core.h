@@ -4,6 +4,7 @@
 #ifndef FLOTILLA_ROUTER_CORE_CORE_H
 #define FLOTILLA_ROUTER_CORE_CORE_H
 
+#include "router/core/admit/admit.h"
 #include "router/core/state.h"
 
 void router_core_init(struct router *router, const struct router_config *config,
@@ -41,8 +42,6 @@ void route_describe_failure(struct buf *out, const struct router_call *call,
 /* ---- parts ---- */
 /* Takes a ready part off its list. NULL: it waits for the range map, or is not needed any more. */
 struct route *router_part_route(struct router_part *part);
-/* False: its call waits for its user's limit or its turn, or has been refused (seat.c). */
-bool router_seat_pass(struct router_part *part, const struct route *route);
 /* Whether the range has all keys of the write. If not, `ret_command` is the write, in scratch. */
 bool router_write_fits(struct router_part *part, const struct route *route,
                        struct txn_command *ret_command);

@@ -9,7 +9,9 @@ struct router_node *router_node(struct router *router, uint64_t node_id) {
     list_init(&node->framed);
     list_init(&node->sent);
     list_init(&node->in_unflushed);
-    router_door_init(&node->door, router);
+    uint32_t permits_min = router->config.window_min;
+    router_queue_init(&node->queue, router, permits_min ? permits_min : ROUTER_WINDOW_MIN_DEFAULT);
+    node->queue.node_id = node_id;
     idmap_put(&router->nodes, &node->by_id, node_id);
     return node;
 }
@@ -20,7 +22,7 @@ void router_nodes_done(struct router *router) {
         struct router_node *node = CONTAINER_OF(each, struct router_node, by_id);
         each = idmap_next(&router->nodes, each);
         ASSERT(list_empty(&node->framed) && list_empty(&node->sent));
-        router_door_done(&node->door);
+        router_queue_done(&node->queue);
         buf_done(&node->frame);
         memory_free(node);
     }
@@ -68,7 +70,7 @@ static void unsend(struct router_part *part, bool node_busy) {
 
 /* Hands the frame over. The parts of a frame that was not taken become ready again, or wait. */
 void router_node_send(struct router *router, struct router_node *node) {
-    router_door_tell(&node->door, &node->frame);
+    router_queue_tell(&node->queue, &node->frame);
     enum status status =
         router->io.send(router->io.ctx, node->by_id.id, slice_from_buf(&node->frame));
     frame_drop(node);

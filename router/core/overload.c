@@ -20,11 +20,6 @@
 #define WRITE_US_AGE_MAX 10000000U
 #define PATIENCE_ATTEMPTS_MAX 4U
 
-static uint64_t left_us(const struct router_call *call) {
-    uint64_t now_us = call->router->now_us, deadline_us = call->deadline.node.key;
-    return deadline_us > now_us ? deadline_us - now_us : 0;
-}
-
 /* NULL: the part was sent to another one, which is forgotten. */
 static struct route *route_of(const struct router_part *part) {
     struct route *route = router_part_last_route(part);
@@ -110,11 +105,6 @@ void router_overload_served(struct router_part *part) {
         node_of(part)->queues_us = router->now_us;
 }
 
-static uint32_t retry_after_us(struct router *router, struct route *route) {
-    uint32_t us = pace_refuse(&route->pace, router->now_us);
-    return (uint32_t)prng_between(&router->prng, us / 2 + 1, us + us / 2);
-}
-
 /* What may have been done already goes on until it is known: its client is told nothing sooner. So
  * does an urgent step. */
 bool router_overload_persists(const struct router_part *part) {
@@ -135,9 +125,10 @@ bool router_overload_refuses(struct router_part *part, struct route *route) {
     struct router_call *call = part->call;
     struct router *router = call->router;
     if (call->op != ROUTER_WRITE) return false;
-    if (expected_wait_us(call, route) <= left_us(call) / 2) return false;
+    if (expected_wait_us(call, route) <= pace_patience_us(router->now_us, call->deadline.node.key))
+        return false;
     part->obstacle = OBSTACLE_BUSY;
-    call->retry_after_us = retry_after_us(router, route);
+    call->retry_after_us = pace_refuse(&route->pace, router->now_us, &router->prng);
     return true;
 }
 
@@ -145,7 +136,8 @@ bool router_overload_refuses(struct router_part *part, struct route *route) {
 bool router_overload_may_retry(struct router_part *part, struct route *route, uint64_t pause_us) {
     if (router_overload_persists(part)) return true;
     if (part->busy > ROUTER_BUSY_MAX ||
-        pause_us + ROUTER_ANSWER_MARGIN_US_MAX >= left_us(part->call))
+        part->call->router->now_us + pause_us + ROUTER_ANSWER_MARGIN_US_MAX >=
+            part->call->deadline.node.key)
         return false;
     if (!route) return true;
     if (route->retry_credit < ROUTER_RETRY_COST) return false;

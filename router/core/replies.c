@@ -243,9 +243,11 @@ static void hear_range(const struct router_part *part, enum range_reply_code cod
 /* The answer to a probe of a node's distance, or to an attempt that was given up. */
 static enum status on_unawaited(struct router *router, uint64_t node_id,
                                 const struct range_reply *reply) {
-    if (range_plea_is_packed(reply->call_id)) {
-        fair_hear(&router_node(router, node_id)->door.fair, range_plea_unpack(reply->call_id),
-                  router->now_us);
+    bool is_signal = reply->code == RANGE_REPLY_OK && reply->kind == RANGE_SIGNAL;
+    if (is_signal || range_signal_is_packed(reply->call_id)) {
+        admission_hear(&router_node(router, node_id)->queue.admission,
+                       range_signal_unpack(is_signal ? reply->signal : reply->call_id),
+                       router->now_us);
         return STATUS_OK;
     }
     if (router_nearby_probe_answered(router, node_id, reply->call_id)) return STATUS_OK;

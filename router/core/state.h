@@ -35,7 +35,7 @@
 #include "base/pace.h"
 #include "base/prng.h"
 #include "base/telemetry/round_trip.h"
-#include "router/fair/door.h"
+#include "router/admission/queue.h"
 #include "router/limits.h"
 #include "router/router.h"
 
@@ -92,11 +92,13 @@ struct route_cache {
     struct idmap by_id;
 };
 
-/* Where heavy clients wait for one node (seat.c). */
-struct router_door {
+/* The admission queue of a node, or of a range without a leader (admit/). */
+struct router_queue {
     struct router *router;
-    struct fair_door fair;
-    struct router_alarm alarm; /* set while somebody waits */
+    uint64_t node_id;           /* 0: it is a range's */
+    struct idmap_node by_range; /* router.range_queues */
+    struct admission_queue admission;
+    struct router_alarm alarm;
 };
 
 struct router_node {
@@ -111,7 +113,7 @@ struct router_node {
     struct list_node framed; /* parts in the frame */
     struct list_node sent;   /* parts that wait for its answer */
     struct list_node in_unflushed;
-    struct router_door door;
+    struct router_queue queue;
     /* ---- nearby.c ---- */
     struct round_trip trip;
     uint64_t probe_id; /* that is under way; 0: none */
@@ -191,15 +193,23 @@ struct router_room {
     size_t needed_bytes;     /* by rows that were dropped; reserved before they are asked again */
 };
 
-/* A client's call on its way in (seat.c). Until it has passed it has one part, PAUSED if it waits.
- */
-struct router_seat {
-    enum { SEAT_PASSED, SEAT_NEW, SEAT_PAID, SEAT_AT_DOOR } stage;
-    struct account *account;  /* counted, or NULL */
-    struct router_door *door; /* NULL: it has no ticket */
-    struct fair_ticket ticket;
-    uint64_t bytes;    /* of its request */
-    uint64_t until_us; /* AT_DOOR: the end of its patience */
+struct router_permit {
+    uint64_t range_id;
+    struct admission_permit permit;
+};
+
+/* A client's call on its way in (admit/). While it waits it has one part, PAUSED or HELD. */
+struct router_admittance {
+    enum { ADMITTANCE_PASSED, ADMITTANCE_NEW, ADMITTANCE_PAID } stage;
+    bool has_begun;          /* it has had permits before, or others may be waiting for it */
+    struct account *account; /* counted, or NULL */
+    uint64_t bytes;          /* of its request */
+    struct admission_ticket ticket;
+    struct router_queue *counts_in; /* NULL: none */
+    struct router_queue *waits_in;  /* while its ticket is in a line */
+    uint64_t until_us;              /* likewise: the end of its patience */
+    struct router_permit *permits;  /* one for each range, in the call's arena */
+    uint32_t permit_count, permit_cap;
 };
 
 struct router_call {
@@ -219,7 +229,7 @@ struct router_call {
     struct arena arena;  /* everything that the call owns */
     size_t charged_bytes;
     struct router_room room;
-    struct router_seat seat;
+    struct router_admittance admittance;
     uint32_t retry_after_us; /* last said by a node that was BUSY */
     /* The transaction whose lock it met last. The coordinator keeps this for `router.blame`. */
     struct {
@@ -296,6 +306,7 @@ struct router {
     uint64_t nearby_reads; /* likewise, among the nearest replicas */
     struct route_cache cache;
     struct idmap nodes;
+    struct idmap range_queues;
     struct idmap attempts;
     struct idmap overdue;
     struct router_late late[ROUTER_LATE_MAX]; /* a ring */

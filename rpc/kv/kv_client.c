@@ -157,15 +157,15 @@ static void refuse_large(size_t len, router_done_fn *done, void *ctx) {
 /* A pipe that is being opened again is waited for: nothing is known of the next one. */
 static bool queue_is_too_long(const struct kv_client *client, uint64_t now_us, uint64_t left_us) {
     if (client->pace.queued >= KV_CLIENT_UNSENT_BYTES_MAX) return true;
-    return client->pipe_open && pace_wait_us(&client->pace, now_us) > left_us / 2;
+    return client->pipe_open &&
+           pace_wait_us(&client->pace, now_us) > pace_patience_us(now_us, now_us + left_us);
 }
 
 static void refuse_busy(struct kv_client *client, uint64_t now_us, router_done_fn *done,
                         void *ctx) {
-    uint32_t us = pace_refuse(&client->pace, now_us);
     struct router_reply reply = {
         .code = ROUTER_BUSY,
-        .retry_after_us = (uint32_t)prng_between(&client->prng, us / 2 + 1, us + us / 2),
+        .retry_after_us = pace_refuse(&client->pace, now_us, &client->prng),
         .text = slice_from_text("the connection to the router is too backed up to send this in "
                                 "time; this attempt changed nothing"),
     };

@@ -179,30 +179,39 @@ Test(base_pace, a_server_that_stands_is_told_by_how_long) {
 }
 
 /* Protects the server from those whom it refuses: they come back much slower than it serves. */
+/* Returns the middle of the times that are told. */
+static uint32_t refuse(struct pace *pace, uint64_t now_us) {
+    struct prng prng;
+    prng_init(&prng, now_us);
+    uint32_t told_us = pace_refuse(pace, now_us, &prng);
+    cr_assert(told_us > pace->retry_us / 2 && told_us <= pace->retry_us + pace->retry_us / 2);
+    return pace->retry_us;
+}
+
 Test(base_pace, who_is_refused_comes_back_later_the_more_there_are) {
     struct pace pace = {0};
     uint64_t now_us = SECOND;
-    cr_assert_eq(pace_refuse(&pace, now_us), PACE_RETRY_US_MIN);
+    cr_assert_eq(refuse(&pace, now_us), PACE_RETRY_US_MIN);
     for (int i = 0; i < 10000; i++) {
         pace_enter(&pace, 1, now_us);
         pace_serve(&pace, 1, now_us);
         for (int refused = 0; refused < 20; refused++)
-            (void)pace_refuse(&pace, now_us);
+            (void)refuse(&pace, now_us);
         now_us += 200;
     }
-    cr_assert_eq(pace_refuse(&pace, now_us), PACE_RETRY_US_MAX);
+    cr_assert_eq(refuse(&pace, now_us), PACE_RETRY_US_MAX);
     for (int i = 0; i < 10000; i++, now_us += 1000) { /* half as many as are served */
         pace_enter(&pace, 1, now_us);
         pace_serve(&pace, 1, now_us);
-        if (i % 2 == 0) cr_assert_eq(pace_refuse(&pace, now_us), PACE_RETRY_US_MAX);
+        if (i % 2 == 0) cr_assert_eq(refuse(&pace, now_us), PACE_RETRY_US_MAX);
     }
     for (int i = 0; i < 10000; i++, now_us += 1000) { /* few are left */
         pace_enter(&pace, 1, now_us);
         pace_serve(&pace, 1, now_us);
-        if (i % 40 == 0) (void)pace_refuse(&pace, now_us);
+        if (i % 40 == 0) (void)refuse(&pace, now_us);
     }
-    cr_assert_lt(pace_refuse(&pace, now_us), PACE_RETRY_US_MAX / 100);
-    cr_assert_eq(pace_refuse(&pace, now_us + 60 * SECOND), PACE_RETRY_US_MIN);
+    cr_assert_lt(refuse(&pace, now_us), PACE_RETRY_US_MAX / 100);
+    cr_assert_eq(refuse(&pace, now_us + 60 * SECOND), PACE_RETRY_US_MIN);
 }
 
 /* Protects writes on a slow disk: a burst counts whole, and not only its first request. */

@@ -28,13 +28,14 @@ test_sources = files(
   'core/router_rows_test.c',
   'core/router_search_test.c',
   'core/router_stages_test.c',
-  'fair/door_test.c',
+  'admission/queue_test.c',
   'interactive/interactive_rules_test.c',
   'interactive/router_interactive_test.c',
   '../range/harness/cluster_locks.c',
   '../range/harness/coordinator_script.c',
   '../range/harness/router_fake.c',
   '../range/harness/router_wire.c',
+  '../range/harness/solo.c',
 )
 test('router', executable('test_router', test_sources,
   dependencies: [criterion_dep, range_cluster_dep, single_threaded_dep]), timeout: 900, priority: 2)

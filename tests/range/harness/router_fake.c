@@ -327,6 +327,7 @@ static void serve_as_leader(struct fake *fake, struct fake_range *range,
     case RANGE_EXPORT:
     case RANGE_IMPORT:
     case RANGE_RENEW:
+    case RANGE_SIGNAL:
     case RANGE_CLOSE: /* as a node of cluster version 4 */
         reply->code = RANGE_REPLY_INVALID;
         break;

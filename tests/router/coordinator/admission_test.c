@@ -1,7 +1,7 @@
 /* Writes that span ranges wait at the router while their nodes have enough prewrites open. */
 #include <stdio.h>
 
-#include "router/coordinator/window.h"
+#include "router/admission/queue.h"
 #include "router/metrics.h"
 #include "tests/range/harness/router_fake.h"
 
@@ -89,13 +89,13 @@ Test(router_admission, excess_writes_wait_without_locks_and_go_in_order) {
     cr_assert_eq(txn_locks_count(fake.locks), 0);
 }
 
-Test(router_admission, write_that_expires_in_the_queue_has_changed_nothing) {
+Test(router_admission, write_that_is_shed_from_the_queue_has_changed_nothing) {
     struct transfer *hasty = &writes[WRITES - 1];
     hasty->request.deadline_us = fake.now_us + 50000;
     fake_freeze(&fake, 2);
     submit_all();
     run_us(100000);
-    cr_assert(hasty->answer.times == 1 && hasty->answer.code == ROUTER_TIMEOUT);
+    cr_assert(hasty->answer.times == 1 && hasty->answer.code == ROUTER_BUSY);
     fake_thaw(&fake, 2);
     run_us(FAKE_SECOND);
     fake_scan(&fake, "", "", false, 0, &hasty->answer);
@@ -139,7 +139,7 @@ Test(router_admission, range_without_a_leader_keeps_no_write_of_its_node_waiting
     fake_lead(&fake, "h", 0);
     aim(WRITES - 1, "aq");
     submit_all();
-    run_us(ROUTER_PERMIT_LIFE_US + 10000);
+    run_us(ADMISSION_PERMIT_LIFE_US + 10000);
     expect_done(&writes[WRITES - 1]);
     cr_assert_eq(writes[0].answer.times, 0);
     fake_lead(&fake, "h", 2);
@@ -219,19 +219,18 @@ Test(router_admission, write_whose_turn_at_a_key_has_come_passes_a_full_window) 
 
 /* Keeps at most `demand` prewrites open at a node that takes `work_us` for each, one after the
  * other, and is `distance_us` away. Returns the latency after `seconds`. */
-static uint64_t load(struct router_window *window, uint32_t demand, uint64_t distance_us,
+static uint64_t load(struct admission_window *window, uint32_t demand, uint64_t distance_us,
                      uint64_t work_us, uint64_t seconds) {
-    static struct router_permit permits[PERMITS];
     uint64_t latency_us = 0;
     for (uint64_t end_us = fake.now_us + seconds * FAKE_SECOND; fake.now_us < end_us;) {
-        uint32_t open = demand < window->size ? demand : window->size;
+        uint32_t open = demand < window->permits ? demand : window->permits;
         for (uint32_t i = 0; i < open; i++)
-            router_window_take(window, &permits[i], fake.now_us);
+            admission_window_take(window, fake.now_us);
         latency_us = distance_us + open * work_us;
         fake.now_us += latency_us;
         for (uint32_t i = 0; i < open; i++) {
-            router_window_note(window, latency_us, false, fake.now_us);
-            router_window_give_back(&permits[i]);
+            admission_window_note_prewrite(window, latency_us, false, fake.now_us);
+            window->permits_taken--;
         }
     }
     return latency_us;
@@ -242,24 +241,24 @@ static void expect_near(uint64_t us, uint64_t aim_us) {
 }
 
 Test(router_admission, window_follows_the_speed_of_its_node) {
-    struct router_window window;
-    router_window_init(&window, WINDOW, fake.now_us);
-    expect_near(load(&window, PERMITS, 0, 50, 2), ROUTER_PREWRITE_QUEUE_US);
-    expect_near(load(&window, PERMITS, 0, 1000, 5), ROUTER_PREWRITE_QUEUE_US);
+    struct admission_window window;
+    admission_window_init(&window, WINDOW, fake.now_us);
+    expect_near(load(&window, PERMITS, 0, 50, 2), ADMISSION_QUEUE_US);
+    expect_near(load(&window, PERMITS, 0, 1000, 5), ADMISSION_QUEUE_US);
     cr_assert_eq(load(&window, PERMITS, 0, 100000, 60), UINT64_C(100000) * WINDOW);
 }
 
 Test(router_admission, distance_does_not_shrink_a_window) {
-    struct router_window window;
-    router_window_init(&window, WINDOW, fake.now_us);
-    expect_near(load(&window, PERMITS, 100000, 50, 30) - 100000, ROUTER_PREWRITE_QUEUE_US);
+    struct admission_window window;
+    admission_window_init(&window, WINDOW, fake.now_us);
+    expect_near(load(&window, PERMITS, 100000, 50, 30) - 100000, ADMISSION_QUEUE_US);
 }
 
 Test(router_admission, load_that_grows_slowly_does_not_pass_for_distance) {
-    struct router_window window;
+    struct admission_window window;
     uint64_t latency_us = 0;
-    router_window_init(&window, WINDOW, fake.now_us);
+    admission_window_init(&window, WINDOW, fake.now_us);
     for (uint32_t demand = 1; demand < 500; demand += 5)
         latency_us = load(&window, demand, 0, 1000, 2);
-    expect_near(latency_us, ROUTER_PREWRITE_QUEUE_US);
+    expect_near(latency_us, ADMISSION_QUEUE_US);
 }

@@ -1,0 +1,184 @@
+#include "router/admission/window.h"
+
+#include "base/numbers.h"
+#include "range/protocol/congestion.h"
+
+/* A period lasts two latencies, so that it shows the effect of the last change, and at least this.
+ * In a descent, one latency is enough. */
+#define PERIOD_US_MIN 10000U
+/* What was measured so long ago says nothing of the node's load. */
+#define FORGET_US 1000000U
+#define DESCENT_DIVISOR 4U
+/* Below this latency a descent goes on to the smallest share, because noise hides what a step
+ * gains. Above it, distance or a slow disk may be the cause, and that would starve the tenant. */
+#define LONG_US 20000U
+#define JITTER_US 300U
+/* A light tenant's load falls with the queue, and with it the smallest share. A descent waits so
+ * long for that. */
+#define FOLLOW_US 300000U
+#define REPEAT_LATENCIES 16U
+/* Far more than the quarter that other routers' shares add, or they would raise each other. */
+#define OUTDATED_FACTOR 3U
+
+/* ---- periods ---- */
+
+static void begin_period(struct admission_window *window, uint64_t now_us) {
+    window->since_us = now_us;
+    window->total_us = window->answers = 0;
+    window->least_us = UINT64_MAX;
+    window->permits_peak = window->permits_taken;
+    window->share_was_full = false;
+}
+
+/* True: the period is over, and `latency_us` has its mean. */
+static bool add_to_period(struct admission_window *window, uint64_t latency_us, uint64_t now_us) {
+    window->total_us += latency_us;
+    uint64_t mean_us = max_u64(window->total_us / ++window->answers, 1);
+    uint64_t period_us = window->descent.phase == DESCENT_OVER ? 2 * mean_us : mean_us;
+    if (now_us < window->since_us + max_u64(period_us, PERIOD_US_MIN)) return false;
+    window->latency_us = mean_us;
+    return true;
+}
+
+static bool is_throttling(const struct admission_window *window, uint64_t now_us) {
+    return window->throttled_us > 0 && now_us < window->throttled_us + FORGET_US;
+}
+
+void admission_window_init(struct admission_window *window, uint32_t permits_min, uint64_t now_us) {
+    *window = (struct admission_window){.permits = permits_min, .permits_min = permits_min};
+    begin_period(window, now_us);
+}
+
+/* ---- the permits ---- */
+
+void admission_window_take(struct admission_window *window, uint64_t now_us) {
+    if (window->permits_taken == 0 && now_us > window->since_us + FORGET_US) {
+        window->permits = window->permits_min;
+        window->latency_us = 0;
+        begin_period(window, now_us);
+    }
+    if (++window->permits_taken > window->permits_peak) window->permits_peak++;
+}
+
+/* The latency of a queue is proportional to its length. A period halves or doubles the permits at
+ * most, and adds some only if all were used. */
+static void resize_permits(struct admission_window *window) {
+    uint64_t used = min_u64(window->permits_peak, window->permits);
+    uint64_t permits = used * (window->base_us + ADMISSION_QUEUE_US) / window->latency_us;
+    permits = min_u64(max_u64(permits, used / 2), 2 * used);
+    if (used < window->permits) permits = min_u64(permits, window->permits);
+    window->permits = (uint32_t)max_u64(permits, window->permits_min);
+}
+
+/* The base rises only while this router's own load is small. Otherwise the queue that the permits
+ * allow would pass for distance, and allow a longer one. */
+void admission_window_note_prewrite(struct admission_window *window, uint64_t latency_us,
+                                    bool met_lock, uint64_t now_us) {
+    if (is_throttling(window, now_us)) return;
+    if (window->throttled_us > 0) { /* the estimate was of other requests */
+        window->throttled_us = window->base_us = 0;
+        window->descent.phase = DESCENT_OVER;
+        begin_period(window, now_us);
+    }
+    if (!met_lock) window->least_us = min_u64(window->least_us, max_u64(latency_us, 1));
+    if (!add_to_period(window, latency_us, now_us)) return;
+    bool may_rise = window->base_us == 0 || window->permits_peak < window->permits_min;
+    if (window->least_us < (may_rise ? UINT64_MAX : window->base_us))
+        window->base_us = window->least_us;
+    resize_permits(window);
+    begin_period(window, now_us);
+}
+
+/* ---- the share ---- */
+
+static void shrink(struct admission_window *window, const struct admission_sample *sample) {
+    struct admission_descent *descent = &window->descent;
+    uint64_t share = max_u64(window->share / DESCENT_DIVISOR, sample->share_min);
+    descent->has_shrunk = 4 * share <= 3 * window->share;
+    if (descent->phase == DESCENT_OVER || 8 * share <= 7 * window->share)
+        descent->shrunk_us = sample->now_us;
+    window->share = share;
+}
+
+static void descend(struct admission_window *window, const struct admission_sample *sample) {
+    window->descent.share_before = window->share;
+    window->descent.latency_before_us = window->latency_us;
+    shrink(window, sample);
+    window->descent.phase = DESCENT_STEPPING;
+}
+
+/* One step may gain nothing because the tenant still fills the node through other routers. */
+static void go_on_descending(struct admission_window *window,
+                             const struct admission_sample *sample) {
+    struct admission_descent *descent = &window->descent;
+    bool in_vain = descent->has_shrunk && window->latency_us > LONG_US &&
+                   8 * window->latency_us > 7 * descent->latency_before_us;
+    if (in_vain && descent->phase == DESCENT_STEPPING) {
+        shrink(window, sample);
+        descent->has_shrunk = true;
+        descent->phase = DESCENT_CONFIRMING;
+    } else if (!in_vain &&
+               (descent->has_shrunk || sample->now_us < descent->shrunk_us + FOLLOW_US)) {
+        descend(window, sample);
+    } else {
+        if (in_vain) window->share = descent->share_before;
+        descent->phase = DESCENT_OVER;
+        descent->repeat_us =
+            sample->now_us + max_u64(FORGET_US, REPEAT_LATENCIES * window->latency_us);
+        window->base_us = window->latency_us;
+        window->confirmed_us = sample->now_us;
+    }
+}
+
+/* If answers stay slow for a second at the smallest share, the node itself has become slower. */
+static void follow_base(struct admission_window *window, const struct admission_sample *sample) {
+    if (window->share > sample->share_min || window->latency_us < OUTDATED_FACTOR * window->base_us)
+        window->confirmed_us = sample->now_us;
+    if (window->latency_us < window->base_us || sample->now_us >= window->confirmed_us + FORGET_US)
+        window->base_us = window->latency_us;
+}
+
+static void resize_share(struct admission_window *window, const struct admission_sample *sample) {
+    follow_base(window, sample);
+    uint64_t mean_us = window->latency_us, base_us = window->base_us;
+    bool is_signalled = sample->signal_age_us < RANGE_SIGNAL_FRESH_US;
+    bool is_queued = mean_us > base_us + base_us / 4 + JITTER_US;
+    /* The disk may have become slow, or others' load may have passed for distance. */
+    bool doubts_base =
+        mean_us > LONG_US && (is_queued || sample->now_us >= window->descent.repeat_us);
+    if (is_signalled && doubts_base)
+        descend(window, sample);
+    else if (is_signalled && is_queued)
+        window->share -= window->share / 4;
+    else if (window->share_was_full && base_us > LONG_US && mean_us < base_us + base_us / 8)
+        window->share *= 2; /* periods are long, so small steps would take seconds */
+    else if (window->share_was_full && (!is_queued || sample->signal_age_us >= ADMISSION_CALM_US))
+        window->share += window->share / 8 + 1;
+}
+
+void admission_window_throttle(struct admission_window *window, uint64_t open_work,
+                               uint64_t latency_us, const struct admission_sample *sample) {
+    if (!is_throttling(window, sample->now_us)) {
+        window->share = open_work;
+        window->latency_us = latency_us;
+        window->descent.phase = DESCENT_OVER;
+        descend(window, sample);
+        begin_period(window, sample->now_us);
+    }
+    window->throttled_us = sample->now_us;
+}
+
+/* Only a request that was opened in this period shows the effect of its share. */
+void admission_window_note_throttled(struct admission_window *window,
+                                     const struct admission_sample *sample) {
+    if (window->throttled_us == 0 || sample->opened_us < window->since_us ||
+        !add_to_period(window, sample->now_us - sample->opened_us, sample->now_us))
+        return;
+    if (window->descent.phase == DESCENT_OVER)
+        resize_share(window, sample);
+    else
+        go_on_descending(window, sample);
+    window->share = max_u64(window->share, sample->share_min);
+    resize_permits(window);
+    begin_period(window, sample->now_us);
+}

@@ -1,0 +1,60 @@
+/* A router's one estimate of a node's latency, and the two limits that follow from it (queue.h).
+ *
+ * The estimate is the mean latency of a period, and the *base*: the latency without a queue. It is
+ * taken from the requests of throttled tenants while there are any, and otherwise from prewrites.
+ *
+ * - The *permits* aim at the base plus ADMISSION_QUEUE_US, so distance alone does not shrink them.
+ * - The *share* aims at the base plus a quarter. A flood hides the base, so the share first
+ *   *descends* for as long as that shortens the latency. */
+#ifndef FLOTILLA_ROUTER_ADMISSION_WINDOW_H
+#define FLOTILLA_ROUTER_ADMISSION_WINDOW_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define ADMISSION_QUEUE_US 50000U
+/* After so long without a congestion signal, the share grows whatever the latency. */
+#define ADMISSION_CALM_US 2000000U
+
+/* A descent ends when it has reached the smallest share, or when two steps have gained nothing. */
+struct admission_descent {
+    enum { DESCENT_OVER, DESCENT_STEPPING, DESCENT_CONFIRMING } phase;
+    uint64_t share_before, latency_before_us; /* the last step, or the two that are in doubt */
+    bool has_shrunk;                          /* the smallest share has not undone the last step */
+    uint64_t shrunk_us;                       /* when a step last shrank the share */
+    uint64_t repeat_us;                       /* a long base is tested again from then on */
+};
+
+struct admission_window {
+    uint64_t latency_us;   /* the mean of the last period */
+    uint64_t base_us;      /* 0: not known */
+    uint64_t confirmed_us; /* when the latency last agreed with the base */
+    uint64_t throttled_us; /* when a throttled tenant was last active; 0: not of late */
+    uint32_t permits, permits_min, permits_taken;
+    uint64_t share; /* of work that each throttled tenant may have open */
+    struct admission_descent descent;
+    /* ---- the period under way ---- */
+    uint64_t since_us, total_us, least_us, answers;
+    uint32_t permits_peak;
+    bool share_was_full;
+};
+
+/* What the queue knows of a throttled tenant's request. */
+struct admission_sample {
+    uint64_t opened_us, now_us;
+    uint64_t share_min;
+    uint64_t signal_age_us;
+};
+
+void admission_window_init(struct admission_window *window, uint32_t permits_min, uint64_t now_us);
+void admission_window_take(struct admission_window *window, uint64_t now_us); /* a permit */
+/* `latency_us` leaves out any wait for a lock, so that of a prewrite which met one is no base. */
+void admission_window_note_prewrite(struct admission_window *window, uint64_t latency_us,
+                                    bool met_lock, uint64_t now_us);
+/* A throttled tenant asks for room. Unless one has of late, the share descends from its work. */
+void admission_window_throttle(struct admission_window *window, uint64_t open_work,
+                               uint64_t latency_us, const struct admission_sample *sample);
+void admission_window_note_throttled(struct admission_window *window,
+                                     const struct admission_sample *sample);
+
+#endif

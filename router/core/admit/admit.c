@@ -1,0 +1,340 @@
+/* A write that needs permits of several full queues waits in only one, the longest. When its turn
+ * comes there, it may overdraw the others up to OVERDRAFT times their permits. Otherwise it would
+ * need room in all of them at one moment, which steady load never leaves. */
+#include <inttypes.h>
+
+#include "base/numbers.h"
+#include "base/resources/reached.h"
+#include "base/resources/tenants.h"
+#include "range/limits.h"
+#include "router/core/operations.h"
+#include "router/metrics.h"
+
+#define OVERDRAFT 2U
+/* Enough to find the leader. An overloaded node loses many ranges at once, and each has these. */
+#define RANGE_PERMITS 2U
+
+_Static_assert(ADMISSION_PERMIT_LIFE_US == TXN_LOCK_TTL_MS * 1000 &&
+                   3 * ADMISSION_QUEUE_US < ADMISSION_PERMIT_LIFE_US / 2,
+               "the three rounds that end a transaction's locks leave them most of their life");
+
+/* ---- queues ---- */
+
+static void on_alarm(struct router_alarm *alarm);
+
+void router_queue_init(struct router_queue *queue, struct router *router, uint32_t permits_min) {
+    *queue = (struct router_queue){.router = router, .alarm.fire = on_alarm};
+    admission_queue_init(&queue->admission, permits_min, router->now_us);
+}
+
+void router_queue_done(struct router_queue *queue) {
+    router_timer_clear(queue->router, &queue->alarm.timer);
+    admission_queue_done(&queue->admission);
+}
+
+static void free_range_queue(struct router_queue *queue) {
+    ASSERT(idmap_remove(&queue->router->range_queues, queue->by_range.id));
+    router_queue_done(queue);
+    memory_free(queue);
+}
+
+void router_range_queues_done(struct router *router) {
+    for (struct idmap_node *each; (each = idmap_next(&router->range_queues, NULL));)
+        free_range_queue(CONTAINER_OF(each, struct router_queue, by_range));
+    idmap_done(&router->range_queues);
+}
+
+/* After any change. The work is left to the alarm, which comes once for a frame of answers. */
+static void review_soon(struct router_queue *queue) {
+    if (queue->admission.waiting > 0 || queue->node_id == 0)
+        router_timer_set(queue->router, &queue->alarm.timer, queue->router->now_us);
+}
+
+/* The queue of the range's present leader, or else its own, which lasts while it is used. */
+static struct router_queue *queue_for(struct router *router, uint64_t range_id) {
+    const struct route *route = route_cache_by_id(&router->cache, range_id);
+    if (route && route->leader_node != 0 && !route->searching &&
+        route->stalled_us <= route->heard_us)
+        return &router_node(router, route->leader_node)->queue;
+    struct idmap_node *node = idmap_get(&router->range_queues, range_id);
+    if (node) return CONTAINER_OF(node, struct router_queue, by_range);
+    struct router_queue *queue = MEMORY_NEW(struct router_queue);
+    router_queue_init(queue, router, RANGE_PERMITS);
+    idmap_put(&router->range_queues, &queue->by_range, range_id);
+    review_soon(queue);
+    return queue;
+}
+
+void router_queue_tell(struct router_queue *queue, struct buf *frame) {
+    struct router *router = queue->router;
+    struct range_signal signal;
+    if (!router_has(router, FEATURE_LOAD_SIGNALS) ||
+        !admission_tell(&queue->admission, router->now_us, &signal))
+        return;
+    struct range_request request = {.call_id = range_signal_pack(signal),
+                                    .kind = RANGE_GET,
+                                    .range_id = RANGE_SIGNAL_RANGE_ID,
+                                    .read_mode = RANGE_READ_STALE};
+    if (router_has(router, FEATURE_SIGNAL_REQUESTS))
+        request = (struct range_request){.call_id = router->next_attempt_id++,
+                                         .kind = RANGE_SIGNAL,
+                                         .signal = range_signal_pack(signal)};
+    range_request_encode(frame, &request);
+}
+
+void router_admit_hear(const struct router_call *prewrite, enum txn_result result) {
+    struct router *router = prewrite->router;
+    struct router_queue *queue = &router_node(router, prewrite->last_node_id)->queue;
+    uint64_t latency_us = router->now_us - prewrite->last_sent_us;
+    if (result == TXN_LOCKED) latency_us -= min_u64(latency_us, RANGE_LOCK_PATIENCE_US);
+    admission_window_note_prewrite(&queue->admission.window, latency_us, result == TXN_LOCKED,
+                                   router->now_us);
+    review_soon(queue);
+}
+
+uint64_t router_admit_queue_us(const struct router *router, uint64_t node_id) {
+    const struct idmap_node *node = idmap_get(&router->nodes, node_id);
+    if (!node) return 0;
+    const struct admission_window *window =
+        &CONTAINER_OF(node, struct router_node, by_id)->queue.admission.window;
+    return window->base_us ? window->latency_us - min_u64(window->base_us, window->latency_us) : 0;
+}
+
+/* ---- permits ---- */
+
+/* A key without a known range needs none: the attempt will only wait for the range map. */
+static void want_range_of(struct router_call *call, struct slice key) {
+    struct router_admittance *own = &call->admittance;
+    const struct route *route = route_cache_find(&call->router->cache, key);
+    if (!route) return;
+    for (uint32_t i = 0; i < own->permit_count; i++)
+        if (own->permits[i].range_id == route->descriptor.range_id) return;
+    if (own->permit_count == own->permit_cap) {
+        own->permit_cap = 2 * own->permit_cap + 2;
+        struct router_permit *grown =
+            ARENA_NEW_ARRAY(&call->arena, struct router_permit, own->permit_cap);
+        for (uint32_t i = 0; i < own->permit_count; i++)
+            grown[i] = own->permits[i];
+        own->permits = grown;
+    }
+    own->permits[own->permit_count++] =
+        (struct router_permit){.range_id = route->descriptor.range_id};
+}
+
+static void want_permits(struct router_call *call, const struct txn_command *command) {
+    call->admittance.permit_count = 0;
+    call->admittance.ticket.needs_permit = true;
+    for (uint32_t i = 0; i < command->guard_count; i++)
+        want_range_of(call, command->guards[i].key);
+    for (uint32_t i = 0; i < command->op_count; i++)
+        want_range_of(call, command->ops[i].key);
+}
+
+static void take_permits(struct router_call *call) {
+    struct router_admittance *own = &call->admittance;
+    own->has_begun |= own->ticket.needs_permit;
+    for (uint32_t i = 0; i < own->permit_count; i++)
+        admission_take(&queue_for(call->router, own->permits[i].range_id)->admission,
+                       &own->permits[i].permit, call->router->now_us);
+}
+
+static void give_back(struct admission_permit *permit) {
+    if (!permit->queue) return;
+    review_soon(CONTAINER_OF(permit->queue, struct router_queue, admission));
+    admission_give_back(permit);
+}
+
+void router_admit_return(struct router_call *call, uint64_t range_id) {
+    struct router_admittance *own = &call->admittance;
+    for (uint32_t i = 0; i < own->permit_count; i++)
+        if (own->permits[i].range_id == range_id) give_back(&own->permits[i].permit);
+}
+
+void router_admit_release(struct router_call *call) {
+    struct router_admittance *own = &call->admittance;
+    for (uint32_t i = 0; i < own->permit_count; i++)
+        give_back(&own->permits[i].permit);
+    if (!own->ticket.line) return;
+    admission_stop_waiting(&own->ticket);
+    review_soon(own->waits_in);
+}
+
+/* Of the write's queues that are full, the one in which it would wait longest. NULL: none is. With
+ * a `factor` of 1, a queue is also full for the moment in which others have yet to take its room.
+ */
+static struct router_queue *find_full(struct router_call *call, uint32_t factor) {
+    struct router_queue *found = NULL;
+    for (uint32_t i = 0; i < call->admittance.permit_count; i++) {
+        struct router_queue *queue = queue_for(call->router, call->admittance.permits[i].range_id);
+        const struct admission_queue *its = &queue->admission;
+        if (its->window.permits_taken < (uint64_t)factor * its->window.permits &&
+            (factor > 1 || its->waiting_for_permits == 0))
+            continue;
+        if (!found || (uint64_t)its->waiting * found->admission.window.permits >
+                          (uint64_t)found->admission.waiting * its->window.permits)
+            found = queue;
+    }
+    return found;
+}
+
+/* ---- waiting ---- */
+
+static void shed(struct router_call *call) {
+    struct router_admittance *own = &call->admittance;
+    struct buf text = {0};
+    ASSERT(!own->has_begun && !router_call_part(call)->uncertain); /* invariant 2 */
+    call->retry_after_us =
+        pace_refuse(admission_pace(&own->ticket), call->router->now_us, &call->router->prng);
+    if (own->ticket.state == TICKET_THROTTLED) {
+        buf_printf(&text, "this client asks for more than its share of a busy node; send less at "
+                          "once, and retry after a pause");
+    } else {
+        limit_reached(LIMIT_RANGE_REQUESTS);
+        buf_printf(&text, "node %" PRIu64 ": overloaded with transactions; retry after a pause",
+                   own->waits_in->node_id);
+    }
+    router_call_fail(call, ROUTER_BUSY, slice_from_buf(&text));
+    buf_done(&text);
+}
+
+/* A call is shed when its patience would end before its turn. Throttled calls also leave half of
+ * the router to the others. But bulk work always advances, and a write that wants a range without a
+ * leader waits until its deadline, to hear which range that is. True: it goes on out of turn. */
+static bool keep_waiting(struct router_call *call, uint64_t expected_us) {
+    struct router_admittance *own = &call->admittance;
+    struct router *router = call->router;
+    bool is_throttled = own->ticket.state == TICKET_THROTTLED;
+    bool is_bulk = is_throttled && own->ticket.work >= ADMISSION_BULK_WORK;
+    bool is_crowded = router->outstanding > router->config.outstanding_max / 2 ||
+                      router->outstanding_bytes > router->config.outstanding_bytes_max / 2;
+    if (own->has_begun || own->waits_in->node_id == 0) {
+        router_call_part(call)->state = PART_HELD;
+    } else if (router->now_us + (is_bulk ? 0 : expected_us) < own->until_us &&
+               !(is_throttled && is_crowded)) {
+        router_part_pause(router_call_part(call), own->until_us - router->now_us);
+    } else if (is_bulk) {
+        router_admit_release(call);
+        admission_open(&own->ticket, router->now_us);
+        return true;
+    } else {
+        shed(call);
+    }
+    return false;
+}
+
+static bool wait_in(struct router_queue *queue, struct router_call *call) {
+    struct router_admittance *own = &call->admittance;
+    uint64_t now_us = call->router->now_us;
+    uint64_t age = call->op == ROUTER_WRITE ? call->age : txn_age(TXN_PRIORITY_NORMAL, 0);
+    uint32_t rank = own->has_begun ? ADMISSION_RANK_BEGUN : 1 + (uint32_t)(age >> TXN_AGE_TS_BITS);
+    own->waits_in = queue;
+    own->until_us = now_us + pace_patience_us(now_us, call->deadline.node.key);
+    uint64_t expected_us = admission_wait(&queue->admission, &own->ticket, rank, now_us);
+    review_soon(queue);
+    return keep_waiting(call, expected_us);
+}
+
+/* A write that has had its turn here goes to the front of a queue that it would overdraw. */
+static void let_in(struct router_call *call) {
+    struct router_admittance *own = &call->admittance;
+    struct router_queue *next = find_full(call, OVERDRAFT);
+    if (next) {
+        own->waits_in = next;
+        (void)admission_wait(&next->admission, &own->ticket, ADMISSION_RANK_BEGUN,
+                             call->router->now_us); /* its patience goes on */
+        review_soon(next);
+        return;
+    }
+    take_permits(call);
+    router_part_ready(router_call_part(call));
+}
+
+static void on_alarm(struct router_alarm *alarm) {
+    struct router_queue *queue = CONTAINER_OF(alarm, struct router_queue, alarm);
+    struct admission_queue *admission = &queue->admission;
+    uint64_t now_us = queue->router->now_us, next_us = admission_review(admission, now_us);
+    for (struct admission_ticket *ticket; (ticket = admission_next(admission, now_us));) {
+        let_in(CONTAINER_OF(ticket, struct router_call, admittance.ticket));
+        next_us = admission_review(admission, now_us);
+    }
+    if (admission->waiting > 0)
+        router_timer_set(queue->router, &alarm->timer, next_us);
+    else if (queue->node_id == 0 && admission->window.permits_taken == 0)
+        free_range_queue(queue);
+}
+
+/* ---- coming and going ---- */
+
+/* A program with a router of its own is one tenant. */
+static uint32_t tenant_of(const struct router_call *call) {
+    uint64_t seed = call->router->config.seed;
+    const struct account *account = call->admittance.account;
+    if (!account) return (uint32_t)(seed ^ seed >> 32) << 1 | ADMISSION_TENANT_IS_PART;
+    struct account_party party = account_party(account);
+    return party.hash << 1 | (party.is_connection ? ADMISSION_TENANT_IS_PART : 0);
+}
+
+/* A lock for update may be waited for at the node, which says nothing of the node's queues. */
+bool router_admit_call(struct router_part *part, const struct route *route) {
+    struct router_call *call = part->call;
+    struct router_admittance *own = &call->admittance;
+    if (own->ticket.line) return keep_waiting(call, 0);
+    if (own->stage == ADMITTANCE_PASSED) return true;
+    if (!router_admit_user(part)) return false;
+    own->stage = ADMITTANCE_PASSED;
+    own->ticket.tenant_id = tenant_of(call);
+    if (route->leader_node == 0 || route->searching || call->claim || call->holds_claims)
+        return true;
+    own->counts_in = &router_node(call->router, route->leader_node)->queue;
+    if (admission_enter(&own->counts_in->admission, &own->ticket, call->router->now_us))
+        return true;
+    metric_add(&metric_router_requests_held_back_total, 1);
+    struct txn_command command;
+    if (call->op == ROUTER_WRITE && !router_write_fits(part, route, &command))
+        want_permits(call, &command); /* so that it waits once for both */
+    return wait_in(own->counts_in, call);
+}
+
+bool router_admit_prewrites(struct router_call *call, const struct txn_command *command,
+                            bool has_turn) {
+    struct router_admittance *own = &call->admittance;
+    ASSERT(!own->ticket.line);
+    for (uint32_t i = 0; i < own->permit_count; i++)
+        if (own->permits[i].permit.queue) return true;
+    want_permits(call, command);
+    own->has_begun |= router_call_part(call)->uncertain || call->holds_claims;
+    struct router_queue *queue = has_turn ? NULL : find_full(call, 1);
+    if (!queue) {
+        take_permits(call);
+        return true;
+    }
+    metric_add(&metric_router_transactions_queued_total, 1);
+    return wait_in(queue, call);
+}
+
+/* An export or a count may pass many keys for a small answer. */
+static bool is_slow_by_itself(const struct router_call *call) {
+    if (call->op == ROUTER_EXPORT || call->count_only || call->holder.anchor_range_id != 0)
+        return true;
+    LIST_FOR_EACH (link, &call->parts)
+        if (CONTAINER_OF(link, struct router_part, in_call)->locks_met > 0) return true;
+    return false;
+}
+
+void router_admit_end(struct router_call *call, const struct router_reply *reply) {
+    struct router_admittance *own = &call->admittance;
+    struct tenant *tenant = account_tenant(own->account);
+    bool is_served = reply->code == ROUTER_OK;
+    if (tenant && is_served && call->row_bytes > 0)
+        tenant_charge(tenant, call->row_bytes, call->router->now_us);
+    router_admit_release(call);
+    if (own->counts_in) {
+        size_t bytes = call->row_bytes + (reply->export ? reply->export->rows.len : 0);
+        own->ticket.is_slow_by_itself = is_slow_by_itself(call);
+        admission_leave(&own->ticket, is_served ? admission_work(reply->row_count, bytes) : 0,
+                        call->router->now_us);
+        review_soon(own->counts_in);
+    }
+    account_unref(own->account);
+    *own = (struct router_admittance){0};
+}
