@@ -148,7 +148,7 @@ void lease_call_read(struct lease_call *call) {
 bool lease_call_is_stale(const struct lease_call *call) {
     if (call->due.version == 0) return false;
     return call->due.version != call->version ||
-           *call->due.failed_pulses != call->due.failed_before;
+           *call->due.failed_probes != call->due.failed_before;
 }
 
 bool lease_call_owns(const struct lease_call *call, const struct lease_timer *timer) {

@@ -14,11 +14,11 @@ struct lease_call;
 typedef void lease_step_fn(struct lease_call *call);
 typedef void lease_reply_fn(struct lease_call *call, const struct router_reply *reply);
 
-/* What the reaper has found: it ends the timer of this version. But if a pulse fails before the
+/* What the reaper has found: it ends the timer of this version. But if a probe fails before the
  * timer is read, that read may have waited out an outage beside a renewal. */
 struct lease_due {
     uint64_t version;
-    const uint64_t *failed_pulses; /* the reaper's count, which outlives the call */
+    const uint64_t *failed_probes; /* the reaper's count, which outlives the call */
     uint64_t failed_before;
 };
 

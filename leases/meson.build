@@ -18,6 +18,7 @@ leases_sources = files(
   'reaper/finish.c',
   'reaper/follow.c',
   'reaper/overdue.c',
+  'reaper/probe.c',
   'reaper/reap.c',
   'reaper/served.c',
   'renew.c',

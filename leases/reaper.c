@@ -116,8 +116,8 @@ static void report_overdue(struct lease_reaper *reaper, struct range_store *stor
 /* The process has stood still, and so has served no renewals. */
 static void note_pause(struct lease_reaper *reaper, uint64_t now) {
     LIST_FOR_EACH (link, &reaper->spans) {
-        span_of(link)->outage_us = now;
-        span_of(link)->failed_pulses++;
+        span_of(link)->renewals.outage_us = now;
+        span_of(link)->failed_probes++;
     }
     lease_give_backs_withdraw(reaper->give_backs);
 }

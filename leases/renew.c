@@ -233,12 +233,6 @@ static void note(struct batch *batch) {
 
 /* ---- cutting batches ---- */
 
-static int compare_ids(const void *a, const void *b) {
-    uint64_t left = (uint64_t)((const struct lease_renewal *)a)->id;
-    uint64_t right = (uint64_t)((const struct lease_renewal *)b)->id;
-    return (left > right) - (left < right);
-}
-
 /* As many as share the first one's range, so that an unavailable range delays only its own. */
 static uint32_t count_together(const struct router *router, const struct lease_renewal *renewals,
                                uint32_t count) {
@@ -267,7 +261,7 @@ void lease_renew(const struct lease_env *env, const struct lease_request *reques
         }
         return;
     }
-    if (count > 1) qsort(renewals, count, sizeof(*renewals), compare_ids);
+    if (count > 1) qsort(renewals, count, sizeof(*renewals), lease_compare_ids);
     for (uint32_t first = 0; first < count;) {
         uint32_t together = count_together(env->router, renewals + first, count - first);
         struct batch *batch = batch_new(env, &each, done, together);

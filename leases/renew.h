@@ -6,7 +6,7 @@
 #include "leases/leases.h"
 
 struct lease_renewal {
-    int64_t id;
+    int64_t id; /* first, for lease_compare_ids */
     void *ctx;
 };
 

@@ -60,6 +60,12 @@ struct slice lease_row_key(struct arena *arena, enum lease_row row, struct lease
 struct slice lease_row_end(struct arena *arena, enum lease_row row, struct lease_name name);
 bool lease_row_parse(struct slice key, struct lease_name *ret_name, struct slice *ret_suffix);
 
+/* For qsort: orders structs that begin with an int64_t id as their rows are ordered. */
+static inline int lease_compare_ids(const void *a, const void *b) {
+    uint64_t left = *(const uint64_t *)a, right = *(const uint64_t *)b;
+    return (left > right) - (left < right);
+}
+
 struct slice lease_timer_encode(struct arena *arena, const struct lease_timer *timer);
 /* The result borrows from `bytes`. */
 bool lease_timer_decode(struct slice bytes, struct arena *arena, struct lease_timer *ret_timer);

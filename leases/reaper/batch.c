@@ -54,7 +54,7 @@ void lease_batch_end(struct lease_batch *batch) {
     struct lease_span *span = batch->span;
     for (uint32_t i = 0; i < batch->count; i++)
         lease_batch_release(batch, &batch->items[i], lease_span_retry_us(span));
-    if (lease_span_return(span)) batch->over(span);
+    if (lease_span_return(span)) batch->over(batch);
     arena_done(&batch->arena);
     memory_free(batch);
 }

@@ -185,8 +185,8 @@ static void timers_read(void *ctx, const struct router_reply *reply) {
     const struct range_row *rows[SPAN_BATCH_LEASES];
     if (!goes_on(batch, reply)) return;
     lease_batch_keep_unchanged(batch, reply, rows);
-    /* If a pulse has failed, this read may have waited out an outage beside the renewals. */
-    if (batch->count == 0 || batch->failed_pulses != batch->span->failed_pulses) {
+    /* If a probe has failed, this read may have waited out an outage beside the renewals. */
+    if (batch->count == 0 || batch->failed_probes != batch->span->failed_probes) {
         lease_batch_end(batch);
         return;
     }

@@ -152,14 +152,16 @@ static bool has_backlog(const struct lease_span *span, uint64_t now) {
         const struct heap_node *first = heap_min(&span->queues[queue]);
         if (first && first->key <= now) return true;
     }
-    return span->finishes + span->expiries > 0 || lease_give_backs_count(span->give_backs) > 0;
+    return span->under_way[LEASE_LOGGED] + span->under_way[LEASE_ALONE] > 0 ||
+           lease_give_backs_count(span->give_backs) > 0;
 }
 
 void lease_span_record_served(struct lease_span *span) {
     struct lease_served *served = &span->served;
     uint64_t now = lease_span_now_us(span);
     if (served->until_us == 0) served->until_us = now + LEASE_GRACE_MS * 1000;
-    bool serves = now < span->served_until_us && span->barred_us == 0;
+    bool serves =
+        lease_probe_is_up(&span->renewals, now) && span->confirmations.state != PROBE_DOWN;
     if (!serves) served->began_ts = 0;
     if (!span->records || served->busy) return;
     bool goes_on = served->stretches.count > 0 && now < served->until_us + BACKLOG_US &&

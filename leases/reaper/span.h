@@ -3,7 +3,8 @@
  *
  *   ../reaper.c  makes and ends spans
  *   follow.c     scans a span's timers, and then watches them
- *   reap.c       begins work on those that are due, while pulses show that renewals are served
+ *   reap.c       begins work on those that are due
+ *   probe.c      whether clients could renew them just now
  *   checkpoint.c, finish.c, batch.c   take leases to their end, many at a time
  *   entries.c    the timers in memory
  *   overdue.c    how late the span is
@@ -27,7 +28,7 @@
 #include "range/activity.h"
 #include "router/watch.h"
 
-#define SPAN_OUTAGE_US UINT64_C(2000000) /* a pulse may take so long, and counts for so long */
+#define SPAN_OUTAGE_US UINT64_C(2000000) /* a probe may take so long, and counts for so long */
 #define SPAN_BATCH_LEASES 128U
 #define SPAN_TIDIED_BITS 24U
 
@@ -57,6 +58,19 @@ enum lease_span_phase {
     SPAN_FOLLOWING, /* and then watches them, and ends those that are due */
     SPAN_OVER,      /* its history is lost, or it is not needed: the next turn ends it */
     SPAN_ENDED,     /* the reaper has let go. The memory goes with the last reply */
+};
+
+/* A read needs the oracle and the range's leader. A write also needs the disks' reserve, and an
+ * insert needs more room than that (txn/reserved/frugal.h). */
+enum lease_probe_kind { PROBE_READ, PROBE_WRITE, PROBE_INSERT };
+
+struct lease_probe {
+    enum { PROBE_UNKNOWN, PROBE_UP, PROBE_DOWN } state;
+    uint64_t since_us;  /* when the last success (UP) or the first failure (DOWN) was sent */
+    uint64_t outage_us; /* when it was last found DOWN for SPAN_OUTAGE_US or more; 0: never */
+    enum lease_probe_kind kind; /* of the last probe, */
+    uint64_t sent_us;           /* and when that was sent */
+    bool in_flight;
 };
 
 struct lease_served {
@@ -116,22 +130,13 @@ struct lease_span {
     uint64_t watch_us;  /* when its turn is due */
     uint64_t needed_us; /* when it last had a timer */
     /* ---- reap.c ---- */
-    struct lease_give_backs *give_backs;      /* the reaper's; not to be used once it has ENDED */
-    uint32_t checkpoints, finishes, expiries; /* under way: two kinds of batches, and calls */
-    bool pulsing, tidying, reaping;
-    uint64_t turn_us;         /* when the last turn began */
-    uint64_t pulse_us;        /* when the last pulse was sent */
-    bool pulse_writes;        /* it was a write */
-    uint64_t served_until_us; /* it may reap until then */
-    uint64_t outage_us;       /* when the last outage was seen to end; 0: there was none */
-    uint64_t failing_us;      /* when the first of the pulses that failed was sent; 0: none did */
-    uint64_t failed_pulses;   /* ever */
-    /* The same for holds, on top of that. */
-    bool pulse_for_holds; /* the last one was */
-    uint64_t holds_until_us, holds_outage_us;
-    uint64_t barred_us;       /* when the pulse was sent that has barred them; 0: they are not */
-    uint64_t barred_pulse_us; /* when their own last pulse was sent */
-    bool barred_pulsing;
+    struct lease_give_backs *give_backs; /* the reaper's; not to be used once it has ENDED */
+    uint32_t under_way[LEASE_QUEUES];    /* batches, or expiries of ALONE; no holds */
+    bool tidying, reaping;
+    uint64_t turn_us; /* when the last turn began */
+    /* ---- probe.c ---- */
+    struct lease_probe renewals, confirmations;
+    uint64_t failed_probes; /* of `renewals`, ever; a pause of the process counts as one */
 };
 
 static inline uint64_t lease_span_now_us(const struct lease_span *span) {
@@ -141,6 +146,16 @@ static inline uint64_t lease_span_now_us(const struct lease_span *span) {
 static inline size_t lease_span_count(const struct lease_span *span) {
     return span->leases.count + span->holds.count;
 }
+
+/* ---- probe.c ---- */
+
+static inline bool lease_probe_is_up(const struct lease_probe *probe, uint64_t now) {
+    return probe->state == PROBE_UP && now < probe->since_us + SPAN_OUTAGE_US;
+}
+
+/* In each turn. It may begin a call of the span, whose `done` hands the reply to take_probe. */
+void lease_span_probe(struct lease_span *span, router_done_fn *done);
+void lease_span_take_probe(struct lease_span *span, const struct router_reply *reply);
 
 /* ---- served.c ---- */
 
@@ -186,7 +201,7 @@ bool lease_span_return(struct lease_span *span);
 /* ---- batch.c ---- */
 
 struct lease_item {
-    int64_t id;
+    int64_t id; /* first, for lease_compare_ids */
     uint64_t version;
     uint32_t grace_ms;
     /* finish.c: */
@@ -199,10 +214,11 @@ struct lease_item {
 /* Busy leases of one span. Each is released exactly once, and is then dropped from `items`. */
 struct lease_batch {
     struct lease_span *span;
-    void (*over)(struct lease_span *span); /* called once all are released */
+    enum lease_queue queue;
+    void (*over)(const struct lease_batch *batch); /* called once all are released */
     struct arena arena;
     uint64_t deadline_us;   /* of the step under way */
-    uint64_t failed_pulses; /* the span's, when they were found due */
+    uint64_t failed_probes; /* the span's, when they were found due */
     uint64_t ts;            /* of its last write */
     uint32_t scans;         /* under way */
     uint32_t count;

@@ -55,14 +55,14 @@ static bool is_stretches(struct slice key) {
     return txn_key_is_reserved(key) && txn_reserved_name(key).data[0] == LEASE_ROW_STRETCHES;
 }
 
-/* A reaper's pulses and stretches change no timer, so they are not counted or delayed as writes. */
-static bool is_pulse(struct slice encoded) {
+/* A reaper's probes and stretches change no timer, so they are not counted or delayed as writes. */
+static bool is_probe(struct slice encoded) {
     struct arena arena = {0};
     struct txn_command command;
     cr_assert_eq(txn_command_decode(encoded, &arena, &command), STATUS_OK);
-    bool pulse = !command.part && (command.op_count == 0 || is_stretches(command.ops[0].key));
+    bool probe = !command.part && (command.op_count == 0 || is_stretches(command.ops[0].key));
     arena_done(&arena);
-    return pulse;
+    return probe;
 }
 
 static enum status pass_requests(void *ctx, uint64_t node_id, struct slice frame) {
@@ -74,7 +74,7 @@ static enum status pass_requests(void *ctx, uint64_t node_id, struct slice frame
         struct range_request request;
         cr_assert_eq(range_request_decode(bytes, &rig.arena, &request), STATUS_OK);
         from->requests++;
-        bool writes = request.kind == RANGE_WRITE && !is_pulse(request.command);
+        bool writes = request.kind == RANGE_WRITE && !is_probe(request.command);
         from->writes += writes;
         from->prewrites += request.kind == RANGE_WRITE && is_prewrite(request.command);
         if (from->silent_range != 0 && request.range_id == from->silent_range) continue;
