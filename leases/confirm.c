@@ -1,18 +1,15 @@
-/* The confirmation of a hold. Its command is laid out like this:
+/* Confirms a hold: one write does the user's operations, ends the hold and does its steps. A
+ * partial confirmation also gives back what it does not keep. The call reads the timer, makes the
+ * command, sends it, and explains its outcome. It skips the read if it can guess the timer.
  *
  *   guards      the user's ‖ the marker's ‖ ABSENT for each insert among the steps
  *   operations  the user's ‖ the hold's end ‖ the give-back of the rest ‖ the steps
  *
- * What follows the user's part depends on the timer, which a repeated request no longer finds. To
- * meet its record all the same, every form keeps three things of the form that release 0.2.0 sends:
- * its fingerprint, its anchor, and the index of the marker's guard.
- *
- * A refusal uses the request id up, so the guard must fail only if the hold has ended. It is
- * therefore on the marker, which an extension leaves alone.
- *
- * A confirmation that brings nothing of its own first *guesses* the timer: that of the caller's own
- * hold, without steps. The marker's guard proves the guess. A wrong one leaves the request id
- * unused, and the timer is read after all. */
+ *  C1  The marker's guard lets one confirmation or give-back commit. It is not on the timer, which
+ *      an extension rewrites: a refusal uses up the request id, so only an ended hold may cause it.
+ *  C2  A retry must match the first attempt's request record, even once the timer is gone. So every
+ *      command has the fingerprint, the anchor and the index of the marker's guard of the *legacy
+ *      command*, which release 0.2.0 sends and which does not depend on the timer. */
 #include "leases/holds.h"
 
 #include <inttypes.h>
@@ -20,8 +17,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 
-/* No row has this version. */
-#define VERSION_OF_NOTHING 1U
+#define IMPOSSIBLE_VERSION 1U /* no row has it */
 
 _Static_assert(LEASE_HOLD_STEPS_MAX <= LEASE_HOLD_ADDS_MAX, "both take their amounts in one way");
 
@@ -29,13 +25,13 @@ static bool is_partial(const struct lease_call *call) {
     return call->request.keep.count > 0;
 }
 
-/* ---- a part ---- */
+/* ---- the amounts of a partial confirmation ---- */
 
 static bool is_part_of(int64_t part, int64_t whole) {
     return whole < 0 ? whole <= part && part <= 0 : 0 <= part && part <= whole;
 }
 
-/* Replaces the delta of each add. `what` names the operations in the error. */
+/* Gives each add the first unused amount of its key as its delta. The error calls them `what`. */
 static bool take_amounts(struct txn_op *ops, uint32_t count, struct lease_amounts amounts,
                          const char *what, struct buf *error) {
     bool used[LEASE_HOLD_ADDS_MAX] = {0};
@@ -63,8 +59,9 @@ static bool take_amounts(struct txn_op *ops, uint32_t count, struct lease_amount
     return true;
 }
 
-/* The timer has the reservation's adds negated, and the last one first. */
-static bool add_rest(struct lease_call *call, struct txn_command *command, struct buf *error) {
+/* Gives back what is not kept, and scales the steps down. The timer has the reservation's adds
+ * negated and in reverse order, so they are turned back to match the amounts. */
+static bool apply_amounts(struct lease_call *call, struct txn_command *command, struct buf *error) {
     const struct lease_timer *timer = &call->timer;
     uint32_t count = timer->add_count;
     struct txn_op *kept = ARENA_NEW_ARRAY(&call->scratch, struct txn_op, count);
@@ -91,8 +88,8 @@ static bool is_written_by(const struct txn_command *command, struct slice key) {
     return false;
 }
 
-/* An insert would become the anchor, so it is done as a guarded put. The adds are escrows, so that
- * the outcome has the numbers of the user's operations alone. */
+/* An insert would become the anchor (C2), so it is sent as a guarded put. The adds are escrows, so
+ * that the outcome has the numbers of the user's operations alone. */
 static bool add_steps(struct lease_call *call, struct txn_command *command, struct buf *error) {
     for (uint32_t i = 0; i < call->timer.step_count; i++) {
         struct txn_op step = call->timer.steps[i];
@@ -113,7 +110,8 @@ static bool add_steps(struct lease_call *call, struct txn_command *command, stru
     return true;
 }
 
-static struct txn_command released_form(struct lease_call *call) {
+/* Its arrays have room for the full command. */
+static struct txn_command legacy_command(struct lease_call *call) {
     struct txn_command command = *call->request.command;
     struct txn_guard guard = {.kind = TXN_GUARD_EXISTS, .key = call->marker_key};
     if (!call->request.admin && call->request.user.len > 0) {
@@ -128,62 +126,56 @@ static struct txn_command released_form(struct lease_call *call) {
     return command;
 }
 
-static void encode_amounts(struct buf *out, struct lease_amounts amounts) {
-    encode_varint(out, amounts.count);
-    for (uint32_t i = 0; i < amounts.count; i++) {
-        encode_bytes(out, amounts.items[i].key);
-        encode_zigzag(out, amounts.items[i].delta);
-    }
-}
-
 /* It is stored in request records, so it must never change. */
-static uint64_t fingerprint_of(const struct lease_call *call, const struct txn_command *released) {
-    uint64_t fingerprint = txn_command_fingerprint_of(released);
+static uint64_t fingerprint_of(const struct lease_call *call, const struct txn_command *legacy) {
+    uint64_t fingerprint = txn_command_fingerprint_of(legacy);
     if (!is_partial(call)) return fingerprint;
     struct buf amounts = {0};
-    encode_amounts(&amounts, call->request.keep);
-    encode_amounts(&amounts, call->request.step_amounts);
+    lease_hold_encode_amounts(&amounts, &call->request);
     fingerprint = checksum64_seeded(slice_from_buf(&amounts), fingerprint) | 1;
     buf_done(&amounts);
     return fingerprint;
 }
 
-/* Another hold may have taken the id since the read. The value of a marker covers all that a whole
- * confirmation depends on. A part of a hold without steps also depends on its amounts. */
+/* Another hold may have taken the id since the read. The marker's value proves all that the command
+ * depends on, except the amounts of a hold without steps: those need the marker's version. */
 static struct txn_guard marker_guard(struct lease_call *call, uint64_t marker_version) {
     if (is_partial(call) && call->timer.step_count == 0)
         return lease_guard_version(call->marker_key,
-                                   marker_version > 0 ? marker_version : VERSION_OF_NOTHING);
+                                   marker_version > 0 ? marker_version : IMPOSSIBLE_VERSION);
     return (struct txn_guard){
         .kind = TXN_GUARD_EQUALS,
         .key = lease_hold_marker_key(&call->scratch, call->name.id, &call->timer),
         .value = lease_hold_marker_value(&call->scratch, &call->timer)};
 }
 
-static bool make_command(struct lease_call *call, uint64_t marker_version,
-                         struct txn_command *command, struct buf *error) {
+/* Makes `call->sent` from `call->timer`. False: the request does not fit the hold. */
+static bool make_command(struct lease_call *call, uint64_t marker_version, struct buf *error) {
     const struct txn_command *own = call->request.command;
-    *command = released_form(call);
+    struct txn_command *command = &call->sent;
+    *command = legacy_command(call);
     /* A hold with steps proves the cluster version to a router that has not heard of it yet. */
     if (!lease_hold_records_ends(call) && call->timer.step_count == 0) return true;
     command->fingerprint = fingerprint_of(call, command);
     struct txn_guard *guard = &command->guards[own->guard_count];
     if (call->version == 0 || call->timer.closed) { /* it only looks for an earlier outcome */
-        *guard = lease_guard_version(call->marker_key, VERSION_OF_NOTHING);
+        *guard = lease_guard_version(call->marker_key, IMPOSSIBLE_VERSION);
         return true;
     }
     *guard = marker_guard(call, marker_version);
-    command->op_count = own->op_count;
+    command->op_count = own->op_count; /* the end replaces the legacy command's two deletes */
     lease_hold_add_end(command, &call->scratch, call->name.id, &call->timer, LEASE_HOLD_CONFIRMED);
-    return (!is_partial(call) || add_rest(call, command, error)) && add_steps(call, command, error);
+    if (is_partial(call) && !apply_amounts(call, command, error)) return false;
+    return add_steps(call, command, error);
 }
 
-/* ---- the call ---- */
+/* ---- the outcome ---- */
 
-/* If the hold's own part of the command was refused, the outcome points behind the user's.
+/* Reports a refused step or give-back by its key, with the index after the user's operations.
  *
- * Over several ranges, a write may be refused before the marker's guard is judged. A replay keeps
- * its first answer, unless that was about an inserting step, on which every loser can fail. */
+ * Over several ranges, the writes of a rival confirmation may refuse this one before the marker's
+ * guard is judged. `may_have_lost` makes that NOT_FOUND if the hold proves confirmed. A replay
+ * keeps its first answer, unless an inserting step was refused, on which every loser can fail. */
 static void attribute_refusal(struct lease_call *call, struct txn_outcome *outcome) {
     const struct txn_command *own = call->request.command, *sent = &call->sent;
     enum txn_result result = outcome->result;
@@ -216,7 +208,9 @@ static void written(struct lease_call *call, const struct router_reply *reply) {
     }
 }
 
-/* It writes even if the hold is gone: an earlier copy of the request may have confirmed it. */
+/* ---- reading the timer first ---- */
+
+/* It writes even if the hold is gone: an earlier attempt may have confirmed it (C2). */
 static void rows_read(struct lease_call *call, const struct router_reply *reply) {
     if (!lease_call_take_timer(call, reply)) {
         lease_call_fail_unreadable(call);
@@ -227,7 +221,7 @@ static void rows_read(struct lease_call *call, const struct router_reply *reply)
     uint64_t marker_version = is_partial(call) ? reply->rows[1].version : 0;
     if (call->version != 0 && !lease_call_owns(call, &call->timer))
         lease_call_deny(call);
-    else if (make_command(call, marker_version, &call->sent, &error))
+    else if (make_command(call, marker_version, &error))
         lease_call_write(call, call->sent, call->request.user, written);
     else
         lease_call_fail(call, ROUTER_INVALID, slice_from_buf(&error));
@@ -245,6 +239,8 @@ static void read_rows(struct lease_call *call) {
     lease_call_submit(call, request, rows_read);
 }
 
+/* ---- guessing the timer ---- */
+
 static void guessed(struct lease_call *call, const struct router_reply *reply) {
     if (reply->outcome->result != TXN_REFUSED_GUARD || reply->outcome->replayed) {
         written(call, reply);
@@ -254,11 +250,13 @@ static void guessed(struct lease_call *call, const struct router_reply *reply) {
     read_rows(call);
 }
 
+/* Assumes an open hold of the caller's, without steps. The marker's guard checks that, and is
+ * `presumed`: a wrong guess leaves the request id unused for a second attempt, after the read. */
 static void guess(struct lease_call *call) {
     struct buf error = {0};
     call->timer = (struct lease_timer){.owner = call->request.user};
-    call->version = VERSION_OF_NOTHING;
-    ASSERT(make_command(call, 0, &call->sent, &error)); /* only amounts and steps can be wrong */
+    call->version = IMPOSSIBLE_VERSION;    /* present, but not read */
+    ASSERT(make_command(call, 0, &error)); /* only amounts and steps can be wrong */
     call->sent.guards->presumed = true;
     lease_call_write(call, call->sent, call->request.user, guessed);
 }

@@ -18,6 +18,8 @@ void lease_hold_answer_with_state(struct lease_call *call, const struct txn_outc
 /* ---- keyed.c ---- */
 /* Checks and copies the request's idempotency key, if it has one, after the rest of the request. */
 bool lease_hold_adopt_key(struct lease_call *call, struct buf *error);
+/* For fingerprints, which are stored, so the bytes must never change. */
+void lease_hold_encode_amounts(struct buf *out, const struct lease_request *request);
 
 /* ---- confirm.c ---- */
 void lease_hold_confirm(struct lease_call *call);

@@ -7,11 +7,14 @@
 /* Stored in records. 0 is a write or a transaction. */
 enum { KIND_RESERVE = 1, KIND_CONFIRM = 2 };
 
-static void encode_amounts(struct buf *out, struct lease_amounts amounts) {
-    encode_varint(out, amounts.count);
-    for (uint32_t i = 0; i < amounts.count; i++) {
-        encode_bytes(out, amounts.items[i].key);
-        encode_zigzag(out, amounts.items[i].delta);
+void lease_hold_encode_amounts(struct buf *out, const struct lease_request *request) {
+    const struct lease_amounts lists[] = {request->keep, request->step_amounts};
+    for (size_t list = 0; list < 2; list++) {
+        encode_varint(out, lists[list].count);
+        for (uint32_t i = 0; i < lists[list].count; i++) {
+            encode_bytes(out, lists[list].items[i].key);
+            encode_zigzag(out, lists[list].items[i].delta);
+        }
     }
 }
 
@@ -24,8 +27,7 @@ static uint64_t fingerprint_of(const struct lease_call *call) {
     encode_u64(&asked, request->ttl_ms);
     encode_u64(&asked, txn_command_fingerprint_of(request->command));
     encode_u64(&asked, txn_command_fingerprint_of(&steps));
-    encode_amounts(&asked, request->keep);
-    encode_amounts(&asked, request->step_amounts);
+    lease_hold_encode_amounts(&asked, request);
     uint64_t fingerprint = checksum64(slice_from_buf(&asked)) | 1;
     buf_done(&asked);
     return fingerprint;
