@@ -222,9 +222,10 @@ static struct slice copy_value(struct etcd_job *job, struct slice value) {
 static void keep_row(struct etcd_job *job, const struct range_row *row) {
     struct etcd_read *read = job->read;
     struct arena *arena = &job->attempt.arena;
-    if (read->weighs && !etcd_deletion_weigh(job, row)) return;
+    if (read->weighs && !etcd_deletion_admit(job, row)) return;
     Etcdserverpb__KeyValue *kept = etcd_read_add(read, arena);
     read->last_key = read->span.end.len ? arena_copy(arena, row->key) : read->span.key;
+    if (read->weighs) etcd_deletion_weigh(job, row, read->last_key);
     kept->key = etcd_bytes(read->last_key);
     if (!read->keys_only) kept->value = etcd_bytes(copy_value(job, row->value));
     kept->create_revision = etcd_revision_from_ts(row->meta.create_ts);

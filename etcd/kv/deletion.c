@@ -1,4 +1,10 @@
-/* Deleting an interval in one revision, as far as a watcher can hold its events (README.md). */
+/* Deletes intervals of keys, for DeleteRange. An attempt (txn.c) scans them, and then writes one
+ * delete for each key. This file measures the keys as they come, and handles the hard cases:
+ *
+ *   the keys                             so the deletion
+ *   are many, or were just written       starts over behind a fence (fence.c), to avoid conflicts
+ *   are too much work for one command    is cut into *parts*, which commit as one revision
+ *   make more events than watchers hold  is refused, or goes in *portions* of one revision each */
 #include <stdlib.h>
 
 #include "base/memory.h"
@@ -10,6 +16,8 @@
 #define EVENT_BYTES 160U
 /* An interval with so young a key is likely to be written again before the deletion commits. */
 #define BUSY_MS 250U
+#define TOO_MANY_EVENTS \
+    "the events of this deletion, with their previous values, exceed the 64 MiB of one revision; "
 
 _Static_assert(sizeof(struct range_event) + 32 <= EVENT_BYTES, "with its place in a heap");
 /* A key is paid for twice, by the guard and by its deletion. */
@@ -21,80 +29,53 @@ static uint32_t part_weight(const struct etcd_job *job) {
     return job->call.limits.part_weight > 0 ? job->call.limits.part_weight : ETCD_PART_WEIGHT;
 }
 
-static size_t event_bytes_max(const struct etcd_job *job) {
-    size_t bytes = job->call.limits.event_bytes_max;
-    return bytes > 0 ? bytes : ROUTER_WATCH_TRANSACTION_BYTES_MAX;
-}
-
 /* ---- the scan ---- */
 
 void etcd_deletion_begin(struct etcd_job *job, struct etcd_read *read) {
-    job->attempt.deletion.is_unweighed |= !router_has(job->call.caller.router, FEATURE_FENCES);
-    if (job->attempt.deletion.is_unweighed) return;
+    struct etcd_deletion *deletion = &job->attempt.deletion;
+    deletion->is_unweighed |= !router_has(job->call.caller.router, FEATURE_FENCES);
+    if (deletion->is_unweighed) return;
+    deletion->intervals++;
     read->weighs = true;
     read->rows_max = SIZE_MAX;
 }
 
-static void note_weight(struct etcd_attempt *attempt, uint32_t weight) {
-    struct etcd_deletion *deletion = &attempt->deletion;
-    if (deletion->count == deletion->cap) {
-        deletion->cap = 2 * deletion->cap + 16;
-        uint32_t *weights = ARENA_NEW_ARRAY(&attempt->arena, uint32_t, deletion->cap);
-        for (uint32_t i = 0; i < deletion->count; i++)
-            weights[i] = deletion->weights[i];
-        deletion->weights = weights;
-    }
-    deletion->weights[deletion->count++] = weight;
-    deletion->weight += weight;
+/* The first key always fits, so that every portion makes progress. */
+bool etcd_deletion_admit(struct etcd_job *job, const struct range_row *row) {
+    struct etcd_deletion *deletion = &job->attempt.deletion;
+    if (deletion->excess.len > 0) return false;
+    size_t bytes_max = job->call.limits.event_bytes_max;
+    if (bytes_max == 0) bytes_max = ROUTER_WATCH_TRANSACTION_BYTES_MAX;
+    deletion->event_bytes += EVENT_BYTES + 2 * row->key.len + row->value.len;
+    if (deletion->event_bytes <= bytes_max || deletion->count == 0) return true;
+    deletion->excess = arena_copy(&job->attempt.arena, row->key);
+    return false;
 }
 
-bool etcd_deletion_weigh(struct etcd_job *job, const struct range_row *row) {
-    struct etcd_attempt *attempt = &job->attempt;
-    struct etcd_deletion *deletion = &attempt->deletion;
-    if (deletion->excess.len > 0) return false;
-    deletion->event_bytes += EVENT_BYTES + 2 * row->key.len + row->value.len;
-    if (deletion->event_bytes > event_bytes_max(job) && deletion->count > 0) {
-        deletion->excess = arena_copy(&attempt->arena, row->key);
-        return false;
-    }
-    note_weight(attempt, (uint32_t)(1 + (row->key.len + row->value.len) / TXN_STEP_BYTES));
-    bool is_young = (attempt->snapshot - row->version) >> MVCC_TS_COUNTER_BITS < BUSY_MS;
-    if (!job->has_tried_fence && (is_young || deletion->weight > part_weight(job)))
+void etcd_deletion_weigh(struct etcd_job *job, const struct range_row *row, struct slice key) {
+    struct etcd_deletion *deletion = &job->attempt.deletion;
+    uint32_t weight = (uint32_t)(1 + (row->key.len + row->value.len) / TXN_STEP_BYTES);
+    MEMORY_RESERVE(deletion->keys, deletion->cap, deletion->count + 1);
+    deletion->keys[deletion->count++] = (struct etcd_weighed_key){key, weight};
+    deletion->weight += weight;
+    uint64_t age_ms = (job->attempt.snapshot - row->version) >> MVCC_TS_COUNTER_BITS;
+    if (!job->has_tried_fence && (age_ms < BUSY_MS || deletion->weight > part_weight(job)))
         deletion->wants_fence = true;
-    return true;
 }
 
 /* ---- parts ---- */
 
-struct weighed {
-    struct slice key;
-    uint32_t weight;
-};
-
-static int compare_weighed(const void *a, const void *b) {
-    return slice_compare(((const struct weighed *)a)->key, ((const struct weighed *)b)->key);
+static int compare_keys(const void *a, const void *b) {
+    return slice_compare(((const struct etcd_weighed_key *)a)->key,
+                         ((const struct etcd_weighed_key *)b)->key);
 }
 
-/* The steps were read in their order, and so were weighed. The caller frees the array. */
-static struct weighed *sort_keys(const struct etcd_attempt *attempt) {
-    struct weighed *keys = memory_alloc(attempt->deletion.count * sizeof(*keys));
-    uint32_t count = 0, intervals = 0;
-    for (uint32_t i = 0; i < attempt->step_count; i++) {
-        const struct etcd_read *read = &attempt->steps[i].read;
-        if (!read->weighs) continue;
-        intervals++;
-        for (size_t row = 0; row < read->row_count; row++, count++)
-            keys[count] = (struct weighed){etcd_slice(read->rows[row]->key),
-                                           attempt->deletion.weights[count]};
-    }
-    ASSERT_CMP(count, ==, attempt->deletion.count);
-    if (intervals > 1) qsort(keys, count, sizeof(*keys), compare_weighed);
-    return keys;
-}
-
+/* Begins a new part whenever one has reached `weight_max`. Intervals may overlap, and the deletes
+ * of one key stay in one part. */
 static void choose_cuts(struct etcd_attempt *attempt, uint32_t weight_max) {
     struct etcd_deletion *deletion = &attempt->deletion;
-    struct weighed *keys = sort_keys(attempt);
+    struct etcd_weighed_key *keys = deletion->keys;
+    if (deletion->intervals > 1) qsort(keys, deletion->count, sizeof(*keys), compare_keys);
     uint64_t weight = 0;
     deletion->cuts = ARENA_NEW_ARRAY(&attempt->arena, struct slice, deletion->weight / weight_max);
     for (uint32_t i = 0; i < deletion->count; i++) {
@@ -104,10 +85,9 @@ static void choose_cuts(struct etcd_attempt *attempt, uint32_t weight_max) {
         }
         weight += keys[i].weight;
     }
-    memory_free(keys);
 }
 
-/* Returns the number of pieces. With `ret_pieces` NULL, it only counts them. */
+/* Splits the guards of intervals at the cuts, and counts the pieces. `ret_pieces` may be NULL. */
 static uint32_t cut_guards(const struct etcd_deletion *deletion, const struct txn_command *command,
                            struct txn_guard *ret_pieces) {
     uint32_t count = 0;
@@ -147,18 +127,17 @@ bool etcd_deletion_cut(struct etcd_job *job, struct txn_command *command) {
 const char *etcd_deletion_take_portion(struct etcd_job *job) {
     struct etcd_attempt *attempt = &job->attempt;
     if (!job->call.limits.deletes_in_portions)
-        return "the events of this deletion, with their previous values, exceed the 64 MiB of one "
-               "revision; delete shorter intervals, or start the gateways with "
-               "--etcd-delete-in-portions";
+        return TOO_MANY_EVENTS
+            "delete shorter intervals, or start the gateways with --etcd-delete-in-portions";
     if (job->txn != &job->bare.txn || attempt->steps->deletion->prev_kv)
-        return "the events of this deletion, with their previous values, exceed the 64 MiB of one "
-               "revision; only a DeleteRange outside a Txn and without prev_kv goes in portions";
+        return TOO_MANY_EVENTS
+            "only a DeleteRange outside a Txn and without prev_kv goes in portions";
     attempt->steps->read.span.end = attempt->deletion.rest = attempt->deletion.excess;
     attempt->deletion.excess = SLICE_EMPTY;
     return NULL;
 }
 
-bool etcd_deletion_pass_portion(struct etcd_job *job) {
+bool etcd_deletion_next_portion(struct etcd_job *job) {
     struct etcd_attempt *attempt = &job->attempt;
     struct etcd_portions *portions = &job->portions;
     if (attempt->commit_ts == 0 || attempt->deletion.rest.len == 0) return false;

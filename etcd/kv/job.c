@@ -20,12 +20,14 @@ void etcd_job_reset(struct etcd_job *job) {
     ASSERT_CMP(job->attempt.commit_ts, ==, 0); /* A call commits once at most. */
     etcd_answer_done(&job->answer);
     arena_done(&job->attempt.arena);
+    memory_free(job->attempt.deletion.keys);
     job->attempt = (struct etcd_attempt){.snapshot = RANGE_AT_NOW};
 }
 
 static void job_free(struct etcd_job *job) {
     etcd_answer_done(&job->answer);
     arena_done(&job->attempt.arena);
+    memory_free(job->attempt.deletion.keys);
     etcd_fence_lower(job);
     buf_done(&job->portions.start);
     memory_free((void *)job->compares);

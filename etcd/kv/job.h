@@ -42,9 +42,12 @@ struct etcd_step {
 
 /* The keys that an attempt has found in the intervals that it deletes. */
 struct etcd_deletion {
-    uint32_t *weights; /* of each key, in the order of the reads */
-    uint32_t count, cap;
-    uint64_t weight; /* their sum */
+    struct etcd_weighed_key {
+        struct slice key;
+        uint32_t weight; /* the work of deleting it (ETCD_PART_WEIGHT) */
+    } * keys;            /* owned; in key order within each interval */
+    uint32_t count, cap, intervals;
+    uint64_t weight; /* of all keys */
     size_t event_bytes;
     bool wants_fence;
     bool is_unweighed;   /* the cluster version did not allow that, or was not known yet */
@@ -194,8 +197,10 @@ void etcd_step_answer(struct etcd_job *job, struct etcd_step *step);
 
 /* Before the read of an interval to delete. From cluster version 6, that read weighs its rows. */
 void etcd_deletion_begin(struct etcd_job *job, struct etcd_read *read);
-/* For each row of such a read. False: the row is not kept. */
-bool etcd_deletion_weigh(struct etcd_job *job, const struct range_row *row);
+/* For each row of such a read. False: its event does not fit, and the row is not kept. */
+bool etcd_deletion_admit(struct etcd_job *job, const struct range_row *row);
+/* For each row that is kept. `key` is a copy of its key that lasts as long as the attempt. */
+void etcd_deletion_weigh(struct etcd_job *job, const struct range_row *row, struct slice key);
 /* The read ends early, and the attempt cannot commit as it is. */
 static inline bool etcd_deletion_is_interrupted(const struct etcd_deletion *deletion) {
     return deletion->wants_fence || deletion->excess.len > 0;
@@ -204,8 +209,8 @@ static inline bool etcd_deletion_is_interrupted(const struct etcd_deletion *dele
 bool etcd_deletion_cut(struct etcd_job *job, struct txn_command *command);
 /* Ends the deletion before its `excess`. Returns why that is refused, or NULL. */
 const char *etcd_deletion_take_portion(struct etcd_job *job);
-/* After a commit. True: it was a portion, and the next attempt is for the rest. */
-bool etcd_deletion_pass_portion(struct etcd_job *job);
+/* After a commit. True: it was a portion, and the job's request is now for the rest. */
+bool etcd_deletion_next_portion(struct etcd_job *job);
 
 /* ---- fence.c ---- */
 

@@ -59,7 +59,7 @@ static void begin_now(struct etcd_job *job) {
 }
 
 static void committed(struct etcd_job *job) {
-    if (etcd_deletion_pass_portion(job))
+    if (etcd_deletion_next_portion(job))
         begin_now(job);
     else if (job->attempt.commit_ts > 0)
         answer(job);
