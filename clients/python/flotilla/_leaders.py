@@ -10,12 +10,12 @@ from collections.abc import Callable, Iterable
 from ._errors import Invalid
 from ._link import Failure
 from ._pipe import Pipe
+from ._route import Route
 from ._server import Server
 from ._spans import Spans, key_of
-from ._way import Way
 from .v1 import kv_pb2 as kv
 
-WAYS_MAX = 128  # beyond, an advertised address is taken up only in place of a closed one
+ROUTES_MAX = 128  # beyond, an advertised address is taken up only in place of a closed one
 OPEN_S = 10.0
 
 
@@ -27,11 +27,11 @@ class Leaders:
         self._spans = Spans()
         self._cluster = 0
         self._home: Pipe | None = None  # that answered last
-        self._ways = {address: Way(server_at(address), True, self._forget) for address in given}
-        self._open: dict[int, Way] = {}  # by node
+        self._routes = {address: Route(server_at(address), True, self._forget) for address in given}
+        self._open: dict[int, Route] = {}  # by node
         self._closed = False
 
-    def way_for(self, call: kv.PipeCall, home_address: str) -> Way | None:
+    def route_for(self, call: kv.PipeCall, home_address: str) -> Route | None:
         """None: the call goes home."""
         key = key_of(call) if self._spans else None
         node = 0 if key is None else self._spans.find(key)
@@ -40,10 +40,10 @@ class Leaders:
         home = self._home
         if home and home.node == node and home.link.address == home_address and not home.broken:
             return None
-        way = self._open.get(node)
-        if not way:
+        route = self._open.get(node)
+        if not route:
             self._dial(node, home_address)
-        return way if way and way.takes_calls() else None
+        return route if route and route.takes_calls() else None
 
     def heard_at_home(self, home: Pipe, reply: kv.PipeReply) -> None:
         if home is not self._home:
@@ -59,10 +59,10 @@ class Leaders:
         if hint.cluster_id != self._cluster or not hint.node_id:
             return
         self._spans.put(hint.start, hint.end, hint.node_id)
-        for way in self._ways.values():
-            if way.advertised_for == hint.node_id:
-                way.advertised_for = 0
-        if hint.address and (found := self._ways.get(hint.address) or self._add(hint.address)):
+        for route in self._routes.values():
+            if route.advertised_for == hint.node_id:
+                route.advertised_for = 0
+        if hint.address and (found := self._routes.get(hint.address) or self._add(hint.address)):
             found.advertised_for = hint.node_id
 
     def _forget(self, node: int) -> None:
@@ -70,65 +70,65 @@ class Leaders:
 
     def _change_cluster(self, cluster: int) -> None:
         self._cluster, self._spans, self._open = cluster, Spans(), {}
-        for way in self._ways.values():
-            way.advertised_for, way.node = 0, None
-            if way.pipe:
-                way.pipe.end()
+        for route in self._routes.values():
+            route.advertised_for, route.node = 0, None
+            if route.pipe:
+                route.pipe.end()
 
-    def _add(self, address: str) -> Way | None:
+    def _add(self, address: str) -> Route | None:
         try:
             server = self._server_at(address)
         except Invalid:  # it is malformed, or would take plaintext beyond loopback
             return None
-        if len(self._ways) >= WAYS_MAX:
-            spare = next((spare for spare, way in self._ways.items()
-                          if not (way.given or way.task or way.is_resting())), None)
+        if len(self._routes) >= ROUTES_MAX:
+            spare = next((spare for spare, route in self._routes.items()
+                          if not (route.given or route.task or route.is_backing_off())), None)
             if spare is None:
                 return None
-            del self._ways[spare]
-        self._ways[address] = way = Way(server, False, self._forget)
-        return way
+            del self._routes[spare]
+        self._routes[address] = route = Route(server, False, self._forget)
+        return route
 
     def _dial(self, node: int, home_address: str) -> None:
-        for address, way in self._ways.items():
-            if (not way.task and way.may_lead_to(node) and address != home_address
-                    and not way.is_resting()):
-                way.task = asyncio.create_task(self._keep(way))
+        for address, route in self._routes.items():
+            if (not route.task and route.may_lead_to(node) and address != home_address
+                    and not route.is_backing_off()):
+                route.task = asyncio.create_task(self._keep(route))
 
-    async def _keep(self, way: Way) -> None:
+    async def _keep(self, route: Route) -> None:
         """The life of one connection."""
-        way.node = None
+        route.node = None
         try:
-            pipe = way.server.pipe(await way.server.link(OPEN_S))
+            pipe = route.server.pipe(await route.server.link(OPEN_S))
             if await pipe.is_taken(OPEN_S) and (not pipe.node or pipe.cluster == self._cluster):
-                way.node = pipe.node
+                route.node = pipe.node
                 if pipe.node and pipe.node not in self._open:
-                    await self._offer(way, pipe)
+                    await self._offer(route, pipe)
         except Failure:
             pass  # Calls go on through the home, and report what fails there.
-        way.rest()
-        await way.server.close()
-        way.task = None
+        route.back_off()
+        await route.server.close()
+        route.task = None
 
-    async def _offer(self, way: Way, pipe: Pipe) -> None:
-        way.use(pipe)
-        self._open[pipe.node] = way
+    async def _offer(self, route: Route, pipe: Pipe) -> None:
+        route.use(pipe)
+        self._open[pipe.node] = route
         try:
             await pipe.ended.wait()
         finally:
-            way.use(None)
-            way.node = None
-            if self._open.get(pipe.node) is way:
+            route.use(None)
+            route.node = None
+            if self._open.get(pipe.node) is route:
                 del self._open[pipe.node]
                 self._forget(pipe.node)
 
     async def close(self) -> None:
         self._closed = True
-        ways = list(self._ways.values())
-        tasks = [way.task for way in ways if way.task]
+        routes = list(self._routes.values())
+        tasks = [route.task for route in routes if route.task]
         for task in tasks:
             task.cancel()
         if tasks:
             await asyncio.wait(tasks)
-        for way in ways:
-            await way.server.close()
+        for route in routes:
+            await route.server.close()

@@ -205,12 +205,12 @@ class Session:
                          attempts: Attempts) -> kv.PipeReply | None:
         """None: the call goes home, at once. A busy leader is asked again, since the home would
         only forward the call to it."""
-        while way := local.leaders.way_for(call, local.servers[0].address):
+        while route := local.leaders.route_for(call, local.servers[0].address):
             try:
-                reply = await way.call(call, attempts.share_s())
+                reply = await route.call(call, attempts.share_s())
             except Failure as failure:
                 attempts.note(failure)
-                refused = way.takes_calls() and failure.is_final
+                refused = route.takes_calls() and failure.is_final
                 if refused or attempts.left_s() < ATTEMPT_S_MIN:
                     raise attempts.error(failure) from None
                 if not failure.pause_s:

@@ -11,9 +11,9 @@ import unittest.mock
 
 import flotilla
 from flotilla import add, if_absent, if_equals, if_exists, if_unchanged, if_version, insert, put
+from flotilla._route import Route
 from flotilla._spans import BYTES_MAX, SPANS_MAX, Spans
 from flotilla._values import to_span
-from flotilla._way import Way
 from flotilla.v1 import kv_pb2
 
 
@@ -239,12 +239,12 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
                     db.watch("", after=1) as events, asyncio.timeout(10)):
             self.assertEqual((await anext(events)).key, b"late")
 
-    async def test_a_way_is_not_silent_while_a_slow_link_may_carry_a_large_call(self):
+    async def test_a_route_is_not_silent_while_a_slow_link_may_carry_a_large_call(self):
         silent, loop = asyncio.Event(), asyncio.get_running_loop()
-        way, began = Way(None, True, lambda node: silent.set()), loop.time()
-        way.use(unittest.mock.Mock(call=lambda call, timeout_s: silent.wait()))
+        route, began = Route(None, True, lambda node: silent.set()), loop.time()
+        route.use(unittest.mock.Mock(call=lambda call, timeout_s: silent.wait()))
         write = kv_pb2.WriteRequest(operations=[kv_pb2.Operation(key=b"k", put=bytes(600000))])
-        await asyncio.wait_for(way.call(kv_pb2.PipeCall(write=write), 10), 10)
+        await asyncio.wait_for(route.call(kv_pb2.PipeCall(write=write), 10), 10)
         self.assertGreater(loop.time() - began, 1)
 
     async def test_large_calls_hide_no_dead_node_when_answered_or_when_more_follow(self):
@@ -253,13 +253,13 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
             return kv_pb2.PipeCall(write=kv_pb2.WriteRequest(operations=[operation]))
 
         silent = asyncio.Event()
-        way = Way(None, True, lambda node: silent.set())
-        way.use(unittest.mock.Mock(call=unittest.mock.AsyncMock()))
-        await way.call(large(8000000), 60)
-        way.pipe.call = lambda call, timeout_s: silent.wait()
+        route = Route(None, True, lambda node: silent.set())
+        route.use(unittest.mock.Mock(call=unittest.mock.AsyncMock()))
+        await route.call(large(8000000), 60)
+        route.pipe.call = lambda call, timeout_s: silent.wait()
         async with asyncio.timeout(5), asyncio.TaskGroup() as calls:
             while not silent.is_set():
-                calls.create_task(way.call(large(70000), 60))
+                calls.create_task(route.call(large(70000), 60))
                 await asyncio.sleep(0.1)
 
     async def test_a_leader_that_serves_others_keeps_the_call(self):
