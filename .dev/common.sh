@@ -23,7 +23,6 @@ packages_arm64="g++-aarch64-linux-gnu ccache python3"
 packages_scale="gnuplot-nox python3"
 packages_placement="iproute2 python3"
 packages_split="python3 python3-grpcio python3-h2 python3-protobuf protobuf-compiler-grpc"
-packages_slow="strace python3"
 packages_package="build-essential debhelper fakeroot git lintian"
 packages_archive="binutils patchelf python3"
 packages_package_test="debootstrap iproute2 systemd-container"
@@ -210,6 +209,12 @@ configure_debug() {
     need lld ccache
     use_compiler_cache
     configure debug gcc -Djemalloc=false -Dstatic_grpc=true -Dc_link_args=-fuse-ld=lld
+}
+
+build_debug() { # targets...
+    need "$packages_build"
+    configure_debug >&2 || die "configuring failed; see above"
+    ninja -C build/debug "$@" >&2 || die "the build failed; see above"
 }
 
 tested_build=debug

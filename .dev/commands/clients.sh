@@ -41,8 +41,7 @@ command_run() {
         need "$packages_build git python3-grpcio python3-mypy golang-go golang-google-grpc-dev"
         need protoc-gen-go-1-3
         build_client_packages
-        configure_debug >&2 || die "configuring failed; see above"
-        ninja -C build/debug cmd/flotilla >&2 || die "the build failed; see above"
+        build_debug cmd/flotilla
         cluster_test_environment
         exec tests/clients/install_test.py
         ;;

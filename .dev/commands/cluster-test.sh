@@ -18,9 +18,8 @@ command_run() {
     [[ -x ${tests[0]} ]] || die "cluster-test: name one of the files tests/cluster/*/NAME_test.py"
     need "$packages_build $packages_test"
     need_program_of etcd-server etcd
-    configure_debug >&2 || die "configuring failed; see above"
-    ninja -C build/debug cmd/flotilla clients/c/libflotilla.so.1.0.0 tests/clients/c/{calls,driver} \
-        examples/transfer examples/reserve >&2 || die "the build failed; see above"
+    build_debug cmd/flotilla clients/c/libflotilla.so.1.0.0 tests/clients/c/{calls,driver} \
+        examples/transfer examples/reserve
     ! grep -q -e clients/node -e '^from drivers' "${tests[0]}" || build_node_client
     cluster_test_environment
     exec "${tests[0]}" "${@:2}"

@@ -70,8 +70,7 @@ command_run() {
     if [[ $ETCD_TEST_AGAINST == etcd ]]; then
         need_program_of etcd-server etcd
     else
-        configure_debug >&2 || die "configuring failed; see above"
-        ninja -C build/debug cmd/flotilla >&2 || die "the build failed; see above"
+        build_debug cmd/flotilla
     fi
     cluster_test_environment
     run_etcd_tests "${files[@]}"

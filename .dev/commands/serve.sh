@@ -13,7 +13,6 @@ TEXT
 
 command_run() {
     need "$packages_build lld python3-h2 python3-protobuf" # the Python client needs the last two
-    configure_debug >&2 || die "configuring failed; see above"
-    ninja -C build/debug cmd/flotilla >&2 || die "the build failed; see above"
+    build_debug cmd/flotilla
     exec build/debug/cmd/flotilla dev-cluster "$@"
 }

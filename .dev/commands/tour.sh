@@ -14,7 +14,6 @@ TEXT
 command_run() {
     [[ $# -eq 0 ]] || die "tour: unexpected argument '$1'; see ./dev tour --help"
     need "$packages_build python3"
-    configure_debug >&2 || die "configuring failed; see above"
-    ninja -C build/debug tests/sim/flotilla_sim >&2 || die "the build failed; see above"
+    build_debug tests/sim/flotilla_sim
     exec tests/tour/tour.py build/debug/tests/sim/flotilla_sim docs/tour
 }

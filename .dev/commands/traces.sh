@@ -16,9 +16,7 @@ TEXT
 command_run() {
     local code=0 log=build/logs/traces.log
     [[ $# -eq 0 || ($# -eq 1 && $1 == --rewrite) ]] || die "traces: unexpected argument '$1'; see ./dev traces --help"
-    need "$packages_build"
-    configure_debug >&2 || die "configuring failed; see above"
-    ninja -C build/debug tests/raft/test_raft >&2 || die "the build failed; see above"
+    build_debug tests/raft/test_raft
     mkdir -p build/logs
     [[ $# -eq 0 ]] || export FLOTILLA_REWRITE_TRACES=1
     build/debug/tests/raft/test_raft --filter='raft_traces/*' >"$log" 2>&1 || code=$?

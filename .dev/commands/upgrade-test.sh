@@ -135,8 +135,7 @@ command_run() {
         mended=$(mended_rocksdb_path) || exit
         options+=(--engines "$mended" "$(production_rocksdb_entry)/lib/pkgconfig")
     else
-        configure_debug >&2 || die "configuring failed; see above"
-        ninja -C build/debug cmd/flotilla >&2 || die "the build failed; see above"
+        build_debug cmd/flotilla
     fi
     cluster_test_environment
     exec tests/upgrade/upgrade_test.py "${options[@]}"

@@ -5,10 +5,10 @@ import subprocess
 from dataclasses import dataclass
 
 from report import spread
+from workloads import OFFERED, RANGE_COUNTS, RANGE_DEPTHS, VALUE_SIZES
 
 SYSTEM_NAMES = ("etcd", "flotilla")
 COLORS = {"etcd": "#7f7f7f", "flotilla": "#1f77b4"}
-OTHER_COLORS = ("#1f77b4", "#d95f02", "#7570b3")
 
 
 @dataclass
@@ -41,6 +41,13 @@ CHARTS = (
     Chart("get-throughput.svg", "Linearizable gets, one at a time per client", "gets/s", BOTH_GETS, "per_s"),
     Chart("hot-issuer-throughput.svg", "Reservations on one issuer, one at a time per client", "reservations/s", HOT,
           "per_s", True),
+    *(Chart(f"scale-{name}.svg", f"Puts of 256 bytes, 8 clients with {in_flight} in flight", "puts/s",
+            {"flotilla": over_clients(name + "-{}", RANGE_COUNTS)}, "per_s", across="ranges")
+      for name, in_flight in RANGE_DEPTHS.items()),
+    Chart("scale-values.svg", "Puts, pipelined", "puts/s", {"flotilla": over_clients("values-{}", VALUE_SIZES)},
+          "per_s", True, across="bytes per value"),
+    Chart("scale-offered.svg", "99th percentile of a put, from when it was due", "ms",
+          {"flotilla": over_clients("offered-{}", OFFERED)}, "p99_ms", True, across="puts due each second"),
 )
 
 
@@ -68,8 +75,8 @@ def script(chart, series, path):
     for system, values in series.items():
         lines += [f"${system} << END", *(" ".join(str(v) for v in point) for point in values), "END"]
     drawn = [f"${system} using 1:2:3:4 with yerrorlines linewidth 2 pointtype 7 pointsize 0.5 "
-             f"linecolor '{COLORS.get(system, OTHER_COLORS[i % len(OTHER_COLORS)])}' title '{system}'"
-             for i, system in enumerate(series)]
+             f"linecolor '{COLORS[system]}' title '{system}'"
+             for system in series]
     return "\n".join(lines + ["plot " + ", ".join(drawn)]) + "\n"
 
 
@@ -79,15 +86,7 @@ def draw(rounds, out):
     for chart in CHARTS:
         series = {system: points(rounds, system, names, chart.what)
                   for system, names in chart.measurements.items()}
-        series = {system: values for system, values in series.items() if len(values) > 1}
-        if len(series) < len(SYSTEM_NAMES):
-            continue
-        done.append(draw_one(chart, series, out))
+        if all(len(values) > 1 for values in series.values()):
+            subprocess.run(["gnuplot"], input=script(chart, series, os.path.join(out, chart.name)), text=True, check=True)
+            done.append((chart.name, chart.title))
     return done
-
-
-def draw_one(chart, series, out):
-    """(file, title) of one chart, with its lines by name."""
-    told = script(chart, series, os.path.join(out, chart.name))
-    subprocess.run(["gnuplot"], input=told, text=True, check=True)
-    return chart.name, chart.title

@@ -1,5 +1,11 @@
 #!/usr/bin/python3
-"""Flotilla, PostgreSQL and etcd on one machine, in turns, under the same load. Called by ./dev bench compare."""
+"""How do Flotilla, PostgreSQL and etcd compare under the same loads?
+
+They take turns, each with three copies on this disk and fsync on. Prints tables of medians and
+ratios, and writes the details to build/benchmarks/. `--rows wide-slow --rounds 1` takes about two
+minutes, and --quick about ten. ./dev adds two options. With --regressions it builds this tree and
+the last release as for the tests, and gives them as --previous. --transactions runs ./dev bench
+transactions."""
 
 import argparse
 import contextlib
@@ -11,7 +17,6 @@ import platform
 import re
 import shlex
 import shutil
-import signal
 import subprocess
 import sys
 import time
@@ -24,6 +29,7 @@ import background  # noqa: E402
 import charts  # noqa: E402
 import cluster  # noqa: E402
 import etcd_api  # noqa: E402
+import experiment  # noqa: E402
 import manual  # noqa: E402
 import measure  # noqa: E402
 import postgresql  # noqa: E402
@@ -32,6 +38,7 @@ import rows  # noqa: E402
 import slow_syncs  # noqa: E402
 import systems  # noqa: E402
 import workloads  # noqa: E402
+from experiment import say  # noqa: E402
 
 QUICK = workloads.Settings(rounds=1, seconds=2, warm_up_s=1, keys=20_000, restart_entries=50_000,
                            memory_keys=100_000, large_keys=100_000)
@@ -63,7 +70,8 @@ def parse_arguments(words=None):
                         help="of YCSB and the snapshot scan; default 1000000, with --quick 100000")
     parser.add_argument("--workloads", help="every load of these comma-separated groups, also those that no "
                         "row needs: "
-                        + ", ".join(workloads.groups(workloads.Settings())) + "; or single loads, such as put-1")
+                        + ", ".join(workloads.groups(workloads.Settings())) + "; for Flotilla alone, "
+                        "ranges, deep, full, values, offered; or single loads, such as put-1")
     parser.add_argument("--neighbours", action="store_true",
                         help="measure everything twice: alone, and beside one nice-15 compute loop per processor; "
                         "exit code 1 when a row falls below half of its quiet ratio")
@@ -80,6 +88,8 @@ def parse_arguments(words=None):
                         help="directory for data (removed at the end) and finished pieces; default build/compare")
     parser.add_argument("--resume", action="store_true",
                         help="keep the pieces that are finished, make the missing ones")
+    parser.add_argument("--minutes", type=float, default=0,
+                        help="begin no further measurement after so long; --resume makes the rest")
     parser.add_argument("--attempts", type=int, default=3,
                         help="of a measurement during which a virtual machine's host takes processors away; default 3")
     parser.add_argument("--keep-going", action="store_true", help="after a measurement that failed")
@@ -110,7 +120,8 @@ def chosen_loads(arguments, groups):
     chosen = set()
     if arguments.workloads:
         known = {load.name: [load] for group in groups for load in group.loads}
-        known |= {group.name: group.loads for group in groups}
+        known |= {group.name: [load for namesake in groups if namesake.name == group.name for load in namesake.loads]
+                  for group in groups}
         chosen = {(system, load.name) for load in pick("workload", arguments.workloads, known)
                   for system in load.systems}
     if arguments.rows or not arguments.workloads:
@@ -182,10 +193,6 @@ def write_json(path, value):
 # ---- the run ------------------------------------------------------------------------------------------
 
 
-def say(text):
-    print(text, file=sys.stderr, flush=True)
-
-
 def label(system_class, beside=False):
     return (system_class.name + system_class.disk + (systems.TLS_SUFFIX if system_class.tls else "")
             + (background.SUFFIX if beside else ""))
@@ -221,6 +228,7 @@ class Run:
     neighbours: bool = False
     keep_going: bool = False
     attempts: int = 1
+    minutes: float = 0  # after which no turn begins; 0: no limit
     failures: int = 0
     began: float = dataclasses.field(default_factory=time.monotonic)
     running: dict = dataclasses.field(default_factory=dict)  # clusters, by their classes
@@ -243,6 +251,9 @@ class Run:
         try:
             for number, kind, steps in self.turns(group):
                 if self.failures and not self.keep_going:
+                    return
+                if self.minutes and time.monotonic() - self.began > 60 * self.minutes:
+                    say(f"time is over before {group.name}; go on with --resume")
                     return
                 say(f"[{time.monotonic() - self.began:5.0f} s] {group.name}, round {number} of "
                     f"{self.settings.rounds}, {label(kind)}")
@@ -334,7 +345,7 @@ def write_results(out, pieces, settings):
     for row in fallen:
         say(f"beside the load less than half of its quiet ratio: {row}")
     print(json.dumps({**report.summary(rounds, plain), "out": os.path.relpath(out, ROOT)}))
-    return (fallen + report.fallen_with_tls(rounds, plain) + report.missed_floors(rounds, plain)
+    return (fallen + report.fallen_with_tls(rounds, plain) + report.missed_floors(rounds)
             + report.fallen_behind_previous(rounds, plain))
 
 
@@ -346,12 +357,10 @@ def publish(pieces, settings):
 
 
 def main():
-    # As Ctrl-C: processes are ended and data is removed on the way out.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     arguments = parse_arguments()
     settings = settings_of(arguments)
     groups = [*workloads.groups(settings, arguments.release, arguments.like_release).values(),
-              *etcd_api.groups(settings)]
+              *etcd_api.groups(settings), *workloads.scale_groups(settings)]
     chosen = chosen_systems(arguments), chosen_loads(arguments, groups)
     cluster.need_binary()
     out = arguments.out or (os.path.join(arguments.work, "quick") if arguments.quick
@@ -362,7 +371,8 @@ def main():
         sys.exit(f"compare: {data} lies in memory, where fsync costs nothing; give --work on a disk")
     kind = "quick-pieces" if arguments.quick else "pieces"
     pieces = Pieces(os.path.join(arguments.work, kind), settings, arguments.resume)
-    run = Run(settings, pieces, data, *chosen, arguments.neighbours, arguments.keep_going, arguments.attempts)
+    run = Run(settings, pieces, data, *chosen, arguments.neighbours, arguments.keep_going, arguments.attempts,
+              arguments.minutes)
     try:
         for group in groups:
             run.group(group)
@@ -371,6 +381,8 @@ def main():
         return 130
     finally:
         shutil.rmtree(data, ignore_errors=True)
+    if arguments.workloads:
+        print(f"{report.detail_table(pieces.rounds())}\n")
     fallen = write_results(os.path.abspath(out), pieces, settings)
     if arguments.publish and not run.failures:
         publish(pieces, settings)
@@ -378,4 +390,4 @@ def main():
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    experiment.run(main)

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from statistics import median
 
 import background
+from floors import BOUNDS_HEADER, at_least, markdown_table as table, shown as number
 from measure import STOLEN_SHARE_MAX
 from rows import PREVIOUS_ROWS, PREVIOUS_SHARE_MIN, ROWS, SLOW, TABLES
 from systems import TLS_SUFFIX
@@ -54,7 +55,7 @@ def figure(one_round, system, names, what, more_is_better=True):
 
 def figures(row, rounds, system):
     """A system's figure in each round."""
-    return [figure(r, system + row.disk, row.loads.get(system, ()), row.what, row.at_least) for r in rounds]
+    return [figure(r, system + row.disk, row.loads.get(system, ()), row.what, row.bounds.more_is_better) for r in rounds]
 
 
 def ratios(row, rounds, peer=None):
@@ -68,29 +69,15 @@ def result(row, rounds, settings):
     ratio, target = ratios(row, rounds), row.floor or row.goal
     return {"workload": row.text.format(**settings), "unit": UNITS[row.what],
             **{system: spread(figures(row, rounds, system)) for system in SYSTEM_NAMES},
-            "ratio": ratio, "target": target, "goal": row.goal, "at_least": row.at_least,
-            "met": row.reaches(ratio.median, target) if ratio and target else None}
+            "ratio": ratio, "target": target, "goal": row.goal, "at_least": row.bounds.more_is_better,
+            "met": row.bounds.reaches(ratio.median, target) if ratio and target else None}
 
 
-def missed_floors(rounds, settings):
-    return [row.name for row in ROWS.values()
-            if row.floor and result(row, rounds, settings)["met"] is False]
+def missed_floors(rounds):
+    return [row.name for row in ROWS.values() if (ratio := ratios(row, rounds)) and row.bounds.missed(ratio.median)]
 
 
 # ---- text -------------------------------------------------------------------------------------------
-
-
-def number(value):
-    """Three digits that matter, thousands set apart."""
-    if value is None:
-        return "–"
-    if abs(value) >= 1000:
-        return f"{value:,.0f}"
-    if abs(value) >= 100:
-        return f"{value:.0f}"
-    if abs(value) >= 10:
-        return f"{value:.1f}"
-    return f"{value:.2f}"
 
 
 def middle(values):
@@ -105,39 +92,14 @@ def with_range(values):
     return f"{number(values.median)} ({number(values.low)} to {number(values.high)})"
 
 
-def table(header, rows):
-    """A Markdown table: the first column to the left, the others to the right."""
-    lines = ["| " + " | ".join(header) + " |",
-             "|---|" + "---:|" * (len(header) - 1)]
-    for row in rows:
-        lines.append("| " + " | ".join(cell.replace("|", "\\|") for cell in row) + " |")
-    return "\n".join(lines)
-
-
-def verdict(row, ratio):
-    if row.floor and not ratio:
-        return "not compared"
-    if not ratio or not (row.floor or row.goal):
-        return "–"
-    if row.goal and row.reaches(ratio.median, row.goal):
-        return "goal met"
-    if not row.floor:
-        return "goal missed"
-    return "floor met" if row.reaches(ratio.median, row.floor) else "**floor missed**"
-
-
 def cells(row, peers, rounds, settings):
     """[(title, text)] of a row. The bounds follow the ratio that they apply to."""
     def of(system):
         return SYSTEM_NAMES[system], middle(spread(figures(row, rounds, system)))
 
-    def bound(value):
-        return f"{'≥' if row.at_least else '≤'} {value:g}" if value else "–"
-
     ratio = ratios(row, rounds)
     found = [("Workload", row.text.format(**settings)), of("flotilla"), of(peers[0]),
-             ("Ratio", with_range(ratio)), ("Floor", bound(row.floor)), ("Goal", bound(row.goal)),
-             ("Verdict", verdict(row, ratio)),
+             ("Ratio", with_range(ratio)), *zip(BOUNDS_HEADER, row.bounds.cells(ratio and ratio.median)),
              ("Ratio beside load", middle(ratios(row, variant(rounds, background.SUFFIX))))]
     for peer in peers[1:]:
         found += [of(peer), ("Ratio", middle(ratios(row, rounds, peer)))]
@@ -187,10 +149,15 @@ def manual_tables(rounds, settings):
 # ---- against the last release -------------------------------------------------------------------------
 
 
+def share_kept(row, after, before=1):
+    """Of a row's speed; 1 and more is good, whatever the row counts."""
+    return after / before if row.bounds.more_is_better else before / after
+
+
 def against_previous(rounds):
     """[(row, its ratio to the last release, whether it has kept its speed)]"""
     found = [(row, ratios(row, rounds, "previous")) for row in PREVIOUS_ROWS]
-    return [(row, ratio, (ratio.median if row.at_least else 1 / ratio.median) >= PREVIOUS_SHARE_MIN)
+    return [(row, ratio, not at_least(PREVIOUS_SHARE_MIN).missed(share_kept(row, ratio.median)))
             for row, ratio in found if ratio]
 
 
@@ -234,8 +201,8 @@ def pairs(rounds, settings, suffix=background.SUFFIX, share_min=BESIDE_SHARE_MIN
         quiet, beside = ratios(row, rounds, peer), ratios(row, variant(rounds, suffix), peer)
         if not quiet or not beside:
             continue
-        share = beside.median / quiet.median if row.at_least else quiet.median / beside.median
-        found.append(Pair(row.text.format(**settings), quiet, beside, share, share >= share_min))
+        share = share_kept(row, beside.median, quiet.median)
+        found.append(Pair(row.text.format(**settings), quiet, beside, share, not at_least(share_min).missed(share)))
     return found
 
 
@@ -404,6 +371,6 @@ def summary(rounds, settings):
     return {"targets_met": sum(row["met"] is True for row in rows.values()),
             "targets_measured": sum(row["met"] is not None for row in rows.values()),
             "targets": sum(bool(row.floor or row.goal) for row in ROWS.values()),
-            "missed_floors": missed_floors(rounds, settings), "fallen_beside": fallen_rows(rounds, settings),
+            "missed_floors": missed_floors(rounds), "fallen_beside": fallen_rows(rounds, settings),
             "fallen_with_tls": fallen_with_tls(rounds, settings),
             "fallen_behind_previous": fallen_behind_previous(rounds, settings), "rows": rows}

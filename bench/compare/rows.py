@@ -2,6 +2,8 @@
 
 import dataclasses
 
+from floors import Bounds
+
 SLOW = "+slow"  # of a system's name, in pieces and figures that were made with slower syncs
 PREVIOUS_SHARE_MIN = 0.9  # of a row's speed in the last release
 
@@ -25,11 +27,8 @@ class Row:
         return {"flotilla": ours, "previous": ours, **self.peers}
 
     @property
-    def at_least(self) -> bool:
-        return self.what == "per_s"
-
-    def reaches(self, ratio: float, bound: float) -> bool:
-        return ratio >= bound if self.at_least else ratio <= bound
+    def bounds(self) -> Bounds:
+        return Bounds(self.floor, self.goal, more_is_better=self.what == "per_s")
 
 
 def same(load: str, *systems: str) -> dict[str, Loads]:

@@ -4,12 +4,14 @@ Each has three members that hold the data, on disk, with fsync on, under a direc
 removed at the end. Only processes that were started here are ended, by their handles.
 """
 
+import argparse
 import contextlib
 import json
 import os
 import shutil
 import socket
 import ssl
+import tempfile
 import urllib.request
 
 import cluster
@@ -251,6 +253,14 @@ class FlotillaWithTls(Flotilla):
 WITH_TLS = (EtcdWithTls, FlotillaWithTls)
 
 
+@contextlib.contextmanager
+def started(kind, parent=None, *arguments):
+    """A new system in a temporary directory below `parent`. It leaves no process and no data."""
+    with tempfile.TemporaryDirectory(prefix=f"{kind.name}-", dir=parent) as directory:
+        with contextlib.closing(kind(os.path.join(directory, "data"), *arguments)) as system:
+            yield system.start()
+
+
 def cuts(workload, ranges, **sizes):
     """Where `flotilla bench split-keys` would cut the key space for a workload."""
     options = [part for name, value in sizes.items() for part in (f"--{name}", value)]
@@ -277,3 +287,11 @@ def on_disk(directory):
             if inside and len(point) >= len(best):
                 best, kind = point, fs
     return kind not in ("tmpfs", "ramfs")
+
+
+def disk_directory(text):
+    """The type of an option that says where the data lies."""
+    if not on_disk(text):
+        raise argparse.ArgumentTypeError(f"{text} lies in memory, where fsync costs nothing; choose a disk")
+    os.makedirs(text, exist_ok=True)
+    return os.path.abspath(text)

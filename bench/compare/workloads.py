@@ -30,6 +30,11 @@ CLIENTS = (1, 2, 4, 8, 16, 32, 64)
 GATHER_S_MAX = 8
 MANY_RANGES = 1024
 PUTS_PER_CUT = 320 * MANY_RANGES  # a log is cut at least every 256 entries, of one or two puts
+RANGE_COUNTS = (1, 4, 16, 64, 256, MANY_RANGES)
+RANGE_DEPTHS = {"ranges": 128, "deep": 1024, "full": 4096}  # puts in flight, for each of 8 clients
+VALUE_SIZES = (16, 64, 256, 1024, 4096, 16384, 65536)
+OFFERED = (1000, 5000, *range(10_000, 80_000, 10_000))  # puts that fall due each second
+IN_FLIGHT_BYTES_MAX = 8 << 20
 NO_SPLITS = ("--split-bytes", 0, "--split-operations-per-s", 0)
 
 ALL = ("etcd", "flotilla", "postgresql")
@@ -289,21 +294,45 @@ def own_groups(settings, release, like_release):
                "baseline": unsplit})]
 
 
+def scale_groups(settings):
+    """Flotilla's puts by the number of ranges, the size of values and the offered load. Several
+    groups share a name, and only --workloads chooses them."""
+    def puts(name, value_bytes, clients, in_flight, *options):
+        in_flight = min(in_flight, IN_FLIGHT_BYTES_MAX // value_bytes // clients)
+        return Load(name, "put", ["--keys", settings.keys, "--value-bytes", value_bytes, "--no-verify", *options],
+                    clients, in_flight, FLOTILLA)
+
+    by_ranges = [Group(name, [puts(f"{name}-{ranges}", VALUE_BYTES, 8, in_flight)],
+                       {"flotilla": cut("put", ranges, keys=settings.keys)})
+                 for name, in_flight in RANGE_DEPTHS.items() for ranges in RANGE_COUNTS]
+    values = [puts(f"values-{size}", size, 8, 128) for size in VALUE_SIZES]
+    offered = [puts(f"offered-{rate}", VALUE_BYTES, 64, 64, "--rate", rate, "--settle-s", 10) for rate in OFFERED]
+    return [*by_ranges, Group("values", values, spoils=True), Group("offered", offered, spoils=True)]
+
+
 # ---- procedures ---------------------------------------------------------------------------------------
 
 
-def snapshot_scan(system, settings):
-    """Reads all keys at one timestamp, with the command line of the system's own release."""
-    command = [system.program, "scan", "--router", f"127.0.0.1:{system.leader().port}",
-               "--prefix", "kv/", "--at", "now"]
-    rows, began = 0, time.monotonic()
+def scan_all(program, address, keys, stop=None):
+    """Reads all keys at one timestamp, as a user does, or until `stop` is set. Returns the rows."""
+    command = [program, "scan", "--router", address, "--prefix", "kv/", "--at", "now"]
+    rows = 0
     with subprocess.Popen(command, stdout=subprocess.PIPE, env=cluster.environment(), bufsize=0,
                           pipesize=1 << 20) as child:
         while chunk := child.stdout.read(1 << 20):
             rows += chunk.count(b"\n")
-    if child.returncode != 0 or rows != settings.large_keys:
-        raise measure.Failed(f"the scan ended with {child.returncode} after {rows} rows")
-    per_s = rows / (time.monotonic() - began)
+            if stop and stop.is_set():
+                child.kill()
+                return rows
+    if child.returncode != 0 or rows != keys:
+        raise measure.Failed(f"the scan ended with {child.returncode} after {rows} of {keys} rows")
+    return rows
+
+
+def snapshot_scan(system, settings):
+    """With the command line of the system's own release."""
+    address, began = f"127.0.0.1:{system.leader().port}", time.monotonic()
+    per_s = scan_all(system.program, address, settings.large_keys) / (time.monotonic() - began)
     version = subprocess.check_output([system.program, "version"], text=True)
     return {"per_s": per_s, "build": "; ".join(version.splitlines())}
 

@@ -1,17 +1,18 @@
 #!/usr/bin/python3
-"""What backups cost: puts and idle ranges beside a continuous backup, and a full backup and its
-restore beside PostgreSQL's. Exit code 1 when a target is missed. Called by ./dev bench backup."""
+"""What do backups cost?
+
+Measures puts and 10,000 idle ranges beside a continuous backup, and its lag; a full backup and a
+restore of 2 GiB beside pg_dump and pg_restore; and their time and memory beside those of 200 MiB.
+Needs about 25 GB of disk."""
 
 import argparse
 import base64
 import contextlib
 import hashlib
 import os
-import pathlib
 import random
 import re
 import shutil
-import signal
 import statistics
 import subprocess
 import sys
@@ -21,15 +22,15 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-os.environ.setdefault("FLOTILLA_BIN", os.path.join(ROOT, "build", "release", "cmd", "flotilla"))
 sys.path[:0] = [os.path.join(ROOT, "bench", "harness"), os.path.join(ROOT, "bench", "compare")]
 
 import cluster  # noqa: E402
+import experiment  # noqa: E402
 import postgresql  # noqa: E402
 import quiet  # noqa: E402
 from backups import Backup, seconds_of  # noqa: E402
-from quiet import say  # noqa: E402
-from targets import Row, report  # noqa: E402
+from experiment import positive, say  # noqa: E402
+from floors import Bounds, Figure, at_least, at_most, report  # noqa: E402
 
 MIB = 1 << 20
 KEY = b"kv/%09d"
@@ -88,18 +89,17 @@ def put_run(seconds: int, backed_up: bool) -> tuple[float, float]:
     return rate, lag_s
 
 
-def puts(options: argparse.Namespace) -> Iterator[Row]:
+def puts(options: argparse.Namespace) -> Iterator[Figure]:
     rounds = [{backed_up: put_run(options.seconds, backed_up)
                for backed_up in (number % 2 == 1, number % 2 == 0)}
               for number in range(options.rounds)]
     ratio = statistics.median(each[True][0] / each[False][0] for each in rounds)
     rate = statistics.median(each[True][0] for each in rounds)
     lag_s = max(each[True][1] for each in rounds)
-    yield Row("puts", "puts of 64 clients with a continuous backup, against without",
-              f"{ratio:.2f} ({rate:,.0f}/s)", {"ratio": ratio, "per_s": rate},
-              f"at least {PUTS_RATIO_MIN}", ratio >= PUTS_RATIO_MIN)
-    yield Row("lag", "greatest age of the newest restorable moment meanwhile", f"{lag_s:.1f} s",
-              {"s": lag_s}, f"at most {LAG_S_MAX} s", lag_s <= LAG_S_MAX)
+    yield Figure("puts", "puts of 64 clients with a continuous backup, against without", ratio,
+                 at_least(PUTS_RATIO_MIN), f"{rate:,.0f}/s", {"ratio": ratio, "per_s": rate})
+    yield Figure("lag", "greatest age of the newest restorable moment meanwhile, s", lag_s,
+                 at_most(LAG_S_MAX), details={"s": lag_s})
 
 
 # ---- idle ranges ----
@@ -111,7 +111,7 @@ def quiet_replicas(node: Any) -> int:
     return int(found[1])
 
 
-def idle(options: argparse.Namespace) -> Iterator[Row]:
+def idle(options: argparse.Namespace) -> Iterator[Figure]:
     with contextlib.closing(quiet.born(options.ranges)) as servers:
         quiet.wait_led(servers)
         without = quiet.settled(servers.nodes, options.seconds)
@@ -122,13 +122,12 @@ def idle(options: argparse.Namespace) -> Iterator[Row]:
                 awake = max(awake, options.ranges - quiet_replicas(servers.nodes[0]))
                 time.sleep(0.05)
             lag_s = backup.lag_s()
-    yield Row("idle", f"of {options.ranges:,} idle ranges, the most that are awake at once",
-              f"{awake}, with the backup {lag_s:.1f} s behind", {"awake": awake, "lag_s": lag_s},
-              f"at most 1%, and {LAG_S_MAX} s",
-              awake <= options.ranges / 100 and lag_s <= LAG_S_MAX)
-    yield Row("idle_processor", "a node's share of one processor meanwhile",
-              f"{beside:.1f}%, against {without:.1f}% without a backup",
-              {"percent": beside, "without_percent": without})
+    yield Figure("idle", f"of {options.ranges:,} idle ranges, the most that are awake at once",
+                 awake, at_most(options.ranges / 100), details={"awake": awake, "lag_s": lag_s})
+    yield Figure("idle_lag", "lag of the backup meanwhile, s", lag_s, at_most(LAG_S_MAX))
+    yield Figure("idle_processor", "a node's share of one processor meanwhile, %", beside,
+                 remark=f"{without:.1f} without a backup",
+                 details={"percent": beside, "without_percent": without})
 
 
 # ---- a full backup and its restore ----
@@ -140,15 +139,14 @@ class Cost(NamedTuple):
 
 def cost_of(command: list[str]) -> Cost:
     os.sync()
-    began, peak_kib = time.monotonic(), 0
+    began, peak_mib = time.monotonic(), 0
     with tempfile.TemporaryDirectory() as directory:
         process = cluster.Process("command", directory, command[1:], program=command[0]).launch()
         while process.running() and time.monotonic() - began < STEP_S_MAX:
-            status = pathlib.Path(f"/proc/{process.child.pid}/status").read_text()
-            peak_kib = max([peak_kib, *map(int, re.findall(r"VmHWM:\s*(\d+)", status))])
+            peak_mib = max(peak_mib, process.peak_mib())
             time.sleep(0.02)
         assert process.wait(0) == 0, f"{command} failed:\n{process.tail()}"
-    return Cost(time.monotonic() - began, peak_kib / 1024)
+    return Cost(time.monotonic() - began, peak_mib)
 
 
 def send_rows(command: list[str], line: bytes, count: int) -> None:
@@ -236,16 +234,15 @@ def costs_at(mib: int) -> dict[str, Cost]:
     return costs
 
 
-def against(name: str, peer: str, costs: dict[str, Cost], mib: int, judged: bool = True) -> Row:
+def against(name: str, peer: str, costs: dict[str, Cost], mib: int, judged: bool = True) -> Figure:
     ours, theirs = costs[name].seconds, costs[peer].seconds
-    return Row(name if judged else f"{name}_uncompressed_peer",
-               f"time of a {name} of {mib:,} MiB, against `{peer}`",
-               f"{ours / theirs:.2f} ({ours:.1f} s, {theirs:.1f} s)",
-               {"ratio": ours / theirs, "s": ours, "peer_s": theirs},
-               "at most 1" if judged else "", ours <= theirs if judged else None)
+    return Figure(name if judged else f"{name}_uncompressed_peer",
+                  f"time of a {name} of {mib:,} MiB, against `{peer}`", ours / theirs,
+                  at_most(1) if judged else Bounds(), f"{ours:.1f} s, {theirs:.1f} s",
+                  {"ratio": ours / theirs, "s": ours, "peer_s": theirs})
 
 
-def full(options: argparse.Namespace) -> Iterator[Row]:
+def full(options: argparse.Namespace) -> Iterator[Figure]:
     small_mib, large_mib = options.mib
     small, large = costs_at(small_mib), costs_at(large_mib)
     yield against("backup", "pg_dump", large, large_mib)
@@ -256,11 +253,11 @@ def full(options: argparse.Namespace) -> Iterator[Row]:
                 ("time", "s/GiB", small[name].seconds * 1024 / small_mib,
                  large[name].seconds * 1024 / large_mib),
                 ("memory", "MiB", small[name].memory_mib, large[name].memory_mib)):
-            yield Row(f"{name}_{figure}",
-                      f"{figure} of a {name}, {large_mib:,} MiB against {small_mib:,} MiB",
-                      f"{after / before:.2f} ({after:.1f} {unit}, {before:.1f} {unit})",
-                      {"ratio": after / before, "large": after, "small": before},
-                      f"at most {GROWTH_MAX}", after / before <= GROWTH_MAX)
+            yield Figure(f"{name}_{figure}",
+                         f"{figure} of a {name}, {large_mib:,} MiB against {small_mib:,} MiB",
+                         after / before, at_most(GROWTH_MAX),
+                         f"{after:.1f} {unit}, {before:.1f} {unit}",
+                         {"ratio": after / before, "large": after, "small": before})
 
 
 GROUPS = {"puts": puts, "idle": idle, "full": full}
@@ -269,18 +266,15 @@ GROUPS = {"puts": puts, "idle": idle, "full": full}
 def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev bench backup", description=__doc__)
     parser.add_argument("--groups", nargs="+", choices=GROUPS, default=list(GROUPS))
-    parser.add_argument("--rounds", type=int, default=3, help="of puts; default 3")
-    parser.add_argument("--seconds", type=int, default=20,
+    parser.add_argument("--rounds", type=positive, default=3, help="of puts; default 3")
+    parser.add_argument("--seconds", type=positive, default=20,
                         help="of each measurement of puts and idle ranges; default 20")
-    parser.add_argument("--ranges", type=int, default=10000, help="that are idle; default 10000")
-    parser.add_argument("--mib", type=int, nargs=2, default=[200, 2048], metavar=("SMALL", "LARGE"),
-                        help="keys and values of the two full backups; default 200 2048")
+    parser.add_argument("--ranges", type=positive, default=10000, help="idle ones; default 10000")
+    parser.add_argument("--mib", type=positive, nargs=2, default=[200, 2048],
+                        metavar=("SMALL", "LARGE"), help="of the full backups; default 200 2048")
     options = parser.parse_args()
-    if min(options.rounds, options.seconds, options.ranges, *options.mib) < 1:
-        parser.error("every number must be at least 1")
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    return 0 if report(row for name in options.groups for row in GROUPS[name](options)) else 1
+    return report(row for name in options.groups for row in GROUPS[name](options))
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    experiment.run(main)

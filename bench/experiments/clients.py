@@ -1,26 +1,23 @@
 #!/usr/bin/python3
-"""Puts of the Python and Node clients, in turns with those of each language's etcd3 against etcd.
-Exit code 1 when a target is missed. Called by ./dev bench clients."""
+"""How fast are the Python and TypeScript clients?
+
+Compares their puts, 256 in flight, with those of each language's etcd3 against etcd, in turns."""
 
 import argparse
-import contextlib
-import os
 import pathlib
-import signal
 import statistics
 import subprocess
 import sys
-import tempfile
 from collections.abc import Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-os.environ.setdefault("FLOTILLA_BIN", str(ROOT / "build/release/cmd/flotilla"))
 sys.path[:0] = [str(ROOT / "bench/harness"), str(ROOT / "bench/compare")]
 
 import cluster  # noqa: E402
+import experiment  # noqa: E402
 import systems  # noqa: E402
-from quiet import say  # noqa: E402
-from targets import Row, report  # noqa: E402
+from experiment import positive, say  # noqa: E402
+from floors import Figure, at_least, report  # noqa: E402
 
 IN_FLIGHT = 256
 RATIO_MIN = 2
@@ -32,9 +29,7 @@ CLIENTS = {"Python": ["asyncio", "blocking"], "Node": ["flotilla"]}
 def puts_per_s(language: str, client: str, seconds: int) -> float:
     """On a new cluster of three, at its leader."""
     kind = systems.Etcd if client == "etcd3" else systems.Flotilla
-    with (tempfile.TemporaryDirectory(prefix="flotilla-clients-") as directory,
-          contextlib.closing(kind(f"{directory}/data")) as system):
-        system.start()
+    with systems.started(kind) as system:
         port = system.client_ports()[system.members.index(system.leader())]
         rate = float(subprocess.check_output(
             [*PROGRAMS[language], client, f"127.0.0.1:{port}", str(IN_FLIGHT), str(seconds)],
@@ -44,7 +39,7 @@ def puts_per_s(language: str, client: str, seconds: int) -> float:
     return rate
 
 
-def measure(options: argparse.Namespace) -> Iterator[Row]:
+def measure(options: argparse.Namespace) -> Iterator[Figure]:
     for language, clients in CLIENTS.items():
         rounds = [{client: puts_per_s(language, client, options.seconds)
                    for client in ["etcd3", *clients][::-1 if number % 2 else 1]}
@@ -53,22 +48,19 @@ def measure(options: argparse.Namespace) -> Iterator[Row]:
             ratio = statistics.median(each[client] / each["etcd3"] for each in rounds)
             ours, theirs = (statistics.median(each[name] for each in rounds)
                             for name in (client, "etcd3"))
-            yield Row(f"{language.lower()}_{client}", f"{language}, {client}: puts against etcd3",
-                      f"{ratio:.2f} ({ours:,.0f}/s, {theirs:,.0f}/s)",
-                      {"ratio": ratio, "per_s": ours, "peer_per_s": theirs},
-                      f"at least {RATIO_MIN}", ratio >= RATIO_MIN)
+            yield Figure(f"{language.lower()}_{client}",
+                         f"{language}, {client}: puts against etcd3", ratio,
+                         at_least(RATIO_MIN), f"{ours:,.0f}/s, {theirs:,.0f}/s",
+                         {"ratio": ratio, "per_s": ours, "peer_per_s": theirs})
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev bench clients", description=__doc__)
-    parser.add_argument("--rounds", type=int, default=3, help="default 3")
-    parser.add_argument("--seconds", type=int, default=3, help="of each measurement; default 3")
+    parser.add_argument("--rounds", type=positive, default=3, help="default 3")
+    parser.add_argument("--seconds", type=positive, default=3, help="of each load; default 3")
     options = parser.parse_args()
-    if min(options.rounds, options.seconds) < 1:
-        parser.error("every number must be at least 1")
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    return 0 if report(measure(options)) else 1
+    return report(measure(options))
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    experiment.run(main)

@@ -1,31 +1,29 @@
 #!/usr/bin/python3
-"""How the election time-out is chosen: how long nobody answers after a leader was killed on a quiet machine, against how
-often leaders change for nothing while other programs keep the processors busy. Called by ./dev bench elections."""
+"""Which election timeout suits this machine?
+
+Compares the gap after a leader is killed on a quiet machine with the elections per minute while
+busy loops compete for the processors."""
 
 import argparse
 import dataclasses
 import json
 import os
-import shutil
-import signal
 import statistics
 import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-os.environ.setdefault("FLOTILLA_BIN", os.path.join(ROOT, "build", "release", "cmd", "flotilla"))
 sys.path[:0] = [os.path.join(ROOT, "bench", "harness"), os.path.join(ROOT, "bench", "compare")]
 
 import background  # noqa: E402
 import cluster  # noqa: E402
+import experiment  # noqa: E402
 import measure  # noqa: E402
 import systems  # noqa: E402
 import workloads  # noqa: E402
+from experiment import say  # noqa: E402
+from floors import markdown_table  # noqa: E402
 
 HEARTBEATS_PER_TIMEOUT = 3  # as the defaults have it
-
-
-def say(text):
-    print(text, file=sys.stderr, flush=True)
 
 
 def parse_arguments():
@@ -42,20 +40,15 @@ def parse_arguments():
     return parser.parse_args()
 
 
-def start(directory, timeout_ms, ranges):
-    shutil.rmtree(directory, ignore_errors=True)
+def started(directory, timeout_ms, ranges):
     options = ["--election-timeout-ms", timeout_ms, "--heartbeat-ms", max(timeout_ms // HEARTBEATS_PER_TIMEOUT, 20)]
-    system = systems.Flotilla(directory, systems.cuts("put", ranges, keys=100_000), options)
-    return system.start()
+    return systems.started(systems.Flotilla, directory, systems.cuts("put", ranges, keys=100_000), options)
 
 
 def gap_ms(directory, timeout_ms):
     """The longest gap between acknowledgements when the leader of the only range is killed."""
-    system = start(directory, timeout_ms, 1)
-    try:
+    with started(directory, timeout_ms, 1) as system:
         return workloads.failover(system, dataclasses.replace(workloads.Settings(), seconds=4))["gap_ms"]
-    finally:
-        system.close()
 
 
 def leaders_won(system):
@@ -64,8 +57,7 @@ def leaders_won(system):
 
 def elections_per_minute(directory, timeout_ms, arguments):
     """Leaders won under puts of 16 clients while busy loops compete for every processor."""
-    system = start(directory, timeout_ms, arguments.ranges)
-    try:
+    with started(directory, timeout_ms, arguments.ranges) as system:
         load = workloads.Load("busy", "put", ["--keys", 100_000, "--value-bytes", 256, "--duration-s", arguments.seconds,
                                               "--warm-up-s", 1, "--no-verify"], clients=16, everywhere=True)
         before = leaders_won(system)
@@ -74,14 +66,12 @@ def elections_per_minute(directory, timeout_ms, arguments):
             generator = measure.Generator(system, load.workload, load.arguments("flotilla", workloads.Settings()))
             figures = generator.run(60 + arguments.seconds)
         return (leaders_won(system) - before) * 60 / arguments.seconds, figures["puts_per_s"]
-    finally:
-        system.close()
 
 
 def measure_all(arguments, timeouts_ms):
     rows = {timeout_ms: {"gap_ms": [], "elections_per_minute": [], "puts_per_s": []} for timeout_ms in timeouts_ms}
-    directory = os.path.join(os.path.abspath(arguments.work), f"data-{os.getpid()}")
-    os.makedirs(os.path.dirname(directory), exist_ok=True)
+    directory = os.path.abspath(arguments.work)
+    os.makedirs(directory, exist_ok=True)
     for number in range(arguments.rounds):
         for timeout_ms in timeouts_ms if number % 2 == 0 else reversed(timeouts_ms):
             row = rows[timeout_ms]
@@ -95,26 +85,18 @@ def measure_all(arguments, timeouts_ms):
 
 
 def table(rows):
-    lines = ["| time-out, ms | gap after a kill, ms (median; all) | elections per minute beside the load (median; all) | puts/s there |",
-             "|---:|---:|---:|---:|"]
-    for timeout_ms, row in rows.items():
-        gaps, elections = row["gap_ms"], row["elections_per_minute"]
-        lines.append(f"| {timeout_ms} | {statistics.median(gaps):.0f}; {', '.join(f'{gap:.0f}' for gap in gaps)} "
-                     f"| {statistics.median(elections):.0f}; {', '.join(f'{one:.0f}' for one in elections)} "
-                     f"| {statistics.median(row['puts_per_s']):,.0f} |")
-    return "\n".join(lines)
+    def spread(values):
+        return f"{statistics.median(values):,.0f} ({', '.join(f'{value:,.0f}' for value in values)})"
+    return markdown_table(["time-out, ms", "gap after a kill, ms", "elections per minute beside the load", "puts/s there"],
+                          ([str(timeout_ms), *map(spread, row.values())] for timeout_ms, row in rows.items()))
 
 
 def main():
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     arguments = parse_arguments()
     cluster.need_binary()
     timeouts_ms = [int(word) for word in arguments.timeouts_ms.split(",")]
     try:
         rows = measure_all(arguments, timeouts_ms)
-    except KeyboardInterrupt:
-        say("interrupted")
-        return 130
     except (measure.Failed, AssertionError) as error:
         sys.exit(f"elections: {error}")
     print(table(rows))
@@ -125,4 +107,4 @@ def main():
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    experiment.run(main)

@@ -1,15 +1,14 @@
 #!/usr/bin/python3
-"""Loads more data than etcd can hold through the gateway, lists all of it in pages, and watches
-it. Exit code 1 when a node passes its memory budget. Called by ./dev bench etcd-size."""
+"""Does the etcd gateway serve more data than etcd can hold?
+
+Puts 10 GiB through it while a watch follows, then lists all of it in pages. No node may pass its
+memory budget. Needs about 20 GB of disk for each node."""
 
 import argparse
 import collections
 import hashlib
 import importlib
-import os
 import pathlib
-import re
-import signal
 import subprocess
 import sys
 import threading
@@ -18,12 +17,12 @@ from collections.abc import Iterator
 from typing import Any
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-os.environ.setdefault("FLOTILLA_BIN", str(ROOT / "build/release/cmd/flotilla"))
 sys.path.insert(0, str(ROOT / "bench/harness"))
 
 import cluster  # noqa: E402
-from quiet import say  # noqa: E402
-from targets import Row, report  # noqa: E402
+import experiment  # noqa: E402
+from experiment import positive, say  # noqa: E402
+from floors import Figure, at_least, at_most, report  # noqa: E402
 
 MIB = 1 << 20
 START, END = b"/registry/", b"/registry0"
@@ -103,12 +102,7 @@ class Client:
         return thread
 
 
-def peak_mib(node: Any) -> float:
-    status = pathlib.Path(f"/proc/{node.child.pid}/status").read_text()
-    return int(re.findall(r"VmHWM:\s*(\d+)", status)[0]) / 1024
-
-
-def measure(options: argparse.Namespace) -> Iterator[Row]:
+def measure(options: argparse.Namespace) -> Iterator[Figure]:
     count = options.mib * MIB // VALUE_BYTES
     address = f"127.0.0.1:{cluster.free_port()}"
     servers = cluster.Cluster(nodes=options.nodes, ranges=1, schedulers=True, secure=False,
@@ -121,33 +115,29 @@ def measure(options: argparse.Namespace) -> Iterator[Row]:
         watcher, began = client.follow(count), time.monotonic()
         client.load(count)
         loaded = time.monotonic()
-        yield Row("load", f"time to put {options.mib:,} MiB", f"{loaded - began:.0f} s",
-                  {"s": loaded - began})
+        yield Figure("load", f"time to put {options.mib:,} MiB, s", loaded - began,
+                     details={"s": loaded - began})
         watcher.join(3600)
         watched = time.monotonic()
-        yield Row("watch", "events of a watch over the whole load",
-                  f"{len(client.seen):,}, the last {watched - loaded:.0f} s late",
-                  {"late_s": watched - loaded}, f"{count:,}", len(client.seen) == count)
+        yield Figure("watch", "events of a watch over the whole load", len(client.seen),
+                     at_least(count), f"the last {watched - loaded:.0f} s late",
+                     {"late_s": watched - loaded})
         client.check_list(count)
-        listed = time.monotonic()
-        yield Row("list", "time to list and compare all of it", f"{listed - watched:.0f} s",
-                  {"s": listed - watched})
-        peak = max(map(peak_mib, servers.nodes))
-        yield Row("memory", "a node's peak memory", f"{peak:.0f} MiB", {"mib": peak},
-                  f"at most {options.memory_mib} MiB", peak <= options.memory_mib)
+        list_s = time.monotonic() - watched
+        yield Figure("list", "time to list and compare all of it, s", list_s, details={"s": list_s})
+        peak = max(node.peak_mib() for node in servers.nodes)
+        yield Figure("memory", "a node's peak memory, MiB", peak, at_most(options.memory_mib),
+                     details={"mib": peak})
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev bench etcd-size", description=__doc__)
-    parser.add_argument("--mib", type=int, default=10240, help="of values; default 10240")
-    parser.add_argument("--nodes", type=int, choices=(1, 3), default=1, help="default 1")
-    parser.add_argument("--memory-mib", type=int, default=1024, help="of a node; default 1024")
+    parser.add_argument("--mib", type=positive, default=10240, help="of values; default 10240")
+    parser.add_argument("--nodes", type=positive, choices=(1, 3), default=1, help="default 1")
+    parser.add_argument("--memory-mib", type=positive, default=1024, help="of a node; default 1024")
     options = parser.parse_args()
-    if min(options.mib, options.memory_mib) < 1:
-        parser.error("every number must be at least 1")
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    return 0 if report(measure(options)) else 1
+    return report(measure(options))
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    experiment.run(main)

@@ -1,20 +1,20 @@
 #!/usr/bin/python3
-"""One range is loaded with two gigabytes while nodes are killed, and becomes many by itself; all that was acknowledged
-is read back. Then all is deleted, and the ranges become few again. Called by ./dev bench grow."""
+"""Does a range split as it grows, and merge again as it empties?
+
+Writes two gigabytes into one range while nodes are killed, reads all of it back, and deletes it."""
 
 import argparse
-import json
 import os
 import random
-import signal
 import sys
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-os.environ.setdefault("FLOTILLA_BIN", os.path.join(ROOT, "build", "release", "cmd", "flotilla"))
 sys.path.insert(0, os.path.join(ROOT, "bench", "harness"))
 
 import cluster  # noqa: E402
+import experiment  # noqa: E402
+from floors import Figure, at_most, report  # noqa: E402
 
 VALUE_BYTES = 4096
 DOWN_S = 4  # how long a killed node is away
@@ -96,18 +96,13 @@ class Growth:
 
 
 def main():
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     arguments = parse_arguments()
     with cluster.Cluster(nodes=3, ranges=1, split_keys="", schedulers=True, node_options=NODE_OPTIONS) as c:
         c.admin("settings", "set", "merge-after", MERGE_AFTER)
         figures = Growth(c, arguments).run()
-    line = json.dumps(figures)
-    print(line)
-    if arguments.json:
-        with open(arguments.json, "w", encoding="utf-8") as file:
-            file.write(line + "\n")
-    return 0 if figures["ranges_left"] <= RANGES_LEFT_MAX else 1
+    left = Figure("ranges_left", "ranges that are left", figures["ranges_left"], at_most(RANGES_LEFT_MAX))
+    return report([left], fields=figures, json_path=arguments.json)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    experiment.run(main)

@@ -1,10 +1,9 @@
 #!/usr/bin/python3
-"""How long writes wait while their two ranges are merged, again and again, with as many pauses of
-the same length beside them in which nothing was merged. Called by ./dev bench merge."""
+"""How long do writes wait while their two ranges are merged?
 
-import sys
+Compares the longest write around each of many merges with that of an equal period without one."""
 
 import split
 
 if __name__ == "__main__":
-    sys.exit(split.main("merge", __doc__))
+    split.experiment.run(lambda: split.main("merge", __doc__))

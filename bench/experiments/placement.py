@@ -1,24 +1,27 @@
 #!/usr/bin/python3
-"""Placement's figures, each on a fresh cluster and beside its bound. Loads are open loops, and are
-verified. Called by ./dev bench placement."""
+"""What do moves, new nodes and failures of placement cost?
+
+Measures timestamps, a leader transfer, a killed node, a replica that moves, two added nodes, and
+placement's leader killed, frozen and cut off. Each has a fresh cluster and a verified open loop."""
 
 import argparse
 import json
 import os
-import signal
 import statistics
 import sys
 import tempfile
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-os.environ.setdefault("FLOTILLA_BIN", os.path.join(ROOT, "build", "release", "cmd", "flotilla"))
 sys.path.insert(0, os.path.join(ROOT, "bench", "harness"))
 
 import cluster  # noqa: E402
+import experiment  # noqa: E402
 import snapshot  # noqa: E402
 import zones  # noqa: E402
 from cluster import run, wait_served  # noqa: E402
+from experiment import say  # noqa: E402
+from floors import Figure, at_least, at_most, report  # noqa: E402
 
 FULL = {"rounds": 3, "seconds": 6, "mib": 96, "rate": 1000, "ranges": 15,
         "failover_ms": {100: 600, 3000: 2000}}
@@ -34,10 +37,12 @@ def cuts(*options):
     return run(["bench", "split-keys", *options])[1].strip()
 
 
-def at_most(name, values, bound, **more):
+def median_within(name, values, bounds, **more):
+    """A figure, and its row in the JSON."""
     value = round(statistics.median(values), 2)
-    return {"name": name, "value": value, "bound": bound, "met": value <= bound,
-            "all": [round(one, 2) for one in values], **more}
+    return (Figure(name, name.replace("_", " "), value, bounds),
+            {"name": name, "value": value, "bound": bounds.floor, "met": not bounds.missed(value),
+             "all": [round(one, 2) for one in values], **more})
 
 
 def during(c, options, event, *load_options):
@@ -56,10 +61,8 @@ def oracle(options):
                               "--placement", f"127.0.0.1:{c.leading_member().port}"])
         assert code == 0, err
     figures = json.loads(out)
-    rate = figures["timestamps_per_s"]
-    yield {"name": "timestamps_per_s", "value": rate, "bound": 10**6, "met": rate >= 10**6,
-           "batch": figures["batch"]}
-    yield at_most("ask_p50_us", [figures["p50_us"]], 100)
+    yield median_within("timestamps_per_s", [figures["timestamps_per_s"]], at_least(10**6), batch=figures["batch"])
+    yield median_within("ask_p50_us", [figures["p50_us"]], at_most(100))
 
 
 def transfer(options):
@@ -69,7 +72,7 @@ def transfer(options):
             c.admin("range", "transfer-leader", "--range", 1, "--to-node", node)
     with new_cluster(options, ranges=1) as c:
         gaps = [during(c, options, go_round)["longest_gap_ms"] for _ in range(options.rounds)]
-    yield at_most("transfer_gap_ms", gaps, 50)
+    yield median_within("transfer_gap_ms", gaps, at_most(50))
 
 
 def kill(c, node_id):
@@ -91,7 +94,7 @@ def failover(options):
                 slowest.append(figures["max_ms"])
                 led.append(busiest["leaders"])
                 node.start(60)
-        yield at_most(f"failover_{ranges}_ranges_ms", slowest, bound_ms, leaders=led)
+        yield median_within(f"failover_{ranges}_ranges_ms", slowest, at_most(bound_ms), leaders=led)
 
 
 def move(options):
@@ -101,9 +104,9 @@ def move(options):
                      node_options=["--workers", 1, "--split-bytes", 1 << 30]) as c:
         rounds = snapshot.measure(c, options)
     for phase in ("receives", "sends"):
-        yield at_most(f"move_{phase}_p99_ratio",
-                      [one[phase]["p99_ms"] / one["quiet"]["p99_ms"] for one in rounds], 2,
-                      mib=options.mib)
+        yield median_within(f"move_{phase}_p99_ratio",
+                            [one[phase]["p99_ms"] / one["quiet"]["p99_ms"] for one in rounds],
+                            at_most(2), mib=options.mib)
 
 
 def is_balanced(status):
@@ -139,14 +142,14 @@ def scale_out_once(options):
         figures = {phase: during(c, options, event, "--zipf", 0) for phase, event in phases.items()}
     for name in ("p99_ms", "max_ms"):
         more[name] = {phase: of_phase[name] for phase, of_phase in figures.items()}
-    snapshot.say(json.dumps(more))
+    say(json.dumps(more))
     return more
 
 
 def scale_out(options):
     rounds = [scale_out_once(options) for _ in range(options.rounds)]
     for name, base in (("scale_out_p99_ratio", "before"), ("scale_out_p99_to_five_at_rest", "after")):
-        yield at_most(name, [one["p99_ms"]["during"] / one["p99_ms"][base] for one in rounds], 2)
+        yield median_within(name, [one["p99_ms"]["during"] / one["p99_ms"][base] for one in rounds], at_most(2))
 
 
 def members(options):
@@ -158,7 +161,7 @@ def members(options):
         zones.place(c, zone_of)
         faults["cut_off"] = lambda m: (zone_of[m].cut, zone_of[m].heal)
     else:
-        snapshot.say("placement_cut_off_gap_ms is not measured: no network namespaces here")
+        say("placement_cut_off_gap_ms is not measured: no network namespaces here")
     with c:
         for name, fault in faults.items():
             gaps = []
@@ -166,7 +169,7 @@ def members(options):
                 begin, end = fault(c.leading_member())
                 gaps.append(during(c, options, begin)["longest_gap_ms"])
                 end()
-            yield at_most(f"placement_{name}_gap_ms", gaps, 1000)
+            yield median_within(f"placement_{name}_gap_ms", gaps, at_most(1000))
 
 
 EXPERIMENTS = {"oracle": oracle, "transfer": transfer, "failover": failover, "move": move,
@@ -190,24 +193,19 @@ def parse_arguments():
 
 
 def main():
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     options = parse_arguments()
     options.namespaces = "members" in options.names and zones.enter()
-    rows, failed = [], []
+    found, failed = [], []
     for name in options.names:
         try:
-            for row in EXPERIMENTS[name](options):
-                rows.append(row)
-                print(f"{row['name']:<28} {row['value']:>12,}   bound {row['bound']:>9,}   "
-                      f"{'met' if row['met'] else 'MISSED'}", flush=True)
+            found.extend(EXPERIMENTS[name](options))
         except AssertionError as error:
-            snapshot.say(f"{name}: {error}")
+            say(f"{name}: {error}")
             failed.append(name)
-        except KeyboardInterrupt:
-            return 130
-    print(json.dumps({"small": options.small, "figures": rows, "failed": failed}))
-    return 0 if not failed and (options.small or all(row["met"] for row in rows)) else 1
+    code = report([figure for figure, _ in found], failed,
+                  {"small": options.small, "figures": [row for _, row in found], "failed": failed})
+    return 1 if failed or (code and not options.small) else 0
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    experiment.run(main)

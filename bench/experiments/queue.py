@@ -1,30 +1,28 @@
 #!/usr/bin/python3
-"""What history costs: a queue that was filled and emptied many times is scanned beside one that was filled once, and a
-key is overwritten many times; history is kept for some seconds only. Called by ./dev bench queue."""
+"""What do old versions cost?
+
+Scans a queue that was filled and emptied a hundred times, beside one that was filled once. Then
+overwrites a key a million times. History is kept for some seconds only."""
 
 import argparse
-import json
 import os
-import signal
 import statistics
 import sys
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-os.environ.setdefault("FLOTILLA_BIN", os.path.join(ROOT, "build", "release", "cmd", "flotilla"))
 sys.path.insert(0, os.path.join(ROOT, "bench", "harness"))
 sys.path[:] = [path for path in sys.path if path != os.path.dirname(os.path.abspath(__file__))]  # `queue` is a module
 
 import cluster  # noqa: E402
+import experiment  # noqa: E402
+from experiment import say  # noqa: E402
+from floors import Figure, at_most, report  # noqa: E402
 
 SLOWER_MAX = 1.5  # the scan of the old queue, in scans of the new one
 MIB_MAX = 48  # what the overwritten key leaves of a million versions (about 300 MB)
 PER_WRITE = 5000
 FORGET_S_MAX = 60
-
-
-def say(text):
-    print(text, file=sys.stderr, flush=True)
 
 
 def parse_arguments():
@@ -126,33 +124,22 @@ def overwrite(c, arguments):
 
 
 def main():
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     arguments = parse_arguments()
     cluster.need_binary()
     options = ("--retention-s", arguments.retention_s, "--testing-short-retention",
                "--log-bytes-kept", 1 << 20)
-    try:
-        with cluster.Cluster(nodes=3, split_keys="new,old", node_options=options) as c:
-            bench = Bench(c, arguments)
-            figures = compare_scans(bench, arguments)
-            say(f"scans: {figures}")
-            figures.update(overwrite(c, arguments))
-            bench.channel.close()
-    except KeyboardInterrupt:
-        say("interrupted")
-        return 130
-    met = figures["ratio"] <= SLOWER_MAX and figures["mib_after"] <= figures["mib_before"] + MIB_MAX
-    print(f"queue of {arguments.rows:,} rows, filled and emptied {arguments.rounds} times before: scanned in {figures['old_ms']} ms "
-          f"({figures['at_once_ms']} ms at first); filled once: {figures['new_ms']} ms; ratio {figures['ratio']}")
-    print(f"a key overwritten {arguments.overwrites:,} times: {figures['mib_at_once']} MiB of tables per node at first, "
-          f"{figures['mib_after']} MiB when its history was forgotten, {figures['mib_before']} MiB before")
-    line = json.dumps({**figures, "ratio_max": SLOWER_MAX, "met": met})
-    print(line)
-    if arguments.json:
-        with open(arguments.json, "w", encoding="utf-8") as file:
-            file.write(line + "\n")
-    return 0 if met else 1
+    with cluster.Cluster(nodes=3, split_keys="new,old", node_options=options) as c:
+        bench = Bench(c, arguments)
+        figures = compare_scans(bench, arguments)
+        say(f"scans: {figures}")
+        figures.update(overwrite(c, arguments))
+        bench.channel.close()
+    return report([
+        Figure("ratio", "scan of the old queue, against the new one", figures["ratio"], at_most(SLOWER_MAX)),
+        Figure("mib_kept", "tables that the overwritten key leaves on a node, MiB",
+               figures["mib_after"] - figures["mib_before"], at_most(MIB_MAX)),
+    ], fields={**figures, "ratio_max": SLOWER_MAX}, json_path=arguments.json)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    experiment.run(main)

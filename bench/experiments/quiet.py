@@ -1,6 +1,8 @@
 #!/usr/bin/python3
-"""What ranges cost that nobody uses: three nodes with thousands of them, idle, with a node down, and started again. Called by
-./dev bench quiet."""
+"""What do idle ranges cost?
+
+Measures a node's processor time when idle and while another node is down, its memory per range, and
+how long it takes to serve again."""
 
 import argparse
 import json
@@ -10,23 +12,20 @@ import sys
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-os.environ.setdefault("FLOTILLA_BIN", os.path.join(ROOT, "build", "release", "cmd", "flotilla"))
 sys.path[:0] = [os.path.join(ROOT, "bench", "harness"), os.path.join(ROOT, "bench", "compare")]
 
 import cluster  # noqa: E402
+import experiment  # noqa: E402
 import measure  # noqa: E402
+from experiment import say  # noqa: E402
 
 SETTLE_S = 5  # births, elections and wakened ranges are no idleness
 
 
-def say(text):
-    print(text, file=sys.stderr, flush=True)
-
-
-def born(ranges):
+def born(ranges, node_options=()):
     """A cluster of three nodes that is born with so many ranges, and no router."""
     options = ("--initial-ranges", ranges)
-    c = cluster.Cluster(nodes=3, ranges=ranges, split_keys="", placement_options=options)
+    c = cluster.Cluster(nodes=3, ranges=ranges, split_keys="", placement_options=options, node_options=node_options)
     arguments = c.placement.arguments
     at = arguments.index("--split-keys")
     del arguments[at:at + 2]
@@ -71,12 +70,13 @@ def settled(nodes, seconds):
 
 
 def measure_quiet(options):
-    c = born(1)
+    node_options = ("--quiesce-ms", 0) if options.awake else ()
+    c = born(1, node_options)
     wait_led(c)
     empty_percent, empty_bytes = settled(c.nodes, options.seconds), resident(c.nodes)
     c.close()
     begun = time.monotonic()
-    c = born(options.ranges)
+    c = born(options.ranges, node_options)
     try:
         wait_led(c)
         birth_s = time.monotonic() - begun
@@ -93,6 +93,7 @@ def measure_quiet(options):
         say(f"started again: serves after {restart_s:.1f} s")
         return {
             "ranges": options.ranges,
+            "awake": options.awake,
             "birth_s": round(birth_s, 1),
             "idle_percent": round(quiet_percent, 2),
             "idle_percent_node_down": round(down_percent, 2),
@@ -111,9 +112,9 @@ def main():
     parser = argparse.ArgumentParser(prog="./dev bench quiet", description=__doc__)
     parser.add_argument("--ranges", type=int, default=10000, help="at birth (default 10000)")
     parser.add_argument("--seconds", type=float, default=20, help="of each measurement (default 20)")
-    cluster.need_binary()
+    parser.add_argument("--awake", action="store_true", help="idle ranges keep beating instead of going quiet")
     print(json.dumps(measure_quiet(parser.parse_args())))
 
 
 if __name__ == "__main__":
-    main()
+    experiment.run(main)

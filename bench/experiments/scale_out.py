@@ -1,24 +1,26 @@
 #!/usr/bin/python3
-"""Do more nodes give more throughput, and does more load never give less? Prints each figure
-against its floor and goal. Exit code 1 when a floor is missed, 2 when a group cannot be measured.
-Called by ./dev bench scale-out."""
+"""Do more nodes give more throughput, and does more load never give less?
+
+`nodes` compares 3, 6 and 12 nodes under equal processor quotas with four separate clusters of
+three; its cgroups usually need root. `overload` gives each kind of request 30 times the calls that
+saturate it. `aged` compares a used store with a new one. `beats` counts the idle beats among 100
+simulated nodes, and `oracle` times the oracle's pauses at 100,000 simulated ranges. Takes under ten
+minutes."""
 
 import argparse
-import os
 import pathlib
 import re
 import shlex
-import signal
 import sys
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-os.environ.setdefault("FLOTILLA_BIN", str(ROOT / "build/release/cmd/flotilla"))
 # This folder comes last, or its queue.py would hide Python's module of that name.
 sys.path[0] = str(ROOT / "bench/harness")
 sys.path += [str(ROOT / "bench/experiments")]
 
 import control_groups  # noqa: E402
+import experiment  # noqa: E402
 import fleet  # noqa: E402
 import floors  # noqa: E402
 import manual  # noqa: E402
@@ -26,7 +28,7 @@ import scale_out_aged  # noqa: E402
 import scale_out_nodes  # noqa: E402
 import scale_out_overload  # noqa: E402
 import scale_out_simulated  # noqa: E402
-from quiet import say  # noqa: E402
+from experiment import names_among, say  # noqa: E402
 
 GROUPS: dict[str, Callable[[argparse.Namespace], floors.Findings]] = {
     "nodes": scale_out_nodes.measure,
@@ -35,16 +37,6 @@ GROUPS: dict[str, Callable[[argparse.Namespace], floors.Findings]] = {
     "beats": scale_out_simulated.measure_beats,
     "oracle": scale_out_simulated.measure_oracle,
 }
-
-
-def names_among(known: Collection[str]) -> Callable[[str], list[str]]:
-    def names(text: str) -> list[str]:
-        unknown = [name for name in text.split(",") if name not in known]
-        if unknown:
-            raise argparse.ArgumentTypeError(
-                f"there is no '{unknown[0]}'; choose from {', '.join(known)}")
-        return text.split(",")
-    return names
 
 
 def parse_options(words: list[str]) -> argparse.Namespace:
@@ -86,7 +78,6 @@ def main() -> int:
     options = parse_options(sys.argv[1:])
     command = re.sub(r" --publish| --simulators \S+", "",
                      shlex.join(["./dev", "bench", "scale-out", *sys.argv[1:]]))
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     figures, failed = [], []
     for name in options.groups:
         try:
@@ -102,10 +93,8 @@ def main() -> int:
         if found.details and options.publish:
             manual.publish(f"scale-out {name}", command, found.details,
                            simulated=name in ("beats", "oracle"))
-    print(floors.floors_table(figures))
-    print(floors.json_line(figures, failed))
-    return 2 if failed else 1 if floors.missed(figures) else 0
+    return floors.report(figures, failed)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    experiment.run(main)

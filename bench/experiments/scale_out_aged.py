@@ -6,8 +6,8 @@ import argparse
 import statistics
 
 import fleet
-from floors import Figure, Findings, markdown_table, shown
-from quiet import say
+from experiment import say
+from floors import Figure, Findings, at_most, markdown_table, shown
 
 RANGES = 16
 NEW_COUNT = 40_000
@@ -35,7 +35,7 @@ def measure(options: argparse.Namespace) -> Findings:
     rounds = [costs_us(options.age) for _ in range(options.rounds)]
     ratio = statistics.median(used_us / new_us for new_us, used_us in rounds)
     figure = Figure("aged", "Processor time of a reservation, used store against new", ratio,
-                    floor=2, goal=1.2)
+                    at_most(2, goal=1.2))
     medians = [f"{shown(statistics.median(column))} µs" for column in zip(*rounds)]
     return Findings([figure], markdown_table(
         ["Processor time of a replica", "New store", f"After {options.age:,}", "Ratio"],

@@ -15,8 +15,8 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 import fleet
-from floors import Figure, Findings, markdown_table, shown
-from quiet import say
+from experiment import say
+from floors import Figure, Findings, at_least, at_most, markdown_table, shown
 
 RANGES_PER_NODE = 16
 CALLS_PER_NODE = 64
@@ -115,9 +115,10 @@ def ratio(rounds: list[Round], shape: Shape, base: Shape) -> float:
 
 def figures_of(rounds: dict[str, list[Round]]) -> list[Figure]:
     rates = [Figure(f"scaling_{name}", f"{LARGEST} against the control: {fleet.KINDS[name].title}",
-                    ratio(its, LARGEST, CONTROL), *BOUNDS[name]) for name, its in rounds.items()]
+                    ratio(its, LARGEST, CONTROL), at_least(*BOUNDS[name]))
+             for name, its in rounds.items()]
     counts = [Figure(f"messages_{name}", f"Messages per {name} at {LARGEST}",
-                     median(rounds[name], LARGEST, lambda point: point.messages), *bounds)
+                     median(rounds[name], LARGEST, lambda point: point.messages), at_most(*bounds))
               for name, bounds in MESSAGE_BOUNDS.items() if name in rounds]
     return rates + counts
 

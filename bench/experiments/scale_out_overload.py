@@ -10,8 +10,8 @@ import json
 from collections.abc import Callable, Sequence
 
 import fleet
-from floors import Figure, Findings, markdown_table, shown
-from quiet import say
+from experiment import say
+from floors import Figure, Findings, at_least, markdown_table, shown
 
 RANGES = 192
 FACTOR = 30
@@ -80,7 +80,7 @@ def measure(options: argparse.Namespace) -> Findings:
         title = kind.title if kind else "interactive transactions on a locked pair"
         found = sweep_requests(kind, options) if kind else sweep_transactions(options)
         figures.append(Figure(f"overload_{name}", f"Overload against the peak: {title}",
-                              found.overloaded / found.peak, floor=0.7, goal=0.95))
+                              found.overloaded / found.peak, at_least(0.7, goal=0.95)))
         rows.append([title.capitalize(), f"{found.saturating:,}", f"{shown(found.peak)}/s",
                      f"{shown(found.overloaded)}/s", shown(figures[-1].value)])
     header = ["Requests", "Calls that saturate", "Peak", f"With {FACTOR} times the calls", "Share"]

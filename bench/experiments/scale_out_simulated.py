@@ -6,7 +6,7 @@ import subprocess
 from typing import Any
 
 import fleet
-from floors import Figure, Findings, markdown_table, shown
+from floors import Figure, Findings, at_most, markdown_table, shown
 
 NODES = 100
 WORKERS = 8
@@ -33,7 +33,7 @@ def measure_beats(options: argparse.Namespace) -> Findings:
     beats = simulate(options, "sim/idle_beats", "--nodes", NODES, "--workers", WORKERS,
                      "--peers", peers)["beats_per_node_s"]
     figure = Figure("idle_beats", f"Idle beats per node and second, {NODES} simulated nodes", beats,
-                    floor=300, goal=100)
+                    at_most(300, goal=100))
     return Findings([figure], markdown_table(
         ["Simulated cluster", "Most peers of a node", "Idle beats per node"],
         [[f"{NODES} nodes with {WORKERS} workers each", str(most), f"{shown(beats)}/s"]]))
@@ -42,7 +42,7 @@ def measure_beats(options: argparse.Namespace) -> Findings:
 def measure_oracle(options: argparse.Namespace) -> Findings:
     found = simulate(options, "placement_sim/flotilla_oracle_pauses")
     figure = Figure("oracle_pause", "The oracle's longest pause, as a share of a planning round",
-                    found["ratio"], floor=0.1, goal=0)
+                    found["ratio"], at_most(0.1, goal=0))
     return Findings([figure], markdown_table(
         ["Simulated cluster", "A planning round", "The oracle's longest pause"],
         [[f"{found['nodes']:,} nodes with {found['ranges']:,} ranges",

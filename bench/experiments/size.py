@@ -1,14 +1,16 @@
 #!/usr/bin/python3
-"""What much data costs: beside little data, beyond memory, and on a slow disk. One table of medians
-of interleaved rounds, against the targets. Exit code 1 when one is missed. Called by ./dev bench
-size."""
+"""What does much data cost?
+
+Loads 10 million keys once. Measures gets and puts beside a store of a tenth of that, gets when
+every disk read takes 1 ms, and both with each node's memory limited to a quarter of the data. That
+limit is a new cgroup; where none may be made, its row is skipped. Takes about ten minutes and 15 GB
+of disk."""
 
 import argparse
 import contextlib
 import os
 import pathlib
 import re
-import signal
 import statistics
 import sys
 import tempfile
@@ -17,14 +19,14 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-os.environ.setdefault("FLOTILLA_BIN", os.path.join(ROOT, "build", "release", "cmd", "flotilla"))
 sys.path.insert(0, os.path.join(ROOT, "bench", "harness"))
 
 import cluster  # noqa: E402
 import control_groups  # noqa: E402
+import experiment  # noqa: E402
 import memory_limit  # noqa: E402
+from floors import Figure, at_least, at_most, report  # noqa: E402
 from slow_reads import SlowReads  # noqa: E402
-from targets import Row, report  # noqa: E402
 
 MIB = 1 << 20
 VALUE_BYTES = 256
@@ -160,7 +162,7 @@ class Store:
                 node.kill()
 
 
-def compare_gets(small: Store, large: Store, options: argparse.Namespace) -> Row:
+def compare_gets(small: Store, large: Store, options: argparse.Namespace) -> Figure:
     """Both stores rest, and neither is frozen: that can cost a leadership, and the next leader has
     nothing cached."""
     for store in (small, large):
@@ -169,12 +171,12 @@ def compare_gets(small: Store, large: Store, options: argparse.Namespace) -> Row
     row = compare("get", small, large, options.rounds,
                   lambda store: store.rate("get", options.seconds, PIPELINED))
     elections = sum(store.elections_since(terms) for store, terms in before.items())
-    row.measured += f"; {elections} elections"
-    row.figures["elections"] = elections
+    row.remark += f"; {elections} elections"
+    row.details["elections"] = elections
     return row
 
 
-def compare_puts(small: Store, large: Store, options: argparse.Namespace) -> Row:
+def compare_puts(small: Store, large: Store, options: argparse.Namespace) -> Figure:
     """Leaves both stores frozen."""
     def rate(store: Store) -> float:
         store.thaw()
@@ -186,29 +188,27 @@ def compare_puts(small: Store, large: Store, options: argparse.Namespace) -> Row
 
 
 def compare(workload: str, small: Store, large: Store, rounds: int,
-            rate: Callable[[Store], float]) -> Row:
+            rate: Callable[[Store], float]) -> Figure:
     rates: dict[Store, list[float]] = {small: [], large: []}
     for number in range(rounds):
         for store in (small, large) if number % 2 == 0 else (large, small):
             rates[store].append(rate(store))
     ratio = statistics.median(many / few for few, many in zip(rates[small], rates[large]))
     few, many = statistics.median(rates[small]), statistics.median(rates[large])
-    return Row(f"{workload}s", f"{workload}s at {large.keys:,} keys against {small.keys:,}",
-               f"{ratio:.2f} ({many:,.0f}/s against {few:,.0f}/s)",
-               {"ratio": ratio, "large_per_s": many, "small_per_s": few},
-               f"at least {RATIO_MIN}", ratio >= RATIO_MIN)
+    return Figure(f"{workload}s", f"{workload}s at {large.keys:,} keys against {small.keys:,}",
+                  ratio, at_least(RATIO_MIN), f"{many:,.0f}/s against {few:,.0f}/s",
+                  {"ratio": ratio, "large_per_s": many, "small_per_s": few})
 
 
-def beyond_memory(store: Store, options: argparse.Namespace) -> Row:
+def beyond_memory(store: Store, options: argparse.Namespace) -> Figure:
     limit = options.limit_mib * MIB or store.keys * ROW_BYTES // 4
-    what = f"each node limited to {limit // MIB} MiB, page cache included"
+    what = f"elections and ended nodes, each limited to {limit // MIB} MiB with its page cache"
     with contextlib.ExitStack() as stack:
         try:
             wrappers = [stack.enter_context(memory_limit.limited(node.name, limit))
                         for node in store.cluster.nodes]
         except control_groups.Refused as refusal:
-            print(f"SKIPPED: {what}: {refusal}", file=sys.stderr)
-            return Row("beyond_memory", what, f"not measured: {refusal}", {}, "no election", None)
+            return Figure("beyond_memory", what, None, at_most(0), str(refusal))
         stack.enter_context(store.restarted(wrappers))
         budget = int(re.findall(r"memory_bytes=(\d+)", store.cluster.nodes[0].log())[-1])
         before = store.terms()
@@ -216,14 +216,12 @@ def beyond_memory(store: Store, options: argparse.Namespace) -> Row:
                       for workload in ("get", "put"))
         elections = store.elections_since(before)
         ended = sum(not node.running() for node in store.cluster.nodes)
-    return Row("beyond_memory", what,
-               f"{gets:,.0f} gets/s, {puts:,.0f} puts/s with a budget of {budget // MIB} MiB; "
-               f"{elections} elections, {ended} nodes ended",
-               {"gets_per_s": gets, "puts_per_s": puts, "elections": elections, "ended": ended},
-               "no election", elections == 0 and ended == 0)
+    return Figure("beyond_memory", what, elections + ended, at_most(0),
+                  f"{gets:,.0f} gets/s, {puts:,.0f} puts/s with a budget of {budget // MIB} MiB",
+                  {"gets_per_s": gets, "puts_per_s": puts, "elections": elections, "ended": ended})
 
 
-def slow_disk(store: Store, options: argparse.Namespace) -> Row:
+def slow_disk(store: Store, options: argparse.Namespace) -> Iterator[Figure]:
     disk = SlowReads(store.cluster.directory, delay_us=1000)
     wrapper = ["env", *(f"{name}={value}" for name, value in disk.environment.items())]
     cache_bytes = max(MIB, store.keys * ROW_BYTES // SLOW_DISK_CACHE_PART)
@@ -237,14 +235,13 @@ def slow_disk(store: Store, options: argparse.Namespace) -> Row:
         raise AssertionError("no read of a node was delayed")
     gain = statistics.median(many / one for one, many in pairs)
     one, many = (statistics.median(rates) for rates in zip(*pairs))
-    return Row("slow_disk", "gets with reads delayed by 1 ms, 256 in flight against 1",
-               f"{gain:.1f} times ({many:,.0f}/s against {one:,.0f}/s); {elections} elections",
-               {"ratio": gain, "many_per_s": many, "one_per_s": one, "elections": elections},
-               f"at least {SLOW_DISK_GAIN_MIN} times; no election",
-               gain >= SLOW_DISK_GAIN_MIN and elections == 0)
+    yield Figure("slow_disk", "gets with reads delayed by 1 ms, 256 in flight against 1", gain,
+                 at_least(SLOW_DISK_GAIN_MIN), f"{many:,.0f}/s against {one:,.0f}/s",
+                 {"ratio": gain, "many_per_s": many, "one_per_s": one, "elections": elections})
+    yield Figure("slow_disk_elections", "elections meanwhile", elections, at_most(0))
 
 
-def measure(directory: str, options: argparse.Namespace) -> Iterator[Row]:
+def measure(directory: str, options: argparse.Namespace) -> Iterator[Figure]:
     large = Store(directory, options.keys)
     with large.cluster:
         large.load()
@@ -257,7 +254,7 @@ def measure(directory: str, options: argparse.Namespace) -> Iterator[Row]:
             large.thaw()
             large.wait_settled()
         if "slow-disk" in options.groups:
-            yield slow_disk(large, options)
+            yield from slow_disk(large, options)
         if "memory" in options.groups:
             yield beyond_memory(large, options)
 
@@ -282,14 +279,13 @@ def parse_options() -> argparse.Namespace:
 
 
 def main() -> int:
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     options = parse_options()
     with contextlib.ExitStack() as stack:
         directory = options.directory or stack.enter_context(
             tempfile.TemporaryDirectory(prefix="size-"))
-        met = report(measure(os.path.abspath(directory), options))
-    return 0 if met else 1
+        code = report(measure(os.path.abspath(directory), options))
+    return code
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    experiment.run(main)

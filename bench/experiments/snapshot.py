@@ -1,22 +1,24 @@
 #!/usr/bin/python3
-"""Moves the replica of a large range from one node to another and back, while the second node's other ranges are written:
-what those writes feel of it when their node receives 96 MiB, and when it sends them. Called by ./dev bench snapshot."""
+"""What do a node's other ranges feel when it receives or sends a large replica?
+
+Reports their p99 and longest gap, and the node's longest turn and disk write, with and without the
+move."""
 
 import argparse
-import json
 import os
 import re
-import signal
 import statistics
 import sys
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-os.environ.setdefault("FLOTILLA_BIN", os.path.join(ROOT, "build", "release", "cmd", "flotilla"))
 sys.path[:0] = [os.path.join(ROOT, "bench", "harness")]
 
 import cluster  # noqa: E402
+import experiment  # noqa: E402
 from cluster import Cluster, run  # noqa: E402
+from experiment import say  # noqa: E402
+from floors import Figure, report  # noqa: E402
 
 ISSUERS = 64
 OTHER_RANGES = 4
@@ -26,10 +28,6 @@ VALUE_BYTES = 64 << 10
 HISTOGRAMS = {"range_turn_us": "turn_ms", "storage_sync_latency_us": "sync_ms",
               "storage_ingest_latency_us": "ingest_ms", "storage_ingest_install_us": "install_ms"}
 BEFORE_S = 1  # of the load, before the replica is moved
-
-
-def say(text):
-    print(text, file=sys.stderr, flush=True)
 
 
 def parse_arguments():
@@ -151,7 +149,6 @@ def medians(rounds):
 
 
 def main():
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     arguments = parse_arguments()
     cluster.need_binary()
     data = os.path.join(os.path.abspath(arguments.work), f"data-{os.getpid()}")
@@ -163,25 +160,11 @@ def main():
             rounds = measure(c, arguments)
     except AssertionError as error:
         sys.exit(f"snapshot: {error}")
-    except KeyboardInterrupt:
-        say("interrupted")
-        return 130
     result = {"mib": arguments.mib, "rate": arguments.rate, **medians(rounds), "rounds": rounds}
-    print(f"{'its node':<10} {'p99':>9} {'longest gap':>12} {'turn':>12} {'disk write':>12} {'move':>7}")
-    for phase in ("quiet", "receives", "sends"):
-        figures = result[phase]
-        took = f"{figures['move_s']:.1f} s" if "move_s" in figures else ""
-        print(f"{phase:<10} {figures['p99_ms']:6.1f} ms {figures['gap_ms']:9.1f} ms {figures['turn_ms']:9.1f} ms "
-              f"{figures['sync_ms']:9.1f} ms {took:>7}")
-    print(f"of the move: {result['receives']['ingest_ms']:.0f} ms from the last chunk until it is in, "
-          f"{result['receives']['install_ms']:.0f} ms of them the range stands still")
-    line = json.dumps(result)
-    print(line)
-    if arguments.json:
-        with open(arguments.json, "w", encoding="utf-8") as file:
-            file.write(line + "\n")
-    return 0
+    return report((Figure(f"{phase}_{name}", f"{phase}: {name}", value)
+                   for phase, figures in medians(rounds).items() for name, value in figures.items()),
+                  fields=result, json_path=arguments.json)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    experiment.run(main)

@@ -1,23 +1,22 @@
 #!/usr/bin/python3
-"""How long writes wait while their range is split: both halves, again and again, with as many pauses of the same
-length beside them in which nothing was split. Called by ./dev bench split."""
+"""How long do writes wait while their range is split?
+
+Compares the longest write around each of many splits with that of an equal period without one."""
 
 import argparse
-import json
 import math
 import os
-import signal
 import statistics
 import sys
-import tempfile
 import threading
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-os.environ.setdefault("FLOTILLA_BIN", os.path.join(ROOT, "build", "release", "cmd", "flotilla"))
 sys.path.insert(0, os.path.join(ROOT, "bench", "harness"))
 
 import cluster  # noqa: E402
+import experiment  # noqa: E402
+from floors import Figure, at_most, report  # noqa: E402
 
 # Of the longest writes, at the 99th percentile. A merge takes three entries, and a tick between them.
 PAUSE_MS_MAX = {"split": 50.0, "merge": 150.0}
@@ -65,9 +64,9 @@ def admin(c, verb, key):
     assert code == 0, error
 
 
-def measure(c, verb, arguments, directory):
+def measure(c, verb, arguments):
     import grpc
-    messages, services = cluster.generated_client(directory)
+    messages, services = cluster.generated_client(c.directory)
     writers = [Writer(c.router_address, messages, services, grpc, i) for i in range(arguments.writers)]
     during, quiet, answers = [], [], []
     for writer in writers:
@@ -103,20 +102,14 @@ def measure(c, verb, arguments, directory):
             "answer_p50_ms": round(statistics.median(answers), 2)}
 
 
-def main(verb, description):
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
+def main(verb="split", description=__doc__):
     arguments = parse_arguments(verb, description)
-    with tempfile.TemporaryDirectory(prefix="flotilla-split-") as directory:
-        with cluster.Cluster(nodes=3, ranges=1, split_keys="") as c:
-            figures = measure(c, verb, arguments, directory)
-    figures["met"] = figures[f"{verb}_p99_ms"] <= PAUSE_MS_MAX[verb]
-    line = json.dumps(figures)
-    print(line)
-    if arguments.json:
-        with open(arguments.json, "w", encoding="utf-8") as file:
-            file.write(line + "\n")
-    return 0 if figures["met"] else 1
+    with cluster.Cluster(nodes=3, ranges=1, split_keys="") as c:
+        figures = measure(c, verb, arguments)
+    pause = Figure(f"{verb}_p99_ms", f"longest write around a {verb}, 99th percentile, ms", figures[f"{verb}_p99_ms"],
+                   at_most(PAUSE_MS_MAX[verb]), f"{figures['quiet_p99_ms']} without one")
+    return report([pause], fields=figures, json_path=arguments.json)
 
 
 if __name__ == "__main__":
-    sys.exit(main("split", __doc__))
+    experiment.run(main)

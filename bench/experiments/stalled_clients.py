@@ -1,19 +1,15 @@
 #!/usr/bin/python3
-"""A server's resident memory while watchers have stopped reading and scans ask for full pages.
+"""How much memory do clients take that have stopped reading?
 
-Beside them one client reads small keys and one watcher reads on: neither may lose anything. Exit
-code 1 when they do, or when the memory passes 1.25 times --memory. Called by ./dev bench
-stalled-clients, and by ./dev bench watch."""
+Thousands of watchers stall, and hundreds of scans ask for full pages. A server may use 1.25 times
+--memory. Beside them one client reads small keys and one watcher reads on: neither may lose
+anything."""
 
 import argparse
 import concurrent.futures
 import contextlib
 import dataclasses
-import json
 import os
-import pathlib
-import re
-import signal
 import sys
 import tempfile
 import threading
@@ -21,10 +17,11 @@ import time
 from typing import Any, Callable
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-os.environ.setdefault("FLOTILLA_BIN", os.path.join(ROOT, "build", "release", "cmd", "flotilla"))
 sys.path.insert(0, os.path.join(ROOT, "bench", "harness"))
 
 import cluster  # noqa: E402
+import experiment  # noqa: E402
+from floors import Figure, at_most, report  # noqa: E402
 
 BUDGET_FACTOR_MAX = 1.25
 CONNECTIONS = 20
@@ -55,15 +52,12 @@ class Figures:
     events_missed: int  # by the watcher that reads
     last_event_s: float  # after the last write
 
-    @property
-    def met(self) -> bool:
+    def judged(self) -> list[Figure]:
         lost = self.scans_failed + self.small_reads_failed + self.events_missed
-        return self.peak_mib < self.limit_mib and lost == 0
-
-
-def peak_mib(process: Any) -> float:
-    status = pathlib.Path(f"/proc/{process.child.pid}/status").read_text()
-    return int(re.findall(r"VmHWM:\s*(\d+)", status)[0]) / 1024
+        return [Figure("stalled_clients", "resident memory beside stalled watchers and scans, MiB",
+                       self.peak_mib, at_most(self.limit_mib), details=dataclasses.asdict(self)),
+                Figure("stalled_lost", "scans, reads and events that others lose meanwhile", lost,
+                       at_most(0), f"the last event came after {self.last_event_s:.1f} s")]
 
 
 def in_thread(work: Callable[[], Any]) -> "concurrent.futures.Future[Any]":
@@ -152,18 +146,11 @@ def measure(setting: Setting, directory: str) -> Figures:
         heard, heard_at = events.result()
         stop.set()
         reads = small_reads.result()
-        most_mib = max(peak_mib(servers.nodes[0]), peak_mib(servers.router))
+        most_mib = max(servers.nodes[0].peak_mib(), servers.router.peak_mib())
     return Figures(peak_mib=most_mib, limit_mib=BUDGET_FACTOR_MAX * setting.memory_mib,
                    scans_failed=scans_failed, small_reads=len(reads),
                    small_reads_failed=reads.count(False), events_missed=setting.values - heard,
                    last_event_s=max(heard_at - written_at, 0))
-
-
-def describe(figures: Figures) -> str:
-    return (f"{figures.peak_mib:.0f} MiB; {figures.scans_failed} scans and "
-            f"{figures.small_reads_failed} of {figures.small_reads} small reads failed; a watcher "
-            f"that reads missed {figures.events_missed} events, and had the last after "
-            f"{figures.last_event_s:.1f} s")
 
 
 def parse_options() -> argparse.Namespace:
@@ -184,17 +171,12 @@ def parse_options() -> argparse.Namespace:
 
 
 def main() -> int:
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"  # children run other programs at once
     options = vars(parse_options())
     with tempfile.TemporaryDirectory(prefix="stalled-", dir=options.pop("directory")) as directory:
         figures = measure(Setting(**options), directory)
-    print(f"resident memory: {describe(figures)}")
-    print(f"target: under {figures.limit_mib:.0f} MiB, and nothing lost:",
-          "met" if figures.met else "MISSED")
-    print(json.dumps({**dataclasses.asdict(figures), "met": figures.met}))
-    return 0 if figures.met else 1
+    return report(figures.judged(), fields=dataclasses.asdict(figures))
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    experiment.run(main)

@@ -1,23 +1,26 @@
 #!/usr/bin/python3
-"""Processor time per thread and operation, and the rate at which each kind of thread would
-saturate if it had a processor to itself. Called by ./dev bench threads."""
+"""Which threads would saturate first?
+
+Measures processor time per thread and operation, with one loop thread and one worker and with the
+defaults of 16 processors. Derives the rate at which each kind of thread would saturate there."""
 
 import argparse
 import collections
 import contextlib
 import json
-import os
 import pathlib
 import statistics
 import sys
 from typing import NamedTuple
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-os.environ.setdefault("FLOTILLA_BIN", str(ROOT / "build" / "release" / "cmd" / "flotilla"))
 sys.path[:0] = [str(ROOT / "bench" / "harness"), str(ROOT / "bench" / "compare")]
 
 import cluster  # noqa: E402
+import experiment  # noqa: E402
 import measure  # noqa: E402
+import systems  # noqa: E402
+from floors import at_most  # noqa: E402
 
 PROCESSORS = 16
 NODES = 3
@@ -115,11 +118,9 @@ def measure_load(c: cluster.Cluster, load: Load, options: argparse.Namespace) ->
 
 
 def measure_layout(layout: Layout, options: argparse.Namespace) -> dict[str, Times]:
-    code, split_keys, error = cluster.run(
-        ["bench", "split-keys", "--workload", "put", "--ranges", RANGES, "--keys", options.keys])
-    assert code == 0, error
+    cuts = systems.cuts("put", RANGES, keys=options.keys)
     with cluster.Cluster(
-            nodes=NODES, ranges=RANGES, split_keys=split_keys.strip(), clock=SLOW_CLOCK,
+            nodes=NODES, ranges=RANGES, split_keys=cuts, clock=SLOW_CLOCK,
             node_options=("--loop-threads", layout.node_loops, "--workers", layout.workers,
                           "--split-operations-per-s", 0),
             router_options=("--loop-threads", layout.router_loops)) as c:
@@ -167,7 +168,7 @@ def report(name: str, rounds: dict[Layout, list[Times]]) -> dict[str, object]:
           f"{first:.0%} of all loops' time (at most {FIRST_SHARE_MAX:.0%})", flush=True)
     return {"saturates_first": ", ".join(limit), "per_s": round(rates[SEVERAL][limit]),
             "gain": round(gain, 2), "single_thread_share": round(single, 3),
-            "first_loop_share": round(first, 3), "met": first <= FIRST_SHARE_MAX}
+            "first_loop_share": round(first, 3), "met": not at_most(FIRST_SHARE_MAX).missed(first)}
 
 
 def main() -> int:
@@ -192,4 +193,4 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    experiment.run(main)

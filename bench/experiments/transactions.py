@@ -1,27 +1,27 @@
 #!/usr/bin/python3
-"""How transactions behave: their cost against one range, fairness and contention, writers beside a
-scan, and orphan locks. ./dev bench compare has their speed against other systems.
-Exit code 1 when a target is missed. Called by ./dev bench transactions."""
+"""What do several ranges, contention, scans and orphan locks cost writers?
+
+./dev bench compare has the speed of transactions against other systems. Takes four minutes."""
 
 import argparse
 import collections
-import contextlib
 import itertools
 import os
 import re
 import statistics
-import subprocess
 import sys
 import threading
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-os.environ.setdefault("FLOTILLA_BIN", os.path.join(ROOT, "build", "release", "cmd", "flotilla"))
 sys.path[:0] = [os.path.join(ROOT, "bench", "harness"), os.path.join(ROOT, "bench", "compare")]
 
 import cluster  # noqa: E402
+import experiment  # noqa: E402
 import systems  # noqa: E402
-from workloads import Load, Settings, describe, fill  # noqa: E402
+from experiment import say  # noqa: E402
+from floors import Figure, at_least, at_most, report, shown  # noqa: E402
+from workloads import Load, Settings, describe, fill, scan_all  # noqa: E402
 
 CLIENTS = (1, 4, 16, 64, 256)
 CONFLICTING_CLIENTS = (1, 4, 16, 64)
@@ -29,9 +29,6 @@ PATIENT = ["--timeout-ms", 30000]
 ROOMY = ["--zipf", 0, "--limit", 10**15, *PATIENT]
 UNCONTENDED_KEYS = 10_000_000
 ORPHANS = 10000
-
-# `met` is None where the row only informs.
-Row = collections.namedtuple("Row", "what measured target met")
 
 
 class Run:
@@ -43,15 +40,12 @@ class Run:
         self.figures = collections.defaultdict(list)
         self.warm = set()
 
-    @contextlib.contextmanager
     def system(self, kind, cuts=""):
-        directory = os.path.join(self.options.directory, f"transactions-{kind.name}-{os.getpid()}")
-        with contextlib.closing(kind(directory, cuts)) as system:
-            yield system.start()
+        return systems.started(kind, self.options.directory, cuts)
 
     def note(self, name, figures):
         self.figures[name].append(figures)
-        print(f"{name}: {describe(figures)}", file=sys.stderr, flush=True)
+        say(f"{name}: {describe(figures)}")
 
     def load(self, system, name, workload, options, clients):
         load = Load(name, workload, options, clients=clients)
@@ -67,11 +61,8 @@ class Run:
         return [self.median(f"{name}-{n}") for n in counts]
 
 
-def ratio(what, figure, base, target, least=True):
-    value = figure / base if base else float("inf")
-    digits = 0 if least else 2
-    return Row(what, f"{figure:,.{digits}f} / {base:,.{digits}f} = {value:.2f}",
-               f"{'≥' if least else '≤'} {target}", value >= target if least else value <= target)
+def ratio(name, what, figure, base, bounds):
+    return Figure(name, what, figure / base if base else float("inf"), bounds, f"{shown(figure)} / {shown(base)}")
 
 
 def listed(numbers):
@@ -88,10 +79,10 @@ def uncontended(run):
         for n, _ in itertools.product((1, 256), run.rounds):
             run.load(own, "one", "put", [*keys, 1], n)
             run.load(own, "two", "put", [*keys, UNCONTENDED_KEYS // 2], n)
-    return [ratio("2 keys in 2 ranges / in one, 1 client, p50 ms", run.median("two-1", "p50_ms"),
-                  run.median("one-1", "p50_ms"), 1.5, least=False),
-            ratio("the same, 256 clients, uncontended, per s", run.median("two-256"),
-                  run.median("one-256"), 0.35)]
+    return [ratio("two_ranges_p50", "2 keys in 2 ranges / in one, 1 client, p50 ms", run.median("two-1", "p50_ms"),
+                  run.median("one-1", "p50_ms"), at_most(1.5)),
+            ratio("two_ranges_rate", "the same, 256 clients, uncontended, per s", run.median("two-256"),
+                  run.median("one-256"), at_least(0.35))]
 
 
 def hot(run):
@@ -102,8 +93,8 @@ def hot(run):
                 run.load(system, "escrow", "hot-pair", ROOMY, n)
     rates = run.rates("escrow", CLIENTS)
     share = min(run.median(f"escrow-{n}", "slowest_share") for n in CLIENTS)
-    return [Row(f"hot pair with {listed(CLIENTS)} clients, per s", listed(rates), "", None),
-            Row("the same, slowest client / median", f"{share:.2f}", "≥ 0.2", share >= 0.2)]
+    return [Figure("hot", f"hot pair with {listed(CLIENTS)} clients, best per s", max(rates), remark=listed(rates)),
+            Figure("hot_slowest", "the same, slowest client / median", share, at_least(0.2))]
 
 
 def conflicting(run):
@@ -118,36 +109,20 @@ def conflicting(run):
             for _, n in itertools.product(run.rounds, CONFLICTING_CLIENTS):
                 run.load(system, name, workload, options, n)
         rates = run.rates(name, CONFLICTING_CLIENTS)
-        rows.append(ratio(f"read-modify-write on one pair ({name}), 64 clients / its best, per s",
-                          rates[-1], max(rates), 0.8))
+        rows.append(ratio(f"conflicting_{workload}", f"read-modify-write on one pair ({name}), 64 clients / its best, per s",
+                          rates[-1], max(rates), at_least(0.8)))
     return rows
 
 
 def one_range(_):
-    return [Row("one-range workloads", "not here: `./dev bench compare`", "as before", None)]
-
-
-def scan_once(address, keys, stop):
-    """Reads all keys at one timestamp, as a user does, or until `stop` is set. Returns the rows."""
-    command = [cluster.BIN, "scan", "--router", address, "--prefix", "kv/", "--at", "now"]
-    rows = 0
-    with subprocess.Popen(command, stdout=subprocess.PIPE, env=cluster.environment(), bufsize=0,
-                          pipesize=1 << 20) as child:
-        while chunk := child.stdout.read(1 << 20):
-            rows += chunk.count(b"\n")
-            if stop.is_set():
-                child.kill()
-                return rows
-    if child.returncode != 0 or rows != keys:
-        raise RuntimeError(f"the scan ended with {child.returncode} after {rows} of {keys} rows")
-    return rows
+    return [Figure("one_range", "one-range workloads", None, remark="see `./dev bench compare`")]
 
 
 def time_scans(run, name, address, until):
     """Of one scan after another, until that event is set."""
     keys, began, rows = run.options.keys, time.monotonic(), 0
     while not until.is_set():
-        rows += scan_once(address, keys, until)
+        rows += scan_all(cluster.BIN, address, keys, until)
     run.note(name, {"rows_per_s": rows / (time.monotonic() - began)})
 
 
@@ -172,9 +147,9 @@ def scan(run):
     if len(run.figures["scan-beside"]) < len(run.rounds):
         raise RuntimeError("a scan beside the writers has failed, see above")
     shared = run.median("scan-beside", "rows_per_s")
-    return [ratio(f"64 writers beside a snapshot scan (at {shared:,.0f} rows/s) / alone, p99 ms",
+    return [ratio("beside_scan", f"64 writers beside a snapshot scan (at {shared:,.0f} rows/s) / alone, p99 ms",
                   run.median("writers-beside-64", "p99_ms"), run.median("writers-64", "p99_ms"),
-                  1.3, least=False)]
+                  at_most(1.3))]
 
 
 def ask(*arguments):
@@ -214,9 +189,8 @@ def resolve_orphans(run):
 def orphans(run):
     for _ in run.rounds:
         resolve_orphans(run)
-    seconds = run.median("orphans", "seconds")
-    return [Row(f"{run.median('orphans', 'locks'):,.0f} orphan locks resolved, s", f"{seconds:.2f}",
-                "≤ 2", seconds <= 2)]
+    return [Figure("orphans", f"{run.median('orphans', 'locks'):,.0f} orphan locks resolved, s",
+                   run.median("orphans", "seconds"), at_most(2))]
 
 
 GROUPS = {group.__name__: group
@@ -231,19 +205,11 @@ def main():
     parser.add_argument("--seconds", type=int, default=2, help="of each measurement")
     parser.add_argument("--warm-up-s", type=int, default=1, help="of each cluster")
     parser.add_argument("--keys", type=int, default=1_000_000, help="that are scanned")
-    parser.add_argument("--directory", default=os.path.join(ROOT, "build"), help="for the data")
+    parser.add_argument("--directory", type=systems.disk_directory, default=f"{ROOT}/build", help="for the data")
     options = parser.parse_args()
-    if not systems.on_disk(options.directory):
-        parser.error(f"{options.directory} lies in memory, where fsync costs nothing; "
-                     "give --directory on a disk")
     run = Run(options)
-    rows = [row for name in options.groups for row in GROUPS[name](run)]
-    print("| | measured | target | |\n|---|---|---|---|")
-    for row in rows:
-        verdict = {True: "met", False: "MISSED", None: ""}[row.met]
-        print(f"| {row.what} | {row.measured} | {row.target} | {verdict} |")
-    return 1 if any(row.met is False for row in rows) else 0
+    return report([figure for name in options.groups for figure in GROUPS[name](run)])
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    experiment.run(main)

@@ -1,14 +1,15 @@
 #!/usr/bin/python3
-"""What watches cost, and how soon they hear: one table of medians of interleaved rounds, against
-the targets. Exit code 1 when one is missed. Called by ./dev bench watch."""
+"""What do watches cost, and how soon do they hear of a write?
+
+Measures the time from a put to its event beside transactions, next to etcd's; the processor time of
+a put beside 10,000 idle watches; the lag of progress over idle ranges; ordered watches over 1, 16
+and 256 ranges; and what stalled-clients measures. Takes a few minutes."""
 
 import argparse
 import contextlib
-import dataclasses
 import multiprocessing
 import os
 import random
-import signal
 import statistics
 import sys
 import tempfile
@@ -17,14 +18,15 @@ from multiprocessing.connection import Connection
 from typing import Any, Callable, Iterator
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-os.environ.setdefault("FLOTILLA_BIN", os.path.join(ROOT, "build", "release", "cmd", "flotilla"))
 sys.path[:0] = [os.path.join(ROOT, "bench", "harness"), os.path.join(ROOT, "bench", "compare")]
 
 import cluster  # noqa: E402
+import experiment  # noqa: E402
 import measure  # noqa: E402
 import stalled_clients  # noqa: E402
 import systems  # noqa: E402
-from targets import Row, report  # noqa: E402
+from experiment import positive, say  # noqa: E402
+from floors import Figure, at_most, report  # noqa: E402
 
 WATCH_METHOD = "/flotilla.v1.KeyValue/Watch"
 VALUE_BYTES = 256
@@ -137,14 +139,9 @@ class Run:
         self.options, self.directory = options, directory
         self.rounds = range(options.rounds)
         self.kv = cluster.generated_client(directory)[0]
-        self.started = 0
 
-    @contextlib.contextmanager
-    def system(self, kind: Any, cuts: str = "") -> Iterator[Any]:
-        self.started += 1
-        directory = os.path.join(self.directory, f"{kind.name}-{self.started}")
-        with contextlib.closing(kind(directory, cuts)) as system:
-            yield system.start()
+    def system(self, kind: Any, cuts: str = "") -> Any:
+        return systems.started(kind, self.directory, cuts)
 
     def client(self, port: int) -> "contextlib.closing[FlotillaClient]":
         return contextlib.closing(FlotillaClient(port, self.kv))
@@ -153,10 +150,6 @@ class Run:
 def begun(stream: Any) -> Any:
     next(stream)
     return stream
-
-
-def note(text: str) -> None:
-    print(text, file=sys.stderr, flush=True)
 
 
 @contextlib.contextmanager
@@ -173,7 +166,7 @@ def transactions(system: Any) -> Iterator[None]:
         load.kill()
 
 
-def put_to_event(run: Run) -> list[Row]:
+def put_to_event(run: Run) -> list[Figure]:
     """Each client talks to the leader. Flotilla's watch covers many keys, in a range that takes
     part in transactions; etcd has nothing else to do."""
     keys = [b"a/%09d" % i for i in range(run.options.watched_keys)]
@@ -192,12 +185,12 @@ def put_to_event(run: Run) -> list[Row]:
             etcd_ms = etcd_client.put_to_event_ms(etcd_stream, keys[0], run.options.puts)
             with transactions(own):
                 own_ms = client.put_to_event_ms(stream, keys[0], run.options.puts)
-            note(f"put to event: {own_ms:.2f} ms, etcd {etcd_ms:.2f} ms")
+            say(f"put to event: {own_ms:.2f} ms, etcd {etcd_ms:.2f} ms")
             pairs.append((own_ms, etcd_ms))
     own_ms, etcd_ms, ratio = medians(pairs)
-    return [Row("put_to_event", "put to event, beside transactions, against etcd's on a quiet key",
-                f"{ratio:.2f} ({own_ms:.2f} ms against {etcd_ms:.2f})",
-                {"ratio": ratio, "ms": own_ms, "etcd_ms": etcd_ms}, "at most 1", ratio <= 1)]
+    return [Figure("put_to_event", "put to event beside transactions, against etcd's when quiet",
+                   ratio, at_most(1), f"{own_ms:.2f} ms against {etcd_ms:.2f}",
+                   {"ratio": ratio, "ms": own_ms, "etcd_ms": etcd_ms})]
 
 
 def medians(pairs: list[tuple[float, float]]) -> tuple[float, float, float]:
@@ -257,7 +250,7 @@ def put_cost_us(run: Run, system: Any) -> float:
     return float(figures["server_cpu_us"])
 
 
-def idle_watches(run: Run) -> list[Row]:
+def idle_watches(run: Run) -> list[Figure]:
     """Two clusters of one range take turns, so that the watches stay open and grow old."""
     pairs = []
     with contextlib.ExitStack() as stack:
@@ -267,14 +260,13 @@ def idle_watches(run: Run) -> list[Row]:
         for _ in run.rounds:
             none_us = put_cost_us(run, plain)
             with_us = put_cost_us(run, watched)
-            note(f"a put: {with_us:.1f} us with idle watches, {none_us:.1f} us with none")
+            say(f"a put: {with_us:.1f} us with idle watches, {none_us:.1f} us with none")
             pairs.append((with_us, none_us))
     with_us, none_us, ratio = medians(pairs)
-    return [Row("idle_watches",
-                f"a put's cost with {run.options.idle_watches:,} idle watches against none",
-                f"{ratio:.2f} ({with_us:.1f} µs against {none_us:.1f})",
-                {"ratio": ratio, "us": with_us, "none_us": none_us}, f"at most {IDLE_COST_MAX}",
-                ratio <= IDLE_COST_MAX)]
+    return [Figure("idle_watches",
+                   f"a put's cost with {run.options.idle_watches:,} idle watches against none",
+                   ratio, at_most(IDLE_COST_MAX), f"{with_us:.1f} µs against {none_us:.1f}",
+                   {"ratio": ratio, "us": with_us, "none_us": none_us})]
 
 
 @contextlib.contextmanager
@@ -287,7 +279,7 @@ def idle_ranges(run: Run, count: int) -> Iterator[FlotillaClient]:
             yield client
 
 
-def ordered(run: Run) -> list[Row]:
+def ordered(run: Run) -> list[Figure]:
     """The puts go to the first range. An ordered watch must hear from all the others before it
     tells of one; a plain watch of the same keys need not."""
     rows = []
@@ -300,17 +292,17 @@ def ordered(run: Run) -> list[Row]:
                     stream = begun(client.watch(b"o/", b"p", ordered=in_order))
                     delays.append(client.put_to_event_ms(stream, b"o/", run.options.puts))
                     stream.cancel()
-                note(f"{count} ranges: {delays[0]:.2f} ms ordered, {delays[1]:.2f} ms plain")
+                say(f"{count} ranges: {delays[0]:.2f} ms ordered, {delays[1]:.2f} ms plain")
                 pairs.append((delays[0], delays[1]))
         ordered_ms, plain_ms, ratio = medians(pairs)
-        rows.append(Row(f"ordered_{count}",
-                        f"put to event, ordered against plain; ranges watched: {count}",
-                        f"{ratio:.2f} ({ordered_ms:.2f} ms against {plain_ms:.2f})",
-                        {"ratio": ratio, "ms": ordered_ms, "plain_ms": plain_ms}))
+        rows.append(Figure(f"ordered_{count}",
+                           f"put to event, ordered against plain; ranges watched: {count}",
+                           ratio, remark=f"{ordered_ms:.2f} ms against {plain_ms:.2f}",
+                           details={"ratio": ratio, "ms": ordered_ms, "plain_ms": plain_ms}))
     return rows
 
 
-def progress(run: Run) -> list[Row]:
+def progress(run: Run) -> list[Figure]:
     count, longest = max(run.options.ranges), []
     with idle_ranges(run, count) as client:
         stream = begun(client.watch(b"o/", b"p"))
@@ -318,24 +310,19 @@ def progress(run: Run) -> list[Row]:
         for _ in run.rounds:
             longest.append(max(client.progress_lag_ms(stream, b"p")
                                for _ in range(PROGRESS_SAMPLES)))
-            note(f"progress trails by {longest[-1]:.0f} ms at most")
+            say(f"progress trails by {longest[-1]:.0f} ms at most")
     lag_ms = statistics.median(longest)
-    return [Row("progress", f"lag of progress over {count} idle ranges, the longest of a round",
-                f"{lag_ms:.0f} ms", {"ms": lag_ms}, f"at most {PROGRESS_LAG_MS_MAX:.0f} ms",
-                lag_ms <= PROGRESS_LAG_MS_MAX)]
+    return [Figure("progress", f"longest lag of progress over {count} idle ranges, ms", lag_ms,
+                   at_most(PROGRESS_LAG_MS_MAX), details={"ms": lag_ms})]
 
 
-def stalled(run: Run) -> list[Row]:
+def stalled(run: Run) -> list[Figure]:
     setting = stalled_clients.Setting(watchers=run.options.stalled_watchers,
                                       scans=run.options.scans)
-    figures = stalled_clients.measure(setting, run.directory)
-    return [Row("stalled_clients",
-                f"resident memory with {setting.watchers:,} stalled watchers and {setting.scans} "
-                "scans, --memory 1GiB", stalled_clients.describe(figures),
-                dataclasses.asdict(figures), f"under {figures.limit_mib:.0f} MiB", figures.met)]
+    return stalled_clients.measure(setting, run.directory).judged()
 
 
-GROUPS: dict[str, Callable[[Run], list[Row]]] = {
+GROUPS: dict[str, Callable[[Run], list[Figure]]] = {
     "stalled": stalled,
     "event": put_to_event, "idle": idle_watches, "progress": progress, "ordered": ordered}
 
@@ -344,37 +331,30 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev bench watch", description=__doc__,
                                      formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     parser.add_argument("--groups", nargs="+", choices=GROUPS, default=list(GROUPS), help="of rows")
-    parser.add_argument("--rounds", type=int, default=3, help="of each measurement")
-    parser.add_argument("--puts", type=int, default=200, help="whose events are timed in a round")
-    parser.add_argument("--watched-keys", type=int, default=100_000, help="beside transactions")
-    parser.add_argument("--idle-watches", type=int, default=10_000, help="beside the load")
-    parser.add_argument("--ranges", type=int, nargs="+", default=[1, 16, 256],
+    parser.add_argument("--rounds", type=positive, default=3, help="of each measurement")
+    parser.add_argument("--puts", type=positive, default=200, help="that are timed in a round")
+    parser.add_argument("--watched-keys", type=positive, default=100_000,
+                        help="beside transactions")
+    parser.add_argument("--idle-watches", type=positive, default=10_000, help="beside the load")
+    parser.add_argument("--ranges", type=positive, nargs="+", default=[1, 16, 256],
                         help="of ordered watches; progress is measured over the most")
-    parser.add_argument("--stalled-watchers", type=int, default=4000, help="that do not read")
-    parser.add_argument("--scans", type=int, default=600, help="at once, beside those")
-    parser.add_argument("--seconds", type=int, default=16,
+    parser.add_argument("--stalled-watchers", type=positive, default=4000, help="that do not read")
+    parser.add_argument("--scans", type=positive, default=600, help="at once, beside those")
+    parser.add_argument("--seconds", type=positive, default=16,
                         help="of the load in a round; an idle watch is renewed once in 16")
-    parser.add_argument("--directory", default=os.path.join(ROOT, "build"), help="for the data")
-    options = parser.parse_args()
-    for name, value in vars(options).items():
-        numbers = value if isinstance(value, list) else [value]
-        if any(isinstance(number, int) and number < 1 for number in numbers):
-            parser.error(f"--{name.replace('_', '-')} must be at least 1")
-    if not systems.on_disk(options.directory):
-        parser.error(f"{options.directory} lies in memory, where fsync costs nothing; "
-                     "give --directory on a disk")
-    return options
+    parser.add_argument("--directory", type=systems.disk_directory, default=f"{ROOT}/build",
+                        help="for the data")
+    return parser.parse_args()
 
 
 def main() -> int:
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"  # children run other programs at once
     options = parse_options()
     with tempfile.TemporaryDirectory(prefix="watch-", dir=options.directory) as directory:
         run = Run(options, directory)
         rows = [row for name in options.groups for row in GROUPS[name](run)]
-    return 0 if report(rows) else 1
+    return report(rows)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    experiment.run(main)

@@ -1,23 +1,26 @@
 #!/usr/bin/python3
-"""Three zones, each with a node and a member of placement, and a delay between them.
+"""What does the distance between zones cost?
 
+Three zones each have a node and a member of placement, and relays delay what passes between them.
 One range is led in zone a. Puts go to its leader, one at a time per client: with placement led in
 zone a, with placement led in zone b, and after placement's lead has followed the writers by itself.
 Gets go to the node in zone b, which asks the leader for the value, or only for a read index.
 """
 import argparse
 import dataclasses
-import json
 import pathlib
 import statistics
 import sys
 import time
+from collections.abc import Iterator
 
 # In front: the harness has a module of this file's name, which is the one that others import.
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "harness"))
 
+import experiment  # noqa: E402
 from cluster import Cluster, Process, wait_until  # noqa: E402
 from distance import Distance  # noqa: E402
+from floors import Figure, at_most, report  # noqa: E402
 
 CLIENTS = 8
 RATIO_MAX = 1.25
@@ -119,28 +122,24 @@ def measure(options: argparse.Namespace) -> Row:
     return result
 
 
-def report(result: Row) -> bool:
-    """Prints the table; returns whether every target is met."""
+def figures_of(result: Row) -> Iterator[Figure]:
     rows = [
         (f"put, {CLIENTS} clients against 1, placement near", "near_many", "near_one", "near"),
         (f"put, {CLIENTS} clients against 1, placement far", "far_many", "far_one", "far"),
         ("put after the lead has followed, against near", "followed_many", "near_many", "followed"),
         ("get in zone b, follower against leader", "follower_get", "leader_get", "follower"),
     ]
-    print(f"{'median':48}{'ms':>7}{'ms':>7}{'ratio':>7}  target")
     for title, measured, against, name in rows:
-        ratio = result[f"{name}_ratio"]
-        print(f"{title:48}{result[measured + '_ms']:7.2f}{result[against + '_ms']:7.2f}"
-              f"{ratio:7.2f}  at most {RATIO_MAX}: {'met' if ratio <= RATIO_MAX else 'MISSED'}")
-    print(f"placement's lead followed after {result['followed_after_s']:.1f} s "
-          f"(follow-writers-after {FOLLOW_AFTER_S}s)")
-    print(f"bytes between zones per get of {READ_BYTES}: {result['follower_get_bytes']:.0f} "
-          f"from the follower, {result['leader_get_bytes']:.0f} from the leader")
-    return all(result[f"{row[-1]}_ratio"] <= RATIO_MAX for row in rows)
+        yield Figure(f"{name}_ratio", title, result[f"{name}_ratio"], at_most(RATIO_MAX),
+                     f"{result[measured + '_ms']:.2f} ms against {result[against + '_ms']:.2f}")
+    for name, title in (("followed_after_s", "time until placement's lead follows, s"),
+                        ("follower_get_bytes", "bytes between zones per get from the follower"),
+                        ("leader_get_bytes", "the same from the leader")):
+        yield Figure(name, title, result[name])
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(prog="./dev bench zones", description=__doc__)
     parser.add_argument("--round-trip-ms", type=float, default=5, help="between zones (5)")
     parser.add_argument("--rounds", type=int, default=5, help="of all measurements, in turns (5)")
     parser.add_argument("--seconds", type=int, default=3, help="of each measurement (3)")
@@ -148,11 +147,9 @@ def main() -> int:
     if options.round_trip_ms < 2 or options.rounds < 1 or options.seconds < 1:
         parser.error("it takes a round trip of at least 2 ms, one round and one second")
     result = measure(options)
-    met = report(result)
-    print(json.dumps({"round_trip_ms": options.round_trip_ms, "met": met,
-                      **{name: round(figure, 3) for name, figure in result.items()}}))
-    return 0 if met else 1
+    fields = {name: round(figure, 3) for name, figure in result.items()}
+    return report(figures_of(result), fields={"round_trip_ms": options.round_trip_ms, **fields})
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    experiment.run(main)

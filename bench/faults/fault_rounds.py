@@ -1,6 +1,8 @@
 """One round of each fault, on a new cluster."""
+import argparse
 import contextlib
 import dataclasses
+import math
 import statistics
 import time
 from collections.abc import Callable, Sequence
@@ -8,7 +10,7 @@ from collections.abc import Callable, Sequence
 import puts
 import stores
 from fleet import Failed
-from floors import Figure
+from floors import Figure, at_least, at_most
 from machines import Machine
 
 SETTLE_S = 20  # from a fault of one node until the rate counts
@@ -24,6 +26,7 @@ PILING_CLIENTS = 2048  # so that puts go on arriving while all disks are slow
 LINK_MBIT_PER_S = 100
 LINK_RATE_MAX = 3000  # puts that leave most of such a link free
 LARGE_WRITES = 3
+BEFORE_PAUSE_S, AFTER_PAUSE_S = 4, 10
 
 
 @dataclasses.dataclass(frozen=True)
@@ -31,6 +34,7 @@ class Trial:
     kind: type[stores.Store]
     rate: int  # of the steady load
     seconds: int  # of each measured period
+    options: argparse.Namespace  # some faults have their own
 
 
 @dataclasses.dataclass(frozen=True)
@@ -54,7 +58,7 @@ def one_bad_node(trial: Trial, name: str, equip: Callable[[Machine], None] | Non
                  fault: Callable[[Machine], contextlib.AbstractContextManager[None]]) -> Outcome:
     with stores.started(trial.kind, equip) as store:
         victim = store.busiest()
-        load = puts.steady(store, trial.rate, [m for m in store.machines if m is not victim])
+        load = puts.steady(store, trial.rate, store.without(victim))
         before = served(load.watch(max(trial.seconds, BEFORE_S_MIN)), trial.rate)
         if before < SHARE_FLOOR * trial.rate:
             raise Failed(f"only {before:,.0f} of {trial.rate:,} puts a second were served before "
@@ -67,7 +71,7 @@ def one_bad_node(trial: Trial, name: str, equip: Callable[[Machine], None] | Non
               else "still dips" if share >= SHARE_FLOOR else "not back")
     return Outcome(f"{share:.2f} of the rate, {course}",
                    [Figure(name, f"One {name} node: rate after {SETTLE_S} s, against before", share,
-                           floor=SHARE_FLOOR, goal=1)])
+                           at_least(SHARE_FLOOR, goal=1))])
 
 
 def full(trial: Trial) -> Outcome:
@@ -82,6 +86,47 @@ def lossy(trial: Trial) -> Outcome:
 def slow(trial: Trial) -> Outcome:
     return one_bad_node(trial, "slow", Machine.use_slowable_disk,
                         lambda machine: machine.syncing_slowly(ONE_SLOW_MS))
+
+
+def slow_follower(trial: Trial) -> Outcome:
+    """The quorum must not wait for the slower follower, however few the clients are."""
+    def p50_ms(clients: int) -> float:
+        load = puts.Puts(store, store.without(victim)[:clients], "--clients", clients,
+                         "--in-flight", 1, "--unary", "--warm-up-s", 1)
+        load.watch(trial.seconds)
+        summary = load.end()
+        if summary.per_s == 0:
+            raise Failed(f"no put of {clients} clients was served")
+        return summary.p50_ms
+
+    with stores.started(trial.kind, Machine.use_slowable_disk) as store:
+        victim = store.follower()
+        before = {clients: p50_ms(clients) for clients in trial.options.clients}
+        with victim.syncing_slowly(math.ceil(trial.options.delay_ms)):
+            ratio, clients = max((p50_ms(clients) / ms, clients) for clients, ms in before.items())
+    return Outcome(f"median {ratio:.2f} times at worst, with {clients} in flight",
+                   [Figure("slow_follower", "One slow follower: median put, against before", ratio,
+                           at_most(1.1, goal=1))])
+
+
+def thaw(trial: Trial) -> Outcome:
+    """A follower stands still, and then catches up beside clients that put as fast as they can."""
+    with stores.started(trial.kind) as store:
+        victim = store.follower()
+        server = store.servers[store.machines.index(victim)]
+        load = puts.Puts(store, store.without(victim), "--clients", 4,
+                         "--in-flight", max(1, trial.options.in_flight // 4),
+                         "--value-bytes", trial.options.value_bytes, "--warm-up-s", 1)
+        before = statistics.median(load.watch(BEFORE_PAUSE_S))
+        if before == 0:
+            raise Failed("no put was served before the pause")
+        server.pause()
+        load.watch(trial.options.still_s)
+        server.resume()
+        shares = [rate / before for rate in load.watch(AFTER_PAUSE_S)]
+    return Outcome(f"{statistics.median(shares):.2f} of the rate, {min(shares):.2f} at worst",
+                   [Figure("thaw", "A follower catches up: worst second, against before",
+                           min(shares), at_least(0.3, goal=1))])
 
 
 def elections(before: dict[int, int], after: dict[int, int]) -> int:
@@ -102,7 +147,7 @@ def all_slow(trial: Trial) -> Outcome:
         gap_s, summary = lone.end().longest_gap_ms / 1000, load.end()
     return Outcome(f"longest pause {gap_s:.1f} s, {summary.failed_attempts:,} calls fail",
                    [Figure("all_slow", "All disks slow: longest time without a write, s", gap_s,
-                           floor=5, goal=1)])
+                           at_most(5, goal=1))])
 
 
 def large(trial: Trial) -> Outcome:
@@ -120,8 +165,8 @@ def large(trial: Trial) -> Outcome:
         count = elections(before, store.terms())
     result = "fails" if failed else f"in {slowest_s:.1f} s"
     return Outcome(f"{count} elections, {store.large_write_mib} MiB {result}",
-                   [Figure("large", "Large writes: elections", count, floor=0, goal=0),
-                    Figure("large_failed", "Large writes that fail", failed, floor=0, goal=0)])
+                   [Figure("large", "Large writes: elections", count, at_most(0)),
+                    Figure("large_failed", "Large writes that fail", failed, at_most(0))])
 
 
 def restart(trial: Trial) -> Outcome:
@@ -133,7 +178,7 @@ def restart(trial: Trial) -> Outcome:
         summary = load.end()
     return Outcome(f"{summary.failed_attempts:,} calls fail, slowest {summary.slowest_ms:,.0f} ms",
                    [Figure("restart", "Rolling restart: calls that fail", summary.failed_attempts,
-                           floor=0, goal=0)])
+                           at_most(0))])
 
 
 def beside(trial: Trial, name: str, other_user: Callable[
@@ -152,7 +197,8 @@ def beside(trial: Trial, name: str, other_user: Callable[
             per_s = other_per_s()
     ratio = beside_ms / alone_ms
     return Outcome(f"p99 {ratio:,.1f} times ({beside_ms:,.0f} ms), beside {per_s:,.0f} rows/s",
-                   [Figure(name, f"p99 beside the {name}, against alone", ratio, floor=5, goal=2)])
+                   [Figure(name, f"p99 beside the {name}, against alone", ratio,
+                           at_most(5, goal=2))])
 
 
 @dataclasses.dataclass(frozen=True)
@@ -160,12 +206,15 @@ class Fault:
     title: str
     measure: Callable[[Trial], Outcome]
     applies_to_etcd: bool = True
+    is_steady: bool = True  # else its load is a closed loop, and needs no rate
 
 
 FAULTS = {
     "full": Fault("One disk is nearly full", full, applies_to_etcd=False),
     "lossy": Fault(f"One link loses {LOST_PERCENT}% of its packets", lossy),
     "slow": Fault(f"One disk syncs in {ONE_SLOW_MS} ms", slow),
+    "slow-follower": Fault("A follower syncs slowly, closed loop", slow_follower, is_steady=False),
+    "thaw": Fault("A paused follower catches up, closed loop", thaw, is_steady=False),
     "all-slow": Fault(f"All disks sync in {ALL_SLOW_MS} ms", all_slow),
     "large": Fault(f"Large writes at {LINK_MBIT_PER_S} Mbit/s", large),
     "restart": Fault("A rolling restart", restart),

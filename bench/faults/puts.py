@@ -30,6 +30,7 @@ IMPORT_CHUNK_ROWS = 1000
 @dataclasses.dataclass(frozen=True)
 class Summary:
     per_s: float
+    p50_ms: float
     p99_ms: float
     slowest_ms: float
     longest_gap_ms: float
@@ -70,8 +71,8 @@ class Puts:
             raise fleet.Failed(f"a load gave no figures:\n{self._process.tail()}")
         figures = json.loads(line[0])
         per_s = next(value for name, value in figures.items() if name.endswith("_per_s"))
-        return Summary(per_s, figures["p99_ms"], float(slowest[1]), figures["longest_gap_ms"],
-                       sum(map(int, failed.groups())))
+        return Summary(per_s, figures["p50_ms"], figures["p99_ms"], float(slowest[1]),
+                       figures["longest_gap_ms"], sum(map(int, failed.groups())))
 
 
 def steady(store: Store, rate: int, machines: Sequence[Machine] = (), clients: int = 0) -> Puts:

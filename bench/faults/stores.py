@@ -33,6 +33,9 @@ class Store(abc.ABC):
     def addresses(self, machines: Sequence[Machine]) -> str:
         return ",".join(f"{machine.address}:{self.port}" for machine in machines)
 
+    def without(self, victim: Machine) -> list[Machine]:
+        return [machine for machine in self.machines if machine is not victim]
+
     def close(self) -> None:
         for process in (*self.others, *self.servers):
             if process.child is not None:
@@ -49,6 +52,10 @@ class Store(abc.ABC):
     @abc.abstractmethod
     def busiest(self) -> Machine:
         """The machine that leads the most."""
+
+    @abc.abstractmethod
+    def follower(self) -> Machine:
+        """A machine that leads nothing from now on."""
 
     @abc.abstractmethod
     def terms(self) -> dict[int, int]:
@@ -107,6 +114,10 @@ class Flotilla(Store):
     def busiest(self) -> Machine:
         _, name = max((node["leaders"], node["name"]) for node in self._admin("status")["nodes"])
         return next(machine for machine in self.machines if machine.name == name)
+
+    def follower(self) -> Machine:
+        self._admin("node", "drain", self.machines[0].name)
+        return self.machines[0]
 
     def terms(self) -> dict[int, int]:
         nodes = self._admin("status", "--node", self.addresses(self.machines))["nodes"]
@@ -186,6 +197,9 @@ class Etcd(Store):
 
     def busiest(self) -> Machine:
         return self._leader()[0]
+
+    def follower(self) -> Machine:
+        return self.without(self.busiest())[0]
 
     def terms(self) -> dict[int, int]:
         return {0: self._leader()[1]}

@@ -28,12 +28,12 @@ import sys
 import tempfile
 import time
 
-BIN = os.environ.get("FLOTILLA_BIN", "")
 SECURE = os.environ.get("FLOTILLA_TEST_SECURE") == "1"  # TLS for every cluster that does not choose
 LOOPS = int(os.environ.get("FLOTILLA_TEST_LOOPS", 0))  # likewise; 0: as the machine has it
 SKIP = 77  # exit code of a test that cannot run here
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 TESTING = sys.argv[0].endswith("_test.py")
+BIN = os.environ.get("FLOTILLA_BIN", "" if TESTING else os.path.join(ROOT, "build/release/cmd/flotilla"))
 COARSE_CLOCK = ("--tick-ms", 50, "--heartbeat-ms", 100, "--election-timeout-ms", 300)
 DEFAULT_CLOCK = ()
 BURSTS_PER_S = 5
@@ -198,6 +198,11 @@ class Process:
     def written_bytes(self):
         """To files, since it was started."""
         return int(re.search(r"wchar: (\d+)", pathlib.Path(f"/proc/{self.child.pid}/io").read_text())[1])
+
+    def peak_mib(self):
+        """Its greatest resident memory so far; 0 once it has ended."""
+        status = pathlib.Path(f"/proc/{self.child.pid}/status").read_text()
+        return sum(map(int, re.findall(r"VmHWM:\s*(\d+)", status))) / 1024
 
     def log(self):
         try:

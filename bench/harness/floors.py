@@ -1,24 +1,65 @@
-"""Figures against their floors and goals."""
+"""Judges the figures of all benchmarks against their floors and goals, and prints them."""
 import dataclasses
 import json
-from collections.abc import Iterable, Sequence
+import pathlib
+from collections.abc import Iterable, Mapping, Sequence
 
 
 @dataclasses.dataclass(frozen=True)
+class Bounds:
+    """A missed floor fails the run, and a missed goal does not. A figure may have neither."""
+
+    floor: float | None = None
+    goal: float | None = None
+    more_is_better: bool = False
+
+    def reaches(self, value: float, bound: float) -> bool:
+        return value >= bound if self.more_is_better else value <= bound
+
+    def missed(self, value: float | None) -> bool:
+        return value is not None and self.floor is not None and not self.reaches(value, self.floor)
+
+    def verdict(self, value: float | None) -> str:
+        if value is None:
+            return "–" if self.floor is None else "not measured"
+        if self.missed(value):
+            return "**floor missed**"
+        if self.goal is not None and self.reaches(value, self.goal):
+            return "goal met"
+        if self.floor is not None:
+            return "floor met"
+        return "–" if self.goal is None else "goal missed"
+
+    def cells(self, value: float | None) -> list[str]:
+        """Of a table, under the titles BOUNDS_HEADER."""
+        sign = "≥" if self.more_is_better else "≤"
+        return [*("–" if bound is None else f"{sign} {bound:,.10g}"
+                  for bound in (self.floor, self.goal)), self.verdict(value)]
+
+
+BOUNDS_HEADER = ("Floor", "Goal", "Verdict")
+
+
+def at_least(floor: float, goal: float | None = None) -> Bounds:
+    return Bounds(floor, goal, more_is_better=True)
+
+
+def at_most(floor: float, goal: float | None = None) -> Bounds:
+    return Bounds(floor, goal, more_is_better=False)
+
+
+@dataclasses.dataclass
 class Figure:
     name: str  # in the JSON
     what: str
-    value: float
-    floor: float
-    goal: float  # lies on the better side of the floor
+    value: float | None  # None: this machine cannot measure it, which is no failure
+    bounds: Bounds = Bounds()
+    remark: str = ""  # follows the value in the table
+    details: dict[str, float] = dataclasses.field(default_factory=dict)  # the JSON's, if given
 
-    def reaches(self, bound: float) -> bool:
-        return self.value >= bound if self.goal > self.floor else self.value <= bound
-
-    def verdict(self) -> str:
-        if not self.reaches(self.floor):
-            return "**floor missed**"
-        return "goal met" if self.reaches(self.goal) else "floor met"
+    def cells(self) -> list[str]:
+        measured = shown(self.value) + (f" ({self.remark})" if self.remark else "")
+        return [self.what, measured, *self.bounds.cells(self.value)]
 
 
 @dataclasses.dataclass
@@ -29,30 +70,45 @@ class Findings:
     details: str = ""  # Markdown
 
 
-def markdown_table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
-    """The first column is set to the left, the others to the right."""
-    lines = [f"| {' | '.join(cells)} |" for cells in (header, *rows)]
-    lines.insert(1, "|---|" + "---:|" * (len(header) - 1))
-    return "\n".join(lines)
-
-
-def shown(value: float) -> str:
+def shown(value: float | None) -> str:
+    """Three digits that matter, with thousands set apart."""
+    if value is None:
+        return "–"
     return f"{value:,.0f}" if value >= 100 else f"{value:.1f}" if value >= 10 else f"{value:.2f}"
 
 
-def floors_table(figures: Iterable[Figure]) -> str:
-    def cells(figure: Figure) -> list[str]:
-        sign = "≥" if figure.goal > figure.floor else "≤"
-        return [figure.what, shown(figure.value), f"{sign} {figure.floor:g}",
-                f"{sign} {figure.goal:g}", figure.verdict()]
-    return markdown_table(["Figure", "Measured", "Floor", "Goal", "Verdict"], map(cells, figures))
+def markdown_row(cells: Sequence[str]) -> str:
+    return "| " + " | ".join(cell.replace("|", "\\|") for cell in cells) + " |"
+
+
+def markdown_table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    """The first column is set to the left, the others to the right."""
+    rule = "|---|" + "---:|" * (len(header) - 1)
+    return "\n".join([markdown_row(header), rule, *map(markdown_row, rows)])
 
 
 def missed(figures: Iterable[Figure]) -> list[str]:
-    return [figure.name for figure in figures if not figure.reaches(figure.floor)]
+    return [figure.name for figure in figures if figure.bounds.missed(figure.value)]
 
 
-def json_line(figures: Sequence[Figure], unmeasured: Sequence[str]) -> str:
-    values = {figure.name: round(figure.value, 3) for figure in figures}
-    return json.dumps({**values, "missed": missed(figures), "unmeasured": unmeasured,
-                       "met": not missed(figures) and not unmeasured})
+def report(figures: Iterable[Figure], unmeasured: Sequence[str] = (),
+           fields: Mapping[str, object] | None = None, json_path: str | None = None) -> int:
+    """Prints each figure as it comes, then one line of JSON, which also has `fields`. Returns the
+    exit code: 2 if a group is `unmeasured` because it failed, and else 1 if a floor is missed."""
+    print(markdown_table(["Figure", "Measured", *BOUNDS_HEADER], []), flush=True)
+    done, values = [], dict[str, object]()
+    for figure in figures:
+        print(markdown_row(figure.cells()), flush=True)
+        done.append(figure)
+        if figure.value is not None:
+            rounded = round(figure.value, 3)
+            details = {name: round(value, 3) for name, value in figure.details.items()}
+            values[figure.name] = details or rounded
+    code = 2 if unmeasured else 1 if missed(done) else 0
+    line = json.dumps({**values, **(fields or {}), "missed": missed(done), "unmeasured": unmeasured,
+                       "skipped": [figure.name for figure in done if figure.value is None],
+                       "met": code == 0})
+    print(line)
+    if json_path:
+        pathlib.Path(json_path).write_text(line + "\n")
+    return code

@@ -1,6 +1,8 @@
 #!/usr/bin/python3
-"""kube-apiserver lists and watches 1 GiB of Secrets and 100,000 ConfigMaps on three nodes, which
-restart in turn. Exit code 1 when an object or an event is wrong, or a cache is filled again."""
+"""Does Kubernetes work on the gateway with much data?
+
+kube-apiserver lists and watches 1 GiB of Secrets and 100,000 ConfigMaps on three nodes, which
+restart in turn. No object or event may be wrong, and no cache may be filled again."""
 
 import argparse
 import base64
@@ -8,8 +10,6 @@ import concurrent.futures
 import dataclasses
 import hashlib
 import re
-import signal
-import sys
 import time
 import urllib.parse
 from collections.abc import Iterator
@@ -17,9 +17,10 @@ from collections.abc import Iterator
 import cluster
 import control_plane
 import etcd_stores
+import experiment
 from control_plane import ControlPlane
+from floors import Figure, at_most, report
 from kubernetes_demo import say
-from targets import Row, report
 from watched_load import NAMESPACES, WatchedLoad
 
 MIB = 1 << 20
@@ -113,12 +114,12 @@ def restart_in_turn(plane: ControlPlane, loads: list[WatchedLoad]) -> None:
         watched.finish()
 
 
-def timed(name: str, what: str, began: float) -> Row:
+def timed(name: str, what: str, began: float) -> Figure:
     seconds = time.monotonic() - began
-    return Row(name, f"time to {what}", f"{seconds:.0f} s", {"s": seconds})
+    return Figure(name, f"time to {what}, s", seconds, details={"s": seconds})
 
 
-def measure(plane: ControlPlane, kinds: list[Objects]) -> Iterator[Row]:
+def measure(plane: ControlPlane, kinds: list[Objects]) -> Iterator[Figure]:
     began = time.monotonic()
     for objects in kinds:
         load(plane.store, objects)
@@ -138,16 +139,16 @@ def measure(plane: ControlPlane, kinds: list[Objects]) -> Iterator[Row]:
     yield timed("restart", "restart the nodes in turn, and settle", began)
     events = sum(len(watched.seen) for watched in loads)
     repeated = sum(len(watched.repeated) for watched in loads)
-    yield Row("watch", "writes meanwhile, each with one event in order",
-              f"{events:,}, of which {repeated} were sent again",
-              {"events": events, "repeated": repeated})
+    yield Figure("watch", "writes meanwhile, each with one event in order", events,
+                 remark=f"{repeated} were sent again",
+                 details={"events": events, "repeated": repeated})
     began = time.monotonic()
     for objects in kinds:
         objects.check_list(plane)
     yield timed("list", "list and compare all objects", began)
     again = [name for name, count in cache_fills(plane).items() if count > fills.get(name, 1)]
-    yield Row("relists", "caches that were filled again", ", ".join(again) or "none",
-              {"caches": len(again)}, "none", not again)
+    yield Figure("relists", "caches that were filled again", len(again), at_most(0),
+                 ", ".join(again), {"caches": len(again)})
 
 
 def main() -> int:
@@ -160,15 +161,14 @@ def main() -> int:
     if not control_plane.program("kube-apiserver"):
         cluster.skip("put kube-apiserver on the PATH, or install micromamba, with which ./dev "
                      "fetches it")
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     kinds = [Objects("Secret", round(10_486 * options.scale), 100 << 10, 2, "data"),
              Objects("ConfigMap", round(100_000 * options.scale), 256, 3, "binaryData")]
     node_options = ["--memory", f"{options.memory_mib}MiB", "--retention-s", 1200]
     with (etcd_stores.start([], schedulers=True, node_options=node_options) as store,
           ControlPlane(store) as plane):
-        met = report(measure(plane, kinds))
-    return 0 if met else 1
+        code = report(measure(plane, kinds))
+    return code
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    experiment.run(main)

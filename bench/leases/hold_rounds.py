@@ -13,7 +13,7 @@ from typing import Any
 import fleet
 import postgresql
 import workloads
-from floors import Figure
+from floors import Figure, at_least, at_most
 
 CLIENTS = 64
 POSTGRESQL_CLIENTS = (2, 4, 8, 16)
@@ -55,7 +55,7 @@ def sale(options: argparse.Namespace) -> list[Figure]:
         ours = holds(nodes, "--clients", CLIENTS, "--duration-s", options.seconds)["done_per_s"]
     theirs = postgresql_per_s(options.seconds)
     return [Figure("sale", f"Holds reserved and confirmed on one counter: {ours:,}/s against "
-                   f"PostgreSQL's {theirs:,.0f}/s", ours / theirs, floor=3, goal=8)]
+                   f"PostgreSQL's {theirs:,.0f}/s", ours / theirs, at_least(3, goal=8))]
 
 
 def lapse(options: argparse.Namespace) -> list[Figure]:
@@ -76,9 +76,9 @@ def lapse(options: argparse.Namespace) -> list[Figure]:
             sold, failed = sold + sales["done"], failed + sales["failed_attempts"]
         back_s, reserve_s = time.monotonic() - due, count / reserved["done_per_s"]
     return [Figure("lapse", f"{count:,} holds lapse together: back in {back_s:.1f} s, reserved in "
-                   f"{reserve_s:.1f} s", back_s / reserve_s, floor=1, goal=0.2),
+                   f"{reserve_s:.1f} s", back_s / reserve_s, at_most(1, goal=0.2)),
             Figure("lapse_failures", "Reservations on that counter that fail meanwhile", failed,
-                   floor=0, goal=0)]
+                   at_most(0))]
 
 
 def keys(options: argparse.Namespace) -> list[Figure]:
@@ -90,4 +90,4 @@ def keys(options: argparse.Namespace) -> list[Figure]:
     with_keys, with_ids = per_s("--idempotency-keys"), per_s()
     return [Figure("keys", f"A hot issuer: {with_keys:,.0f}/s with idempotency keys, "
                    f"{with_ids:,.0f}/s with request ids", with_keys / with_ids,
-                   floor=0.5, goal=0.8)]
+                   at_least(0.5, goal=0.8))]

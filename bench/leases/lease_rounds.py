@@ -15,7 +15,7 @@ import fleet
 import hold_rounds
 import measure
 import systems
-from floors import Figure
+from floors import Figure, at_most
 
 RENEWED_LEASES, EXPIRING_LEASES = 20_000, 50_000
 GRANTS_PER_S = 1200  # with a put each; both systems make more
@@ -66,10 +66,12 @@ def renew(options: argparse.Namespace) -> list[Figure]:
     ours_us, written, lost = renewal_costs(etcd_api.Gateway, count, options.seconds)
     theirs_us, _, theirs_lost = renewal_costs(systems.Etcd, count, options.seconds)
     return [Figure("renew", f"Processor time of a renewal among {count:,} leases: {ours_us:.0f} µs "
-                   f"against etcd's {theirs_us:.0f} µs", ours_us / theirs_us, floor=1.25, goal=0.5),
-            Figure("renew_bytes", "Bytes that a node writes for each", written, floor=50, goal=0),
+                   f"against etcd's {theirs_us:.0f} µs", ours_us / theirs_us,
+                   at_most(1.25, goal=0.5)),
+            Figure("renew_bytes", "Bytes that a node writes for each", written,
+                   at_most(50, goal=0)),
             Figure("renew_lost", f"Leases lost meanwhile (etcd lost {theirs_lost:,})", lost,
-                   floor=0, goal=0)]
+                   at_most(0))]
 
 
 def expire(options: argparse.Namespace) -> list[Figure]:
@@ -81,7 +83,7 @@ def expire(options: argparse.Namespace) -> list[Figure]:
                 load_on(system, "expire", count, 3 + count // GRANTS_PER_S), PATIENCE_S))
     ours_s, theirs_s = expiry_s(etcd_api.Gateway), expiry_s(systems.Etcd)
     return [Figure("expire", f"{count:,} leases expire together: {ours_s:.1f} s against etcd's "
-                   f"{theirs_s:.1f} s", ours_s / theirs_s, floor=1, goal=0.25)]
+                   f"{theirs_s:.1f} s", ours_s / theirs_s, at_most(1, goal=0.25))]
 
 
 async def take_turns(addresses: str, waiters: int, turns: int) -> None:
@@ -110,4 +112,4 @@ def lock(options: argparse.Namespace) -> list[Figure]:
     with hold_rounds.three_nodes() as nodes:
         few, many = (commands_per_turn(nodes, count, turns) for count in (FEW_WAITERS, waiters))
     return [Figure("lock", f"Commands per hand-over of a lock: {many:.1f} with {waiters} waiters, "
-                   f"{few:.1f} with {FEW_WAITERS}", many / few, floor=1.5, goal=1)]
+                   f"{few:.1f} with {FEW_WAITERS}", many / few, at_most(1.5, goal=1))]

@@ -1,7 +1,10 @@
 #!/usr/bin/python3
-"""Runs everything at once on three nodes, of which one is killed every few minutes, while the live
-data stays constant. Verifies the data, and fails if rate, cost or size drift in the second half, or
-latency does against that of a fresh cluster."""
+"""Does anything drift under a long, mixed load with failures?
+
+Runs every feature at once on three nodes, while ranges split and merge and nodes are killed. The
+live data stays constant, and is verified. A continuous backup is restored and compared at the end.
+Fails if rate, cost or size drift by a fifth in the second half, or p99 does against that of a fresh
+cluster. That needs idle processors: on two cores, use --pace 0.25."""
 
 import argparse
 import json

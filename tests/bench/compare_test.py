@@ -87,7 +87,7 @@ class Statistics(unittest.TestCase):
                        "postgresql": {"wide-reserve-64": load_figures(1000)},
                        "flotilla": {"wide-reserve-64": load_figures(1)}}]
             self.assertIn(verdict, report.row_tables(rounds, SETTINGS)[1])
-            self.assertEqual(report.missed_floors(rounds, SETTINGS), missed)
+            self.assertEqual(report.missed_floors(rounds), missed)
 
     def test_no_row_may_lose_more_than_a_tenth_against_the_last_release(self):
         for per_s, p50_ms, fallen in ((90, 1.11, 0), (89, 1.11, 1), (89, 1.12, 2)):
@@ -152,6 +152,12 @@ class Charts(unittest.TestCase):
         rounds = [{"etcd": {"put-1": load_figures(v)}} for v in (1, 5, 3)]
         self.assertEqual(charts.points(rounds, "etcd", {1: "put-1", 16: "put-16"}, "per_s"), [(1, 3, 1, 5)])
 
+    def test_a_chart_needs_two_points_of_each_of_its_systems(self):
+        rounds = [{"flotilla": {name: load_figures(1) for name in ("ranges-1", "ranges-4", "deep-1", "put-1", "put-16")}}]
+        with tempfile.TemporaryDirectory() as out:
+            charts.draw(rounds, out)
+            self.assertEqual(os.listdir(out), ["scale-ranges.svg"])
+
     def test_script_draws_each_system(self):
         text = charts.script(charts.CHARTS[0], {"etcd": [(1, 2, 1, 3)], "flotilla": [(16, 5, 4, 6)]}, "x.svg")
         for part in ("$etcd << END\n1 2 1 3\nEND", "title 'flotilla'", "set output 'x.svg'", "'16' 16"):
@@ -189,7 +195,7 @@ class Turns(unittest.TestCase):
     def turns(self, command, finished=()):
         arguments = compare.parse_arguments(["--quick", *command.split()])
         settings = compare.settings_of(arguments)
-        groups = workloads.groups(settings).values()
+        groups = [*workloads.groups(settings).values(), *workloads.scale_groups(settings)]
         pieces = compare.Pieces(self.enterContext(tempfile.TemporaryDirectory()), settings, False)
         for piece in finished:
             pieces.put(*piece, {})
@@ -209,6 +215,9 @@ class Turns(unittest.TestCase):
         self.assertEqual(self.turns("--rows put-1,put-1-slow --systems flotilla,postgresql --previous old"),
                          [f"1 {name} put-1" for name in ("flotilla", "postgresql", "flotilla+slow",
                                                          "postgresql+slow", "previous")])
+
+    def test_a_name_chooses_all_groups_that_share_it(self):
+        self.assertEqual(self.turns("--workloads deep"), [f"1 flotilla deep-{n}" for n in workloads.RANGE_COUNTS])
 
     def test_short_rounds_are_not_published(self):
         with self.assertRaises(SystemExit), contextlib.redirect_stderr(io.StringIO()):
@@ -334,6 +343,12 @@ class Loads(unittest.TestCase):
         self.assertEqual([o for o in etcd if o not in flotilla], ["--no-spread"])
         self.assertEqual([o for o in flotilla if o not in etcd], ["--request-ids"])
         self.assertIn("--random-values", etcd)
+
+    def test_large_values_are_fewer_at_a_time(self):
+        in_flight = {load.name: load.clients * load.in_flight
+                     for group in workloads.scale_groups(workloads.Settings()) for load in group.loads}
+        self.assertEqual([in_flight[name] for name in ("values-256", "values-65536", "full-1024")],
+                         [1024, 128, 32 * 1024])
 
     def test_memory_is_no_disk(self):
         self.assertFalse(systems.on_disk("/dev/shm/x"))

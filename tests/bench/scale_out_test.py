@@ -3,7 +3,6 @@
 
 import contextlib
 import io
-import json
 import pathlib
 import sys
 import unittest
@@ -54,15 +53,7 @@ class Nodes(unittest.TestCase):
         self.assertEqual([leaders.count(node) for node in range(6)], [4] * 6)
 
 
-class Verdicts(unittest.TestCase):
-    def test_the_goal_says_which_side_is_better(self):
-        for floor, goal, values in ((0.7, 0.95, (0.69, 0.7, 0.95)), (2, 1.2, (2.01, 2, 1.2))):
-            self.assertEqual([floors.Figure("", "", v, floor, goal).verdict() for v in values],
-                             ["**floor missed**", "floor met", "goal met"])
-
-    def test_what_was_not_measured_is_not_met(self):
-        self.assertIs(json.loads(floors.json_line([], ["nodes"]))["met"], False)
-
+class Options(unittest.TestCase):
     def test_an_unknown_group_is_refused_with_the_choices(self):
         with self.assertRaises(SystemExit), contextlib.redirect_stderr(io.StringIO()) as said:
             scale_out.parse_options(["--groups", "aged,x"])

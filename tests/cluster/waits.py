@@ -1,20 +1,21 @@
 #!/usr/bin/python3
-"""A benchmark of the waits that only real connections have, each beside its bound. Run it on an
-idle machine. Exit code 1 when the median of a row misses its bound."""
+"""How long do users wait after a fault, as for an error message or a drain?
+
+Times the waits that only real connections have. Run it on an idle machine."""
 
 import argparse
-import os
 import pathlib
 import statistics
 import sys
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-os.environ.setdefault("FLOTILLA_BIN", str(ROOT / "build/release/cmd/flotilla"))
 sys.path[:0] = [str(ROOT / "bench/harness"), str(ROOT / "tests/cluster/support")]
 
 import cluster  # noqa: E402
+import experiment  # noqa: E402
 from cluster import Cluster, Process, run, wait_until  # noqa: E402
+from floors import Figure, at_most, report  # noqa: E402
 from metrics import Growth, metric  # noqa: E402
 from proxy import Proxy  # noqa: E402
 
@@ -111,7 +112,7 @@ def stops():
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(prog="./dev bench waits", description=__doc__)
     parser.add_argument("--rounds", type=int, default=3, help="default 3")
     rounds = parser.parse_args().rounds
     if rounds < 1:
@@ -120,13 +121,9 @@ def main():
     for scene in (relays, lost_node, stops) * rounds:
         for name, took_ms in scene():
             rows[name].append(took_ms)
-    medians = {name: statistics.median(values) for name, values in rows.items()}
-    missed = [name for name in rows if medians[name] > BOUNDS_MS[name]]
-    for name, bound_ms in BOUNDS_MS.items():
-        print(f"{name:<28} {medians[name]:>7,.0f} ms   bound {bound_ms:>6,}   "
-              f"{'MISSED' if name in missed else 'met'}")
-    return 1 if missed else 0
+    return report(Figure(name, f"{name}, ms", statistics.median(rows[name]), at_most(bound_ms))
+                  for name, bound_ms in BOUNDS_MS.items())
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    experiment.run(main)

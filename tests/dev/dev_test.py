@@ -76,6 +76,18 @@ class Commands(unittest.TestCase):
             done = self.dev(name, "--help")
             self.assertEqual((done.returncode, done.stdout.split()[:2]), (0, ["./dev", name]), done.stderr)
 
+    def test_each_experiment_is_listed_and_has_the_help_of_its_script(self):
+        released = """backup clients compare elections etcd-size faults grow kubernetes-size leases merge placement queue
+            quiet scale scale-out size slow-follower snapshot soak split stalled-clients thaw threads transactions waits
+            watch zones""".split()
+        listed = self.dev("bench", "--help").stdout
+        for name in released:
+            self.assertRegex(listed, f"\n    {name} +[A-Z]")
+            script = "faults" if name in ("slow-follower", "thaw") else name
+            done = self.dev("bench", name, "--help")
+            self.assertEqual((done.returncode, done.stdout.split()[:4]), (0, ["usage:", "./dev", "bench", script]),
+                             done.stderr)
+
     def test_an_unknown_one_names_the_way_out(self):
         done = self.dev("tset")
         self.assertEqual(done.returncode, 1)
