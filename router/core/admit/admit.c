@@ -84,6 +84,7 @@ void router_queue_tell(struct router_queue *queue, struct buf *frame) {
 
 void router_admit_hear(const struct router_call *prewrite, enum txn_result result) {
     struct router *router = prewrite->router;
+    if (prewrite->last_node_id == 0) return; /* a split has refused it before it was sent */
     struct router_queue *queue = &router_node(router, prewrite->last_node_id)->queue;
     uint64_t latency_us = router->now_us - prewrite->last_sent_us;
     if (result == TXN_LOCKED) latency_us -= min_u64(latency_us, RANGE_LOCK_PATIENCE_US);
