@@ -6,6 +6,7 @@
 
 #include "router/span_delete.h"
 #include "storage/mvcc.h"
+#include "tests/sim/backup/site.h"
 #include "tests/sim/world.h"
 
 #define FIRST "zz/full/"
@@ -104,7 +105,8 @@ void sim_full_run(struct sim *sim) {
     sim_run_us(sim, SIM_SECOND_US / 10);
     if (put(sim, KEYS)) sim_broken(sim, "full disks take no new data", "a put was done");
     delete_all(sim);
-    sim_run_until(sim, space_is_back, "deleted keys give their space back without a write");
+    if (!site_oracle_is_ahead(sim)) /* then nothing grows old */
+        sim_run_until(sim, space_is_back, "deleted keys give their space back without a write");
     set_room(sim, RANGE_ROOM_ROOMY);
     put_soon(sim, KEYS);
 }
