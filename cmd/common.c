@@ -18,6 +18,7 @@
 #include "base/resources/whole_file.h"
 #include "cmd/cli/cli.h"
 #include "cmd/cli/output.h"
+#include "rpc/placement/start/list_check.h"
 
 #define NESTING_LOOKED_AT 2u
 
@@ -69,10 +70,24 @@ int common_allow_for_earlier_runs(const struct config_table *table, const void *
     return CMD_UNKNOWN;
 }
 
+/* Only a list of several clusters is refused here. The command reports all other failures. */
+static enum status check_placement(const struct config_table *table, const void *values,
+                                   struct buf *error) {
+    const char *addresses = given_text(table, values, "placement");
+    if (!addresses || !strchr(addresses, ',')) return STATUS_OK;
+    if (strcmp(table->command, "admin status") == 0 && given_text(table, values, "node"))
+        return STATUS_OK; /* it does not ask placement */
+    struct rpc_loop *loop = security_loop_new();
+    enum status status = placement_list_check(loop, addresses, NULL, error);
+    rpc_loop_free(loop);
+    return status == STATUS_MISMATCH ? STATUS_INVALID : STATUS_OK;
+}
+
 static int apply_client(const struct security_options *options, const struct config_table *table,
                         const void *values) {
     struct buf error = {0};
     enum status status = security_apply_client(options, table, values, &error);
+    if (status == STATUS_OK) status = check_placement(table, values, &error);
     if (status != STATUS_OK) common_complain(table->command, &error);
     buf_done(&error);
     if (status == STATUS_UNAVAILABLE) return CMD_UNAVAILABLE;

@@ -6,10 +6,18 @@
 #include "rpc/placement/placement_client_internal.h"
 
 #define TIMEOUT_US 1000000U
+#define GRACE_US 250000U /* what a hung member costs every command */
+
+struct survey {
+    bool of_server;
+    uint32_t waiting;
+    bool ended;   /* all have answered or failed */
+    bool settled; /* so it is, or one has named a cluster */
+};
 
 struct answer {
     const char *address;
-    bool ended;
+    struct survey *survey;
     uint64_t cluster_id; /* 0: the member has named none */
     uint64_t site;
 };
@@ -18,21 +26,25 @@ static void on_answer(void *ctx, const struct rpc_status *status, struct slice r
     struct placement_news news =
         placement_read_news(status->code == RPC_OK ? response : SLICE_EMPTY);
     struct answer *answer = ctx;
-    if (status->reason == REASON_WRONG_PORT)
+    if (status->reason == REASON_WRONG_PORT && answer->survey->of_server)
         log_error("placement_foreign", "address=%s reason=\"%.*s\"", answer->address,
                   (int)status->text.len, (const char *)status->text.data);
-    *answer = (struct answer){answer->address, true, news.cluster_id, news.site};
+    struct survey *survey = answer->survey;
+    *answer = (struct answer){answer->address, survey, news.cluster_id, news.site};
+    survey->ended = --survey->waiting == 0;
+    survey->settled |= survey->ended || news.cluster_id != 0;
 }
 
-static void ask_all(const struct placement_client *client, struct answer *answers) {
+static void ask_all(const struct placement_client *client, struct survey *survey,
+                    struct answer *answers) {
     const struct rpc_call_options options = {.timeout_us = TIMEOUT_US};
+    survey->waiting = client->member_count;
     for (uint32_t at = 0; at < client->member_count; at++) {
         answers[at].address = rpc_client_address(client->members[at]);
+        answers[at].survey = survey;
         rpc_client_call(client->members[at], PLACEMENT_LIST_METHOD, SLICE_EMPTY, &options,
                         on_answer, &answers[at]);
     }
-    for (uint32_t at = 0; at < client->member_count; at++)
-        if (!rpc_loop_run_until(client->loop, &answers[at].ended, TIMEOUT_US)) return;
 }
 
 static enum status judge(struct placement_client *client, const struct answer *answers,
@@ -64,11 +76,17 @@ enum status placement_list_check(struct rpc_loop *loop, const char *addresses,
     if (!strchr(addresses, ',')) return STATUS_OK;
     const struct placement_client_config config = {.loop = loop, .addresses = addresses};
     struct answer answers[PLACEMENT_MEMBERS_MAX] = {0};
+    struct survey survey = {.of_server = cluster_id != NULL};
+    _Atomic uint64_t unknown = 0;
+    if (!cluster_id) cluster_id = &unknown;
     struct placement_client *client = NULL;
     enum status status = placement_client_new_for_queries(&config, error, &client);
     if (status != STATUS_OK) return status;
     placement_client_bind(client, cluster_id);
-    ask_all(client, answers);
+    ask_all(client, &survey, answers);
+    if (rpc_loop_run_until(loop, &survey.settled, TIMEOUT_US))
+        (void)rpc_loop_run_until(loop, &survey.ended, /* silent members do not count */
+                                 survey.of_server ? TIMEOUT_US : GRACE_US);
     status = judge(client, answers, cluster_id, error);
     placement_client_free(client);
     return status;
