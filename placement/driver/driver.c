@@ -71,11 +71,6 @@ static enum status check_config(const struct placement_config *config, struct bu
         config->replication_factor % 2 == 0) {
         buf_printf(error, "replication factor %u: must be odd, 1 to %u", config->replication_factor,
                    PLACEMENT_REPLICAS_MAX - 1);
-    } else if (config->birth_nodes && config->birth_nodes < config->replication_factor) {
-        buf_printf(error,
-                   "%u initial nodes (--birth-nodes) are fewer than the replication factor %u: "
-                   "every replica of a range needs a node of its own",
-                   config->birth_nodes, config->replication_factor);
     } else if (config->birth_nodes > PLACEMENT_NODES_MAX) {
         buf_printf(error, "%u initial nodes (--birth-nodes): at most %u are allowed",
                    config->birth_nodes, PLACEMENT_NODES_MAX);
@@ -273,7 +268,9 @@ static void form_or_bear(struct placement_driver *driver) {
         command.form = (struct placement_form){
             .cluster_id = prng_next(&driver->prng) | 1,
             .replication_factor = driver->config.replication_factor,
-            .birth_nodes = driver->config.birth_nodes,
+            /* Only the first start checks them, and it may have ended before this. */
+            .birth_nodes =
+                (uint32_t)max_u64(driver->config.birth_nodes, driver->config.replication_factor),
             .split_key_count = driver->split_key_count,
             .split_keys = slice_from_buf(&driver->split_keys),
         };

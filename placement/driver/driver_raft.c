@@ -25,6 +25,14 @@ static enum status start_empty(struct placement_driver *driver, struct buf *erro
     if (driver->host.log.last_index) return STATUS_CORRUPTION;
     enum status status = check_not_a_node(driver, error);
     if (status) return status;
+    const struct placement_config *config = &driver->config;
+    if (config->member_count > 0 && config->birth_nodes < config->replication_factor) {
+        buf_printf(error,
+                   "%u initial nodes (--birth-nodes) are fewer than the replication factor %u: "
+                   "every replica of a range needs a node of its own",
+                   config->birth_nodes, config->replication_factor);
+        return STATUS_INVALID;
+    }
     struct raft_id_set *voters = &driver->conf.voters;
     for (uint32_t i = 0; i < driver->config.member_count; i++) {
         uint32_t at = voters->count++;
