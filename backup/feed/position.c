@@ -29,9 +29,15 @@ static enum status check_definition(const struct backup_feed_config *config,
         stored.previous != ours->previous || stored.scan != ours->scan) {
         buf_printf(text, "feed %s was created with --prefix ", config->name);
         table_quote(stored.prefix, text);
-        buf_printf(text, "%s%s%s; give exactly these options, or choose another name",
-                   stored.ordered ? " --ordered" : "", stored.previous ? " --previous" : "",
-                   stored.scan ? " --scan" : "");
+        buf_printf(text, "%s%s%s", stored.ordered ? " --ordered" : "",
+                   stored.previous ? " --previous" : "", stored.scan ? " --scan" : "");
+        if (ours->ordered && !stored.ordered) buf_printf(text, ", without --ordered");
+        if (ours->previous && !stored.previous) buf_printf(text, ", without --previous");
+        if (ours->scan && !stored.scan) buf_printf(text, ", without --scan");
+        buf_printf(text,
+                   "; give exactly these options, choose another name, or replace the feed after "
+                   "`flotilla feed drop %s --forget`",
+                   config->name);
         return STATUS_INVALID;
     }
     const bool same_name = slice_equal(stored.sink, ours->sink);

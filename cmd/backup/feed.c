@@ -209,8 +209,8 @@ static const struct config_option drop_options[] = {
 static const struct config_table list_table = {
     .command = "feed list",
     .synopsis = "Lists the feeds, with their last resolved mark and how far it trails the present. "
-                "A feed whose process has stopped stays active, and its lag grows, until it "
-                "expires.",
+                "A feed whose process has stopped, or that an unsafe recovery has ended, stays "
+                "active, and its lag grows, until it expires.",
     .examples = "  flotilla feed list\n",
     TABLE_OPTIONS(list_options),
 };

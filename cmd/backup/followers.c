@@ -47,7 +47,8 @@ void followers_print(const struct followers *followers, FILE *text, cJSON *objec
         (void)fprintf(
             text, "  %.*s: %s\n", (int)name.len, (const char *)name.data,
             is_feed
-                ? "ends; drop it, empty its consumer's copy, and begin again with --scan"
+                ? "ends; run `flotilla feed drop NAME --forget`, empty its consumer's copy, and "
+                  "begin again with --scan"
                 : "needs a new full copy, which its agent takes; earlier moments stay restorable");
     }
     (void)fflush(text); /* the recovery does not depend on a reader */

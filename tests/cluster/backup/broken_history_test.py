@@ -120,7 +120,7 @@ class BrokenHistory(unittest.TestCase):
         self.assertEqual(c.recover({victim})["feeds"], ["feed/p"])
 
         def expect_refusals():
-            flotilla(*c.feed("p", "p/"), "--once", code=BROKEN)
+            self.assertIn("drop p --forget", flotilla(*c.feed("p", "p/"), "--once", code=BROKEN))
             c.kv("watch", "p/1", "--after", before, *TYPED, code=BROKEN)
 
         expect_refusals()

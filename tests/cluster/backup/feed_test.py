@@ -181,7 +181,8 @@ class Feeds(unittest.TestCase):
         self.assertIn("--scan", self.once("-", "--after", "2020-01-01 00:00Z", code=1))
         self.assertIsNone(self.listed())
         self.once(self.path)
-        self.assertIn("was created with", self.once(self.path, "--ordered", code=2))
+        for flag in "--ordered", "--previous", "--scan":
+            self.assertRegex(self.once(self.path, flag, code=2), f"created with .* without {flag};")
         self.assertIn("--new-sink", self.once("-", code=2))
         self.once("-", "--new-sink")
         self.assertIn("would be missing", self.once(self.path, "--new-sink", code=1))
