@@ -1,9 +1,11 @@
 /* The functions that take a line return OK for a row, and NOT_FOUND for a line without one. */
 #include "cmd/rows/row_reader.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 
 #include "base/config/config_text.h"
+#include "base/json.h"
 
 static struct line_reader lines_of(int fd) {
     return (struct line_reader){
@@ -133,6 +135,16 @@ static bool is_etcd_database(struct slice line) {
            memcmp(line.data + 16, "\xed\xda\x0c\xed", 4) == 0;
 }
 
+/* Text in another encoding has few control characters, and UTF-16 has its zero bytes singly. */
+static bool is_binary(struct slice bytes) {
+    size_t controls = 0;
+    for (size_t i = 1; i < bytes.len; i++) {
+        uint8_t byte = bytes.data[i];
+        controls += byte == 0 ? bytes.data[i - 1] == 0 : byte < ' ' && !isspace(byte);
+    }
+    return controls > bytes.len / 32;
+}
+
 static enum status take_line(struct row_reader *reader, struct slice line, struct buf *error) {
     if (reader->state == ROW_UNDECIDED) {
         struct slice text = config_text_trim(line);
@@ -144,8 +156,14 @@ static enum status take_line(struct row_reader *reader, struct slice line, struc
                 "`etcdutl snapshot restore` first), and give its URL with --from-etcd");
         if (begins_table(reader, text)) reader->state = ROW_IN_TABLE;
     }
-    return reader->state == ROW_IN_TABLE ? take_table(reader, error)
-                                         : take_json(reader, line, error);
+    size_t error_len = error->len;
+    enum status status =
+        reader->state == ROW_IN_TABLE ? take_table(reader, error) : take_json(reader, line, error);
+    if (status != STATUS_INVALID || reader->state == ROW_IN_EXPORT || json_is_text(line) ||
+        !is_binary(slice_from_buf(&reader->lines.pending)))
+        return status;
+    error->len = error_len;
+    return refuse(error, "the input is not text; give JSON Lines, CSV or TSV");
 }
 
 static enum status take_end_of_input(const struct row_reader *reader, struct buf *error) {

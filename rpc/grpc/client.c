@@ -143,10 +143,12 @@ static void report(struct client_call *call, struct rpc_status status, struct sl
     const struct slice text = status.text;
     struct buf explained = {0};
     if (rpc_is_unreachable(text) && !call->options.unexplained) {
-        const struct rpc_dialled dialled = {call->client->address, call->client->server};
+        const struct rpc_dialled dialled = {call->client->address, call->client->server,
+                                            call->client->answered && !rpc_loop_tls(call->loop)};
         rpc_explain_unreachable(&explained, dialled, text);
         status.text = slice_from_buf(&explained);
     }
+    call->client->answered |= status.code == RPC_OK;
     call->client = NULL;
     list_remove(&call->node);
     rpc_timer_stop(call->loop, &call->retry_timer);

@@ -18,6 +18,7 @@ struct rpc_client {
     uint32_t connect_timeout_ms;    /* of a channel, unless the one before was too slow */
     struct rpc_timer stuck_timer;   /* with TLS */
     uint64_t announced_certificate; /* the last that a server announced without having shown it */
+    bool answered;                  /* a unary call has succeeded */
     struct rpc_cork cork;           /* of unary calls */
     struct list_node calls;         /* unary, not answered yet */
     struct list_node streams;       /* open */

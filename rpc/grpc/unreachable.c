@@ -74,7 +74,7 @@ void rpc_explain_unreachable(struct buf *out, struct rpc_dialled dialled,
         buf_printf(out, "no connection to %s: %.*s; ", dialled.address, (int)cause.len,
                    (const char *)cause.data);
     const char *hint = rpc_unreachable_hint(status_text);
-    if (hint)
+    if (hint && !(dialled.took_plaintext && strcmp(hint, WANTS_TLS) == 0))
         buf_printf(out, "%s", hint);
     else
         buf_printf(out, "is %s running at that address?", dialled.server);

@@ -10,7 +10,8 @@
 
 struct rpc_dialled {
     const char *address;
-    const char *server; /* who is expected there: "placement" */
+    const char *server;  /* who is expected there: "placement" */
+    bool took_plaintext; /* it has before, so hanging up means that it has stopped */
 };
 
 /* The text of a status is the core's, and says that no connection came about, or no answer. */

@@ -18,6 +18,7 @@ struct endpoint {
     struct buf address;        /* with a zero byte */
     struct rpc_client *client; /* NULL: not asked since another one has taken a call */
     uint64_t keep_until_us;    /* its connection is not given up before */
+    bool took_plaintext;
 };
 
 struct round {
@@ -65,7 +66,8 @@ static void explain_unreachable(const struct rpc_failover *failover, struct slic
     const struct buf *where = rpc_unreachable_hint(status_text)
                                   ? &failover->endpoints[failover->at].address
                                   : &failover->addresses;
-    const struct rpc_dialled dialled = {(const char *)where->data, failover->server};
+    const struct rpc_dialled dialled = {(const char *)where->data, failover->server,
+                                        failover->endpoints[failover->at].took_plaintext};
     rpc_explain_unreachable(out, dialled, status_text);
 }
 
@@ -216,6 +218,7 @@ void rpc_failover_taken(struct rpc_failover *failover) {
     rpc_timer_stop(failover->loop, &failover->pulse_timer);
     failover->pulse_us = 0;
     failover->taken = true;
+    failover->endpoints[failover->at].took_plaintext = !rpc_loop_tls(failover->loop);
     failover->excused = false;
     forget_search(failover);
     for (uint32_t i = 0; i < failover->count; i++)

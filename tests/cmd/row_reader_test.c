@@ -117,6 +117,12 @@ Test(row_reader, refuses_a_table_that_it_would_have_to_guess_at) {
     refuses(&any, "key,value\na,1\nkey,value\n", "a=1|line 3:", "repeats the header");
 }
 
+Test(row_reader, tells_binary_files_from_text_in_another_encoding) {
+    refuses(&any, "\177ELF\2\1\1\xd0#\n", "line 1:", "not text");
+    refuses(&table, "\x9c\n\3\x1b,\xf1\x10", "line 1:", "not text");
+    refuses(&any, "{\"key\":\t\"caf\xe9\"}\r\n", "line 1:", "iconv");
+}
+
 Test(row_reader, goes_on_in_a_table_with_its_header_and_behind_a_wrong_row) {
     const struct row_reader_options from_fifth = {.from_line = 5};
     reads(&from_fifth, "value;key\n\"1\n\";a\nwrong\n3;c\n", "c=3|");

@@ -84,6 +84,14 @@ Test(rpc_failover_round, the_failure_that_says_most_is_told_with_its_address) {
                   ": Connection refused; is a router running at that address?");
 }
 
+Test(rpc_failover_round, a_server_that_has_taken_plaintext_is_not_suspected_of_wanting_tls) {
+    const struct ending reset = {RPC_UNAVAILABLE, "failed to connect: Connection reset by peer"};
+    attempt_is_taken_and_lost(dead);
+    cr_assert_eq(round_fails(dead, dead, reset), RPC_FAILOVER_UNREACHABLE);
+    assert_reason("no connection to " A
+                  ": Connection reset by peer; is a router running at that address?");
+}
+
 /* It has answered. That it waits for somebody else in vain is its own matter. */
 Test(rpc_failover_round, a_server_that_passes_on_a_time_out_has_refused) {
     const struct ending passed_on = {RPC_UNAVAILABLE, "no placement: Connection timed out"};
