@@ -410,6 +410,7 @@ struct placement_status {
     /* By so much the leading member's wall clock is ahead of the time that timestamps are made of.
      */
     uint64_t clock_ahead_ms;
+    bool clock_unconfirmed; /* no majority of the members and nodes has shown that time yet */
     uint64_t applied_index, log_first_index;
     uint32_t node_count;
     const struct placement_node_status *nodes;

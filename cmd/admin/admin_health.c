@@ -203,7 +203,10 @@ static void judge_counts(struct verdict *verdict, const cJSON *status) {
         {"problems_total", "problems are blocking placement",
          "see the PROBLEM lines of `flotilla admin status`"},
         {"clock_ahead_ms", "ms is how far placement's clock is ahead",
-         "correct the clock of the leading member's machine"},
+         cJSON_IsTrue(admin_item(status, "clock_unconfirmed"))
+             ? "start the remaining members and nodes, since a majority must confirm the time; if "
+               "all run, correct the clock of the leading member's machine"
+             : "correct the clock of the leading member's machine"},
     };
     for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
         char what[96];
@@ -282,8 +285,12 @@ static void note_few_members(const cJSON *status, cJSON *notes, struct buf *line
     struct buf what = {0}, advice = {0};
     buf_printf(&what,
                "placement has too few members for %" PRIu64
-               " replicas: all writes stop if it loses %" PRIu64 " of its %" PRIu64,
-               replicas, (voters + 1) / 2, voters);
+               " replicas: all writes stop if it loses ",
+               replicas);
+    if (voters == 1)
+        buf_printf(&what, "its only member");
+    else
+        buf_printf(&what, "%" PRIu64 " of its %" PRIu64, (voters + 1) / 2, voters);
     buf_printf(&advice, "run %" PRIu64 " members: `flotilla admin members add`", wanted);
     note(NULL, buf_text(&what), buf_text(&advice), notes, lines);
     buf_done(&what);

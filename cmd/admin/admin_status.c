@@ -163,6 +163,11 @@ static void add_asked(struct status_command *command, struct slice address, cJSO
     memcpy(asked->address, address.data, address.len);
 }
 
+/* `flotilla new-identity` has made the address void, since it is the original's. */
+static bool is_void(const struct asked *asked) {
+    return strchr(asked->address, '#') != NULL;
+}
+
 /* All at once; `command->nodes` does not move any more. */
 static void ask_nodes(struct status_command *command) {
     uint64_t timeout_us = command->options.timeout_ms * 1000;
@@ -172,6 +177,12 @@ static void ask_nodes(struct status_command *command) {
     command->all_answered = command->count == 0;
     for (uint32_t i = 0; i < command->count; i++) {
         struct asked *asked = &command->nodes[i];
+        if (brief && is_void(asked)) {
+            const struct rpc_status unknown = {
+                .text = SLICE_LITERAL("it has not registered since the move")};
+            node_answered(asked, &unknown, NULL);
+            continue;
+        }
         asked->client = rpc_client_new(command->loop, asked->address);
         rpc_node_status_ask(asked->client, brief, timeout_us, node_answered, asked);
     }
@@ -299,8 +310,9 @@ static void print_with_answers(struct status_command *command) {
             answering++;
         else
             buf_printf(&out, "node %" PRIu64 " at %s DOES NOT SERVE: %.*s\n",
-                       admin_number(asked->json, "id"), asked->address, (int)asked->problem.len,
-                       (const char *)asked->problem.data);
+                       admin_number(asked->json, "id"),
+                       is_void(asked) ? "an unknown address" : asked->address,
+                       (int)asked->problem.len, (const char *)asked->problem.data);
     }
     buf_printf(&out, "%u of %u nodes are serving\n", answering, command->count);
     for (uint32_t i = 0; i < command->count; i++)

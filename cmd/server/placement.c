@@ -90,7 +90,8 @@ static const struct config_option placement_option_table[] = {
                    "replace the replicas of a node that has been silent for this long (500ms, 10s, "
                    "10m, 2h); the setting `replace-after` overrides it"),
     PLACEMENT_KIND("paused", CONFIG_WORDS, paused, "none",
-                   "schedulers that start paused: all, or names from `admin schedulers list`"),
+                   "schedulers that are paused while this member leads: all, or names from `admin "
+                   "schedulers list`; `admin schedulers pause` holds for all members"),
     PLACEMENT_U64("node-heartbeat-ms", node_heartbeat_ms, "1000", "ms", 10, 60000,
                   "how often nodes send heartbeats"),
     PLACEMENT_U64("token-lifetime-s", token_lifetime_s, "3600", "s", 2, 86400,

@@ -96,6 +96,7 @@ struct plan_rule {
     uint32_t replicas_level, replicas_place;
     uint32_t leader_level, leader_place;
     bool followers_only; /* the leader's replica need not be in replicas_place */
+    bool of_own_rows;    /* it stands for the strongest rule, in the ranges of the cluster's rows */
 };
 
 struct plan_settings {

@@ -14,6 +14,7 @@
  * unreported (its present process has not yet reported all its replicas)}],
  *   replicas_max (of the strongest rule, and so of the cluster's own rows),
  *   leader_ms (for how long leader_member has been what it is),
+ *   clock_unconfirmed (no majority of the members and nodes has shown the leader's time yet),
  *   serves (this member leads and holds its lease),
  *   alarms_ms: {name of a count: for how long it has been above 0}
  *   ranges_oversized (they have twice the size of a range, and are not cut),
@@ -240,9 +241,12 @@ void placement_status_print(const struct placement_status *status, struct buf *o
     print_held_back(status, out);
     if (status->clock_ahead_ms)
         buf_printf(out,
-                   "CLOCK REFUSED: placement's clock has jumped %" PRIu64 " s ahead; timestamps "
-                   "ignore it\n",
-                   status->clock_ahead_ms / 1000);
+                   "CLOCK REFUSED: placement's clock %s %" PRIu64
+                   " s ahead%s; timestamps ignore it\n",
+                   status->clock_unconfirmed ? "is" : "has jumped", status->clock_ahead_ms / 1000,
+                   status->clock_unconfirmed
+                       ? " of its last timestamps, and too few servers have confirmed it"
+                       : "");
     buf_printf(out, "\n");
     print_load(status, out);
 }
@@ -339,6 +343,7 @@ void placement_status_print_json(const struct placement_status *status, struct b
     json_add_u64(object, "timestamp_next", status->timestamp_next);
     json_add_u64(object, "timestamp_bound", status->timestamp_bound);
     json_add_u64(object, "clock_ahead_ms", status->clock_ahead_ms);
+    json_add_bool(object, "clock_unconfirmed", status->clock_unconfirmed);
     json_add_u64(object, "range_version", status->range_version);
     json_add_u64(object, "operators", status->operator_count);
     json_add_u64(object, "problems_total", status->problem_total);

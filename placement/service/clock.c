@@ -64,9 +64,10 @@ static void complain(struct placement_driver *driver) {
     if (refused)
         log_error("placement_clock_refused",
                   "member=%" PRIu64 " ahead_ms=%" PRIu64 " confirmed=%d action=\"timestamps ignore "
-                  "the jump\" hint=\"correct the clock; if it is right, start placement with "
+                  "the jump\" hint=\"%scorrect the clock; if it is right, start placement with "
                   "--trust-clock\"",
-                  driver->config.member_id, wall->refused_ms, wall->confirmed);
+                  driver->config.member_id, wall->refused_ms, wall->confirmed,
+                  wall->confirmed ? "" : "start the remaining members and nodes; if all run, ");
     else
         log_info("placement_clock_believed", "member=%" PRIu64, driver->config.member_id);
 }

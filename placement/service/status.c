@@ -140,6 +140,19 @@ static uint32_t count_unconfirmed(const struct placement_driver *driver) {
     return count;
 }
 
+/* A range that is yet to be split at the borders of rules needs the most that any part does. */
+static uint32_t replicas_needed(const struct placement_state *state, struct slice start,
+                                struct slice end) {
+    uint32_t most = 0;
+    do {
+        uint32_t replicas =
+            placement_options_replicas(&state->options, state->replication_factor, start, end);
+        if (replicas > most) most = replicas;
+        start = placement_options_border(&state->options, start, end);
+    } while (start.len > 0);
+    return most;
+}
+
 static void count_range(const struct placement_driver *driver,
                         const struct placement_range_entry *entry,
                         struct placement_status *status) {
@@ -154,9 +167,8 @@ static void count_range(const struct placement_driver *driver,
             voters++;
     }
     if (!entry->leader_node) status->ranges_without_leader++;
-    if (voters < placement_options_replicas(
-                     &driver->state.options, driver->state.replication_factor,
-                     slice_from_buf(&descriptor->start), slice_from_buf(&descriptor->end)))
+    if (voters < replicas_needed(&driver->state, slice_from_buf(&descriptor->start),
+                                 slice_from_buf(&descriptor->end)))
         status->ranges_under_replicated++;
     if (learners > 0) status->ranges_with_learners++;
     if (descriptor->joint) status->ranges_joint++;
@@ -223,6 +235,7 @@ struct placement_node_status *placement_status_begin(struct placement_driver *dr
         .timestamp_next = driver->serving_term ? driver->timestamps.next : 0,
         .timestamp_bound = state->timestamp_bound,
         .clock_ahead_ms = driver->serving_term ? driver->wall.refused_ms : 0,
+        .clock_unconfirmed = driver->serving_term && !driver->wall.confirmed,
         .applied_index = driver->applied.index,
         .log_first_index = driver->host.log.first_index,
     };

@@ -114,6 +114,7 @@ static void add_rule_of_own_rows(struct placement_survey *survey,
     uint32_t replicas = placement_options_replicas_max(options, state->replication_factor);
     if (rule.replicas == replicas) return;
     rule.replicas = replicas;
+    rule.of_own_rows = true;
     survey->rules[survey->view.rule_count++] = rule;
 }
 

@@ -59,8 +59,13 @@ static void add(struct plan_round *round, uint32_t range, uint32_t voters, uint3
     if (obstacles.busy) return;
     char why[PLAN_REASON_BYTES_MAX];
     plan_obstacles_print(&obstacles, why);
-    plan_problem(round->planner, 0, round->view->ranges[range].range_id,
-                 "has only %" PRIu32 " of %" PRIu32 " replicas: %s", voters, wanted, why);
+    const struct plan_range *row = &round->view->ranges[range];
+    plan_problem(round->planner, 0, row->range_id,
+                 "has only %" PRIu32 " of %" PRIu32 " replicas%s: %s", voters, wanted,
+                 round->view->rules[row->rule].of_own_rows
+                     ? " (the cluster's own rows in it follow the strongest rule)"
+                     : "",
+                 why);
 }
 
 /* The replica that a range misses least: a lost one, else where it is isolated worst, and of those

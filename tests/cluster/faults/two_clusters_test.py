@@ -114,6 +114,31 @@ class TwoClusters(unittest.TestCase):
             put(nodes[0].start(), "later")
             self.assertIn("zone=set", run(["admin", "nodes", *copy])[1])
 
+    def test_status_tells_what_a_copy_with_few_servers_lacks(self):
+        with Cluster(nodes=3, ranges=1, placement_options=["--timestamp-window-ms", "10"]) as c:
+            members, nodes = self.copy_all(c)
+            for process in members + nodes[:1]:
+                process.start()
+            status = ["admin", "status", "--placement", address(*members)]
+            wait_until("it asks for servers", lambda: "start the remaining" in run(status)[1])
+            told = " ".join(run(status)[1].split())
+            self.assertIn("too few servers have confirmed it", told)
+            self.assertEqual(told.count("SERVE: it has not registered since the move"), 2, told)
+
+    def test_commands_refuse_a_mixed_list_and_pass_over_a_hung_member(self):
+        with Cluster(nodes=1, ranges=1, secure=False) as c, \
+                Cluster(nodes=1, ranges=1, secure=False) as other:
+            mixed = ["--placement", address(c.placement, other.placement)]
+            for command in (["admin", "status"], ["admin", "split", "--key", "k"], FEED[:-1],
+                            ["backup", "run", "--to", c.path("backup")]):
+                code, _, err = run([*command, *mixed])
+                self.assertEqual(code, 2, err)
+                self.assertIn("names different clusters", err)
+            self.assertEqual(run(["admin", "status", "--node", address(c.nodes[0]), *mixed])[0], 0)
+            other.placement.pause()
+            self.assertEqual(run(["admin", "nodes", *mixed])[::2], (0, ""))
+            other.placement.resume()
+
     def test_a_wrong_port_in_the_list_is_reported_and_passed_over(self):
         with Cluster(nodes=1, ranges=1, secure=False) as c:
             node = c.nodes[0]
