@@ -36,7 +36,7 @@ static bool take_amounts(struct txn_op *ops, uint32_t count, struct lease_amount
                          const char *what, struct buf *error) {
     bool used[LEASE_HOLD_ADDS_MAX] = {0};
     for (uint32_t i = 0; i < count; i++) {
-        if (ops[i].kind != TXN_OP_ADD) continue;
+        if (!txn_op_traits(ops[i].kind)->commutes) continue;
         uint32_t at = 0;
         while (at < amounts.count && (used[at] || !slice_equal(amounts.items[at].key, ops[i].key)))
             at++;
@@ -93,8 +93,8 @@ static bool is_written_by(const struct txn_command *command, struct slice key) {
 static bool add_steps(struct lease_call *call, struct txn_command *command, struct buf *error) {
     for (uint32_t i = 0; i < call->timer.step_count; i++) {
         struct txn_op step = call->timer.steps[i];
-        if (step.kind == TXN_OP_ADD && step.delta == 0 && is_partial(call)) continue;
-        if (step.kind == TXN_OP_INSERT) {
+        if (txn_op_traits(step.kind)->commutes && step.delta == 0 && is_partial(call)) continue;
+        if (txn_op_traits(step.kind)->inserts) {
             if (is_written_by(call->request.command, step.key)) {
                 buf_printf(error, "the hold inserts key %s, so the confirmation must not write it",
                            log_bytes(step.key));
@@ -104,7 +104,7 @@ static bool add_steps(struct lease_call *call, struct txn_command *command, stru
             command->guards[command->guard_count++] =
                 (struct txn_guard){.kind = TXN_GUARD_ABSENT, .key = step.key};
         }
-        step.escrow = step.kind == TXN_OP_ADD;
+        step.escrow = txn_op_traits(step.kind)->commutes;
         command->ops[command->op_count++] = step;
     }
     return true;
@@ -189,7 +189,7 @@ static void attribute_refusal(struct lease_call *call, struct txn_outcome *outco
         outcome->result = TXN_REFUSED_EXISTS;
         outcome->index = own->op_count;
     } else if (of_add && index >= own->op_count) {
-        if (index < sent->op_count && sent->ops[index].kind == TXN_OP_ADD)
+        if (index < sent->op_count && txn_op_traits(sent->ops[index].kind)->computes)
             call->reply.refused_key = sent->ops[index].key;
         outcome->index = own->op_count;
     }

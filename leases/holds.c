@@ -59,7 +59,7 @@ static void reserve(struct lease_call *call) {
     timer.adds = adds;
     bool fits = true;
     for (uint32_t i = own->op_count; fits && i-- > 0;) {
-        if (own->ops[i].kind != TXN_OP_ADD) continue;
+        if (!txn_op_traits(own->ops[i].kind)->commutes) continue;
         fits = timer.add_count < LEASE_HOLD_ADDS_MAX && own->ops[i].delta != INT64_MIN;
         if (fits) adds[timer.add_count++] = undo(&own->ops[i]);
     }
@@ -238,7 +238,8 @@ static bool adopt_steps(struct lease_call *call, struct buf *error) {
     }
     for (uint32_t i = 0; i < steps.op_count; i++) {
         ASSERT(!steps.ops[i].tracked && !steps.ops[i].needs_key); /* no API offers them */
-        if (steps.ops[i].kind == TXN_OP_INSERT && !check_insert(&steps, i, error)) return false;
+        if (txn_op_traits(steps.ops[i].kind)->inserts && !check_insert(&steps, i, error))
+            return false;
     }
     call->timer.step_count = steps.op_count;
     call->timer.steps = steps.ops;

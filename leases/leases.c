@@ -7,7 +7,7 @@
 #include "leases/renew.h"
 
 void lease_mark_if_short(const struct lease_env *env, struct txn_op *put, uint64_t ttl_ms) {
-    ASSERT(put->kind == TXN_OP_PUT);
+    ASSERT(txn_op_traits(put->kind)->tracks);
     put->tracked =
         ttl_ms <= RANGE_RENEW_TTL_MS_MAX && router_has(env->router, FEATURE_RENEWALS_IN_MEMORY);
     put->lease = put->tracked ? RANGE_TIMER_IN_MEMORY : RANGE_TIMER_LOGGED;

@@ -51,22 +51,14 @@ static struct slice keep_take(struct arena *arena, struct buf *bytes) {
 
 /* ---- timers ---- */
 
-static void encode_op(struct buf *out, enum txn_op_kind kind, const struct txn_op *op) {
+static void encode_op(struct buf *out, const struct txn_op *op) {
     encode_bytes(out, op->key);
-    if (kind == TXN_OP_PUT || kind == TXN_OP_INSERT) encode_bytes(out, op->value);
-    if (kind != TXN_OP_ADD) return;
-    encode_zigzag(out, op->delta);
-    encode_zigzag(out, op->minimum);
-    encode_zigzag(out, op->maximum);
+    txn_operand_encode(out, op);
 }
 
 static struct txn_op decode_op(struct decoder *in, enum txn_op_kind kind) {
     struct txn_op op = {.kind = kind, .key = decode_bytes(in)};
-    if (kind == TXN_OP_PUT || kind == TXN_OP_INSERT) op.value = decode_bytes(in);
-    if (kind != TXN_OP_ADD) return op;
-    op.delta = decode_zigzag(in);
-    op.minimum = decode_zigzag(in);
-    op.maximum = decode_zigzag(in);
+    txn_operand_decode(in, &op);
     return op;
 }
 
@@ -79,11 +71,11 @@ struct slice lease_timer_encode(struct arena *arena, const struct lease_timer *t
     encode_bytes(&out, timer->owner);
     encode_varint(&out, timer->add_count);
     for (uint32_t i = 0; i < timer->add_count; i++)
-        encode_op(&out, TXN_OP_ADD, &timer->adds[i]);
+        encode_op(&out, &timer->adds[i]);
     if (timer->step_count > 0) encode_varint(&out, timer->step_count);
     for (uint32_t i = 0; i < timer->step_count; i++) {
         encode_u8(&out, (uint8_t)timer->steps[i].kind);
-        encode_op(&out, timer->steps[i].kind, &timer->steps[i]);
+        encode_op(&out, &timer->steps[i]);
     }
     return keep_take(arena, &out);
 }
@@ -93,11 +85,8 @@ static bool decode_steps(struct decoder *in, struct arena *arena, struct lease_t
     if (count == 0 || count > LEASE_HOLD_STEPS_MAX) return false;
     timer->step_count = (uint32_t)count;
     timer->steps = ARENA_NEW_ARRAY(arena, struct txn_op, count);
-    for (uint32_t i = 0; i < timer->step_count; i++) {
-        uint8_t kind = decode_u8(in);
-        if (kind < TXN_OP_PUT || kind > TXN_OP_ADD) return false;
-        timer->steps[i] = decode_op(in, (enum txn_op_kind)kind);
-    }
+    for (uint32_t i = 0; i < timer->step_count; i++)
+        timer->steps[i] = decode_op(in, (enum txn_op_kind)decode_u8(in));
     return true;
 }
 

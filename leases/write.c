@@ -16,7 +16,7 @@ struct slice lease_attachment_key(struct arena *arena, int64_t id, struct slice 
 }
 
 static bool attaches(const struct txn_op *op) {
-    return op->kind == TXN_OP_PUT && op->tracked && op->lease != 0;
+    return txn_op_traits(op->kind)->tracks && op->tracked && op->lease != 0;
 }
 
 void lease_attach(struct txn_command *command, struct arena *arena) {
@@ -57,7 +57,7 @@ bool lease_write_prepare(struct txn_command *command, int64_t id, struct arena *
     bool has_put = false;
     lease_command_grow(command, arena, 0);
     for (uint32_t i = 0; i < command->op_count; i++) {
-        if (command->ops[i].kind != TXN_OP_PUT) continue;
+        if (!txn_op_traits(command->ops[i].kind)->tracks) continue;
         has_put = command->ops[i].tracked = true;
         command->ops[i].lease = id;
     }

@@ -48,9 +48,8 @@ static bool permits_guard(struct range_permission_check *check, const struct txn
 
 /* The outcome of an insert or an add, even of one in escrow, tells about the value. */
 static bool permits_op(struct range_permission_check *check, const struct txn_op *op) {
-    bool blind = op->kind == TXN_OP_PUT || op->kind == TXN_OP_DELETE;
     return range_permits_key(check, ACCESS_WRITE, op->key) &&
-           (blind || range_permits_key(check, ACCESS_READ, op->key));
+           (!txn_op_traits(op->kind)->reads || range_permits_key(check, ACCESS_READ, op->key));
 }
 
 static bool is_exempt(const struct txn_command *command, struct slice key) {

@@ -142,30 +142,18 @@ static void encode_guard(struct buf *out, const struct txn_guard *guard, bool sh
 }
 
 static uint8_t encoded_kind(const struct txn_op *op) {
-    if (op->kind == TXN_OP_PUT && op->tracked) return OP_PUT_TRACKED;
-    if (op->kind == TXN_OP_ADD && op->needs_key)
-        return op->escrow ? OP_ADD_ESCROW_TO_KEY : OP_ADD_TO_KEY;
-    return (uint8_t)(op->kind == TXN_OP_ADD && op->escrow ? OP_ADD_ESCROW : op->kind);
+    const struct txn_op_traits *traits = txn_op_traits(op->kind);
+    if (op->tracked && traits->tracks) return OP_PUT_TRACKED;
+    if (op->needs_key && traits->commutes) return op->escrow ? OP_ADD_ESCROW_TO_KEY : OP_ADD_TO_KEY;
+    return (uint8_t)(op->escrow && traits->commutes ? OP_ADD_ESCROW : op->kind);
 }
 
 static void encode_op(struct buf *out, const struct txn_op *op, bool short_keys) {
-    encode_u8(out, encoded_kind(op));
+    uint8_t kind = encoded_kind(op);
+    encode_u8(out, kind);
     encode_key(out, op->key, short_keys);
-    switch (op->kind) {
-    case TXN_OP_PUT:
-        if (op->tracked) encode_zigzag(out, op->lease);
-        __attribute__((fallthrough));
-    case TXN_OP_INSERT:
-        encode_bytes(out, op->value);
-        break;
-    case TXN_OP_DELETE:
-        break;
-    case TXN_OP_ADD:
-        encode_zigzag(out, op->delta);
-        encode_zigzag(out, op->minimum);
-        encode_zigzag(out, op->maximum);
-        break;
-    }
+    if (kind == OP_PUT_TRACKED) encode_zigzag(out, op->lease);
+    txn_operand_encode(out, op);
 }
 
 static bool is_at_anchor(const struct txn_part *part) {
@@ -306,35 +294,19 @@ static void decode_guard(struct decoder *in, struct key_reader *keys, struct txn
 }
 
 static void decode_op(struct decoder *in, struct key_reader *keys, struct txn_op *op) {
-    *op = (struct txn_op){.kind = (enum txn_op_kind)decode_u8(in)};
+    uint8_t kind = decode_u8(in);
+    *op = (struct txn_op){.kind = (enum txn_op_kind)kind};
     op->key = decode_key(in, keys);
-    switch ((unsigned)op->kind) {
-    case OP_PUT_TRACKED:
+    if (kind == OP_PUT_TRACKED) {
         op->kind = TXN_OP_PUT;
         op->tracked = true;
         op->lease = decode_zigzag(in);
-        __attribute__((fallthrough));
-    case TXN_OP_PUT:
-    case TXN_OP_INSERT:
-        op->value = decode_bytes(in);
-        return;
-    case TXN_OP_DELETE:
-        return;
-    case OP_ADD_ESCROW:
-    case OP_ADD_TO_KEY:
-    case OP_ADD_ESCROW_TO_KEY:
-        op->escrow = (unsigned)op->kind != OP_ADD_TO_KEY;
-        op->needs_key = (unsigned)op->kind != OP_ADD_ESCROW;
+    } else if (kind == OP_ADD_ESCROW || kind == OP_ADD_TO_KEY || kind == OP_ADD_ESCROW_TO_KEY) {
         op->kind = TXN_OP_ADD;
-        __attribute__((fallthrough));
-    case TXN_OP_ADD:
-        op->delta = decode_zigzag(in);
-        op->minimum = decode_zigzag(in);
-        op->maximum = decode_zigzag(in);
-        return;
-    default:
-        in->failed = true;
+        op->escrow = kind != OP_ADD_TO_KEY;
+        op->needs_key = kind != OP_ADD_ESCROW;
     }
+    txn_operand_decode(in, op);
 }
 
 /* The counts come from outside: they are believed only as far as the bytes that are there can hold
@@ -688,7 +660,7 @@ bool txn_command_within(const struct txn_command *command, struct slice start, s
 
 static const struct txn_op *first_insert(const struct txn_command *command) {
     for (uint32_t i = 0; i < command->op_count; i++)
-        if (command->ops[i].kind == TXN_OP_INSERT) return &command->ops[i];
+        if (txn_op_traits(command->ops[i].kind)->inserts) return &command->ops[i];
     return NULL;
 }
 

@@ -2,18 +2,13 @@
  * result on every replica.
  *
  * All guards and operations see the state left by the commands before; either every operation takes
- * effect, at commit_ts, or none does. Operations of one command see each other in order.
- *
- * A number, for TXN_OP_ADD, is a signed 64-bit integer written as decimal text in its one canonical
- * form (`-17`; no blanks, no `+`, no leading zeros, no `-0`); an absent key counts as 0. */
+ * effect, at commit_ts, or none does. Operations of one command see each other in order. */
 #ifndef FLOTILLA_TXN_COMMAND_H
 #define FLOTILLA_TXN_COMMAND_H
 
-#include "base/codec.h"
-#include "base/containers/arena.h"
-#include "base/control/features.h"
 #include "base/status.h"
 #include "txn/limits.h"
+#include "txn/ops/ops.h"
 
 enum txn_guard_kind {
     TXN_GUARD_EXISTS = 1,
@@ -54,30 +49,6 @@ struct txn_guard {
         uint64_t version; /* VERSION, UNCHANGED, ANCHOR: a commit timestamp */
         int64_t number;   /* any other COMPARE: a count, a commit timestamp or a lease */
     };
-};
-
-enum txn_op_kind {
-    TXN_OP_PUT = 1,
-    TXN_OP_DELETE, /* of an absent key: fine, changes nothing */
-    TXN_OP_INSERT, /* refused when the key exists */
-    TXN_OP_ADD,    /* adds `delta`; refused when the result would leave [minimum, maximum] */
-};
-
-struct txn_op {
-    enum txn_op_kind kind;
-    bool escrow; /* ADD: it has no result, and so may share its key with others that have none */
-    /* PUT: it looks at the version before the command, and writes a row that has its create
-     * timestamp, its count plus one, and `lease` (storage/row_meta.h). Since cluster version 5. */
-    bool tracked;
-    /* ADD: an absent key is refused as NOT_A_NUMBER. Since cluster version 6. */
-    bool needs_key;
-    struct slice key;
-    struct slice value; /* PUT, INSERT */
-    union {
-        int64_t delta; /* ADD */
-        int64_t lease; /* a tracked PUT; 0: none */
-    };
-    int64_t minimum, maximum; /* ADD, inclusive; INT64_MIN and INT64_MAX: no bound */
 };
 
 /* What a command is to a transaction over several ranges (transaction.h). */
@@ -170,27 +141,6 @@ struct txn_command {
     const struct txn_part *part; /* NULL: one range has all its keys */
 };
 
-/* Why a command was refused; a deterministic rejection, the same on every replica. */
-enum txn_result {
-    TXN_DONE = 0,
-    TXN_REFUSED_GUARD = 1,             /* index: the guard */
-    TXN_REFUSED_EXISTS = 2,            /* index: the insert */
-    TXN_REFUSED_NOT_A_NUMBER = 3,      /* index: the add; the stored value is not a number */
-    TXN_REFUSED_OVERFLOW = 4,          /* index: the add; would leave 64 bits */
-    TXN_REFUSED_BOUND = 5,             /* index: the add; number: what the key holds now */
-    TXN_REFUSED_REQUEST_ID_REUSED = 6, /* same id, different command, which stands */
-    TXN_REFUSED_WRONG_RANGE = 7, /* a key is outside the range by now; retry after looking it up */
-    TXN_REFUSED_WORK = 8, /* more than TXN_COMMAND_STEPS_MAX; index: the guard, or behind them the
-                             operation, at which it was too much */
-    TXN_REFUSED_TOO_OLD = 9, /* index: an UNCHANGED guard whose version is from before the history
-                                that is kept */
-    /* Never told to clients, nor kept in records: */
-    TXN_LOCKED = 10,    /* detail: by whom (txn_lock_encode); nothing was evaluated */
-    TXN_ENDED = 11,     /* the attempt is rolled back, or will be: it locks nothing here any more */
-    TXN_COMMITTED = 12, /* commit_ts: when */
-    TXN_ALIVE = 13,     /* to PUSH. commit_ts: the last sign of life; number: ms left to live */
-};
-
 struct txn_outcome {
     enum txn_result result;
     bool replayed;      /* answered from the request record: an earlier attempt had decided */
@@ -264,15 +214,6 @@ static inline bool txn_guess_was_wrong(const struct txn_command *command,
                                        const struct txn_outcome *outcome) {
     return outcome->result == TXN_REFUSED_GUARD && outcome->index < command->guard_count &&
            command->guards[outcome->index].presumed;
-}
-
-static inline bool txn_op_is_blind_put(const struct txn_op *op) {
-    return op->kind == TXN_OP_PUT && !op->tracked;
-}
-
-/* Writes that do so to one key conflict. Escrows share theirs, and a key is inserted once. */
-static inline bool txn_op_overwrites(const struct txn_op *op) {
-    return op->kind != TXN_OP_INSERT && !op->escrow;
 }
 
 static inline bool txn_part_is_of_group(const struct txn_part *part) {

@@ -87,24 +87,21 @@ static enum status check_op(const struct txn_op *op, uint32_t index, bool reserv
     struct part part = {.what = "operation", .index = index, .key = op->key, .reserved = reserved};
     enum status status = check_key(&part, "key", op->key, error);
     if (status != STATUS_OK) return status;
-    if (op->tracked && op->kind != TXN_OP_PUT) {
+    const struct txn_op_traits *traits = txn_op_traits(op->kind);
+    if (op->tracked && !traits->tracks) {
         name_part(error, &part);
         buf_printf(error, "only a put can have a lease or be tracked");
         return STATUS_INVALID;
     }
-    switch (op->kind) {
-    case TXN_OP_PUT:
-    case TXN_OP_INSERT:
+    if (traits->operand == TXN_OPERAND_VALUE)
         return check_value(&part, op->value, op->tracked, error);
-    case TXN_OP_DELETE:
-        return STATUS_OK;
-    case TXN_OP_ADD:
-        if (op->minimum <= op->maximum) return STATUS_OK;
+    if (traits->operand == TXN_OPERAND_DELTA && op->minimum > op->maximum) {
         name_part(error, &part);
         buf_printf(error, "the lower bound %ld is above the upper bound %ld", op->minimum,
                    op->maximum);
         return STATUS_INVALID;
     }
+    if (traits->name) return STATUS_OK;
     name_part(error, &part);
     buf_printf(error, "unknown kind %u", (unsigned)op->kind);
     return STATUS_INVALID;
@@ -205,9 +202,10 @@ static uint64_t command_bytes(const struct txn_command *command, bool short_keys
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct txn_op *op = &command->ops[i];
         bytes += 1 + key_bytes(op->key, short_keys);
-        if (op->kind == TXN_OP_PUT || op->kind == TXN_OP_INSERT) bytes += bytes_bytes(op->value);
+        enum txn_operand operand = txn_op_traits(op->kind)->operand;
+        if (operand == TXN_OPERAND_VALUE) bytes += bytes_bytes(op->value);
         if (op->tracked) bytes += zigzag_bytes(op->lease);
-        if (op->kind == TXN_OP_ADD)
+        if (operand == TXN_OPERAND_DELTA)
             bytes +=
                 zigzag_bytes(op->delta) + zigzag_bytes(op->minimum) + zigzag_bytes(op->maximum);
     }

@@ -153,55 +153,27 @@ static enum status evaluate_guards(struct txn_evaluation *eval) {
     return STATUS_OK;
 }
 
-/* Room for the results of this add and of whatever follows. */
-static void make_room(struct txn_evaluation *eval, uint32_t index) {
-    if (eval->outcome->numbers) return;
-    eval->outcome->numbers = ARENA_NEW_ARRAY(eval->arena, int64_t, eval->command->op_count - index);
+static __attribute__((noinline)) enum txn_result
+add_in_escrow(const struct txn_evaluation *eval, const struct txn_op *op, struct txn_value *value) {
+    const struct txn_adds open = txn_locks_sum_adds(eval->apply->locks, op->key);
+    return txn_escrow_judge(&open, op, value);
 }
 
-static __attribute__((noinline)) void add_in_escrow(struct txn_evaluation *eval, uint32_t index,
-                                                    int64_t number) {
+static void stage_value(struct txn_evaluation *eval, uint32_t index, struct txn_overlay_key *key,
+                        const struct txn_value *value) {
     const struct txn_op *op = &eval->command->ops[index];
-    const struct txn_lock_filter any = {0};
-    enum txn_result result = txn_escrow_judge(eval, op, &number);
-    if (result == TXN_LOCKED)
-        ASSERT(meet_key(eval, op->key, &any));
-    else if (result != TXN_DONE)
-        refuse(eval, result, index);
-    if (result == TXN_REFUSED_BOUND) eval->outcome->number = number;
-}
-
-/* An escrow add that is not a version yet may have made the key. */
-static __attribute__((noinline)) void miss_key(struct txn_evaluation *eval, uint32_t index) {
-    const struct txn_lock_filter any = {0};
-    bool shares_key = eval->escrows && eval->escrows[index];
-    if (!shares_key || !meet_key(eval, eval->command->ops[index].key, &any))
-        refuse(eval, TXN_REFUSED_NOT_A_NUMBER, index);
-}
-
-static void add_number(struct txn_evaluation *eval, uint32_t index, struct txn_overlay_key *key) {
-    const struct txn_op *op = &eval->command->ops[index];
+    struct txn_overlay *overlay = &eval->apply->overlay;
     struct txn_outcome *outcome = eval->outcome;
-    struct slice text;
-    int64_t present = 0, sum = 0;
-    bool exists = txn_overlay_value(key, &text);
-    if (!exists && op->needs_key) {
-        miss_key(eval, index);
-    } else if (exists && !txn_number_parse(text, &present)) {
-        refuse(eval, TXN_REFUSED_NOT_A_NUMBER, index);
-    } else if (eval->escrows && eval->escrows[index]) {
-        add_in_escrow(eval, index, present);
-    } else if (__builtin_add_overflow(present, op->delta, &sum)) {
-        refuse(eval, TXN_REFUSED_OVERFLOW, index);
-    } else if (sum < op->minimum || sum > op->maximum) {
-        refuse(eval, TXN_REFUSED_BOUND, index);
-        outcome->number = present;
-    } else {
-        txn_overlay_stage_number(&eval->apply->overlay, key, sum);
-        if (op->escrow) return;
-        make_room(eval, index);
-        outcome->numbers[outcome->number_count++] = sum;
-    }
+    if (value->is_number)
+        txn_overlay_stage_number(overlay, key, value->number);
+    else if (op->tracked)
+        txn_overlay_stage_tracked(overlay, key, value->bytes, op->lease);
+    else
+        txn_overlay_stage(overlay, key, value->exists ? MVCC_PUT : MVCC_DELETE, value->bytes);
+    if (!txn_op_has_result(op)) return;
+    if (!outcome->numbers) /* with room for whatever follows */
+        outcome->numbers = ARENA_NEW_ARRAY(eval->arena, int64_t, eval->command->op_count - index);
+    outcome->numbers[outcome->number_count++] = value->number;
 }
 
 /* All but a blind put look at what is there. */
@@ -215,27 +187,18 @@ static enum status evaluate_op(struct txn_evaluation *eval, uint32_t index) {
     }
     enum status status;
     if (!look_at(eval, key, eval->command->guard_count + index, &status)) return status;
-    struct slice present;
-    switch (op->kind) {
-    case TXN_OP_PUT:
-        txn_overlay_stage_tracked(overlay, key, op->value, op->lease);
-        return STATUS_OK;
-    case TXN_OP_DELETE:
-        txn_overlay_stage(overlay, key, MVCC_DELETE, SLICE_EMPTY);
-        return STATUS_OK;
-    case TXN_OP_INSERT:
-        if (txn_overlay_value(key, &present)) {
-            refuse(eval, TXN_REFUSED_EXISTS, index);
-        } else {
-            txn_overlay_stage(overlay, key, MVCC_PUT, op->value);
-        }
-        return STATUS_OK;
-    case TXN_OP_ADD:
-        add_number(eval, index, key);
-        return STATUS_OK;
-    }
-    ASSERT(!"unknown operation kind");
-    return STATUS_CORRUPTION;
+    struct txn_value value = {0};
+    value.exists = txn_overlay_value(key, &value.bytes);
+    bool in_escrow = eval->escrows && eval->escrows[index];
+    enum txn_result result = in_escrow ? add_in_escrow(eval, op, &value) : txn_op_apply(op, &value);
+    if (result == TXN_LOCKED)
+        ASSERT(meet_key(eval, op->key, &(struct txn_lock_filter){0}));
+    else if (result != TXN_DONE)
+        refuse(eval, result, index);
+    else if (!in_escrow)
+        stage_value(eval, index, key, &value);
+    if (result == TXN_REFUSED_BOUND) eval->outcome->number = value.number;
+    return STATUS_OK;
 }
 
 static enum status evaluate_ops(struct txn_evaluation *eval) {

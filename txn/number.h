@@ -1,4 +1,4 @@
-/* Numbers as TXN_OP_ADD reads and writes them: decimal text in one canonical form. */
+/* Numbers as operations read and write them: decimal text in one canonical form. */
 #ifndef FLOTILLA_TXN_NUMBER_H
 #define FLOTILLA_TXN_NUMBER_H
 

@@ -469,7 +469,7 @@ static void append_numbers(struct buf *out, const struct write_ctx *write,
     const struct txn_command *command = write->command;
     uint32_t at = 0;
     for (uint32_t i = 0; i < command->op_count && at < outcome->number_count; i++) {
-        if (command->ops[i].kind != TXN_OP_ADD || command->ops[i].escrow) continue;
+        if (!txn_op_has_result(&command->ops[i])) continue;
         kv_append_word(out, command->ops[i].key, write->session->options->hex);
         buf_printf(out, "\t%" PRId64 "\n", outcome->numbers[at++]);
     }

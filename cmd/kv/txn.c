@@ -207,10 +207,17 @@ static int scan(struct shell *shell, char *text, struct write_parts *parts) {
 static enum flotilla_code write_op(struct flotilla_txn *txn, const struct txn_op *op) {
     const struct flotilla_bounds bounds = {op->minimum, op->maximum};
     struct flotilla_bytes key = bytes_of(op->key), value = bytes_of(op->value);
-    if (op->kind == TXN_OP_ADD) return flotilla_txn_add(txn, key, op->delta, &bounds);
-    if (op->kind == TXN_OP_DELETE) return flotilla_txn_delete(txn, key);
-    return op->kind == TXN_OP_PUT ? flotilla_txn_put(txn, key, value)
-                                  : flotilla_txn_insert(txn, key, value);
+    switch (op->kind) {
+    case TXN_OP_PUT:
+        return flotilla_txn_put(txn, key, value);
+    case TXN_OP_INSERT:
+        return flotilla_txn_insert(txn, key, value);
+    case TXN_OP_DELETE:
+        return flotilla_txn_delete(txn, key);
+    case TXN_OP_ADD:
+        return flotilla_txn_add(txn, key, op->delta, &bounds);
+    }
+    return FLOTILLA_INVALID;
 }
 
 static bool is(const char *word, const char *name) {
@@ -260,7 +267,7 @@ static int run_statement(struct shell *shell, char *line, size_t len) {
     } else if (is(word, "get") || is(word, "lock")) {
         if (write_parts_parse_keys(&item, hex, &parts, &shell->error) == STATUS_OK)
             code = get(shell, &parts, is(word, "lock"));
-    } else if (!is(word, "put") && !is(word, "insert") && !is(word, "delete") && !is(word, "add")) {
+    } else if (!write_parts_kind(slice_from_text(word))) {
         code = control(shell, word, rest);
     } else if (write_parts_parse_statement(&item, hex, &parts, &shell->error) == STATUS_OK) {
         if (parts.input) *parts.input = SLICE_LITERAL("-"); /* standard input is taken */

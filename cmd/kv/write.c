@@ -17,10 +17,7 @@ static const struct config_option write_option_table[] = {
         "guard",
         "a condition that must hold: 'exists KEY', 'absent KEY', 'equals KEY VALUE', 'version KEY "
         "N', 'unchanged KEY N' or 'unchanged START END N' (no write since version N)"),
-    WRITE_PART("put", "'KEY VALUE': set the value"),
-    WRITE_PART("insert", "'KEY VALUE': set the value; refused if the key exists"),
-    WRITE_PART("delete", "'KEY': delete the key"),
-    WRITE_PART("add", "'KEY DELTA [min N] [max N] [escrow]': add to a number, within bounds"),
+    WRITE_PARTS_FLAGS(WRITE_PART),
     KV_PRIORITY(struct write_options),
     KV_REQUEST_ID(struct write_options),
     KV_IDEMPOTENCY_KEY(struct write_options),

@@ -6,15 +6,9 @@
 
 #define TEXT_SHOWN_BYTES 200
 
-static const struct {
-    const char *option, *notation;
-} notations[] = {
-    {"guard", "exists KEY | absent KEY | equals KEY VALUE | version KEY N | unchanged KEY [END] N"},
-    {"put", "KEY VALUE"},
-    {"insert", "KEY VALUE"},
-    {"delete", "KEY"},
-    {"add", "KEY DELTA [min N] [max N] [escrow]"},
-};
+static const char *const notations[] = {[TXN_OPERAND_NONE] = "KEY",
+                                        [TXN_OPERAND_VALUE] = "KEY VALUE",
+                                        [TXN_OPERAND_DELTA] = "KEY DELTA [min N] [max N] [escrow]"};
 
 struct reader {
     struct write_parts *parts;
@@ -25,10 +19,20 @@ struct reader {
     struct buf *error;
 };
 
+enum txn_op_kind write_parts_kind(struct slice name) {
+    for (enum txn_op_kind kind = TXN_OP_PUT; kind < TXN_OP_KINDS_END; kind++) {
+        const char *known = txn_op_traits(kind)->name;
+        if (known && slice_equal(name, slice_from_text(known))) return kind;
+    }
+    return 0;
+}
+
 static bool refuse(const struct reader *in, const char *problem) {
-    const char *notation = "KEY ...";
-    for (size_t i = 0; i < sizeof(notations) / sizeof(notations[0]); i++)
-        if (strcmp(notations[i].option, in->option) == 0) notation = notations[i].notation;
+    enum txn_op_kind kind = write_parts_kind(slice_from_text(in->option));
+    const char *notation = kind ? notations[txn_op_traits(kind)->operand] : "KEY ...";
+    if (strcmp(in->option, "guard") == 0)
+        notation =
+            "exists KEY | absent KEY | equals KEY VALUE | version KEY N | unchanged KEY [END] N";
     if (in->is_statement)
         buf_printf(in->error, "%s %.*s: %s; write %s %s", in->option, TEXT_SHOWN_BYTES, in->text,
                    problem, in->option, notation);
@@ -199,11 +203,10 @@ static bool read_guard(struct reader *in, struct txn_guard *guard) {
     return guard->kind != TXN_GUARD_VERSION || take_version(in, &guard->version);
 }
 
-static bool read_add(struct reader *in, struct txn_op *op) {
-    op->kind = TXN_OP_ADD;
+static bool read_delta(struct reader *in, struct txn_op *op) {
     op->minimum = INT64_MIN;
     op->maximum = INT64_MAX;
-    if (!take_key(in, &op->key) || !take_i64(in, &op->delta)) return false;
+    if (!take_i64(in, &op->delta)) return false;
     while (!at_end(in)) {
         struct slice word = take_word(in);
         if (word_is(word, "escrow")) {
@@ -218,13 +221,11 @@ static bool read_add(struct reader *in, struct txn_op *op) {
 }
 
 static bool read_op(struct reader *in, struct txn_op *op) {
-    if (strcmp(in->option, "add") == 0) return read_add(in, op);
-    if (strcmp(in->option, "delete") == 0) {
-        op->kind = TXN_OP_DELETE;
-        return take_key(in, &op->key);
-    }
-    op->kind = strcmp(in->option, "put") == 0 ? TXN_OP_PUT : TXN_OP_INSERT;
-    return take_key(in, &op->key) && take_value(in, &op->value);
+    op->kind = write_parts_kind(slice_from_text(in->option));
+    enum txn_operand operand = txn_op_traits(op->kind)->operand;
+    if (!take_key(in, &op->key)) return false;
+    if (operand == TXN_OPERAND_VALUE) return take_value(in, &op->value);
+    return operand == TXN_OPERAND_NONE || read_delta(in, op);
 }
 
 enum status write_parts_parse(const struct config_list *list, bool hex, struct write_parts *ret,

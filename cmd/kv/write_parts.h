@@ -2,10 +2,6 @@
  *
  *   guard   exists KEY | absent KEY | equals KEY VALUE | version KEY N
  *           unchanged KEY N | unchanged START END N
- *   put     KEY VALUE
- *   insert  KEY VALUE
- *   delete  KEY
- *   add     KEY DELTA [min N] [max N] [escrow]
  *
  * Words are separated by blanks. A VALUE is all that follows the one blank behind the key. A KEY
  * (or START, END) with blanks in it stands in double quotes; there, and only there, \" \\ and \xHH
@@ -17,6 +13,13 @@
 #include "base/config/config.h"
 #include "txn/command.h"
 
+/* The flags of the operations, which are named as in txn_op_traits. */
+#define WRITE_PARTS_FLAGS(FLAG)                                                  \
+    FLAG("put", "'KEY VALUE': set the value"),                                   \
+        FLAG("insert", "'KEY VALUE': set the value; refused if the key exists"), \
+        FLAG("delete", "'KEY': delete the key"),                                 \
+        FLAG("add", "'KEY DELTA [min N] [max N] [escrow]': add to a number, within bounds")
+
 struct write_parts {
     struct arena arena; /* of everything below */
     struct txn_command command;
@@ -24,7 +27,8 @@ struct write_parts {
     struct slice *input;
 };
 
-/* `list`: items named guard, put, insert, delete and add. INVALID: `error` quotes the part and says
+enum txn_op_kind write_parts_kind(struct slice name); /* 0: no operation has the name */
+/* `list`: items named guard, or after an operation. INVALID: `error` quotes the part and says
  * what is wrong and what is right. To be freed in either case. */
 enum status write_parts_parse(const struct config_list *list, bool hex, struct write_parts *ret,
                               struct buf *error) MUST_CHECK;

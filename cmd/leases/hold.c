@@ -32,20 +32,19 @@ static bool parse_op(struct hold_flags *flags, struct config_list_item statement
 }
 
 static bool parse_step(struct hold_flags *flags, char *text, uint32_t *count) {
-    static const char *const verbs[] = {"add", "put", "insert", "delete"};
     struct slice verb = slice_make(text, strcspn(text, " \t"));
     if (*count == LEASE_HOLD_STEPS_MAX) {
         buf_printf(&flags->error, "a hold has up to %u steps", LEASE_HOLD_STEPS_MAX);
         return false;
     }
-    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
-        if (!slice_equal(verb, slice_from_text(verbs[i]))) continue;
-        char *rest = text + verb.len + strspn(text + verb.len, " \t");
-        return parse_op(flags, (struct config_list_item){.option = verbs[i], .text = rest},
-                        &flags->steps[(*count)++]);
+    const char *name = txn_op_traits(write_parts_kind(verb))->name;
+    if (!name) {
+        buf_printf(&flags->error, "--on-confirm '%s': begin with add, put, insert or delete", text);
+        return false;
     }
-    buf_printf(&flags->error, "--on-confirm '%s': begin with add, put, insert or delete", text);
-    return false;
+    char *rest = text + verb.len + strspn(text + verb.len, " \t");
+    return parse_op(flags, (struct config_list_item){.option = name, .text = rest},
+                    &flags->steps[(*count)++]);
 }
 
 static bool parse_amount(struct hold_flags *flags, const struct config_list_item *item,
@@ -188,12 +187,8 @@ static int list(struct lease_asker *asker, struct lease_question question,
 #define PART(name, help) \
     OPTION_OF(struct lease_options, name, CONFIG_LIST, parts, "", "", 0, 0, help)
 
-#define WRITE_PARTS                                                                      \
-    PART("add", "'KEY DELTA [min N] [max N] [escrow]': add to a number, within bounds"), \
-        PART("guard", "a condition that must hold, as for `flotilla write`"),            \
-        PART("put", "'KEY VALUE': set the value"),                                       \
-        PART("insert", "'KEY VALUE': set the value; refused if the key exists"),         \
-        PART("delete", "'KEY': delete the key")
+#define WRITE_PARTS \
+    PART("guard", "a condition that must hold, as for `flotilla write`"), WRITE_PARTS_FLAGS(PART)
 
 static const struct config_option plain[] = {KV_OPTIONS(struct lease_options)};
 static const struct config_option reserving[] = {

@@ -78,32 +78,25 @@ void lease_print(struct lease_asker *asker, const struct kv_lease *lease) {
     (void)kv_print_take(asker->session, &out); /* kv_main tells */
 }
 
-static const char *const step_names[] = {[TXN_OP_PUT] = "put",
-                                         [TXN_OP_DELETE] = "delete",
-                                         [TXN_OP_INSERT] = "insert",
-                                         [TXN_OP_ADD] = "add"};
-
-static bool has_value(const struct txn_op *step) {
-    return step->kind == TXN_OP_PUT || step->kind == TXN_OP_INSERT;
-}
-
 static void add_step(cJSON *object, const struct txn_op *step, bool hex) {
-    json_add_text(object, "operation", step_names[step->kind]);
+    const struct txn_op_traits *traits = txn_op_traits(step->kind);
+    json_add_text(object, "operation", traits->name);
     json_add_bytes(object, "key", step->key, hex);
-    if (has_value(step)) json_add_bytes(object, "value", step->value, hex);
-    if (step->kind != TXN_OP_ADD) return;
+    if (traits->operand == TXN_OPERAND_VALUE) json_add_bytes(object, "value", step->value, hex);
+    if (traits->operand != TXN_OPERAND_DELTA) return;
     json_add_i64(object, "delta", step->delta);
     if (step->minimum != INT64_MIN) json_add_i64(object, "min", step->minimum);
     if (step->maximum != INT64_MAX) json_add_i64(object, "max", step->maximum);
 }
 
 static void append_step(struct buf *out, const struct txn_op *step, bool hex) {
-    buf_printf(out, "on confirm: %s ", step_names[step->kind]);
+    const struct txn_op_traits *traits = txn_op_traits(step->kind);
+    buf_printf(out, "on confirm: %s ", traits->name);
     kv_append_word(out, step->key, hex);
-    if (has_value(step)) {
+    if (traits->operand == TXN_OPERAND_VALUE) {
         buf_printf(out, " ");
         kv_append_word(out, step->value, hex);
-    } else if (step->kind == TXN_OP_ADD) {
+    } else if (traits->operand == TXN_OPERAND_DELTA) {
         buf_printf(out, " %+" PRId64, step->delta);
         if (step->minimum != INT64_MIN) buf_printf(out, " min %" PRId64, step->minimum);
         if (step->maximum != INT64_MAX) buf_printf(out, " max %" PRId64, step->maximum);

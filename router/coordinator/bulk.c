@@ -30,7 +30,7 @@ static enum status check_operations(const struct txn_command *whole, struct buf 
     for (uint32_t i = 0; status == STATUS_OK && i < whole->op_count; i++) {
         const struct txn_command one = {
             .reserved = whole->reserved, .op_count = 1, .ops = &whole->ops[i]};
-        ASSERT(one.ops->kind == TXN_OP_PUT || one.ops->kind == TXN_OP_DELETE);
+        ASSERT(!txn_op_traits(one.ops->kind)->reads);
         status = txn_command_check(&one, error);
     }
     return status;

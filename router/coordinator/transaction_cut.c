@@ -95,7 +95,7 @@ static void fill_participants(const struct cut *cut) {
         struct participant *participant = &transaction->participants[at];
         participant->op_of[participant->command.op_count] = i;
         participant->command.ops[participant->command.op_count++] = whole->ops[i];
-        if (whole->ops[i].kind == TXN_OP_ADD && !whole->ops[i].escrow)
+        if (txn_op_has_result(&whole->ops[i]))
             transaction->number_sources[transaction->number_count++] = at;
     }
     for (uint32_t i = 0; i < transaction->participant_count; i++) {

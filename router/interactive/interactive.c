@@ -503,12 +503,12 @@ static void charge_lease(struct router_txn *txn, struct slice key, int64_t lease
 /* Only a put can carry a lease, so an insert is one without a value and then that put. */
 void router_txn_write_with_lease(struct router_txn *txn, const struct txn_op *op, int64_t lease) {
     if (!may_write(txn)) return;
-    if (lease == 0 || (op->kind != TXN_OP_PUT && op->kind != TXN_OP_INSERT)) {
+    if (lease == 0 || txn_op_traits(op->kind)->operand != TXN_OPERAND_VALUE) {
         end(txn, ROUTER_TXN_INVALID,
             SLICE_LITERAL("a write with a lease needs the lease's id, and a put or an insert"));
         return;
     }
-    if (op->kind == TXN_OP_INSERT)
+    if (txn_op_traits(op->kind)->inserts)
         router_txn_write(txn, &(struct txn_op){.kind = TXN_OP_INSERT, .key = op->key});
     const struct txn_op put = {
         .kind = TXN_OP_PUT, .tracked = true, .key = op->key, .value = op->value, .lease = lease};

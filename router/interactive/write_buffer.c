@@ -6,7 +6,6 @@
 #include "base/log.h"
 #include "base/numbers.h"
 #include "router/interactive/interactive.h"
-#include "txn/number.h"
 
 static struct router_buffered *write_of(const struct bytesmap_node *node) {
     return node ? CONTAINER_OF(node, struct router_buffered, by_key) : NULL;
@@ -24,13 +23,13 @@ void router_buffer_add(struct router_write_buffer *buffer, struct arena *arena,
                                       .serial = ++buffer->serial,
                                       .previous = buffer->last,
                                       .shadowed = shadowed,
-                                      .base = &write->op};
+                                      .first = write};
     write->op.key = arena_copy(arena, op->key);
     write->op.value = arena_copy(arena, op->value);
-    if (op->kind == TXN_OP_ADD) {
-        write->op.escrow = true; /* nobody is told its result */
-        write->base = shadowed ? shadowed->base : NULL;
-        write->added = (shadowed ? shadowed->added : 0) + op->delta;
+    write->op.escrow = txn_op_traits(op->kind)->commutes; /* nobody is told its result */
+    if (shadowed && txn_op_traits(op->kind)->computes) {
+        write->first = shadowed->first;
+        shadowed->next = write;
     }
     bytesmap_put(&buffer->by_key, &write->by_key, write->op.key);
     buffer->last = write;
@@ -41,7 +40,10 @@ void router_buffer_drop_after(struct router_write_buffer *buffer, uint64_t seria
     while (buffer->last && buffer->last->serial > serial) {
         struct router_buffered *write = buffer->last, *shadowed = write->shadowed;
         (void)bytesmap_remove(&buffer->by_key, write->op.key); /* it is `write` */
-        if (shadowed) bytesmap_put(&buffer->by_key, &shadowed->by_key, shadowed->op.key);
+        if (shadowed) {
+            shadowed->next = NULL;
+            bytesmap_put(&buffer->by_key, &shadowed->by_key, shadowed->op.key);
+        }
         buffer->last = write->previous;
         buffer->count--;
     }
@@ -49,7 +51,7 @@ void router_buffer_drop_after(struct router_write_buffer *buffer, uint64_t seria
 
 bool router_buffer_hides(const struct router_write_buffer *buffer, struct slice key) {
     const struct router_buffered *write = write_of(bytesmap_get(&buffer->by_key, key));
-    return write && write->base;
+    return write && !txn_op_traits(write->first->op.kind)->computes;
 }
 
 void router_page_span(const struct router_request *request, const struct router_reply *reply,
@@ -71,29 +73,20 @@ struct page {
     struct slice no_number; /* a key whose adds give none */
 };
 
-static void apply_adds(struct page *page, __int128 added, struct range_row *row) {
-    int64_t number = 0;
-    bool sound = row->version == 0 || txn_number_parse(row->value, &number);
-    __int128 sum = added + number;
-    if (!sound || sum < INT64_MIN || sum > INT64_MAX) {
-        page->no_number = row->key;
-        return;
-    }
-    uint8_t *text = arena_alloc(page->arena, TXN_NUMBER_TEXT_BYTES_MAX);
-    row->value = slice_make(text, txn_number_format((int64_t)sum, text));
-}
-
+/* Whether an insert finds a value, or an add keeps its bounds, shows only at the commit. */
 static void apply_writes(struct page *page, struct range_row *row) {
-    const struct router_buffered *write = write_of(bytesmap_get(&page->buffer->by_key, row->key));
-    if (!write) return;
-    if (write->base) {
-        bool deleted = write->base->kind == TXN_OP_DELETE;
-        row->version = deleted ? 0 : ROUTER_TXN_OWN_VERSION;
-        row->value = deleted || page->keys_only ? SLICE_EMPTY : write->base->value;
+    const struct router_buffered *last = write_of(bytesmap_get(&page->buffer->by_key, row->key));
+    if (!last) return;
+    bool sees_row = row->version > 0 && txn_op_traits(last->first->op.kind)->computes;
+    struct txn_value value = {.exists = sees_row, .bytes = row->value};
+    for (const struct router_buffered *write = last->first; write; write = write->next) {
+        struct txn_op op = write->op;
+        op.minimum = INT64_MIN;
+        op.maximum = INT64_MAX;
+        if (txn_op_apply(&op, &value) != TXN_DONE && !page->keys_only) page->no_number = row->key;
     }
-    if (write->op.kind != TXN_OP_ADD) return;
-    if (!page->keys_only) apply_adds(page, write->added, row);
-    row->version = ROUTER_TXN_OWN_VERSION;
+    row->version = value.exists ? ROUTER_TXN_OWN_VERSION : 0;
+    row->value = page->keys_only ? SLICE_EMPTY : txn_value_bytes(&value, page->arena);
 }
 
 /* False: the page is full. Its first row always fits. */

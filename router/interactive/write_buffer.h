@@ -12,8 +12,8 @@ struct router_buffered {
     uint64_t serial;
     struct router_buffered *previous; /* of any key */
     struct router_buffered *shadowed; /* the previous one of its key */
-    const struct txn_op *base;        /* the key's last write that is no add; NULL: there is none */
-    __int128 added;                   /* since then */
+    /* The writes that make up its key's value: all but the first compute on the one before. */
+    const struct router_buffered *first, *next;
 };
 
 struct router_write_buffer {

@@ -270,7 +270,7 @@ static void on_written(struct run *run, const struct router_reply *reply) {
 
 static bool has_sums(const struct txn_command *command) {
     for (uint32_t i = 0; i < command->op_count; i++)
-        if (command->ops[i].kind == TXN_OP_ADD && !command->ops[i].escrow) return true;
+        if (txn_op_has_result(&command->ops[i])) return true;
     return false;
 }
 

@@ -226,7 +226,7 @@ static void take_writes(struct session *session, const struct txn_command *comma
     bool attached = false;
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct txn_op *op = &command->ops[i];
-        bool attaches = lease != 0 && (op->kind == TXN_OP_PUT || op->kind == TXN_OP_INSERT);
+        bool attaches = lease != 0 && txn_op_traits(op->kind)->operand == TXN_OPERAND_VALUE;
         if (attaches)
             router_txn_write_with_lease(session->txn, op, lease);
         else

@@ -248,8 +248,11 @@ Test(leases, without_leases_the_reaper_falls_silent) {
 Test(leases, timers_survive_encoding_and_no_prefix_decodes) {
     struct prng *prng = cluster_prng(rig.cluster);
     for (int i = 0; i < 200; i++) {
-        struct txn_op add = {
-            .key = S("k"), .delta = (int64_t)prng_next(prng), .minimum = -i, .maximum = i};
+        struct txn_op add = {.kind = TXN_OP_ADD,
+                             .key = S("k"),
+                             .delta = (int64_t)prng_next(prng),
+                             .minimum = -i,
+                             .maximum = i};
         const struct lease_timer timer = {.closed = i % 2,
                                           .refusal = (enum txn_result)(i % 9),
                                           .ttl_ms = prng_below(prng, LEASE_TTL_MS_MAX),

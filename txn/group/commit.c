@@ -68,7 +68,7 @@ static enum status write_versions(struct txn_evaluation *eval, const struct txn_
         if (outcome->result != TXN_DONE) continue;
         ASSERT_CMP(outcome->commit_ts, >=, free_ts); /* no version is shared */
         free_ts = outcome->commit_ts + 1;
-        bool puts = write.kind == TXN_OP_PUT;
+        bool puts = write.kind == TXN_WRITE_PUT;
         enum status status = puts ? STATUS_OK : txn_overlay_load(overlay, key);
         if (status != STATUS_OK) return status;
         txn_overlay_stage(overlay, key, puts ? MVCC_PUT : MVCC_DELETE, write.value);

@@ -26,7 +26,7 @@ static bool is_going(const struct member *member) {
 
 static struct group_key *anchor_of(const struct member *member) {
     for (uint32_t i = 0; i < member->command.op_count; i++)
-        if (member->command.ops[i].kind == TXN_OP_INSERT) return member->keys[i];
+        if (txn_op_traits(member->command.ops[i].kind)->inserts) return member->keys[i];
     return member->keys[0];
 }
 
@@ -68,7 +68,7 @@ static const struct group_key *guarded_key(const struct member *member, uint32_t
 static enum status look_at_keys(struct member *member) {
     for (uint32_t i = 0; i < member->command.op_count && is_going(member); i++) {
         if (member->keys[i]->blocked) member->verdict.outcome.result = TXN_LOCKED;
-        if (member->command.ops[i].kind == TXN_OP_PUT) continue;
+        if (txn_op_is_blind_put(&member->command.ops[i])) continue;
         enum status status = load(member, member->keys[i]->stored);
         if (status != STATUS_OK) return status;
     }
@@ -111,41 +111,32 @@ static bool value_of(struct member *member, const struct group_key *key, struct 
     if (!key->exclusive || !key->last_write) return txn_overlay_value(key->stored, ret_value);
     member->verdict.follows = true;
     *ret_value = key->last_write->write.value;
-    return key->last_write->write.kind == TXN_OP_PUT;
-}
-
-static enum txn_result judge_add(struct member *member, uint32_t index) {
-    const struct txn_op *op = &member->command.ops[index];
-    const struct group_key *key = member->keys[index];
-    struct txn_outcome *outcome = &member->verdict.outcome;
-    struct txn_adds open = key->own;
-    struct slice text;
-    int64_t number = 0;
-    bool exists = value_of(member, key, &text);
-    if (exists && !txn_number_parse(text, &number)) return TXN_REFUSED_NOT_A_NUMBER;
-    if (!key->exclusive) txn_adds_merge(&open, &key->others);
-    if (!exists && op->needs_key) return open.count > 0 ? TXN_LOCKED : TXN_REFUSED_NOT_A_NUMBER;
-    enum txn_result result = txn_escrow_judge_beside(&open, op, &number);
-    if (result == TXN_REFUSED_BOUND) outcome->number = number;
-    if (result != TXN_DONE || !key->exclusive) return result;
-    uint8_t *sum = arena_alloc(member->eval->arena, TXN_NUMBER_TEXT_BYTES_MAX);
-    member->writes[index].kind = TXN_OP_PUT;
-    member->writes[index].value = slice_make(sum, txn_number_format(number + op->delta, sum));
-    if (!op->escrow) member->numbers[outcome->number_count++] = number + op->delta;
-    return TXN_DONE;
+    return key->last_write->write.kind == TXN_WRITE_PUT;
 }
 
 static enum txn_result judge_op(struct member *member, uint32_t index) {
     const struct txn_op *op = &member->command.ops[index];
-    struct slice present;
-    member->writes[index] =
-        (struct txn_member_write){.member = member->share.member,
-                                  .kind = op->kind == TXN_OP_INSERT ? TXN_OP_PUT : op->kind,
-                                  .value = op->value,
-                                  .delta = op->delta};
-    if (op->kind == TXN_OP_ADD) return judge_add(member, index);
-    bool exists = op->kind == TXN_OP_INSERT && value_of(member, member->keys[index], &present);
-    return exists ? TXN_REFUSED_EXISTS : TXN_DONE;
+    const struct group_key *key = member->keys[index];
+    struct txn_outcome *outcome = &member->verdict.outcome;
+    struct txn_member_write *write = &member->writes[index];
+    struct txn_value value = {0};
+    enum txn_result result;
+    if (txn_op_traits(op->kind)->reads) value.exists = value_of(member, key, &value.bytes);
+    *write = (struct txn_member_write){.member = member->share.member, .delta = op->delta};
+    if (key->exclusive) {
+        result = txn_op_apply(op, &value);
+        write->kind = value.exists ? TXN_WRITE_PUT : TXN_WRITE_DELETE;
+        write->value = txn_value_bytes(&value, member->eval->arena);
+    } else {
+        struct txn_adds open = key->own;
+        txn_adds_merge(&open, &key->others);
+        result = txn_escrow_judge(&open, op, &value);
+        write->kind = TXN_WRITE_ADD;
+    }
+    if (result == TXN_REFUSED_BOUND) outcome->number = value.number;
+    if (result == TXN_DONE && txn_op_has_result(op))
+        member->numbers[outcome->number_count++] = value.number;
+    return result;
 }
 
 static void judge_ops(struct member *member) {

@@ -22,7 +22,7 @@ uint32_t txn_group_guarded_op(const struct txn_command *command, const struct tx
 static bool admits_guard(const struct txn_command *command, const struct txn_guard *guard) {
     if (guard->kind > TXN_GUARD_VERSION || guard->presumed) return false;
     uint32_t at = txn_group_guarded_op(command, guard);
-    return at < command->op_count && command->ops[at].kind != TXN_OP_ADD;
+    return at < command->op_count && !txn_op_traits(command->ops[at].kind)->commutes;
 }
 
 bool txn_group_admits(const struct txn_command *command) {

@@ -54,17 +54,13 @@ void txn_escrow_choose(struct txn_evaluation *eval) {
 
 /* ---- accepting ---- */
 
-enum txn_result txn_escrow_judge(const struct txn_evaluation *eval, const struct txn_op *op,
-                                 int64_t *number) {
-    struct txn_adds sums = txn_locks_sum_adds(eval->apply->locks, op->key);
-    return txn_escrow_judge_beside(&sums, op, number);
-}
-
-enum txn_result txn_escrow_judge_beside(const struct txn_adds *sums, const struct txn_op *op,
-                                        int64_t *number) {
-    txn_wide_int committed = *number + sums->committed, sum = committed + op->delta;
+enum txn_result txn_escrow_judge(const struct txn_adds *sums, const struct txn_op *op,
+                                 struct txn_value *value) {
+    if (!txn_value_parse(value, op)) /* an add that is not a version yet may have made the key */
+        return !value->exists && sums->count > 0 ? TXN_LOCKED : TXN_REFUSED_NOT_A_NUMBER;
+    txn_wide_int committed = value->number + sums->committed, sum = committed + op->delta;
     txn_wide_int least = sum + sums->down, most = sum + sums->up;
-    *number = (int64_t)committed;
+    value->number = (int64_t)committed;
     if (least > op->maximum || most < op->minimum)
         return sum > INT64_MAX || sum < INT64_MIN ? TXN_REFUSED_OVERFLOW : TXN_REFUSED_BOUND;
     bool fits = least >= op->minimum && most <= op->maximum;

@@ -6,13 +6,10 @@
 
 /* Sets eval->escrows. */
 void txn_escrow_choose(struct txn_evaluation *eval);
-/* DONE, REFUSED_BOUND, REFUSED_OVERFLOW, or LOCKED: it depends on those that are open. `number` is
- * that of the key's newest version, and becomes the sum of all that is committed. */
-enum txn_result txn_escrow_judge(const struct txn_evaluation *eval, const struct txn_op *op,
-                                 int64_t *number);
-/* The same beside the adds of `sums`. */
-enum txn_result txn_escrow_judge_beside(const struct txn_adds *sums, const struct txn_op *op,
-                                        int64_t *number);
+/* Judges an add beside those of `sums`: as txn_op_apply, or LOCKED if it depends on the open ones.
+ * `value` is the key's newest version, and its number becomes the sum of all that is committed. */
+enum txn_result txn_escrow_judge(const struct txn_adds *sums, const struct txn_op *op,
+                                 struct txn_value *value);
 /* Locks the keys of eval->escrows like `lock`, which is an ESCROW or ADDED. */
 void txn_escrow_take(const struct txn_evaluation *eval, struct txn_lock lock);
 /* Commits an ESCROW at `commit_ts`; 0: rolls it back. Nothing may be staged. */

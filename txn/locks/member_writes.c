@@ -11,8 +11,8 @@ void txn_member_request_encode(struct buf *out, const struct txn_member_request 
 void txn_member_write_encode(struct buf *out, const struct txn_member_write *write) {
     encode_u8(out, write->member);
     encode_u8(out, (uint8_t)write->kind);
-    if (write->kind == TXN_OP_PUT) encode_bytes(out, write->value);
-    if (write->kind == TXN_OP_ADD) encode_zigzag(out, write->delta);
+    if (write->kind == TXN_WRITE_PUT) encode_bytes(out, write->value);
+    if (write->kind == TXN_WRITE_ADD) encode_zigzag(out, write->delta);
 }
 
 struct decoder txn_member_writes_open(const struct txn_lock *lock,
@@ -32,12 +32,12 @@ struct decoder txn_member_writes_open(const struct txn_lock *lock,
 bool txn_member_write_next(struct decoder *in, struct txn_member_write *ret_write) {
     if (in->failed || decoder_left(in) == 0) return false;
     *ret_write = (struct txn_member_write){.member = decode_u8(in)};
-    ret_write->kind = (enum txn_op_kind)decode_u8(in);
-    if (ret_write->kind == TXN_OP_PUT)
+    ret_write->kind = (enum txn_write_kind)decode_u8(in);
+    if (ret_write->kind == TXN_WRITE_PUT)
         ret_write->value = decode_bytes(in);
-    else if (ret_write->kind == TXN_OP_ADD)
+    else if (ret_write->kind == TXN_WRITE_ADD)
         ret_write->delta = decode_zigzag(in);
-    else if (ret_write->kind != TXN_OP_DELETE)
+    else if (ret_write->kind != TXN_WRITE_DELETE)
         in->failed = true;
     return !in->failed;
 }
@@ -48,7 +48,7 @@ bool txn_members_only_put(const struct txn_lock *lock) {
     if (lock->members.len == 0 || lock->kind != TXN_LOCK_PUT) return false;
     struct decoder writes = txn_member_writes_open(lock, &request);
     while (txn_member_write_next(&writes, &write))
-        if (write.kind != TXN_OP_PUT) return false;
+        if (write.kind != TXN_WRITE_PUT) return false;
     return true;
 }
 
@@ -59,7 +59,7 @@ bool txn_member_writes_are_sound(const struct txn_lock *lock) {
     bool adds = lock->kind >= TXN_LOCK_ESCROW;
     uint32_t next_member = 0;
     while (txn_member_write_next(&in, &write)) {
-        if (write.member < next_member || (write.kind == TXN_OP_ADD) != adds) return false;
+        if (write.member < next_member || (write.kind == TXN_WRITE_ADD) != adds) return false;
         next_member = write.member + 1U;
     }
     return !in.failed && (adds || lock->kind == TXN_LOCK_PUT);

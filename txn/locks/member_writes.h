@@ -18,10 +18,12 @@ struct txn_member_request {
     uint64_t fingerprint;
 };
 
-/* ADD in an ESCROW or ADDED lock; else PUT or DELETE. */
+/* What an operation comes to: ADD in an ESCROW or ADDED lock; else PUT or DELETE. Stored. */
+enum txn_write_kind { TXN_WRITE_PUT = 1, TXN_WRITE_DELETE = 2, TXN_WRITE_ADD = 4 };
+
 struct txn_member_write {
     uint8_t member;
-    enum txn_op_kind kind;
+    enum txn_write_kind kind;
     struct slice value;
     int64_t delta;
 };

@@ -19,10 +19,9 @@ static bool is_frugal(const struct txn_op *op) {
     case TXN_OP_ADD:
         /* Of a hold that its owner releases. Those that lapse are escrows, and wait for room. */
         return op->needs_key && !op->escrow;
-    case TXN_OP_INSERT:
-        break;
+    default:
+        return false;
     }
-    return false;
 }
 
 bool txn_command_is_frugal(const struct txn_command *command) {

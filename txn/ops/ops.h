@@ -1,0 +1,161 @@
+/* Operations: a row of traits for each kind, and the one function that applies them. Other code
+ * asks for a trait, so a new kind needs no case there. Threads: any. */
+#ifndef FLOTILLA_TXN_OPS_OPS_H
+#define FLOTILLA_TXN_OPS_OPS_H
+
+#include "base/assert.h"
+#include "base/codec.h"
+#include "base/containers/arena.h"
+#include "base/control/features.h"
+#include "txn/number.h"
+
+/* Stored. A command's bytes use 5 to 8 for variants (command.c). */
+enum txn_op_kind {
+    TXN_OP_PUT = 1,
+    TXN_OP_DELETE, /* of an absent key: fine, changes nothing */
+    TXN_OP_INSERT, /* refused when the key exists */
+    TXN_OP_ADD,    /* adds `delta`; refused when the result would leave [minimum, maximum] */
+};
+#define TXN_OP_KINDS_END 16U /* above every kind */
+
+struct txn_op {
+    enum txn_op_kind kind;
+    bool escrow; /* ADD: it has no result, and so may share its key with others that have none */
+    /* PUT: it looks at the version before the command, and writes a row that has its create
+     * timestamp, its count plus one, and `lease` (storage/row_meta.h). Since cluster version 5. */
+    bool tracked;
+    /* ADD: an absent key is refused as NOT_A_NUMBER. Since cluster version 6. */
+    bool needs_key;
+    struct slice key;
+    struct slice value; /* PUT, INSERT */
+    union {
+        int64_t delta; /* ADD */
+        int64_t lease; /* a tracked PUT; 0: none */
+    };
+    int64_t minimum, maximum; /* ADD, inclusive; INT64_MIN and INT64_MAX: no bound */
+};
+
+/* What an operation has beside its key. A DELTA comes with its bounds. */
+enum txn_operand { TXN_OPERAND_NONE, TXN_OPERAND_VALUE, TXN_OPERAND_DELTA };
+
+struct txn_op_traits {
+    const char *name; /* NULL: there is no such kind */
+    enum txn_operand operand;
+    bool reads;    /* its outcome tells about the key's value */
+    bool inserts;  /* it succeeds once per key, which becomes its command's anchor */
+    bool tracks;   /* it may be `tracked`, and otherwise does not look at the key */
+    bool computes; /* it makes a new number of the key's number, and returns that */
+    bool commutes; /* it may be an `escrow`, and a hold can undo it */
+};
+
+static inline const struct txn_op_traits *txn_op_traits(enum txn_op_kind kind) {
+    static const struct txn_op_traits rows[TXN_OP_KINDS_END] = {
+        [TXN_OP_PUT] = {"put", TXN_OPERAND_VALUE, .tracks = true},
+        [TXN_OP_DELETE] = {"delete", TXN_OPERAND_NONE, .reads = false},
+        [TXN_OP_INSERT] = {"insert", TXN_OPERAND_VALUE, .reads = true, .inserts = true},
+        [TXN_OP_ADD] = {"add", TXN_OPERAND_DELTA, .reads = true, .computes = true,
+                        .commutes = true},
+    };
+    return &rows[(unsigned)kind < TXN_OP_KINDS_END ? kind : 0];
+}
+
+static inline bool txn_op_has_result(const struct txn_op *op) {
+    return txn_op_traits(op->kind)->computes && !op->escrow;
+}
+
+static inline bool txn_op_is_blind_put(const struct txn_op *op) {
+    return txn_op_traits(op->kind)->tracks && !op->tracked;
+}
+
+/* Writes that do so to one key conflict. Escrows share theirs, and a key is inserted once. */
+static inline bool txn_op_overwrites(const struct txn_op *op) {
+    return !txn_op_traits(op->kind)->inserts && !op->escrow;
+}
+
+/* For commands, and for the timers of holds. */
+static inline void txn_operand_encode(struct buf *out, const struct txn_op *op) {
+    enum txn_operand operand = txn_op_traits(op->kind)->operand;
+    if (operand == TXN_OPERAND_VALUE) encode_bytes(out, op->value);
+    if (operand != TXN_OPERAND_DELTA) return;
+    encode_zigzag(out, op->delta);
+    encode_zigzag(out, op->minimum);
+    encode_zigzag(out, op->maximum);
+}
+
+/* That of op->kind. `in` fails if the kind is unknown. */
+static inline void txn_operand_decode(struct decoder *in, struct txn_op *op) {
+    const struct txn_op_traits *traits = txn_op_traits(op->kind);
+    if (!traits->name) in->failed = true;
+    if (traits->operand == TXN_OPERAND_VALUE) op->value = decode_bytes(in);
+    if (traits->operand != TXN_OPERAND_DELTA) return;
+    op->delta = decode_zigzag(in);
+    op->minimum = decode_zigzag(in);
+    op->maximum = decode_zigzag(in);
+}
+
+/* Why a command was refused; a deterministic rejection, the same on every replica. */
+enum txn_result {
+    TXN_DONE = 0,
+    TXN_REFUSED_GUARD = 1,             /* index: the guard */
+    TXN_REFUSED_EXISTS = 2,            /* index: the insert */
+    TXN_REFUSED_NOT_A_NUMBER = 3,      /* index: the add; the stored value is not a number */
+    TXN_REFUSED_OVERFLOW = 4,          /* index: the add; would leave 64 bits */
+    TXN_REFUSED_BOUND = 5,             /* index: the add; number: what the key holds now */
+    TXN_REFUSED_REQUEST_ID_REUSED = 6, /* same id, different command, which stands */
+    TXN_REFUSED_WRONG_RANGE = 7, /* a key is outside the range by now; retry after looking it up */
+    TXN_REFUSED_WORK = 8, /* more than TXN_COMMAND_STEPS_MAX; index: the guard, or behind them the
+                             operation, at which it was too much */
+    TXN_REFUSED_TOO_OLD = 9, /* index: an UNCHANGED guard whose version is from before the history
+                                that is kept */
+    /* Never told to clients, nor kept in records: */
+    TXN_LOCKED = 10,    /* detail: by whom (txn_lock_encode); nothing was evaluated */
+    TXN_ENDED = 11,     /* the attempt is rolled back, or will be: it locks nothing here any more */
+    TXN_COMMITTED = 12, /* commit_ts: when */
+    TXN_ALIVE = 13,     /* to PUSH. commit_ts: the last sign of life; number: ms left to live */
+};
+
+/* What a key holds. */
+struct txn_value {
+    bool exists;
+    bool is_number; /* `number` stands in place of `bytes` */
+    struct slice bytes;
+    int64_t number; /* 0 if it does not exist */
+};
+
+/* Makes value->number known, for an operation that computes. False: the key has none. */
+static inline bool txn_value_parse(struct txn_value *value, const struct txn_op *op) {
+    if (!value->exists) return !op->needs_key;
+    return value->is_number || txn_number_parse(value->bytes, &value->number);
+}
+
+static inline struct slice txn_value_bytes(const struct txn_value *value, struct arena *arena) {
+    if (!value->is_number) return value->bytes;
+    uint8_t *text = arena_alloc(arena, TXN_NUMBER_TEXT_BYTES_MAX);
+    return slice_make(text, txn_number_format(value->number, text));
+}
+
+/* Changes the value, unless it refuses. After REFUSED_BOUND, value->number is the present one. */
+static inline enum txn_result txn_op_apply(const struct txn_op *op, struct txn_value *value) {
+    const struct txn_op_traits *traits = txn_op_traits(op->kind);
+    int64_t number = 0;
+    if (traits->inserts && value->exists) return TXN_REFUSED_EXISTS;
+    if (traits->computes && !txn_value_parse(value, op)) return TXN_REFUSED_NOT_A_NUMBER;
+    switch (op->kind) {
+    case TXN_OP_PUT:
+    case TXN_OP_INSERT:
+        *value = (struct txn_value){.exists = true, .bytes = op->value};
+        return TXN_DONE;
+    case TXN_OP_DELETE:
+        *value = (struct txn_value){0};
+        return TXN_DONE;
+    case TXN_OP_ADD:
+        if (__builtin_add_overflow(value->number, op->delta, &number)) return TXN_REFUSED_OVERFLOW;
+        if (number < op->minimum || number > op->maximum) return TXN_REFUSED_BOUND;
+        break;
+    }
+    ASSERT(traits->computes); /* the decoder lets no unknown kind through */
+    *value = (struct txn_value){.exists = true, .is_number = true, .number = number};
+    return TXN_DONE;
+}
+
+#endif
