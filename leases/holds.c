@@ -276,6 +276,9 @@ static bool adopt(struct lease_call *call, struct buf *error) {
 
 static enum router_code check_features(const struct lease_call *call, struct buf *error) {
     const struct lease_request *request = &call->request;
+    enum feature of_steps = txn_ops_feature(call->timer.steps, call->timer.step_count);
+    if (of_steps != FEATURE_PLAIN_WRITES)
+        return router_check_feature(call->env.router, of_steps, error);
     bool needs_state = request->op == LEASE_HOLD_GET || request->op == LEASE_HOLD_EXTEND ||
                        request->step_count > 0 || request->keep.count > 0;
     return needs_state ? router_check_feature(call->env.router, FEATURE_HOLD_STATES, error)

@@ -24,6 +24,7 @@
  *     DELETE           nothing
  *     ADD              delta, minimum, maximum: zigzag varints. With `escrow` its kind is 5.
  *                      With `needs_key` it is 7, and with both 8
+ *     MAX, MIN         number zigzag. Bit 7 of the kind: `quiet`. Since cluster version 7
  *
  * Version 2 has the layout of version 1 and another meaning: a command that takes more than
  * TXN_COMMAND_STEPS_MAX is refused. Version 1 is still evaluated as it always was, where it lies in
@@ -91,6 +92,7 @@
 #define OP_PUT_TRACKED 6u
 #define OP_ADD_TO_KEY 7U
 #define OP_ADD_ESCROW_TO_KEY 8U
+#define OP_FLAG_QUIET 0x80U
 #define COMMIT_TS_OFFSET 1u
 #define CONTENT_OFFSET 9u
 /* kind and key length: no guard or operation is shorter. */
@@ -143,6 +145,7 @@ static void encode_guard(struct buf *out, const struct txn_guard *guard, bool sh
 
 static uint8_t encoded_kind(const struct txn_op *op) {
     const struct txn_op_traits *traits = txn_op_traits(op->kind);
+    if (op->quiet) return (uint8_t)(op->kind | OP_FLAG_QUIET);
     if (op->tracked && traits->tracks) return OP_PUT_TRACKED;
     if (op->needs_key && traits->commutes) return op->escrow ? OP_ADD_ESCROW_TO_KEY : OP_ADD_TO_KEY;
     return (uint8_t)(op->escrow && traits->commutes ? OP_ADD_ESCROW : op->kind);
@@ -305,6 +308,11 @@ static void decode_op(struct decoder *in, struct key_reader *keys, struct txn_op
         op->kind = TXN_OP_ADD;
         op->escrow = kind != OP_ADD_TO_KEY;
         op->needs_key = kind != OP_ADD_ESCROW;
+    } else if (kind & OP_FLAG_QUIET) {
+        op->kind = (enum txn_op_kind)(kind & ~OP_FLAG_QUIET);
+        op->quiet = true;
+        const struct txn_op_traits *traits = txn_op_traits(op->kind);
+        if (!traits->computes || traits->commutes) in->failed = true;
     }
     txn_operand_decode(in, op);
 }
@@ -686,6 +694,8 @@ static bool serves_holds(const struct txn_command *command) {
 /* The newest features come first. */
 enum feature txn_command_feature(const struct txn_command *command) {
     const struct txn_part *part = command->part;
+    enum feature of_ops = txn_ops_feature(command->ops, command->op_count);
+    if (of_ops != FEATURE_PLAIN_WRITES) return of_ops;
     if (command->short_keys) return FEATURE_SHORT_KEYS;
     if (serves_holds(command)) return FEATURE_HOLD_STATES;
     if (txn_command_raises_fence(command)) return FEATURE_FENCES;

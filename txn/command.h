@@ -150,7 +150,7 @@ struct txn_outcome {
     uint64_t commit_ts;
     uint32_t index;        /* which guard or operation refused */
     int64_t number;        /* BOUND: present value */
-    uint32_t number_count; /* DONE: results of the adds but escrows, in order */
+    uint32_t number_count; /* DONE: results of the operations that have one, in order */
     int64_t *numbers;
     struct slice detail; /* of LOCKED, and of answers to CHECK and RELEASE (transaction.h) */
 };

@@ -204,6 +204,7 @@ static uint64_t command_bytes(const struct txn_command *command, bool short_keys
         bytes += 1 + key_bytes(op->key, short_keys);
         enum txn_operand operand = txn_op_traits(op->kind)->operand;
         if (operand == TXN_OPERAND_VALUE) bytes += bytes_bytes(op->value);
+        if (operand == TXN_OPERAND_NUMBER) bytes += zigzag_bytes(op->number);
         if (op->tracked) bytes += zigzag_bytes(op->lease);
         if (operand == TXN_OPERAND_DELTA)
             bytes +=

@@ -89,7 +89,7 @@ const char *txn_result_text(enum txn_result result) {
     case TXN_REFUSED_EXISTS:
         return "the key to insert already exists";
     case TXN_REFUSED_NOT_A_NUMBER:
-        return "the value to add to is not a number";
+        return "the value is not a number";
     case TXN_REFUSED_OVERFLOW:
         return "the sum would not fit in 64 bits";
     case TXN_REFUSED_BOUND:

@@ -59,7 +59,8 @@
     X(HISTORIES, 7, "identities of histories")                                 \
     X(RESTORE_MOMENTS, 7, "records of when a restore ended")                   \
     X(SNAPSHOT_HASHES, 7, "stored hashes of snapshots")                        \
-    X(COPY_CHECKS, 7, "predecessors of nodes, and sites of placement")
+    X(COPY_CHECKS, 7, "predecessors of nodes, and sites of placement")         \
+    X(MAX_AND_MIN, 7, "the operations max and min")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,
 enum feature { FEATURES(FEATURE_ENUMERATOR) };

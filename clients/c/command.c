@@ -101,3 +101,13 @@ void flotilla_command_add_escrow(struct flotilla_command *command, struct flotil
     op.escrow = true;
     add_op(command, key, op);
 }
+
+void flotilla_command_max(struct flotilla_command *command, struct flotilla_bytes key,
+                          int64_t number) {
+    add_op(command, key, (struct txn_op){.kind = TXN_OP_MAX, .number = number});
+}
+
+void flotilla_command_min(struct flotilla_command *command, struct flotilla_bytes key,
+                          int64_t number) {
+    add_op(command, key, (struct txn_op){.kind = TXN_OP_MIN, .number = number});
+}

@@ -35,7 +35,7 @@ enum flotilla_code {
     FLOTILLA_UNAVAILABLE, /* after a transaction's read, the transaction is still open */
     /* ---- not done by this call ---- */
     FLOTILLA_ABORTED,  /* by the question for its status, which uses the request id up */
-    FLOTILLA_REFUSED,  /* by a guard, an insert or an add, or for its request id */
+    FLOTILLA_REFUSED,  /* by a guard or an operation, or for its request id */
     FLOTILLA_DEADLINE, /* of a transaction or a watch */
     FLOTILLA_TOO_LARGE,
     FLOTILLA_INVALID,
@@ -151,8 +151,8 @@ struct flotilla_report {
     struct flotilla_bytes request_id, anchor; /* for flotilla_status */
     uint32_t attempts;                        /* of flotilla_run */
     bool replayed; /* the outcome is an earlier attempt's; this one has changed nothing */
-    /* Of flotilla_write. OK: the sum of each add but escrows. Beyond a bound: what the key holds.
-     */
+    /* Of flotilla_write. OK: the result of each add, max and min, but not of escrows. Beyond a
+     * bound: what the key holds. */
     const int64_t *numbers;
     size_t number_count;
     enum flotilla_hold_state
@@ -269,6 +269,12 @@ void flotilla_command_add(struct flotilla_command *command, struct flotilla_byte
 /* The same without a sum in the report, so that writes over several ranges may share the key. */
 void flotilla_command_add_escrow(struct flotilla_command *command, struct flotilla_bytes key,
                                  int64_t delta, const struct flotilla_bounds *bounds);
+/* They keep the greater or the smaller of the key's number and this one, which an absent key takes.
+ * REFUSED if the value is no number. They need cluster version 7. */
+void flotilla_command_max(struct flotilla_command *command, struct flotilla_bytes key,
+                          int64_t number);
+void flotilla_command_min(struct flotilla_command *command, struct flotilla_bytes key,
+                          int64_t number);
 
 /* ---- leases, holds and locks (docs/leases.md). A `timeout_ms` of 0 is 10 s. ----
  * To settle a write of this section that was UNKNOWN, repeat the call with its request id. */
@@ -449,6 +455,10 @@ enum flotilla_code flotilla_txn_insert(struct flotilla_txn *txn, struct flotilla
 enum flotilla_code flotilla_txn_delete(struct flotilla_txn *txn, struct flotilla_bytes key);
 enum flotilla_code flotilla_txn_add(struct flotilla_txn *txn, struct flotilla_bytes key,
                                     int64_t delta, const struct flotilla_bounds *bounds);
+enum flotilla_code flotilla_txn_max(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                    int64_t number);
+enum flotilla_code flotilla_txn_min(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                    int64_t number);
 /* Up to 1,024 bytes for the commit to store under the idempotency key, in place of any before. */
 enum flotilla_code flotilla_txn_set_result(struct flotilla_txn *txn, struct flotilla_bytes result);
 uint64_t flotilla_txn_savepoint(const struct flotilla_txn *txn);

@@ -374,6 +374,18 @@ enum flotilla_code flotilla_txn_add(struct flotilla_txn *txn, struct flotilla_by
     return write_op(txn, library_add_op(key, delta, bounds));
 }
 
+enum flotilla_code flotilla_txn_max(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                    int64_t number) {
+    return write_op(
+        txn, (struct txn_op){.kind = TXN_OP_MAX, .key = library_slice(key), .number = number});
+}
+
+enum flotilla_code flotilla_txn_min(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                    int64_t number) {
+    return write_op(
+        txn, (struct txn_op){.kind = TXN_OP_MIN, .key = library_slice(key), .number = number});
+}
+
 enum flotilla_code flotilla_txn_set_result(struct flotilla_txn *txn, struct flotilla_bytes result) {
     router_txn_set_result(txn->txn, library_slice(result));
     tend_locks(txn);

@@ -463,7 +463,7 @@ static void print_outcome_json(const struct write_ctx *write, const struct txn_o
     kv_print_json_take(write->session, object);
 }
 
-/* The results of the adds, a line each: they are in the order of the operations. */
+/* The resulting numbers, a line each: they are in the order of the operations. */
 static void append_numbers(struct buf *out, const struct write_ctx *write,
                            const struct txn_outcome *outcome) {
     const struct txn_command *command = write->command;

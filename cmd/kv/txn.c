@@ -56,10 +56,11 @@ static const struct config_option txn_option_table[] = {
                      "the lowest level to log"),
 };
 
-#define STATEMENTS                                                                            \
-    "get KEY..., lock KEY... (get for update), scan [START [END]], scan --prefix PREFIX, "    \
-    "put KEY VALUE, insert KEY VALUE, delete KEY, add KEY DELTA [min N] [max N], savepoint, " \
-    "undo (roll back to the last savepoint and release it), result TEXT (stored under "       \
+#define STATEMENTS                                                                         \
+    "get KEY..., lock KEY... (get for update), scan [START [END]], scan --prefix PREFIX, " \
+    "put KEY VALUE, insert KEY VALUE, delete KEY, add KEY DELTA [min N] [max N], "         \
+    "max KEY N, min KEY N, savepoint, "                                                    \
+    "undo (roll back to the last savepoint and release it), result TEXT (stored under "    \
     "--idempotency-key), commit, rollback"
 
 static const struct config_table txn_table = {
@@ -216,6 +217,10 @@ static enum flotilla_code write_op(struct flotilla_txn *txn, const struct txn_op
         return flotilla_txn_delete(txn, key);
     case TXN_OP_ADD:
         return flotilla_txn_add(txn, key, op->delta, &bounds);
+    case TXN_OP_MAX:
+        return flotilla_txn_max(txn, key, op->number);
+    case TXN_OP_MIN:
+        return flotilla_txn_min(txn, key, op->number);
     }
     return FLOTILLA_INVALID;
 }

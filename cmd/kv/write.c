@@ -30,8 +30,8 @@ static const struct config_table write_table = {
         "Checks all guards, then applies all operations in order, atomically: all of them or none. "
         "The keys may be in any ranges. A VALUE is everything after the space that follows the "
         "key; one VALUE may be - for standard input. Put a KEY with spaces in double quotes, where "
-        "\\\", \\\\ and \\xHH stand for a quote, a backslash and a byte. Prints the results of the "
-        "adds, then the version. The write is retried under one request id until its outcome is "
+        "\\\", \\\\ and \\xHH stand for a quote, a backslash and a byte. Prints the resulting "
+        "numbers, then the version. The write is retried under one request id until its outcome is "
         "known. Exit codes: 0 done, 1 refused and nothing was changed (the message says why), 2 "
         "usage error, 3 timed out and nothing was changed, 4 outcome unknown (the message says how "
         "to find out), 5 permission denied.",

@@ -8,7 +8,8 @@
 
 static const char *const notations[] = {[TXN_OPERAND_NONE] = "KEY",
                                         [TXN_OPERAND_VALUE] = "KEY VALUE",
-                                        [TXN_OPERAND_DELTA] = "KEY DELTA [min N] [max N] [escrow]"};
+                                        [TXN_OPERAND_DELTA] = "KEY DELTA [min N] [max N] [escrow]",
+                                        [TXN_OPERAND_NUMBER] = "KEY N"};
 
 struct reader {
     struct write_parts *parts;
@@ -225,6 +226,7 @@ static bool read_op(struct reader *in, struct txn_op *op) {
     enum txn_operand operand = txn_op_traits(op->kind)->operand;
     if (!take_key(in, &op->key)) return false;
     if (operand == TXN_OPERAND_VALUE) return take_value(in, &op->value);
+    if (operand == TXN_OPERAND_NUMBER) return take_i64(in, &op->number);
     return operand == TXN_OPERAND_NONE || read_delta(in, op);
 }
 

@@ -14,11 +14,13 @@
 #include "txn/command.h"
 
 /* The flags of the operations, which are named as in txn_op_traits. */
-#define WRITE_PARTS_FLAGS(FLAG)                                                  \
-    FLAG("put", "'KEY VALUE': set the value"),                                   \
-        FLAG("insert", "'KEY VALUE': set the value; refused if the key exists"), \
-        FLAG("delete", "'KEY': delete the key"),                                 \
-        FLAG("add", "'KEY DELTA [min N] [max N] [escrow]': add to a number, within bounds")
+#define WRITE_PARTS_FLAGS(FLAG)                                                              \
+    FLAG("put", "'KEY VALUE': set the value"),                                               \
+        FLAG("insert", "'KEY VALUE': set the value; refused if the key exists"),             \
+        FLAG("delete", "'KEY': delete the key"),                                             \
+        FLAG("add", "'KEY DELTA [min N] [max N] [escrow]': add to a number, within bounds"), \
+        FLAG("max", "'KEY N': keep the greater of the key's number and N"),                  \
+        FLAG("min", "'KEY N': keep the smaller of the key's number and N")
 
 struct write_parts {
     struct arena arena; /* of everything below */

@@ -20,8 +20,13 @@ bool router_write_begin(struct router_call *call, const struct router_request *r
         command = &widened;
     }
     struct buf error = {0};
-    if (txn_command_check(command, &error) != STATUS_OK) {
-        router_call_fail(call, ROUTER_INVALID, slice_from_buf(&error));
+    enum feature feature = txn_ops_feature(command->ops, command->op_count);
+    enum router_code code =
+        txn_command_check(command, &error) == STATUS_OK ? ROUTER_OK : ROUTER_INVALID;
+    if (code == ROUTER_OK && feature != FEATURE_PLAIN_WRITES)
+        code = router_check_feature(router, feature, &error);
+    if (code != ROUTER_OK) {
+        router_call_fail(call, code, slice_from_buf(&error));
         buf_done(&error);
         return false;
     }

@@ -70,7 +70,7 @@ struct page {
     uint32_t row_limit, row_count;
     size_t byte_limit, bytes;
     struct range_row *rows;
-    struct slice no_number; /* a key whose adds give none */
+    struct slice no_number; /* a key whose operations give none */
 };
 
 /* Whether an insert finds a value, or an add keeps its bounds, shows only at the commit. */
@@ -164,7 +164,7 @@ void router_buffer_overlay(const struct router_write_buffer *buffer,
     reply->row_count = page.row_count;
     if (page.no_number.len == 0) return;
     struct buf text = {0};
-    buf_printf(&text, "the transaction's adds to key %s do not give a 64-bit number",
+    buf_printf(&text, "the transaction's operations on key %s do not give a 64-bit number",
                log_bytes(page.no_number));
     *reply = (struct router_reply){.code = ROUTER_INVALID,
                                    .text = arena_copy(arena, slice_from_buf(&text))};

@@ -31,7 +31,7 @@ void router_buffer_drop_after(struct router_write_buffer *buffer, uint64_t seria
 /* Whether a read of the key shows nothing of what is stored. */
 bool router_buffer_hides(const struct router_write_buffer *buffer, struct slice key);
 /* Lays the writes over the answer to a GET or SCAN, within the limits of the request; the new rows
- * are in the arena. The reply becomes INVALID where an add gives no number. */
+ * are in the arena. The reply becomes INVALID where they give no number. */
 void router_buffer_overlay(const struct router_write_buffer *buffer,
                            const struct router_request *request, struct arena *arena,
                            struct router_reply *reply);

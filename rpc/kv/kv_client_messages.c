@@ -69,6 +69,14 @@ Flotilla__V1__Operation *kv_op_to_proto(struct arena *arena, const struct txn_op
         op->add->minimum = write_bound(arena, from->minimum, INT64_MIN);
         op->add->maximum = write_bound(arena, from->maximum, INT64_MAX);
         break;
+    case TXN_OP_MAX:
+        op->action_case = FLOTILLA__V1__OPERATION__ACTION_MAX;
+        op->max = from->number;
+        break;
+    case TXN_OP_MIN:
+        op->action_case = FLOTILLA__V1__OPERATION__ACTION_MIN;
+        op->min = from->number;
+        break;
     }
     return op;
 }

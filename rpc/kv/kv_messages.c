@@ -241,6 +241,14 @@ bool kv_op_from_proto(const Flotilla__V1__Operation *from, size_t index, struct 
         op->minimum = from->add->minimum ? from->add->minimum->value : INT64_MIN;
         op->maximum = from->add->maximum ? from->add->maximum->value : INT64_MAX;
         return true;
+    case FLOTILLA__V1__OPERATION__ACTION_MAX:
+        op->kind = TXN_OP_MAX;
+        op->number = from->max;
+        return true;
+    case FLOTILLA__V1__OPERATION__ACTION_MIN:
+        op->kind = TXN_OP_MIN;
+        op->number = from->min;
+        return true;
     default:
         buf_printf(error, "operation %zu has no action", index);
         return false;

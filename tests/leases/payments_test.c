@@ -441,7 +441,9 @@ Test(payments, steps_and_ends_survive_encoding_and_no_prefix_decodes) {
         struct lease_timer timer = {.step_count = 1 + i % 4, .steps = steps}, back;
         for (uint32_t j = 0; j < timer.step_count; j++) {
             steps[j] = add("key", (int64_t)prng_next(prng));
-            steps[j].kind = (enum txn_op_kind)prng_between(prng, TXN_OP_PUT, TXN_OP_ADD);
+            do
+                steps[j].kind = (enum txn_op_kind)prng_below(prng, TXN_OP_KINDS_END);
+            while (!txn_op_traits(steps[j].kind)->name);
             steps[j].value = slice_make("value", prng_below(prng, 6));
         }
         struct slice bytes = lease_timer_encode(&rig.arena, &timer);

@@ -33,6 +33,9 @@ Test(txn_command, reads_back_what_it_writes) {
     build_delete(&build, "i");
     build_insert(&build, "j", "v");
     build_add(&build, "k", INT64_MIN, INT64_MIN, INT64_MAX);
+    build_number(&build, TXN_OP_MAX, "l", INT64_MIN);
+    build_number(&build, TXN_OP_MIN, "m", INT64_MAX);
+    txn_op_drop_result(&build.ops[5]);
     struct buf encoded = {0}, again = {0};
     struct arena arena;
     struct txn_command decoded;
@@ -46,6 +49,11 @@ Test(txn_command, reads_back_what_it_writes) {
     cr_assert_eq(decoded.commit_ts, 0x0123456789abcdefu);
     cr_assert_eq(decoded.guards[4].version, 12345);
     cr_assert_eq(decoded.ops[3].delta, INT64_MIN);
+    cr_assert(decoded.ops[4].number == INT64_MIN && txn_op_has_result(&decoded.ops[4]));
+    cr_assert(decoded.ops[5].kind == TXN_OP_MIN && !txn_op_has_result(&decoded.ops[5]));
+    decoded.short_keys = true;
+    cr_assert_eq(txn_command_feature(&decoded), FEATURE_MAX_AND_MIN);
+    decoded.short_keys = false;
     txn_command_encode(&again, &decoded);
     cr_assert(slice_equal(slice_from_buf(&encoded), slice_from_buf(&again)));
     buf_done(&encoded);
@@ -192,8 +200,8 @@ Test(txn_command, refuses_parts_without_meaning) {
     cr_expect_eq(check(&build, "not after its start"), STATUS_INVALID);
     build_begin(&build, "");
     build_put(&build, "k", "v");
-    build.ops[0].kind = 9;
-    cr_expect_eq(check(&build, "unknown kind 9"), STATUS_INVALID);
+    build.ops[0].kind = 5;
+    cr_expect_eq(check(&build, "unknown kind 5"), STATUS_INVALID);
     build_begin(&build, "");
     build_guard(&build, 0, "k");
     cr_expect_eq(check(&build, "unknown kind 0"), STATUS_INVALID);

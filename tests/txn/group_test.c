@@ -201,6 +201,26 @@ Test(txn_group, each_member_has_its_own_version_result_and_record) {
     cr_assert_eq(txn_locks_count(range.locks), 0);
 }
 
+Test(txn_group, max_and_min_see_earlier_members_and_wait_for_open_escrows) {
+    struct group second = {.id = 2};
+    reserve(&group, "x", 4, true);
+    decide(&group);
+    struct build *high = reserve(&second, "y", 0, false);
+    high->ops[0] = (struct txn_op){.kind = TXN_OP_MAX, .key = text("a"), .number = 3};
+    cr_assert_eq(alone(high).result, TXN_LOCKED);
+    release(&group);
+    reserve(&second, "z", 1, true);
+    reserve(&second, "w", 0, false)->ops[0] =
+        (struct txn_op){.kind = TXN_OP_MIN, .key = text("a"), .number = INT64_MIN};
+    decide(&second);
+    release(&second);
+    cr_assert_eq(second.outcomes[0].numbers[0], 4);
+    cr_assert_eq(second.outcomes[2].numbers[0], INT64_MIN);
+    uint64_t version;
+    cr_assert_eq(number_at(text("a"), second.outcomes[1].commit_ts, &version), 5);
+    cr_assert_eq(number_at(text("a"), second.outcomes[2].commit_ts, &version), INT64_MIN);
+}
+
 Test(txn_group, result_that_counted_on_a_replayed_member_is_void) {
     alone(reserve(&group, "x", 1, false));
     reserve(&group, "y", 2, false);

@@ -65,6 +65,10 @@ void build_add(struct build *build, const char *key, int64_t delta, int64_t mini
                                       .maximum = maximum};
 }
 
+void build_number(struct build *build, enum txn_op_kind kind, const char *key, int64_t number) {
+    *next_op(build) = (struct txn_op){.kind = kind, .key = text(key), .number = number};
+}
+
 void range_init(struct range_under_test *range) {
     *range = (struct range_under_test){.next_ts = 1000000};
     range->engine = memory_engine_new();

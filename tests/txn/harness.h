@@ -28,6 +28,7 @@ void build_delete(struct build *build, const char *key);
 void build_insert(struct build *build, const char *key, const char *value);
 void build_add(struct build *build, const char *key, int64_t delta, int64_t minimum,
                int64_t maximum);
+void build_number(struct build *build, enum txn_op_kind kind, const char *key, int64_t number);
 
 struct range_under_test {
     struct storage_engine *engine;

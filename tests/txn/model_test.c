@@ -124,6 +124,14 @@ static enum txn_result model_op(struct model_key *key, const struct txn_op *op, 
         key->exists = true;
         (void)snprintf(key->value, sizeof(key->value), "%ld", *number);
         return TXN_DONE;
+    case TXN_OP_MAX:
+    case TXN_OP_MIN:
+        if (key->exists && !txn_number_parse(text(key->value), &present))
+            return TXN_REFUSED_NOT_A_NUMBER;
+        if (!key->exists || (op->kind == TXN_OP_MAX) == (op->number > present))
+            (void)snprintf(key->value, sizeof(key->value), "%ld", op->number);
+        key->exists = true;
+        return TXN_DONE;
     }
     return TXN_DONE;
 }
@@ -218,7 +226,7 @@ static void random_command(struct prng *prng, struct build *build, uint64_t now_
     }
     for (uint32_t i = 0; i < ops; i++) {
         const char *key = with_id && i == 0 ? "a" : key_names[prng_below(prng, KEYS)];
-        switch (prng_below(prng, 5)) {
+        switch (prng_below(prng, 6)) {
         case 0:
             build_put(build, key, values[prng_below(prng, 5)]);
             break;
@@ -227,6 +235,10 @@ static void random_command(struct prng *prng, struct build *build, uint64_t now_
             break;
         case 2:
             build_insert(build, key, values[prng_below(prng, 5)]);
+            break;
+        case 3:
+            build_number(build, prng_below(prng, 2) ? TXN_OP_MAX : TXN_OP_MIN, key,
+                         (int64_t)prng_below(prng, 41) - 10);
             break;
         default:
             build_add(build, key, (int64_t)prng_below(prng, 9) - 4, -10, 30);

@@ -33,7 +33,8 @@ bool txn_group_admits(const struct txn_command *command) {
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct txn_op *op = &command->ops[i];
         if (op->tracked) return false; /* a member's write has no room for its meta */
-        if (op->delta > DELTA_MAX || op->delta < -DELTA_MAX) return false;
+        if (txn_op_traits(op->kind)->commutes && (op->delta > DELTA_MAX || op->delta < -DELTA_MAX))
+            return false;
         for (uint32_t earlier = 0; earlier < i; earlier++)
             if (slice_equal(command->ops[earlier].key, op->key)) return false;
         bytes += key_bytes(op->key) + op->value.len;

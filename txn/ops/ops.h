@@ -12,9 +12,11 @@
 /* Stored. A command's bytes use 5 to 8 for variants (command.c). */
 enum txn_op_kind {
     TXN_OP_PUT = 1,
-    TXN_OP_DELETE, /* of an absent key: fine, changes nothing */
-    TXN_OP_INSERT, /* refused when the key exists */
-    TXN_OP_ADD,    /* adds `delta`; refused when the result would leave [minimum, maximum] */
+    TXN_OP_DELETE,  /* of an absent key: fine, changes nothing */
+    TXN_OP_INSERT,  /* refused when the key exists */
+    TXN_OP_ADD,     /* adds `delta`; refused when the result would leave [minimum, maximum] */
+    TXN_OP_MAX = 9, /* keeps the greater of the two numbers; an absent key takes `number` */
+    TXN_OP_MIN,     /* likewise the smaller */
 };
 #define TXN_OP_KINDS_END 16U /* above every kind */
 
@@ -26,26 +28,31 @@ struct txn_op {
     bool tracked;
     /* ADD: an absent key is refused as NOT_A_NUMBER. Since cluster version 6. */
     bool needs_key;
+    bool quiet; /* it computes, cannot be an escrow, and has no result */
     struct slice key;
     struct slice value; /* PUT, INSERT */
     union {
-        int64_t delta; /* ADD */
-        int64_t lease; /* a tracked PUT; 0: none */
+        int64_t delta;  /* ADD */
+        int64_t number; /* MAX, MIN */
+        int64_t lease;  /* a tracked PUT; 0: none */
     };
     int64_t minimum, maximum; /* ADD, inclusive; INT64_MIN and INT64_MAX: no bound */
 };
 
 /* What an operation has beside its key. A DELTA comes with its bounds. */
-enum txn_operand { TXN_OPERAND_NONE, TXN_OPERAND_VALUE, TXN_OPERAND_DELTA };
+enum txn_operand { TXN_OPERAND_NONE, TXN_OPERAND_VALUE, TXN_OPERAND_DELTA, TXN_OPERAND_NUMBER };
+
+_Static_assert(FEATURE_PLAIN_WRITES == 0, "a row that names no feature needs none");
 
 struct txn_op_traits {
     const char *name; /* NULL: there is no such kind */
     enum txn_operand operand;
-    bool reads;    /* its outcome tells about the key's value */
-    bool inserts;  /* it succeeds once per key, which becomes its command's anchor */
-    bool tracks;   /* it may be `tracked`, and otherwise does not look at the key */
-    bool computes; /* it makes a new number of the key's number, and returns that */
-    bool commutes; /* it may be an `escrow`, and a hold can undo it */
+    bool reads;           /* its outcome tells about the key's value */
+    bool inserts;         /* it succeeds once per key, which becomes its command's anchor */
+    bool tracks;          /* it may be `tracked`, and otherwise does not look at the key */
+    bool computes;        /* it makes a new number of the key's number, and returns that */
+    bool commutes;        /* it may be an `escrow`, and a hold can undo it */
+    enum feature feature; /* that it needs */
 };
 
 static inline const struct txn_op_traits *txn_op_traits(enum txn_op_kind kind) {
@@ -55,12 +62,31 @@ static inline const struct txn_op_traits *txn_op_traits(enum txn_op_kind kind) {
         [TXN_OP_INSERT] = {"insert", TXN_OPERAND_VALUE, .reads = true, .inserts = true},
         [TXN_OP_ADD] = {"add", TXN_OPERAND_DELTA, .reads = true, .computes = true,
                         .commutes = true},
+        [TXN_OP_MAX] = {"max", TXN_OPERAND_NUMBER, .reads = true, .computes = true,
+                        .feature = FEATURE_MAX_AND_MIN},
+        [TXN_OP_MIN] = {"min", TXN_OPERAND_NUMBER, .reads = true, .computes = true,
+                        .feature = FEATURE_MAX_AND_MIN},
     };
     return &rows[(unsigned)kind < TXN_OP_KINDS_END ? kind : 0];
 }
 
 static inline bool txn_op_has_result(const struct txn_op *op) {
-    return txn_op_traits(op->kind)->computes && !op->escrow;
+    return txn_op_traits(op->kind)->computes && !op->escrow && !op->quiet;
+}
+
+static inline void txn_op_drop_result(struct txn_op *op) {
+    op->escrow = txn_op_traits(op->kind)->commutes;
+    op->quiet = txn_op_traits(op->kind)->computes && !op->escrow;
+}
+
+/* The newest feature that one of them needs for its kind. */
+static inline enum feature txn_ops_feature(const struct txn_op *ops, uint32_t count) {
+    enum feature newest = FEATURE_PLAIN_WRITES;
+    for (uint32_t i = 0; i < count; i++) {
+        enum feature feature = txn_op_traits(ops[i].kind)->feature;
+        if (feature_version(feature) > feature_version(newest)) newest = feature;
+    }
+    return newest;
 }
 
 static inline bool txn_op_is_blind_put(const struct txn_op *op) {
@@ -76,6 +102,7 @@ static inline bool txn_op_overwrites(const struct txn_op *op) {
 static inline void txn_operand_encode(struct buf *out, const struct txn_op *op) {
     enum txn_operand operand = txn_op_traits(op->kind)->operand;
     if (operand == TXN_OPERAND_VALUE) encode_bytes(out, op->value);
+    if (operand == TXN_OPERAND_NUMBER) encode_zigzag(out, op->number);
     if (operand != TXN_OPERAND_DELTA) return;
     encode_zigzag(out, op->delta);
     encode_zigzag(out, op->minimum);
@@ -87,6 +114,7 @@ static inline void txn_operand_decode(struct decoder *in, struct txn_op *op) {
     const struct txn_op_traits *traits = txn_op_traits(op->kind);
     if (!traits->name) in->failed = true;
     if (traits->operand == TXN_OPERAND_VALUE) op->value = decode_bytes(in);
+    if (traits->operand == TXN_OPERAND_NUMBER) op->number = decode_zigzag(in);
     if (traits->operand != TXN_OPERAND_DELTA) return;
     op->delta = decode_zigzag(in);
     op->minimum = decode_zigzag(in);
@@ -98,7 +126,7 @@ enum txn_result {
     TXN_DONE = 0,
     TXN_REFUSED_GUARD = 1,             /* index: the guard */
     TXN_REFUSED_EXISTS = 2,            /* index: the insert */
-    TXN_REFUSED_NOT_A_NUMBER = 3,      /* index: the add; the stored value is not a number */
+    TXN_REFUSED_NOT_A_NUMBER = 3,      /* index: the operation; the stored value is not a number */
     TXN_REFUSED_OVERFLOW = 4,          /* index: the add; would leave 64 bits */
     TXN_REFUSED_BOUND = 5,             /* index: the add; number: what the key holds now */
     TXN_REFUSED_REQUEST_ID_REUSED = 6, /* same id, different command, which stands */
@@ -151,6 +179,12 @@ static inline enum txn_result txn_op_apply(const struct txn_op *op, struct txn_v
     case TXN_OP_ADD:
         if (__builtin_add_overflow(value->number, op->delta, &number)) return TXN_REFUSED_OVERFLOW;
         if (number < op->minimum || number > op->maximum) return TXN_REFUSED_BOUND;
+        break;
+    case TXN_OP_MAX:
+        number = value->exists && value->number > op->number ? value->number : op->number;
+        break;
+    case TXN_OP_MIN:
+        number = value->exists && value->number < op->number ? value->number : op->number;
         break;
     }
     ASSERT(traits->computes); /* the decoder lets no unknown kind through */

@@ -19,6 +19,6 @@ export type { Transaction } from "./transaction";
 export type { CallOptions, Data, Event, Hold, HoldStatus, Row, Span, Written } from "./values";
 export type { Watch, WatchOptions } from "./watch";
 export {
-  add, ifAbsent, ifEquals, ifExists, ifUnchanged, ifVersion, insert, put, remove,
+  add, ifAbsent, ifEquals, ifExists, ifUnchanged, ifVersion, insert, max, min, put, remove,
 } from "./writes";
 export type { Bounds, Step } from "./writes";

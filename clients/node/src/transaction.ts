@@ -18,7 +18,7 @@ import {
   KEY_VALUE, promised, type Outcome, type PipeReply, type TransactRequest, type TransactResponse,
 } from "./wire";
 import {
-  add, insert, isGuard, put, refused, remove, type Bounds, type OperationStep, type Step,
+  add, insert, isGuard, max, min, put, refused, remove, type Bounds, type OperationStep, type Step,
 } from "./writes";
 
 const TIMEOUT_MS_MAX = 300_000;
@@ -292,5 +292,17 @@ export class Transaction {
   add(key: Data, delta: bigint | number, bounds: Bounds = {}): void {
     checkCount("txn.add", arguments, 3);
     this.attempt.write(add(key, delta, bounds));
+  }
+
+  /** Keeps the greater of the key's number and this one, which a missing key takes. */
+  max(key: Data, number: bigint | number): void {
+    checkCount("txn.max", arguments, 2);
+    this.attempt.write(max(key, number));
+  }
+
+  /** Keeps the smaller of the key's number and this one, which a missing key takes. */
+  min(key: Data, number: bigint | number): void {
+    checkCount("txn.min", arguments, 2);
+    this.attempt.write(min(key, number));
   }
 }

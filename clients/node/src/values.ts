@@ -68,7 +68,7 @@ export interface Recorded {
 /** A write that is done. */
 export interface Written extends Recorded {
   version: bigint;
-  /** The sum of each add without escrow. */
+  /** The result of each add without escrow, max and min. */
   numbers: bigint[];
   /** An earlier attempt had done it, in this call or in another with the same id or key. */
   replayed: boolean;

@@ -75,6 +75,18 @@ export function add(
   return { operation: { key: toBytes(key), add: action } };
 }
 
+/** Keeps the greater of the key's number and this one, which a missing key takes. */
+export function max(key: Data, number: bigint | number): OperationStep {
+  checkCount("max", arguments, 2);
+  return { operation: { key: toBytes(key), max: toInt64(number) } };
+}
+
+/** Keeps the smaller of the key's number and this one, which a missing key takes. */
+export function min(key: Data, number: bigint | number): OperationStep {
+  checkCount("min", arguments, 2);
+  return { operation: { key: toBytes(key), min: toInt64(number) } };
+}
+
 /** Requires that the key has a value. */
 export function ifExists(key: Data): Step {
   checkCount("ifExists", arguments, 1);

@@ -13,6 +13,8 @@ from ._values import Committed, Data, Event, Hold, HoldStatus, Outcome, Row, Wri
 from ._watch import AsyncWatch
 from ._writes import (Step, add, delete, if_absent, if_equals, if_exists, if_unchanged, if_version,
                       insert, put)
+# These two stay out of __all__, so that `import *` does not hide Python's own.
+from ._writes import max as max, min as min  # noqa: F401
 
 # Programs that generate their own stubs into a folder `flotilla/v1` still find them.
 __path__ = pkgutil.extend_path(__path__, __name__)

@@ -231,6 +231,14 @@ class BufferedWrites:
         """Adds to a number. The commit is refused if the sum is out of bounds."""
         self._attempt.write(writes.add(key, delta, minimum=minimum, maximum=maximum))
 
+    def max(self, key: Data, number: int) -> None:
+        """Keeps the greater of the key's number and this one, which a missing key takes."""
+        self._attempt.write(writes.max(key, number))
+
+    def min(self, key: Data, number: int) -> None:
+        """Keeps the smaller of the key's number and this one, which a missing key takes."""
+        self._attempt.write(writes.min(key, number))
+
 
 class AsyncTransaction(BufferedWrites):
     """Reads see one snapshot, and the transaction's own writes. Writes wait for the commit."""

@@ -49,8 +49,8 @@ class Event(Row):
 @dataclasses.dataclass(frozen=True, eq=False)
 @plain
 class Written(Result):
-    """A write that is done. `numbers` has the sum of each add without escrow. With `replayed`, an
-    earlier attempt had done it, in this call or in another with the same request id or key.
+    """A write that is done. `numbers` has the result of each add without escrow, max and min. With
+    `replayed`, an earlier attempt had done it, in this call or another with the same id or key.
 
     Under an idempotency key, `result` is what the run that was done has stored. With
     `steps_differed`, that run had other steps, and `numbers` are its sums."""

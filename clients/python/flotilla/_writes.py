@@ -35,6 +35,16 @@ def add(key: Data, delta: int, *, minimum: int | None = None, maximum: int | Non
                                                       maximum=high, escrow=to_flag(escrow)))
 
 
+def max(key: Data, number: int) -> kv.Operation:
+    """Keeps the greater of the key's number and this one, which a missing key takes."""
+    return kv.Operation(key=to_bytes(key), max=to_int64(number))
+
+
+def min(key: Data, number: int) -> kv.Operation:
+    """Keeps the smaller of the key's number and this one, which a missing key takes."""
+    return kv.Operation(key=to_bytes(key), min=to_int64(number))
+
+
 def if_exists(key: Data) -> kv.Guard:
     """Requires that the key has a value."""
     return kv.Guard(key=to_bytes(key), exists=True)

@@ -76,6 +76,14 @@ static enum flotilla_code reserve(struct flotilla_command *command) {
     return code;
 }
 
+static enum flotilla_code clamp(struct flotilla_command *command) {
+    flotilla_command_max(command, word(0), number(1));
+    flotilla_command_min(command, word(0), number(2));
+    enum flotilla_code code = flotilla_write(db, command, writing("-"));
+    if (code == FLOTILLA_OK) set_result(flotilla_last(db)->numbers[1]);
+    return code;
+}
+
 static bool on_row(void *rows, const struct flotilla_row *row) {
     print_pair(row->key, row->value);
     return ++*(int *)rows > 1 || await_line();
@@ -130,6 +138,15 @@ static enum flotilla_code put_next(struct flotilla_txn *txn, void *ctx) {
     if (code != FLOTILLA_OK) return code;
     (void)snprintf(next, sizeof(next), "%ld", row.found ? strtol(row.value.data, NULL, 10) + 1 : 1);
     return flotilla_txn_put(txn, row.key, flotilla_text(next));
+}
+
+static enum flotilla_code max_then_min(struct flotilla_txn *txn, void *ctx) {
+    enum flotilla_code code = flotilla_txn_max(txn, word(0), number(1));
+    return code == FLOTILLA_OK ? flotilla_txn_min(txn, word(0), number(2)) : code;
+}
+
+static enum flotilla_code clamp_in_txn(struct flotilla_command *command) {
+    return run(max_then_min, "-");
 }
 
 static enum flotilla_code count(struct flotilla_command *command) {
@@ -189,11 +206,21 @@ static enum flotilla_code release(struct flotilla_command *command) {
 static const struct {
     const char *name;
     enum flotilla_code (*run)(struct flotilla_command *command);
-} commands[] = {
-    {"put", put},        {"get", get},     {"reserve", reserve}, {"scan", scan},
-    {"watch", watch},    {"count", count}, {"book", book},       {"increment", increment},
-    {"lease", lease},    {"lock", lock},   {"hold", hold},       {"confirm", confirm},
-    {"release", release}};
+} commands[] = {{"put", put},
+                {"get", get},
+                {"reserve", reserve},
+                {"scan", scan},
+                {"watch", watch},
+                {"count", count},
+                {"book", book},
+                {"increment", increment},
+                {"lease", lease},
+                {"lock", lock},
+                {"hold", hold},
+                {"confirm", confirm},
+                {"release", release},
+                {"clamp", clamp},
+                {"clamp_in_txn", clamp_in_txn}};
 
 static void print_outcome(enum flotilla_code code) {
     static const char *const reasons[] = {

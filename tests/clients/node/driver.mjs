@@ -2,7 +2,7 @@
 import { createInterface } from "node:readline";
 
 import {
-  add, Client, Denied, HistoryBroken, NotDone, Refused, Unknown,
+  add, Client, Denied, HistoryBroken, max, min, NotDone, Refused, Unknown,
 } from "../../../clients/node/dist/index.js";
 
 const [addresses, timeoutMs, certsDir, user, password] = process.argv.slice(2);
@@ -22,6 +22,15 @@ const commands = {
   },
   async reserve(counter, limit, id) {
     return (await db.write([add(counter, 1, { maximum: BigInt(limit) })], own(id))).numbers[0];
+  },
+  async clamp(key, low, high) {
+    return (await db.write([max(key, BigInt(low)), min(key, BigInt(high))])).numbers[1];
+  },
+  async clamp_in_txn(key, low, high) {
+    await db.transact((txn) => {
+      txn.max(key, BigInt(low));
+      txn.min(key, BigInt(high));
+    });
   },
   async count(counter, id) {
     await db.transact((txn) => txn.add(counter, 1), own(id));

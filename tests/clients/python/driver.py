@@ -29,6 +29,15 @@ class Commands:
         return self.db.write(flotilla.add(counter, 1, maximum=int(limit)),
                              request_id=own(request_id)).numbers[0]
 
+    def clamp(self, key, low, high):
+        return self.db.write(flotilla.max(key, int(low)), flotilla.min(key, int(high))).numbers[1]
+
+    def clamp_in_txn(self, key, low, high):
+        def step(txn):
+            txn.max(key, int(low))
+            txn.min(key, int(high))
+        self.db.transact(step)
+
     def count(self, counter, request_id):
         self.db.transact(lambda txn: txn.add(counter, 1), request_id=own(request_id))
 

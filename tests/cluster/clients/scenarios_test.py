@@ -99,6 +99,18 @@ class Plain(Scenarios):
             driver.expect(f"book {key} {seat} {fresh()}", "gave-up")
             driver.expect(f"get {key}", "ok 2")
 
+    def test_max_and_min_keep_a_number_between_two_others(self):
+        for driver in self.drivers(self.router):
+            key = fresh()
+            for low, high, kept in ((-7, 9, -7), (0, 9, 0), (-1, 9, 0), (2**63 - 1, 2**62, 2**62),
+                                    (0, -2**63, -2**63)):
+                driver.expect(f"clamp {key} {low} {high}", f"ok {kept}")
+                driver.expect(f"clamp_in_txn z/{key} {low} {high}")
+                driver.expect(f"get z/{key}", f"ok {kept}")
+            driver.expect(f"put {key} text")
+            driver.expect(f"clamp {key} 1 2", "refused not_a_number")
+            driver.expect(f"clamp_in_txn {key} 1 2", "refused not_a_number")
+
     def test_a_message_is_dropped_at_each_step(self):
         def scenario(language, dropper):
             with Driver(language, dropper.address) as driver:

@@ -36,6 +36,7 @@ def main():
                  (store.ReserveHold, kv.LeaseRequest(ttl_ms=600000, on_confirm=adds,
                                                      write=kv.WriteRequest(operations=adds))),
                  (store.Write, kv.WriteRequest(idempotency_key=b"once", operations=adds)),
+                 (store.Write, kv.WriteRequest(operations=[kv.Operation(key=b"high", max=1)])),
                  (store.Lock, kv.LockRequest(lease=lease, key=b"lock", wait_ms=1000))]
         link = Proxy(cluster.free_port(), c.placement.port, latency_s=0.15)
         node.kill()

@@ -93,7 +93,8 @@ Test(range_authorize, reads_need_read_on_every_key) {
 }
 
 Test(range_authorize, operations_that_tell_of_values_need_read_too) {
-    for (enum txn_op_kind kind = TXN_OP_PUT; kind <= TXN_OP_ADD; kind++) {
+    for (enum txn_op_kind kind = TXN_OP_PUT; kind < TXN_OP_KINDS_END; kind++) {
+        if (!txn_op_traits(kind)->name) continue;
         PERMITTED(operation(kind, "a"));
         DENIED(operation(kind, "b"));
         if (kind == TXN_OP_PUT || kind == TXN_OP_DELETE)

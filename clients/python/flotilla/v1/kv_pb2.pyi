@@ -341,18 +341,22 @@ class LockRequest(_message.Message):
     def __init__(self, lease: _Optional[int] = ..., key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., waiter: _Optional[bytes] = ..., wait_ms: _Optional[int] = ..., keep_place: bool = ...) -> None: ...
 
 class Operation(_message.Message):
-    __slots__ = ["add", "insert", "key", "put", "remove"]
+    __slots__ = ["add", "insert", "key", "max", "min", "put", "remove"]
     ADD_FIELD_NUMBER: _ClassVar[int]
     INSERT_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
+    MAX_FIELD_NUMBER: _ClassVar[int]
+    MIN_FIELD_NUMBER: _ClassVar[int]
     PUT_FIELD_NUMBER: _ClassVar[int]
     REMOVE_FIELD_NUMBER: _ClassVar[int]
     add: Add
     insert: bytes
     key: bytes
+    max: int
+    min: int
     put: bytes
     remove: Remove
-    def __init__(self, key: _Optional[bytes] = ..., put: _Optional[bytes] = ..., insert: _Optional[bytes] = ..., remove: _Optional[_Union[Remove, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., put: _Optional[bytes] = ..., insert: _Optional[bytes] = ..., remove: _Optional[_Union[Remove, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., max: _Optional[int] = ..., min: _Optional[int] = ...) -> None: ...
 
 class Outcome(_message.Message):
     __slots__ = ["key", "lease_ended", "refusal", "replayed", "result", "state", "steps_differed", "text", "version"]
