@@ -75,18 +75,23 @@ struct page {
 
 /* Whether an insert finds a value, or an add keeps its bounds, shows only at the commit. */
 static void apply_writes(struct page *page, struct range_row *row) {
-    const struct router_buffered *last = write_of(bytesmap_get(&page->buffer->by_key, row->key));
-    if (!last) return;
-    bool sees_row = row->version > 0 && txn_op_traits(last->first->op.kind)->computes;
-    struct txn_value value = {.exists = sees_row, .bytes = row->value};
-    for (const struct router_buffered *write = last->first; write; write = write->next) {
-        struct txn_op op = write->op;
-        op.minimum = INT64_MIN;
-        op.maximum = INT64_MAX;
-        if (txn_op_apply(&op, &value) != TXN_DONE && !page->keys_only) page->no_number = row->key;
+    struct router_buffered *last = write_of(bytesmap_get(&page->buffer->by_key, row->key));
+    if (!last || page->no_number.len > 0) return;
+    if (!last->has_value || last->row_version != row->version) {
+        bool sees_row = row->version > 0 && txn_op_traits(last->first->op.kind)->computes;
+        last->value = (struct txn_value){.exists = sees_row, .bytes = row->value};
+        last->row_version = row->version;
+        last->has_value = true;
+        for (const struct router_buffered *write = last->first; write; write = write->next) {
+            struct txn_op op = write->op;
+            op.minimum = INT64_MIN;
+            op.maximum = INT64_MAX;
+            if (txn_op_apply(&op, &last->value) != TXN_DONE) last->has_value = false;
+        }
     }
-    row->version = value.exists ? ROUTER_TXN_OWN_VERSION : 0;
-    row->value = page->keys_only ? SLICE_EMPTY : txn_value_bytes(&value, page->arena);
+    if (!last->has_value && !page->keys_only) page->no_number = row->key;
+    row->version = last->value.exists ? ROUTER_TXN_OWN_VERSION : 0;
+    row->value = page->keys_only ? SLICE_EMPTY : txn_value_bytes(&last->value, page->arena);
 }
 
 /* False: the page is full. Its first row always fits. */

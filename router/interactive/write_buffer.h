@@ -14,6 +14,9 @@ struct router_buffered {
     struct router_buffered *shadowed; /* the previous one of its key */
     /* The writes that make up its key's value: all but the first compute on the one before. */
     const struct router_buffered *first, *next;
+    bool has_value;
+    struct txn_value value; /* that they have made of the stored row of `row_version` */
+    uint64_t row_version;
 };
 
 struct router_write_buffer {
