@@ -36,7 +36,7 @@ static bool take_amounts(struct txn_op *ops, uint32_t count, struct lease_amount
                          const char *what, struct buf *error) {
     bool used[LEASE_HOLD_ADDS_MAX] = {0};
     for (uint32_t i = 0; i < count; i++) {
-        if (!txn_op_traits(ops[i].kind)->commutes) continue;
+        if (!txn_op_traits(ops[i].kind)->adds) continue;
         uint32_t at = 0;
         while (at < amounts.count && (used[at] || !slice_equal(amounts.items[at].key, ops[i].key)))
             at++;
@@ -93,7 +93,7 @@ static bool is_written_by(const struct txn_command *command, struct slice key) {
 static bool add_steps(struct lease_call *call, struct txn_command *command, struct buf *error) {
     for (uint32_t i = 0; i < call->timer.step_count; i++) {
         struct txn_op step = call->timer.steps[i];
-        if (txn_op_traits(step.kind)->commutes && step.delta == 0 && is_partial(call)) continue;
+        if (txn_op_traits(step.kind)->adds && step.delta == 0 && is_partial(call)) continue;
         if (txn_op_traits(step.kind)->inserts) {
             if (is_written_by(call->request.command, step.key)) {
                 buf_printf(error, "the hold inserts key %s, so the confirmation must not write it",

@@ -59,7 +59,7 @@ static void reserve(struct lease_call *call) {
     timer.adds = adds;
     bool fits = true;
     for (uint32_t i = own->op_count; fits && i-- > 0;) {
-        if (!txn_op_traits(own->ops[i].kind)->commutes) continue;
+        if (!txn_op_traits(own->ops[i].kind)->adds) continue;
         fits = timer.add_count < LEASE_HOLD_ADDS_MAX && own->ops[i].delta != INT64_MIN;
         if (fits) adds[timer.add_count++] = undo(&own->ops[i]);
     }

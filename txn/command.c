@@ -147,8 +147,8 @@ static uint8_t encoded_kind(const struct txn_op *op) {
     const struct txn_op_traits *traits = txn_op_traits(op->kind);
     if (op->quiet) return (uint8_t)(op->kind | OP_FLAG_QUIET);
     if (op->tracked && traits->tracks) return OP_PUT_TRACKED;
-    if (op->needs_key && traits->commutes) return op->escrow ? OP_ADD_ESCROW_TO_KEY : OP_ADD_TO_KEY;
-    return (uint8_t)(op->escrow && traits->commutes ? OP_ADD_ESCROW : op->kind);
+    if (op->needs_key && traits->adds) return op->escrow ? OP_ADD_ESCROW_TO_KEY : OP_ADD_TO_KEY;
+    return (uint8_t)(op->escrow && traits->adds ? OP_ADD_ESCROW : op->kind);
 }
 
 static void encode_op(struct buf *out, const struct txn_op *op, bool short_keys) {
@@ -312,7 +312,7 @@ static void decode_op(struct decoder *in, struct key_reader *keys, struct txn_op
         op->kind = (enum txn_op_kind)(kind & ~OP_FLAG_QUIET);
         op->quiet = true;
         const struct txn_op_traits *traits = txn_op_traits(op->kind);
-        if (!traits->computes || traits->commutes) in->failed = true;
+        if (!traits->computes || traits->adds) in->failed = true;
     }
     txn_operand_decode(in, op);
 }

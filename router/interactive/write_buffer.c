@@ -26,7 +26,7 @@ void router_buffer_add(struct router_write_buffer *buffer, struct arena *arena,
                                       .first = write};
     write->op.key = arena_copy(arena, op->key);
     write->op.value = arena_copy(arena, op->value);
-    write->op.escrow = txn_op_traits(op->kind)->commutes; /* nobody is told its result */
+    write->op.escrow = txn_op_traits(op->kind)->adds; /* nobody is told its result */
     if (shadowed && txn_op_traits(op->kind)->computes) {
         write->first = shadowed->first;
         shadowed->next = write;

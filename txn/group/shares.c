@@ -22,7 +22,7 @@ uint32_t txn_group_guarded_op(const struct txn_command *command, const struct tx
 static bool admits_guard(const struct txn_command *command, const struct txn_guard *guard) {
     if (guard->kind > TXN_GUARD_VERSION || guard->presumed) return false;
     uint32_t at = txn_group_guarded_op(command, guard);
-    return at < command->op_count && !txn_op_traits(command->ops[at].kind)->commutes;
+    return at < command->op_count && !txn_op_traits(command->ops[at].kind)->adds;
 }
 
 bool txn_group_admits(const struct txn_command *command) {
@@ -33,7 +33,7 @@ bool txn_group_admits(const struct txn_command *command) {
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct txn_op *op = &command->ops[i];
         if (op->tracked) return false; /* a member's write has no room for its meta */
-        if (txn_op_traits(op->kind)->commutes && (op->delta > DELTA_MAX || op->delta < -DELTA_MAX))
+        if (txn_op_traits(op->kind)->adds && (op->delta > DELTA_MAX || op->delta < -DELTA_MAX))
             return false;
         for (uint32_t earlier = 0; earlier < i; earlier++)
             if (slice_equal(command->ops[earlier].key, op->key)) return false;

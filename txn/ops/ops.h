@@ -51,7 +51,7 @@ struct txn_op_traits {
     bool inserts;         /* it succeeds once per key, which becomes its command's anchor */
     bool tracks;          /* it may be `tracked`, and otherwise does not look at the key */
     bool computes;        /* it makes a new number of the key's number, and returns that */
-    bool commutes;        /* it may be an `escrow`, and a hold can undo it */
+    bool adds;            /* it may be an `escrow`, and a hold can undo it */
     enum feature feature; /* that it needs */
 };
 
@@ -60,8 +60,7 @@ static inline const struct txn_op_traits *txn_op_traits(enum txn_op_kind kind) {
         [TXN_OP_PUT] = {"put", TXN_OPERAND_VALUE, .tracks = true},
         [TXN_OP_DELETE] = {"delete", TXN_OPERAND_NONE, .reads = false},
         [TXN_OP_INSERT] = {"insert", TXN_OPERAND_VALUE, .reads = true, .inserts = true},
-        [TXN_OP_ADD] = {"add", TXN_OPERAND_DELTA, .reads = true, .computes = true,
-                        .commutes = true},
+        [TXN_OP_ADD] = {"add", TXN_OPERAND_DELTA, .reads = true, .computes = true, .adds = true},
         [TXN_OP_MAX] = {"max", TXN_OPERAND_NUMBER, .reads = true, .computes = true,
                         .feature = FEATURE_MAX_AND_MIN},
         [TXN_OP_MIN] = {"min", TXN_OPERAND_NUMBER, .reads = true, .computes = true,
@@ -75,7 +74,7 @@ static inline bool txn_op_has_result(const struct txn_op *op) {
 }
 
 static inline void txn_op_drop_result(struct txn_op *op) {
-    op->escrow = txn_op_traits(op->kind)->commutes;
+    op->escrow = txn_op_traits(op->kind)->adds;
     op->quiet = txn_op_traits(op->kind)->computes && !op->escrow;
 }
 
