@@ -30,7 +30,8 @@ class Commands:
                              request_id=own(request_id)).numbers[0]
 
     def clamp(self, key, low, high):
-        return self.db.write(flotilla.max(key, int(low)), flotilla.min(key, int(high))).numbers[1]
+        done = self.db.write(flotilla.max(key, int(low)), flotilla.min(key, int(high)))
+        return str(done.numbers[1])
 
     def clamp_in_txn(self, key, low, high):
         def step(txn):
