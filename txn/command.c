@@ -296,10 +296,7 @@ static void decode_guard(struct decoder *in, struct key_reader *keys, struct txn
     in->failed = true;
 }
 
-static void decode_op(struct decoder *in, struct key_reader *keys, struct txn_op *op) {
-    uint8_t kind = decode_u8(in);
-    *op = (struct txn_op){.kind = (enum txn_op_kind)kind};
-    op->key = decode_key(in, keys);
+static void decode_variant(struct decoder *in, uint8_t kind, struct txn_op *op) {
     if (kind == OP_PUT_TRACKED) {
         op->kind = TXN_OP_PUT;
         op->tracked = true;
@@ -314,6 +311,13 @@ static void decode_op(struct decoder *in, struct key_reader *keys, struct txn_op
         const struct txn_op_traits *traits = txn_op_traits(op->kind);
         if (!traits->computes || traits->adds) in->failed = true;
     }
+}
+
+static void decode_op(struct decoder *in, struct key_reader *keys, struct txn_op *op) {
+    uint8_t kind = decode_u8(in);
+    *op = (struct txn_op){.kind = (enum txn_op_kind)kind};
+    op->key = decode_key(in, keys);
+    if (kind > TXN_OP_ADD) decode_variant(in, kind, op);
     txn_operand_decode(in, op);
 }
 

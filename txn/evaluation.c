@@ -177,7 +177,8 @@ static void stage_value(struct txn_evaluation *eval, uint32_t index, struct txn_
 }
 
 /* All but a blind put look at what is there. */
-static enum status evaluate_op(struct txn_evaluation *eval, uint32_t index) {
+static inline __attribute__((always_inline)) enum status evaluate_op(struct txn_evaluation *eval,
+                                                                     uint32_t index) {
     const struct txn_op *op = &eval->command->ops[index];
     struct txn_overlay *overlay = &eval->apply->overlay;
     struct txn_overlay_key *key = txn_overlay_key(overlay, op->key);

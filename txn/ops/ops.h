@@ -83,7 +83,8 @@ static inline enum feature txn_ops_feature(const struct txn_op *ops, uint32_t co
     enum feature newest = FEATURE_PLAIN_WRITES;
     for (uint32_t i = 0; i < count; i++) {
         enum feature feature = txn_op_traits(ops[i].kind)->feature;
-        if (feature_version(feature) > feature_version(newest)) newest = feature;
+        if (feature != newest && feature_version(feature) > feature_version(newest))
+            newest = feature;
     }
     return newest;
 }
