@@ -26,7 +26,7 @@ class Reference(unittest.TestCase):
 
     def test_every_declared_metric_is_listed(self):
         """A metric that appears only at its first use belongs in LATE_METRICS of the generator."""
-        folders = "base", "placement", "range", "rpc", "storage"
+        folders = "base", "leases", "placement", "range", "router", "rpc", "storage"
         code = "".join(path.read_text() for folder in folders
                        for path in (TREE / folder).rglob("*.h"))
         names = re.findall(r"(?m)^ +X\((\w+), (?:COUNTER|GAUGE|HISTOGRAM),", code)
