@@ -25,7 +25,8 @@ bool range_company_suits(const struct txn_part *part) {
 }
 
 void range_company_enqueued(struct range_pending *pending) {
-    pending->not_before_us = pending->may_defer ? pending->since_us + DEFER_US : 0;
+    bool has_company = pending->replica->commands->waiting_count > RANGE_GATHER_COMMANDS_MAX;
+    pending->not_before_us = pending->may_defer && !has_company ? pending->since_us + DEFER_US : 0;
 }
 
 void range_company_linger(struct range_replica *replica) {
@@ -35,9 +36,11 @@ void range_company_linger(struct range_replica *replica) {
 }
 
 void range_company_hurry(struct range_replica *replica) {
-    if (replica->commands->waiting_count >= RANGE_GATHER_COMMANDS_MAX) return; /* they are due */
-    LIST_FOR_EACH (link, &replica->commands->waiting)
+    uint32_t count = 0; /* none behind so many was deferred */
+    LIST_FOR_EACH (link, &replica->commands->waiting) {
+        if (count++ == RANGE_GATHER_COMMANDS_MAX) return;
         range_pending_of(link)->not_before_us = 0;
+    }
 }
 
 void range_company_expect(struct range_worker *worker) {

@@ -23,6 +23,7 @@ bool range_congestion_take(struct range_worker *worker, struct range_client *cli
     uint64_t signal = is_get ? request->call_id : request->signal;
     if (is_get && (request->range_id != RANGE_SIGNAL_RANGE_ID || !range_signal_is_packed(signal)))
         return false;
+    signal = range_signal_pack(range_signal_unpack(signal)); /* it may be told as a call id */
     uint64_t kept = atomic_load(&store->signal);
     if (range_signal_replaces(range_signal_unpack(signal), range_signal_unpack(kept),
                               signal_age_us(worker))) {

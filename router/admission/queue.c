@@ -346,8 +346,8 @@ void admission_stop_waiting(struct admission_ticket *ticket) {
 /* Returns when the tenant may next have room, if none of its requests ends before. */
 static uint64_t review_tenant(struct admission_tenant *tenant, uint64_t now_us) {
     const struct admission_window *window = &tenant->queue->window;
-    uint64_t usual_us =
-        window->descent.phase == DESCENT_OVER ? window->base_us : window->descent.latency_before_us;
+    uint64_t usual_us = window->descent.phase == DESCENT_OVER ? window->throttled.base_us
+                                                              : window->descent.latency_before_us;
     uint64_t life_us = tenant->is_bulk ? BULK_OVERDUE_US : max_u64(4 * usual_us, OVERDUE_US_MIN);
     LIST_FOR_EACH_SAFE (node, &tenant->open) {
         struct admission_ticket *oldest = CONTAINER_OF(node, struct admission_ticket, in_open);
@@ -364,7 +364,7 @@ uint64_t admission_review(struct admission_queue *queue, uint64_t now_us) {
         struct admission_tenant *tenant = CONTAINER_OF(node, struct admission_tenant, in_blocked);
         next_us = min_u64(next_us, review_tenant(tenant, now_us));
         follow_signal(tenant, now_us);
-        queue->window.share_was_full |= !tenant->is_bulk;
+        queue->window.share_was_full |= !tenant->is_bulk && !has_room(tenant, now_us);
     }
     LIST_FOR_EACH_SAFE (node, &queue->permits) {
         struct admission_permit *oldest = CONTAINER_OF(node, struct admission_permit, link);
@@ -375,16 +375,17 @@ uint64_t admission_review(struct admission_queue *queue, uint64_t now_us) {
     return next_us;
 }
 
-/* A tenant without room loses its turn. If the next ticket lacks a permit, the node is full. */
+/* A line whose first ticket has no room is passed over. */
 struct admission_ticket *admission_next(struct admission_queue *queue, uint64_t now_us) {
-    const struct admission_window *window = &queue->window;
+    bool has_permit = queue->window.permits_taken < queue->window.permits;
+    if (!has_permit && queue->waiting == queue->waiting_for_permits) return NULL;
     for (uint32_t rank = 0; rank < ADMISSION_RANKS; rank++) {
         LIST_FOR_EACH (node, &queue->turns[rank]) {
             struct admission_line *line = CONTAINER_OF(node, struct admission_line, in_turns);
             struct admission_ticket *first =
                 CONTAINER_OF(line->tickets.next, struct admission_ticket, in_line);
             if (first->state == TICKET_THROTTLED && !has_room(line->tenant, now_us)) continue;
-            if (first->needs_permit && window->permits_taken >= window->permits) return NULL;
+            if (first->needs_permit && !has_permit) continue;
             list_remove(node);
             list_push_back(&queue->turns[rank], node);
             pace_serve(&line->tenant->pace, 1, now_us);

@@ -22,40 +22,37 @@
 
 /* ---- periods ---- */
 
-static void begin_period(struct admission_window *window, uint64_t now_us) {
-    window->since_us = now_us;
-    window->total_us = window->answers = 0;
-    window->least_us = UINT64_MAX;
-    window->permits_peak = window->permits_taken;
-    window->share_was_full = false;
+static void begin_period(struct admission_latency *latency, uint64_t now_us) {
+    latency->since_us = now_us;
+    latency->total_us = latency->answers = 0;
 }
 
-/* True: the period is over, and `latency_us` has its mean. */
-static bool add_to_period(struct admission_window *window, uint64_t latency_us, uint64_t now_us) {
-    window->total_us += latency_us;
-    uint64_t mean_us = max_u64(window->total_us / ++window->answers, 1);
-    uint64_t period_us = window->descent.phase == DESCENT_OVER ? 2 * mean_us : mean_us;
-    if (now_us < window->since_us + max_u64(period_us, PERIOD_US_MIN)) return false;
-    window->latency_us = mean_us;
+/* True: the period has lasted so many latencies, and the next one begins. */
+static bool add_sample(struct admission_latency *latency, uint64_t sample_us, uint32_t latencies,
+                       uint64_t now_us) {
+    latency->total_us += sample_us;
+    uint64_t mean_us = max_u64(latency->total_us / ++latency->answers, 1);
+    if (now_us < latency->since_us + max_u64(latencies * mean_us, PERIOD_US_MIN)) return false;
+    latency->mean_us = mean_us;
+    begin_period(latency, now_us);
     return true;
-}
-
-static bool is_throttling(const struct admission_window *window, uint64_t now_us) {
-    return window->throttled_us > 0 && now_us < window->throttled_us + FORGET_US;
-}
-
-void admission_window_init(struct admission_window *window, uint32_t permits_min, uint64_t now_us) {
-    *window = (struct admission_window){.permits = permits_min, .permits_min = permits_min};
-    begin_period(window, now_us);
 }
 
 /* ---- the permits ---- */
 
+void admission_window_init(struct admission_window *window, uint32_t permits_min, uint64_t now_us) {
+    *window = (struct admission_window){.prewrites.since_us = now_us,
+                                        .permits = permits_min,
+                                        .permits_min = permits_min,
+                                        .least_us = UINT64_MAX};
+}
+
 void admission_window_take(struct admission_window *window, uint64_t now_us) {
-    if (window->permits_taken == 0 && now_us > window->since_us + FORGET_US) {
+    if (window->permits_taken == 0 && now_us > window->prewrites.since_us + FORGET_US) {
         window->permits = window->permits_min;
-        window->latency_us = 0;
-        begin_period(window, now_us);
+        window->prewrites.mean_us = window->permits_peak = 0;
+        window->least_us = UINT64_MAX;
+        begin_period(&window->prewrites, now_us);
     }
     if (++window->permits_taken > window->permits_peak) window->permits_peak++;
 }
@@ -63,8 +60,9 @@ void admission_window_take(struct admission_window *window, uint64_t now_us) {
 /* The latency of a queue is proportional to its length. A period halves or doubles the permits at
  * most, and adds some only if all were used. */
 static void resize_permits(struct admission_window *window) {
+    const struct admission_latency *latency = &window->prewrites;
     uint64_t used = min_u64(window->permits_peak, window->permits);
-    uint64_t permits = used * (window->base_us + ADMISSION_QUEUE_US) / window->latency_us;
+    uint64_t permits = used * (latency->base_us + ADMISSION_QUEUE_US) / latency->mean_us;
     permits = min_u64(max_u64(permits, used / 2), 2 * used);
     if (used < window->permits) permits = min_u64(permits, window->permits);
     window->permits = (uint32_t)max_u64(permits, window->permits_min);
@@ -74,19 +72,15 @@ static void resize_permits(struct admission_window *window) {
  * allow would pass for distance, and allow a longer one. */
 void admission_window_note_prewrite(struct admission_window *window, uint64_t latency_us,
                                     bool met_lock, uint64_t now_us) {
-    if (is_throttling(window, now_us)) return;
-    if (window->throttled_us > 0) { /* the estimate was of other requests */
-        window->throttled_us = window->base_us = 0;
-        window->descent.phase = DESCENT_OVER;
-        begin_period(window, now_us);
-    }
+    struct admission_latency *latency = &window->prewrites;
     if (!met_lock) window->least_us = min_u64(window->least_us, max_u64(latency_us, 1));
-    if (!add_to_period(window, latency_us, now_us)) return;
-    bool may_rise = window->base_us == 0 || window->permits_peak < window->permits_min;
-    if (window->least_us < (may_rise ? UINT64_MAX : window->base_us))
-        window->base_us = window->least_us;
+    if (!add_sample(latency, latency_us, 2, now_us)) return;
+    bool may_rise = latency->base_us == 0 || window->permits_peak < window->permits_min;
+    if (window->least_us < (may_rise ? UINT64_MAX : latency->base_us))
+        latency->base_us = window->least_us;
     resize_permits(window);
-    begin_period(window, now_us);
+    window->least_us = UINT64_MAX;
+    window->permits_peak = window->permits_taken;
 }
 
 /* ---- the share ---- */
@@ -102,7 +96,7 @@ static void shrink(struct admission_window *window, const struct admission_sampl
 
 static void descend(struct admission_window *window, const struct admission_sample *sample) {
     window->descent.share_before = window->share;
-    window->descent.latency_before_us = window->latency_us;
+    window->descent.latency_before_us = window->throttled.mean_us;
     shrink(window, sample);
     window->descent.phase = DESCENT_STEPPING;
 }
@@ -111,8 +105,8 @@ static void descend(struct admission_window *window, const struct admission_samp
 static void go_on_descending(struct admission_window *window,
                              const struct admission_sample *sample) {
     struct admission_descent *descent = &window->descent;
-    bool in_vain = descent->has_shrunk && window->latency_us > LONG_US &&
-                   8 * window->latency_us > 7 * descent->latency_before_us;
+    bool in_vain = descent->has_shrunk && window->throttled.mean_us > LONG_US &&
+                   8 * window->throttled.mean_us > 7 * descent->latency_before_us;
     if (in_vain && descent->phase == DESCENT_STEPPING) {
         shrink(window, sample);
         descent->has_shrunk = true;
@@ -124,23 +118,25 @@ static void go_on_descending(struct admission_window *window,
         if (in_vain) window->share = descent->share_before;
         descent->phase = DESCENT_OVER;
         descent->repeat_us =
-            sample->now_us + max_u64(FORGET_US, REPEAT_LATENCIES * window->latency_us);
-        window->base_us = window->latency_us;
+            sample->now_us + max_u64(FORGET_US, REPEAT_LATENCIES * window->throttled.mean_us);
+        window->throttled.base_us = window->throttled.mean_us;
         window->confirmed_us = sample->now_us;
     }
 }
 
 /* If answers stay slow for a second at the smallest share, the node itself has become slower. */
 static void follow_base(struct admission_window *window, const struct admission_sample *sample) {
-    if (window->share > sample->share_min || window->latency_us < OUTDATED_FACTOR * window->base_us)
+    if (window->share > sample->share_min ||
+        window->throttled.mean_us < OUTDATED_FACTOR * window->throttled.base_us)
         window->confirmed_us = sample->now_us;
-    if (window->latency_us < window->base_us || sample->now_us >= window->confirmed_us + FORGET_US)
-        window->base_us = window->latency_us;
+    if (window->throttled.mean_us < window->throttled.base_us ||
+        sample->now_us >= window->confirmed_us + FORGET_US)
+        window->throttled.base_us = window->throttled.mean_us;
 }
 
 static void resize_share(struct admission_window *window, const struct admission_sample *sample) {
     follow_base(window, sample);
-    uint64_t mean_us = window->latency_us, base_us = window->base_us;
+    uint64_t mean_us = window->throttled.mean_us, base_us = window->throttled.base_us;
     bool is_signalled = sample->signal_age_us < RANGE_SIGNAL_FRESH_US;
     bool is_queued = mean_us > base_us + base_us / 4 + JITTER_US;
     /* The disk may have become slow, or others' load may have passed for distance. */
@@ -158,12 +154,12 @@ static void resize_share(struct admission_window *window, const struct admission
 
 void admission_window_throttle(struct admission_window *window, uint64_t open_work,
                                uint64_t latency_us, const struct admission_sample *sample) {
-    if (!is_throttling(window, sample->now_us)) {
+    if (window->throttled_us == 0 || sample->now_us >= window->throttled_us + FORGET_US) {
         window->share = open_work;
-        window->latency_us = latency_us;
+        window->throttled.mean_us = latency_us;
         window->descent.phase = DESCENT_OVER;
         descend(window, sample);
-        begin_period(window, sample->now_us);
+        begin_period(&window->throttled, sample->now_us);
     }
     window->throttled_us = sample->now_us;
 }
@@ -171,14 +167,15 @@ void admission_window_throttle(struct admission_window *window, uint64_t open_wo
 /* Only a request that was opened in this period shows the effect of its share. */
 void admission_window_note_throttled(struct admission_window *window,
                                      const struct admission_sample *sample) {
-    if (window->throttled_us == 0 || sample->opened_us < window->since_us ||
-        !add_to_period(window, sample->now_us - sample->opened_us, sample->now_us))
+    bool is_steady = window->descent.phase == DESCENT_OVER;
+    if (sample->opened_us < window->throttled.since_us ||
+        !add_sample(&window->throttled, sample->now_us - sample->opened_us, is_steady ? 2 : 1,
+                    sample->now_us))
         return;
-    if (window->descent.phase == DESCENT_OVER)
+    if (is_steady)
         resize_share(window, sample);
     else
         go_on_descending(window, sample);
     window->share = max_u64(window->share, sample->share_min);
-    resize_permits(window);
-    begin_period(window, sample->now_us);
+    window->share_was_full = false;
 }

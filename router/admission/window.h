@@ -1,7 +1,8 @@
-/* A router's one estimate of a node's latency, and the two limits that follow from it (queue.h).
+/* A router's estimate of a node's latency, and the two limits that follow from it (queue.h).
  *
- * The estimate is the mean latency of a period, and the *base*: the latency without a queue. It is
- * taken from the requests of throttled tenants while there are any, and otherwise from prewrites.
+ * The estimate is the mean latency of a period, and the *base*: the latency without a queue. Each
+ * limit has the samples of its own requests. Mixed, a flood of quick reads would hide a queue of
+ * prewrites.
  *
  * - The *permits* aim at the base plus ADMISSION_QUEUE_US, so distance alone does not shrink them.
  * - The *share* aims at the base plus a quarter. A flood hides the base, so the share first
@@ -25,18 +26,25 @@ struct admission_descent {
     uint64_t repeat_us;                       /* a long base is tested again from then on */
 };
 
+struct admission_latency {
+    uint64_t mean_us;                     /* of the last period */
+    uint64_t base_us;                     /* 0: not known */
+    uint64_t since_us, total_us, answers; /* the period under way */
+};
+
 struct admission_window {
-    uint64_t latency_us;   /* the mean of the last period */
-    uint64_t base_us;      /* 0: not known */
-    uint64_t confirmed_us; /* when the latency last agreed with the base */
-    uint64_t throttled_us; /* when a throttled tenant was last active; 0: not of late */
+    /* ---- the permits ---- */
+    struct admission_latency prewrites;
     uint32_t permits, permits_min, permits_taken;
-    uint64_t share; /* of work that each throttled tenant may have open */
+    uint32_t permits_peak; /* in this period, */
+    uint64_t least_us;     /* and its quickest prewrite */
+    /* ---- the share of work that each throttled tenant may have open ---- */
+    struct admission_latency throttled;
+    uint64_t share;
+    bool share_was_full;   /* in this period */
+    uint64_t throttled_us; /* when a throttled tenant was last active; 0: never */
+    uint64_t confirmed_us; /* when the latency last agreed with the base */
     struct admission_descent descent;
-    /* ---- the period under way ---- */
-    uint64_t since_us, total_us, least_us, answers;
-    uint32_t permits_peak;
-    bool share_was_full;
 };
 
 /* What the queue knows of a throttled tenant's request. */

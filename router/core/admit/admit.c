@@ -96,9 +96,9 @@ void router_admit_hear(const struct router_call *prewrite, enum txn_result resul
 uint64_t router_admit_queue_us(const struct router *router, uint64_t node_id) {
     const struct idmap_node *node = idmap_get(&router->nodes, node_id);
     if (!node) return 0;
-    const struct admission_window *window =
-        &CONTAINER_OF(node, struct router_node, by_id)->queue.admission.window;
-    return window->base_us ? window->latency_us - min_u64(window->base_us, window->latency_us) : 0;
+    const struct admission_latency *latency =
+        &CONTAINER_OF(node, struct router_node, by_id)->queue.admission.window.prewrites;
+    return latency->base_us ? latency->mean_us - min_u64(latency->base_us, latency->mean_us) : 0;
 }
 
 /* ---- permits ---- */
@@ -244,6 +244,7 @@ static void let_in(struct router_call *call) {
         (void)admission_wait(&next->admission, &own->ticket, ADMISSION_RANK_BEGUN,
                              call->router->now_us); /* its patience goes on */
         review_soon(next);
+        router_part_pause(router_call_part(call), 0); /* it looks whether to keep waiting there */
         return;
     }
     take_permits(call);
@@ -293,6 +294,7 @@ bool router_admit_call(struct router_part *part, const struct route *route) {
     struct txn_command command;
     if (call->op == ROUTER_WRITE && !router_write_fits(part, route, &command))
         want_permits(call, &command); /* so that it waits once for both */
+    part->fits = false; /* a fence or a large write must not pass for one of a single range */
     return wait_in(own->counts_in, call);
 }
 

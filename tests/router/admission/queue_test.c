@@ -293,3 +293,13 @@ Test(admission_queue, tickets_leave_by_rank_and_tenants_take_turns) {
     for (uint32_t i = 0; i < 5; i++)
         cr_assert_eq(admission_next(&queues[0], now_us), &tickets[order[i]]);
 }
+
+Test(admission_queue, a_throttled_tenant_does_not_wait_for_permits_that_it_does_not_need) {
+    struct admission_ticket transfer = {.tenant_id = 8, .needs_permit = true};
+    queues[0].window.permits = 0;
+    (void)admission_wait(&queues[0], &transfer, ADMISSION_RANK_BEGUN, now_us);
+    add_callers(4000, (struct caller){.tenant = &heavy, .queue = &queues[0]});
+    expect_light_is_spared();
+    cr_assert_eq(queues[0].window.permits, 0, "its requests say nothing of prewrites");
+    admission_stop_waiting(&transfer);
+}
