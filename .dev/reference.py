@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""Writes flags.md and metrics.md into a directory, from the binary in FLOTILLA_BIN. Called by
-./dev reference, and by the test that the pages in docs/reference/ are up to date."""
+"""Writes flags.md, metrics.md and settings.md into a directory, from the binary in FLOTILLA_BIN.
+Called by ./dev reference, and by the test that the pages in docs/reference/ are up to date."""
 
 import collections
 import http.client
@@ -171,18 +171,17 @@ def exported_by(process: Any) -> list[Metric]:
     return metrics
 
 
-def read_metrics() -> dict[Metric, set[str]]:
+def read_metrics(running: Any) -> dict[Metric, set[str]]:
     """Each metric, and the kinds of server that export it."""
     servers: dict[Metric, set[str]] = collections.defaultdict(set)
-    with cluster.Cluster(ranges=1, secure=False, clock=cluster.COARSE_CLOCK,
-                         **http_port.EVERYWHERE) as running:
-        def has_all() -> bool:
-            cluster.run(["put", "key", "value", "--router", running.router_address])
-            for process in running.processes():
-                for metric in exported_by(process):
-                    servers[metric].add(process.arguments[0])
-            return {metric.name.partition("{")[0] for metric in servers} >= set(LATE_METRICS)
-        cluster.wait_until("every metric is exported", has_all, 120)
+
+    def has_all() -> bool:
+        cluster.run(["put", "key", "value", "--router", running.router_address])
+        for process in running.processes():
+            for metric in exported_by(process):
+                servers[metric].add(process.arguments[0])
+        return {metric.name.partition("{")[0] for metric in servers} >= set(LATE_METRICS)
+    cluster.wait_until("every metric is exported", has_all, 120)
     return servers
 
 
@@ -191,8 +190,8 @@ def topic_of(metric: Metric) -> str:
     return word if word in TOPICS else ""
 
 
-def metrics_page() -> list[str]:
-    servers = read_metrics()
+def metrics_page(running: Any) -> list[str]:
+    servers = read_metrics(running)
     page = ["# Metrics", NOTICE, paragraph(
         "A server with `--http-listen` exports these metrics at `/metrics`; "
         "[monitoring](../monitoring.md) says which to watch. Only the leader of placement exports "
@@ -208,10 +207,28 @@ def metrics_page() -> list[str]:
     return page
 
 
+# ---- settings ----
+
+def settings_page(running: Any) -> list[str]:
+    rows = [(f"`{one['key']}`", re.sub(r"--\S+|^\S+$", r"`\g<0>`", one["default"]), one["allowed"],
+             one["read_by"], escape(one["help"]))
+            for one in running.admin("settings", "get")["settings"]]
+    return ["# Settings", NOTICE, paragraph(
+        "`flotilla admin settings set NAME VALUE` changes a setting for the whole cluster, and an "
+        "empty value restores the default. Placement follows at once, and nodes within a "
+        "heartbeat. `flotilla admin settings get` shows what is set. Where the default is a "
+        "[flag](flags.md), each server follows its own, and logs a warning if the setting "
+        "overrides it. Some settings need a [finalized upgrade](../upgrading.md)."),
+        table(("Name", "Default", "Values", "Read by", "Description"), rows)]
+
+
 def main() -> None:
     directory = pathlib.Path(sys.argv[1])
     directory.mkdir(exist_ok=True)
-    for name, blocks in ("flags.md", flags_page()), ("metrics.md", metrics_page()):
+    with cluster.Cluster(ranges=1, secure=False, clock=cluster.COARSE_CLOCK,
+                         **http_port.EVERYWHERE) as running:
+        pages = {"metrics.md": metrics_page(running), "settings.md": settings_page(running)}
+    for name, blocks in {"flags.md": flags_page(), **pages}.items():
         (directory / name).write_text("\n\n".join(blocks) + "\n", encoding="utf-8")
 
 

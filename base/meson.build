@@ -22,6 +22,7 @@ base_sources = files(
   'access/secret.c',
   'control/control.c',
   'control/features.c',
+  'control/settings.c',
   'config/config.c',
   'config/config_names.c',
   'config/config_text.c',

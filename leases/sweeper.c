@@ -12,7 +12,8 @@
 #include "txn/reserved.h"
 
 #define PASSES_PER_WINDOW 4U
-#define FIRST_PASS_US UINT64_C(60000000) /* at the latest, so that restarts do not put it off */
+#define FIRST_PASS_US UINT64_C(60000000)     /* at the latest, so that restarts do not put it off */
+#define TURN_PAUSE_US_MAX UINT64_C(60000000) /* so that a shorter window is noticed */
 #define PAGE_ROWS 256U
 #define POLL_US UINT64_C(5000)
 #define PAUSE_FACTOR 2U /* times as long as the page took */
@@ -28,6 +29,8 @@ struct span {
 
 struct lease_sweeper {
     struct lease_env env;
+    /* As of the last turn. A pass deletes nothing in its first turn, which may still have the
+     * window from before the store heard the settings. */
     uint64_t window_ms;
     struct span *spans; /* left in this pass; the last one is being swept */
     size_t span_count, span_cap;
@@ -183,8 +186,12 @@ static void begin_page(struct lease_sweeper *sweeper) {
 
 /* ---- life ---- */
 
-uint64_t lease_sweeper_turn(struct lease_sweeper *sweeper, struct range_store *store) {
+uint64_t lease_sweeper_turn(struct lease_sweeper *sweeper, struct range_store *store,
+                            uint64_t window_ms) {
+    ASSERT_CMP(window_ms, >, 0);
     uint64_t now = now_us(sweeper);
+    sweeper->window_ms = window_ms;
+    sweeper->pass_us = min_u64(sweeper->pass_us, now + period_us(sweeper));
     if (sweeper->waiting) return now + POLL_US;
     if (sweeper->span_count == 0 && now >= sweeper->pass_us) {
         sweeper->pass_us = now + period_us(sweeper);
@@ -194,18 +201,16 @@ uint64_t lease_sweeper_turn(struct lease_sweeper *sweeper, struct range_store *s
     }
     while (sweeper->span_count > 0 && range_store_restoring(store))
         drop_span(sweeper);
-    if (sweeper->span_count == 0) return sweeper->pass_us;
+    if (sweeper->span_count == 0) return min_u64(sweeper->pass_us, now + TURN_PAUSE_US_MAX);
     if (now < sweeper->page_us) return sweeper->page_us;
     begin_page(sweeper);
     return now + POLL_US;
 }
 
-struct lease_sweeper *lease_sweeper_new(const struct lease_env *env, uint64_t window_ms) {
-    ASSERT_CMP(window_ms, >, 0);
+struct lease_sweeper *lease_sweeper_new(const struct lease_env *env) {
     struct lease_sweeper *sweeper = MEMORY_NEW(struct lease_sweeper);
     sweeper->env = *env;
-    sweeper->window_ms = window_ms;
-    sweeper->pass_us = now_us(sweeper) + min_u64(period_us(sweeper), FIRST_PASS_US);
+    sweeper->pass_us = now_us(sweeper) + FIRST_PASS_US;
     return sweeper;
 }
 

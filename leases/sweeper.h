@@ -9,11 +9,12 @@
 struct lease_sweeper;
 struct range_store;
 
-/* A row goes once its version is older than `window_ms` by the oracle's clock. */
-struct lease_sweeper *lease_sweeper_new(const struct lease_env *env, uint64_t window_ms);
+struct lease_sweeper *lease_sweeper_new(const struct lease_env *env);
 /* Not from a router's callback. The memory goes with the last reply. NULL is fine. */
 void lease_sweeper_free(struct lease_sweeper *sweeper);
-/* Returns when the next turn is due. Not from a router's callback. The owner flushes the router. */
-uint64_t lease_sweeper_turn(struct lease_sweeper *sweeper, struct range_store *store);
+/* A row goes once its version is older than `window_ms` by the oracle's clock. Returns when the
+ * next turn is due. Not from a router's callback. The owner flushes the router. */
+uint64_t lease_sweeper_turn(struct lease_sweeper *sweeper, struct range_store *store,
+                            uint64_t window_ms);
 
 #endif

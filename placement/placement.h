@@ -50,8 +50,9 @@ struct placement_config {
     uint32_t lease_drift_ppm;     /* 10,000 */
     uint64_t timestamp_window_ms; /* how far ahead the bound is persisted; 3,000 */
     uint64_t silence_ms;          /* a node not heard from for so long counts as down; 3,000 */
-    struct placement_setting_defaults settings; /* 600,000 ms; nothing is paused */
-    uint64_t node_heartbeat_ms;                 /* what nodes are told; 1,000 */
+    struct cluster_settings
+        settings;               /* where nothing is set: the defaults, or this member's flags */
+    uint64_t node_heartbeat_ms; /* what nodes are told; 1,000 */
     /* A walk over all ranges takes so many in a turn, and then leaves the thread to others. */
     uint32_t slice_ranges;     /* 512 */
     uint64_t slice_pause_us;   /* 200 */

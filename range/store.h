@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/containers/mailbox.h"
 #include "base/control/features.h"
+#include "base/control/settings.h"
 #include "raft/raft.h"
 #include "range/compared.h"
 #include "range/protocol/descriptor.h"
@@ -119,9 +120,9 @@ struct range_store_config {
     uint64_t tombstone_pause_us; /* 0: RANGE_TOMBSTONE_PAUSE_US */
     uint64_t split_bytes;        /* a range that holds more is split; 0: none is */
     /* Versions are kept for so long after they were superseded or deleted, and up to an eighth
-     * more; 0: for ever. Of the ranges that this node leads. */
+     * more; 0: for ever. Of the ranges that this node leads, unless the cluster has a setting. */
     uint64_t retention_ms;
-    /* Of the ranges that this node leads, too: request records bind for at least so long, and a
+    /* Likewise: request records bind for at least so long, and a
      * dated attempt may lock keys for at least so long (txn/expiry.h). Both 0: none is proposed. */
     uint64_t request_window_ms, attempt_life_ms;
     uint64_t snapshot_bytes_per_s; /* sent by this node, all ranges together */
@@ -227,8 +228,6 @@ void range_store_create(struct range_store *store, const struct range_descriptor
  * permitted safe point whenever it hears one. */
 #define RANGE_HISTORY_ALL UINT64_C(1)
 void range_store_hold_history(struct range_store *store, uint64_t commit_ts);
-uint64_t range_store_retention_ms(const struct range_store *store);
-uint64_t range_store_request_window_ms(const struct range_store *store);
 /* Placement counts the beginnings and ends of restores, and the store keeps the highest count.
  * While it is odd, the store refuses clients and forgets nothing. Always set from the same thread.
  */
@@ -250,10 +249,12 @@ uint32_t range_store_version(const struct range_store *store);
 static inline bool range_store_has(const struct range_store *store, enum feature feature) {
     return feature_is_on(feature, range_store_version(store));
 }
-/* Whether the ranges that this node leads may be split at reserved keys, from cluster version 6 on.
- * It is off after every start until placement has been heard. */
-void range_store_set_spreading(struct range_store *store, bool on);
-bool range_store_spreading(const struct range_store *store);
+/* The cluster's settings, as placement lists them. For one that the list lacks, the store's config
+ * counts, or else the default. Always from the same thread, and before the version and the restore
+ * phase of the same answer. The store forgets nothing until it has a version, so after a start it
+ * never forgets by a flag that the cluster overrides. */
+void range_store_set_settings(struct range_store *store, struct slice list);
+struct cluster_settings range_store_settings(const struct range_store *store);
 /* Users' requests are checked against it from now on. It takes a reference of its own. Before the
  * first one, all users but root are answered UNAVAILABLE. */
 void range_store_set_policy(struct range_store *store, struct access_policy *policy);

@@ -57,6 +57,7 @@
     X(LANES, 6, "Raft frames in pieces")                                       \
     X(SIGNAL_REQUESTS, 7, "congestion signals as a kind of request")           \
     X(HISTORIES, 7, "identities of histories")                                 \
+    X(NODE_SETTINGS, 7, "settings that take the place of flags of nodes")      \
     X(RESTORE_MOMENTS, 7, "records of when a restore ended")                   \
     X(SNAPSHOT_HASHES, 7, "stored hashes of snapshots")                        \
     X(COPY_CHECKS, 7, "predecessors of nodes, and sites of placement")         \

@@ -663,7 +663,7 @@ static const struct ask ask_settings = {
 };
 static const struct ask ask_set = {
     .table = {TABLE("admin settings set", plain_options,
-                    "Changes a setting immediately, on all members of placement. An empty VALUE "
+                    "Changes a setting for the whole cluster, at once. An empty VALUE "
                     "restores the default.",
                     "  flotilla admin settings set replace-after 30m\n"
                     "  flotilla admin settings set node-moves ''\n"),

@@ -58,6 +58,7 @@ struct node_options {
     uint64_t workers, slow_ms, tick_ms, heartbeat_ms, election_timeout_ms, quiesce_ms, drain_ms;
     uint64_t loop_threads;
     bool lease_reads, serve_clients, testing_short_retention;
+    bool retention_given, request_window_given; /* until the log has said that it is overridden */
     uint64_t lease_drift_ppm, log_entries_kept, log_bytes_kept, snapshot_bytes_per_s, split_bytes,
         split_operations_per_s, retention_s, request_window_s;
     uint64_t compare_period_s, compare_bytes_per_s;
@@ -133,12 +134,14 @@ static const struct config_option node_option_table[] = {
         "compare the replicas of every range that this node leads within this period; 0: never"),
     NODE_U64("compare-bytes-per-s", compare_bytes_per_s, "8388608", "bytes/s", 1024,
              UINT64_C(1) << 40, "rate limit for reading replicas to compare them"),
-    NODE_U64("retention-s", retention_s, "600", "s", 0, 100 * 365 * 86400ull,
+    NODE_U64("retention-s", retention_s, SETTING_RETENTION_S_DEFAULT, "s", 0,
+             SETTING_RETENTION_MS_MAX / 1000,
              "how long to keep versions after they are replaced or deleted; 0: forever, otherwise "
-             "at least 600, twice the longest transaction"),
-    NODE_U64("request-window-s", request_window_s, "86400", "s", 0, 0,
+             "at least 600, twice the longest transaction. The setting `retention` overrides it"),
+    NODE_U64("request-window-s", request_window_s, SETTING_REQUEST_WINDOW_S_DEFAULT, "s", 0, 0,
              "how long the ranges that this node leads remember request ids, 1200 to 86400. A "
-             "write that is retried later may be applied twice"),
+             "write that is retried later may be applied twice. The setting `request-window` "
+             "overrides it"),
     NODE_KIND(
         "testing-short-retention", CONFIG_BOOL, testing_short_retention, "false",
         "for tests of garbage collection: allow a short --retention-s and --request-window-s; "
@@ -165,6 +168,12 @@ static const struct config_option node_option_table[] = {
     COMMON_OPTIONS(struct node_options),
 };
 
+static void note_given(void *target, const char *name, bool on_command_line) {
+    struct node_options *options = target;
+    options->retention_given |= strcmp(name, "retention-s") == 0;
+    options->request_window_given |= strcmp(name, "request-window-s") == 0;
+}
+
 static const struct config_table node_table = {
     .command = "node",
     .synopsis =
@@ -179,6 +188,7 @@ static const struct config_table node_table = {
         "  flotilla node --data-dir /var/lib/flotilla --listen 0.0.0.0:7101 --certs-dir certs \\\n"
         "      --advertise db1.example:7101 --placement p1.example:7001\n",
     TABLE_OPTIONS(node_option_table),
+    .given = note_given,
 };
 
 struct node_process {
@@ -298,8 +308,31 @@ static void fenced(void *ctx, struct slice text) {
     daemon_fail(&process->daemon);
 }
 
-/* Twice the longest time that a range works on a request. */
-#define REQUEST_WINDOW_S_MIN (2 * (RANGE_TIMEOUT_US_MAX / 1000000))
+static void log_overridden(bool *given, const char *name) {
+    if (*given)
+        log_warn(
+            "node_options_ignored",
+            "options=\"--%s\" reason=\"the cluster's setting overrides it; use `flotilla admin "
+            "settings set %s VALUE`\"",
+            setting_named(slice_from_text(name))->flag, name);
+    *given = false;
+}
+
+static void settings_heard(void *ctx) {
+    struct node_process *process = ctx;
+    struct node_options *options = &process->options;
+    const struct cluster_settings settings = range_store_settings(process->store);
+    if (settings.retention_ms != options->retention_s * 1000)
+        log_overridden(&options->retention_given, "retention");
+    if (settings.request_window_ms != options->request_window_s * 1000)
+        log_overridden(&options->request_window_given, "request-window");
+}
+
+_Static_assert(SETTING_RETENTION_MS_MIN == 2 * (ROUTER_TXN_TIMEOUT_US_MAX / 1000),
+               "twice the longest transaction");
+_Static_assert(SETTING_REQUEST_WINDOW_MS_MIN == 2 * (RANGE_TIMEOUT_US_MAX / 1000),
+               "twice the longest time that a range works on a request");
+_Static_assert(SETTING_REQUEST_WINDOW_MS_MAX == TXN_REQUEST_WINDOW_MS, "no record binds longer");
 
 /* It is also how often leaders look for what has expired, so it follows a short window. */
 static uint64_t attempt_life_ms(const struct node_options *options) {
@@ -439,6 +472,7 @@ static void registered(void *ctx, enum status status, struct slice text,
                                                         .ctx = process,
                                                         .address = address_known,
                                                         .end_book = end_book,
+                                                        .settings_heard = settings_heard,
                                                         .fenced = fenced,
                                                     });
     disk_watch_start(&process->disk, process->daemon.loop, process->options.data_dir,
@@ -638,7 +672,7 @@ static enum status check_options(const struct node_options *options, struct buf 
                    options->election_timeout_ms, options->heartbeat_ms);
         return STATUS_INVALID;
     }
-    const uint64_t retention_s_min = 2 * (uint64_t)ROUTER_TXN_TIMEOUT_US_MAX / 1000000;
+    const uint64_t retention_s_min = SETTING_RETENTION_MS_MIN / 1000;
     if (options->retention_s > 0 && options->retention_s < retention_s_min &&
         !options->testing_short_retention) {
         buf_printf(error,
@@ -647,8 +681,9 @@ static enum status check_options(const struct node_options *options, struct buf 
                    options->retention_s, retention_s_min);
         return STATUS_INVALID;
     }
-    const uint32_t window_s_min = options->testing_short_retention ? 1 : REQUEST_WINDOW_S_MIN;
-    const uint32_t window_s_max = TXN_REQUEST_WINDOW_MS / 1000;
+    const uint32_t window_s_min =
+        options->testing_short_retention ? 1 : SETTING_REQUEST_WINDOW_MS_MIN / 1000;
+    const uint32_t window_s_max = SETTING_REQUEST_WINDOW_MS_MAX / 1000;
     if (options->request_window_s < window_s_min || options->request_window_s > window_s_max) {
         buf_printf(error, "--request-window-s (%" PRIu64 ") must be %" PRIu32 " to %" PRIu32,
                    options->request_window_s, window_s_min, window_s_max);

@@ -86,7 +86,7 @@ static const struct config_option placement_option_table[] = {
                   "also the leader's lease, so it must exceed a round trip plus a disk sync"),
     PLACEMENT_U64("node-silence-ms", silence_ms, "3000", "ms", 100, 3600000,
                   "a node that is silent for this long counts as down"),
-    PLACEMENT_KIND("replace-after", CONFIG_DURATION, replace_after, "10m",
+    PLACEMENT_KIND("replace-after", CONFIG_DURATION, replace_after, SETTING_REPLACE_AFTER_DEFAULT,
                    "replace the replicas of a node that has been silent for this long (500ms, 10s, "
                    "10m, 2h); the setting `replace-after` overrides it"),
     PLACEMENT_KIND("paused", CONFIG_WORDS, paused, "none",
@@ -252,9 +252,10 @@ static enum status open_driver(struct placement_process *process, struct buf *er
     config.election_ticks = (uint32_t)(options->election_timeout_ms * 1000 / config.tick_us);
     config.silence_ms = options->silence_ms;
     config.node_heartbeat_ms = options->node_heartbeat_ms;
-    (void)placement_parse_duration(slice_from_text(options->replace_after), /* prepare checked */
-                                   &config.settings.replace_after_ms);
-    (void)placement_parse_schedulers(slice_from_text(options->paused), &config.settings.paused);
+    settings_set(&config.settings, SLICE_LITERAL("replace-after"),
+                 slice_from_text(options->replace_after));
+    (void)placement_parse_schedulers(slice_from_text(options->paused),
+                                     &config.settings.paused); /* checked */
     config.trust_clock = options->trust_clock;
     config.seed = prng_seed_from_system();
     enum status status = placement_driver_open(

@@ -32,7 +32,7 @@ void placement_config_defaults(struct placement_config *config) {
         .lease_drift_ppm = 10 * 1000,
         .timestamp_window_ms = 3000,
         .silence_ms = 3000,
-        .settings.replace_after_ms = 600000,
+        .settings = settings_defaults(),
         .node_heartbeat_ms = 1000,
         .slice_ranges = 512,
         .slice_pause_us = 200,

@@ -307,11 +307,7 @@ static void set_node(const struct admin_call *call) {
         propose(call, &command);
 }
 
-/* The value has passed placement_settings_check, so it is empty or all digits. */
-static enum status check_kept_lead(struct placement_driver *driver, struct slice value) {
-    uint64_t member_id = 0;
-    for (size_t i = 0; i < value.len; i++)
-        member_id = member_id * 10 + (uint64_t)(value.data[i] - '0');
+static enum status check_kept_lead(struct placement_driver *driver, uint64_t member_id) {
     if (member_id == 0 || raft_id_set_has(&driver->conf.voters, member_id)) return STATUS_OK;
     buf_printf(&driver->text,
                "placement has no voting member %" PRIu64 ": `flotilla admin members list` shows "
@@ -320,11 +316,17 @@ static enum status check_kept_lead(struct placement_driver *driver, struct slice
     return STATUS_INVALID;
 }
 
-/* Release 0.2.0 could not read the ranges afterwards, so there must be no way back to it. */
-static enum status check_spreading(struct placement_driver *driver, struct slice value) {
-    if (!slice_equal(value, SLICE_LITERAL("on"))) return STATUS_OK;
+/* The value has passed placement_settings_check. */
+static enum status check_cluster(struct placement_driver *driver, const struct setting_row *setting,
+                                 struct slice value) {
+    uint64_t number;
+    if (!setting_parse(setting, value, &number)) return STATUS_OK; /* empty, or schedulers */
+    if (strcmp(setting->name, SETTING_KEEP_LEAD) == 0) return check_kept_lead(driver, number);
+    if (feature_version(setting->feature) == CLUSTER_VERSION_FIRST ||
+        (setting->kind == SETTING_SWITCH && number == 0))
+        return STATUS_OK;
     enum status status =
-        feature_check(FEATURE_SPREAD_LEASES, driver->state.range_version, &driver->text);
+        feature_check(setting->feature, driver->state.range_version, &driver->text);
     return status == STATUS_UNSUPPORTED ? STATUS_INVALID : status;
 }
 
@@ -333,10 +335,7 @@ static void set_setting(const struct admin_call *call, struct slice key, struct 
     command.setting.key = key;
     command.setting.value = value;
     enum status status = placement_settings_check(key, value, &call->driver->text);
-    if (status == STATUS_OK && slice_equal(key, SLICE_LITERAL(PLACEMENT_KEEP_LEAD_KEY)))
-        status = check_kept_lead(call->driver, value);
-    if (status == STATUS_OK && slice_equal(key, SLICE_LITERAL(PLACEMENT_SPREAD_KEY)))
-        status = check_spreading(call->driver, value);
+    if (status == STATUS_OK) status = check_cluster(call->driver, setting_named(key), value);
     if (status)
         refuse(call, status);
     else
@@ -361,22 +360,23 @@ static void set_scheduler(const struct admin_call *call) {
     struct buf names = {0};
     uint32_t chosen;
     if (!placement_parse_schedulers(request->key, &chosen) || !chosen) {
-        placement_settings_say(SLICE_LITERAL("paused"), &driver->text);
+        buf_printf(&driver->text, "paused must be ");
+        placement_settings_say(setting_named(SLICE_LITERAL("paused")), &driver->text);
         refuse(call, STATUS_INVALID);
         return;
     }
     placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
     /* What this leader has proposed before is applied before, or neither is. */
     if (driver->admin_waits.paused_id.term == driver->serving_term)
-        settings.plan.paused = driver->admin_waits.paused;
-    uint32_t paused = pause ? settings.plan.paused | chosen : settings.plan.paused & ~chosen;
+        settings.values.paused = driver->admin_waits.paused;
+    uint32_t paused = pause ? settings.values.paused | chosen : settings.values.paused & ~chosen;
     placement_schedulers_print(paused, &names);
     set_setting(call, SLICE_LITERAL("paused"), slice_from_buf(&names));
     buf_done(&names);
 }
 
 static bool is_level(const struct placement_settings *settings, struct slice name) {
-    for (uint32_t i = 0; i < settings->level_count; i++)
+    for (uint32_t i = 0; i < settings->values.levels; i++)
         if (slice_equal(settings->levels[i], name)) return true;
     return name.len == 0;
 }

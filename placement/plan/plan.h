@@ -22,13 +22,14 @@
 #ifndef FLOTILLA_PLACEMENT_PLAN_PLAN_H
 #define FLOTILLA_PLACEMENT_PLAN_PLAN_H
 
+#include "base/control/settings.h"
 #include "base/slice.h"
 #include "base/status.h"
 
 #define PLAN_REPLICAS_MAX 16u /* as PLACEMENT_REPLICAS_MAX */
 #define PLAN_PARTNERS_MAX 4u  /* as PLACEMENT_PARTNERS_MAX */
-#define PLAN_LEVELS_MAX 4u    /* of location: region, zone, rack, host */
-#define PLAN_STEPS_MAX 12u    /* of one operator */
+#define PLAN_LEVELS_MAX SETTING_LEVELS_MAX
+#define PLAN_STEPS_MAX 12u /* of one operator */
 #define PLAN_REASON_BYTES_MAX 160u
 #define PLAN_NOWHERE UINT32_MAX /* no node: an index into plan_view.nodes otherwise */
 
@@ -99,24 +100,6 @@ struct plan_rule {
     bool of_own_rows;    /* it stands for the strongest rule, in the ranges of the cluster's rows */
 };
 
-struct plan_settings {
-    uint64_t replace_after_ms;    /* a node silent for so long is replaced; 600,000 */
-    uint32_t levels;              /* of location in use */
-    uint32_t node_moves_max;      /* replicas coming to, or leaving, one node at a time; 2 */
-    uint32_t moves_max;           /* in the whole cluster; 64 */
-    uint32_t transfers_max;       /* leaderships on their way at a time; 64 */
-    uint64_t balance_interval_ms; /* between the beginnings of two moves to one node that only
-                                     balance; 4,000 */
-    uint64_t leaders_after_ms;    /* a node that has started gets no leaders for so long: it may
-                                     stop again at once; 30,000 */
-    uint64_t operator_ms;         /* an operator that takes longer is given up; 600,000 */
-    uint64_t merge_bytes;         /* two neighbours below are merged when cold; 0: never */
-    uint64_t merge_after_ms;      /* cold: known and with little load for so long; 600,000 */
-    uint32_t paused;              /* bit i: scheduler i makes no operators (enum plan_scheduler) */
-};
-
-void plan_settings_defaults(struct plan_settings *settings);
-
 struct plan_view {
     uint64_t now_ms; /* steady; of the same clock at each round */
     bool complete;   /* every living node has reported all its replicas, since placement's leader
@@ -127,7 +110,7 @@ struct plan_view {
     const struct plan_range *ranges; /* in key order, covering the key space */
     uint32_t rule_count;
     const struct plan_rule *rules; /* at least one */
-    struct plan_settings settings;
+    struct cluster_settings settings;
 };
 
 /* ---- what is done ---- */

@@ -9,21 +9,6 @@
 #include "placement/plan/schedulers.h"
 #include "placement/plan/step.h"
 
-void plan_settings_defaults(struct plan_settings *settings) {
-    *settings = (struct plan_settings){
-        .replace_after_ms = 600000,
-        .levels = PLAN_LEVELS_MAX,
-        .balance_interval_ms = 4000,
-        .node_moves_max = 2,
-        .moves_max = 64,
-        .transfers_max = 64,
-        .leaders_after_ms = 30000,
-        .operator_ms = 600000,
-        .merge_bytes = UINT64_C(20) << 20,
-        .merge_after_ms = 600000,
-    };
-}
-
 struct planner *planner_new(uint64_t first_operator_id) {
     ASSERT_CMP(first_operator_id, >, 0);
     struct planner *planner = MEMORY_NEW(struct planner);

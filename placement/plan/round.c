@@ -304,7 +304,7 @@ void plan_round_end(struct plan_round *round) {
 /* ---- beginning operators ---- */
 
 bool plan_may_move(const struct plan_round *round, uint32_t range, uint32_t to, uint32_t from) {
-    const struct plan_settings *settings = &round->view->settings;
+    const struct cluster_settings *settings = &round->view->settings;
     uint32_t leader = round->view->ranges[range].leader;
     if (round->moves >= settings->moves_max) return false;
     if (to != PLAN_NOWHERE && round->tallies[to].coming >= settings->node_moves_max) return false;

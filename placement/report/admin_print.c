@@ -9,7 +9,7 @@
  *   operators   {operators: [{id, range, scheduler, reason, step, steps: [{kind, to_node, from_node
  *               (0: none)}], ms, outcome (null: under way), why}], total}
  *   schedulers  {schedulers: [{name, paused}]}
- *   settings    {settings: [{key, value (null: not set), default, help}]}
+ *   settings    {settings: [{key, value (null: not set), default, help, allowed, read_by}]}
  *   rules       {rules: [{start, end, replicas, spread_over, replicas_in, followers_in,
  *               leader_in}]}
  *
@@ -237,7 +237,7 @@ void placement_answer_schedulers(struct placement_driver *driver, struct placeme
     cJSON *list = json_add_array(answer->json, "schedulers");
     placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
     for (int i = PLAN_BY_HAND + 1; i < PLAN_SCHEDULERS; i++) {
-        bool paused = settings.plan.paused >> i & 1;
+        bool paused = settings.values.paused >> i & 1;
         const char *name = plan_scheduler_name((enum plan_scheduler)i);
         cJSON *object = json_add_object(list, NULL);
         json_add_text(object, "name", name);
@@ -246,26 +246,40 @@ void placement_answer_schedulers(struct placement_driver *driver, struct placeme
     }
 }
 
+static void answer_setting(struct placement_driver *driver, const struct setting_row *setting,
+                           cJSON *object, struct buf *lines) {
+    struct slice value =
+        placement_options_get(&driver->state.options, slice_from_text(setting->name));
+    struct buf fallback = {0}, allowed = {0};
+    if (setting->flag)
+        buf_printf(&fallback, "as --%s says", setting->flag);
+    else
+        buf_printf(&fallback, "%s", setting->fallback);
+    placement_settings_say(setting, &allowed);
+    json_add_text(object, "key", setting->name);
+    json_add_escaped_or_null(object, "value", value);
+    json_add_text(object, "default", buf_text(&fallback));
+    json_add_text(object, "help", setting->help);
+    json_add_text(object, "allowed", buf_text(&allowed));
+    json_add_text(object, "read_by", setting->for_nodes ? "nodes" : "placement");
+    buf_printf(lines, "%-17s ", setting->name);
+    if (!value.len && strcmp(setting->name, "paused") == 0)
+        placement_schedulers_print(driver->config.settings.paused, lines);
+    else if (!value.len && strcmp(setting->name, "replace-after") == 0)
+        quantity_append_ms(lines, driver->config.settings.replace_after_ms);
+    else
+        buf_append(lines, value.len ? value : slice_from_buf(&fallback));
+    buf_printf(lines, "%s  %s\n", value.len ? "" : " (default)", setting->help);
+    buf_done(&fallback);
+    buf_done(&allowed);
+}
+
 void placement_answer_settings(struct placement_driver *driver, struct slice only,
                                struct placement_answer *answer) {
-    struct placement_setting_row row;
     cJSON *list = json_add_array(answer->json, "settings");
-    for (uint32_t i = 0; placement_settings_row(&driver->state.options, i, &row); i++) {
-        if (only.len && !slice_equal(only, slice_from_text(row.key))) continue;
-        cJSON *object = json_add_object(list, NULL);
-        json_add_text(object, "key", row.key);
-        json_add_escaped_or_null(object, "value", row.value);
-        json_add_text(object, "default", row.fallback);
-        json_add_text(object, "help", row.help);
-        buf_printf(answer->lines, "%-17s ", row.key);
-        if (!row.value.len && strcmp(row.key, "paused") == 0)
-            placement_schedulers_print(driver->config.settings.paused, answer->lines);
-        else if (!row.value.len && strcmp(row.key, "replace-after") == 0)
-            quantity_append_ms(answer->lines, driver->config.settings.replace_after_ms);
-        else
-            buf_append(answer->lines, row.value.len ? row.value : slice_from_text(row.fallback));
-        buf_printf(answer->lines, "%s  %s\n", row.value.len ? "" : " (default)", row.help);
-    }
+    for (size_t i = 0; setting_row(i); i++)
+        if (!only.len || setting_row(i) == setting_named(only))
+            answer_setting(driver, setting_row(i), json_add_object(list, NULL), answer->lines);
 }
 
 /* ---- rules ---- */

@@ -27,12 +27,12 @@ static void log_overridden(const char *name) {
 }
 
 static void log_settings(const struct placement_driver *driver, struct placement_given given) {
-    const struct placement_setting_defaults *flags = &driver->config.settings;
+    const struct cluster_settings *flags = &driver->config.settings;
     struct placement_settings settings;
     placement_settings_read(&driver->state.options, flags, &settings);
-    if (given.replace_after && flags->replace_after_ms != settings.plan.replace_after_ms)
+    if (given.replace_after && flags->replace_after_ms != settings.values.replace_after_ms)
         log_overridden("replace-after");
-    if (given.paused && flags->paused != settings.plan.paused) log_overridden("paused");
+    if (given.paused && flags->paused != settings.values.paused) log_overridden("paused");
 }
 
 bool placement_log_ignored(const struct placement_driver *driver, struct placement_given given) {

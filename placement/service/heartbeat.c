@@ -189,6 +189,17 @@ static void add_wanted(const struct heartbeat_call *call) {
     call->reply->wanted = wanted;
 }
 
+static void add_settings(const struct heartbeat_call *call) {
+    struct cluster_settings set = {0};
+    struct buf list = {0};
+    placement_settings_list(&call->driver->state.options, &list);
+    settings_set_list(&set, slice_from_buf(&list));
+    call->reply->spreading = set.spread_leases;
+    if (feature_is_on(FEATURE_NODE_SETTINGS, call->driver->state.range_version))
+        call->reply->settings = arena_copy(&call->driver->answer, slice_from_buf(&list));
+    buf_done(&list);
+}
+
 /* Nodes that ran on through a move or a restore of placement register again one by one. A book that
  * lacks the later ones would cut the streams to them. */
 static bool keeps_its_book(const struct placement_driver *driver, uint64_t book_version) {
@@ -226,7 +237,7 @@ static void answer_heartbeat(struct heartbeat_call *call) {
     if (!request->leaving) placement_driver_add_orders(driver, request->node_id, reply);
     reply->range_version = state->range_version;
     if (feature_is_on(FEATURE_FITNESS, state->range_version)) reply->unfit = driver->view.unfit;
-    reply->spreading = placement_settings_spreading(&state->options);
+    add_settings(call);
     reply->all_current = driver->planning.survey.all_current;
     reply->want_complete = !node->complete && node->next_part == 0;
     bool eager = !state->born || !node->complete || reply->create_count || call->waits ||

@@ -29,11 +29,12 @@ static void raise_permitted(struct placement_driver *driver, uint64_t retention_
 
 /* A restore waits for the nodes at both ends, and a node should hear every step. */
 static uint64_t pause_ms_max(const struct placement_history *history,
-                             const struct placement_heartbeat_request *request) {
+                             const struct placement_heartbeat_request *request,
+                             uint64_t retention_ms) {
     if (request->restore_phase < history->restore_phase) return PLACEMENT_EAGER_HEARTBEAT_MS;
     if (placement_history_restoring(history)) return QUICK_HEARTBEAT_MS;
-    if (request->retention_ms == 0) return UINT64_MAX;
-    return max_u64(request->retention_ms / STEPS_PER_RETENTION, QUICK_HEARTBEAT_MS);
+    if (retention_ms == 0) return UINT64_MAX;
+    return max_u64(retention_ms / STEPS_PER_RETENTION, QUICK_HEARTBEAT_MS);
 }
 
 void placement_driver_tell_history(struct placement_driver *driver,
@@ -45,12 +46,15 @@ void placement_driver_tell_history(struct placement_driver *driver,
         reply->permitted_ts = driver->timestamps.next;
         return;
     }
-    raise_permitted(driver, request->retention_ms);
+    /* A node that has yet to hear the setting reports a retention that is about to end. */
+    struct cluster_settings settings = {.retention_ms = request->retention_ms};
+    settings_set_list(&settings, reply->settings);
+    raise_permitted(driver, settings.retention_ms);
     placement_view_node(&driver->view, request->node_id)->restore_phase = request->restore_phase;
     reply->permitted_ts = history->permitted_ts;
     reply->restore_phase = history->restore_phase;
-    reply->next_heartbeat_ms =
-        (uint32_t)min_u64(reply->next_heartbeat_ms, pause_ms_max(history, request));
+    reply->next_heartbeat_ms = (uint32_t)min_u64(
+        reply->next_heartbeat_ms, pause_ms_max(history, request, settings.retention_ms));
 }
 
 uint64_t placement_driver_node_behind_restore(struct placement_driver *driver) {

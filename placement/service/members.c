@@ -409,13 +409,13 @@ enum status placement_driver_keep_lead(struct placement_driver *driver, uint64_t
     struct placement_settings settings;
     placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
     driver->following.member_id = 0;
-    if (settings.keep_lead == member_id ||
+    if (settings.values.keep_lead == member_id ||
         !placement_driver_understood(driver, PLACEMENT_COMMAND_VERSION_ADMIN))
         return STATUS_OK;
     struct buf value = {0};
     buf_printf(&value, "%" PRIu64, member_id);
-    enum status status = placement_driver_propose_setting(
-        driver, SLICE_LITERAL(PLACEMENT_KEEP_LEAD_KEY), slice_from_buf(&value));
+    enum status status = placement_driver_propose_setting(driver, SLICE_LITERAL(SETTING_KEEP_LEAD),
+                                                          slice_from_buf(&value));
     buf_done(&value);
     return status;
 }

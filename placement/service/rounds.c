@@ -86,10 +86,10 @@ static void begin_survey(struct placement_driver *driver) {
     placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
     /* A restore splits first, and fills the empty ranges later. */
     planning->restoring = placement_history_restoring(&driver->state.history);
-    if (planning->restoring) settings.plan.paused |= 1U << PLAN_MERGE;
+    if (planning->restoring) settings.values.paused |= 1U << PLAN_MERGE;
     /* Much copying would be unwelcome during an upgrade, which may yet be rolled back. */
     if (!feature_is_on(FEATURE_FEW_PEERS, driver->state.range_version))
-        settings.plan.paused |= 1U << PLAN_PEERS;
+        settings.values.paused |= 1U << PLAN_PEERS;
     placement_survey_begin(&planning->next_survey, &planning->survey, &driver->state, &driver->view,
                            &settings, driver->now_us, driver->config.silence_ms * 1000);
     planning->phase = PLACEMENT_SURVEYING;

@@ -81,7 +81,8 @@ void placement_driver_range_ids_taken(struct placement_driver *driver, uint64_t 
 void placement_driver_note_synced(struct placement_driver *driver);
 
 /* history.c: telling nodes what they may forget, and whether a restore is under way. Their
- * heartbeats also drive the permitted safe point, so it follows the shortest retention. */
+ * heartbeats also drive the permitted safe point, so it follows the cluster's setting, or else the
+ * shortest retention. */
 
 void placement_driver_tell_history(struct placement_driver *driver,
                                    const struct placement_heartbeat_request *request,

@@ -106,8 +106,8 @@ static void hand_over(struct placement_driver *driver, uint64_t member_id, bool 
                mean_round_trip_us(driver, driver->config.member_id));
     enum status status = STATUS_OK;
     if (was_kept)
-        status = placement_driver_propose_setting(driver, SLICE_LITERAL(PLACEMENT_KEEP_LEAD_KEY),
-                                                  SLICE_EMPTY);
+        status =
+            placement_driver_propose_setting(driver, SLICE_LITERAL(SETTING_KEEP_LEAD), SLICE_EMPTY);
     if (status == STATUS_OK)
         status = placement_driver_propose_setting(driver, REASON_KEY, slice_from_buf(&reason));
     if (status == STATUS_OK) status = raft_transfer_leader(driver->raft, member_id);
@@ -131,7 +131,8 @@ void placement_driver_follow_writers(struct placement_driver *driver) {
     if (driver->now_us < following->next_us) return;
     following->next_us = driver->now_us + LOOK_US;
     placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
-    if (settings.follow_writers_after_ms == 0 || settings.keep_lead == driver->config.member_id ||
+    if (settings.values.follow_writers_after_ms == 0 ||
+        settings.values.keep_lead == driver->config.member_id ||
         !placement_driver_may_answer(driver)) {
         following->member_id = 0;
         return;
@@ -142,8 +143,8 @@ void placement_driver_follow_writers(struct placement_driver *driver) {
         following->since_us = driver->now_us;
     }
     if (following->member_id == 0 ||
-        driver->now_us - following->since_us < settings.follow_writers_after_ms * 1000)
+        driver->now_us - following->since_us < settings.values.follow_writers_after_ms * 1000)
         return;
-    hand_over(driver, following->member_id, settings.keep_lead != 0);
+    hand_over(driver, following->member_id, settings.values.keep_lead != 0);
     following->member_id = 0; /* should it fail, the wait begins anew */
 }

@@ -103,7 +103,7 @@ static enum status merge(const struct placement_state *state, struct slice lost_
     enum status status = decoder_finished(&in) ? STATUS_OK : STATUS_CORRUPTION;
     /* This setting names a member of the lost placement. */
     if (!status)
-        status = placement_options_set(&lost, SLICE_LITERAL(PLACEMENT_KEEP_LEAD_KEY), SLICE_EMPTY);
+        status = placement_options_set(&lost, SLICE_LITERAL(SETTING_KEEP_LEAD), SLICE_EMPTY);
     if (!status) status = add_options(&merged->options, &state->options);
     if (!status) status = add_options(&merged->options, &lost);
     if (!status && policy.len > 0) status = merge_policies(state, policy, &merged->policy);

@@ -43,7 +43,7 @@ static struct slice label_of(const struct placement_node *node, struct slice lev
 
 bool placement_survey_place(const struct placement_settings *settings, struct slice label,
                             uint32_t *ret_level, uint32_t *ret_place) {
-    for (uint32_t i = 0; i < settings->level_count; i++) {
+    for (uint32_t i = 0; i < settings->values.levels; i++) {
         struct slice place = placement_label(label, settings->levels[i]);
         if (!place.len) continue;
         *ret_level = i + 1;
@@ -72,7 +72,7 @@ static void take_node(struct placement_survey *survey, const struct placement_no
         .available_bytes = seen->figures.available_bytes,
         .started_ms_ago = seen->started_us ? (now_us - seen->started_us) / 1000 : UINT64_MAX,
     };
-    for (uint32_t i = 0; i < settings->level_count; i++)
+    for (uint32_t i = 0; i < settings->values.levels; i++)
         row->places[i] = place_of(label_of(node, settings->levels[i]));
     if (row->alive && !seen->complete) survey->missing_node = node->node_id;
 }
@@ -98,9 +98,9 @@ static void take_nodes(struct placement_survey *survey, const struct placement_s
 
 /* Levels from 1 on; all of them when it names none. */
 static uint32_t level_named(const struct placement_settings *settings, struct slice name) {
-    for (uint32_t i = 0; i < settings->level_count; i++)
+    for (uint32_t i = 0; i < settings->values.levels; i++)
         if (slice_equal(settings->levels[i], name)) return i + 1;
-    return settings->level_count;
+    return settings->values.levels;
 }
 
 /* The cluster's own rows lie behind all keys. They stay where the rule of the last keys wants them,
@@ -124,7 +124,7 @@ static void take_rules(struct placement_survey *survey, const struct placement_s
     uint32_t count = options->rule_count + 1;
     survey->rules = memory_realloc(survey->rules, (count + 1) * sizeof(survey->rules[0]));
     survey->rules[0] = (struct plan_rule){.replicas = state->replication_factor,
-                                          .spread_over = settings->level_count};
+                                          .spread_over = settings->values.levels};
     for (uint32_t i = 0; i < options->rule_count; i++) {
         const struct placement_rule *rule = &options->rules[i].rule;
         struct plan_rule *row = &survey->rules[i + 1];
@@ -278,7 +278,7 @@ void placement_survey_begin(struct placement_survey *survey, const struct placem
     survey->registered = state->node_count;
     survey->epoch_changes = view->epoch_changes;
     survey->found = (struct placement_findings){0};
-    survey->view = (struct plan_view){.now_ms = now_us / 1000, .settings = settings->plan};
+    survey->view = (struct plan_view){.now_ms = now_us / 1000, .settings = settings->values};
     buf_clear(&survey->cursor);
     arena_reset(&survey->borders);
     make_room(survey, view->spans.count);

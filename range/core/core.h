@@ -50,8 +50,13 @@ static inline bool range_life_takes_part(enum range_life life) {
     return life == RANGE_CREATING || range_life_has_core(life);
 }
 
+#define RANGE_SETTING_FIELD(field, kind, ...) _Atomic SETTING_TYPE_##kind field;
+
 struct range_store {
     struct range_store_config config;
+    struct {
+        SETTINGS(RANGE_SETTING_FIELD)
+    } settings; /* in force; each may change between two reads */
     struct storage_engine *engine;
     struct storage_engine *cached; /* its view that never waits for the disk (storage/view.h) */
     struct txn_locks *locks;       /* of all its ranges */
@@ -60,7 +65,6 @@ struct range_store {
     const struct clock *clock;
     _Atomic size_t claim_bytes;         /* of the locks for update of all its ranges */
     _Atomic uint32_t version;           /* that every node of the cluster knows */
-    _Atomic bool spreading;             /* range_store_set_spreading */
     _Atomic bool visit_waits;           /* one worker waits for another (neighbour.c) */
     _Atomic uint64_t history_held;      /* no safe point passes it; UINT64_MAX: nobody holds it */
     _Atomic uint64_t restore_phase;     /* range_store_set_restore_phase */

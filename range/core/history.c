@@ -1,16 +1,22 @@
-/* What placement says about forgetting and restoring (range/store.h). */
+/* What placement says about settings, forgetting and restoring (range/store.h). */
 #include "range/core/core.h"
 
 void range_store_hold_history(struct range_store *store, uint64_t commit_ts) {
     atomic_store(&store->history_held, commit_ts == 0 ? UINT64_MAX : commit_ts);
 }
 
-uint64_t range_store_retention_ms(const struct range_store *store) {
-    return store->config.retention_ms;
+void range_store_set_settings(struct range_store *store, struct slice list) {
+    struct cluster_settings settings = settings_defaults();
+    settings.retention_ms = store->config.retention_ms;
+    settings.request_window_ms = store->config.request_window_ms;
+    settings_set_list(&settings, list);
+#define STORE(field, ...) atomic_store(&store->settings.field, settings.field);
+    SETTINGS(STORE)
 }
 
-uint64_t range_store_request_window_ms(const struct range_store *store) {
-    return store->config.request_window_ms;
+struct cluster_settings range_store_settings(const struct range_store *store) {
+#define LOAD(field, ...) .field = atomic_load(&store->settings.field),
+    return (struct cluster_settings){SETTINGS(LOAD)};
 }
 
 void range_store_set_restore_phase(struct range_store *store, uint64_t phase) {

@@ -2,8 +2,8 @@
  *
  *   body := requests u64 ‖ attempts u64 ‖ marks u64              from cluster version 5 on
  *
- * The leader proposes the bounds by the oracle's time and its own settings. It goes on until they
- * have passed the range's last command. That follows from the replicated state, so it needs no
+ * The leader proposes the bounds by the oracle's time and the window in force. It goes on until
+ * they have passed the range's last command. That follows from the replicated state, so it needs no
  * further write, and a restart or a new leader loses nothing. */
 #include "range/gc/internal.h"
 
@@ -83,7 +83,7 @@ static bool wants_entry(const struct range_replica *replica, uint64_t now_ts) {
     if (!replica->leads || replica->forgetting->expiry_round == worker->forgetting->expiry_round ||
         !range_replica_may_propose(replica))
         return false;
-    return is_due(replica, expiry->requests, now_ts, worker->store->config.request_window_ms) ||
+    return is_due(replica, expiry->requests, now_ts, worker->store->settings.request_window_ms) ||
            is_due(replica, expiry->attempts, now_ts, worker->store->config.attempt_life_ms) ||
            is_due(replica, expiry->marks, now_ts, TXN_MARK_LIFE_MS);
 }
@@ -92,11 +92,12 @@ static bool wants_entry(const struct range_replica *replica, uint64_t now_ts) {
  * so a worker with nothing to expire asks nothing. */
 static bool propose_some(struct range_worker *worker) {
     const struct range_store_config *config = &worker->store->config;
+    uint64_t window_ms = worker->store->settings.request_window_ms;
     uint64_t now_ts = worker->oracle.newest_ts;
     uint64_t age_ms = (worker->now_us - worker->oracle.newest_us) / 1000;
     bool fresh = now_ts > 0 && age_ms <= config->attempt_life_ms / 2 + 2 * RETRY_US / 1000;
     if (!fresh) now_ts = now_ts > 0 ? now_ts + (age_ms << MVCC_TS_COUNTER_BITS) : MVCC_TS_MAX;
-    const struct txn_expiry target = {.requests = target_of(now_ts, config->request_window_ms),
+    const struct txn_expiry target = {.requests = target_of(now_ts, window_ms),
                                       .attempts = target_of(now_ts, config->attempt_life_ms),
                                       .marks = target_of(now_ts, TXN_MARK_LIFE_MS)};
     uint32_t proposals = 0;

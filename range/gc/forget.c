@@ -32,11 +32,11 @@
 #define LOOKS_PER_TICK 8u
 
 static uint64_t retention_ts(const struct range_worker *worker) {
-    return worker->store->config.retention_ms << MVCC_TS_COUNTER_BITS;
+    return worker->forgetting->retention_ms << MVCC_TS_COUNTER_BITS;
 }
 
 static uint64_t step_us(const struct range_worker *worker) {
-    return worker->store->config.retention_ms * 1000 / STEPS_PER_RETENTION;
+    return worker->forgetting->retention_ms * 1000 / STEPS_PER_RETENTION;
 }
 
 /* ---- what the engine knows ---- */
@@ -88,7 +88,8 @@ static void tell_engine(struct range_worker *worker) {
 static void enter_due(struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
     list_remove(&replica->forgetting->in_due);
-    replica->forgetting->due_us = worker->now_us + step_us(worker);
+    replica->forgetting->due_us =
+        retention_ts(worker) ? worker->now_us + step_us(worker) : UINT64_MAX;
     list_push_back(&worker->forgetting->due, &replica->forgetting->in_due);
 }
 
@@ -114,7 +115,6 @@ void range_forget_written(struct range_replica *replica, uint64_t deletions) {
     struct range_replica_forgetting *forgetting = replica->forgetting;
     if (deletions > 0) forgetting->last_deletion_ts = replica->apply.state.last_commit_ts;
     if (!replica->leads || !list_empty(&forgetting->in_due)) return;
-    if (replica->worker->store->config.retention_ms == 0) return;
     forgetting->since_ts = replica->apply.state.last_commit_ts;
     enter_due(replica);
 }
@@ -128,8 +128,7 @@ void range_forget_follow(struct range_replica *replica) {
         forgetting->proposed_index = 0;
         return;
     }
-    bool begins = list_empty(&forgetting->in_due) && has_history(replica);
-    if (!begins || replica->worker->store->config.retention_ms == 0) return;
+    if (!list_empty(&forgetting->in_due) || !has_history(replica)) return;
     forgetting->since_ts = replica->range_state.safe_point;
     /* Among full disks a leadership may be passed on again before a whole step is over. */
     if (replica->worker->room.room == RANGE_ROOM_ROOMY)
@@ -159,6 +158,7 @@ void range_forget_move(struct range_replica *replica, struct range_worker *to) {
     if (!list_empty(&forgetting->in_due)) {
         list_remove(&forgetting->in_due);
         list_push_back(&to->forgetting->busy, &forgetting->in_due);
+        if (retention_ts(to) != retention_ts(replica->worker)) forgetting->due_us = 0;
     }
     if (list_empty(&forgetting->in_publishing)) return;
     list_remove(&forgetting->in_publishing);
@@ -273,8 +273,10 @@ static bool begin_search(struct range_replica *replica) {
 static bool look_after(struct range_replica *replica) {
     struct range_replica_forgetting *forgetting = replica->forgetting;
     struct range_worker *worker = replica->worker;
-    if (!range_replica_may_propose(replica) ||
-        !range_store_has(worker->store, FEATURE_SAFE_POINTS)) {
+    if (retention_ts(worker) == 0) {
+        enter_due(replica);
+    } else if (!range_replica_may_propose(replica) ||
+               !range_store_has(worker->store, FEATURE_SAFE_POINTS)) {
         enter_busy(replica, RETRY_US);
     } else if (forgetting->proposed_index > replica->applied.applied.index ||
                replica->disk_reads[RANGE_DISK_SWEEP]) {
@@ -314,6 +316,18 @@ static void look_after_some(struct range_worker *worker) {
     }
 }
 
+/* Every wait was a step of the old retention, so each range has its turn at once. */
+static void follow_retention(struct range_worker *worker) {
+    struct range_worker_forgetting *forgetting = worker->forgetting;
+    uint64_t retention_ms = worker->store->settings.retention_ms;
+    if (retention_ms == forgetting->retention_ms) return;
+    forgetting->retention_ms = retention_ms;
+    LIST_FOR_EACH (node, &forgetting->busy)
+        CONTAINER_OF(node, struct range_replica_forgetting, in_due)->due_us = 0;
+    while (!list_empty(&forgetting->due))
+        enter_busy(first_of(&forgetting->due), 0);
+}
+
 void range_forget_tick(struct range_worker *worker) {
     struct range_worker_forgetting *forgetting = worker->forgetting;
     if (!list_empty(&forgetting->synced)) tell_engine(worker);
@@ -321,6 +335,9 @@ void range_forget_tick(struct range_worker *worker) {
         worker->now_us >= forgetting->unsynced_since_us + SYNC_PATIENCE_US)
         range_worker_require_sync(worker);            /* nothing else has come that is */
     if (range_store_restoring(worker->store)) return; /* rows with old versions are coming in */
+    if (range_store_version(worker->store) == CLUSTER_VERSION_UNKNOWN)
+        return; /* and the settings */
+    follow_retention(worker);
     look_after_some(worker);
     range_expiry_tick(worker);
 }

@@ -31,6 +31,7 @@ struct range_worker_forgetting {
     struct list_node unsynced; /* their safe points may be lost in a crash yet */
     struct list_node synced;   /* these are durable; the engine is to hear of them */
     uint64_t unsynced_since_us;
+    uint64_t retention_ms;            /* the store's, as of the last tick; 0: nobody is ever due */
     uint64_t expiry_round, expiry_us; /* expiry.c: the next round, and when it is due */
 };
 

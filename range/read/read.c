@@ -207,7 +207,7 @@ static void refuse_too_old(const struct range_replica *replica, struct range_cli
                request->at, range_replica_id(replica), range_state_oldest_ts(&replica->range_state),
                request->at < replica->range_state.history_ts
                    ? "because a restore or an unsafe recovery has broken the history"
-                   : "or give the nodes a longer --retention-s");
+                   : "or give the cluster a longer retention");
     range_refuse_invalid(replica->worker, client, request->call_id, REASON_COMPACTED,
                          slice_from_buf(&text));
     buf_done(&text);

@@ -114,7 +114,7 @@ static bool has_passed(uint64_t before, uint64_t now, uint64_t ts) {
 /* Versions give way in small steps, so those count once in a retention, and at their end. */
 void range_size_may_forget(struct range_replica *replica, struct storage_safe_point point) {
     const struct storage_safe_point *before = &replica->size->surveyed;
-    uint64_t retention_ts = replica->worker->store->config.retention_ms << MVCC_TS_COUNTER_BITS;
+    uint64_t retention_ts = replica->worker->store->settings.retention_ms << MVCC_TS_COUNTER_BITS;
     uint64_t last_ts = replica->applied.last_commit_ts;
     replica->size->point = point;
     if (point.versions > before->versions + retention_ts ||

@@ -51,6 +51,7 @@ enum status range_store_open(const struct range_store_config *config, struct sto
     if (status != STATUS_OK) return status;
     struct range_store *store = allocate();
     store->config = *config;
+    range_store_set_settings(store, SLICE_EMPTY);
     store->engine = engine;
     store->cached = storage_cache_only_new(engine);
     store->disk = range_disk_pool_new(config);

@@ -97,6 +97,7 @@ struct range_worker *range_worker_new(struct range_store *store, uint32_t index)
     for (size_t i = 0; i < sizeof(heads) / sizeof(heads[0]); i++)
         list_init(heads[i]);
     worker->report->sampled = &worker->all;
+    worker->forgetting->retention_ms = store->settings.retention_ms;
     range_closing_init(worker);
     range_positions_init(&worker->applying->positions);
     range_worker_activity_init(worker->activity);

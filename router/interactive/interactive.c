@@ -567,7 +567,7 @@ static void end_refused(struct router_txn *txn, const struct txn_outcome *outcom
             &text, "conflict at key %s: %s; %s", log_bytes(txn->outcome.key),
             outcome->result == TXN_REFUSED_GUARD
                 ? "it, or a key in an interval that starts at it, was written after the snapshot"
-                : "the snapshot is older than the nodes' --retention-s",
+                : "the snapshot is older than the cluster's retention",
             run_again(txn));
     } else if (outcome->result == TXN_REFUSED_WORK) {
         state = ROUTER_TXN_TOO_LARGE;

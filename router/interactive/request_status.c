@@ -35,14 +35,14 @@ static void describe_aborted(const struct inquiry *inquiry, struct buf *text) {
     if (inquiry->anchor_given)
         buf_printf(text,
                    "no request with this id and the anchor %s was committed in the last 24 hours "
-                   "(--request-window-s), and the id is used up there. This says nothing about a "
+                   "(the request-window), and the id is used up there. This says nothing about a "
                    "request with another "
                    "anchor",
                    log_bytes(slice_from_buf(&inquiry->anchor)));
     else
         buf_printf(
             text,
-            "no transaction with this id was committed in the last 24 hours (--request-window-s), "
+            "no transaction with this id was committed in the last 24 hours (the request-window), "
             "and the id is used up for transactions. This says nothing about a Put, Delete "
             "or Write: ask with its anchor");
 }

@@ -14,7 +14,7 @@ static enum status maintain(struct rpc_node *node, const struct rpc_call *call,
                             const Flotilla__V1__MaintainRequest *request, struct buf *reply) {
     struct range_store *store = atomic_load(&node->store);
     /* Its map may lack ranges, which it would neither check nor recover. */
-    if (store && range_store_spreading(store) && rpc_call_is_released(call)) {
+    if (store && range_store_settings(store).spread_leases && rpc_call_is_released(call)) {
         buf_printf(reply, "the setting spread-leases is on, so release 0.2.0 does not see all "
                           "ranges; upgrade this program");
         return STATUS_UNSUPPORTED;

@@ -115,6 +115,7 @@ struct placement_client_node {
     /* Every node, whenever the address book has changed; then `end_book`, which may be NULL. */
     void (*address)(void *ctx, const struct placement_node_address *node);
     void (*end_book)(void *ctx);
+    void (*settings_heard)(void *ctx); /* with every answer, after the store; may be NULL */
     /* Placement says that another process has taken this node's place, or does not know it: the
      * node must stop; `text` is the reason. Called at most once. */
     void (*fenced)(void *ctx, struct slice text);

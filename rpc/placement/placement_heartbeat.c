@@ -188,7 +188,7 @@ static void add_disk(const struct placement_heartbeats *heartbeats,
 
 static void add_history(const struct range_store *store, Flotilla__V1__HeartbeatRequest *request) {
     if (!range_store_has(store, FEATURE_BACKUPS)) return;
-    request->retention_ms = range_store_retention_ms(store);
+    request->retention_ms = range_store_settings(store).retention_ms;
     request->restore_phase = range_store_restore_phase(store);
 }
 
@@ -388,6 +388,16 @@ static void follow_history(struct range_store *store,
     range_store_hold_history(store, none_yet ? RANGE_HISTORY_ALL : response->permitted_ts);
 }
 
+static void follow_settings(const struct placement_client_node *node,
+                            const Flotilla__V1__HeartbeatResponse *response) {
+    struct buf list = buf_from_slice(rpc_slice_from_bytes(response->settings));
+    if (response->spreading) /* cluster version 6 has no list */
+        settings_list_add(&list, SLICE_LITERAL(SETTING_SPREAD_LEASES), SLICE_LITERAL("on"));
+    range_store_set_settings(node->store, slice_from_buf(&list));
+    buf_done(&list);
+    if (node->settings_heard) node->settings_heard(node->ctx);
+}
+
 static void follow_verdict(struct range_store *store,
                            const Flotilla__V1__HeartbeatResponse *response) {
     struct range_unfit_nodes verdict = {
@@ -407,10 +417,10 @@ static void follow_answer(struct placement_client *client,
     heartbeats->logged_us = 0;
     if (response->want_complete) heartbeats->want_complete = true;
     if (heartbeats->more && !heartbeats->left) heartbeats->again = true;
+    follow_settings(&heartbeats->node, response); /* before anything lets the store forget */
     follow_history(heartbeats->node.store, response);
     follow_verdict(heartbeats->node.store, response);
     range_store_set_version(heartbeats->node.store, response->range_version);
-    range_store_set_spreading(heartbeats->node.store, response->spreading);
     follow_addresses(client, response); /* the version says which of them are dialled */
     client->distances.understood = feature_is_on(FEATURE_DISTANCE_REPORTS, response->range_version);
     if (response->all_current) range_store_all_current(heartbeats->node.store);

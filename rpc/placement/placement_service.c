@@ -195,6 +195,7 @@ static void reply_heartbeat(struct placement_service *service, struct rpc_call *
     response.restore_phase = reply->restore_phase;
     response.all_current = reply->all_current;
     response.spreading = reply->spreading;
+    response.settings = rpc_bytes_from_slice(reply->settings);
     response.range_ids_count = reply->range_ids_count;
     response.range_version = reply->range_version;
     response.address_book_version = reply->address_book_version;

@@ -65,12 +65,14 @@ static void start_reaper(struct router_runtime *runtime) {
 
 static void turn_sweeper(struct rpc_timer *timer) {
     struct router_runtime *runtime = CONTAINER_OF(timer, struct router_runtime, sweeper_timer);
-    rpc_timer_start(runtime->loop, timer, lease_sweeper_turn(runtime->sweeper, runtime->store));
+    uint64_t window_ms = range_store_settings(runtime->store).request_window_ms;
+    rpc_timer_start(runtime->loop, timer,
+                    lease_sweeper_turn(runtime->sweeper, runtime->store, window_ms));
 }
 
 static void start_sweeper(struct router_runtime *runtime) {
     const struct lease_env env = {runtime->router, runtime, reaper_now_us, reaper_random};
-    runtime->sweeper = lease_sweeper_new(&env, range_store_request_window_ms(runtime->store));
+    runtime->sweeper = lease_sweeper_new(&env);
     runtime->sweeper_timer.fire = turn_sweeper;
     turn_sweeper(&runtime->sweeper_timer);
 }

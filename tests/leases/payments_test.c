@@ -381,10 +381,13 @@ Test(upgraded_payments, an_end_does_not_pass_for_that_of_a_later_hold) {
 
 #define WINDOW_MS 8000U
 
+static uint64_t window_ms = WINDOW_MS;
+
 static void sweep_ms(struct lease_sweeper *sweeper, uint64_t ms) {
-    uint64_t leader = cluster_leader(rig.cluster, RIG_LAST_RANGE);
+    struct range_store *store =
+        cluster_store(rig.cluster, cluster_leader(rig.cluster, RIG_LAST_RANGE));
     for (uint64_t spent_ms = 0; spent_ms < ms; spent_ms += 10) {
-        (void)lease_sweeper_turn(sweeper, cluster_store(rig.cluster, leader)); /* often enough */
+        (void)lease_sweeper_turn(sweeper, store, window_ms); /* often enough */
         rig_run_ms(10);
     }
 }
@@ -397,7 +400,7 @@ static void put_row(uint8_t letter, uint16_t number) {
 }
 
 Test(payments, old_ends_and_keys_are_swept_and_nothing_else) {
-    struct lease_sweeper *sweeper = lease_sweeper_new(&rig.client.env, WINDOW_MS);
+    struct lease_sweeper *sweeper = lease_sweeper_new(&rig.client.env);
     for (uint16_t i = 0; i < 300; i++)
         put_row('k', i);
     put_row('f', 0);
@@ -416,10 +419,25 @@ Test(payments, old_ends_and_keys_are_swept_and_nothing_else) {
     lease_sweeper_free(sweeper);
 }
 
+Test(payments, the_sweeper_follows_a_change_of_the_window) {
+    struct lease_sweeper *sweeper = lease_sweeper_new(&rig.client.env);
+    int64_t ended = transfer("", LONG_MS);
+    TOLD(DONE, RELEASED, RELEASE, .id = ended);
+    sweep_ms(sweeper, WINDOW_MS - 500);
+    window_ms = TXN_REQUEST_WINDOW_MS;
+    sweep_ms(sweeper, WINDOW_MS);
+    TOLD(DONE, RELEASED, GET, .id = ended);
+    window_ms = WINDOW_MS;
+    sweep_ms(sweeper, WINDOW_MS / 2);
+    TOLD(NOT_FOUND, UNKNOWN, GET, .id = ended);
+    lease_sweeper_free(sweeper);
+}
+
 Test(payments, the_sweeper_spares_an_end_that_was_written_again) {
-    struct lease_sweeper *sweeper = lease_sweeper_new(&rig.client.env, WINDOW_MS);
+    struct lease_sweeper *sweeper = lease_sweeper_new(&rig.client.env);
     TOLD(DONE, OPEN, RESERVE, .id = 7, .ttl_ms = LONG_MS, .command = debit(1, ""));
     TOLD(DONE, RELEASED, RELEASE, .id = 7);
+    sweep_ms(sweeper, 10);
     rig_run_ms(WINDOW_MS + 500);
     rig.client.delays_writes = true;
     sweep_ms(sweeper, 100);

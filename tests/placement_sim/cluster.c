@@ -34,8 +34,8 @@ struct cluster *cluster_new(uint32_t size, uint64_t seed) {
                                        .ranges = cluster->ranges,
                                        .rule_count = 1,
                                        .rules = &cluster->rule};
-    struct plan_settings *settings = &cluster->view.settings;
-    plan_settings_defaults(settings);
+    struct cluster_settings *settings = &cluster->view.settings;
+    *settings = settings_defaults();
     settings->levels = 2;
     if (size > settings->moves_max) settings->moves_max = settings->transfers_max = size;
     return cluster;

@@ -250,6 +250,32 @@ Test(range_history, a_young_lock_does_not_shorten_history) {
     cr_assert_eq(state()->safe_point, 0);
 }
 
+static void hear_retention(const char *value) {
+    struct buf list = {0};
+    if (value) settings_list_add(&list, SLICE_LITERAL("retention"), slice_from_text(value));
+    range_store_set_settings(solo.store, slice_from_buf(&list));
+    range_store_set_version(solo.store, CLUSTER_VERSION_NEWEST);
+    buf_done(&list);
+}
+
+/* The version is unknown after a start. No write follows a change, and no step of 1h is awaited. */
+Test(range_history, the_setting_overrides_the_flag_until_it_is_taken_away) {
+    static const char *const longer[] = {"1h", "0s"};
+    start_with_retention();
+    for (size_t i = 0; i < 2; i++) {
+        solo_write(solo_put("h", "1"));
+        uint64_t written_ts = solo_replica(SOLO_MIDDLE)->applied.last_commit_ts;
+        solo.store->version = CLUSTER_VERSION_UNKNOWN;
+        solo_run_us(3 * RETENTION_US);
+        hear_retention(longer[i]);
+        solo_run_us(3 * RETENTION_US);
+        cr_assert_lt(state()->safe_point, written_ts, "%s", longer[i]);
+        hear_retention(NULL);
+        solo_run_us(RETENTION_US / 2);
+        cr_assert_geq(state()->safe_point, written_ts, "%s", longer[i]);
+    }
+}
+
 Test(range_history, a_retention_longer_than_all_time_forgets_nothing) {
     solo.now_us = 1000;
     start_with_retention();

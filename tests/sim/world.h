@@ -101,6 +101,7 @@ struct sim_lists {
     struct range_refusal refusals[RANGE_REFUSALS_MAX];
     struct router_range ranges[SIM_RANGES_MAX]; /* the map */
     struct sim_address addresses[SIM_NODES_MAX];
+    struct buf settings;
 };
 
 /* What calls to placement and their answers carry beside frames. */
@@ -615,6 +616,8 @@ void sim_body_free(struct sim_body *body); /* NULL is fine */
 void sim_message_free(struct sim_message *message);
 
 /* node.c */
+/* The window of request ids is a setting, and the nodes have a far too short flag. */
+bool sim_window_is_set(const struct sim *sim);
 void sim_node_start(struct sim_node *node);
 void sim_node_stop(struct sim_node *node, enum sim_end end);
 void sim_node_receive(struct sim_node *node, struct sim_message *message);

@@ -42,7 +42,7 @@ class History(unittest.TestCase):
             time.sleep(2)
         code, _, err = flotilla("get", "a", "--at", first)
         self.assertEqual(code, 2)
-        self.assertRegex(err, "too old.*longer --retention-s")
+        self.assertRegex(err, "too old.*longer retention")
         self.assertEqual(flotilla("get", "a")[1], "two\n")
 
     def test_nonsense_is_refused(self):

@@ -18,7 +18,7 @@ class Reference(unittest.TestCase):
     def test_the_pages_are_up_to_date(self):
         fresh = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         subprocess.run([TREE / ".dev/reference.py", fresh], check=True, timeout=400)
-        for name in "flags.md", "metrics.md":
+        for name in "flags.md", "metrics.md", "settings.md":
             old, new = ((folder / name).read_text().splitlines() for folder in (PAGES, fresh))
             difference = "\n".join(difflib.unified_diff(old, new, n=0, lineterm=""))
             if difference:

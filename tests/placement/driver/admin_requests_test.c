@@ -240,7 +240,7 @@ static void resume(enum plan_scheduler scheduler, uint32_t running_before) {
     cr_assert_eq(ASK(SCHEDULER_SET, .key = slice_from_text(plan_scheduler_name(scheduler))),
                  STATUS_OK);
     placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
-    cr_assert_eq(settings.plan.paused ^ driver->config.settings.paused,
+    cr_assert_eq(settings.values.paused ^ driver->config.settings.paused,
                  running_before | 1u << scheduler);
 }
 

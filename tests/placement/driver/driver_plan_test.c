@@ -260,15 +260,27 @@ static enum status check(const char *key, const char *value) {
 
 /* What would not be understood is refused before it is replicated. */
 Test(placement_settings, say_what_they_may_be) {
-    static const char *const good[][2] = {{"replace-after", "90s"}, {"replace-after", ""},
-                                          {"moves", "9"},           {"merge-below", "20MiB"},
-                                          {"levels", "zone,host"},  {"paused", "hot,merge"},
-                                          {"paused", "all"},        {"paused", "none"}};
-    static const char *const bad[][2] = {
-        {"replace-after", "90"}, {"replace-after", "0s"}, {"replace-after", "99999h"},
-        {"moves", "0"},          {"moves", "9s"},         {"moves", "18446744073709551617"},
-        {"levels", "a,b,c,d,e"}, {"levels", "a,,b"},      {"paused", "hot,by-hand"},
-        {"merge-below", "-1"}};
+    static const char *const good[][2] = {
+        {"replace-after", "90s"}, {"replace-after", ""},    {"moves", "9"},
+        {"merge-below", "20MiB"}, {"levels", "zone,host"},  {"paused", "hot,merge"},
+        {"paused", "all"},        {"paused", "none"},       {"retention", "0s"},
+        {"retention", "10m"},     {"retention", "876000h"}, {"request-window", "20m"},
+        {"request-window", "24h"}};
+    static const char *const bad[][2] = {{"replace-after", "90"},
+                                         {"replace-after", "0s"},
+                                         {"replace-after", "99999h"},
+                                         {"moves", "0"},
+                                         {"moves", "9s"},
+                                         {"moves", "18446744073709551617"},
+                                         {"levels", "a,b,c,d,e"},
+                                         {"levels", "a,,b"},
+                                         {"paused", "hot,by-hand"},
+                                         {"merge-below", "-1"},
+                                         {"retention", "599s"},
+                                         {"retention", "876001h"},
+                                         {"request-window", "0s"},
+                                         {"request-window", "1199s"},
+                                         {"request-window", "86401s"}};
     for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++)
         cr_expect_eq(check(good[i][0], good[i][1]), STATUS_OK, "%s %s", good[i][0], good[i][1]);
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
@@ -279,12 +291,14 @@ Test(placement_settings, say_what_they_may_be) {
 /* Who has set something is heard before the command line, and what is set wins at once. */
 Test(placement_settings, what_is_set_counts_more_than_defaults) {
     struct placement_option_set options = {0};
-    const struct placement_setting_defaults defaults = {.replace_after_ms = 7000, .paused = 2};
+    struct cluster_settings defaults = settings_defaults();
+    defaults.replace_after_ms = 7000;
+    defaults.paused = 2;
     struct placement_settings settings;
     placement_settings_read(&options, &defaults, &settings);
-    cr_expect_eq(settings.plan.replace_after_ms, 7000);
-    cr_expect_eq(settings.plan.paused, 2);
-    cr_expect_eq(settings.level_count, 4);
+    cr_expect_eq(settings.values.replace_after_ms, 7000);
+    cr_expect_eq(settings.values.paused, 2);
+    cr_expect_eq(settings.values.levels, 4);
     static const char *const set[][2] = {{"replace-after", "2m"}, {"paused", "none"},
                                          {"levels", "zone"},      {"moves", "3"},
                                          {"transfers", "many"},   {"of-a-newer-program", "1"}};
@@ -293,12 +307,12 @@ Test(placement_settings, what_is_set_counts_more_than_defaults) {
             placement_options_set(&options, slice_from_text(set[i][0]), slice_from_text(set[i][1])),
             STATUS_OK);
     placement_settings_read(&options, &defaults, &settings);
-    cr_expect_eq(settings.plan.replace_after_ms, 120000);
-    cr_expect_eq(settings.plan.paused, 0);
-    cr_expect_eq(settings.level_count, 1);
-    cr_expect_eq(settings.plan.levels, 1);
-    cr_expect_eq(settings.plan.moves_max, 3);
-    cr_expect_eq(settings.plan.transfers_max, 64);
+    cr_expect_eq(settings.values.replace_after_ms, 120000);
+    cr_expect_eq(settings.values.paused, 0);
+    cr_expect(slice_equal(settings.levels[0], SLICE_LITERAL("zone")));
+    cr_expect_eq(settings.values.levels, 1);
+    cr_expect_eq(settings.values.moves_max, 3);
+    cr_expect_eq(settings.values.transfers_max, 64);
     placement_options_done(&options);
 }
 

@@ -228,19 +228,52 @@ Test(placement_upgrade, any_announcement_is_read_back) {
     buf_done(&announced);
 }
 
-static enum status set_spreading(const char *value) {
+static enum status set_setting(const char *name, const char *value) {
     struct result result;
     call_admin((struct placement_admin_request){.what = PLACEMENT_ADMIN_SETTING_SET,
-                                                .key = SLICE_LITERAL(PLACEMENT_SPREAD_KEY),
+                                                .key = slice_from_text(name),
                                                 .value = slice_from_text(value)},
                &result);
     return settled(&result);
+}
+
+static enum status set_spreading(const char *value) {
+    return set_setting(SETTING_SPREAD_LEASES, value);
 }
 
 static bool told_to_spread(void) {
     return call_heartbeat((struct placement_heartbeat_request){.node_id = 1,
                                                                .incarnation = nodes[1].incarnation})
         .spreading;
+}
+
+/* What a node with these flags makes of the next answer. */
+static struct cluster_settings heard_with(struct cluster_settings flags) {
+    const struct placement_heartbeat_request request = {.node_id = 1,
+                                                        .incarnation = nodes[1].incarnation};
+    settings_set_list(&flags, call_heartbeat(request).settings);
+    return flags;
+}
+
+Test(placement_upgrade, nodes_hear_their_settings_which_wait_for_finalizing) {
+    const struct cluster_settings flags = {.retention_ms = 5, .request_window_ms = 6};
+    struct result result;
+    roll();
+    cr_assert_eq(set_setting("retention", "1h"), STATUS_INVALID);
+    cr_assert_eq(set_setting("request-window", "1h"), STATUS_INVALID);
+    cr_assert_eq(set_setting("retention", ""), STATUS_OK);
+    for (uint64_t id = 1; id <= 3; id++)
+        version_told_to(id);
+    begin_finalize(&result);
+    cr_assert_eq(settled(&result), STATUS_OK);
+    cr_assert_eq(set_setting("retention", "1h"), STATUS_OK);
+    cr_assert_eq(set_setting("moves", "9"), STATUS_OK);
+    cr_assert_eq(set_spreading("on"), STATUS_OK);
+    struct cluster_settings heard = heard_with(flags);
+    cr_assert(heard.retention_ms == 3600000 && heard.spread_leases);
+    cr_assert(heard.request_window_ms == 6 && heard.moves_max == 0);
+    cr_assert_eq(set_setting("retention", ""), STATUS_OK);
+    cr_assert_eq(heard_with(flags).retention_ms, 5);
 }
 
 Test(placement_upgrade, only_the_operator_spreads_leases_and_only_after_finalizing) {

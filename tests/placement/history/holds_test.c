@@ -24,6 +24,19 @@ Test(placement_holds, without_holds_the_permitted_point_delays_no_node) {
     cr_assert_lt(permitted_ts, now_ts() - TS_OF_MS(RETENTION_MS / 2));
 }
 
+Test(placement_holds, the_setting_counts_more_than_the_retention_that_nodes_report) {
+    struct result result;
+    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 7});
+    beat_for_ms(1000);
+    call_admin((struct placement_admin_request){.what = PLACEMENT_ADMIN_SETTING_SET,
+                                                .key = SLICE_LITERAL("retention"),
+                                                .value = SLICE_LITERAL("1h")},
+               &result);
+    cr_assert_eq(settled(&result), STATUS_OK);
+    uint64_t permitted_ts = beat_for_ms(200);
+    cr_assert_eq(beat_for_ms(2000), permitted_ts);
+}
+
 Test(placement_holds, the_permitted_point_follows_the_oldest_hold_across_a_crash) {
     struct history_hold older = acquire(feed("b"));
     beat_for_ms(500);

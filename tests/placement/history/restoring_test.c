@@ -103,7 +103,7 @@ static struct buf back_up_and_lose_a_cluster(void) {
     set_password(TEXT("root"), 1);
     set(TEXT("moves"), TEXT("1"));
     set(TEXT("transfers"), TEXT("1"));
-    set(TEXT(PLACEMENT_KEEP_LEAD_KEY), TEXT("9"));
+    set(TEXT(SETTING_KEEP_LEAD), TEXT("9"));
     commit_command((struct placement_command){.kind = PLACEMENT_RULE_SET,
                                               .rule = {.start = TEXT("m"), .replicas = 5}});
     cr_assert_eq(control((struct control_request){.op = CONTROL_BACKUP}), STATUS_OK);
@@ -133,7 +133,7 @@ Test(placement_restoring, the_configuration_comes_back_beside_what_the_cluster_h
     cr_assert_eq(access_verifier_of(state->policy, TEXT("root")).data[0], 1);
     cr_assert(reads(placement_options_get(&state->options, TEXT("moves")), "2"));
     cr_assert(reads(placement_options_get(&state->options, TEXT("transfers")), "1"));
-    cr_assert(reads(placement_options_get(&state->options, TEXT(PLACEMENT_KEEP_LEAD_KEY)), ""));
+    cr_assert(reads(placement_options_get(&state->options, TEXT(SETTING_KEEP_LEAD)), ""));
     cr_assert_eq(placement_options_rule(&state->options, TEXT("x"))->replicas, 5);
     buf_done(&backup);
 }

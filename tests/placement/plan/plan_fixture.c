@@ -35,7 +35,7 @@ void cluster_begin(struct cluster *cluster, uint32_t nodes, uint32_t ranges, uin
                                        .ranges = cluster->ranges,
                                        .rule_count = 1,
                                        .rules = cluster->rules};
-    plan_settings_defaults(&cluster->view.settings);
+    cluster->view.settings = settings_defaults();
     cluster->view.settings.balance_interval_ms = 0; /* a round without orders means: settled */
     cluster->planner = planner_new(100);
 }

@@ -189,15 +189,18 @@ Test(placement_state_limits, each_setting_reaches_its_own_field) {
                                             {"node-moves", "1"},        {"operator-timeout", "2h"},
                                             {"paused", "hot"},          {"replace-after", "3m"},
                                             {"transfers", "9"},         {"leaders-after", "2s"}};
-    const struct placement_setting_defaults defaults = {
-        .replace_after_ms = 5, .merge_after_ms = 6, .paused = 2};
+    const struct cluster_settings built_in = settings_defaults();
+    struct cluster_settings defaults = built_in;
+    defaults.replace_after_ms = 5;
+    defaults.merge_after_ms = 6;
+    defaults.paused = 2;
     struct placement_settings settings;
-    const struct plan_settings *plan = &settings.plan;
+    const struct cluster_settings *plan = &settings.values;
     cr_assert_eq(APPLY(SETTING_SET, .setting = {TEXT("moves"), TEXT("99999")}), STATUS_OK);
     placement_settings_read(&state.options, &defaults, &settings);
     cr_assert(plan->moves_max == 64 && plan->replace_after_ms == 5 && plan->merge_after_ms == 6 &&
               plan->paused == 2);
-    placement_settings_read(&state.options, &(struct placement_setting_defaults){0}, &settings);
+    placement_settings_read(&state.options, &built_in, &settings);
     cr_assert_eq(plan->merge_after_ms, 600000);
     cr_assert_eq(plan->leaders_after_ms, 30000);
     for (size_t i = 0; i < COUNT(values); i++)
@@ -211,16 +214,41 @@ Test(placement_state_limits, each_setting_reaches_its_own_field) {
     cr_assert_eq(plan->leaders_after_ms, 2000);
 }
 
+Test(placement_state_limits, the_settings_ascend_and_each_default_is_a_value) {
+    for (size_t i = 0; setting_row(i); i++) {
+        const struct setting_row *row = setting_row(i);
+        cr_assert_eq(placement_settings_check(slice_from_text(row->name),
+                                              slice_from_text(row->fallback), &text),
+                     STATUS_OK, "%s", row->name);
+        cr_assert(i == 0 || strcmp(setting_row(i - 1)->name, row->name) < 0, "%s", row->name);
+    }
+}
+
+Test(placement_state_limits, a_list_of_settings_may_have_what_this_program_does_not_know) {
+    struct cluster_settings settings = settings_defaults();
+    struct buf list = {0};
+    settings_list_add(&list, TEXT("of-a-newer-program"), TEXT("1"));
+    settings_list_add(&list, TEXT("request-window"), TEXT("a fortnight"));
+    settings_list_add(&list, TEXT("retention"), TEXT("2h"));
+    settings_list_add(&list, TEXT("spread-leases"), TEXT("on"));
+    settings_set_list(&settings, slice_make(list.data, list.len - 1));
+    cr_assert(settings.retention_ms == 7200000 && !settings.spread_leases);
+    settings_set_list(&settings, slice_from_buf(&list));
+    cr_assert(settings.spread_leases && settings.request_window_ms == 86400000);
+    buf_done(&list);
+}
+
 Test(placement_state_limits, amounts_do_not_wrap_around) {
+    const struct setting_row *duration = setting_named(TEXT("replace-after"));
     uint64_t ms = 0;
     cr_assert_eq(placement_settings_check(TEXT("moves"), TEXT("18446744073709551617"), &text),
                  STATUS_INVALID);
     cr_assert_eq(placement_settings_check(TEXT("merge-below"), TEXT("17179869184GiB"), &text),
                  STATUS_INVALID);
     cr_assert_eq(placement_settings_check(TEXT("levels"), TEXT("a,,b"), &text), STATUS_INVALID);
-    cr_assert(!placement_parse_duration(TEXT("8761h"), &ms) &&
-              !placement_parse_duration(TEXT("h"), &ms));
-    cr_assert(placement_parse_duration(TEXT("8760h"), &ms) && ms == UINT64_C(8760) * 3600000);
+    cr_assert(!setting_parse(duration, TEXT("8761h"), &ms) &&
+              !setting_parse(duration, TEXT("h"), &ms));
+    cr_assert(setting_parse(duration, TEXT("8760h"), &ms) && ms == UINT64_C(8760) * 3600000);
 }
 
 Test(placement_state_limits, split_keys_take_hexadecimal_digits_and_nothing_else) {

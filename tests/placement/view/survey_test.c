@@ -48,7 +48,8 @@ TestSuite(placement_survey, .init = setup, .fini = teardown);
 static const struct plan_view *after_ms(uint64_t ms) {
     struct placement_settings settings;
     now_us += ms * 1000;
-    placement_settings_read(&state.options, &(struct placement_setting_defaults){0}, &settings);
+    const struct cluster_settings defaults = settings_defaults();
+    placement_settings_read(&state.options, &defaults, &settings);
     placement_survey_begin(&survey, &survey, &state, &view, &settings, now_us, 100000000);
     while (placement_survey_more(&survey, &state, &view, 1))
         ;

@@ -149,7 +149,7 @@ Test(range_change_rules, a_leader_that_is_not_listed_yet_is_answered) {
 /* ---- removal ---- */
 
 Test(range_change_rules, a_removed_leader_answers_everybody_and_leaves_nothing) {
-    solo.store->config.retention_ms = 1000;
+    solo.store->settings.retention_ms = 1000;
     script_lock(script_leader(4, "m", ""), "n");
     struct range_replica *leader = script_leader(2, "c", "m");
     script_put(leader, "e");

@@ -79,6 +79,23 @@ Test(range_expiry, nothing_expires_until_the_upgrade_is_finalised) {
     cr_assert_not(has_records());
 }
 
+Test(range_expiry, the_setting_overrides_the_flag_also_before_a_restarted_node_hears_it) {
+    struct buf list = {0};
+    settings_list_add(&list, SLICE_LITERAL("request-window"), SLICE_LITERAL("1h"));
+    start();
+    cr_assert_not(add_again());
+    solo.store->version = CLUSTER_VERSION_UNKNOWN;
+    solo_run_us(2 * WINDOW_US);
+    range_store_set_settings(solo.store, slice_from_buf(&list));
+    range_store_set_version(solo.store, CLUSTER_VERSION_NEWEST);
+    solo_run_us(2 * WINDOW_US);
+    cr_assert(add_again());
+    range_store_set_settings(solo.store, SLICE_EMPTY);
+    solo_run_us(2 * PERIOD_US);
+    cr_assert_not(add_again());
+    buf_done(&list);
+}
+
 Test(range_expiry, entry_from_the_future_does_not_void_later_records) {
     struct buf entry = {0};
     solo_start();

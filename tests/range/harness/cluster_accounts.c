@@ -96,7 +96,7 @@ static void check_woken(const struct range_replica *replica) {
 static void check_forgetting(const struct range_replica *replica) {
     const struct range_replica_forgetting *forgetting = replica->forgetting;
     uint64_t safe_point = replica->range_state.safe_point;
-    if (!replica->leads || replica->worker->store->config.retention_ms == 0)
+    if (!replica->leads)
         ASSERT(list_empty(&forgetting->in_due));
     else if (replica->applied.last_commit_ts > safe_point)
         ASSERT(!list_empty(&forgetting->in_due));

@@ -17,7 +17,7 @@ static void lead(uint64_t split_bytes) {
 }
 
 static void lead_with_retention(void) {
-    solo.store->config.retention_ms = solo.config.retention_ms = 1000;
+    solo.store->settings.retention_ms = solo.config.retention_ms = 1000;
     solo.oracle_ignores_time = false;
     lead(0);
 }

@@ -30,7 +30,7 @@ Test(range_spread, a_split_needs_the_setting_and_the_cluster_version) {
     solo.session.reads_reasons = true;
     solo_start();
     SOLO_EXPECT(split_at(reserved("t")), RANGE_REPLY_INVALID);
-    range_store_set_spreading(solo.store, true);
+    solo.store->settings.spread_leases = true;
     solo.store->version = 5;
     SOLO_EXPECT(split_at(reserved("t")), RANGE_REPLY_INVALID);
     solo.store->version = 6;
@@ -59,7 +59,7 @@ Test(range_spread, a_large_range_is_cut_once_the_setting_is_on) {
     measure_for(5 * SOLO_SECOND_US);
     cr_assert_eq(end_of(SOLO_RIGHT).len, 0);
     cr_assert(solo_status(SOLO_RIGHT).oversized);
-    range_store_set_spreading(solo.store, true);
+    solo.store->settings.spread_leases = true;
     measure_for(10 * SOLO_SECOND_US);
     cr_assert(txn_key_is_reserved(end_of(SOLO_RIGHT)));
     cr_assert_lt(solo_status(SOLO_RIGHT).approximate_bytes, solo.config.split_bytes / 4);
@@ -74,7 +74,7 @@ static uint64_t spread(void) {
     solo_write(solo_put("q", "1"));
     solo_write(put(reserved("C"), 1));
     solo_write(put(reserved("t"), 1));
-    range_store_set_spreading(solo.store, true);
+    solo.store->settings.spread_leases = true;
     const struct range_reply *reply = split_at(reserved("o"));
     SOLO_EXPECT(reply, RANGE_REPLY_OK);
     cr_assert(slice_equal(slice_from_buf(&reply->sibling->start), reserved("o")));

@@ -86,7 +86,7 @@ Test(range_worker_rules, messages_follow_when_none_is_left_in_the_old_mailbox) {
 }
 
 Test(range_worker_rules, all_that_belongs_to_a_replica_moves_with_it) {
-    solo.store->config.retention_ms = 1000;
+    solo.store->settings.retention_ms = 1000;
     solo.store->config.split_bytes = 16;
     struct range_replica *replica = script_leader(2, "c", "m");
     struct script_waiters waiters = script_wait(replica, "d");

@@ -83,8 +83,8 @@ uint32_t range_store_version(const struct range_store *store) {
     return store->version;
 }
 
-bool range_store_spreading(const struct range_store *store) {
-    return false;
+struct cluster_settings range_store_settings(const struct range_store *store) {
+    return (struct cluster_settings){0};
 }
 
 enum range_hearing range_store_hears(struct range_store *store, uint64_t node_id) {

@@ -103,7 +103,7 @@ uint32_t range_store_version(const struct range_store *store) {
     return store->version;
 }
 
-void range_store_set_spreading(struct range_store *store, bool on) {} /* it never splits */
+void range_store_set_settings(struct range_store *store, struct slice list) {}
 
 /* Nothing is ever wrong with it. */
 struct stalls range_store_stalls(struct range_store *store) {
@@ -120,8 +120,8 @@ void range_store_hold_history(struct range_store *store, uint64_t commit_ts) {
     store->history_held = commit_ts;
 }
 
-uint64_t range_store_retention_ms(const struct range_store *store) {
-    return 0; /* it has no versions */
+struct cluster_settings range_store_settings(const struct range_store *store) {
+    return (struct cluster_settings){0}; /* it has no versions, and never splits */
 }
 
 void range_store_set_restore_phase(struct range_store *store, uint64_t phase) {

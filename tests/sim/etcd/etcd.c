@@ -74,9 +74,9 @@ static void turn_sweepers(struct gateway *gateway, uint64_t host_us) {
     for (uint32_t i = gateway->router->host.number - 1; i < sim->config.nodes; i += SIM_ROUTERS) {
         struct lease_sweeper **sweeper = &gateway->sweepers[i];
         if (!sim->nodes[i].store) continue;
-        if (!*sweeper) *sweeper = lease_sweeper_new(&env, PAYER_WINDOW_MS);
-        gateway->sweep_us =
-            min_u64(gateway->sweep_us, lease_sweeper_turn(*sweeper, sim->nodes[i].store));
+        if (!*sweeper) *sweeper = lease_sweeper_new(&env);
+        gateway->sweep_us = min_u64(
+            gateway->sweep_us, lease_sweeper_turn(*sweeper, sim->nodes[i].store, PAYER_WINDOW_MS));
     }
 }
 

@@ -292,6 +292,15 @@ static void copy_orders(const struct placement_heartbeat_reply *reply, struct si
     }
 }
 
+/* The scenario's own settings are there from the birth on, which no command could achieve. */
+static void tell_settings(const struct sim *sim, struct slice set, struct buf *list) {
+    if (sim->config.spreading)
+        settings_list_add(list, SLICE_LITERAL(SETTING_SPREAD_LEASES), SLICE_LITERAL("on"));
+    if (sim_window_is_set(sim))
+        settings_list_add(list, SLICE_LITERAL("request-window"), SLICE_LITERAL("24h"));
+    buf_append(list, set);
+}
+
 static void receive_heartbeat(struct sim_member *member, const struct sim_message *message) {
     const struct sim_body *asked = message->body;
     struct placement_order_refusal refusals[RANGE_REFUSALS_MAX];
@@ -346,6 +355,7 @@ static void receive_heartbeat(struct sim_member *member, const struct sim_messag
         }
         tell_addresses(member, message, &reply, body);
         copy_orders(&reply, body);
+        tell_settings(member->host.sim, reply.settings, &body->lists->settings);
         body->wanted_count = reply.wanted_count;
         for (uint32_t i = 0; i < reply.wanted_count; i++)
             body->lists->wanted[i] = reply.wanted[i];

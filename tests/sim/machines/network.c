@@ -52,6 +52,7 @@ void sim_body_free(struct sim_body *body) {
         range_descriptor_done(&body->lists->ranges[i].descriptor);
         buf_done(&body->lists->orders[i].key);
     }
+    if (body->lists) buf_done(&body->lists->settings);
     memory_free(body->lists);
     memory_free(body);
 }

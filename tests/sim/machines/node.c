@@ -134,6 +134,10 @@ static void vary_settings(struct sim *sim, struct range_store_config *store_conf
     if (sim_chance(sim, 250)) store_config->lease_reads = false;
 }
 
+bool sim_window_is_set(const struct sim *sim) {
+    return sim->config.request_window_ms == TXN_REQUEST_WINDOW_MS && !sim->config.tight_window;
+}
+
 void sim_node_open(struct sim_node *node) {
     const struct sim_config *config = &node->host.sim->config;
     struct range_store_config store_config = {
@@ -155,7 +159,7 @@ void sim_node_open(struct sim_node *node) {
         .split_bytes = config->split_bytes,
         .split_operations_per_s = config->split_operations_per_s,
         .retention_ms = config->retention_ms,
-        .request_window_ms = config->request_window_ms,
+        .request_window_ms = sim_window_is_set(node->host.sim) ? 1 : config->request_window_ms,
         .attempt_life_ms = config->attempt_life_ms,
         .lock_bytes_max = config->lock_bytes_max,
         .log_bytes_kept = 32u << 20,
@@ -348,7 +352,9 @@ static void follow_settings(struct sim_node *node) {
     struct sim *sim = node->host.sim;
     struct range_store_config *config = &node->store->config;
     config->pending_max = sim->config.pending_max;
-    if (sim->config.tight_window) config->request_window_ms = sim_programs_window_ms(sim);
+    if (sim->config.tight_window)
+        node->store->settings.request_window_ms = config->request_window_ms =
+            sim_programs_window_ms(sim);
     if (sim->range_count >= SIM_RANGES_ENOUGH)
         config->split_bytes = config->split_operations_per_s = 0;
 }

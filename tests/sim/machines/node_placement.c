@@ -77,7 +77,7 @@ static void send_heartbeat(struct sim_node *node) {
     body->incarnation = incarnation(node);
     body->book_version = node->book.version;
     if (node->host.sim->config.history_holds)
-        body->retention_ms = range_store_retention_ms(node->store);
+        body->retention_ms = range_store_settings(node->store).retention_ms;
     body->restore_phase = range_store_restore_phase(node->store);
     body->range_ids_wanted = range_store_ids_wanted(node->store);
     body->wall_ms = clock_wall_ms(&node->host.clock);
@@ -228,8 +228,8 @@ static void heartbeat_answered(struct sim_node *node, const struct sim_message *
     for (uint32_t i = 0; i < body->create_count; i++)
         range_store_create(node->store, &body->lists->creates[i].descriptor,
                            body->lists->creates[i].campaign);
+    range_store_set_settings(node->store, slice_from_buf(&body->lists->settings));
     range_store_set_version(node->store, version_in_force(node->host.sim, body->range_version));
-    range_store_set_spreading(node->store, sim->config.spreading);
     follow_verdict(node, &body->unfit);
     follow_history(node, body);
     if (body->all_current) range_store_all_current(node->store);

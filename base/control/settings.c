@@ -1,0 +1,108 @@
+#include "base/control/settings.h"
+
+#include <ctype.h>
+
+#include "base/codec.h"
+
+#define ROW(field, kind, ...) {SETTING_##kind, .name = __VA_ARGS__},
+static const struct setting_row table[] = {SETTINGS(ROW)};
+
+const struct setting_row *setting_row(size_t index) {
+    return index < sizeof(table) / sizeof(table[0]) ? &table[index] : NULL;
+}
+
+const struct setting_row *setting_named(struct slice name) {
+    for (size_t i = 0; setting_row(i); i++)
+        if (slice_equal(name, slice_from_text(table[i].name))) return &table[i];
+    return NULL;
+}
+
+/* ---- values ---- */
+
+struct unit {
+    const char *name;
+    uint64_t factor;
+};
+
+/* Fewer forms than base/config/quantity.h has, because every release must read them. */
+static const struct unit duration_units[] = {
+    {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {NULL, 0}};
+static const struct unit byte_units[] = {{"", 1},           {"KiB", 1U << 10}, {"MiB", 1U << 20},
+                                         {"GiB", 1U << 30}, {"B", 1},          {NULL, 0}};
+static const struct unit no_units[] = {{"", 1}, {NULL, 0}};
+
+/* Digits and a unit. */
+static bool parse_amount(struct slice text, const struct unit *units, uint64_t *ret_value) {
+    uint64_t value = 0;
+    size_t at = 0;
+    for (; at < text.len && isdigit(text.data[at]); at++) {
+        if (value > UINT64_C(1) << 50) return false;
+        value = value * 10 + (uint64_t)(text.data[at] - '0');
+    }
+    if (at == 0) return false;
+    struct slice unit = slice_make(text.data + at, text.len - at);
+    while (units->name && !slice_equal(unit, slice_from_text(units->name)))
+        units++;
+    return units->name && !__builtin_mul_overflow(value, units->factor, ret_value);
+}
+
+static bool parse_kind(enum setting_kind kind, struct slice text, uint64_t *ret_value) {
+    switch (kind) {
+    case SETTING_COUNT:
+        return parse_amount(text, no_units, ret_value);
+    case SETTING_DURATION:
+    case SETTING_LIFETIME:
+        return parse_amount(text, duration_units, ret_value);
+    case SETTING_BYTES:
+        return parse_amount(text, byte_units, ret_value);
+    case SETTING_SWITCH:
+        *ret_value = slice_equal(text, SLICE_LITERAL("on"));
+        return *ret_value || slice_equal(text, SLICE_LITERAL("off"));
+    case SETTING_LEVELS:
+        for (*ret_value = 0; text.len; ++*ret_value)
+            if (!slice_next_item(&text).len) return false;
+        return *ret_value > 0;
+    case SETTING_SCHEDULERS:
+        break;
+    }
+    return false;
+}
+
+bool setting_parse(const struct setting_row *setting, struct slice text, uint64_t *ret_value) {
+    if (!parse_kind(setting->kind, text, ret_value)) return false;
+    if (setting->kind == SETTING_LIFETIME && *ret_value == 0) return true;
+    return *ret_value >= setting->minimum && *ret_value <= setting->maximum;
+}
+
+void settings_set(struct cluster_settings *settings, struct slice name, struct slice value) {
+    const struct setting_row *setting = setting_named(name);
+    const struct setting_row *row = table;
+    uint64_t number;
+    if (!setting || !setting_parse(setting, value, &number)) return;
+#define STORE(field, kind, ...) \
+    if (row++ == setting) settings->field = (SETTING_TYPE_##kind)number;
+    SETTINGS(STORE)
+}
+
+struct cluster_settings settings_defaults(void) {
+    struct cluster_settings settings = {0};
+    for (size_t i = 0; setting_row(i); i++)
+        settings_set(&settings, slice_from_text(table[i].name), slice_from_text(table[i].fallback));
+    return settings;
+}
+
+/* ---- the list ---- */
+
+void settings_list_add(struct buf *list, struct slice name, struct slice value) {
+    encode_bytes(list, name);
+    encode_bytes(list, value);
+}
+
+void settings_set_list(struct cluster_settings *settings, struct slice list) {
+    struct decoder in = decoder_make(list);
+    while (!in.failed && !decoder_finished(&in)) {
+        struct slice name = decode_bytes(&in);
+        struct slice value = decode_bytes(&in);
+        if (!in.failed) settings_set(settings, name, value);
+    }
+}
