@@ -88,7 +88,7 @@ static bool is_written_by(const struct txn_command *command, struct slice key) {
     return false;
 }
 
-/* An insert would become the anchor (C2), so it is sent as a guarded put. No step has a result, so
+/* An insert would become the anchor (C2), so it is sent as a guarded put. The adds are escrows, so
  * that the outcome has the numbers of the user's operations alone. */
 static bool add_steps(struct lease_call *call, struct txn_command *command, struct buf *error) {
     for (uint32_t i = 0; i < call->timer.step_count; i++) {
@@ -104,7 +104,7 @@ static bool add_steps(struct lease_call *call, struct txn_command *command, stru
             command->guards[command->guard_count++] =
                 (struct txn_guard){.kind = TXN_GUARD_ABSENT, .key = step.key};
         }
-        txn_op_drop_result(&step);
+        step.escrow = txn_op_traits(step.kind)->adds;
         command->ops[command->op_count++] = step;
     }
     return true;

@@ -238,8 +238,13 @@ static bool adopt_steps(struct lease_call *call, struct buf *error) {
     }
     for (uint32_t i = 0; i < steps.op_count; i++) {
         ASSERT(!steps.ops[i].tracked && !steps.ops[i].needs_key); /* no API offers them */
-        if (txn_op_traits(steps.ops[i].kind)->inserts && !check_insert(&steps, i, error))
+        const struct txn_op_traits *traits = txn_op_traits(steps.ops[i].kind);
+        if (traits->feature != FEATURE_PLAIN_WRITES) { /* routers of 0.3.0 read every timer */
+            buf_printf(error, "%s cannot be a step of a hold; pass it to the confirmation itself",
+                       traits->name);
             return false;
+        }
+        if (traits->inserts && !check_insert(&steps, i, error)) return false;
     }
     call->timer.step_count = steps.op_count;
     call->timer.steps = steps.ops;
@@ -276,9 +281,6 @@ static bool adopt(struct lease_call *call, struct buf *error) {
 
 static enum router_code check_features(const struct lease_call *call, struct buf *error) {
     const struct lease_request *request = &call->request;
-    enum feature of_steps = txn_ops_feature(call->timer.steps, call->timer.step_count);
-    if (of_steps != FEATURE_PLAIN_WRITES)
-        return router_check_feature(call->env.router, of_steps, error);
     bool needs_state = request->op == LEASE_HOLD_GET || request->op == LEASE_HOLD_EXTEND ||
                        request->step_count > 0 || request->keep.count > 0;
     return needs_state ? router_check_feature(call->env.router, FEATURE_HOLD_STATES, error)

@@ -24,7 +24,7 @@
  *     DELETE           nothing
  *     ADD              delta, minimum, maximum: zigzag varints. With `escrow` its kind is 5.
  *                      With `needs_key` it is 7, and with both 8
- *     MAX, MIN         number zigzag. Bit 7 of the kind: `quiet`. Since cluster version 7
+ *     MAX, MIN         number zigzag. Since cluster version 7
  *
  * Version 2 has the layout of version 1 and another meaning: a command that takes more than
  * TXN_COMMAND_STEPS_MAX is refused. Version 1 is still evaluated as it always was, where it lies in
@@ -92,7 +92,6 @@
 #define OP_PUT_TRACKED 6u
 #define OP_ADD_TO_KEY 7U
 #define OP_ADD_ESCROW_TO_KEY 8U
-#define OP_FLAG_QUIET 0x80U
 #define COMMIT_TS_OFFSET 1u
 #define CONTENT_OFFSET 9u
 /* kind and key length: no guard or operation is shorter. */
@@ -145,7 +144,6 @@ static void encode_guard(struct buf *out, const struct txn_guard *guard, bool sh
 
 static uint8_t encoded_kind(const struct txn_op *op) {
     const struct txn_op_traits *traits = txn_op_traits(op->kind);
-    if (op->quiet) return (uint8_t)(op->kind | OP_FLAG_QUIET);
     if (op->tracked && traits->tracks) return OP_PUT_TRACKED;
     if (op->needs_key && traits->adds) return op->escrow ? OP_ADD_ESCROW_TO_KEY : OP_ADD_TO_KEY;
     return (uint8_t)(op->escrow && traits->adds ? OP_ADD_ESCROW : op->kind);
@@ -305,11 +303,6 @@ static void decode_variant(struct decoder *in, uint8_t kind, struct txn_op *op) 
         op->kind = TXN_OP_ADD;
         op->escrow = kind != OP_ADD_TO_KEY;
         op->needs_key = kind != OP_ADD_ESCROW;
-    } else if (kind & OP_FLAG_QUIET) {
-        op->kind = (enum txn_op_kind)(kind & ~OP_FLAG_QUIET);
-        op->quiet = true;
-        const struct txn_op_traits *traits = txn_op_traits(op->kind);
-        if (!traits->computes || traits->adds) in->failed = true;
     }
 }
 

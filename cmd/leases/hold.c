@@ -39,8 +39,7 @@ static bool parse_step(struct hold_flags *flags, char *text, uint32_t *count) {
     }
     const char *name = txn_op_traits(write_parts_kind(verb))->name;
     if (!name) {
-        buf_printf(&flags->error, "--on-confirm '%s': begin with add, put or another operation",
-                   text);
+        buf_printf(&flags->error, "--on-confirm '%s': begin with add, put, insert or delete", text);
         return false;
     }
     char *rest = text + verb.len + strspn(text + verb.len, " \t");
@@ -194,8 +193,7 @@ static int list(struct lease_asker *asker, struct lease_question question,
 static const struct config_option plain[] = {KV_OPTIONS(struct lease_options)};
 static const struct config_option reserving[] = {
     WRITE_PARTS,
-    PART("on-confirm",
-         "'add KEY DELTA', or another operation: a step that only the confirmation does"),
+    PART("on-confirm", "'add|put|insert|delete KEY ...': a step that only the confirmation does"),
     KV_REQUEST_ID(struct lease_options), KV_IDEMPOTENCY_KEY(struct lease_options),
     KV_OPTIONS(struct lease_options)};
 static const struct config_option confirming[] = {

@@ -83,7 +83,6 @@ static void add_step(cJSON *object, const struct txn_op *step, bool hex) {
     json_add_text(object, "operation", traits->name);
     json_add_bytes(object, "key", step->key, hex);
     if (traits->operand == TXN_OPERAND_VALUE) json_add_bytes(object, "value", step->value, hex);
-    if (traits->operand == TXN_OPERAND_NUMBER) json_add_i64(object, "number", step->number);
     if (traits->operand != TXN_OPERAND_DELTA) return;
     json_add_i64(object, "delta", step->delta);
     if (step->minimum != INT64_MIN) json_add_i64(object, "min", step->minimum);
@@ -97,8 +96,6 @@ static void append_step(struct buf *out, const struct txn_op *step, bool hex) {
     if (traits->operand == TXN_OPERAND_VALUE) {
         buf_printf(out, " ");
         kv_append_word(out, step->value, hex);
-    } else if (traits->operand == TXN_OPERAND_NUMBER) {
-        buf_printf(out, " %" PRId64, step->number);
     } else if (traits->operand == TXN_OPERAND_DELTA) {
         buf_printf(out, " %+" PRId64, step->delta);
         if (step->minimum != INT64_MIN) buf_printf(out, " min %" PRId64, step->minimum);

@@ -450,18 +450,13 @@ Test(payments, the_sweeper_spares_an_end_that_was_written_again) {
     TOLD(DONE, CONFIRMED, GET, .id = 7);
 }
 
-Test(payments, steps_with_max_wait_for_their_version_and_have_no_result) {
+Test(payments, a_step_is_one_that_every_router_can_read) {
     const struct txn_op step = {.kind = TXN_OP_MAX, .key = S(PAYEE), .number = 30};
-    FAILS(INVALID, RESERVE, .ttl_ms = LONG_MS, .command = debit(1, ""), .step_count = 1,
-          .steps = &step);
     for (uint32_t node = 1; node <= RIG_NODES; node++)
         range_store_set_version(cluster_store(rig.cluster, node), 7);
     router_set_cluster_version(rig.client.env.router, 7);
-    TOLD(DONE, OPEN, RESERVE, .id = 7, .ttl_ms = LONG_MS, .command = debit(1, ""), .step_count = 1,
-         .steps = &step);
-    TOLD(DONE, CONFIRMED, CONFIRM, .id = 7, .command = debit(1, "pay"));
-    cr_assert_eq(outcome.number_count, 1);
-    expect_balances("98", "30");
+    FAILS(INVALID, RESERVE, .ttl_ms = LONG_MS, .command = debit(1, ""), .step_count = 1,
+          .steps = &step);
 }
 
 /* ---- rows ---- */

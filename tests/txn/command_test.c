@@ -35,7 +35,6 @@ Test(txn_command, reads_back_what_it_writes) {
     build_add(&build, "k", INT64_MIN, INT64_MIN, INT64_MAX);
     build_number(&build, TXN_OP_MAX, "l", INT64_MIN);
     build_number(&build, TXN_OP_MIN, "m", INT64_MAX);
-    txn_op_drop_result(&build.ops[5]);
     struct buf encoded = {0}, again = {0};
     struct arena arena;
     struct txn_command decoded;

@@ -28,7 +28,6 @@ struct txn_op {
     bool tracked;
     /* ADD: an absent key is refused as NOT_A_NUMBER. Since cluster version 6. */
     bool needs_key;
-    bool quiet; /* it computes, cannot be an escrow, and has no result */
     struct slice key;
     struct slice value; /* PUT, INSERT */
     union {
@@ -70,12 +69,7 @@ static inline const struct txn_op_traits *txn_op_traits(enum txn_op_kind kind) {
 }
 
 static inline bool txn_op_has_result(const struct txn_op *op) {
-    return txn_op_traits(op->kind)->computes && !op->escrow && !op->quiet;
-}
-
-static inline void txn_op_drop_result(struct txn_op *op) {
-    op->escrow = txn_op_traits(op->kind)->adds;
-    op->quiet = txn_op_traits(op->kind)->computes && !op->escrow;
+    return txn_op_traits(op->kind)->computes && !op->escrow;
 }
 
 /* The newest feature that one of them needs for its kind. */

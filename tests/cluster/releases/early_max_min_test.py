@@ -16,7 +16,7 @@ except ModuleNotFoundError as missing:
     cluster.skip(str(missing))
 
 CALLS = [["write", "--max", "high 1"], ["write", "--min", "low 1", "--idempotency-key", "low"],
-         ["hold", "reserve", "1m", "--add", "seats 1", "--on-confirm", "max high 2"]]
+         ["hold", "reserve", "1m", "--add", "seats 1", "--max", "high 2"]]
 
 
 class MaxAndMin(unittest.TestCase):

@@ -56,12 +56,11 @@ class MaxAndMin(unittest.TestCase):
         self.assertRegex(out, "^a/own\t7\na/own\t2\na/own\t7\na/own\t8\nz/own\t4\n")
         self.assertEqual([self.shell("get", key) for key in ("a/own", "z/own")], ["8", "4"])
 
-    def test_steps_of_a_hold_are_done_whole(self):
-        hold = self.shell("hold", "reserve", "10m", "--add", "a/seats -2", "--max", "a/asked 2",
-                          "--on-confirm", "max z/bid 70")
-        self.assertIn("on confirm: max z/bid 70", self.shell("hold", "show", hold))
-        self.shell("get", "z/bid", code=1)
-        self.shell("hold", "confirm", hold, "--keep", "a/seats -1")
+    def test_a_hold_takes_them_but_not_as_steps(self):
+        reserve = ("hold", "reserve", "10m", "--add", "a/seats -2", "--max", "a/asked 2")
+        self.shell(*reserve, "--on-confirm", "max z/bid 70", code=2)
+        hold = self.shell(*reserve)
+        self.shell("hold", "confirm", hold, "--keep", "a/seats -1", "--max", "z/bid 70")
         self.assertEqual([self.shell("get", key) for key in ("a/seats", "a/asked", "z/bid")],
                          ["-1", "2", "70"])
 
