@@ -194,6 +194,7 @@ static const struct config_table node_table = {
 struct node_process {
     struct daemon daemon;
     struct node_options options;
+    uint64_t logged_retention_ms, logged_window_ms;
     struct placement_identity identity;
     struct rpc_timer record_timer; /* until this process is on record for its successor */
     struct rpc_node *node;
@@ -326,6 +327,12 @@ static void settings_heard(void *ctx) {
         log_overridden(&options->retention_given, "retention");
     if (settings.request_window_ms != options->request_window_s * 1000)
         log_overridden(&options->request_window_given, "request-window");
+    if (settings.retention_ms != process->logged_retention_ms ||
+        settings.request_window_ms != process->logged_window_ms)
+        log_info("settings_in_force", "retention_s=%" PRIu64 " request_window_s=%" PRIu64,
+                 settings.retention_ms / 1000, settings.request_window_ms / 1000);
+    process->logged_retention_ms = settings.retention_ms;
+    process->logged_window_ms = settings.request_window_ms;
 }
 
 _Static_assert(SETTING_RETENTION_MS_MIN == 2 * (ROUTER_TXN_TIMEOUT_US_MAX / 1000),
