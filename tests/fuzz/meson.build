@@ -34,7 +34,7 @@ fuzz_targets = [
   ['range_membership', [range_dep]],
   ['range_peer', [range_cluster_dep]],
   ['range_record', [range_dep]],
-  ['range_reply', [range_dep]],
+  ['range_reply', [router_dep]],
   ['range_request', [range_dep]],
   ['row_reader', [cmd_dep]],
   ['rpc_first_bytes', [rpc_dep]],
