@@ -55,7 +55,8 @@ def put_through(router, timeout_ms=30000):
 
 
 def hand_range_to(node):
-    c.admin("range", "transfer-leader", "--range", 1, "--to-node", node.name)
+    """A node whose links were cut may be unfit to lead for 15 s, and for 30 s the second time."""
+    c.admin("range", "transfer-leader", "--range", 1, "--to-node", node.name, "--timeout-ms", 45000)
 
 
 def revoke(process):
