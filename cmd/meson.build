@@ -116,6 +116,7 @@ cmd_sources = files(
   'server/identity/new_identity.c',
   'server/identity/new_identity_placement.c',
   'server/node.c',
+  'server/node_options.c',
   'server/identity/node_identity.c',
   'server/identity/node_predecessor.c',
   'server/placement.c',
