@@ -26,6 +26,7 @@ router_sources = files(
   'coordinator/transaction.c',
   'coordinator/transaction_cut.c',
   'core/admit/admit.c',
+  'core/admit/queues.c',
   'core/admit/user_limits.c',
   'core/attempts.c',
   'core/cache.c',

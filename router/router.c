@@ -161,10 +161,6 @@ void router_set_cluster_version(struct router *router, uint32_t version) {
     if (version > router->cluster_version) router->cluster_version = version;
 }
 
-uint32_t router_cluster_version(const struct router *router) {
-    return router->cluster_version;
-}
-
 void router_no_range(struct router *router, uint64_t range_id, uint64_t now_us) {
     bool outermost = router_enter(router, now_us);
     router_on_no_range(router, range_id);

@@ -64,3 +64,7 @@ void router_refresh_timer(struct router *router) {
         router->refresh_attempts = 0;
     }
 }
+
+uint32_t router_cluster_version(const struct router *router) {
+    return router->cluster_version;
+}

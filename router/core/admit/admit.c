@@ -7,6 +7,7 @@
 #include "base/resources/reached.h"
 #include "base/resources/tenants.h"
 #include "range/limits.h"
+#include "router/core/admit/queues.h"
 #include "router/core/operations.h"
 #include "router/metrics.h"
 
@@ -22,32 +23,10 @@ _Static_assert(ADMISSION_PERMIT_LIFE_US == TXN_LOCK_TTL_MS * 1000 &&
 
 static void on_alarm(struct router_alarm *alarm);
 
-void router_queue_init(struct router_queue *queue, struct router *router, uint32_t permits_min) {
-    *queue = (struct router_queue){.router = router, .alarm.fire = on_alarm};
-    admission_queue_init(&queue->admission, permits_min, router->now_us);
-}
-
-void router_queue_done(struct router_queue *queue) {
-    router_timer_clear(queue->router, &queue->alarm.timer);
-    admission_queue_done(&queue->admission);
-}
-
-static void free_range_queue(struct router_queue *queue) {
-    ASSERT(idmap_remove(&queue->router->range_queues, queue->by_range.id));
-    router_queue_done(queue);
-    memory_free(queue);
-}
-
-void router_range_queues_done(struct router *router) {
-    for (struct idmap_node *each; (each = idmap_next(&router->range_queues, NULL));)
-        free_range_queue(CONTAINER_OF(each, struct router_queue, by_range));
-    idmap_done(&router->range_queues);
-}
-
-/* After any change. The work is left to the alarm, which comes once for a frame of answers. */
-static void review_soon(struct router_queue *queue) {
-    if (queue->admission.waiting > 0 || queue->node_id == 0)
-        router_timer_set(queue->router, &queue->alarm.timer, queue->router->now_us);
+/* Its alarm rings only if somebody waits in it, or if it is a range's. */
+static void arm(struct router_queue *queue) {
+    queue->alarm.fire = on_alarm;
+    router_queue_review_soon(queue);
 }
 
 /* The queue of the range's present leader, or else its own, which lasts while it is used. */
@@ -61,25 +40,8 @@ static struct router_queue *queue_for(struct router *router, uint64_t range_id) 
     struct router_queue *queue = MEMORY_NEW(struct router_queue);
     router_queue_init(queue, router, RANGE_PERMITS);
     idmap_put(&router->range_queues, &queue->by_range, range_id);
-    review_soon(queue);
+    arm(queue);
     return queue;
-}
-
-void router_queue_tell(struct router_queue *queue, struct buf *frame) {
-    struct router *router = queue->router;
-    struct range_signal signal;
-    if (!router_has(router, FEATURE_LOAD_SIGNALS) ||
-        !admission_tell(&queue->admission, router->now_us, &signal))
-        return;
-    struct range_request request = {.call_id = range_signal_pack(signal),
-                                    .kind = RANGE_GET,
-                                    .range_id = RANGE_SIGNAL_RANGE_ID,
-                                    .read_mode = RANGE_READ_STALE};
-    if (router_has(router, FEATURE_SIGNAL_REQUESTS))
-        request = (struct range_request){.call_id = router->next_attempt_id++,
-                                         .kind = RANGE_SIGNAL,
-                                         .signal = range_signal_pack(signal)};
-    range_request_encode(frame, &request);
 }
 
 void router_admit_hear(const struct router_call *prewrite, enum txn_result result) {
@@ -90,15 +52,7 @@ void router_admit_hear(const struct router_call *prewrite, enum txn_result resul
     if (result == TXN_LOCKED) latency_us -= min_u64(latency_us, RANGE_LOCK_PATIENCE_US);
     admission_window_note_prewrite(&queue->admission.window, latency_us, result == TXN_LOCKED,
                                    router->now_us);
-    review_soon(queue);
-}
-
-uint64_t router_admit_queue_us(const struct router *router, uint64_t node_id) {
-    const struct idmap_node *node = idmap_get(&router->nodes, node_id);
-    if (!node) return 0;
-    const struct admission_latency *latency =
-        &CONTAINER_OF(node, struct router_node, by_id)->queue.admission.window.prewrites;
-    return latency->base_us ? latency->mean_us - min_u64(latency->base_us, latency->mean_us) : 0;
+    router_queue_review_soon(queue);
 }
 
 /* ---- permits ---- */
@@ -137,27 +91,6 @@ static void take_permits(struct router_call *call) {
     for (uint32_t i = 0; i < own->permit_count; i++)
         admission_take(&queue_for(call->router, own->permits[i].range_id)->admission,
                        &own->permits[i].permit, call->router->now_us);
-}
-
-static void give_back(struct admission_permit *permit) {
-    if (!permit->queue) return;
-    review_soon(CONTAINER_OF(permit->queue, struct router_queue, admission));
-    admission_give_back(permit);
-}
-
-void router_admit_return(struct router_call *call, uint64_t range_id) {
-    struct router_admittance *own = &call->admittance;
-    for (uint32_t i = 0; i < own->permit_count; i++)
-        if (own->permits[i].range_id == range_id) give_back(&own->permits[i].permit);
-}
-
-void router_admit_release(struct router_call *call) {
-    struct router_admittance *own = &call->admittance;
-    for (uint32_t i = 0; i < own->permit_count; i++)
-        give_back(&own->permits[i].permit);
-    if (!own->ticket.line) return;
-    admission_stop_waiting(&own->ticket);
-    review_soon(own->waits_in);
 }
 
 /* Of the write's queues that are full, the one in which it would wait longest. NULL: none is. With
@@ -231,7 +164,7 @@ static bool wait_in(struct router_queue *queue, struct router_call *call) {
     own->waits_in = queue;
     own->until_us = now_us + pace_patience_us(now_us, call->deadline.node.key);
     uint64_t expected_us = admission_wait(&queue->admission, &own->ticket, rank, now_us);
-    review_soon(queue);
+    arm(queue);
     return keep_waiting(call, expected_us);
 }
 
@@ -243,7 +176,7 @@ static void let_in(struct router_call *call) {
         own->waits_in = next;
         (void)admission_wait(&next->admission, &own->ticket, ADMISSION_RANK_BEGUN,
                              call->router->now_us); /* its patience goes on */
-        review_soon(next);
+        arm(next);
         router_part_pause(router_call_part(call), 0); /* it looks whether to keep waiting there */
         return;
     }
@@ -262,10 +195,10 @@ static void on_alarm(struct router_alarm *alarm) {
     if (admission->waiting > 0)
         router_timer_set(queue->router, &alarm->timer, next_us);
     else if (queue->node_id == 0 && admission->window.permits_taken == 0)
-        free_range_queue(queue);
+        router_range_queue_free(queue);
 }
 
-/* ---- coming and going ---- */
+/* ---- coming in ---- */
 
 /* A program with a router of its own is one tenant. */
 static uint32_t tenant_of(const struct router_call *call) {
@@ -313,31 +246,4 @@ bool router_admit_prewrites(struct router_call *call, const struct txn_command *
     }
     metric_add(&metric_router_transactions_queued_total, 1);
     return wait_in(queue, call);
-}
-
-/* An export or a count may pass many keys for a small answer. */
-static bool is_slow_by_itself(const struct router_call *call) {
-    if (call->op == ROUTER_EXPORT || call->count_only || call->holder.anchor_range_id != 0)
-        return true;
-    LIST_FOR_EACH (link, &call->parts)
-        if (CONTAINER_OF(link, struct router_part, in_call)->locks_met > 0) return true;
-    return false;
-}
-
-void router_admit_end(struct router_call *call, const struct router_reply *reply) {
-    struct router_admittance *own = &call->admittance;
-    struct tenant *tenant = account_tenant(own->account);
-    bool is_served = reply->code == ROUTER_OK;
-    if (tenant && is_served && call->row_bytes > 0)
-        tenant_charge(tenant, call->row_bytes, call->router->now_us);
-    router_admit_release(call);
-    if (own->counts_in) {
-        size_t bytes = call->row_bytes + (reply->export ? reply->export->rows.len : 0);
-        own->ticket.is_slow_by_itself = is_slow_by_itself(call);
-        admission_leave(&own->ticket, is_served ? admission_work(reply->row_count, bytes) : 0,
-                        call->router->now_us);
-        review_soon(own->counts_in);
-    }
-    account_unref(own->account);
-    *own = (struct router_admittance){0};
 }
