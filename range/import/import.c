@@ -87,6 +87,7 @@ static void take(struct range_replica *replica, const struct range_import *impor
     range_size_written(replica, import->rows.len);
     if (import->seals) range_safe_point_start_at(replica, import->begun_ts);
     if (import->begins_history) range_history_begin(replica, import->begun_ts);
+    range_forget_written(replica, 0);
 }
 
 void range_import_apply(struct range_replica *replica, const struct raft_entry *entry,
