@@ -77,7 +77,9 @@ static void tell(struct placement_driver *driver, enum placement_admin_what what
                                           .json = slice_from_buf(&json)};
     if (!lines.len) {
         reply.status = STATUS_NOT_FOUND;
-        reply.text = SLICE_LITERAL("there is no node with that name or id");
+        reply.text = what == PLACEMENT_ADMIN_SETTINGS
+                         ? SLICE_LITERAL("there is no such setting; leave the name out to see all")
+                         : SLICE_LITERAL("there is no node with that name or id");
     }
     done(ctx, &reply);
     buf_done(&lines);

@@ -112,5 +112,7 @@ enum status placement_settings_check(struct slice key, struct slice value, struc
     if ((good && value.len <= PLACEMENT_SETTING_BYTES_MAX) || !value.len) return STATUS_OK;
     buf_printf(text, "%s must be ", setting->name);
     placement_settings_say(setting, text);
+    if (setting->kind == SETTING_DURATION || setting->kind == SETTING_LIFETIME)
+        buf_printf(text, ", with its unit, such as 1200s");
     return STATUS_INVALID;
 }
