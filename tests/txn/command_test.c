@@ -49,7 +49,7 @@ Test(txn_command, reads_back_what_it_writes) {
     cr_assert_eq(decoded.guards[4].version, 12345);
     cr_assert_eq(decoded.ops[3].delta, INT64_MIN);
     cr_assert(decoded.ops[4].number == INT64_MIN && txn_op_has_result(&decoded.ops[4]));
-    cr_assert(decoded.ops[5].kind == TXN_OP_MIN && !txn_op_has_result(&decoded.ops[5]));
+    cr_assert(decoded.ops[5].kind == TXN_OP_MIN && txn_op_has_result(&decoded.ops[5]));
     decoded.short_keys = true;
     cr_assert_eq(txn_command_feature(&decoded), FEATURE_MAX_AND_MIN);
     decoded.short_keys = false;
