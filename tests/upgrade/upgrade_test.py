@@ -281,7 +281,9 @@ class Rolling:
         self.split_and_compare()
         yield "finalize raises the version, and may be repeated"
 
-        self.expect_refused(c.nodes[0], "its format is unknown to this version")
+        # The engine's formats are those of 0.3.0 still, whose node reads its record of the version.
+        self.expect_refused(c.nodes[0], "this node's binary is too old" if self.version >= 6 else
+                            "its format is unknown to this version")
         self.expect_refused(c.members[1], "newer binary")
         newcomers = (c.make_node(4), "binary is too old"), (c.make_member(4), "too old")
         for newcomer, words in newcomers:
