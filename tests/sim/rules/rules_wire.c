@@ -168,7 +168,23 @@ static void check_stray(const struct speech *speech) {
     if (kind == RAFT_MSG_VOTE_RESPONSE) check_promise(speech);
 }
 
+/* It was put in the frame before its sender heard of its own removal, later in the same turn. */
+static bool is_last_acknowledgement(const struct speech *speech) {
+    if (speech->stray || speech->group == PLACEMENT_RAFT_GROUP ||
+        speech->message->kind != RAFT_MSG_APPEND_RESPONSE || speech->message->reject)
+        return false;
+    const struct sim_node *node = CONTAINER_OF(speech->from, struct sim_node, host);
+    const struct range_replica *replica =
+        range_worker_find_any(range_store_owner(node->store, speech->group), speech->group);
+    return replica && replica->replica_id == speech->message->from &&
+           (replica->life == RANGE_LEAVING || replica->life == RANGE_DELETING);
+}
+
 static void check_speech(const struct speech *speech) {
+    if (is_last_acknowledgement(speech)) {
+        check_acknowledgement(speech);
+        return;
+    }
     if (speech->stray || !is_active(speech, speech->from, speech->message->from)) {
         check_stray(speech);
         return;
