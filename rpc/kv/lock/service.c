@@ -164,10 +164,10 @@ static void on_open(void *ctx, struct rpc_stream *stream) {
     if (!*service->ready) {
         rpc_stream_refuse_status(stream, &kv_not_ready);
     } else if (code == ROUTER_UNAVAILABLE) {
-        rpc_stream_refuse(stream, RPC_UNAVAILABLE, buf_text(&error));
+        rpc_stream_refuse(stream, RPC_UNAVAILABLE, "%s", buf_text(&error));
     } else if (code != ROUTER_OK) {
         buf_printf(&error, "; or take the key with WriteWithLease");
-        rpc_stream_refuse(stream, RPC_UNIMPLEMENTED, buf_text(&error));
+        rpc_stream_refuse(stream, RPC_UNIMPLEMENTED, "%s", buf_text(&error));
     } else {
         struct lock_call *call = MEMORY_NEW(struct lock_call);
         *call = (struct lock_call){service->backend, stream, .timer.fire = on_timer};
