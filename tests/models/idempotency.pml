@@ -5,10 +5,11 @@
  * steps, so a process that is never scheduled again stands for that. A retry is another run.
  *
  * At most one run takes effect. All that hear an outcome hear the same, it stays true, and it is
- * about their own hold. A conflict is not an outcome, and does not hide one.
+ * about their own hold and amount. A conflict is not an outcome, and does not hide one.
  *
  * Shape (-D):
  *   RUNS  how many
+ *   DIGESTS  runs pay one of two amounts in place of confirming holds, and may have a digest
  *   TLS   runs are writes for one hold, in plaintext or by a user, and the servers come to
  *         require TLS
  * Each other name is a broken variant: it takes one rule away, and spin must find what happens. */
@@ -22,6 +23,8 @@ typedef Row {
     mtype says = ABSENT;
     byte decider;
     bit hold;
+    bit amount;
+    bit has_digest;
     bit locked
 };
 Row row[2];
@@ -39,8 +42,16 @@ bit refusal_lost;     /* a router has died with a refusal that it had not record
 #define READABLE(at) (!row[at].locked)
 #endif
 
+#define AMOUNTS_DIFFER(at) (has_digest && row[at].has_digest && row[at].amount != own_amount)
+#ifdef TRUSTS_A_LONE_DIGEST
+#define MISMATCH(at) AMOUNTS_DIFFER(at)
+#else
+#define MISMATCH(at) (has_digest != row[at].has_digest || AMOUNTS_DIFFER(at))
+#endif
+
 inline store(at, what) {
-    row[at].says = what; row[at].decider = _pid; row[at].hold = own_hold
+    row[at].says = what; row[at].decider = _pid; row[at].hold = own_hold;
+    row[at].amount = own_amount; row[at].has_digest = has_digest
 }
 
 inline tell(what, whose) {
@@ -51,7 +62,7 @@ inline tell(what, whose) {
 }
 
 /* Otherwise the key is refused as used for another request, which tells no outcome. */
-inline replay(at) {
+inline replay_match(at) {
     if
 #ifdef REPLAYS_FOR_ANY_HOLD
     :: row[at].says != FENCE ->
@@ -59,6 +70,7 @@ inline replay(at) {
     :: row[at].says != FENCE && row[at].hold == own_hold ->
 #endif
         assert(row[at].hold == own_hold);
+        assert(row[at].amount == own_amount || !(has_digest || row[at].has_digest));
 #ifdef SHOW_A_REFUSAL_OVERRULED
         assert(!(outcome == REFUSED && row[at].says == DONE));
 #endif
@@ -67,9 +79,17 @@ inline replay(at) {
     fi
 }
 
+/* A mismatch tells no outcome either. */
+inline replay(at) {
+    if
+    :: MISMATCH(at)
+    :: else -> replay_match(at)
+    fi
+}
+
 /* A jump to a `skip` ends an atomic sequence, so that other runs get their turn. */
 active[RUNS] proctype running() {
-    bit attempt, own_hold, own_row;
+    bit attempt, own_hold, own_row, own_amount, has_digest;
     bit late; /* the key was decided before this attempt began */
     mtype outcome;
 
@@ -82,7 +102,12 @@ active[RUNS] proctype running() {
         fi
 #else
         if :: attempt = 1; late = (effects > 0 || told != ABSENT) :: skip fi;
+#ifdef DIGESTS
+        if :: own_amount = 1 :: skip fi;
+        if :: has_digest = 1 :: skip fi;
+#else
         if :: own_hold = 1 :: skip fi;
+#endif
         goto send_write
 #endif
     }
@@ -186,7 +211,8 @@ ended:
 #ifdef TLS
         if :: own_row == NAMELESS -> plaintext_runs-- :: else fi;
 #endif
-        attempt = 0; own_hold = 0; own_row = 0; late = 0; outcome = 0
+        attempt = 0; own_hold = 0; own_row = 0; late = 0; outcome = 0;
+        own_amount = 0; has_digest = 0
     }
 }
 
