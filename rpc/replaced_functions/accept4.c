@@ -1,6 +1,6 @@
 /* accept4() for the gRPC core, which must never see it fail (README.md).
  *
- *  - A connection whose descriptor would eat into what the engine needs is closed at once.
+ *  - A connection beyond the share of connections (base/resources/descriptors.h) is closed at once.
  *  - Where there is no descriptor at all, one that is held back is given up for the moment it takes
  *    to accept and close whoever waits: he is refused, instead of waiting for nothing.
  *  - Errors of the peer's (it hung up meanwhile) are the next one's chance.
@@ -24,6 +24,7 @@
 #include "rpc/grpc/server/silence.h"
 #include "rpc/limits.h"
 #include "rpc/metrics.h"
+#include "rpc/replaced_functions/connect.h"
 #include "rpc/replaced_functions/pacing.h"
 #include "rpc/replaced_functions/recvmsg.h"
 #include "rpc/replaced_functions/replaced.h"
@@ -48,23 +49,18 @@ static void say_refused(void) {
     log_warn("rpc_connections_full",
              "limit=%u for_connections=%u way_out=\"raise the limit of open files (ulimit -n, "
              "LimitNOFILE=), or let idle clients go\"",
-             descriptors_limit(), descriptors_connection_end());
+             descriptors_limit(), descriptors_for_connections());
 }
 
 static void say_room(int fd) {
     if (atomic_load(&said_us) == 0) return;
     /* Well below the end, else one that comes and goes would be said each time. */
-    if ((uint32_t)fd >= descriptors_connection_end() / 4 * 3) return;
+    if ((uint32_t)fd >= descriptors_limit() - descriptors_for_connections() / 4) return;
     if (atomic_exchange(&said_us, 0)) log_info("rpc_connections_room", "descriptor=%d", fd);
 }
 
 static int accept_raw(int listener, struct sockaddr *address, socklen_t *address_len, int flags) {
     return (int)syscall(SYS_accept4, listener, address, address_len, flags);
-}
-
-static void refuse(int fd) {
-    (void)close(fd); /* Nothing was written to it. */
-    say_refused();
 }
 
 /* With the descriptor that is held back. False: nobody waits any more, or it is not there. */
@@ -73,7 +69,10 @@ static bool refuse_one(int listener) {
     if (spare < 0) return false;
     (void)close(spare); /* It is /dev/null. */
     int fd = accept_raw(listener, NULL, NULL, SOCK_CLOEXEC);
-    if (fd >= 0) refuse(fd);
+    if (fd >= 0) {
+        (void)close(fd); /* Nothing was written to it. */
+        say_refused();
+    }
     rpc_accept_prepare();
     return fd >= 0;
 }
@@ -113,9 +112,12 @@ __attribute__((used)) int accept4(int listener, struct sockaddr *address, sockle
         int fd = rpc_shared_port_accept(listener, address, address_len);
         bool is_sorted = fd >= 0;
         if (!is_sorted) fd = accept_raw(listener, address, address_len, flags);
-        if (fd >= 0 && (uint32_t)fd < descriptors_connection_end()) {
+        bool has_come = fd >= 0;
+        if (has_come) fd = descriptors_take_connection(fd);
+        if (fd >= 0) {
             say_room(fd);
             rpc_silence_accepted(fd, room >= sizeof(struct sockaddr) ? address : NULL);
+            rpc_retransmit_sooner(fd);
             if ((!is_sorted && rpc_shared_port_divert((struct rpc_accepted){listener, fd})) ||
                 dual_port_divert(fd)) {
                 errno = EINTR; /* The core asks again. */
@@ -124,8 +126,8 @@ __attribute__((used)) int accept4(int listener, struct sockaddr *address, sockle
             rpc_unauthenticated_add(fd);
             return fd;
         }
-        if (fd >= 0) {
-            refuse(fd);
+        if (has_come) {
+            say_refused();
         } else if (is_out_of_room(errno)) {
             if (!refuse_one(listener)) break;
         } else if (!is_peers_error(errno)) {

@@ -213,7 +213,7 @@ static void add_if_at_port(struct rpc_unauthenticated *set, int fd) {
     list_push_back(&set->connections, &connection->in_set);
     set->count++;
     if (set->count > RPC_UNAUTHENTICATED_CONNECTIONS_MAX ||
-        set->count > descriptors_connection_end() / 2)
+        set->count > descriptors_for_connections() / 2)
         evict(set, oldest_of_busiest_host(set), "too many have not authenticated");
 }
 

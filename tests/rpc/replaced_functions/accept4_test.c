@@ -107,8 +107,8 @@ static void burst(rlim_t limit, size_t refused_min) {
 /* Connections beyond their share are closed at once, and leave the rest of the descriptors alone.
  */
 Test(rpc_accept, connections_leave_the_engine_its_share) {
-    /* The sockets of the clients count, too: with this limit there is room for about a hundred. */
-    rlim_t limit = 1400;
+    /* This limit has room for 300. The sockets of the clients stand for the engine's tables. */
+    rlim_t limit = 800;
     burst(limit, 100);
 }
 
@@ -157,10 +157,10 @@ Test(rpc_accept, the_reserve_is_made_again_when_it_was_lost) {
 
 /* What is shared out adds up to less than there is. */
 Test(rpc_accept, shares_leave_a_reserve) {
-    for (rlim_t limit = DESCRIPTORS_MIN; limit <= 4096; limit *= 2) {
+    for (rlim_t limit = DESCRIPTORS_MIN; limit <= 16384; limit *= 2) {
         limit_descriptors(limit);
-        uint32_t shared = descriptors_for_engine() + descriptors_connection_end();
+        uint32_t shared = descriptors_for_engine() + descriptors_for_connections();
         cr_expect_leq(shared, limit - limit / 8);
-        cr_expect_geq(descriptors_connection_end(), limit / 4);
+        cr_expect_geq(descriptors_for_connections(), limit / 4);
     }
 }
