@@ -174,11 +174,12 @@ const ProtobufCMessageDescriptor *etcd_lock_request_type(enum etcd_lock_method m
 }
 
 struct etcd_lock_call *etcd_lock_open(const struct etcd_caller *caller,
-                                      enum etcd_lock_method method,
+                                      struct etcd_lock_lines *lines, enum etcd_lock_method method,
                                       const ProtobufCMessage *request) {
     ASSERT(request->descriptor == methods[method].type);
     struct etcd_lock_call *call = MEMORY_NEW(struct etcd_lock_call);
     call->caller = *caller;
+    call->lines = lines;
     call->request = request;
     methods[method].begin(call);
     return call;

@@ -3,7 +3,10 @@
 #ifndef FLOTILLA_ETCD_LOCK_LOCK_H
 #define FLOTILLA_ETCD_LOCK_LOCK_H
 
+#include "base/containers/hashmap.h"
 #include "etcd/caller.h"
+
+#define ETCD_LOCK_LINES_BYTES (8U << 20)
 
 enum etcd_lock_method {
     ETCD_LOCK,
@@ -17,11 +20,19 @@ enum etcd_lock_method {
 
 struct etcd_lock_call;
 
+/* The copies of queues that the calls of one router share. The owner sets `bytes_max` and zeroes
+ * the rest. It must outlive the router, and holds no memory while no call waits. */
+struct etcd_lock_lines {
+    size_t bytes_max; /* beyond it, a copy keeps only the front of its queue, one key at least */
+    size_t bytes;
+    struct bytesmap by_start;
+};
+
 const ProtobufCMessageDescriptor *etcd_lock_request_type(enum etcd_lock_method method);
 /* Borrows the request until the close. Replies are followed by one `end` or `fail_router`, possibly
  * before this returns. The owner flushes the router. */
 struct etcd_lock_call *etcd_lock_open(const struct etcd_caller *caller,
-                                      enum etcd_lock_method method,
+                                      struct etcd_lock_lines *lines, enum etcd_lock_method method,
                                       const ProtobufCMessage *request);
 void etcd_lock_turn(struct etcd_lock_call *call);
 /* What a call that waits relies on: it reads the queue, and has put its own key. */

@@ -5,8 +5,8 @@
 #include "base/memory.h"
 #include "leases/leases.h"
 
-#define PAGE_ROWS 1000U
-#define REQUEST_US 7000000U
+/* A contender reads so many keys itself. They show whether it has to wait at all. */
+#define GLANCE_ROWS 4U
 
 typedef void reply_fn(struct etcd_lock_call *call, const struct router_reply *reply);
 
@@ -33,7 +33,7 @@ static void withdrawn(void *ctx, const struct router_reply *reply) {
 }
 
 /* Another call with the same lease, such as the client's retry at another gateway, may have been
- * told that it holds the lock. So the key is deleted only while the entry before it stands, or if
+ * told that it holds the lock. So the key is deleted only while an entry before it stands, or if
  * no other call has put it. */
 static void withdraw(struct etcd_lock_call *call) {
     struct slice key = slice_from_buf(&call->own.key);
@@ -64,6 +64,7 @@ static void call_free(struct etcd_lock_call *call) {
     buf_done(&call->own.value);
     buf_done(&call->found.key);
     buf_done(&call->found.value);
+    buf_done(&call->waiter.text);
     arena_done(&call->arena);
     memory_free(call);
 }
@@ -88,7 +89,7 @@ static void replied(void *ctx, const struct router_reply *reply) {
 
 static void submit(struct etcd_lock_call *call, struct router_request request, reply_fn *on_reply) {
     ASSERT(call->state == QUEUE_RUNNING && !call->on_reply && !call->watch);
-    request.deadline_us = now_us(call) + REQUEST_US;
+    request.deadline_us = now_us(call) + LINE_REQUEST_US;
     call->on_reply = on_reply;
     call->caller.io->submit(call->caller.ctx, &request, replied, call);
 }
@@ -128,10 +129,13 @@ void queue_write(struct etcd_lock_call *call, struct txn_guard *guard, struct tx
 
 /* ---- looking at the queue, at one timestamp ---- */
 
+static struct line_place place_of(const struct queue_entry *entry) {
+    return (struct line_place){entry->meta.create_ts, slice_from_buf(&entry->key)};
+}
+
 static bool is_before(const struct range_row *row, const struct queue_entry *entry) {
-    if (row->meta.create_ts != entry->meta.create_ts)
-        return row->meta.create_ts < entry->meta.create_ts;
-    return slice_compare(row->key, slice_from_buf(&entry->key)) < 0;
+    const struct line_place place = {row->meta.create_ts, row->key};
+    return line_place_compare(place, place_of(entry)) < 0;
 }
 
 static void consider(struct etcd_lock_call *call, const struct range_row *row) {
@@ -147,30 +151,41 @@ static void consider(struct etcd_lock_call *call, const struct range_row *row) {
 
 static void scan(struct etcd_lock_call *call, struct slice start);
 
+static void reach_head(struct etcd_lock_call *call) {
+    call->entered_ts = 0;
+    call->then(call);
+}
+
 static void scanned(struct etcd_lock_call *call, const struct router_reply *reply) {
     if (call->ts == RANGE_AT_NOW) call->ts = reply->as_of;
     for (uint32_t i = 0; i < reply->row_count; i++)
         consider(call, &reply->rows[i]);
-    if (reply->more) {
+    if (call->own.key.len > 0 && (call->found.version || reply->row_count >= GLANCE_ROWS)) {
+        call->waiter.caller = &call->caller;
+        call->waiter.place = place_of(&call->own);
+        line_join(call->lines, call->span, &call->waiter);
+    } else if (reply->more) {
         scan(call, reply->resume);
-    } else if (call->own.key.len > 0 && call->found.version) {
-        queue_wait(call);
     } else {
-        call->entered_ts = 0;
-        call->then(call);
+        reach_head(call);
     }
 }
 
 static void scan(struct etcd_lock_call *call, struct slice start) {
+    bool contends = call->own.key.len > 0;
     const struct router_request request = {.op = ROUTER_SCAN,
                                            .read_mode = RANGE_READ_AT,
                                            .at = call->ts,
                                            .start = start,
                                            .end = call->span.end,
                                            .with_meta = true,
-                                           .keys_only = call->own.key.len > 0,
-                                           .row_limit = PAGE_ROWS};
+                                           .keys_only = contends,
+                                           .row_limit = contends ? GLANCE_ROWS : LINE_PAGE_ROWS};
     submit(call, request, scanned);
+}
+
+static void lose_key(struct etcd_lock_call *call) {
+    queue_end(call, ETCD_UNKNOWN, "mutex: session is expired");
 }
 
 static void own_read(struct etcd_lock_call *call, const struct router_reply *reply) {
@@ -178,10 +193,12 @@ static void own_read(struct etcd_lock_call *call, const struct router_reply *rep
     call->own.version = reply->rows[0].version;
     call->own.meta = reply->rows[0].meta;
     /* A key that was created after this call's put is another call's, which may withdraw it. */
-    if (call->own.version && call->own.meta.create_ts <= call->entered_ts)
-        scan(call, call->span.start);
+    if (!call->own.version || call->own.meta.create_ts > call->entered_ts)
+        lose_key(call);
+    else if (call->waiter.verdict == LINE_FIRST)
+        reach_head(call);
     else
-        queue_end(call, ETCD_UNKNOWN, "mutex: session is expired");
+        scan(call, call->span.start);
 }
 
 static void look(struct etcd_lock_call *call) {
@@ -194,7 +211,7 @@ static void look(struct etcd_lock_call *call) {
                                        .with_meta = true};
     call->found.version = 0;
     /* An observer steps from change to change, so that it misses no proclamation. */
-    call->ts = key.len == 0 && call->changed_ts ? call->changed_ts : RANGE_AT_NOW;
+    call->ts = call->changed_ts ? call->changed_ts : RANGE_AT_NOW;
     if (key.len > 0)
         submit(call, get, own_read);
     else
@@ -247,7 +264,35 @@ void queue_contend(struct etcd_lock_call *call, struct slice name, int64_t lease
     submit_write(call, NULL, put, entered);
 }
 
-/* ---- waiting: the watch only says when to look again, so it needs no permission ---- */
+/* ---- a contender's wait ---- */
+
+/* The entry before its own is kept for the withdrawal. */
+static void leave_line(struct etcd_lock_call *call) {
+    const struct line_place *before = line_place_before(&call->waiter);
+    if (before) {
+        buf_assign(&call->found.key, before->key);
+        call->found.version = call->found.meta.create_ts = before->create_ts;
+    }
+    line_leave(&call->waiter);
+}
+
+static void turn_in_line(struct etcd_lock_call *call) {
+    const struct line_waiter *waiter = &call->waiter;
+    if (waiter->verdict == LINE_WAITING) {
+        line_turn(waiter->line);
+        return;
+    }
+    leave_line(call);
+    if (waiter->verdict == LINE_FIRST)
+        look(call);
+    else if (waiter->verdict == LINE_LOST)
+        lose_key(call);
+    else
+        fail(call, waiter->code, slice_from_buf(&waiter->text));
+}
+
+/* ---- an observer's wait: the watch only says when to look again, so it needs no permission ----
+ */
 
 static void wake_at(void *ctx, uint64_t at_us) {
     struct etcd_lock_call *call = ctx;
@@ -262,8 +307,7 @@ static void end_wait(struct etcd_lock_call *call, uint64_t ts) {
 static bool on_changed(void *ctx, const struct range_event *events, uint32_t count) {
     struct etcd_lock_call *call = ctx;
     for (uint32_t i = 0; i < count; i++)
-        if (!call->found.version || slice_equal(events[i].key, slice_from_buf(&call->found.key)) ||
-            slice_equal(events[i].key, slice_from_buf(&call->own.key)))
+        if (!call->found.version || slice_equal(events[i].key, slice_from_buf(&call->found.key)))
             end_wait(call, events[i].version);
     return true;
 }
@@ -286,11 +330,13 @@ static void stop_watching(struct etcd_lock_call *call) {
 }
 
 void etcd_lock_turn(struct etcd_lock_call *call) {
-    if (call->state != QUEUE_RUNNING || !call->watch) return;
-    if (call->changed_ts) {
+    if (call->state != QUEUE_RUNNING) return;
+    if (call->waiter.line) {
+        turn_in_line(call);
+    } else if (call->watch && call->changed_ts) {
         stop_watching(call);
         look(call);
-    } else {
+    } else if (call->watch) {
         router_watch_turn(call->watch, now_us(call));
     }
 }
@@ -319,6 +365,7 @@ void etcd_lock_close(struct etcd_lock_call *call) {
     if (!call) return;
     call->state = QUEUE_CLOSED;
     call->closed_us = now_us(call);
+    if (call->waiter.line) leave_line(call);
     stop_watching(call);
     if (!call->on_reply) call_free(call);
 }

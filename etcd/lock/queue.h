@@ -4,7 +4,7 @@
 #define FLOTILLA_ETCD_LOCK_QUEUE_H
 
 #include "base/assert.h"
-#include "etcd/lock/lock.h"
+#include "etcd/lock/line.h"
 
 typedef void queue_step_fn(struct etcd_lock_call *call);
 
@@ -17,23 +17,25 @@ struct queue_entry {
 /* Lives until it is closed and its request to the router has ended. */
 struct etcd_lock_call {
     struct etcd_caller caller;
+    struct etcd_lock_lines *lines;
     enum { QUEUE_RUNNING, QUEUE_ENDED, QUEUE_CLOSED } state; /* only ever rises */
     struct arena arena;
     const void *request;
     uint64_t ts;              /* of the last read or write */
     bool refused;             /* the last write was */
     struct queue_entry own;   /* of a contender */
-    struct queue_entry found; /* the head; for a contender, the entry before its own */
+    struct queue_entry found; /* the head; for a contender, an entry before its own */
     uint64_t told_version;    /* of an observer: the head that it has sent */
     /* ---- queue.c's own ---- */
     struct router_interval span;
     queue_step_fn *then;
     void (*on_reply)(struct etcd_lock_call *call,
                      const struct router_reply *reply); /* NULL: idle */
-    uint64_t entered_ts; /* not 0: the own key is to be withdrawn when the call ends */
-    struct router_watch *watch;
-    uint64_t closed_us;  /* the caller's clock cannot be read afterwards */
-    uint64_t changed_ts; /* of the first change that ends the wait; 0: none has come */
+    uint64_t entered_ts;        /* not 0: the own key is to be withdrawn when the call ends */
+    struct line_waiter waiter;  /* of a contender */
+    struct router_watch *watch; /* of an observer */
+    uint64_t closed_us;         /* the caller's clock cannot be read afterwards */
+    uint64_t changed_ts;        /* of the first change that ends the wait; 0: none has come */
 };
 
 void queue_end(struct etcd_lock_call *call, enum etcd_code code, const char *text);

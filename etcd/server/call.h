@@ -4,6 +4,7 @@
 
 #include "base/prng.h"
 #include "etcd/kv/kv.h"
+#include "etcd/lock/lock.h"
 #include "etcd/server/gateway.h"
 #include "leases/leases.h"
 #include "rpc/grpc/message.h"
@@ -31,6 +32,7 @@ struct gateway {
     struct gateway_watches *watches;
     struct gateway_keepers *keepers;
     struct etcd_counts *counts;
+    struct etcd_lock_lines lines;
     struct list_node pauses; /* of calls that wait for memory */
 };
 

@@ -61,8 +61,7 @@ static bool is_denied(const struct kv_caller *caller, const struct etcd_lock_key
     const struct txn_command entry = {.op_count = 1, .ops = &put};
     struct buf error = {0};
     enum router_code code = kv_access_check_watch(caller, &keys->queue, 1, &error);
-    if (code == ROUTER_OK && keys->own.len > 0)
-        code = kv_access_check_write(caller, &entry, &error);
+    if (code == ROUTER_OK && keys->own.len > 0) code = kv_access_check_lock(caller, &entry, &error);
     buf_done(&error);
     return code == ROUTER_DENIED;
 }
@@ -87,7 +86,7 @@ static void recheck(struct rpc_timer *timer) {
 static void begin(struct client *client, const struct etcd_caller *caller,
                   const ProtobufCMessage *request) {
     rpc_stream_outlive_token(client->stream);
-    client->call = etcd_lock_open(caller, client->method, request);
+    client->call = etcd_lock_open(caller, &client->gateway->lines, client->method, request);
     client->recheck_timer.fire = recheck;
     recheck_later(client);
 }
@@ -157,5 +156,6 @@ METHODS(OPEN)
 
 void gateway_serve_election(struct gateway *gateway) {
     static const struct rpc_method methods[] = {METHODS(ROW)};
+    gateway->lines.bytes_max = ETCD_LOCK_LINES_BYTES;
     rpc_server_add(gateway->backend.server, methods, sizeof(methods) / sizeof(methods[0]), gateway);
 }

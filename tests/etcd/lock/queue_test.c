@@ -5,6 +5,7 @@
 #include "tests/etcd/kv/mock.h"
 
 static struct mock mock;
+static struct etcd_lock_lines lines;
 static struct etcd_lock_call *call;
 
 static void set_up(void) {
@@ -12,7 +13,7 @@ static void set_up(void) {
     request.name = BYTES("m");
     request.lease = 0xb;
     mock_init(&mock);
-    call = etcd_lock_open(&mock.call.caller, ETCD_LOCK, &request.base);
+    call = etcd_lock_open(&mock.call.caller, &lines, ETCD_LOCK, &request.base);
 }
 
 static void tear_down(void) {

@@ -47,6 +47,7 @@ struct contest {
     bool elects;
     struct arena arena; /* calls and messages */
     struct list_node calls;
+    struct etcd_lock_lines lines[SIM_ROUTERS];
     struct client contenders[CONTENDERS], observer;
     const struct client *holder; /* from its answer until it begins to release */
     int64_t held_since;
@@ -271,8 +272,9 @@ static void open_call(struct client *client, struct sim_router *router) {
         sim_timer_start(sim, &client->timer, sim->now_us + prng_below(&sim->prng, PAUSE_US));
     const struct etcd_caller caller = {&io, call, router->router, &sim->prng,
                                        ETCDSERVERPB__RESPONSE_HEADER__INIT};
+    struct etcd_lock_lines *lines = &client->contest->lines[router - sim->routers];
     call->served =
-        etcd_lock_open(&caller, method_of(client), request_of(client, method_of(client)));
+        etcd_lock_open(&caller, lines, method_of(client), request_of(client, method_of(client)));
 }
 
 /* A leader stays until the observer has heard of it. */
@@ -320,6 +322,8 @@ struct contest *contest_new(struct sim *sim, bool elects) {
                                      etcd_bytes(slice_from_text(elects ? "vote" : "mutex"))};
     *contest = (struct contest){.sim = sim, .elects = elects, .observer = first};
     list_init(&contest->calls);
+    for (uint32_t i = 1; i < SIM_ROUTERS; i++) /* The first has room for only one key. */
+        contest->lines[i].bytes_max = ETCD_LOCK_LINES_BYTES;
     for (uint32_t i = 0; i < CONTENDERS; i++) {
         contest->contenders[i] = first;
         go(&contest->contenders[i], GRANT);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "leases/write.h"
 #include "storage/mvcc.h"
 #include "tests/sim/etcd/tenant.h"
 #include "tests/sim/rules/rules.h"
@@ -15,11 +16,14 @@
 
 #define RULE_STATE "a hold's state tells what became of it"
 #define RULE_STEPS "a hold's steps are done with its confirmation, once"
+#define RULE_RETURN "a give-back has its steps, or says that it has skipped them"
+#define RULE_ENTRIES "a hold's reservation and give-back each leave their entry"
 
-static const char *const keys[] = {"a-payer", "sum-payee"};
+enum { PAYER, PAYEE, RETURNS, KEYS };
+static const char *const keys[KEYS] = {"a-payer", "sum-payee", "sum-returns"};
 
 /* Each step is repeated until it is answered. */
-enum step { RESERVE, EXTEND, CONFIRM, RELEASE, ASK, AUDIT, DONE };
+enum step { RESERVE, EXTEND, CONFIRM, RELEASE, ASK, AUDIT, COUNT, DONE };
 
 struct payer {
     struct sim *sim;
@@ -32,6 +36,10 @@ struct payer {
     bool may_be_released;
     enum lease_hold_state end; /* as first told */
     int64_t paid;              /* by all holds */
+    bool of_ledger;            /* the hold has a journal, and steps on release and lapse */
+    bool doomed;               /* one of those is refused */
+    bool in_write;             /* a write ends it, by `hold_ends` */
+    uint64_t entries, returns; /* that all holds should have left, and counted by those steps */
 };
 
 /* ---- answers ---- */
@@ -55,6 +63,10 @@ static void check_state(struct payer *payer, const struct lease_reply *reply) {
                                     : !is_possible(payer, state))
         sim_broken(payer->sim, RULE_STATE, "%" PRId64 " is in state %d after %d", payer->id, state,
                    payer->end);
+    bool returned = state == LEASE_HOLD_RELEASED || state == LEASE_HOLD_LAPSED;
+    if (reply->steps_skipped != (returned && payer->doomed))
+        sim_broken(payer->sim, RULE_RETURN, "%" PRId64 " is in state %d with steps_skipped %d",
+                   payer->id, state, reply->steps_skipped);
     if (state != LEASE_HOLD_OPEN && state != LEASE_HOLD_UNKNOWN) payer->end = state;
 }
 
@@ -64,6 +76,8 @@ static void choose_fate(struct payer *payer) {
     enum step step = fates[prng_below(&sim->prng, sizeof(fates) / sizeof(fates[0]))];
     payer->amount = sim_chance(sim, 500) ? WHOLE : PART;
     payer->may_be_released = step == RELEASE;
+    payer->in_write =
+        (step == CONFIRM || (step == RELEASE && !payer->doomed)) && sim_chance(sim, 500);
     go(payer, step, sim_chance(sim, 500) ? 0 : prng_between(&sim->prng, TTL_US / 2, 2 * TTL_US));
 }
 
@@ -92,6 +106,14 @@ static void on_hold(void *ctx, const struct lease_reply *reply) {
         go(payer, AUDIT, 0);
 }
 
+static void on_write(void *ctx, const struct router_reply *reply) {
+    struct lease_reply told = {.code = reply->code};
+    if (reply->code == ROUTER_OK && reply->outcome->result != TXN_DONE)
+        told.result =
+            reply->outcome->result == TXN_REFUSED_HOLD_ENDED ? LEASE_NOT_FOUND : LEASE_REFUSED;
+    on_hold(ctx, &told);
+}
+
 static int64_t number_of(const struct range_row *row) {
     int64_t number = 0;
     ASSERT(row->version == 0 || txn_number_parse(row->value, &number));
@@ -104,11 +126,31 @@ static void on_balances(void *ctx, const struct router_reply *reply) {
         go(payer, AUDIT, POLL_US);
         return;
     }
-    int64_t from = number_of(&reply->rows[0]), to = number_of(&reply->rows[1]);
+    int64_t from = number_of(&reply->rows[PAYER]), to = number_of(&reply->rows[PAYEE]);
     if (from != -payer->paid || to != payer->paid)
         sim_broken(payer->sim, RULE_STEPS,
                    "the balances are %" PRId64 " and %" PRId64 " after payments of %" PRId64, from,
                    to, payer->paid);
+    bool confirmed = payer->end == LEASE_HOLD_CONFIRMED;
+    payer->returns += payer->of_ledger && !payer->doomed && !confirmed;
+    if (payer->of_ledger) payer->entries += confirmed && payer->amount == WHOLE ? 1 : 2;
+    if (number_of(&reply->rows[RETURNS]) != (int64_t)payer->returns)
+        sim_broken(payer->sim, RULE_RETURN, "the steps have counted %" PRId64 " of %" PRIu64,
+                   number_of(&reply->rows[RETURNS]), payer->returns);
+    go(payer, COUNT, 0);
+}
+
+static void on_entries(void *ctx, const struct router_reply *reply) {
+    struct payer *payer = ctx;
+    if (reply->code != ROUTER_OK || reply->more) {
+        go(payer, COUNT, POLL_US);
+        return;
+    }
+    if (reply->count != payer->entries)
+        sim_broken(payer->sim, RULE_ENTRIES, "there are %" PRIu64 " of %" PRIu64, reply->count,
+                   payer->entries);
+    payer->of_ledger = sim_chance(payer->sim, 700);
+    payer->doomed = payer->of_ledger && sim_chance(payer->sim, 300);
     payer->holds++;
     payer->end = LEASE_HOLD_UNTOLD;
     payer->may_be_released = false;
@@ -125,6 +167,21 @@ static struct txn_op add(const char *key, int64_t delta) {
                            .maximum = INT64_MAX};
 }
 
+static void end_in_write(struct payer *payer, const struct lease_env *env, struct slice id) {
+    const struct router_hold_ends ends = {
+        .count = 1,
+        .items = {{.id = payer->id,
+                   .release = payer->step == RELEASE,
+                   .keeps_amount = payer->step == CONFIRM && payer->amount != WHOLE,
+                   .keep_amount = PART}}};
+    struct txn_op put = {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("a-order"), .value = id};
+    const struct txn_command command = {
+        .request_id = id, .op_count = payer->holds % 2, .ops = &put};
+    const struct router_request request = {
+        .op = ROUTER_WRITE, .command = &command, .hold_ends = &ends};
+    lease_end_holds(env, &request, on_write, payer);
+}
+
 static void send_to_holds(struct payer *payer, struct sim_router *router) {
     static const enum lease_op ops[] = {[RESERVE] = LEASE_HOLD_RESERVE,
                                         [EXTEND] = LEASE_HOLD_EXTEND,
@@ -135,13 +192,22 @@ static void send_to_holds(struct payer *payer, struct sim_router *router) {
     (void)snprintf(id, sizeof(id), "paid/%u/%d", payer->holds, payer->step); /* it fits */
     bool reserves = payer->step == RESERVE;
     bool partial = payer->step == CONFIRM && payer->amount != WHOLE;
-    struct txn_op debit = add(keys[0], -WHOLE);
-    const struct txn_op steps[] = {add(keys[1], WHOLE),
+    struct txn_op debit = add(keys[PAYER], -WHOLE);
+    debit.journal = payer->of_ledger;
+    struct txn_op on_return[] = {add(keys[RETURNS], 1), add("a-nobody", 1)};
+    on_return[1].must_exist = true;
+    const struct lease_steps returning = {reserves ? payer->of_ledger + payer->doomed : 0,
+                                          on_return};
+    const struct txn_op steps[] = {add(keys[PAYEE], WHOLE),
                                    {.kind = TXN_OP_INSERT, .key = slice_from_text(id)}};
     const struct lease_amount kept = {debit.key, -PART}, credited = {steps[0].key, PART};
     const struct txn_command command = {
         .request_id = slice_from_text(id), .op_count = reserves, .ops = &debit};
     const struct lease_env env = tenant_env(router);
+    if (payer->in_write && (payer->step == CONFIRM || payer->step == RELEASE)) {
+        end_in_write(payer, &env, command.request_id);
+        return;
+    }
     const struct lease_request request = {
         .op = ops[payer->step],
         .id = reserves ? 0 : payer->id,
@@ -149,15 +215,28 @@ static void send_to_holds(struct payer *payer, struct sim_router *router) {
         .command = lease_op_takes_command(ops[payer->step]) ? &command : NULL,
         .step_count = reserves ? 2 : 0,
         .steps = steps,
+        .on_release = returning,
+        .on_lapse = returning,
         .keep = {partial, &kept},
         .step_amounts = {partial, &credited}};
     lease_submit(&env, &request, on_hold, payer);
 }
 
 static void send_audit(struct payer *payer, struct sim_router *router) {
-    const struct slice both[] = {slice_from_text(keys[0]), slice_from_text(keys[1])};
-    const struct router_request request = {.op = ROUTER_GET, .key_count = 2, .keys = both};
+    struct slice all[KEYS];
+    for (size_t i = 0; i < KEYS; i++)
+        all[i] = slice_from_text(keys[i]);
+    const struct router_request request = {.op = ROUTER_GET, .key_count = KEYS, .keys = all};
     router_submit_narrowed(router->router, &request, sim_host_now_us(&router->host), on_balances,
+                           payer);
+}
+
+static void send_count(struct payer *payer, struct sim_router *router) {
+    const struct router_request request = {.op = ROUTER_SCAN,
+                                           .count_only = true,
+                                           .start = SLICE_LITERAL("a-payer\0"),
+                                           .end = SLICE_LITERAL("a-payer\1")};
+    router_submit_narrowed(router->router, &request, sim_host_now_us(&router->host), on_entries,
                            payer);
 }
 
@@ -170,6 +249,8 @@ static void act(struct sim *sim, struct sim_timer *timer) {
     }
     if (payer->step == AUDIT)
         send_audit(payer, router);
+    else if (payer->step == COUNT)
+        send_count(payer, router);
     else
         send_to_holds(payer, router);
     sim_router_settle(router);
@@ -181,6 +262,7 @@ struct payer *payer_new(struct sim *sim) {
     struct payer *payer = MEMORY_NEW(struct payer);
     payer->sim = sim;
     payer->timer.fire = act;
+    payer->of_ledger = sim_chance(sim, 700);
     go(payer, RESERVE, prng_below(&sim->prng, TTL_US / 2));
     return payer;
 }

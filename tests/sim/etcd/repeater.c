@@ -31,6 +31,7 @@ struct run {
     struct sim_timer timer;
     uint8_t number;
     enum form form;
+    uint8_t fingerprint; /* 0: none */
     uint32_t sends;
 };
 
@@ -52,6 +53,7 @@ struct repeater {
     int64_t balance;   /* after the payments before this one */
     struct run runs[RUNS];
     uint32_t decided, firsts; /* runs, and those of them that were not replayed */
+    uint32_t mismatched;      /* a bit for each run */
     struct verdict verdict;
     bool done;
 };
@@ -84,10 +86,12 @@ static void begin_payment(struct repeater *repeater) {
     repeater->payments++;
     repeater->swept_ts =
         repeater->sim->rules->last_timestamp + (PAYER_WINDOW_MS << MVCC_TS_COUNTER_BITS);
-    repeater->decided = repeater->firsts = 0;
+    repeater->decided = repeater->firsts = repeater->mismatched = 0;
+    repeater->verdict.decider = RUNS;
     for (struct run *run = repeater->runs; run < repeater->runs + RUNS; run++) {
         bool plain = sim_chance(repeater->sim, 500); /* those may share a group */
         run->form = plain ? WRITE : (enum form)prng_below(&repeater->sim->prng, FORMS);
+        run->fingerprint = (uint8_t)(repeater->payments % 2 * prng_below(&repeater->sim->prng, 3));
         later(repeater, &run->timer, sim_chance(repeater->sim, 700) ? 1 : PAUSE_US);
     }
 }
@@ -127,6 +131,34 @@ static bool is_same(const struct verdict *a, const struct verdict *b) {
            a->number == b->number && a->decider == b->decider;
 }
 
+static void hear(const struct run *run, const struct router_reply *reply) {
+    struct repeater *repeater = run->repeater;
+    const struct verdict verdict = verdict_of(run, reply);
+    repeater->firsts += !reply->outcome->replayed;
+    if (repeater->verdict.decider == RUNS) repeater->verdict = verdict;
+    if (!is_same(&verdict, &repeater->verdict) || repeater->firsts > 1 ||
+        (verdict.result == TXN_REFUSED_GUARD &&
+         repeater->runs[verdict.decider].form != WRITE_WITH_FAILING_GUARD))
+        sim_broken(repeater->sim, RULE_SAME, "%s has heard of runs %u (%s) and %u (%s)",
+                   repeater->key, repeater->verdict.decider,
+                   txn_result_text(repeater->verdict.result), verdict.decider,
+                   txn_result_text(verdict.result));
+}
+
+/* Exactly the runs with another fingerprint than the decider's have heard of a mismatch. */
+static void settle_payment(struct repeater *repeater) {
+    const struct verdict *verdict = &repeater->verdict;
+    for (const struct run *run = repeater->runs; run < repeater->runs + RUNS; run++) {
+        bool mismatched = repeater->mismatched >> run->number & 1;
+        if (verdict->decider >= RUNS ||
+            mismatched != (run->fingerprint != repeater->runs[verdict->decider].fingerprint))
+            sim_broken(repeater->sim, RULE_SAME, "run %u of %s is %s mismatch of run %u",
+                       run->number, repeater->key, mismatched ? "a" : "no", verdict->decider);
+    }
+    if (verdict->result == TXN_DONE) repeater->balance += verdict->decider + 1;
+    later(repeater, &repeater->audit_timer, PAUSE_US);
+}
+
 static void on_run(void *ctx, const struct router_reply *reply) {
     struct run *run = ctx;
     struct repeater *repeater = run->repeater;
@@ -141,19 +173,11 @@ static void on_run(void *ctx, const struct router_reply *reply) {
         later(repeater, &run->timer, PAUSE_US);
         return;
     }
-    const struct verdict verdict = verdict_of(run, reply);
-    repeater->firsts += !reply->outcome->replayed;
-    if (repeater->decided++ == 0) repeater->verdict = verdict;
-    if (!is_same(&verdict, &repeater->verdict) || repeater->firsts > 1 ||
-        (verdict.result == TXN_REFUSED_GUARD &&
-         repeater->runs[verdict.decider].form != WRITE_WITH_FAILING_GUARD))
-        sim_broken(repeater->sim, RULE_SAME, "%s has heard of runs %u (%s) and %u (%s)",
-                   repeater->key, repeater->verdict.decider,
-                   txn_result_text(repeater->verdict.result), verdict.decider,
-                   txn_result_text(verdict.result));
-    if (repeater->decided < RUNS) return;
-    if (verdict.result == TXN_DONE) repeater->balance += verdict.decider + 1;
-    later(repeater, &repeater->audit_timer, PAUSE_US);
+    if (reply->outcome->result == TXN_REFUSED_MISMATCH)
+        repeater->mismatched |= 1U << run->number;
+    else
+        hear(run, reply);
+    if (++repeater->decided == RUNS) settle_payment(repeater);
 }
 
 static void send_run(struct sim *sim, struct sim_timer *timer) {
@@ -179,8 +203,11 @@ static void send_run(struct sim *sim, struct sim_timer *timer) {
                                         .op_count = 1,
                                         .ops = &add};
     const struct slice number = slice_make(&run->number, 1);
-    const struct router_once once = {
-        .key = slice_from_text(key), .result = number, .label = number};
+    const struct router_once once = {.key = slice_from_text(key),
+                                     .result = number,
+                                     .label = number,
+                                     .fingerprint =
+                                         slice_make(&run->fingerprint, run->fingerprint > 0)};
     submit(router, (struct router_request){.op = ROUTER_WRITE, .command = &command, .once = &once},
            on_run, run);
 }
