@@ -2,7 +2,7 @@
  * equal fingerprints.
  *
  *   offset  bytes     field
- *   0       1         format version (1 to 4); bit 7: `marks_plain`, 6: `short_lived`,
+ *   0       1         format version (1 to 6); bit 7: `marks_plain`, 6: `short_lived`,
  *                     5: `reserved`, 4: a fingerprint u64 stands before the request id,
  *                     3: `short_keys`
  *   1       8         commit_ts, little-endian; 0 until the leader stamps it
@@ -24,7 +24,9 @@
  *     DELETE           nothing
  *     ADD              delta, minimum, maximum: zigzag varints. With `escrow` its kind is 5.
  *                      With `needs_key` it is 7, and with both 8
- *     MAX, MIN         number zigzag. Since cluster version 7
+ *     ADD of a ledger  options u8 (ops/ops.h) ‖ delta, minimum, maximum (number.h) ‖ with a
+ * journal: note (bytes). Its kind is 11. Since cluster version 7 MAX, MIN         number zigzag.
+ * Since cluster version 7
  *
  * Version 2 has the layout of version 1 and another meaning: a command that takes more than
  * TXN_COMMAND_STEPS_MAX is refused. Version 1 is still evaluated as it always was, where it lies in
@@ -47,9 +49,11 @@
  * Version 4 has the layout of version 3. Its FINISH and RELEASE have a budget of steps. Routers
  * send version 3, and the leader makes it version 4.
  *
+ * Versions 5 and 6 are 2 and 4 with `knows_wide`. The leader makes them, from cluster version 7 on.
+ *
  * From cluster version 5 on, bit 7 of the phase marks a part of a group. Behind the phase it has:
  *
- *     PREWRITE         members u8 ‖ patience u8 ‖ shares (bytes)
+ *     PREWRITE         member count (group/group.h) ‖ patience u8 ‖ shares (bytes)
  *     FINISH, RELEASE  decision (bytes)
  *
  * Likewise bit 6 marks an `early` FORGET, or FINISH or RELEASE of a commit that is no group's.
@@ -77,6 +81,8 @@
 #define COMMAND_FORMAT_VERSION 2u
 #define COMMAND_FORMAT_PART 3u
 #define COMMAND_FORMAT_BUDGETED 4u
+#define COMMAND_FORMAT_WIDE 5U
+#define COMMAND_FORMAT_WIDE_PART 6U
 #define FLAG_MARKS_PLAIN 0x80u
 #define FLAG_SHORT_LIVED 0x40u
 #define FLAG_RESERVED 0x20u
@@ -92,6 +98,7 @@
 #define OP_PUT_TRACKED 6u
 #define OP_ADD_TO_KEY 7U
 #define OP_ADD_ESCROW_TO_KEY 8U
+#define OP_ADD_OF_LEDGER 11U
 #define COMMIT_TS_OFFSET 1u
 #define CONTENT_OFFSET 9u
 /* kind and key length: no guard or operation is shorter. */
@@ -145,6 +152,7 @@ static void encode_guard(struct buf *out, const struct txn_guard *guard, bool sh
 static uint8_t encoded_kind(const struct txn_op *op) {
     const struct txn_op_traits *traits = txn_op_traits(op->kind);
     if (op->tracked && traits->tracks) return OP_PUT_TRACKED;
+    if (txn_op_is_of_ledger(op) && traits->adds) return OP_ADD_OF_LEDGER;
     if (op->needs_key && traits->adds) return op->escrow ? OP_ADD_ESCROW_TO_KEY : OP_ADD_TO_KEY;
     return (uint8_t)(op->escrow && traits->adds ? OP_ADD_ESCROW : op->kind);
 }
@@ -154,6 +162,7 @@ static void encode_op(struct buf *out, const struct txn_op *op, bool short_keys)
     encode_u8(out, kind);
     encode_key(out, op->key, short_keys);
     if (kind == OP_PUT_TRACKED) encode_zigzag(out, op->lease);
+    if (kind == OP_ADD_OF_LEDGER) txn_add_options_encode(out, op);
     txn_operand_encode(out, op);
 }
 
@@ -164,7 +173,7 @@ static bool is_at_anchor(const struct txn_part *part) {
 static void encode_group(struct buf *out, const struct txn_part *part) {
     out->data[out->len - 1] |= PHASE_FLAG_GROUP;
     if (part->phase == TXN_PREWRITE) {
-        encode_u8(out, part->members);
+        txn_member_count_encode(out, part->members);
         encode_u8(out, (uint8_t)part->patience);
     }
     encode_bytes(out, part->phase == TXN_PREWRITE ? part->shares : part->decision);
@@ -211,6 +220,7 @@ static void encode_part(struct buf *out, const struct txn_part *part, bool short
 }
 
 static uint8_t format_of(const struct txn_command *command) {
+    if (command->knows_wide) return command->part ? COMMAND_FORMAT_WIDE_PART : COMMAND_FORMAT_WIDE;
     if (command->part)
         return command->part->budgeted ? COMMAND_FORMAT_BUDGETED : COMMAND_FORMAT_PART;
     return command->unbounded ? COMMAND_FORMAT_UNBOUNDED : COMMAND_FORMAT_VERSION;
@@ -303,6 +313,10 @@ static void decode_variant(struct decoder *in, uint8_t kind, struct txn_op *op) 
         op->kind = TXN_OP_ADD;
         op->escrow = kind != OP_ADD_TO_KEY;
         op->needs_key = kind != OP_ADD_ESCROW;
+    } else if (kind == OP_ADD_OF_LEDGER) {
+        op->kind = TXN_OP_ADD;
+        txn_add_options_decode(in, op);
+        if (!txn_op_is_of_ledger(op)) in->failed = true;
     }
 }
 
@@ -361,8 +375,8 @@ static void decode_finish(struct decoder *in, struct txn_part *part) {
     uint8_t inserts = decode_u8(in);
     part->outcome = decode_bytes(in);
     part->inserts = inserts;
-    bool sound = part->outcome.len == 0 ||
-                 (txn_outcome_is_sound(part->outcome) && part->outcome.data[0] < TXN_LOCKED);
+    bool sound = part->outcome.len == 0 || (txn_outcome_is_sound(part->outcome) &&
+                                            txn_result_is_verdict(part->outcome.data[0]));
     if (inserts > 1 || !sound || !is_at_anchor(part)) in->failed = true;
 }
 
@@ -390,14 +404,14 @@ static void decode_push(struct decoder *in, struct txn_part *part) {
 static void decode_group(struct decoder *in, struct txn_part *part) {
     part->phase &= ~PHASE_FLAG_GROUP;
     if (part->phase == TXN_PREWRITE) {
-        part->members = decode_u8(in);
+        part->members = txn_member_count_decode(in);
         part->patience = (enum txn_patience)decode_u8(in);
         part->shares = decode_bytes(in);
     } else if (part->phase == TXN_FINISH || part->phase == TXN_RELEASE) {
         part->decision = decode_bytes(in);
     }
-    if (!txn_part_is_of_group(part) || part->members > TXN_GROUP_MEMBERS_MAX ||
-        part->patience > TXN_WAITS_ONLY_HERE)
+    if (!txn_part_is_of_group(part) || part->patience > TXN_WAITS_ONLY_HERE ||
+        (part->phase == TXN_FINISH && txn_decision_is_excerpt(part->decision)))
         in->failed = true;
 }
 
@@ -454,6 +468,10 @@ static uint8_t version_in(uint8_t first_byte) {
     return first_byte & (uint8_t)~FLAGS;
 }
 
+static bool is_of_part(uint8_t version) {
+    return version >= COMMAND_FORMAT_PART && version != COMMAND_FORMAT_WIDE;
+}
+
 /* All but the guards and operations. In place: every command passes here several times. `part` is
  * filled when there is one. `keys` needs an arena. */
 static inline __attribute__((always_inline)) enum status decode_head(struct decoder *in,
@@ -462,10 +480,11 @@ static inline __attribute__((always_inline)) enum status decode_head(struct deco
                                                                      struct txn_part *part) {
     uint8_t first = decode_u8(in), version = version_in(first);
     if (in->failed) return STATUS_CORRUPTION;
-    if (version < COMMAND_FORMAT_UNBOUNDED || version > COMMAND_FORMAT_BUDGETED)
+    if (version < COMMAND_FORMAT_UNBOUNDED || version > COMMAND_FORMAT_WIDE_PART)
         return STATUS_UNSUPPORTED;
     *command = (struct txn_command){.commit_ts = decode_u64(in),
                                     .unbounded = version == COMMAND_FORMAT_UNBOUNDED,
+                                    .knows_wide = version >= COMMAND_FORMAT_WIDE,
                                     .marks_plain = first & FLAG_MARKS_PLAIN,
                                     .reserved = first & FLAG_RESERVED,
                                     .short_keys = first & FLAG_SHORT_KEYS,
@@ -473,13 +492,14 @@ static inline __attribute__((always_inline)) enum status decode_head(struct deco
     keys->short_keys = command->short_keys;
     if (first & FLAG_FINGERPRINT) {
         command->fingerprint = decode_u64(in);
-        if (command->fingerprint == 0 || version != COMMAND_FORMAT_VERSION) in->failed = true;
+        if (command->fingerprint == 0 || is_of_part(version) || command->unbounded)
+            in->failed = true;
     }
-    if (__builtin_expect(version >= COMMAND_FORMAT_PART, false)) {
+    if (__builtin_expect(is_of_part(version), false)) {
         decode_part(in, keys, part);
         if (part->early && !may_be_early(part)) in->failed = true;
         if (part->unmarked && !may_be_unmarked(part)) in->failed = true;
-        part->budgeted = version == COMMAND_FORMAT_BUDGETED;
+        part->budgeted = version >= COMMAND_FORMAT_BUDGETED;
         command->part = part;
     }
     command->request_id = decode_bytes(in);
@@ -562,7 +582,7 @@ enum status txn_command_decode(struct slice bytes, struct arena *arena,
 
 void txn_command_stamp(uint8_t *encoded, size_t len, uint64_t commit_ts) {
     ASSERT_CMP(len, >, CONTENT_OFFSET);
-    ASSERT_CMP(version_in(encoded[0]), <=, COMMAND_FORMAT_BUDGETED);
+    ASSERT_CMP(version_in(encoded[0]), <=, COMMAND_FORMAT_WIDE_PART);
     if (version_in(encoded[0]) < COMMAND_FORMAT_VERSION)
         encoded[0] = COMMAND_FORMAT_VERSION | (encoded[0] & FLAGS);
     for (unsigned i = 0; i < 8; i++)
@@ -574,12 +594,17 @@ void txn_command_set_budgeted(uint8_t *encoded) {
         encoded[0] = COMMAND_FORMAT_BUDGETED | (encoded[0] & FLAGS);
 }
 
+void txn_command_set_knows_wide(uint8_t *encoded) {
+    bool of_part = is_of_part(version_in(encoded[0]));
+    encoded[0] = (of_part ? COMMAND_FORMAT_WIDE_PART : COMMAND_FORMAT_WIDE) | (encoded[0] & FLAGS);
+}
+
 void txn_command_set_marks_plain(uint8_t *encoded, bool marks_plain) {
     encoded[0] = (encoded[0] & (uint8_t)~FLAG_MARKS_PLAIN) | (marks_plain ? FLAG_MARKS_PLAIN : 0);
 }
 
 void txn_command_clear_unmarked(uint8_t *encoded) {
-    if (version_in(encoded[0]) >= COMMAND_FORMAT_PART)
+    if (is_of_part(version_in(encoded[0])))
         encoded[CONTENT_OFFSET] &= (uint8_t)~PHASE_FLAG_UNMARKED;
 }
 
@@ -591,9 +616,12 @@ uint64_t txn_command_commit_ts(struct slice encoded) {
 }
 
 uint32_t txn_command_timestamps(struct slice encoded) {
-    bool of_group = version_in(encoded.data[0]) >= COMMAND_FORMAT_PART &&
+    bool of_group = is_of_part(version_in(encoded.data[0])) &&
                     encoded.data[CONTENT_OFFSET] == (TXN_PREWRITE | PHASE_FLAG_GROUP);
-    return of_group ? encoded.data[CONTENT_OFFSET + 1] : 1;
+    if (!of_group) return 1;
+    size_t at = CONTENT_OFFSET + 1;
+    struct decoder in = decoder_make(slice_make(encoded.data + at, encoded.len - at));
+    return txn_member_count_decode(&in);
 }
 
 static uint64_t fingerprint_of_bytes(struct slice encoded) {
@@ -693,6 +721,10 @@ enum feature txn_command_feature(const struct txn_command *command) {
     const struct txn_part *part = command->part;
     enum feature of_ops = txn_ops_feature(command->ops, command->op_count);
     if (of_ops != FEATURE_PLAIN_WRITES) return of_ops;
+    if (command->knows_wide) return FEATURE_LEDGERS;
+    if (part &&
+        (txn_group_is_large(part->members) || txn_decision_needs_large_groups(part->decision)))
+        return FEATURE_LARGE_GROUPS;
     if (command->short_keys) return FEATURE_SHORT_KEYS;
     if (serves_holds(command)) return FEATURE_HOLD_STATES;
     if (txn_command_raises_fence(command)) return FEATURE_FENCES;

@@ -108,10 +108,10 @@ struct txn_part {
      * No copy can come late, so the part ends without a mark. Since cluster version 6. */
     bool unmarked;
     /* ---- of a group (group/group.h) ---- */
-    uint8_t members; /* PREWRITE: of the whole group; 0: it is none */
+    uint16_t members; /* PREWRITE: of the whole group; 0: it is none */
     enum txn_patience patience;
     struct slice shares;
-    struct slice decision; /* FINISH and RELEASE of a commit */
+    struct slice decision; /* FINISH and RELEASE of a commit; a RELEASE may have an excerpt */
     /* ---- PUSH ---- */
     uint64_t alive_ts; /* the coordinator's last sign of life that the sender knows */
     bool expired;      /* its time to live has passed by the sender's clock */
@@ -131,6 +131,9 @@ struct txn_command {
     /* Its bytes, and the rows of its locks, leave out the prefix of reserved keys. The router sets
      * it from cluster version 6 on. The fingerprint is the same either way. */
     bool short_keys;
+    /* Set by the leader from cluster version 7 on: a stored number that is too wide for an
+     * operation is an OVERFLOW. Before, it is NOT_A_NUMBER. */
+    bool knows_wide;
     /* Not 0: it stands for the fingerprint of the bytes, so that a retry matches although its steps
      * are put differently. Never of a part, which has its own. Since cluster version 6. */
     uint64_t fingerprint;
@@ -149,9 +152,9 @@ struct txn_outcome {
      * shows what the guard saw. */
     uint64_t commit_ts;
     uint32_t index;        /* which guard or operation refused */
-    int64_t number;        /* BOUND: present value */
+    txn_amount number;     /* BOUND: present value */
     uint32_t number_count; /* DONE: results of the operations that have one, in order */
-    int64_t *numbers;
+    txn_amount *numbers;
     struct slice detail; /* of LOCKED, and of answers to CHECK and RELEASE (transaction.h) */
 };
 
@@ -180,6 +183,8 @@ bool txn_command_peek_part(struct slice bytes, struct txn_part *ret_part);
 void txn_command_stamp(uint8_t *encoded, size_t len, uint64_t commit_ts);
 /* Makes a part `budgeted`; other commands stay as they are. Once all replicas know that format. */
 void txn_command_set_budgeted(uint8_t *encoded);
+/* Sets `knows_wide` of a stamped command that is no part, or a budgeted one. */
+void txn_command_set_knows_wide(uint8_t *encoded);
 /* Sets or clears `marks_plain`. It may be set from cluster version 5 on. */
 void txn_command_set_marks_plain(uint8_t *encoded, bool marks_plain);
 /* Clears `unmarked` of a part, for a cluster before version 6; other commands stay as they are. */
@@ -214,6 +219,12 @@ static inline bool txn_guess_was_wrong(const struct txn_command *command,
                                        const struct txn_outcome *outcome) {
     return outcome->result == TXN_REFUSED_GUARD && outcome->index < command->guard_count &&
            command->guards[outcome->index].presumed;
+}
+
+/* The least timestamp at which a stamped command, or a member of it, may commit. */
+static inline uint64_t txn_command_first_ts(const struct txn_command *command) {
+    uint32_t members = command->part ? command->part->members : 0;
+    return command->commit_ts - (members > 0 ? members - 1 : 0);
 }
 
 static inline bool txn_part_is_of_group(const struct txn_part *part) {

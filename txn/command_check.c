@@ -5,6 +5,8 @@
 
 #include "base/log.h"
 #include "txn/compare.h"
+#include "txn/group/group.h"
+#include "txn/journal/entry.h"
 #include "txn/reserved/short_form.h"
 
 /* How a part is called in an error: "operation 3 (key "a/b")". Kept short for keys that are
@@ -82,6 +84,36 @@ static enum status check_guard(const struct txn_guard *guard, uint32_t index, bo
     return STATUS_INVALID;
 }
 
+static enum status check_add(const struct part *part, const struct txn_op *add, struct buf *error) {
+    if (add->minimum > add->maximum) {
+        name_part(error, part);
+        buf_printf(error, "the lower bound ");
+        txn_amount_append(error, add->minimum);
+        buf_printf(error, " is above the upper bound ");
+        txn_amount_append(error, add->maximum);
+        return STATUS_INVALID;
+    }
+    if (!txn_add_takes(add, add->delta) || !txn_add_takes(add, add->minimum) ||
+        !txn_add_takes(add, add->maximum)) {
+        name_part(error, part);
+        buf_printf(error, "an amount does not fit in 64 bits; make the add a wide one");
+        return STATUS_INVALID;
+    }
+    if (add->journal && add->key.len > TXN_JOURNAL_COUNTER_BYTES_MAX) {
+        name_part(error, part);
+        buf_printf(error, "the key has %zu bytes; the limit of one with a journal is %u",
+                   add->key.len, TXN_JOURNAL_COUNTER_BYTES_MAX);
+        return STATUS_TOO_LARGE;
+    }
+    if (add->journal && add->value.len > TXN_NOTE_BYTES_MAX) {
+        name_part(error, part);
+        buf_printf(error, "the note has %zu bytes; the limit is %u", add->value.len,
+                   TXN_NOTE_BYTES_MAX);
+        return STATUS_TOO_LARGE;
+    }
+    return STATUS_OK;
+}
+
 static enum status check_op(const struct txn_op *op, uint32_t index, bool reserved,
                             struct buf *error) {
     struct part part = {.what = "operation", .index = index, .key = op->key, .reserved = reserved};
@@ -95,12 +127,7 @@ static enum status check_op(const struct txn_op *op, uint32_t index, bool reserv
     }
     if (traits->operand == TXN_OPERAND_VALUE)
         return check_value(&part, op->value, op->tracked, error);
-    if (traits->operand == TXN_OPERAND_DELTA && op->minimum > op->maximum) {
-        name_part(error, &part);
-        buf_printf(error, "the lower bound %ld is above the upper bound %ld", op->minimum,
-                   op->maximum);
-        return STATUS_INVALID;
-    }
+    if (traits->operand == TXN_OPERAND_DELTA) return check_add(&part, op, error);
     if (traits->name) return STATUS_OK;
     name_part(error, &part);
     buf_printf(error, "unknown kind %u", (unsigned)op->kind);
@@ -175,11 +202,18 @@ static uint64_t part_bytes(const struct txn_part *part, bool short_keys) {
         bytes += 8 + varint_bytes(part->commit_ts) + 1 + bytes_bytes(part->outcome);
     if (part->phase == TXN_HEARTBEATS) bytes += others_bytes(part, short_keys);
     if (part->members > 0) bytes += 2 + bytes_bytes(part->shares);
+    if (txn_group_is_large(part->members)) bytes += varint_bytes(part->members);
     if (part->decision.len > 0) bytes += bytes_bytes(part->decision);
     if (part->phase == TXN_PUSH) bytes += varint_bytes(part->alive_ts) + 1;
     if (part->phase == TXN_RELEASE)
         bytes += varint_bytes(part->commit_ts) + key_bytes(part->from, short_keys);
     return bytes;
+}
+
+static uint64_t add_bytes(const struct txn_op *add) {
+    return txn_op_is_of_ledger(add) + txn_amount_encoded_bytes(add->delta) +
+           txn_amount_encoded_bytes(add->minimum) + txn_amount_encoded_bytes(add->maximum) +
+           (add->journal ? bytes_bytes(add->value) : 0);
 }
 
 static uint64_t command_bytes(const struct txn_command *command, bool short_keys) {
@@ -206,9 +240,7 @@ static uint64_t command_bytes(const struct txn_command *command, bool short_keys
         if (operand == TXN_OPERAND_VALUE) bytes += bytes_bytes(op->value);
         if (operand == TXN_OPERAND_NUMBER) bytes += zigzag_bytes(op->number);
         if (op->tracked) bytes += zigzag_bytes(op->lease);
-        if (operand == TXN_OPERAND_DELTA)
-            bytes +=
-                zigzag_bytes(op->delta) + zigzag_bytes(op->minimum) + zigzag_bytes(op->maximum);
+        if (operand == TXN_OPERAND_DELTA) bytes += add_bytes(op);
     }
     return bytes;
 }

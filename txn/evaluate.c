@@ -18,6 +18,7 @@
 #include "base/memory.h"
 #include "txn/attempt.h"
 #include "txn/evaluation.h"
+#include "txn/journal/journal.h"
 #include "txn/locks/escrow.h"
 
 struct txn_apply *txn_apply_new(struct storage_engine *engine, struct txn_locks *locks) {
@@ -60,9 +61,10 @@ void txn_apply_free(struct txn_apply *apply) {
     buf_done(&apply->lock_row);
     buf_done(&apply->part_row);
     buf_done(&apply->members);
+    buf_done(&apply->entry);
     arena_done(&apply->walked_lock);
     buf_done(&apply->walked_key);
-    bytesmap_done(&apply->part_rows);
+    buf_done(&apply->whole_key);
     memory_free(apply->lock_changes);
     memory_free(apply);
 }
@@ -78,9 +80,7 @@ void txn_apply_begin(struct txn_apply *apply, struct storage_batch *batch) {
 void txn_apply_end(struct txn_apply *apply) {
     ASSERT(apply->batch);
     ASSERT_CMP(apply->lock_change_count, ==, 0); /* txn_apply_flush */
-    ASSERT(!apply->changed_part_rows);
-    if (apply->part_rows.count > 0) bytesmap_clear(&apply->part_rows);
-    apply->last_part_row = NULL;
+    ASSERT(!apply->changed_parts);
     txn_overlay_reset(&apply->overlay);
     apply->batch = NULL;
 }
@@ -115,7 +115,7 @@ static enum status decide(struct txn_evaluation *eval) {
         if (eval->escrows) hold_back(eval);
         if (txn_is_idempotent(eval->command) && txn_command_inserts(eval->command))
             txn_evaluation_stage_record(eval);
-        txn_overlay_commit(&apply->overlay, apply->batch, outcome->commit_ts);
+        txn_journal_commit(apply, outcome->commit_ts);
     } else {
         txn_evaluation_drop(eval);
     }
@@ -143,6 +143,7 @@ enum status txn_evaluate(struct txn_apply *apply, const struct txn_span *span, s
     enum status status = STATUS_OK;
     /* The round keeps its keys at their full length, which the size of the entry does not show. */
     if (command->short_keys) apply->round_steps += txn_command_long_bytes(command) / TXN_STEP_BYTES;
+    apply->overlay.command_ts = command->commit_ts;
     apply->overlay.observer = span->observer;
     apply->overlay.observer_ctx = span->observer_ctx;
 

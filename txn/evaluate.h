@@ -51,6 +51,8 @@ struct txn_observer {
     void (*wrote)(void *ctx, struct slice key, uint64_t commit_ts);
     /* The key has gained or lost a lock that may become a version. */
     void (*lock_changed)(void *ctx, struct slice key);
+    /* That lock also stands for the head of the key's journal at `ts` (journal/entry.h). */
+    void (*head_changed)(void *ctx, struct slice counter, uint64_t ts);
     /* The key has got a request record; `id` is its tag ‖ request id, `ts` its effective time. */
     void (*recorded)(void *ctx, struct slice key, struct slice id, uint64_t ts);
     /* The key has gained or lost a lock for reading, which a record may follow. */
@@ -85,10 +87,8 @@ static inline bool txn_span_contains(const struct txn_span *span, struct slice k
 }
 
 /* Within a round: the range with these bounds is split at `key`. Afterwards every lock is in a row
- * of its own key, and each half has its share of the intervals that were locked across the cut. A
- * failure is as that of txn_evaluate. */
-enum status txn_apply_split(struct txn_apply *apply, const struct txn_span *span,
-                            struct slice key) MUST_CHECK;
+ * of its own key, and each half has its share of the intervals that were locked across the cut. */
+void txn_apply_split(struct txn_apply *apply, const struct txn_span *span, struct slice key);
 
 /* Evaluates one command, adds its effects and its request record to the batch. `encoded` is what
  * was decoded into `command` (for the fingerprint). Numbers of the outcome live in `arena`. Any

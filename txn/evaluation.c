@@ -5,6 +5,7 @@
 #include "txn/attempt.h"
 #include "txn/compare.h"
 #include "txn/intervals/interval.h"
+#include "txn/journal/journal.h"
 #include "txn/locks/escrow.h"
 #include "txn/locks/fence.h"
 #include "txn/status_probe.h"
@@ -26,7 +27,7 @@ static void refuse_locked(struct txn_evaluation *eval, const struct txn_lock *lo
 static bool meet_key(struct txn_evaluation *eval, struct slice key,
                      const struct txn_lock_filter *filter) {
     struct txn_lock lock;
-    if (!txn_locks_find(eval->apply->locks, key, filter, eval->arena, &lock)) return false;
+    if (!txn_locks_meet(eval->apply->locks, key, filter, eval->arena, &lock)) return false;
     refuse_locked(eval, &lock);
     return true;
 }
@@ -170,9 +171,11 @@ static void stage_value(struct txn_evaluation *eval, uint32_t index, struct txn_
         txn_overlay_stage_tracked(overlay, key, value->bytes, op->lease);
     else
         txn_overlay_stage(overlay, key, value->exists ? MVCC_PUT : MVCC_DELETE, value->bytes);
+    if (op->journal) txn_journal_stage(overlay, key, op->delta, value->number, op->value);
     if (!txn_op_has_result(op)) return;
     if (!outcome->numbers) /* with room for whatever follows */
-        outcome->numbers = ARENA_NEW_ARRAY(eval->arena, int64_t, eval->command->op_count - index);
+        outcome->numbers =
+            ARENA_NEW_ARRAY(eval->arena, txn_amount, eval->command->op_count - index);
     outcome->numbers[outcome->number_count++] = value->number;
 }
 
@@ -191,11 +194,15 @@ static inline __attribute__((always_inline)) enum status evaluate_op(struct txn_
     struct txn_value value = {0};
     value.exists = txn_overlay_value(key, &value.bytes);
     bool in_escrow = eval->escrows && eval->escrows[index];
-    enum txn_result result = in_escrow ? add_in_escrow(eval, op, &value) : txn_op_apply(op, &value);
+    enum txn_result result = TXN_DONE;
+    if (op->journal) status = txn_journal_judge(eval, key, &result);
+    if (status != STATUS_OK) return status;
+    if (result == TXN_DONE)
+        result = in_escrow ? add_in_escrow(eval, op, &value) : txn_op_apply(op, &value);
     if (result == TXN_LOCKED)
         ASSERT(meet_key(eval, op->key, &(struct txn_lock_filter){0}));
     else if (result != TXN_DONE)
-        refuse(eval, result, index);
+        refuse(eval, txn_evaluation_result(eval, result, &value), index);
     else if (!in_escrow)
         stage_value(eval, index, key, &value);
     if (result == TXN_REFUSED_BOUND) eval->outcome->number = value.number;
@@ -367,6 +374,15 @@ bool txn_evaluation_meet_for_write(struct txn_evaluation *eval, struct slice key
     return true;
 }
 
+bool txn_evaluation_meet_in_head(struct txn_evaluation *eval, struct slice counter) {
+    struct txn_lock lock;
+    if (!txn_locks_in_head(eval->apply->locks, counter, txn_command_first_ts(eval->command),
+                           eval->arena, &lock))
+        return false;
+    refuse_locked(eval, &lock);
+    return true;
+}
+
 /* Guards share a key with guards, and escrows with escrows. */
 void txn_evaluation_meet_locks(struct txn_evaluation *eval) {
     const struct txn_command *command = eval->command;
@@ -375,7 +391,9 @@ void txn_evaluation_meet_locks(struct txn_evaluation *eval) {
     bool met = txn_evaluation_meet_attempt(eval);
     for (uint32_t i = 0; i < command->guard_count && !met; i++)
         met = meet_for_guard(eval, &command->guards[i]);
-    for (uint32_t i = 0; i < command->op_count && !met; i++)
-        met = txn_evaluation_meet_for_write(eval, command->ops[i].key,
-                                            eval->escrows && eval->escrows[i]);
+    for (uint32_t i = 0; i < command->op_count && !met; i++) {
+        const struct txn_op *op = &command->ops[i];
+        met = txn_evaluation_meet_for_write(eval, op->key, eval->escrows && eval->escrows[i]) ||
+              (op->journal && txn_evaluation_meet_in_head(eval, op->key));
+    }
 }

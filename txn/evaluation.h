@@ -16,17 +16,16 @@ struct txn_apply {
     uint64_t steps_max;          /* of one command */
     uint64_t round_steps;
     struct buf record_key, record_value, note;
-    struct buf part_key, part_value; /* transaction.c */
-    struct buf lock_key, lock_row;   /* lock_rows.c */
+    struct buf part_key, part_value;                    /* transaction.c */
+    struct buf lock_key, lock_row, part_row, whole_key; /* lock_rows.c */
     /* Those that the batch has not heard of yet: */
     struct txn_lock_change *lock_changes;
     size_t lock_change_count, lock_change_cap;
-    struct txn_part_row *changed_part_rows;
-    struct bytesmap part_rows;          /* that the round knows (locks/part_rows.h) */
-    struct txn_part_row *last_part_row; /* that was found among them; NULL: none */
-    struct txn_part_row *packing; /* takes the locks of the prewrite at hand; NULL: none does */
-    struct buf part_row;          /* part_rows.c */
-    struct buf members;           /* group/ */
+    struct txn_open_part *changed_parts;
+    struct txn_open_part *packing; /* takes the locks of the prewrite at hand; NULL: none does */
+    size_t packed_before;          /* the locks that it had */
+    struct buf members;            /* group/ */
+    struct buf entry;              /* journal/ */
     /* A walk over locks keeps only the one at hand, since each may have 12 KiB of reserved keys. */
     struct arena walked_lock;
     struct buf walked_key;
@@ -39,19 +38,29 @@ struct txn_evaluation {
     const struct txn_command *command;
     struct arena *arena; /* of the outcome's numbers and detail, and of records */
     struct txn_outcome *outcome;
-    uint64_t fingerprint;    /* of a command with a request id */
-    uint32_t intervals;      /* guards that were judged so far */
-    uint64_t steps;          /* spent so far */
-    struct slice unreleased; /* the first lock that the budget has left; empty: none */
-    uint64_t noted_ts;       /* FINISH: its record goes into the anchor's version of this time */
-    bool record_staged;      /* its record goes with the anchor's row */
-    bool passes_fences;      /* locks/fence.h */
+    uint64_t fingerprint;      /* of a command with a request id */
+    uint32_t intervals;        /* guards that were judged so far */
+    uint32_t ops_behind_heads; /* so many are known to take no name of an entry (journal/) */
+    uint64_t steps;            /* spent so far */
+    struct slice unreleased;   /* the first lock that the budget has left; empty: none */
+    uint64_t noted_ts;         /* FINISH: its record goes into the anchor's version of this time */
+    bool record_staged;        /* its record goes with the anchor's row */
+    bool passes_fences;        /* locks/fence.h */
     bool *escrows; /* by operation: it is judged by escrow.c and not staged; NULL: none is */
     struct txn_decision decision; /* FINISH and RELEASE of a group; no members: none */
 };
 
 static inline bool txn_is_idempotent(const struct txn_command *command) {
     return command->request_id.len > 0;
+}
+
+/* The result of an operation on that value, as the command's format has it. */
+static inline enum txn_result txn_evaluation_result(const struct txn_evaluation *eval,
+                                                    enum txn_result result,
+                                                    const struct txn_value *value) {
+    bool is_unread = result == TXN_REFUSED_OVERFLOW && !eval->command->knows_wide &&
+                     txn_amount_is_wide(value->number);
+    return is_unread ? TXN_REFUSED_NOT_A_NUMBER : result;
 }
 
 /* What a lock has as `request`. */
@@ -81,6 +90,8 @@ void txn_evaluation_drop(struct txn_evaluation *eval);
 void txn_evaluation_meet_locks(struct txn_evaluation *eval);
 /* The same for one key, which is written or has an `escrow` add. True: it is locked. */
 bool txn_evaluation_meet_for_write(struct txn_evaluation *eval, struct slice key, bool escrow);
+/* The same for the head of a journal that the command adds to. */
+bool txn_evaluation_meet_in_head(struct txn_evaluation *eval, struct slice counter);
 /* LOCKED, and true, when another attempt of the same request is open at the anchor. */
 bool txn_evaluation_meet_attempt(struct txn_evaluation *eval);
 /* What the command's locks have as `request`. */

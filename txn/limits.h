@@ -9,6 +9,7 @@
 /* Of a tracked put and a COMPARE guard: what etcd takes. */
 #define TXN_TRACKED_VALUE_BYTES_MAX (1536u * 1024u)
 #define TXN_REQUEST_ID_BYTES_MAX 64u
+#define TXN_NOTE_BYTES_MAX 1024U                                /* of a journal entry */
 #define TXN_COMMAND_PARTS_MAX 10000u                            /* guards plus operations */
 #define TXN_ATTEMPT_PARTS_MAX (2u * TXN_COMMAND_PARTS_MAX + 1u) /* txn_command_parts_max */
 #define TXN_COMMAND_BYTES_MAX (10u * 1024u * 1024u)
@@ -32,8 +33,13 @@
 #define TXN_ESCROWS_MAX 2048u
 /* A lock of a group counts as one of them, and one more for so many bytes of its members' adds. */
 #define TXN_ESCROW_MEMBER_BYTES 32u
-/* Of a group (group/group.h), and of a member: its operations, and their keys and values. */
-#define TXN_GROUP_MEMBERS_MAX 128u
+/* A greater delta takes its key alone, so that the sums of all open ones fit in 128 bits. */
+#define TXN_ESCROW_DELTA_BITS 113
+/* Of a group (group/group.h), and of one part of it. Before cluster version 7, a whole group has
+ * no more members than a part. */
+#define TXN_GROUP_MEMBERS_MAX 1024u
+#define TXN_PART_MEMBERS_MAX 128U
+/* Of a member: its operations, and their keys and values. */
 #define TXN_MEMBER_OPS_MAX 8u
 #define TXN_MEMBER_BYTES_MAX 2048u
 /* Time to live of a transaction after a prewrite or heartbeat, by commit timestamps. Part of what

@@ -12,12 +12,14 @@
 #define ENTRIES_PER_BUCKET 2U /* on average, while the index can grow */
 #define WORDS_PER_SLOT 8U     /* so the index is at most an eighth of the cache */
 #define WORD_BYTES sizeof(uint64_t)
+#define PREFETCHED_ENTRY_BYTES 96U
 
 struct entry {
     uint64_t commit_ts;
     uint16_t key_len;
     uint8_t value_len, value_room;
-    bool prefixed;   /* the key is that of txn_key_shorten */
+    bool prefixed; /* the key is that of txn_key_shorten */
+    bool head_mark;
     uint8_t bytes[]; /* the key, then the value */
 };
 
@@ -88,6 +90,17 @@ static uint64_t *slot_of(const struct txn_cache *cache, uint64_t hash, struct sl
     return NULL;
 }
 
+void txn_cache_prefetch_bucket(const struct txn_cache *cache, uint64_t hash) {
+    if (cache->index) memory_prefetch(bucket_of(cache, hash), BUCKET_SLOTS * WORD_BYTES);
+}
+
+void txn_cache_prefetch_entry(const struct txn_cache *cache, uint64_t hash) {
+    const uint64_t *bucket = cache->index ? bucket_of(cache, hash) : NULL;
+    for (size_t i = 0; bucket && i < BUCKET_SLOTS; i++)
+        if ((bucket[i] ^ hash) <= POSITION_MASK)
+            memory_prefetch(entry_of(cache, bucket[i]), PREFETCHED_ENTRY_BYTES);
+}
+
 bool txn_cache_get(const struct txn_cache *cache, uint64_t hash, struct slice user_key,
                    struct mvcc_version *ret_version) {
     const uint64_t *slot = slot_of(cache, hash, user_key);
@@ -98,6 +111,11 @@ bool txn_cache_get(const struct txn_cache *cache, uint64_t hash, struct slice us
                               .kind = MVCC_PUT,
                               .value = slice_make(entry->bytes + entry->key_len, entry->value_len)};
     return true;
+}
+
+bool *txn_cache_head_mark(const struct txn_cache *cache, uint64_t hash, struct slice user_key) {
+    const uint64_t *slot = slot_of(cache, hash, user_key);
+    return slot ? &entry_of(cache, *slot)->head_mark : NULL;
 }
 
 /* Returns the position of so many words in one piece. */
@@ -118,7 +136,7 @@ static uint64_t *oldest_slot(uint64_t *bucket) {
     return oldest;
 }
 
-/* The entry has room for any number, so a counter keeps it as it grows. */
+/* The entry has room for any number of 64 bits, so a counter keeps it as it grows. */
 static uint64_t *add_entry(struct txn_cache *cache, uint64_t hash, struct slice user_key,
                            size_t value_len) {
     if (cache->next + cache->ring_words + TXN_CACHE_BYTES_MIN > POSITION_MASK)
@@ -150,6 +168,7 @@ void txn_cache_update(struct txn_cache *cache, uint64_t hash, struct slice user_
                       const struct mvcc_version *version, bool wanted) {
     bool keep = wanted && fits(user_key, version);
     uint64_t *slot = slot_of(cache, hash, user_key);
+    bool head_mark = slot && entry_of(cache, *slot)->head_mark;
     if (slot && (!keep || version->value.len > entry_of(cache, *slot)->value_room)) {
         *slot = 0;
         slot = NULL;
@@ -157,6 +176,7 @@ void txn_cache_update(struct txn_cache *cache, uint64_t hash, struct slice user_
     if (!keep) return;
     if (!slot) slot = add_entry(cache, hash, user_key, version->value.len);
     struct entry *entry = entry_of(cache, *slot);
+    entry->head_mark = head_mark;
     entry->commit_ts = version->commit_ts;
     entry->value_len = (uint8_t)version->value.len;
     if (version->value.len > 0)

@@ -37,6 +37,13 @@ void txn_cache_clear(struct txn_cache *cache);
  * borrowed until the cache changes. Never a deletion. */
 bool txn_cache_get(const struct txn_cache *cache, uint64_t hash, struct slice user_key,
                    struct mvcc_version *ret_version);
+/* A mark that the caller keeps with a key: its journal's head is clear (overlay.h). A new key has
+ * it unset. NULL: the key is not known here. Valid until the cache changes. */
+bool *txn_cache_head_mark(const struct txn_cache *cache, uint64_t hash, struct slice user_key);
+/* Hints that a key will soon be asked for: first for its bucket, and a while later for its entry.
+ * Hints for several keys overlap their waits for memory. */
+void txn_cache_prefetch_bucket(const struct txn_cache *cache, uint64_t hash);
+void txn_cache_prefetch_entry(const struct txn_cache *cache, uint64_t hash);
 /* The version is the newest of its key from now on. It comes in when `wanted` and it fits, else
  * what was known of the key goes. */
 void txn_cache_update(struct txn_cache *cache, uint64_t hash, struct slice user_key,

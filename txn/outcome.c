@@ -18,10 +18,10 @@ void txn_outcome_encode(struct buf *out, const struct txn_outcome *outcome) {
                              (outcome->detail.len > 0 ? FLAG_DETAIL : 0)));
     encode_varint(out, outcome->commit_ts);
     encode_varint(out, outcome->index);
-    encode_zigzag(out, outcome->number);
+    txn_amount_encode(out, outcome->number);
     encode_varint(out, outcome->number_count);
     for (uint32_t i = 0; i < outcome->number_count; i++)
-        encode_zigzag(out, outcome->numbers[i]);
+        txn_amount_encode(out, outcome->numbers[i]);
     if (outcome->detail.len > 0) encode_bytes(out, outcome->detail);
 }
 
@@ -34,10 +34,10 @@ static inline enum status decode_head(struct decoder *in, struct txn_outcome *ou
     outcome->other_attempt = flags & FLAG_OTHER_ATTEMPT;
     outcome->commit_ts = decode_varint(in);
     uint64_t index = decode_varint(in);
-    outcome->number = decode_zigzag(in);
+    outcome->number = txn_amount_decode(in);
     uint64_t count = decode_varint(in);
     if (in->failed || flags > (FLAG_REPLAYED | FLAG_DETAIL | FLAG_OTHER_ATTEMPT) ||
-        outcome->result > TXN_ALIVE)
+        outcome->result > TXN_RESULT_LAST)
         return STATUS_CORRUPTION;
     if (index >= TXN_ATTEMPT_PARTS_MAX || count > TXN_COMMAND_PARTS_MAX || count > decoder_left(in))
         return STATUS_CORRUPTION;
@@ -62,9 +62,9 @@ enum status txn_outcome_decode(struct decoder *in, struct arena *arena,
     enum status status = decode_head(in, &outcome, &flags);
     if (status != STATUS_OK) return status;
     if (outcome.number_count > 0)
-        outcome.numbers = ARENA_NEW_ARRAY(arena, int64_t, outcome.number_count);
+        outcome.numbers = ARENA_NEW_ARRAY(arena, txn_amount, outcome.number_count);
     for (uint32_t i = 0; i < outcome.number_count; i++)
-        outcome.numbers[i] = decode_zigzag(in);
+        outcome.numbers[i] = txn_amount_decode(in);
     status = decode_detail(in, flags, &outcome);
     if (status == STATUS_OK) *ret_outcome = outcome;
     return status;
@@ -76,7 +76,7 @@ bool txn_outcome_is_sound(struct slice bytes) {
     uint8_t flags;
     if (decode_head(&in, &outcome, &flags) != STATUS_OK) return false;
     for (uint32_t i = 0; i < outcome.number_count && !in.failed; i++)
-        (void)decode_zigzag(&in);
+        (void)txn_amount_decode(&in);
     return decode_detail(&in, flags, &outcome) == STATUS_OK && decoder_finished(&in);
 }
 
@@ -91,7 +91,7 @@ const char *txn_result_text(enum txn_result result) {
     case TXN_REFUSED_NOT_A_NUMBER:
         return "the value is not a number";
     case TXN_REFUSED_OVERFLOW:
-        return "the sum would not fit in 64 bits";
+        return "the number or the sum does not fit in 64 bits; a wide add takes 128";
     case TXN_REFUSED_BOUND:
         return "the sum would leave the stated bounds";
     case TXN_REFUSED_REQUEST_ID_REUSED:
@@ -111,6 +111,18 @@ const char *txn_result_text(enum txn_result result) {
         return "the transaction is committed";
     case TXN_ALIVE:
         return "the coordinator of the transaction is alive";
+    case TXN_REFUSED_MISSING:
+        return "the key does not exist";
+    case TXN_REFUSED_JOURNAL_KEYS:
+        return "other keys lie between the key and its journal; they begin with the key and a zero "
+               "byte, and must be deleted or renamed";
+    case TXN_REFUSED_JOURNAL_BOUND:
+        return "a range begins between the key and its journal; join the two with `flotilla admin "
+               "range merge`";
+    case TXN_REFUSED_MISMATCH:
+        return "the idempotency key was used before for another request; this one was not done";
+    case TXN_REFUSED_HOLD_ENDED:
+        return "the hold has ended, or never existed";
     }
     return "unknown result";
 }

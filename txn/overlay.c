@@ -5,7 +5,9 @@
 #include "base/assert.h"
 #include "base/containers/list.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "storage/short_keys.h"
+#include "txn/journal/entry.h"
 #include "txn/request_record.h"
 #include "txn/reserved.h"
 
@@ -40,11 +42,40 @@ static bool is_read_soon(const struct txn_overlay_key *key) {
     return txn_reserved_name(key->node.key).data[0] != 'k';
 }
 
+void txn_overlay_prefetch(const struct txn_overlay *overlay, struct txn_overlay_key *const *keys,
+                          size_t count) {
+    const struct txn_cache *cache = &overlay->cache;
+    for (size_t i = 0; i < count; i++)
+        txn_cache_prefetch_bucket(cache, keys[i]->node.hash);
+    for (size_t i = 0; i < count; i++)
+        txn_cache_prefetch_entry(cache, keys[i]->node.hash);
+}
+
+static void mark_cached_head(struct txn_overlay *overlay, uint64_t hash, struct slice counter,
+                             bool is_clear) {
+    bool *cached = txn_cache_head_mark(&overlay->cache, hash, counter);
+    if (cached) *cached = is_clear;
+}
+
+static void update_cache(struct txn_overlay *overlay) {
+    struct txn_overlay_key *next = overlay->written, *keys[TXN_OVERLAY_KEYS_AT_ONCE];
+    while (next) {
+        size_t count = 0;
+        for (; next && count < TXN_OVERLAY_KEYS_AT_ONCE; next = next->next_written)
+            keys[count++] = next;
+        txn_overlay_prefetch(overlay, keys, count);
+        for (size_t i = 0; i < count; i++) {
+            const struct bytesmap_node *node = &keys[i]->node;
+            txn_cache_update(&overlay->cache, node->hash, node->key, &keys[i]->newest,
+                             is_read_soon(keys[i]));
+            if (keys[i]->head_is_clear) mark_cached_head(overlay, node->hash, node->key, true);
+        }
+    }
+}
+
 void txn_overlay_reset(struct txn_overlay *overlay) {
     ASSERT(!overlay->staged_first);
-    for (struct txn_overlay_key *key = overlay->written; key; key = key->next_written)
-        txn_cache_update(&overlay->cache, key->node.hash, key->node.key, &key->newest,
-                         is_read_soon(key));
+    update_cache(overlay);
     bytesmap_clear(&overlay->keys);
     bytesmap_clear(&overlay->records);
     bytesmap_clear(&overlay->locks);
@@ -101,6 +132,33 @@ void txn_overlay_cache(struct txn_overlay *overlay, const struct txn_overlay_key
         txn_cache_update(&overlay->cache, key->node.hash, key->node.key, &key->newest, true);
 }
 
+bool txn_overlay_head_is_clear(const struct txn_overlay *overlay,
+                               const struct txn_overlay_key *counter) {
+    if (counter->head_is_clear) return true;
+    const bool *cached =
+        txn_cache_head_mark(&overlay->cache, counter->node.hash, counter->node.key);
+    return cached && *cached;
+}
+
+void txn_overlay_know_clear_head(struct txn_overlay *overlay, struct txn_overlay_key *counter) {
+    if (counter->node.key.len > TXN_CACHE_KEY_BYTES_MAX) return;
+    counter->head_is_clear = true;
+    overlay->longest_counter = max_u64(overlay->longest_counter, counter->node.key.len);
+    txn_overlay_cache(overlay, counter);
+    mark_cached_head(overlay, counter->node.hash, counter->node.key, true);
+}
+
+/* Of the heads that have the key for a later command. A new entry lies in none. */
+static void forget_heads(struct txn_overlay *overlay, struct slice key) {
+    for (struct slice counter = SLICE_EMPTY;
+         txn_journal_next_counter(key, overlay->command_ts + 1, &counter) &&
+         counter.len <= overlay->longest_counter;) {
+        struct bytesmap_node *node = bytesmap_get(&overlay->keys, counter);
+        if (node) CONTAINER_OF(node, struct txn_overlay_key, node)->head_is_clear = false;
+        mark_cached_head(overlay, bytesmap_hash(counter), counter, false);
+    }
+}
+
 bool txn_overlay_value(const struct txn_overlay_key *key, struct slice *ret_value) {
     ASSERT(key->known || key->staged);
     enum mvcc_kind kind = key->staged ? key->staged_kind : key->newest.kind;
@@ -142,9 +200,9 @@ void txn_overlay_stage_note(struct txn_overlay_key *key, struct slice note) {
 }
 
 void txn_overlay_stage_number(struct txn_overlay *overlay, struct txn_overlay_key *key,
-                              int64_t number) {
+                              txn_amount number) {
     key->replaces = true;
-    size_t len = txn_number_format(number, key->staged_text);
+    size_t len = txn_amount_format(number, key->staged_text);
     txn_overlay_stage(overlay, key, MVCC_PUT, slice_make(key->staged_text, len));
 }
 
@@ -168,6 +226,7 @@ static void commit_key(struct txn_overlay *overlay, struct txn_overlay_key *key,
     }
     set_newest(overlay, key, commit_ts, key->staged_kind, key->staged_value);
     key->newest.meta = key->staged_meta;
+    if (overlay->longest_counter > 0) forget_heads(overlay, key->node.key);
     if (overlay->dead.count > 0) txn_dead_spans_written(&overlay->dead, key->node.key);
     if (overlay->observer)
         overlay->observer->wrote(overlay->observer_ctx, key->node.key, commit_ts);
@@ -185,8 +244,10 @@ void txn_overlay_commit(struct txn_overlay *overlay, struct storage_batch *batch
 }
 
 void txn_overlay_drop(struct txn_overlay *overlay) {
-    for (struct txn_overlay_key *key = overlay->staged_first; key; key = key->next_staged)
+    for (struct txn_overlay_key *key = overlay->staged_first; key; key = key->next_staged) {
         key->staged = false;
+        key->first_entry = NULL;
+    }
     overlay->staged_first = NULL;
     overlay->staged_last_link = &overlay->staged_first;
 }

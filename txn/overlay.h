@@ -27,12 +27,14 @@ struct txn_overlay_key {
     bool replaces;              /* had a value, or is a sum: likely to change again */
     bool written;               /* in this round; then in the overlay's written chain */
     bool staged;                /* the command at hand wants to write it */
+    bool head_is_clear;         /* its journal has no live key in its head */
     enum mvcc_kind staged_kind;
-    struct slice staged_value;                      /* the command's, or staged_text */
-    struct slice staged_note;                       /* empty: none */
-    struct mvcc_meta staged_meta;                   /* zeros: a plain row */
-    uint8_t staged_text[TXN_NUMBER_TEXT_BYTES_MAX]; /* a sum */
-    uint8_t small_value[TXN_NUMBER_TEXT_BYTES_MAX]; /* newest.value, when it fits */
+    struct slice staged_value;                         /* the command's, or staged_text */
+    struct slice staged_note;                          /* empty: none */
+    struct mvcc_meta staged_meta;                      /* zeros: a plain row */
+    uint8_t staged_text[TXN_AMOUNT_TEXT_BYTES_MAX];    /* a sum */
+    uint8_t small_value[TXN_AMOUNT_TEXT_BYTES_MAX];    /* newest.value, when it fits */
+    struct txn_staged_entry *first_entry, *last_entry; /* journal/journal.c; NULL: none is first */
     uint32_t group_at; /* its place among the keys of the last group that named it */
     struct txn_overlay_key *next_written;
     struct txn_overlay_key *next_staged;
@@ -57,6 +59,8 @@ struct txn_overlay {
     uint32_t round_seeks;                          /* keys that were looked up in the engine */
     uint64_t deletions;                            /* written since it was made */
     struct txn_row_cache open_records, open_locks; /* of this round and earlier ones */
+    size_t longest_counter;                        /* that has been found `head_is_clear` */
+    uint64_t command_ts;                           /* of the command at hand */
     const struct txn_observer *observer;           /* of the command at hand; NULL: none */
     void *observer_ctx;
 };
@@ -75,6 +79,10 @@ void txn_overlay_reset(struct txn_overlay *overlay);
 
 /* The key's entry, made on first use; `newest` need not be known. */
 struct txn_overlay_key *txn_overlay_key(struct txn_overlay *overlay, struct slice user_key);
+/* A hint that these will be loaded next. In a large cache, each would wait for memory in turn. */
+#define TXN_OVERLAY_KEYS_AT_ONCE 16U
+void txn_overlay_prefetch(const struct txn_overlay *overlay, struct txn_overlay_key *const *keys,
+                          size_t count);
 /* Makes `newest` known, by one read of the engine at most. */
 enum status txn_overlay_load(struct txn_overlay *overlay, struct txn_overlay_key *key) MUST_CHECK;
 /* A later round will look at the key again, so the cache keeps what this one has read. */
@@ -84,6 +92,11 @@ static inline void txn_overlay_know_unborn(struct txn_overlay_key *key) {
     if (!key->known) key->newest = (struct mvcc_version){.kind = MVCC_DELETE};
     key->known = true;
 }
+/* A clear head stays so until a key in it is written, since it only shrinks with time. Every
+ * write looks for the counters among its prefixes, so one too long for the cache is not kept. */
+bool txn_overlay_head_is_clear(const struct txn_overlay *overlay,
+                               const struct txn_overlay_key *counter);
+void txn_overlay_know_clear_head(struct txn_overlay *overlay, struct txn_overlay_key *counter);
 /* The value that the command at hand sees: staged, else newest. False when there is none. The key
  * must be known or staged. */
 bool txn_overlay_value(const struct txn_overlay_key *key, struct slice *ret_value);
@@ -99,7 +112,7 @@ void txn_overlay_stage_tracked(struct txn_overlay *overlay, struct txn_overlay_k
 bool txn_overlay_is_birth(const struct txn_overlay_key *key);
 void txn_overlay_stage_note(struct txn_overlay_key *key, struct slice note);
 void txn_overlay_stage_number(struct txn_overlay *overlay, struct txn_overlay_key *key,
-                              int64_t number);
+                              txn_amount number);
 void txn_overlay_commit(struct txn_overlay *overlay, struct storage_batch *batch,
                         uint64_t commit_ts);
 void txn_overlay_drop(struct txn_overlay *overlay);

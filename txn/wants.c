@@ -1,6 +1,8 @@
 #include "txn/wants.h"
 
 #include "txn/group/members.h"
+#include "txn/journal/entry.h"
+#include "txn/journal/journal.h"
 #include "txn/locks/fence.h"
 #include "txn/participant/phases.h"
 
@@ -31,7 +33,8 @@ static bool want_member_records(const struct txn_wants *wants) {
     const struct txn_span *span = wants->eval->span;
     struct decoder shares = decoder_make(command->part->shares);
     struct txn_share share;
-    for (uint32_t op = 0; txn_share_next(&shares, &share); op += txn_share_op_count(&share)) {
+    for (uint32_t op = 0; txn_share_next(&shares, command->part->members, &share);
+         op += txn_share_op_count(&share)) {
         const struct txn_command member = txn_share_command(command, &share, op);
         if (member.op_count > 0 && txn_is_idempotent(&member) &&
             txn_span_contains(span, txn_command_anchor(&member)) &&
@@ -58,6 +61,15 @@ static bool want_interval(const struct txn_wants *wants, const struct txn_guard 
     return slice_compare(wanted.key, wanted.end) >= 0 || wants->each(wants->ctx, &wanted);
 }
 
+/* As txn_journal_judge. A range that ends in the head is not searched. */
+static bool want_head(const struct txn_wants *wants, struct slice counter) {
+    const struct txn_evaluation *eval = wants->eval;
+    const struct txn_want wanted = {
+        .kind = TXN_WANT_HEAD, .key = counter, .version = txn_command_first_ts(eval->command)};
+    return txn_journal_is_cut(eval->span->end, counter, wanted.version) ||
+           wants->each(wants->ctx, &wanted);
+}
+
 /* As txn_evaluation_stage. Most commands are one put, which reads nothing. */
 static void want_keys(const struct txn_wants *wants) {
     const struct txn_command *command = wants->eval->command;
@@ -74,6 +86,7 @@ static void want_keys(const struct txn_wants *wants) {
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct txn_op *op = &command->ops[i];
         if (!txn_op_is_blind_put(op) && !want(wants, TXN_WANT_NEWEST, op->key)) return;
+        if (op->journal && !want_head(wants, op->key)) return;
     }
 }
 
@@ -95,9 +108,10 @@ void txn_each_want(struct txn_apply *apply, const struct txn_span *span,
 }
 
 bool txn_want_is_cached(const struct txn_apply *apply, const struct txn_want *want) {
-    struct mvcc_version version;
-    return want->kind == TXN_WANT_NEWEST &&
-           txn_cache_get(&apply->overlay.cache, bytesmap_hash(want->key), want->key, &version);
+    const struct txn_cache *cache = &apply->overlay.cache;
+    if (want->kind != TXN_WANT_NEWEST && want->kind != TXN_WANT_HEAD) return false;
+    const bool *head_is_clear = txn_cache_head_mark(cache, bytesmap_hash(want->key), want->key);
+    return head_is_clear && (want->kind == TXN_WANT_NEWEST || *head_is_clear);
 }
 
 /* ---- reading ---- */
@@ -115,6 +129,8 @@ static bool pass_key(void *ctx, struct slice user_key, const struct mvcc_version
 
 enum status txn_want_read(struct storage_engine *engine, const struct txn_want *want) {
     struct mvcc_reader reader = {.engine = engine};
+    if (want->kind == TXN_WANT_HEAD)
+        return txn_journal_read_head(&reader, want->key, want->version);
     struct walk walk = {
         .version = want->version, .key_steps = 1, .steps_max = TXN_COMMAND_STEPS_MAX};
     struct mvcc_version version;
@@ -149,16 +165,45 @@ struct preparation {
     uint32_t seeks_before;
     uint64_t steps; /* beside the overlay's own seeks */
     enum status status;
+    struct txn_overlay_key *keys[TXN_OVERLAY_KEYS_AT_ONCE]; /* that are yet to be loaded */
+    size_t key_count;
 };
 
+static enum status load_key(struct preparation *preparation, struct txn_overlay_key *key) {
+    if (key->known) return STATUS_OK;
+    enum status status = txn_overlay_load(preparation->overlay, key);
+    if (status == STATUS_OK) preparation->steps += key->newest.value.len / TXN_STEP_BYTES;
+    return status;
+}
+
+static bool is_too_much(const struct preparation *preparation) {
+    uint64_t seeks = preparation->overlay->round_seeks - preparation->seeks_before;
+    return seeks * LOOKUP_STEPS + preparation->steps > PREPARE_STEPS_MAX;
+}
+
+static enum status load_keys(struct preparation *preparation) {
+    size_t count = preparation->key_count;
+    preparation->key_count = 0;
+    txn_overlay_prefetch(preparation->overlay, preparation->keys, count);
+    for (size_t i = 0; i < count; i++) {
+        enum status status = load_key(preparation, preparation->keys[i]);
+        if (status != STATUS_OK) return status;
+        if (is_too_much(preparation)) return STATUS_BUSY;
+    }
+    return STATUS_OK;
+}
+
 static enum status prepare_key(struct preparation *preparation, const struct txn_want *want) {
+    struct txn_overlay_key *key = txn_overlay_key(preparation->overlay, want->key);
+    if (!key->known) preparation->keys[preparation->key_count++] = key;
+    return preparation->key_count == TXN_OVERLAY_KEYS_AT_ONCE ? load_keys(preparation) : STATUS_OK;
+}
+
+static enum status prepare_note(struct preparation *preparation, const struct txn_want *want) {
     struct txn_overlay *overlay = preparation->overlay;
     struct txn_overlay_key *key = txn_overlay_key(overlay, want->key);
-    bool known = key->known;
-    enum status status = txn_overlay_load(overlay, key);
-    if (status != STATUS_OK) return status;
-    if (!known) preparation->steps += key->newest.value.len / TXN_STEP_BYTES;
-    if (want->kind != TXN_WANT_NOTE || key->newest.commit_ts == 0) return STATUS_OK;
+    enum status status = load_key(preparation, key);
+    if (status != STATUS_OK || key->newest.commit_ts == 0) return status;
     size_t row_bytes = 0;
     status = mvcc_oldest_note(&overlay->reader, want->key, &overlay->scratch, &row_bytes);
     preparation->steps += row_bytes / TXN_STEP_BYTES;
@@ -176,6 +221,14 @@ static enum status prepare_interval(struct preparation *preparation, const struc
     return status;
 }
 
+static enum status prepare_head(struct preparation *preparation, const struct txn_want *want) {
+    struct txn_overlay_key *counter = txn_overlay_key(preparation->overlay, want->key);
+    bool is_clear;
+    enum status status = load_key(preparation, counter);
+    if (status != STATUS_OK) return status;
+    return txn_journal_look_at_head(preparation->overlay, counter, want->version, &is_clear);
+}
+
 static enum status prepare_row(struct preparation *preparation, const struct txn_want *want) {
     struct slice row = SLICE_EMPTY;
     enum status status;
@@ -191,15 +244,17 @@ static enum status prepare_row(struct preparation *preparation, const struct txn
 
 static bool prepare_want(void *ctx, const struct txn_want *want) {
     struct preparation *preparation = ctx;
-    if (want->kind == TXN_WANT_NEWEST || want->kind == TXN_WANT_NOTE)
+    if (want->kind == TXN_WANT_NEWEST)
         preparation->status = prepare_key(preparation, want);
+    else if (want->kind == TXN_WANT_NOTE)
+        preparation->status = prepare_note(preparation, want);
     else if (want->kind == TXN_WANT_INTERVAL)
         preparation->status = prepare_interval(preparation, want);
+    else if (want->kind == TXN_WANT_HEAD)
+        preparation->status = prepare_head(preparation, want);
     else
         preparation->status = prepare_row(preparation, want);
-    uint64_t seeks = preparation->overlay->round_seeks - preparation->seeks_before;
-    if (preparation->status == STATUS_OK &&
-        seeks * LOOKUP_STEPS + preparation->steps > PREPARE_STEPS_MAX)
+    if (preparation->status == STATUS_OK && is_too_much(preparation))
         preparation->status = STATUS_BUSY;
     return preparation->status == STATUS_OK;
 }
@@ -212,8 +267,8 @@ enum status txn_apply_prepare(struct txn_apply *apply, struct storage_engine *vi
     struct preparation preparation = {.overlay = overlay, .seeks_before = overlay->round_seeks};
     struct txn_evaluation eval = {.apply = apply, .span = span, .command = command, .arena = arena};
     overlay->reader.engine = view;
-    want_all(&(struct txn_wants){
-        .eval = &eval, .each = prepare_want, .ctx = &preparation, .are_read = true});
+    want_all(&(struct txn_wants){.eval = &eval, .each = prepare_want, .ctx = &preparation});
+    if (preparation.status == STATUS_OK) preparation.status = load_keys(&preparation);
     overlay->reader.engine = engine;
     /* The evaluation may refuse before it comes to these rows, and the round has read them. */
     overlay->round_seeks += (uint32_t)(preparation.steps / LOOKUP_STEPS);

@@ -1,6 +1,6 @@
-/* Any bytes as a policy, a token, and changes: refused, or safe to use. No token is accepted by
- * chance. */
-#include "base/access/access_rows.h"
+/* Any bytes as a policy, its parts, a token, and changes: refused, or safe to use. No token is
+ * accepted by chance. */
+#include "base/access/access_parts.h"
 #include "rpc/security/login/token.h"
 #include "tests/base/access_policies.h"
 
@@ -28,6 +28,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct access_change change;
     check_token(decode_bytes(&in));
     if (access_policy_decode(decode_bytes(&in), &policy)) policy = access_policy_new();
+    if (access_parts_decode(slice_make(data, size), &policy) != STATUS_OK) ASSERT(policy);
+    struct buf page = {0};
+    if (access_parts_page(slice_make(data, size), &(uint32_t){0}, &page) == STATUS_OK)
+        ASSERT(page.len <= size);
+    buf_done(&page);
     for (access_change_decode(&in, &change); !in.failed; access_change_decode(&in, &change)) {
         (void)policy_change(&policy, change); /* it may be refused */
         if (access_allows_span(policy, change.user, ACCESS_READ, change.prefix, change.role))

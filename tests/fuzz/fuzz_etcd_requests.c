@@ -24,12 +24,13 @@ static void answer_all(struct mock *mock, unsigned misses) {
 
 static void serve(const ProtobufCMessage *request, unsigned method, uint8_t misses) {
     struct mock mock;
+    struct etcd_lock_lines lines = {0};
     struct etcd_lock_call *call = NULL;
     mock_init(&mock);
     if (method < KV_METHODS)
         mock_serve(&mock, request);
     else
-        call = etcd_lock_open(&mock.call.caller, method - KV_METHODS, request);
+        call = etcd_lock_open(&mock.call.caller, &lines, method - KV_METHODS, request);
     answer_all(&mock, misses);
     if (call) etcd_lock_turn(call);
     etcd_lock_close(call);

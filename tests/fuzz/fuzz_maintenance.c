@@ -38,7 +38,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct range_maintenance request;
     struct range_checksum checksum = {0};
     struct range_survivors survivors = {0};
-    struct placement_backup backup = {0};
+    struct buf parts = {0};
+    struct placement_backup backup = {.parts = size % 2 ? &parts : NULL};
     struct buf error = {0};
     size_t count;
     if (!range_maintenance_decode(bytes, &request)) ASSERT(request.floor <= RANGE_FLOOR_MAX);
@@ -50,6 +51,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     read_comparison(bytes);
     if (size > 0) read_fence(bytes, &error);
     placement_state_done(&backup.state);
+    buf_done(&parts);
     range_survivors_done(&survivors);
     range_descriptor_done(&checksum.descriptor);
     buf_done(&error);

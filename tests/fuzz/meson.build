@@ -44,7 +44,9 @@ fuzz_targets = [
   ['shell_words', [cmd_dep]],
   ['short_key', [storage_dep]],
   ['snapshot_frame', [range_dep]],
+  ['tuple', [library_dep]],
   ['txn_command', [txn_dep, memory_engine_dep]],
+  ['txn_journal', [txn_dep]],
   ['txn_outcome', [txn_dep]],
   ['txn_short_form', [txn_dep]],
 ]

@@ -81,10 +81,10 @@ Test(txn_command, refuses_bytes_that_are_not_a_command) {
         unsigned version = byte & 0x07;
         encoded.data[0] = (uint8_t)byte;
         /* With either of these bits a fingerprint follows, or the keys are written otherwise. */
-        bool known = (version == 1 || version == 2) && !(byte & 0x18);
+        bool known = (version == 1 || version == 2 || version == 5) && !(byte & 0x18);
         cr_assert_eq(txn_command_decode(slice_from_buf(&encoded), &arena, &decoded),
                      known                          ? STATUS_OK
-                     : version >= 1 && version <= 4 ? STATUS_CORRUPTION
+                     : version >= 1 && version <= 6 ? STATUS_CORRUPTION
                                                     : STATUS_UNSUPPORTED);
         cr_assert(!known || decoded.unbounded == (version == 1));
         cr_assert(!known || decoded.marks_plain == (byte >= 0x80));
@@ -228,7 +228,7 @@ Test(txn_command, knows_whether_it_fits_a_range) {
 Test(txn_outcome, reads_back_what_it_writes) {
     struct arena arena;
     struct buf bytes = {0};
-    int64_t numbers[] = {INT64_MIN, -1, 0, INT64_MAX};
+    txn_amount numbers[] = {INT64_MIN, -1, 0, INT64_MAX};
     struct txn_outcome outcome = {.result = TXN_REFUSED_BOUND,
                                   .replayed = true,
                                   .commit_ts = UINT64_MAX,
@@ -249,7 +249,7 @@ Test(txn_outcome, reads_back_what_it_writes) {
         in = decoder_make(slice_make(bytes.data, len));
         cr_assert_eq(txn_outcome_decode(&in, &arena, &again), STATUS_CORRUPTION);
     }
-    bytes.data[0] = TXN_ALIVE + 1;
+    bytes.data[0] = TXN_RESULT_LAST + 1;
     in = decoder_make(slice_from_buf(&bytes));
     cr_assert_eq(txn_outcome_decode(&in, &arena, &again), STATUS_CORRUPTION);
     buf_done(&bytes);

@@ -254,7 +254,7 @@ Test(txn_formats, only_a_probe_is_taken_for_one) {
 }
 
 Test(txn_formats, outcomes_are_checked_at_their_bounds) {
-    static int64_t numbers[TXN_COMMAND_PARTS_MAX + 1];
+    static txn_amount numbers[TXN_COMMAND_PARTS_MAX + 1];
     txn_outcome_encode(&bytes, &(struct txn_outcome){.result = TXN_ALIVE,
                                                      .replayed = true,
                                                      .other_attempt = true,
@@ -305,14 +305,14 @@ Test(txn_formats, damaged_records_are_refused) {
     struct slice found;
     txn_request_record_encode(&bytes, &(struct txn_request_record){0});
     expect_whole_only(read_record);
-    bytes.data[17] = TXN_ALIVE + 1;
+    bytes.data[17] = TXN_RESULT_LAST + 1;
     cr_assert_eq(read_record(slice_from_buf(&bytes)), STATUS_CORRUPTION);
     bytes.data[0] = 4;
     cr_assert_eq(read_record(slice_from_buf(&bytes)), STATUS_UNSUPPORTED);
     buf_clear(&bytes);
     txn_prewritten_encode(&bytes, &(struct txn_command){.part = &part}, &outcome);
     expect_whole_only(read_prewritten);
-    bytes.data[4] = TXN_ALIVE + 1;
+    bytes.data[4] = TXN_RESULT_LAST + 1;
     cr_assert_eq(read_prewritten(slice_from_buf(&bytes)), STATUS_CORRUPTION);
     cr_assert_eq(txn_request_record_in_note(text("\3id"), text("id"), &found), STATUS_CORRUPTION);
     cr_assert_eq(txn_request_record_from_note(text("k"), text("\3id"), &bytes, &other),

@@ -93,7 +93,7 @@ static void prewrite(struct group *of, int side) {
     for (uint8_t i = 0; i < of->count; i++) {
         struct txn_share share = share_of(&of->members[i].command, side, &build);
         share.member = i;
-        txn_share_encode(&shares, &share);
+        txn_share_encode(&shares, &share, of->count);
     }
     part.members = of->count;
     part.shares = keep(&shares);
@@ -291,7 +291,7 @@ Test(txn_group, split_takes_each_request_along_with_its_anchor) {
     decide(&group);
     txn_apply_begin(range.apply, range.batch);
     range.in_round = true;
-    cr_assert_eq(txn_apply_split(range.apply, &range.span, text("p")), STATUS_OK);
+    txn_apply_split(range.apply, &range.span, text("p"));
     ask(&group, TXN_FINISH, 0);
     ask_within(&group, TXN_RELEASE, "p", "");
     expect_decided(&group, 1);
@@ -315,6 +315,101 @@ Test(txn_group, add_that_needs_its_key_waits_for_the_escrow_that_makes_it) {
     release(&group);
     cr_assert_eq(alone(rest).result, TXN_DONE);
     cr_assert_str_eq(range_value(&range, "a"), "3");
+}
+
+/* ---- excerpts ---- */
+
+static struct slice excerpt_of(const struct group *of, const struct txn_share *shares,
+                               uint32_t count) {
+    struct txn_decision whole;
+    struct buf excerpt = {0};
+    cr_assert_eq(txn_decision_decode(of->decided, of->commit_ts, &range.arena, &whole), STATUS_OK);
+    txn_excerpt_encode(&excerpt, &whole, shares, count);
+    return keep(&excerpt);
+}
+
+/* Of the part at "m", in a range that has all keys. */
+static void release_after_merge(const struct group *of, struct slice excerpt) {
+    struct txn_part part = part_of(of, TXN_RELEASE, 1);
+    struct build build;
+    part.from = text("a");
+    part.commit_ts = of->commit_ts;
+    part.decision = excerpt;
+    build_begin(&build, "");
+    build.command.part = &part;
+    cr_assert_eq(alone(&build).result, TXN_DONE);
+}
+
+Test(txn_group, excerpt_gives_each_member_its_fate_and_leaves_other_parts_alone) {
+    const struct txn_share shares[] = {{.member = 0}, {.member = 1}, {.member = 2}};
+    reserve(&group, "x", 4, false);
+    reserve(&group, "y", 7, false);
+    reserve(&group, "z", 6, false);
+    decide(&group);
+    release_after_merge(&group, excerpt_of(&group, shares, 3));
+    cr_assert(txn_locks_count(range.locks) == 1 && !range_value(&range, "a"));
+    cr_assert_eq(ask(&group, TXN_FINISH, 0).result, TXN_COMMITTED);
+    for (uint32_t i = 0; i < 3; i++)
+        expect_decided(&group, i);
+}
+
+Test(txn_group, lock_stays_if_the_excerpt_lacks_its_member) {
+    reserve(&group, "x", 1, true);
+    reserve(&group, "y", 1, true);
+    decide(&group);
+    cr_assert_eq(ask(&group, TXN_FINISH, 0).result, TXN_COMMITTED);
+    release_after_merge(&group, excerpt_of(&group, &(struct txn_share){.member = 0}, 1));
+    cr_assert(txn_locks_count(range.locks) == 1 && !range_value(&range, "y"));
+    ask(&group, TXN_RELEASE, 1);
+    expect_decided(&group, 1);
+}
+
+static void draw_decision(struct prng *prng, uint32_t members, struct buf *out) {
+    for (uint32_t i = 0; i < members; i++) {
+        txn_amount number = (int64_t)prng_next(prng);
+        struct txn_outcome fate = {.numbers = &number, .number_count = prng_below(prng, 4) == 0};
+        if (prng_below(prng, 4) == 0)
+            fate = (struct txn_outcome){.result = TXN_REFUSED_BOUND, .index = 1, .number = number};
+        txn_outcome_encode(out, &fate);
+    }
+}
+
+static void expect_same_fate(const struct txn_outcome *got, const struct txn_outcome *wanted) {
+    cr_assert(got->result == wanted->result && got->commit_ts == wanted->commit_ts);
+    cr_assert(got->index == wanted->index && got->number == wanted->number);
+    cr_assert_eq(got->number_count, wanted->number_count);
+    cr_assert(got->number_count == 0 || got->numbers[0] == wanted->numbers[0]);
+}
+
+Test(txn_group, any_excerpt_says_what_its_decision_says) {
+    struct prng prng;
+    prng_init(&prng, 69);
+    group.commit_ts = 5000;
+    for (uint32_t round = 0; round < 200; round++) {
+        uint32_t members = 1 + (uint32_t)prng_below(&prng, TXN_GROUP_MEMBERS_MAX), count = 0;
+        struct txn_share shares[TXN_PART_MEMBERS_MAX];
+        struct txn_decision whole, excerpt;
+        struct buf decided = {0};
+        draw_decision(&prng, members, &decided);
+        group.decided = keep(&decided);
+        for (uint64_t member = prng_below(&prng, members);
+             member < members && count < TXN_PART_MEMBERS_MAX;
+             member += 1 + prng_below(&prng, 1 + round))
+            shares[count++] = (struct txn_share){.member = (uint16_t)member};
+        struct slice bytes = excerpt_of(&group, shares, count);
+        cr_assert(txn_decision_needs_large_groups(bytes));
+        cr_assert_eq(txn_decision_needs_large_groups(group.decided),
+                     members > TXN_PART_MEMBERS_MAX);
+        cr_assert_eq(txn_decision_decode(bytes, 5000, &range.arena, &excerpt), STATUS_OK);
+        cr_assert_eq(txn_decision_decode(group.decided, 5000, &range.arena, &whole), STATUS_OK);
+        for (uint32_t member = 0, at = 0; member <= members; member++) {
+            bool is_named = at < count && shares[at].member == member;
+            cr_assert_eq(txn_decision_on(&excerpt, member) != NULL, is_named);
+            if (is_named)
+                expect_same_fate(txn_decision_on(&excerpt, member), &whole.outcomes[member]);
+            at += is_named;
+        }
+    }
 }
 
 /* ---- guards ---- */

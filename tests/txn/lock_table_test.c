@@ -1,6 +1,7 @@
 /* Every question to the table of locks, against a search through a plain list. */
 #include "base/prng.h"
 #include "tests/txn/harness.h"
+#include "txn/locks/lock_table.h"
 #include "txn/reserved.h"
 
 #define SLOTS 60u
@@ -69,16 +70,16 @@ static void check_searches(void) {
         keep_first(&first, lock, false);
         keep_first(&last, lock, true);
     }
-    expect_same(txn_locks_first_of(range.locks, start, end, &id, &range.arena, &got), &got, held);
     expect_same(txn_locks_find(range.locks, start, &filter, &range.arena, &got), &got,
                 first && slice_equal(first->key, start) ? first : NULL);
+    expect_same(txn_locks_first_of(range.locks, start, end, &id, &range.arena, &got), &got, held);
     if (filter.request > 0) return;
     expect_same(txn_locks_first(range.locks, start, end, &filter, &range.arena, &got), &got, first);
     expect_same(txn_locks_last(range.locks, start, end, &filter, &range.arena, &got), &got, last);
 }
 
 static void check_sums(void) {
-    struct txn_adds wanted = {.ceiling = INT64_MAX, .floor = INT64_MIN};
+    struct txn_adds wanted = TXN_NO_ADDS;
     for (const struct txn_lock *lock = slots; lock < slots + SLOTS; lock++) {
         if (lock->kind < TXN_LOCK_ESCROW || !slice_equal(lock->key, start)) continue;
         wanted.count++;
@@ -128,11 +129,11 @@ static void check_ages(uint64_t ts) {
         any = true;
         if (lock->kind != TXN_LOCK_ADDED) holders |= 1u << 8 * lock->id.bytes[15];
     }
+    cr_assert_eq(txn_locks_count(range.locks), count);
+    cr_assert_eq(txn_locks_any_since(range.locks, start, end, ts), any);
+    cr_assert_eq(txn_locks_lowest(range.locks, start, end), lowest);
     txn_locks_each_holder(range.locks, start, end, ts, count_holder, &named);
     cr_assert_eq(named, holders);
-    cr_assert_eq(txn_locks_count(range.locks), count);
-    cr_assert_eq(txn_locks_lowest(range.locks, start, end), lowest);
-    cr_assert_eq(txn_locks_any_since(range.locks, start, end, ts), any);
 }
 
 /* Takes or frees the lock of a slot, in the table and in the engine. */
@@ -186,6 +187,70 @@ Test(txn_lock_table, answers_as_a_plain_list_does) {
         check_covering(key_at(prng_between(&prng, from, KEYS)), step % 2);
         check_ages(prng_below(&prng, 4));
     }
+    range_done(&range);
+}
+
+/* Fills some free slots with the locks of a group's part. */
+static void add_group(uint64_t step) {
+    static const uint8_t members[] = {0, 0, 4, 0};
+    const struct txn_id id = {.bytes[15] = (uint8_t)prng_below(&prng, 3)};
+    struct slice name = arena_copy(&range.arena, slice_make(&step, sizeof(step)));
+    struct txn_open_part *part = txn_open_part_new(range.locks, name, &id);
+    uint64_t ts = 1 + prng_below(&prng, 3), first = prng_below(&prng, KEYS);
+    for (uint64_t left = 1 + prng_below(&prng, 4); left > 0; left--) {
+        uint64_t slot = prng_below(&prng, SLOTS);
+        if (slots[slot].kind != 0) continue;
+        slots[slot] = (struct txn_lock){.key = key_at((first + prng_below(&prng, 3)) % KEYS),
+                                        .kind = slot % 2 ? TXN_LOCK_PUT : TXN_LOCK_ESCROW,
+                                        .ts = ts,
+                                        .locked_ts = slot + 1,
+                                        .id = id,
+                                        .age = slot,
+                                        .request = slot % 3,
+                                        .anchor = key_at(slot % KEYS),
+                                        .part = name,
+                                        .delta = (int64_t)slot,
+                                        .minimum = -(int64_t)slot,
+                                        .maximum = 100,
+                                        .members = slice_make(members, sizeof(members))};
+        txn_open_part_add(range.locks, part, &slots[slot]);
+        slots[slot].minimum += slots[slot].delta; /* as check_sums reads a lone add */
+    }
+    txn_open_part_publish(range.locks, part, 0);
+}
+
+static void free_slot(uint64_t slot) {
+    if (slots[slot].kind != 0) txn_locks_remove(range.locks, &slots[slot]);
+    slots[slot].kind = 0;
+}
+
+/* As a release does: the first lock of a holder. */
+static void release_one(void) {
+    const struct txn_id id = {.bytes[15] = (uint8_t)prng_below(&prng, 3)};
+    struct txn_lock lock;
+    if (txn_locks_first_of(range.locks, SLICE_EMPTY, SLICE_EMPTY, &id, &range.arena, &lock))
+        free_slot(lock.age);
+}
+
+/* Most questions sort some parts, so each step asks only one kind. */
+Test(txn_lock_table, hashed_locks_answer_as_a_plain_list_does) {
+    uint32_t steps_with_hashed = 0;
+    range_init(&range);
+    prng_init(&prng, 2);
+    for (uint64_t step = 0; step < 20000; step++) {
+        uint64_t from = prng_below(&prng, KEYS), to = prng_below(&prng, KEYS);
+        start = key_at(from);
+        end = to > from ? key_at(to) : SLICE_EMPTY;
+        add_group(step);
+        for (uint64_t left = prng_below(&prng, 7); left > 0; left--)
+            release_one();
+        free_slot(prng_below(&prng, SLOTS));
+        steps_with_hashed += range.locks->parts_by_key.root != NULL;
+        check_sums();
+        if (step % 3 == 0) check_searches();
+        if (step % 3 == 1) check_ages(prng_below(&prng, 4));
+    }
+    cr_assert_gt(steps_with_hashed, 5000);
     range_done(&range);
 }
 

@@ -102,3 +102,16 @@ Test(txn_cache_of_reserved_keys, tells_a_reserved_key_from_its_name) {
     txn_cache_done(&own);
     arena_done(&arena);
 }
+
+Test(newest_cache, a_counter_keeps_its_mark_when_it_grows_wide) {
+    struct txn_cache cache = {0};
+    const struct slice key = SLICE_LITERAL("counter");
+    struct mvcc_version version = {.commit_ts = 1, .kind = MVCC_PUT, .value = SLICE_LITERAL("0")};
+    txn_cache_update(&cache, 7, key, &version, true);
+    cr_assert_not(*txn_cache_head_mark(&cache, 7, key));
+    *txn_cache_head_mark(&cache, 7, key) = true;
+    version.value = SLICE_LITERAL("1000000000000000000000000000000");
+    txn_cache_update(&cache, 7, key, &version, true);
+    cr_assert(*txn_cache_head_mark(&cache, 7, key));
+    txn_cache_done(&cache);
+}

@@ -420,7 +420,7 @@ Test(txn_phases, large_value_commits_in_the_round_of_its_prewrite) {
     uint64_t ts = range_run(&range, &build).commit_ts;
     ask(1, TXN_RELEASE, "k", ts);
     cr_assert_eq(range_version(&range, "k"), ts);
-    cr_assert_eq(txn_apply_round_steps(range.apply), 5);
+    cr_assert_eq(txn_apply_round_steps(range.apply), 4, "an operation, a lock, and 2 KiB");
 }
 
 /* ---- escrows ---- */

@@ -93,7 +93,7 @@ Test(txn_shared, split_leaves_each_half_its_intervals) {
     build_unchanged(&build, "e", "f", 0);
     build_unchanged(&build, "v", "x", 0);
     cr_assert_eq(run(1, build).result, TXN_DONE);
-    cr_assert_eq(txn_apply_split(range.apply, &(struct txn_span){0}, text("m")), STATUS_OK);
+    txn_apply_split(range.apply, &(struct txn_span){0}, text("m"));
     restart();
     range.span = (struct txn_span){.end = text("m")};
     cr_assert_eq(put("l"), TXN_LOCKED);
@@ -264,7 +264,7 @@ Test(txn_shared, stored_lock_that_changes_and_ends_in_one_round_is_deleted) {
     cr_assert_eq(guard(1, "c", "p"), TXN_DONE);
     restart();
     cr_assert_eq(put("d"), TXN_LOCKED);
-    cr_assert_eq(txn_apply_split(range.apply, &(struct txn_span){0}, text("m")), STATUS_OK);
+    txn_apply_split(range.apply, &(struct txn_span){0}, text("m"));
     release(1, 0);
     restart();
     cr_assert_eq(txn_locks_count(range.locks), 0);

@@ -2,6 +2,7 @@
  * request unless that is left out. No record can be there: the lock has kept other attempts out. */
 #include "base/assert.h"
 #include "txn/group/members.h"
+#include "txn/journal/journal.h"
 #include "txn/locks/escrow.h"
 #include "txn/locks/lock_rows.h"
 
@@ -20,14 +21,30 @@ void txn_group_take_decision(struct txn_evaluation *eval, struct slice bytes, ui
         eval->decision = (struct txn_decision){0};
 }
 
-bool txn_group_can_commit(const struct txn_evaluation *eval, const struct txn_lock *lock,
-                          uint64_t commit_ts) {
+static bool excerpt_covers(const struct txn_decision *excerpt, const struct txn_lock *lock) {
+    struct txn_member_request request;
+    struct txn_member_write write;
+    struct decoder writes = txn_member_writes_open(lock, &request);
+    while (txn_member_write_next(&writes, &write))
+        if (!txn_decision_on(excerpt, write.member)) return false;
+    return request.id.len == 0 || txn_decision_on(excerpt, request.member);
+}
+
+static bool is_decided(const struct txn_evaluation *eval, const struct txn_lock *lock,
+                       uint64_t commit_ts) {
     return eval->decision.members > 0 && commit_ts - eval->decision.members + 1 >= lock->ts;
 }
 
-static const struct txn_outcome *outcome_of(const struct txn_evaluation *eval, uint8_t member) {
+bool txn_group_can_commit(const struct txn_evaluation *eval, const struct txn_lock *lock,
+                          uint64_t commit_ts) {
+    return is_decided(eval, lock, commit_ts) &&
+           (!eval->decision.excerpt || excerpt_covers(&eval->decision, lock));
+}
+
+static const struct txn_outcome *outcome_of(const struct txn_evaluation *eval, uint16_t member) {
     static const struct txn_outcome unknown = {.result = TXN_ENDED};
-    return member < eval->decision.members ? &eval->decision.outcomes[member] : &unknown;
+    const struct txn_outcome *outcome = txn_decision_on(&eval->decision, member);
+    return outcome ? outcome : &unknown;
 }
 
 static void prepare_request(struct request *request, const struct txn_evaluation *eval,
@@ -69,14 +86,19 @@ static enum status write_versions(struct txn_evaluation *eval, const struct txn_
         ASSERT_CMP(outcome->commit_ts, >=, free_ts); /* no version is shared */
         free_ts = outcome->commit_ts + 1;
         bool puts = write.kind == TXN_WRITE_PUT;
-        enum status status = puts ? STATUS_OK : txn_overlay_load(overlay, key);
+        enum status status = puts && !write.journal ? STATUS_OK : txn_overlay_load(overlay, key);
         if (status != STATUS_OK) return status;
         txn_overlay_stage(overlay, key, puts ? MVCC_PUT : MVCC_DELETE, write.value);
+        if (write.journal) {
+            txn_amount sum;
+            if (!txn_amount_parse(write.value, &sum)) return STATUS_CORRUPTION;
+            txn_journal_stage(overlay, key, write.delta, sum, write.note);
+        }
         if (request->named.born && request->named.member == write.member) {
             request->eval.noted_ts = outcome->commit_ts;
             txn_evaluation_stage_record(&request->eval);
         }
-        txn_overlay_commit(overlay, eval->apply->batch, outcome->commit_ts);
+        txn_journal_commit(eval->apply, outcome->commit_ts);
         eval->steps++;
     }
     return STATUS_OK;
@@ -103,7 +125,7 @@ static enum status commit_adds(struct txn_evaluation *eval, struct txn_lock lock
 
 enum status txn_group_commit_lock(struct txn_evaluation *eval, const struct txn_lock *lock,
                                   uint64_t commit_ts) {
-    ASSERT(txn_group_can_commit(eval, lock, commit_ts)); /* no version without the decision */
+    ASSERT(is_decided(eval, lock, commit_ts)); /* no version without the decision */
     struct request request;
     struct decoder writes = txn_member_writes_open(lock, &request.named);
     enum status status;

@@ -1,9 +1,14 @@
 /* From the verdicts of all parts to the fate of each member. */
 #include "txn/group/group.h"
 
+#include <stdlib.h>
+
 #include "base/assert.h"
+#include "base/numbers.h"
+#include "txn/locks/member_writes.h"
 
 #define FOLLOWS_OF_A_GUARD 2U
+#define OUTCOME_BYTES_MIN 6U
 
 /* The verdicts of one part, while they are read. */
 struct part {
@@ -18,7 +23,7 @@ struct fate {
     struct txn_outcome outcome;
     bool voided; /* a verdict has counted on a member that does not commit */
     uint8_t positions;
-    int64_t numbers[TXN_MEMBER_OPS_MAX]; /* by position */
+    txn_amount numbers[TXN_MEMBER_OPS_MAX]; /* by position */
 };
 
 static bool is_of_a_guard(const struct txn_outcome *outcome) {
@@ -26,7 +31,7 @@ static bool is_of_a_guard(const struct txn_outcome *outcome) {
 }
 
 void txn_member_verdict_encode(struct buf *out, const struct txn_member_verdict *verdict) {
-    encode_u8(out, verdict->member);
+    encode_varint(out, verdict->member);
     ASSERT(!verdict->follows || !is_of_a_guard(&verdict->outcome));
     encode_u8(out, is_of_a_guard(&verdict->outcome) ? FOLLOWS_OF_A_GUARD : verdict->follows);
     encode_u8(out, verdict->positions);
@@ -37,7 +42,7 @@ static void read_verdict(struct part *part, struct arena *arena) {
     struct txn_member_verdict *next = &part->next;
     part->has_next = false;
     if (decoder_left(&part->in) == 0) return;
-    next->member = decode_u8(&part->in);
+    next->member = txn_member_decode(&part->in);
     uint8_t follows = decode_u8(&part->in);
     next->follows = follows == 1;
     next->positions = decode_u8(&part->in);
@@ -56,8 +61,9 @@ static bool speaks_of(const struct part *part, uint32_t member) {
  * Of several, that of the first guard counts, or else of the first operation, as in one range. */
 static bool overrules(const struct txn_outcome *outcome, const struct txn_outcome *so_far) {
     if (outcome->result == TXN_DONE) return false;
-    if (txn_member_is_left_out(outcome) || txn_member_is_left_out(so_far))
-        return outcome->result > so_far->result;
+    if (txn_member_is_left_out(so_far))
+        return txn_member_is_left_out(outcome) && outcome->result > so_far->result;
+    if (txn_member_is_left_out(outcome)) return true;
     if (so_far->result == TXN_DONE) return true;
     if (is_of_a_guard(outcome) != is_of_a_guard(so_far)) return is_of_a_guard(outcome);
     return outcome->index < so_far->index;
@@ -133,23 +139,92 @@ enum status txn_group_decide(uint32_t members, const struct slice *verdicts, uin
     return STATUS_OK;
 }
 
+/* ---- decisions and excerpts as bytes ---- */
+
+void txn_excerpt_encode(struct buf *out, const struct txn_decision *decision,
+                        const struct txn_share *shares, uint32_t share_count) {
+    encode_u8(out, TXN_EXCERPT_TAG);
+    txn_member_count_encode(out, decision->members);
+    for (uint32_t i = 0, next = 0; i < share_count; next = shares[i++].member + 1U) {
+        struct txn_outcome fate = *txn_decision_on(decision, shares[i].member);
+        bool is_plain = fate.result == TXN_DONE && fate.number_count == 0;
+        fate.commit_ts = 0;
+        encode_varint(out, 2 * (uint64_t)(shares[i].member - next) + !is_plain);
+        if (!is_plain) txn_outcome_encode(out, &fate);
+    }
+}
+
+/* A failure is the decoder's. */
+static void decode_fate(struct decoder *in, struct arena *arena, struct txn_outcome *fate) {
+    if (txn_outcome_decode(in, arena, fate) != STATUS_OK || fate->replayed || fate->other_attempt ||
+        fate->commit_ts > 0 || fate->detail.len > 0)
+        in->failed = true;
+}
+
+static void decode_excerpt(struct decoder *in, struct arena *arena, struct txn_decision *decision) {
+    (void)decode_u8(in); /* its tag */
+    decision->members = txn_member_count_decode(in);
+    size_t most = min_u64(decoder_left(in), TXN_PART_MEMBERS_MAX);
+    decision->outcomes = ARENA_NEW_ARRAY(arena, struct txn_outcome, most);
+    decision->excerpt = ARENA_NEW_ARRAY(arena, uint16_t, most);
+    for (uint64_t member = 0; !in->failed && decoder_left(in) > 0 && decision->count < most;) {
+        struct txn_outcome *fate = &decision->outcomes[decision->count];
+        uint64_t step = decode_varint(in);
+        member += step / 2;
+        *fate = (struct txn_outcome){.result = TXN_DONE};
+        if (step % 2 == 1) decode_fate(in, arena, fate);
+        if (member >= decision->members) in->failed = true;
+        decision->excerpt[decision->count++] = (uint16_t)member++;
+    }
+}
+
+static void decode_whole(struct decoder *in, struct arena *arena, struct txn_decision *decision) {
+    size_t most = min_u64(decoder_left(in) / OUTCOME_BYTES_MIN, TXN_GROUP_MEMBERS_MAX);
+    decision->outcomes = ARENA_NEW_ARRAY(arena, struct txn_outcome, most);
+    while (!in->failed && decoder_left(in) > 0 && decision->count < most)
+        decode_fate(in, arena, &decision->outcomes[decision->count++]);
+    decision->members = decision->count;
+}
+
 enum status txn_decision_decode(struct slice bytes, uint64_t commit_ts, struct arena *arena,
                                 struct txn_decision *ret_decision) {
-    struct txn_outcome outcomes[TXN_GROUP_MEMBERS_MAX];
     struct decoder in = decoder_make(bytes);
-    uint32_t members = 0;
-    while (decoder_left(&in) > 0 && members < TXN_GROUP_MEMBERS_MAX) {
-        struct txn_outcome *outcome = &outcomes[members++];
-        if (txn_outcome_decode(&in, arena, outcome) != STATUS_OK || outcome->replayed ||
-            outcome->other_attempt || outcome->commit_ts > 0 || outcome->detail.len > 0)
-            return STATUS_CORRUPTION;
-    }
-    if (!decoder_finished(&in) || members == 0 || commit_ts < members) return STATUS_CORRUPTION;
-    ret_decision->members = members;
-    ret_decision->outcomes = ARENA_NEW_ARRAY(arena, struct txn_outcome, members);
-    for (uint32_t i = 0; i < members; i++) {
-        if (outcomes[i].result == TXN_DONE) outcomes[i].commit_ts = commit_ts - members + 1 + i;
-        ret_decision->outcomes[i] = outcomes[i];
-    }
+    struct txn_decision decision = {0};
+    if (txn_decision_is_excerpt(bytes))
+        decode_excerpt(&in, arena, &decision);
+    else
+        decode_whole(&in, arena, &decision);
+    if (!decoder_finished(&in) || decision.count == 0 || commit_ts < decision.members)
+        return STATUS_CORRUPTION;
+    uint64_t first_ts = commit_ts - decision.members + 1;
+    for (uint32_t i = 0; i < decision.count; i++)
+        if (decision.outcomes[i].result == TXN_DONE)
+            decision.outcomes[i].commit_ts =
+                first_ts + (decision.excerpt ? decision.excerpt[i] : i);
+    *ret_decision = decision;
     return STATUS_OK;
+}
+
+bool txn_decision_needs_large_groups(struct slice bytes) {
+    if (txn_decision_is_excerpt(bytes)) return true;
+    if (bytes.len <= (size_t)TXN_PART_MEMBERS_MAX * OUTCOME_BYTES_MIN) return false;
+    struct decoder in = decoder_make(bytes);
+    struct txn_decision decision = {0};
+    struct arena arena = {0};
+    decode_whole(&in, &arena, &decision);
+    arena_done(&arena);
+    return txn_group_is_large(decision.members);
+}
+
+static int compare_members(const void *a, const void *b) {
+    return *(const uint16_t *)a - *(const uint16_t *)b;
+}
+
+const struct txn_outcome *txn_decision_on(const struct txn_decision *decision, uint32_t member) {
+    if (member >= decision->members) return NULL;
+    if (!decision->excerpt) return &decision->outcomes[member];
+    const uint16_t sought = (uint16_t)member;
+    const uint16_t *found =
+        bsearch(&sought, decision->excerpt, decision->count, sizeof(sought), compare_members);
+    return found ? &decision->outcomes[found - decision->excerpt] : NULL;
 }

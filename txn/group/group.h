@@ -8,10 +8,18 @@
  * A prewrite takes a block of timestamps, one per member, and is stamped with the last. So the
  * commit timestamp is the end of a block too, and each member commits at its place in that.
  *
- *   shares    (member u8 ‖ positions u8 ‖ with bit 7 of member: guard positions u8, not 0 ‖
+ *   member count  u8; in a *large* group, from cluster version 7 on: 0 ‖ varint
+ *   shares    (member % 128 u8 ‖ in a large group: member / 128 u8 ‖ positions u8 ‖
+ *              with bit 7 of the first byte: guard positions u8, not 0 ‖
  *              request id (bytes) ‖ with an id: fingerprint u64)*
- *   verdicts  (member u8 ‖ follows u8 ‖ positions u8 ‖ outcome)*
+ *   verdicts  (member varint ‖ follows u8 ‖ positions u8 ‖ outcome)*
  *   decision  outcome*, one per member, without timestamps
+ *   excerpt   0xff ‖ member count ‖ ((2 × members passed over + 1, if an outcome follows) varint ‖
+ *              that outcome, unless it is DONE without numbers)*
+ *
+ * From cluster version 7 on, the owner's RELEASE has only an *excerpt* of the decision, with the
+ * members of its own part. It leaves the locks of other parts alone. Older routers cannot read the
+ * record of a large group, and wait for the nodes.
  *
  * A refusal by a guard has 2 as `follows`. Routers of release 0.2.0 would rank it among the
  * operations' refusals and reach another decision. They cannot read this, and wait for the nodes.
@@ -28,7 +36,7 @@
 
 /* It has the prewrite's next operations and guards, one for each bit of their positions. */
 struct txn_share {
-    uint8_t member;
+    uint16_t member;
     uint8_t positions; /* of those among the member's; 0: the router has withdrawn it */
     uint8_t guard_positions;
     struct slice request_id; /* only in the range of the member's anchor */
@@ -36,16 +44,27 @@ struct txn_share {
 };
 
 struct txn_member_verdict {
-    uint8_t member;
+    uint16_t member;
     bool follows;      /* it holds only if all earlier members that were DONE here commit */
     uint8_t positions; /* of the operations that have a result */
     struct txn_outcome outcome;
 };
 
 struct txn_decision {
-    uint32_t members;
+    uint32_t members, count; /* of the group, and of `outcomes` */
     struct txn_outcome *outcomes;
+    uint16_t *excerpt; /* whose they are, in order; NULL: everybody's */
 };
+
+static inline bool txn_group_is_large(uint32_t members) {
+    return members > TXN_PART_MEMBERS_MAX;
+}
+
+#define TXN_EXCERPT_TAG 0xffU /* no outcome begins so */
+
+static inline bool txn_decision_is_excerpt(struct slice bytes) {
+    return bytes.len > 0 && bytes.data[0] == TXN_EXCERPT_TAG;
+}
 
 static inline uint32_t txn_share_op_count(const struct txn_share *share) {
     return (uint32_t)__builtin_popcount(share->positions);
@@ -62,7 +81,7 @@ static inline bool txn_group_op_takes_turns(const struct txn_op *op) {
 }
 
 static inline bool txn_member_is_left_out(const struct txn_outcome *outcome) {
-    return outcome->result >= TXN_LOCKED;
+    return !txn_result_is_verdict(outcome->result);
 }
 
 /* Whether a write, or a share of one, may be a member's. */
@@ -70,9 +89,13 @@ bool txn_group_admits(const struct txn_command *command);
 /* The operation on the guard's key; op_count: there is none. */
 uint32_t txn_group_guarded_op(const struct txn_command *command, const struct txn_guard *guard);
 
-void txn_share_encode(struct buf *out, const struct txn_share *share);
+void txn_member_count_encode(struct buf *out, uint32_t members);
+uint16_t txn_member_count_decode(struct decoder *in); /* a failure is the decoder's */
+
+/* `members` are those of the whole group. */
+void txn_share_encode(struct buf *out, const struct txn_share *share, uint32_t members);
 /* False: there is no more, or `in` has failed. */
-bool txn_share_next(struct decoder *in, struct txn_share *ret_share);
+bool txn_share_next(struct decoder *in, uint32_t members, struct txn_share *ret_share);
 /* Whether the shares of a prewrite are in order, and have all of its operations and guards. */
 bool txn_shares_are_sound(const struct txn_command *command);
 
@@ -81,8 +104,15 @@ void txn_member_verdict_encode(struct buf *out, const struct txn_member_verdict 
 /* Appends the decision. `verdicts` are those of all parts, the anchor's first. CORRUPTION. */
 enum status txn_group_decide(uint32_t members, const struct slice *verdicts, uint32_t parts,
                              struct arena *arena, struct buf *out) MUST_CHECK;
-/* DONE outcomes get their timestamps, from the group's `commit_ts`. CORRUPTION. */
+/* Of a whole decision, for the members of these shares. */
+void txn_excerpt_encode(struct buf *out, const struct txn_decision *decision,
+                        const struct txn_share *shares, uint32_t share_count);
+/* Or an excerpt. DONE outcomes get their timestamps, from the group's `commit_ts`. CORRUPTION. */
 enum status txn_decision_decode(struct slice bytes, uint64_t commit_ts, struct arena *arena,
                                 struct txn_decision *ret_decision) MUST_CHECK;
+bool txn_decision_needs_large_groups(
+    struct slice bytes); /* the feature, for a replica to read it */
+/* NULL: it does not speak of that member. */
+const struct txn_outcome *txn_decision_on(const struct txn_decision *decision, uint32_t member);
 
 #endif

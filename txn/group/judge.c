@@ -6,6 +6,7 @@
  * the guarded one is left out. So what a range says of a guard is never void. */
 #include "base/assert.h"
 #include "txn/group/members.h"
+#include "txn/journal/journal.h"
 #include "txn/locks/escrow.h"
 
 struct member {
@@ -15,7 +16,7 @@ struct member {
     struct group_key **keys; /* of its operations */
     struct txn_member_verdict verdict;
     struct txn_member_write writes[TXN_MEMBER_OPS_MAX];
-    int64_t numbers[TXN_MEMBER_OPS_MAX];
+    txn_amount numbers[TXN_MEMBER_OPS_MAX];
 };
 
 static bool is_going(const struct member *member) {
@@ -81,6 +82,18 @@ static enum status look_at_keys(struct member *member) {
     return STATUS_OK;
 }
 
+/* A refusal for the state of a journal is rare, and is left to a command of its own. */
+static enum status look_at_journals(struct member *member) {
+    for (uint32_t i = 0; is_going(member) && i < member->command.op_count; i++) {
+        if (!member->command.ops[i].journal) continue;
+        enum txn_result result;
+        enum status status = txn_journal_judge(member->eval, member->keys[i]->stored, &result);
+        if (status != STATUS_OK) return status;
+        if (result != TXN_DONE) member->verdict.outcome.result = TXN_ENDED;
+    }
+    return STATUS_OK;
+}
+
 /* ---- guards ---- */
 
 static bool guard_holds(const struct txn_guard *guard, const struct group_key *key) {
@@ -122,7 +135,10 @@ static enum txn_result judge_op(struct member *member, uint32_t index) {
     struct txn_value value = {0};
     enum txn_result result;
     if (txn_op_traits(op->kind)->reads) value.exists = value_of(member, key, &value.bytes);
-    *write = (struct txn_member_write){.member = member->share.member, .delta = op->delta};
+    *write = (struct txn_member_write){.member = member->share.member,
+                                       .delta = op->delta,
+                                       .journal = op->journal,
+                                       .note = op->value};
     if (key->exclusive) {
         result = txn_op_apply(op, &value);
         write->kind = value.exists ? TXN_WRITE_PUT : TXN_WRITE_DELETE;
@@ -136,7 +152,7 @@ static enum txn_result judge_op(struct member *member, uint32_t index) {
     if (result == TXN_REFUSED_BOUND) outcome->number = value.number;
     if (result == TXN_DONE && txn_op_has_result(op))
         member->numbers[outcome->number_count++] = value.number;
-    return result;
+    return txn_evaluation_result(member->eval, result, &value);
 }
 
 static void judge_ops(struct member *member) {
@@ -194,6 +210,7 @@ static enum status judge_member(struct member *member) {
         return STATUS_OK;
     }
     enum status status = look_at_keys(member);
+    if (status == STATUS_OK) status = look_at_journals(member);
     if (status == STATUS_OK && is_going(member) && idempotent) status = look_for_attempts(member);
     if (status != STATUS_OK || !is_going(member)) return status;
     judge_guards(member);
@@ -208,9 +225,10 @@ enum status txn_group_judge(struct txn_evaluation *eval, const struct txn_group_
     struct decoder shares = decoder_make(eval->command->part->shares);
     struct buf *verdicts = &eval->apply->members;
     struct member member = {.eval = eval};
-    uint32_t guard = 0;
+    uint32_t members = eval->command->part->members, guard = 0;
     buf_clear(verdicts);
-    for (uint32_t op = 0; txn_share_next(&shares, &member.share); op += member.command.op_count) {
+    for (uint32_t op = 0; txn_share_next(&shares, members, &member.share);
+         op += member.command.op_count) {
         member.command = txn_share_command(eval->command, &member.share, op);
         member.command.guard_count = txn_share_guard_count(&member.share);
         if (member.command.guard_count > 0) member.command.guards = eval->command->guards + guard;

@@ -17,6 +17,8 @@ static struct txn_group_keys list_keys(const struct txn_evaluation *eval) {
         }
         all.of_op[i] = &all.keys[stored->group_at];
         all.of_op[i]->exclusive |= !command->ops[i].escrow;
+        all.of_op[i]->wide |= command->ops[i].wide;
+        all.of_op[i]->journals |= command->ops[i].journal;
     }
     return all;
 }
@@ -29,7 +31,8 @@ struct txn_group_keys txn_group_find_keys(struct txn_evaluation *eval) {
     probe.outcome = &ignored;
     for (struct group_key *key = all.keys; key < all.keys + all.count; key++) {
         struct slice name = key->stored->node.key;
-        key->blocked = txn_evaluation_meet_for_write(&probe, name, !key->exclusive);
+        key->blocked = txn_evaluation_meet_for_write(&probe, name, !key->exclusive) ||
+                       (key->journals && txn_evaluation_meet_in_head(&probe, name));
         if (!key->exclusive) key->others = txn_locks_sum_adds(eval->apply->locks, name);
     }
     if (command->part->patience == TXN_NEVER_WAITS) return all;
@@ -48,19 +51,23 @@ static void put_lock(struct txn_apply *apply, struct txn_lock *lock,
     static const struct txn_member_request none;
     buf_clear(&apply->members);
     txn_member_request_encode(&apply->members, request ? &request->request : &none);
-    for (; writes; writes = writes->next)
+    lock->journals = false;
+    for (; writes; writes = writes->next) {
         txn_member_write_encode(&apply->members, &writes->write);
+        lock->journals |= writes->write.journal;
+    }
     lock->members = slice_from_buf(&apply->members);
     lock->request = request ? txn_request_hash(request->request.id) : 0;
     txn_lock_put(apply, lock);
 }
 
-static void set_adds(struct txn_lock *lock, const struct txn_adds *adds) {
+/* Earlier releases read no more than 64 bits. */
+static void set_adds(struct txn_lock *lock, const struct txn_adds *adds, bool wide) {
     lock->kind = TXN_LOCK_ESCROW;
-    lock->delta = (int64_t)adds->up;
-    lock->down = (int64_t)adds->down;
-    lock->minimum = (int64_t)adds->floor;
-    lock->maximum = (int64_t)adds->ceiling;
+    lock->delta = adds->up;
+    lock->down = adds->down;
+    lock->minimum = wide || adds->floor > INT64_MIN ? adds->floor : INT64_MIN;
+    lock->maximum = wide || adds->ceiling < INT64_MAX ? adds->ceiling : INT64_MAX;
 }
 
 /* A lock names one request. Each further one gets an escrow that adds nothing, and is told apart
@@ -71,9 +78,9 @@ static void lock_key(const struct txn_evaluation *eval, const struct group_key *
     const struct group_request *request = key->requests;
     lock.key = key->stored->node.key;
     lock.kind = TXN_LOCK_PUT;
-    if (!key->exclusive || !key->first_write) set_adds(&lock, &key->own);
+    if (!key->exclusive || !key->first_write) set_adds(&lock, &key->own, key->wide);
     put_lock(apply, &lock, request, key->first_write);
-    set_adds(&lock, &TXN_NO_ADDS);
+    set_adds(&lock, &TXN_NO_ADDS, false);
     while (request && request->next) {
         request = request->next;
         lock.locked_ts++;
@@ -86,7 +93,7 @@ void txn_group_lock_keys(const struct txn_evaluation *eval, const struct txn_gro
                          struct txn_lock lock) {
     const struct txn_part *part = eval->command->part;
     bool any = false;
-    lock.ts = lock.locked_ts = eval->command->commit_ts - part->members + 1;
+    lock.ts = lock.locked_ts = txn_command_first_ts(eval->command);
     if (part->patience == TXN_WAITS_ONLY_HERE) lock.age = TXN_AGE_PAST_WAITING;
     for (const struct group_key *key = keys->keys; key < keys->keys + keys->count; key++) {
         if (!key->first_write && !key->requests) continue;

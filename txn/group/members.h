@@ -21,6 +21,7 @@ struct group_request {
 struct group_key {
     struct txn_overlay_key *stored;
     bool exclusive;              /* some operation on it is no escrow add */
+    bool wide, journals;         /* some add to it is, and does */
     bool blocked;                /* by another transaction's lock */
     struct txn_adds others, own; /* unless exclusive: the adds of other transactions, and of this */
     struct group_write *first_write, *last_write;

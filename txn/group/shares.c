@@ -1,11 +1,12 @@
 /* Which writes may be members, and how a prewrite names their shares. */
 #include "txn/group/group.h"
+#include "txn/locks/locks.h"
 
-/* The sum of all members' deltas fits in 64 bits. */
-#define DELTA_MAX (INT64_MAX / TXN_GROUP_MEMBERS_MAX)
+/* The sum of a part's deltas fits in 64 bits. */
+#define DELTA_MAX (INT64_MAX / TXN_PART_MEMBERS_MAX)
 #define MEMBER_FLAG_GUARDS 0x80U
 
-_Static_assert(TXN_GROUP_MEMBERS_MAX <= MEMBER_FLAG_GUARDS, "a member's number leaves a bit free");
+_Static_assert(TXN_PART_MEMBERS_MAX <= MEMBER_FLAG_GUARDS, "a member's number leaves a bit free");
 
 static size_t key_bytes(struct slice key) {
     return txn_key_is_reserved(key) ? key.len - TXN_RESERVED_PREFIX_BYTES : key.len;
@@ -25,6 +26,11 @@ static bool admits_guard(const struct txn_command *command, const struct txn_gua
     return at < command->op_count && !txn_op_traits(command->ops[at].kind)->adds;
 }
 
+static bool admits_delta(const struct txn_op *add) {
+    if (add->wide) return txn_escrow_takes(add->delta);
+    return add->delta >= -DELTA_MAX && add->delta <= DELTA_MAX;
+}
+
 bool txn_group_admits(const struct txn_command *command) {
     if (command->guard_count > TXN_MEMBER_OPS_MAX || command->op_count == 0 ||
         command->op_count > TXN_MEMBER_OPS_MAX)
@@ -33,8 +39,7 @@ bool txn_group_admits(const struct txn_command *command) {
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct txn_op *op = &command->ops[i];
         if (op->tracked) return false; /* a member's write has no room for its meta */
-        if (txn_op_traits(op->kind)->adds && (op->delta > DELTA_MAX || op->delta < -DELTA_MAX))
-            return false;
+        if (txn_op_traits(op->kind)->adds && !admits_delta(op)) return false;
         for (uint32_t earlier = 0; earlier < i; earlier++)
             if (slice_equal(command->ops[earlier].key, op->key)) return false;
         bytes += key_bytes(op->key) + op->value.len;
@@ -46,18 +51,38 @@ bool txn_group_admits(const struct txn_command *command) {
     return bytes <= TXN_MEMBER_BYTES_MAX;
 }
 
-void txn_share_encode(struct buf *out, const struct txn_share *share) {
-    encode_u8(out, (uint8_t)(share->member | (share->guard_positions ? MEMBER_FLAG_GUARDS : 0)));
+void txn_member_count_encode(struct buf *out, uint32_t members) {
+    if (txn_group_is_large(members)) {
+        encode_u8(out, 0);
+        encode_varint(out, members);
+    } else {
+        encode_u8(out, (uint8_t)members);
+    }
+}
+
+uint16_t txn_member_count_decode(struct decoder *in) {
+    uint8_t first = decode_u8(in);
+    uint64_t members = first > 0 ? first : decode_varint(in);
+    if (members > TXN_GROUP_MEMBERS_MAX || txn_group_is_large((uint32_t)members) != (first == 0))
+        in->failed = true;
+    return in->failed ? 0 : (uint16_t)members;
+}
+
+void txn_share_encode(struct buf *out, const struct txn_share *share, uint32_t members) {
+    encode_u8(out, (uint8_t)(share->member % MEMBER_FLAG_GUARDS |
+                             (share->guard_positions ? MEMBER_FLAG_GUARDS : 0)));
+    if (txn_group_is_large(members)) encode_u8(out, (uint8_t)(share->member / MEMBER_FLAG_GUARDS));
     encode_u8(out, share->positions);
     if (share->guard_positions) encode_u8(out, share->guard_positions);
     encode_bytes(out, share->request_id);
     if (share->request_id.len > 0) encode_u64(out, share->fingerprint);
 }
 
-bool txn_share_next(struct decoder *in, struct txn_share *ret_share) {
+bool txn_share_next(struct decoder *in, uint32_t members, struct txn_share *ret_share) {
     if (in->failed || decoder_left(in) == 0) return false;
     uint8_t first = decode_u8(in);
-    ret_share->member = first & (uint8_t)~MEMBER_FLAG_GUARDS;
+    uint32_t high = txn_group_is_large(members) ? decode_u8(in) : 0;
+    ret_share->member = (uint16_t)(high * MEMBER_FLAG_GUARDS + first % MEMBER_FLAG_GUARDS);
     ret_share->positions = decode_u8(in);
     ret_share->guard_positions = first & MEMBER_FLAG_GUARDS ? decode_u8(in) : 0;
     if (first & MEMBER_FLAG_GUARDS && ret_share->guard_positions == 0) in->failed = true;
@@ -72,8 +97,9 @@ bool txn_shares_are_sound(const struct txn_command *command) {
     uint32_t next_member = 0;
     uint32_t ops = 0;
     uint32_t guards = 0;
-    while (txn_share_next(&in, &share)) {
-        if (share.member < next_member || share.request_id.len > TXN_REQUEST_ID_BYTES_MAX)
+    for (uint32_t count = 1; txn_share_next(&in, command->part->members, &share); count++) {
+        if (count > TXN_PART_MEMBERS_MAX || share.member < next_member ||
+            share.request_id.len > TXN_REQUEST_ID_BYTES_MAX)
             return false;
         next_member = share.member + 1U;
         ops += txn_share_op_count(&share);

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #include "base/numbers.h"
+#include "txn/journal/journal.h"
 #include "txn/locks/lock_rows.h"
 #include "txn/locks/member_writes.h"
 
@@ -45,9 +46,9 @@ void txn_escrow_choose(struct txn_evaluation *eval) {
     eval->escrows = ARENA_NEW_ARRAY(eval->arena, bool, command->op_count);
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct txn_op *op = &command->ops[i];
-        eval->escrows[i] =
-            op->escrow && (command->part ||
-                           txn_locks_find(eval->apply->locks, op->key, &any, eval->arena, &lock));
+        eval->escrows[i] = op->escrow && txn_escrow_takes(op->delta) &&
+                           (command->part ||
+                            txn_locks_find(eval->apply->locks, op->key, &any, eval->arena, &lock));
     }
     exclude_repeated_keys(eval);
 }
@@ -56,13 +57,17 @@ void txn_escrow_choose(struct txn_evaluation *eval) {
 
 enum txn_result txn_escrow_judge(const struct txn_adds *sums, const struct txn_op *op,
                                  struct txn_value *value) {
-    if (!txn_value_parse(value, op)) /* an add that is not a version yet may have made the key */
-        return !value->exists && sums->count > 0 ? TXN_LOCKED : TXN_REFUSED_NOT_A_NUMBER;
-    txn_wide_int committed = value->number + sums->committed, sum = committed + op->delta;
-    txn_wide_int least = sum + sums->down, most = sum + sums->up;
-    value->number = (int64_t)committed;
+    enum txn_result parsed = txn_value_parse(value, op);
+    if (parsed != TXN_DONE) /* an add that is not a version yet may have made the key */
+        return !value->exists && sums->count > 0 ? TXN_LOCKED : parsed;
+    txn_amount sum, least, most;
+    if (__builtin_add_overflow(value->number, sums->committed, &value->number) ||
+        __builtin_add_overflow(value->number, op->delta, &sum) ||
+        __builtin_add_overflow(sum, sums->down, &least) ||
+        __builtin_add_overflow(sum, sums->up, &most))
+        return sums->count > 0 ? TXN_LOCKED : TXN_REFUSED_OVERFLOW;
     if (least > op->maximum || most < op->minimum)
-        return sum > INT64_MAX || sum < INT64_MIN ? TXN_REFUSED_OVERFLOW : TXN_REFUSED_BOUND;
+        return txn_add_takes(op, sum) ? TXN_REFUSED_BOUND : TXN_REFUSED_OVERFLOW;
     bool fits = least >= op->minimum && most <= op->maximum;
     bool others_fit = least >= sums->floor && most <= sums->ceiling;
     return fits && others_fit && sums->count < TXN_ESCROWS_MAX ? TXN_DONE : TXN_LOCKED;
@@ -76,6 +81,8 @@ void txn_escrow_take(const struct txn_evaluation *eval, struct txn_lock lock) {
         lock.delta = op->delta;
         lock.minimum = op->minimum;
         lock.maximum = op->maximum;
+        lock.journals = op->journal;
+        lock.entries = op->journal ? op->value : SLICE_EMPTY;
         txn_lock_put(eval->apply, &lock);
     }
 }
@@ -93,11 +100,13 @@ static bool find_lowest(const struct txn_evaluation *eval, struct slice key,
 static enum status stage_add(struct txn_overlay *overlay, const struct txn_lock *lock) {
     struct txn_overlay_key *key = txn_overlay_key(overlay, lock->key);
     struct slice text;
-    int64_t number = 0;
+    txn_amount sum = 0;
     enum status status = txn_overlay_load(overlay, key);
     if (status != STATUS_OK) return status;
-    if (txn_overlay_value(key, &text) && !txn_number_parse(text, &number)) return STATUS_CORRUPTION;
-    txn_overlay_stage_number(overlay, key, (int64_t)((uint64_t)number + (uint64_t)lock->delta));
+    if (txn_overlay_value(key, &text) && !txn_amount_parse(text, &sum)) return STATUS_CORRUPTION;
+    (void)__builtin_add_overflow(sum, lock->delta, &sum);
+    txn_overlay_stage_number(overlay, key, sum);
+    if (lock->journals) txn_journal_stage(overlay, key, lock->delta, sum, lock->entries);
     return STATUS_OK;
 }
 
@@ -105,7 +114,7 @@ static enum status stage_add(struct txn_overlay *overlay, const struct txn_lock 
  * the key's timestamps still grow. */
 static void commit_add(struct txn_apply *apply, uint64_t commit_ts) {
     uint64_t newest_ts = apply->overlay.staged_first->newest.commit_ts;
-    txn_overlay_commit(&apply->overlay, apply->batch, max_u64(commit_ts, newest_ts + 1));
+    txn_journal_commit(apply, max_u64(commit_ts, newest_ts + 1));
 }
 
 static enum status fold_members(struct txn_evaluation *eval, struct txn_lock lock) {
@@ -114,6 +123,8 @@ static enum status fold_members(struct txn_evaluation *eval, struct txn_lock loc
     struct decoder writes = txn_member_writes_open(&lock, &none);
     while (txn_member_write_next(&writes, &write)) {
         lock.delta = write.delta;
+        lock.journals = write.journal;
+        lock.entries = write.note;
         enum status status = stage_add(&eval->apply->overlay, &lock);
         if (status != STATUS_OK) return status;
         commit_add(eval->apply, lock.ts + write.member);

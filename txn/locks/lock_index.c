@@ -63,6 +63,12 @@ static const struct txn_lock *search(const struct tree *index, const struct txn_
     return nearest ? txn_lock_node_of(nearest)->lock : NULL;
 }
 
+const struct txn_lock *txn_lock_index_from(const struct tree *index, const struct txn_lock *from) {
+    const struct txn_lock_node probe = {.lock = from};
+    const struct tree_node *node = tree_lower_bound(index, &probe.node);
+    return node ? txn_lock_node_of(node)->lock : NULL;
+}
+
 const struct txn_lock *txn_lock_index_first(const struct tree *index, const struct txn_lock *from,
                                             struct txn_lock_test test) {
     return search(index, from, FORWARD, test);

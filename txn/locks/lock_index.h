@@ -31,6 +31,8 @@ struct txn_lock_test {
 /* Locks with a timestamp of at most *ts, which is borrowed. */
 struct txn_lock_test txn_lock_test_since(const uint64_t *ts);
 
+/* The first lock from the place of `from` on. NULL: there is none. */
+const struct txn_lock *txn_lock_index_from(const struct tree *index, const struct txn_lock *from);
 /* The first lock that passes, from the place of `from` on. NULL: there is none. */
 const struct txn_lock *txn_lock_index_first(const struct tree *index, const struct txn_lock *from,
                                             struct txn_lock_test test);

@@ -2,7 +2,7 @@
  *
  * Every lock is a row of the `lock` family, or lies as one inside the row of its part
  * (part_rows.h). It is written with the entry that makes it. This table has all locks of the node,
- * without their values, so that nobody has to read the engine to hear that there is none. It
+ * and all rows of parts (open_parts.h). Only a value in a row of its own must be read. The table
  * belongs to keys, not to ranges: merges and moves between workers change nothing here, and a split
  * only cuts intervals (txn_apply_split). Who replaces the rows of a span otherwise than by commands
  * loads it anew.
@@ -19,13 +19,16 @@
  *
  * The lock of a tracked put has version 5, and its `meta` before the value.
  *
+ * With bit 6 in the version the lock `journals`, and has its `entries` (bytes) behind the part.
+ *
  * With bit 7 in the version, anchor and part are short keys (txn/reserved/short_form.h). The table
  * has key, anchor and part without their prefix, whatever the row does. An `end` is always whole.
  *
  * The locks of a key are in the order of `ts`: who asks hears of the lowest that matters.
  *
- * A search or a change takes time in the logarithm of the number of locks (lock_index.h). The table
- * refuses nothing, or replicas would differ: leaders keep it in size (range/locks/lock_room.c).
+ * A search or a change takes time in the logarithm of the number of locks, on average
+ * (lock_table.h). The table refuses nothing, or replicas would differ: leaders keep it in size
+ * (range/locks/lock_room.c).
  *
  * Threads: any; a key is locked and unlocked by the worker that has its range. */
 #ifndef FLOTILLA_TXN_LOCKS_H
@@ -48,6 +51,7 @@ enum txn_lock_kind {
 struct txn_lock {
     struct slice key;
     enum txn_lock_kind kind;
+    bool journals;  /* it will write entries, and stands for the head of its key's journal */
     bool short_row; /* the command that took it had `short_keys` */
     /* These three lack the prefix of reserved keys: in the table, and after txn_lock_decode_row. A
      * lock that the table hands out has them whole. */
@@ -56,25 +60,31 @@ struct txn_lock {
     uint64_t locked_ts; /* of the command that took it; `ts` may differ when ADDED or in a group */
     struct txn_id id;
     uint64_t age;
-    uint64_t request;                /* in the anchor's part: a hash of the request id; 0: none */
-    struct slice anchor;             /* where the transaction's record is */
-    struct slice part;               /* where that of the part is (struct txn_part, key) */
-    struct slice value;              /* of PUT, in the row alone */
-    struct slice end;                /* of INTERVAL, exclusive */
-    int64_t delta, minimum, maximum; /* of ESCROW and ADDED */
+    uint64_t request;    /* in the anchor's part: a hash of the request id; 0: none */
+    struct slice anchor; /* where the transaction's record is */
+    struct slice part;   /* where that of the part is (struct txn_part, key) */
+    struct slice value;  /* of PUT; a search leaves it out */
+    struct slice end;    /* of INTERVAL, exclusive */
+    txn_amount delta, minimum, maximum; /* of ESCROW and ADDED */
+    /* If it `journals`, and is no group's. Of ESCROW and ADDED, the note. Of PUT and DELETE, as
+     * txn_journal_pack makes them; a search leaves those out. */
+    struct slice entries;
     /* Of a group (member_writes.h); else empty. Its ESCROW has the `up`, `floor` and `ceiling` of
      * struct txn_adds in the three fields above. Its ADDED commits member i at `ts` + i. */
     struct slice members;
-    int64_t down;
-    struct mvcc_meta meta; /* of a tracked PUT, in the row alone */
+    txn_amount down;
+    struct mvcc_meta meta; /* of a tracked PUT */
 };
 
 struct txn_locks;
+struct txn_open_part;
 
 struct txn_locks *txn_locks_new(void);
 void txn_locks_free(struct txn_locks *locks);
 
-/* Replaces what is known of [start, end), empty end: no end, by the rows of the engine. */
+/* Forgets the locks and parts of [start, end); empty end: no end. */
+void txn_locks_clear(struct txn_locks *locks, struct slice start, struct slice end);
+/* Replaces them by the rows of the engine. */
 enum status txn_locks_load(struct txn_locks *locks, struct storage_engine *engine,
                            struct slice start, struct slice end) MUST_CHECK;
 
@@ -90,7 +100,11 @@ bool txn_locks_reserved_last(const struct txn_locks *locks, const struct txn_id 
 
 /* Key, kind and timestamps tell a lock from all others. It must be absent, or present. */
 void txn_locks_add(struct txn_locks *locks, const struct txn_lock *added);
-void txn_locks_remove(struct txn_locks *locks, const struct txn_lock *lock);
+/* Returns the part that had it; NULL: it had a row of its own. */
+struct txn_open_part *txn_locks_remove(struct txn_locks *locks, const struct txn_lock *lock);
+/* Fills in the value and the entries of a lock that came from the table. False: only its own row
+ * has the value. */
+bool txn_locks_fetch_value(struct txn_locks *locks, struct arena *arena, struct txn_lock *lock);
 
 /* Which locks of single keys matter to who asks. */
 struct txn_lock_filter {
@@ -100,17 +114,29 @@ struct txn_lock_filter {
     uint64_t request; /* txn_locks_find only: of attempts of this request alone; 0: of all */
 };
 
-/* The first one in [start, end) that matters; copied into the arena. False: there is none. */
+/* The first one in [start, end) that matters; copied into the arena. False: there is none. It is
+ * that of a key before `start` if txn_locks_heading finds one. */
 bool txn_locks_first(struct txn_locks *locks, struct slice start, struct slice end,
                      const struct txn_lock_filter *filter, struct arena *arena,
                      struct txn_lock *ret_lock);
-/* The same, of the last key that has one. */
+/* The same, of the last key in the span that has one. */
 bool txn_locks_last(struct txn_locks *locks, struct slice start, struct slice end,
                     const struct txn_lock_filter *filter, struct arena *arena,
                     struct txn_lock *ret_lock);
 /* On the key itself. */
 bool txn_locks_find(struct txn_locks *locks, struct slice key, const struct txn_lock_filter *filter,
                     struct arena *arena, struct txn_lock *ret_lock);
+/* A lock that will write to the journal of a counter in whose head the key lies (heads.c). It hands
+ * out the lowest lock of that counter, which is the one to wait for. */
+bool txn_locks_heading(struct txn_locks *locks, struct slice key,
+                       const struct txn_lock_filter *filter, struct arena *arena,
+                       struct txn_lock *ret_lock);
+/* What may write the key: as txn_locks_find, or as txn_locks_heading if it could be an entry. */
+bool txn_locks_meet(struct txn_locks *locks, struct slice key, const struct txn_lock_filter *filter,
+                    struct arena *arena, struct txn_lock *ret_lock);
+/* A lock on a name in the counter's head at `ts`, or an interval that begins in the head. */
+bool txn_locks_in_head(struct txn_locks *locks, struct slice counter, uint64_t ts,
+                       struct arena *arena, struct txn_lock *ret_lock);
 /* An interval that has the key in it, of those that begin at `start` (of the range) or behind;
  * `cut`: and before the key. */
 bool txn_locks_covering(struct txn_locks *locks, struct slice start, struct slice key, bool cut,
@@ -118,11 +144,10 @@ bool txn_locks_covering(struct txn_locks *locks, struct slice start, struct slic
 /* The first lock in [start, end) that the transaction holds: of any kind but ADDED. */
 bool txn_locks_first_of(struct txn_locks *locks, struct slice start, struct slice end,
                         const struct txn_id *id, struct arena *arena, struct txn_lock *ret_lock);
-/* The same, but it walks past the part's own locks in which members of a group only put. They
- * become versions without a read. */
-bool txn_locks_first_unread_of(struct txn_locks *locks, struct slice start, struct slice end,
-                               const struct txn_part *part, struct arena *arena,
-                               struct txn_lock *ret_lock);
+/* The same, but it passes over the locks of `group`, which may be NULL. */
+bool txn_locks_first_beside(struct txn_locks *locks, struct slice start, struct slice end,
+                            const struct txn_id *id, const struct txn_open_part *group,
+                            struct arena *arena, struct txn_lock *ret_lock);
 /* The first transaction that holds any, by id, behind `after`; NULL: of all. False: none. */
 bool txn_locks_next_holder(struct txn_locks *locks, const struct txn_id *after,
                            struct txn_id *ret_id);
@@ -140,22 +165,24 @@ uint64_t txn_locks_lowest(struct txn_locks *locks, struct slice start, struct sl
 /* The same of the READ locks there. */
 uint64_t txn_locks_lowest_read(struct txn_locks *locks, struct slice start, struct slice end);
 
-/* Sums of many deltas need more than 64 bits. */
-__extension__ typedef __int128 txn_wide_int;
-
 /* The ESCROW and ADDED locks of a key. */
 struct txn_adds {
     uint64_t count;
-    txn_wide_int committed; /* the deltas of the ADDED ones */
-    txn_wide_int up, down;  /* those of the open ones that are positive, and negative */
+    txn_amount committed; /* the deltas of the ADDED ones */
+    txn_amount up, down;  /* those of the open ones that are positive, and negative */
     /* Every open add keeps its bounds while the key's value, with all that is committed, is at most
      * ceiling - up and at least floor - down. */
-    txn_wide_int ceiling, floor;
+    txn_amount ceiling, floor;
 };
 
-#define TXN_NO_ADDS ((struct txn_adds){.ceiling = INT64_MAX, .floor = INT64_MIN})
+static inline bool txn_escrow_takes(txn_amount delta) {
+    const txn_amount most = (txn_amount)1 << TXN_ESCROW_DELTA_BITS;
+    return delta >= -most && delta <= most;
+}
 
-struct txn_adds txn_adds_of_open(int64_t delta, int64_t minimum, int64_t maximum);
+#define TXN_NO_ADDS ((struct txn_adds){.ceiling = TXN_AMOUNT_MAX, .floor = TXN_AMOUNT_MIN})
+
+struct txn_adds txn_adds_of_open(txn_amount delta, txn_amount minimum, txn_amount maximum);
 void txn_adds_merge(struct txn_adds *sums, const struct txn_adds *more);
 struct txn_adds txn_locks_sum_adds(struct txn_locks *locks, struct slice key);
 

@@ -1,18 +1,21 @@
 #include "txn/locks/member_writes.h"
 
+#define KIND_FLAG_JOURNAL 0x80U
+
 void txn_member_request_encode(struct buf *out, const struct txn_member_request *request) {
     encode_bytes(out, request->id);
     if (request->id.len == 0) return;
-    encode_u8(out, request->member);
+    encode_varint(out, request->member);
     encode_u8(out, (uint8_t)(request->inserts + request->born));
     encode_u64(out, request->fingerprint);
 }
 
 void txn_member_write_encode(struct buf *out, const struct txn_member_write *write) {
-    encode_u8(out, write->member);
-    encode_u8(out, (uint8_t)write->kind);
+    encode_varint(out, write->member);
+    encode_u8(out, (uint8_t)(write->kind | (write->journal ? KIND_FLAG_JOURNAL : 0)));
     if (write->kind == TXN_WRITE_PUT) encode_bytes(out, write->value);
-    if (write->kind == TXN_WRITE_ADD) encode_zigzag(out, write->delta);
+    if (write->kind == TXN_WRITE_ADD || write->journal) txn_amount_encode(out, write->delta);
+    if (write->journal) encode_bytes(out, write->note);
 }
 
 struct decoder txn_member_writes_open(const struct txn_lock *lock,
@@ -20,7 +23,7 @@ struct decoder txn_member_writes_open(const struct txn_lock *lock,
     struct decoder in = decoder_make(lock->members);
     *ret_request = (struct txn_member_request){.id = decode_bytes(&in)};
     if (ret_request->id.len == 0) return in;
-    ret_request->member = decode_u8(&in);
+    ret_request->member = txn_member_decode(&in);
     uint8_t kind = decode_u8(&in);
     ret_request->inserts = kind > 0;
     ret_request->born = kind > 1;
@@ -31,13 +34,15 @@ struct decoder txn_member_writes_open(const struct txn_lock *lock,
 
 bool txn_member_write_next(struct decoder *in, struct txn_member_write *ret_write) {
     if (in->failed || decoder_left(in) == 0) return false;
-    *ret_write = (struct txn_member_write){.member = decode_u8(in)};
-    ret_write->kind = (enum txn_write_kind)decode_u8(in);
-    if (ret_write->kind == TXN_WRITE_PUT)
-        ret_write->value = decode_bytes(in);
-    else if (ret_write->kind == TXN_WRITE_ADD)
-        ret_write->delta = decode_zigzag(in);
-    else if (ret_write->kind != TXN_WRITE_DELETE)
+    *ret_write = (struct txn_member_write){.member = txn_member_decode(in)};
+    uint8_t first = decode_u8(in);
+    enum txn_write_kind kind = (enum txn_write_kind)(first & ~KIND_FLAG_JOURNAL);
+    ret_write->kind = kind;
+    ret_write->journal = first & KIND_FLAG_JOURNAL;
+    if (kind == TXN_WRITE_PUT) ret_write->value = decode_bytes(in);
+    if (kind == TXN_WRITE_ADD || ret_write->journal) ret_write->delta = txn_amount_decode(in);
+    if (ret_write->journal) ret_write->note = decode_bytes(in);
+    if (kind != TXN_WRITE_PUT && kind != TXN_WRITE_ADD && first != TXN_WRITE_DELETE)
         in->failed = true;
     return !in->failed;
 }
@@ -45,7 +50,7 @@ bool txn_member_write_next(struct decoder *in, struct txn_member_write *ret_writ
 bool txn_members_only_put(const struct txn_lock *lock) {
     struct txn_member_request request;
     struct txn_member_write write;
-    if (lock->members.len == 0 || lock->kind != TXN_LOCK_PUT) return false;
+    if (lock->members.len == 0 || lock->kind != TXN_LOCK_PUT || lock->journals) return false;
     struct decoder writes = txn_member_writes_open(lock, &request);
     while (txn_member_write_next(&writes, &write))
         if (write.kind != TXN_WRITE_PUT) return false;

@@ -3,8 +3,11 @@
  * released, wherever a split takes it. Private to txn/.
  *
  *   members  request ‖ write*
- *   request  id (bytes) ‖ with an id: member u8 ‖ inserts + born u8 ‖ fingerprint u64
- *   write    member u8 ‖ kind u8 ‖ PUT: value (bytes); ADD: delta (zigzag); DELETE: nothing */
+ *   request  id (bytes) ‖ with an id: member varint ‖ inserts + born u8 ‖ fingerprint u64
+ *   write    member varint ‖ kind u8 ‖ PUT: value (bytes); ADD: delta (zigzag); DELETE: nothing
+ *
+ * With bit 7 in its kind, a write leaves a journal entry, and goes on: PUT: delta ‖ note (bytes);
+ * ADD: note (bytes). */
 #ifndef FLOTILLA_TXN_MEMBER_WRITES_H
 #define FLOTILLA_TXN_MEMBER_WRITES_H
 
@@ -12,7 +15,7 @@
 
 struct txn_member_request {
     struct slice id; /* empty: there is none */
-    uint8_t member;
+    uint16_t member;
     bool inserts;
     bool born; /* it inserts the key, which never had a version */
     uint64_t fingerprint;
@@ -22,11 +25,20 @@ struct txn_member_request {
 enum txn_write_kind { TXN_WRITE_PUT = 1, TXN_WRITE_DELETE = 2, TXN_WRITE_ADD = 4 };
 
 struct txn_member_write {
-    uint8_t member;
+    uint16_t member;
     enum txn_write_kind kind;
     struct slice value;
-    int64_t delta;
+    txn_amount delta;
+    bool journal;
+    struct slice note;
 };
+
+/* A failure is the decoder's. */
+static inline uint16_t txn_member_decode(struct decoder *in) {
+    uint64_t member = decode_varint(in);
+    if (member >= TXN_GROUP_MEMBERS_MAX) in->failed = true;
+    return (uint16_t)member;
+}
 
 void txn_member_request_encode(struct buf *out, const struct txn_member_request *request);
 void txn_member_write_encode(struct buf *out, const struct txn_member_write *write);

@@ -1,7 +1,6 @@
 #include "txn/locks/part_rows.h"
 
-#include "base/containers/list.h"
-#include "txn/evaluation.h"
+#include "storage/mvcc.h"
 
 #define PART_ROW_FORMAT_VERSION 3u
 #define PART_ROW_FORMAT_SHORT 0x83U
@@ -19,23 +18,28 @@ bool txn_part_row_decode_id(struct slice suffix, struct txn_id *ret_id) {
     return true;
 }
 
-static void encode(struct buf *out, const struct txn_part_row *row) {
-    encode_u8(out, row->short_keys ? PART_ROW_FORMAT_SHORT : PART_ROW_FORMAT_VERSION);
-    if (row->short_keys)
-        txn_fold_field(out, row->record);
+static void encode_lock(struct buf *out, const struct txn_lock *lock, bool short_keys,
+                        struct buf *scratch) {
+    buf_clear(scratch);
+    txn_lock_encode_row_key(scratch, lock); /* the table has left out a prefix, so this does too */
+    const struct txn_short_key key = {slice_from_buf(scratch), lock->key_prefixed};
+    if (short_keys)
+        txn_short_key_encode(out, key);
     else
-        encode_bytes(out, row->record);
-    for (uint32_t i = 0; i < row->lock_count; i++) {
-        if (row->short_keys)
-            txn_short_key_encode(out, row->locks[i].key);
-        else
-            txn_short_key_encode_long(out, row->locks[i].key);
-        encode_bytes(out, row->locks[i].value);
-    }
+        txn_short_key_encode_long(out, key);
+    buf_clear(scratch);
+    txn_lock_encode_row(scratch, lock);
+    encode_bytes(out, slice_from_buf(scratch));
 }
 
-static bool is_empty(const struct txn_part_row *row) {
-    return row->record.len == 0 && row->lock_count == 0;
+void txn_part_row_encode(struct buf *out, const struct txn_open_part *part, struct buf *scratch) {
+    encode_u8(out, part->short_keys ? PART_ROW_FORMAT_SHORT : PART_ROW_FORMAT_VERSION);
+    if (part->short_keys)
+        txn_fold_field(out, slice_from_buf(&part->record));
+    else
+        encode_bytes(out, slice_from_buf(&part->record));
+    for (size_t i = 0; i < part->lock_count; i++)
+        encode_lock(out, part->locks[i], part->short_keys, scratch);
 }
 
 static void append_lock(struct txn_part_row *row, struct arena *arena,
@@ -47,7 +51,6 @@ static void append_lock(struct txn_part_row *row, struct arena *arena,
         if (row->lock_count > 0) memcpy(grown, row->locks, row->lock_count * sizeof(*grown));
         row->locks = grown;
     }
-    lock.hash = checksum64(lock.key.rest);
     row->locks[row->lock_count++] = lock;
 }
 
@@ -58,7 +61,7 @@ enum status txn_part_row_decode(struct slice value, struct arena *arena,
     if (in.failed) return STATUS_CORRUPTION;
     bool short_keys = version == PART_ROW_FORMAT_SHORT;
     if (version != PART_ROW_FORMAT_VERSION && !short_keys) return STATUS_UNSUPPORTED;
-    *ret_row = (struct txn_part_row){.short_keys = short_keys, .stored = true};
+    *ret_row = (struct txn_part_row){.short_keys = short_keys};
     ret_row->record = short_keys ? txn_unfold_field(&in, arena) : decode_bytes(&in);
     while (!in.failed && decoder_left(&in) > 0) {
         struct txn_packed_lock lock = {.key = short_keys ? txn_short_key_decode(&in)
@@ -66,94 +69,75 @@ enum status txn_part_row_decode(struct slice value, struct arena *arena,
         lock.value = decode_bytes(&in);
         append_lock(ret_row, arena, lock);
     }
-    return decoder_finished(&in) && !is_empty(ret_row) ? STATUS_OK : STATUS_CORRUPTION;
+    bool is_empty = ret_row->record.len == 0 && ret_row->lock_count == 0;
+    return decoder_finished(&in) && !is_empty ? STATUS_OK : STATUS_CORRUPTION;
 }
 
-/* If it finds none, it leaves the row's key in apply->part_row. */
-struct txn_part_row *txn_part_row_find(struct txn_apply *apply, struct slice part,
-                                       const struct txn_id *id) {
-    struct txn_part_row *last = apply->last_part_row;
-    if (last && memcmp(&last->id, id, sizeof(*id)) == 0 && slice_equal(last->part, part))
-        return last;
-    buf_clear(&apply->part_row);
-    txn_part_row_encode_key(&apply->part_row, part, id);
-    struct bytesmap_node *node = bytesmap_get(&apply->part_rows, slice_from_buf(&apply->part_row));
-    apply->last_part_row = node ? CONTAINER_OF(node, struct txn_part_row, node) : NULL;
-    return apply->last_part_row;
-}
+/* ---- loading the table ---- */
 
-enum status txn_part_row_load(struct txn_apply *apply, struct slice part, const struct txn_id *id,
-                              struct txn_part_row **ret_row) {
-    struct arena *arena = &apply->overlay.arena;
-    struct txn_part_row *row = txn_part_row_find(apply, part, id);
-    if (!row) {
-        struct slice key = arena_copy(arena, slice_from_buf(&apply->part_row)), value;
-        row = arena_alloc(arena, sizeof(*row));
-        *row = (struct txn_part_row){0};
-        enum status status = txn_overlay_read_lock(&apply->overlay, key, &value);
-        if (status == STATUS_OK && value.len > 0) status = txn_part_row_decode(value, arena, row);
-        if (status != STATUS_OK) return status;
-        row->part = arena_copy(arena, part);
-        row->id = *id;
-        bytesmap_put(&apply->part_rows, &row->node, key);
-    }
-    *ret_row = row;
+/* `part` NULL: the lock has a row of its own. */
+static enum status load_lock(struct txn_locks *locks, struct txn_open_part *part,
+                             struct slice row_key, struct slice row, struct buf *key) {
+    struct txn_lock lock;
+    enum status status = mvcc_decode_key(&row_key, key);
+    if (status == STATUS_OK) status = txn_lock_decode_row(row, &lock);
+    if (status != STATUS_OK) return status;
+    lock.key = slice_from_buf(key);
+    if (part)
+        txn_open_part_add(locks, part, &lock);
+    else
+        txn_locks_add(locks, &lock);
     return STATUS_OK;
 }
 
-/* An empty row forgets its form, as it does on a replica whose round ends here. */
-static void note_change(struct txn_apply *apply, struct txn_part_row *row) {
-    if (is_empty(row)) row->short_keys = false;
-    if (row->changed) return;
-    row->changed = true;
-    row->next_changed = apply->changed_part_rows;
-    apply->changed_part_rows = row;
+/* `key` is the part's, and is overwritten. */
+static enum status load_part(struct txn_locks *locks, const struct txn_id *id, struct slice value,
+                             struct buf *key, struct arena *arena) {
+    struct txn_part_row row;
+    enum status status = txn_part_row_decode(value, arena, &row);
+    if (status != STATUS_OK) return status;
+    struct txn_open_part *part = txn_open_part_new(locks, slice_from_buf(key), id);
+    buf_assign(&part->record, row.record);
+    part->short_keys = row.short_keys;
+    part->stored = true;
+    for (uint32_t i = 0; status == STATUS_OK && i < row.lock_count; i++)
+        status = load_lock(locks, part, txn_key_lengthen(arena, row.locks[i].key),
+                           row.locks[i].value, key);
+    txn_open_part_publish(locks, part, 0);
+    return status;
 }
 
-void txn_part_row_set_record(struct txn_apply *apply, struct txn_part_row *row,
-                             struct slice record) {
-    row->record = arena_copy(&apply->overlay.arena, record);
-    note_change(apply, row);
+static enum status load_row(struct txn_locks *locks, const struct storage_iterator *rows,
+                            struct buf *key, struct arena *arena) {
+    struct slice suffix = storage_iterator_key(rows), value = storage_iterator_value(rows);
+    struct txn_id id;
+    enum status status = mvcc_decode_key(&suffix, key);
+    if (status != STATUS_OK) return status;
+    arena_reset(arena);
+    return txn_part_row_decode_id(suffix, &id)
+               ? load_part(locks, &id, value, key, arena)
+               : load_lock(locks, NULL, storage_iterator_key(rows), value, key);
 }
 
-void txn_part_row_add_lock(struct txn_apply *apply, struct txn_part_row *row,
-                           struct txn_packed_lock lock) {
-    struct arena *arena = &apply->overlay.arena;
-    lock.key.rest = arena_copy(arena, lock.key.rest);
-    lock.value = arena_copy(arena, lock.value);
-    append_lock(row, arena, lock);
-    note_change(apply, row);
-}
-
-struct txn_packed_lock *txn_part_row_lock(struct txn_part_row *row, struct txn_short_key key) {
-    uint64_t hash = checksum64(key.rest);
-    for (uint32_t i = 0; i < row->lock_count; i++) {
-        struct txn_packed_lock *lock = &row->locks[i];
-        if (lock->hash == hash && txn_short_key_compare(lock->key, key) == 0) return lock;
+enum status txn_locks_load(struct txn_locks *locks, struct storage_engine *engine,
+                           struct slice start, struct slice end) {
+    struct buf begin = {0}, limit = {0}, key = {0};
+    struct arena arena = {0};
+    mvcc_span_bounds(STORAGE_LOCK, start, end, &begin, &limit);
+    struct storage_iterator *rows = storage_iterator_new(
+        engine, NULL, STORAGE_LOCK, slice_from_buf(&begin), slice_from_buf(&limit));
+    enum status status = STATUS_OK;
+    txn_locks_clear(locks, start, end);
+    storage_iterator_seek_first(rows);
+    while (status == STATUS_OK && storage_iterator_valid(rows)) {
+        status = load_row(locks, rows, &key, &arena);
+        storage_iterator_next(rows);
     }
-    return NULL;
-}
-
-void txn_part_row_remove_lock(struct txn_apply *apply, struct txn_part_row *row,
-                              struct txn_packed_lock *lock) {
-    *lock = row->locks[--row->lock_count];
-    note_change(apply, row);
-}
-
-void txn_part_rows_flush(struct txn_apply *apply) {
-    for (struct txn_part_row *row = apply->changed_part_rows; row; row = row->next_changed) {
-        struct slice key = row->node.key;
-        if (!is_empty(row)) {
-            buf_clear(&apply->part_row);
-            encode(&apply->part_row, row);
-            storage_batch_put(apply->batch, STORAGE_LOCK, key, slice_from_buf(&apply->part_row));
-            txn_row_cache_put(&apply->overlay.open_locks, key, slice_from_buf(&apply->part_row));
-        } else if (row->stored) {
-            storage_batch_delete(apply->batch, STORAGE_LOCK, key);
-            txn_row_cache_remove(&apply->overlay.open_locks, key);
-        }
-        row->stored = !is_empty(row);
-        row->changed = false;
-    }
-    apply->changed_part_rows = NULL;
+    if (status == STATUS_OK) status = storage_iterator_status(rows);
+    storage_iterator_free(rows);
+    arena_done(&arena);
+    buf_done(&begin);
+    buf_done(&limit);
+    buf_done(&key);
+    return status;
 }

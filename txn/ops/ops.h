@@ -9,7 +9,7 @@
 #include "base/control/features.h"
 #include "txn/number.h"
 
-/* Stored. A command's bytes use 5 to 8 for variants (command.c). */
+/* Stored. A command's bytes use 5 to 8, and 11, for variants (command.c). */
 enum txn_op_kind {
     TXN_OP_PUT = 1,
     TXN_OP_DELETE,  /* of an absent key: fine, changes nothing */
@@ -28,15 +28,31 @@ struct txn_op {
     bool tracked;
     /* ADD: an absent key is refused as NOT_A_NUMBER. Since cluster version 6. */
     bool needs_key;
+    /* ADD, since cluster version 7: */
+    bool must_exist; /* an absent key is refused as MISSING */
+    bool wide;       /* its amounts, and the key's number, may have 128 bits */
+    bool journal;    /* it leaves an entry in the key's journal (txn/journal/entry.h) */
     struct slice key;
-    struct slice value; /* PUT, INSERT */
+    struct slice value; /* PUT, INSERT; of an ADD, the note of its entry */
     union {
-        int64_t delta;  /* ADD */
         int64_t number; /* MAX, MIN */
         int64_t lease;  /* a tracked PUT; 0: none */
     };
-    int64_t minimum, maximum; /* ADD, inclusive; INT64_MIN and INT64_MAX: no bound */
+    txn_amount delta, minimum, maximum; /* ADD; the bounds are inclusive (txn_add_least) */
 };
+
+/* The bounds of an add that has none. */
+static inline txn_amount txn_add_least(const struct txn_op *add) {
+    return add->wide ? TXN_AMOUNT_MIN : INT64_MIN;
+}
+
+static inline txn_amount txn_add_most(const struct txn_op *add) {
+    return add->wide ? TXN_AMOUNT_MAX : INT64_MAX;
+}
+
+static inline bool txn_add_takes(const struct txn_op *add, txn_amount amount) {
+    return add->wide || !txn_amount_is_wide(amount);
+}
 
 /* What an operation has beside its key. A DELTA comes with its bounds. */
 enum txn_operand { TXN_OPERAND_NONE, TXN_OPERAND_VALUE, TXN_OPERAND_DELTA, TXN_OPERAND_NUMBER };
@@ -72,11 +88,16 @@ static inline bool txn_op_has_result(const struct txn_op *op) {
     return txn_op_traits(op->kind)->computes && !op->escrow;
 }
 
-/* The newest feature that one of them needs for its kind. */
+static inline bool txn_op_is_of_ledger(const struct txn_op *op) {
+    return op->must_exist || op->wide || op->journal;
+}
+
+/* The newest feature that one of them needs for its kind, or for the options of a ledger. */
 static inline enum feature txn_ops_feature(const struct txn_op *ops, uint32_t count) {
     enum feature newest = FEATURE_PLAIN_WRITES;
     for (uint32_t i = 0; i < count; i++) {
-        enum feature feature = txn_op_traits(ops[i].kind)->feature;
+        enum feature feature =
+            txn_op_is_of_ledger(&ops[i]) ? FEATURE_LEDGERS : txn_op_traits(ops[i].kind)->feature;
         if (feature != newest && feature_version(feature) > feature_version(newest))
             newest = feature;
     }
@@ -92,27 +113,45 @@ static inline bool txn_op_overwrites(const struct txn_op *op) {
     return !txn_op_traits(op->kind)->inserts && !op->escrow;
 }
 
-/* For commands, and for the timers of holds. */
+/* The options of an add as one byte, for commands and for the timers of holds. */
+static inline void txn_add_options_encode(struct buf *out, const struct txn_op *add) {
+    encode_u8(out, (uint8_t)(add->escrow | add->needs_key << 1 | add->must_exist << 2 |
+                             add->wide << 3 | add->journal << 4));
+}
+
+static inline void txn_add_options_decode(struct decoder *in, struct txn_op *add) {
+    uint8_t bits = decode_u8(in);
+    add->escrow = bits & 1;
+    add->needs_key = bits >> 1 & 1;
+    add->must_exist = bits >> 2 & 1;
+    add->wide = bits >> 3 & 1;
+    add->journal = bits >> 4 & 1;
+    if (bits >> 5) in->failed = true;
+}
+
+/* Likewise. */
 static inline void txn_operand_encode(struct buf *out, const struct txn_op *op) {
     enum txn_operand operand = txn_op_traits(op->kind)->operand;
     if (operand == TXN_OPERAND_VALUE) encode_bytes(out, op->value);
     if (operand == TXN_OPERAND_NUMBER) encode_zigzag(out, op->number);
     if (operand != TXN_OPERAND_DELTA) return;
-    encode_zigzag(out, op->delta);
-    encode_zigzag(out, op->minimum);
-    encode_zigzag(out, op->maximum);
+    txn_amount_encode(out, op->delta);
+    txn_amount_encode(out, op->minimum);
+    txn_amount_encode(out, op->maximum);
+    if (op->journal) encode_bytes(out, op->value);
 }
 
-/* That of op->kind. `in` fails if the kind is unknown. */
+/* That of op->kind and its options. `in` fails if the kind is unknown. */
 static inline void txn_operand_decode(struct decoder *in, struct txn_op *op) {
     const struct txn_op_traits *traits = txn_op_traits(op->kind);
     if (!traits->name) in->failed = true;
     if (traits->operand == TXN_OPERAND_VALUE) op->value = decode_bytes(in);
     if (traits->operand == TXN_OPERAND_NUMBER) op->number = decode_zigzag(in);
     if (traits->operand != TXN_OPERAND_DELTA) return;
-    op->delta = decode_zigzag(in);
-    op->minimum = decode_zigzag(in);
-    op->maximum = decode_zigzag(in);
+    op->delta = op->wide ? txn_amount_decode(in) : decode_zigzag(in);
+    op->minimum = op->wide ? txn_amount_decode(in) : decode_zigzag(in);
+    op->maximum = op->wide ? txn_amount_decode(in) : decode_zigzag(in);
+    if (op->journal) op->value = decode_bytes(in);
 }
 
 /* Why a command was refused; a deterministic rejection, the same on every replica. */
@@ -121,7 +160,7 @@ enum txn_result {
     TXN_REFUSED_GUARD = 1,             /* index: the guard */
     TXN_REFUSED_EXISTS = 2,            /* index: the insert */
     TXN_REFUSED_NOT_A_NUMBER = 3,      /* index: the operation; the stored value is not a number */
-    TXN_REFUSED_OVERFLOW = 4,          /* index: the add; would leave 64 bits */
+    TXN_REFUSED_OVERFLOW = 4,          /* index: the operation; a number is too wide for it */
     TXN_REFUSED_BOUND = 5,             /* index: the add; number: what the key holds now */
     TXN_REFUSED_REQUEST_ID_REUSED = 6, /* same id, different command, which stands */
     TXN_REFUSED_WRONG_RANGE = 7, /* a key is outside the range by now; retry after looking it up */
@@ -134,34 +173,51 @@ enum txn_result {
     TXN_ENDED = 11,     /* the attempt is rolled back, or will be: it locks nothing here any more */
     TXN_COMMITTED = 12, /* commit_ts: when */
     TXN_ALIVE = 13,     /* to PUSH. commit_ts: the last sign of life; number: ms left to live */
+    /* Refusals again, since cluster version 7. `index` is the add: */
+    TXN_REFUSED_MISSING = 14,
+    TXN_REFUSED_JOURNAL_KEYS = 15,  /* other keys lie at the head of its journal */
+    TXN_REFUSED_JOURNAL_BOUND = 16, /* a range begins there */
+    /* Only routers say these: */
+    TXN_REFUSED_MISMATCH = 17,   /* the idempotency key belongs to another request */
+    TXN_REFUSED_HOLD_ENDED = 18, /* index: the hold that the write was to confirm or release */
 };
+#define TXN_RESULT_LAST TXN_REFUSED_HOLD_ENDED
+
+/* DONE or a refusal, as opposed to what only routers hear. */
+static inline bool txn_result_is_verdict(enum txn_result result) {
+    return result < TXN_LOCKED || result > TXN_ALIVE;
+}
 
 /* What a key holds. */
 struct txn_value {
     bool exists;
     bool is_number; /* `number` stands in place of `bytes` */
     struct slice bytes;
-    int64_t number; /* 0 if it does not exist */
+    txn_amount number; /* 0 if it does not exist */
 };
 
-/* Makes value->number known, for an operation that computes. False: the key has none. */
-static inline bool txn_value_parse(struct txn_value *value, const struct txn_op *op) {
-    if (!value->exists) return !op->needs_key;
-    return value->is_number || txn_number_parse(value->bytes, &value->number);
+/* Makes value->number known, for an operation that computes; or says why it is refused. */
+static inline enum txn_result txn_value_parse(struct txn_value *value, const struct txn_op *op) {
+    if (!value->exists && op->must_exist) return TXN_REFUSED_MISSING;
+    if (!value->exists) return op->needs_key ? TXN_REFUSED_NOT_A_NUMBER : TXN_DONE;
+    if (!value->is_number && !txn_amount_parse(value->bytes, &value->number))
+        return TXN_REFUSED_NOT_A_NUMBER;
+    return txn_add_takes(op, value->number) ? TXN_DONE : TXN_REFUSED_OVERFLOW;
 }
 
 static inline struct slice txn_value_bytes(const struct txn_value *value, struct arena *arena) {
     if (!value->is_number) return value->bytes;
-    uint8_t *text = arena_alloc(arena, TXN_NUMBER_TEXT_BYTES_MAX);
-    return slice_make(text, txn_number_format(value->number, text));
+    uint8_t *text = arena_alloc(arena, TXN_AMOUNT_TEXT_BYTES_MAX);
+    return slice_make(text, txn_amount_format(value->number, text));
 }
 
 /* Changes the value, unless it refuses. After REFUSED_BOUND, value->number is the present one. */
 static inline enum txn_result txn_op_apply(const struct txn_op *op, struct txn_value *value) {
     const struct txn_op_traits *traits = txn_op_traits(op->kind);
-    int64_t number = 0;
+    txn_amount number = 0;
     if (traits->inserts && value->exists) return TXN_REFUSED_EXISTS;
-    if (traits->computes && !txn_value_parse(value, op)) return TXN_REFUSED_NOT_A_NUMBER;
+    enum txn_result parsed = traits->computes ? txn_value_parse(value, op) : TXN_DONE;
+    if (parsed != TXN_DONE) return parsed;
     switch (op->kind) {
     case TXN_OP_PUT:
     case TXN_OP_INSERT:
@@ -171,7 +227,8 @@ static inline enum txn_result txn_op_apply(const struct txn_op *op, struct txn_v
         *value = (struct txn_value){0};
         return TXN_DONE;
     case TXN_OP_ADD:
-        if (__builtin_add_overflow(value->number, op->delta, &number)) return TXN_REFUSED_OVERFLOW;
+        if (__builtin_add_overflow(value->number, op->delta, &number) || !txn_add_takes(op, number))
+            return TXN_REFUSED_OVERFLOW;
         if (number < op->minimum || number > op->maximum) return TXN_REFUSED_BOUND;
         break;
     case TXN_OP_MAX:

@@ -31,7 +31,7 @@ void txn_prewritten_encode(struct buf *out, const struct txn_command *command,
     encode_bytes(out, part->others);
     encode_varint(out, part->number_count);
     encode_bytes(out, part->numbers);
-    if (part->members > 0) encode_u8(out, part->members);
+    if (part->members > 0) txn_member_count_encode(out, part->members);
 }
 
 enum status txn_prewritten_decode(struct slice bytes, struct arena *arena,
@@ -50,7 +50,7 @@ enum status txn_prewritten_decode(struct slice bytes, struct arena *arena,
         prewritten.others = decode_bytes(&in);
         prewritten.number_count = (uint32_t)decode_varint(&in);
         prewritten.numbers = decode_bytes(&in);
-        if (prewritten.outcome.detail.len > 0) prewritten.members = decode_u8(&in);
+        if (prewritten.outcome.detail.len > 0) prewritten.members = txn_member_count_decode(&in);
     }
     if (!decoder_finished(&in)) return STATUS_CORRUPTION;
     *ret_prewritten = prewritten;
@@ -119,20 +119,27 @@ static enum status read_row(const struct txn_evaluation *eval, struct slice key,
     return status == STATUS_OK ? decode_record(eval, bytes, ret_record) : status;
 }
 
-enum status txn_record_read(const struct txn_evaluation *eval, struct part_record *ret_record) {
-    const struct txn_part *part = eval->command->part;
-    struct txn_part_row *row;
-    enum status status = txn_part_row_load(eval->apply, part->key, &part->id, &row);
-    if (status != STATUS_OK) return status;
-    return row->record.len > 0 ? decode_record(eval, row->record, ret_record)
-                               : read_row(eval, txn_record_key(eval), ret_record);
+/* Empty: its part's row does not have it. */
+static struct slice open_record(const struct txn_evaluation *eval) {
+    const struct txn_open_part *part = txn_own_part(eval);
+    return part ? slice_from_buf(&part->record) : SLICE_EMPTY;
 }
 
-struct txn_part_row *txn_record_row(const struct txn_evaluation *eval) {
-    const struct txn_part *part = eval->command->part;
-    struct txn_part_row *row = txn_part_row_find(eval->apply, part->key, &part->id);
-    ASSERT(row);
-    return row;
+bool txn_record_is_open(const struct txn_evaluation *eval) {
+    return open_record(eval).len > 0;
+}
+
+enum status txn_record_read(const struct txn_evaluation *eval, struct part_record *ret_record) {
+    struct slice bytes = arena_copy(eval->arena, open_record(eval));
+    return bytes.len > 0 ? decode_record(eval, bytes, ret_record)
+                         : read_row(eval, txn_record_key(eval), ret_record);
+}
+
+static void set_open_record(const struct txn_evaluation *eval, struct slice bytes,
+                            bool short_keys) {
+    struct txn_open_part *part = txn_own_part_change(eval);
+    buf_assign(&part->record, bytes);
+    part->short_keys = !txn_open_part_is_empty(part) && (part->short_keys || short_keys);
 }
 
 static struct slice encode_record(struct txn_apply *apply, struct part_record record) {
@@ -157,22 +164,18 @@ static void write_row(const struct txn_evaluation *eval, struct slice key,
 void txn_record_write(const struct txn_evaluation *eval, enum part_state state, uint64_t ts,
                       struct slice detail) {
     const struct part_record record = {.state = state, .ts = ts, .detail = detail};
-    struct txn_part_row *row = txn_record_row(eval);
-    bool in_row = state == PREWRITTEN ? eval->command->marks_plain : row->record.len > 0;
-    if (in_row) {
-        row->short_keys |= eval->command->short_keys;
-        txn_part_row_set_record(eval->apply, row,
-                                state == ENDED ? SLICE_EMPTY : encode_record(eval->apply, record));
-    }
+    bool in_row = state == PREWRITTEN ? eval->command->marks_plain : txn_record_is_open(eval);
+    if (in_row)
+        set_open_record(eval, state == ENDED ? SLICE_EMPTY : encode_record(eval->apply, record),
+                        eval->command->short_keys);
     if (!in_row || state == ENDED) write_row(eval, txn_record_key(eval), record);
 }
 
 /* From now on the attempt locks nothing here, whatever is still on its way. A record in `meta` has
  * to be overwritten, so it becomes a mark even if nothing is. */
 void txn_record_end(const struct txn_evaluation *eval) {
-    struct txn_part_row *row = txn_record_row(eval);
-    if (eval->command->part->unmarked && row->record.len > 0)
-        txn_part_row_set_record(eval->apply, row, SLICE_EMPTY);
+    if (eval->command->part->unmarked && txn_record_is_open(eval))
+        set_open_record(eval, SLICE_EMPTY, false);
     else
         txn_record_write(eval, ENDED, eval->command->commit_ts, SLICE_EMPTY);
 }

@@ -1,48 +1,55 @@
 /* What the phases of a transaction read beside a plain command's rows (txn/wants.h). */
+#include "base/memory.h"
 #include "txn/locks/lock_rows.h"
 #include "txn/locks/member_writes.h"
-#include "txn/locks/part_rows.h"
 #include "txn/participant/phases.h"
+
+#define LOCKS_AHEAD 2U
+#define PREFETCHED_LOCK_BYTES 640U /* about all that the table has of one */
 
 static bool want(const struct txn_wants *wants, enum txn_want_kind kind, struct slice key) {
     return wants->each(wants->ctx, &(struct txn_want){.kind = kind, .key = key});
 }
 
-/* A row that the round knows spares other wants. `ret_row`: NULL if it does not. */
-static bool want_part_row(const struct txn_wants *wants, struct slice part,
-                          struct txn_part_row **ret_row) {
-    struct txn_apply *apply = wants->eval->apply;
-    const struct txn_id *id = &wants->eval->command->part->id;
-    *ret_row = txn_part_row_find(apply, part, id);
-    if (*ret_row) return true;
-    if (!want(wants, TXN_WANT_LOCK, slice_from_buf(&apply->part_row))) return false;
-    /* A row that cannot be decoded is the evaluation's to report. */
-    if (wants->are_read && txn_part_row_load(apply, part, id, ret_row) != STATUS_OK)
-        *ret_row = NULL;
-    return true;
-}
-
 /* As txn_record_read. */
 static bool want_record(const struct txn_wants *wants) {
-    struct txn_part_row *row;
-    if (!want_part_row(wants, wants->eval->command->part->key, &row)) return false;
-    return (row && row->record.len > 0) || want(wants, TXN_WANT_PART, txn_record_key(wants->eval));
+    return txn_record_is_open(wants->eval) ||
+           want(wants, TXN_WANT_PART, txn_record_key(wants->eval));
 }
 
 /* As remove_lock in release.c. */
-static bool want_for_lock(const struct txn_wants *wants, const struct txn_lock *lock) {
-    const struct txn_evaluation *eval = wants->eval;
-    struct txn_part_row *row = NULL;
-    bool commits = eval->command->part->commit_ts > 0;
-    if (txn_span_contains(eval->span, lock->part) && !want_part_row(wants, lock->part, &row))
-        return false;
+static bool want_for_lock(const struct txn_wants *wants, struct txn_lock *lock) {
+    struct txn_apply *apply = wants->eval->apply;
+    bool commits = wants->eval->command->part->commit_ts > 0;
+    if (commits && lock->journals && !want(wants, TXN_WANT_NEWEST, lock->key)) return false;
     if (lock->kind == TXN_LOCK_ESCROW || (commits && lock->kind == TXN_LOCK_DELETE))
         return want(wants, TXN_WANT_NEWEST, lock->key);
     if (lock->members.len > 0)
         return txn_members_only_put(lock) || want(wants, TXN_WANT_NEWEST, lock->key);
-    if (!commits || lock->kind != TXN_LOCK_PUT) return true;
-    struct slice key = txn_lock_row_key(eval->apply, lock);
-    return (row && txn_part_row_lock(row, txn_key_shorten(key))) || want(wants, TXN_WANT_LOCK, key);
+    return !commits || lock->kind != TXN_LOCK_PUT ||
+           txn_locks_fetch_value(apply->locks, &apply->walked_lock, lock) ||
+           want(wants, TXN_WANT_LOCK, txn_lock_row_key(apply, lock));
+}
+
+/* The command's own part, if the locks in its row are a group's. */
+static const struct txn_open_part *own_group(const struct txn_evaluation *eval) {
+    if (!txn_span_contains(eval->span, eval->command->part->key)) return NULL;
+    const struct txn_open_part *part = txn_own_part(eval);
+    return part && part->lock_count > 0 && part->locks[0]->members.len > 0 ? part : NULL;
+}
+
+static bool want_for_group(const struct txn_wants *wants) {
+    const struct txn_open_part *group = own_group(wants->eval);
+    for (size_t i = 0; group && i < group->lock_count; i++) {
+        if (i + LOCKS_AHEAD < group->lock_count)
+            memory_prefetch(group->locks[i + LOCKS_AHEAD], PREFETCHED_LOCK_BYTES);
+        const struct txn_lock *lock = group->locks[i];
+        const struct txn_short_key key = {lock->key, lock->key_prefixed};
+        if (!txn_members_only_put(lock) &&
+            !want(wants, TXN_WANT_NEWEST, txn_key_whole(key, &wants->eval->apply->whole_key)))
+            return false;
+    }
+    return true;
 }
 
 /* A key that the transaction has guarded may have its escrow, too. */
@@ -59,11 +66,12 @@ static bool want_behind_guard(const struct txn_wants *wants, const struct txn_lo
 static bool want_for_locks(const struct txn_wants *wants, struct slice start, uint64_t keys_max) {
     const struct txn_evaluation *eval = wants->eval;
     struct txn_apply *apply = eval->apply;
+    const struct txn_open_part *group = own_group(eval);
     struct txn_lock lock;
     for (uint64_t keys = 0; keys < keys_max; keys++) {
         arena_reset(&apply->walked_lock);
-        if (!txn_locks_first_unread_of(eval->apply->locks, start, eval->span->end,
-                                       eval->command->part, &apply->walked_lock, &lock))
+        if (!txn_locks_first_beside(apply->locks, start, eval->span->end, &eval->command->part->id,
+                                    group, &apply->walked_lock, &lock))
             break;
         if (!want_for_lock(wants, &lock) || !want_behind_guard(wants, &lock)) return false;
         buf_assign(&apply->walked_key, lock.key);
@@ -76,16 +84,17 @@ static bool want_for_locks(const struct txn_wants *wants, struct slice start, ui
 static bool want_for_removal(const struct txn_wants *wants) {
     const struct txn_evaluation *eval = wants->eval;
     const struct txn_part *part = eval->command->part;
-    if (!part->budgeted) return want_for_locks(wants, eval->span->start, UINT64_MAX);
+    if (!want_for_group(wants)) return false;
+    struct slice start = txn_decision_is_excerpt(part->decision) ? part->from : eval->span->start;
+    if (!part->budgeted) return want_for_locks(wants, start, UINT64_MAX);
     uint64_t keys_max = eval->apply->steps_max / TXN_RELEASE_SHARE + 1;
-    return want_for_locks(wants, eval->span->start, keys_max) &&
+    return want_for_locks(wants, start, keys_max) &&
            (part->phase != TXN_FINISH || want_for_locks(wants, part->anchor, 1));
 }
 
 bool txn_part_wants(const struct txn_wants *wants) {
     const struct txn_evaluation *eval = wants->eval;
     const struct txn_part *part = eval->command->part;
-    struct txn_part_row *row;
     switch (part->phase) {
     case TXN_HEARTBEAT:
     case TXN_HEARTBEATS:
@@ -95,8 +104,6 @@ bool txn_part_wants(const struct txn_wants *wants) {
     case TXN_FINISH:
         return want_record(wants) && want_for_removal(wants);
     case TXN_RELEASE:
-        if (txn_span_contains(eval->span, part->key) && !want_part_row(wants, part->key, &row))
-            return false;
         return want_for_removal(wants);
     default:
         return want_record(wants);

@@ -4,6 +4,7 @@
 #define FLOTILLA_TXN_PHASES_H
 
 #include "txn/evaluation.h"
+#include "txn/locks/lock_rows.h"
 #include "txn/locks/part_rows.h"
 #include "txn/participant/transaction.h"
 #include "txn/wants.h"
@@ -39,7 +40,6 @@ struct txn_wants {
     const struct txn_evaluation *eval; /* without an outcome */
     txn_want_fn *each;
     void *ctx;
-    bool are_read; /* `each` makes every want known to the round */
 };
 /* Its records, and what its locks need to become versions. False: no more are asked for. */
 bool txn_part_wants(const struct txn_wants *wants);
@@ -48,12 +48,11 @@ bool txn_part_wants(const struct txn_wants *wants);
 /* Keys of `meta`, valid until the next call of this file. */
 struct slice txn_record_key(const struct txn_evaluation *eval);
 struct slice txn_heartbeat_key(const struct txn_evaluation *eval);
+bool txn_record_is_open(const struct txn_evaluation *eval); /* it lies in its part's row */
 enum status txn_record_read(const struct txn_evaluation *eval,
                             struct part_record *ret_record) MUST_CHECK;
 enum status txn_heartbeat_read(const struct txn_evaluation *eval,
                                struct part_record *ret_record) MUST_CHECK;
-/* These three need the part's row to be known, as it is after txn_record_read. */
-struct txn_part_row *txn_record_row(const struct txn_evaluation *eval);
 void txn_record_write(const struct txn_evaluation *eval, enum part_state state, uint64_t ts,
                       struct slice detail);
 void txn_record_end(const struct txn_evaluation *eval);

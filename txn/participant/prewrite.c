@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "txn/group/members.h"
+#include "txn/journal/journal.h"
 #include "txn/locks/escrow.h"
 #include "txn/locks/fence.h"
 #include "txn/locks/lock_rows.h"
@@ -67,34 +68,36 @@ static void lock_guards(const struct txn_evaluation *eval) {
 
 /* A row is rewritten when a lock leaves it, so a large part keeps its locks apart. One guard may
  * take two locks (lock_points). */
-static struct txn_part_row *row_for_locks(const struct txn_evaluation *eval) {
+static bool packs_locks(const struct txn_evaluation *eval) {
     const struct txn_command *command = eval->command;
-    struct txn_part_row *row = txn_record_row(eval);
+    const struct txn_open_part *part = txn_own_part(eval);
     uint32_t count_max =
         command->short_keys ? TXN_PART_ROW_SHORT_LOCKS_MAX : TXN_PART_ROW_LOCKS_MAX;
     uint32_t bytes_max =
         command->short_keys ? TXN_PART_ROW_SHORT_COMMAND_BYTES_MAX : TXN_PART_ROW_COMMAND_BYTES_MAX;
     bool small = command->guard_count + command->op_count < count_max &&
                  txn_command_encoded_bytes(command) <= bytes_max;
-    return command->marks_plain && small && row->lock_count == 0 ? row : NULL;
+    return command->marks_plain && small && (!part || part->lock_count == 0);
 }
 
 /* What the command has staged is locked with its new value, and what it only looked at as it is. */
 static void lock_keys(struct txn_evaluation *eval) {
     struct txn_overlay *overlay = &eval->apply->overlay;
-    eval->apply->packing = row_for_locks(eval);
+    if (packs_locks(eval)) txn_packing_begin(eval);
     for (struct txn_overlay_key *key = overlay->staged_first; key; key = key->next_staged) {
         bool puts = key->staged_kind == MVCC_PUT;
         struct txn_lock lock =
             make_lock(eval, puts ? TXN_LOCK_PUT : TXN_LOCK_DELETE, key->node.key);
         lock.value = key->staged_value;
         lock.meta = key->staged_meta;
+        lock.entries = txn_journal_pack(eval->apply, key);
+        lock.journals = lock.entries.len > 0;
         if (!puts && eval->command->short_keys) txn_overlay_cache(overlay, key); /* for RELEASE */
         txn_lock_put(eval->apply, &lock);
     }
     txn_escrow_take(eval, make_lock(eval, TXN_LOCK_ESCROW, SLICE_EMPTY));
     lock_guards(eval);
-    eval->apply->packing = NULL;
+    txn_packing_end(eval->apply);
     txn_overlay_drop(overlay);
 }
 
@@ -120,9 +123,9 @@ static enum status prewrite_group(struct txn_evaluation *eval) {
     if (eval->outcome->result == TXN_LOCKED) return STATUS_OK;
     enum status status = txn_group_judge(eval, &keys);
     if (status != STATUS_OK) return status;
-    eval->apply->packing = txn_record_row(eval);
+    txn_packing_begin(eval);
     txn_group_lock_keys(eval, &keys, make_lock(eval, TXN_LOCK_PUT, SLICE_EMPTY));
-    eval->apply->packing = NULL;
+    txn_packing_end(eval->apply);
     record_prewritten(eval);
     return STATUS_OK;
 }

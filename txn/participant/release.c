@@ -1,5 +1,6 @@
 /* RELEASE: the locks of a decided transaction become versions, or go. */
 #include "txn/group/members.h"
+#include "txn/journal/journal.h"
 #include "txn/locks/escrow.h"
 #include "txn/locks/lock_rows.h"
 #include "txn/participant/phases.h"
@@ -10,25 +11,25 @@ static enum status write_version(struct txn_evaluation *eval, struct txn_lock *l
     struct txn_overlay *overlay = &apply->overlay;
     struct txn_overlay_key *key = txn_overlay_key(overlay, lock->key);
     bool puts = lock->kind == TXN_LOCK_PUT;
+    enum status status = puts || lock->journals ? txn_lock_read_value(apply, lock) : STATUS_OK;
     /* Deleting what is not there leaves no trace, on every replica alike. */
-    enum status status = puts ? txn_lock_read_value(apply, lock) : txn_overlay_load(overlay, key);
+    if (status == STATUS_OK && (!puts || lock->journals)) status = txn_overlay_load(overlay, key);
     if (status != STATUS_OK) return status;
     txn_overlay_stage(overlay, key, puts ? MVCC_PUT : MVCC_DELETE, lock->value);
     key->staged_meta = lock->meta;
     if (eval->noted_ts > 0 && slice_equal(lock->key, eval->command->part->anchor))
         txn_evaluation_stage_record(eval);
-    txn_overlay_commit(overlay, apply->batch, commit_ts);
-    return STATUS_OK;
+    status = txn_journal_unpack(overlay, key, lock->entries);
+    if (status == STATUS_OK) txn_journal_commit(apply, commit_ts);
+    return status;
 }
 
 static enum status remove_lock(struct txn_evaluation *eval, struct txn_lock *lock,
                                uint64_t commit_ts) {
-    enum status status = txn_lock_locate(eval->apply, eval->span, lock);
-    if (status != STATUS_OK) return status;
     if (commit_ts > 0 && lock->members.len > 0) return txn_group_commit_lock(eval, lock, commit_ts);
     if (lock->kind == TXN_LOCK_ESCROW) return txn_escrow_end(eval, *lock, commit_ts);
     bool writes = commit_ts > 0 && lock->kind < TXN_LOCK_READ;
-    if (writes) status = write_version(eval, lock, commit_ts);
+    enum status status = writes ? write_version(eval, lock, commit_ts) : STATUS_OK;
     txn_lock_delete(eval->apply, lock);
     return status;
 }
@@ -66,23 +67,31 @@ static bool is_of_another_part(const struct txn_part *part, const struct txn_loc
 }
 
 /* The locks that the transaction has in this range become versions of `commit_ts`; 0: they go. In
- * key order, as far as the budget goes. */
+ * key order, as far as the budget goes. An excerpt of a decision is for its own part alone. */
 enum status txn_remove_locks(struct txn_evaluation *eval, uint64_t commit_ts) {
-    const struct txn_span *span = eval->span;
+    const struct txn_part *part = eval->command->part;
     struct arena *walked = &eval->apply->walked_lock;
+    struct buf *passed = &eval->apply->walked_key;
+    struct slice start = eval->decision.excerpt ? part->from : eval->span->start;
     struct txn_lock lock;
     enum status status = STATUS_OK;
     arena_reset(walked);
-    while (status == STATUS_OK && txn_locks_first_of(eval->apply->locks, span->start, span->end,
-                                                     &eval->command->part->id, walked, &lock)) {
-        if (!can_remove(eval, &lock, commit_ts)) break;
-        if (is_budget_spent(eval) || is_of_another_part(eval->command->part, &lock)) {
+    while (status == STATUS_OK && txn_locks_first_of(eval->apply->locks, start, eval->span->end,
+                                                     &part->id, walked, &lock)) {
+        bool is_passed = eval->decision.excerpt && !slice_equal(lock.part, part->key);
+        if (!is_passed && !can_remove(eval, &lock, commit_ts)) break;
+        if (is_budget_spent(eval) || is_of_another_part(part, &lock)) {
             eval->unreleased = arena_copy(eval->arena, lock.key);
-            return eval->command->part->phase == TXN_FINISH ? unlock_anchor(eval, commit_ts)
-                                                            : STATUS_OK;
+            return part->phase == TXN_FINISH ? unlock_anchor(eval, commit_ts) : STATUS_OK;
         }
-        status = remove_lock(eval, &lock, commit_ts);
-        eval->steps += 1 + (lock.value.len + lock.members.len) / TXN_STEP_BYTES;
+        if (is_passed) {
+            buf_assign(passed, lock.key);
+            buf_append_byte(passed, 0); /* the smallest key behind it */
+            start = slice_from_buf(passed);
+        } else {
+            status = remove_lock(eval, &lock, commit_ts);
+        }
+        eval->steps += 1 + (lock.value.len + lock.members.len + lock.entries.len) / TXN_STEP_BYTES;
         arena_reset(walked);
     }
     return status;
@@ -101,13 +110,10 @@ static void mark_released_early(const struct txn_evaluation *eval,
  * here, nothing happens, the answer names no span, and the plain RELEASE does it all. */
 static enum status release_early(struct txn_evaluation *eval) {
     const struct txn_part *part = eval->command->part;
-    struct txn_part_row *row;
     struct part_record record;
     txn_answer(eval, TXN_DONE, part->commit_ts);
-    if (!txn_span_contains(eval->span, part->key)) return STATUS_OK;
-    enum status status = txn_part_row_load(eval->apply, part->key, &part->id, &row);
-    if (status != STATUS_OK || row->record.len == 0) return status;
-    status = txn_record_read(eval, &record);
+    if (!txn_span_contains(eval->span, part->key) || !txn_record_is_open(eval)) return STATUS_OK;
+    enum status status = txn_record_read(eval, &record);
     if (status != STATUS_OK || record.state != PREWRITTEN) return status;
     mark_released_early(eval, &record);
     status = txn_remove_locks(eval, part->commit_ts);
@@ -122,12 +128,8 @@ enum status txn_release(struct txn_evaluation *eval) {
     enum status status = txn_remove_locks(eval, part->commit_ts);
     if (status != STATUS_OK) return status;
     /* The record at the anchor is FINISH's and FORGET's. */
-    if (!slice_equal(part->key, part->anchor) && txn_span_contains(eval->span, part->key)) {
-        struct txn_part_row *row;
-        status = txn_part_row_load(eval->apply, part->key, &part->id, &row);
-        if (status != STATUS_OK) return status;
+    if (!slice_equal(part->key, part->anchor) && txn_span_contains(eval->span, part->key))
         txn_record_end(eval);
-    }
     txn_answer(eval, TXN_DONE, part->commit_ts);
     txn_answer_span(eval);
     return STATUS_OK;

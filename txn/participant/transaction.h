@@ -54,9 +54,9 @@ struct txn_prewritten {
     uint64_t fingerprint;
     uint32_t other_count, number_count;
     struct slice others, numbers; /* as in struct txn_part */
-    /* Of a group; the outcome's detail has the verdicts. It is a last byte, for which a router that
-     * knows no groups refuses the record. */
-    uint8_t members;
+    /* Of a group; the outcome's detail has the verdicts. It comes last, and a router that knows
+     * no such groups refuses the record for it. */
+    uint16_t members;
 };
 
 enum status txn_prewritten_decode(struct slice bytes, struct arena *arena,

@@ -12,10 +12,13 @@ static void try_import(struct slice body) {
     struct range_import import;
     struct buf again = {0};
     ASSERT_CMP(range_import_bytes_from(body, SLICE_LITERAL("m")), <=, body.len);
+    if (range_import_stages(body, &import)) ASSERT_CMP(import.rows.len, <, body.len);
     if (!range_import_decode(body, &import)) return;
     ASSERT_CMP(range_import_bytes_from(body, import.first_key), ==, import.rows.len);
     range_import_encode(&again, &import);
-    ASSERT(slice_equal(slice_from_buf(&again), body));
+    /* A table has varints, which may be longer than they need to be. */
+    ASSERT(import.table.number ? range_import_decode(slice_from_buf(&again), &import)
+                               : slice_equal(slice_from_buf(&again), body));
     buf_done(&again);
 }
 
