@@ -17,6 +17,7 @@ base_sources = files(
   'access/access.c',
   'access/access_change.c',
   'access/access_limits.c',
+  'access/access_parts.c',
   'access/audit.c',
   'access/file_advice.c',
   'access/secret.c',

@@ -1,6 +1,7 @@
 #include "base/pace.h"
 
 #include "base/assert.h"
+#include "base/numbers.h"
 
 #define SERVED_PER_REFUSAL 8u
 
@@ -41,6 +42,15 @@ static void note_busy_while(struct pace *pace, uint64_t now_us) {
     pace->busy_us = now_us;
 }
 
+static uint64_t best_rate(const struct pace *pace) {
+    return max_u64(pace->best_per_s, pace->rate_per_s);
+}
+
+static void age_best_rate(struct pace *pace, uint64_t busy_us) {
+    uint64_t lead = best_rate(pace) - pace->rate_per_s;
+    pace->best_per_s = pace->rate_per_s + lead * PACE_BEST_US / (PACE_BEST_US + busy_us);
+}
+
 /* Halfway to what was measured: one slow write must not shut the door, and a server that has become
  * slow must be known as such within a few whiles. */
 static void end_sample(struct pace *pace, uint64_t now_us) {
@@ -48,12 +58,14 @@ static void end_sample(struct pace *pace, uint64_t now_us) {
     bool kept_busy = pace->queued_then >= pace->done;
     if (kept_busy) note_busy_while(pace, now_us);
     if (rate == 0) rate = 1;
+    pace->best_per_s = best_rate(pace);
     if (rate > pace->rate_per_s && pace->rate_per_s > 0)
         pace->rate_per_s += (rate - pace->rate_per_s + 1) / 2;
     else if (kept_busy && pace->rate_per_s > 0)
         pace->rate_per_s -= (pace->rate_per_s - rate) / 2;
     else if (kept_busy)
         pace->rate_per_s = rate;
+    if (kept_busy) age_best_rate(pace, now_us - pace->since_us);
     begin_sample(pace, now_us);
 }
 
@@ -89,9 +101,9 @@ uint64_t pace_wait_us(const struct pace *pace, uint64_t now_us) {
     if (pace->queued == 0) return 0;
     uint64_t wait_us = 0;
     if (pace->rate_per_s > 0 && pace->doubts == 0)
-        wait_us = (uint64_t)((double)pace->queued * 1e6 / (double)pace->rate_per_s);
+        wait_us = (uint64_t)((double)pace->queued * 1e6 / (double)best_rate(pace));
     uint64_t stands_us = now_us > pace->since_us ? now_us - pace->since_us : 0;
-    if (stands_us >= PACE_STALL_US && stands_us > wait_us) wait_us = stands_us;
+    if (stands_us >= PACE_STALL_US && stands_us / 2 > wait_us) wait_us = stands_us / 2;
     return wait_us;
 }
 

@@ -1,5 +1,7 @@
 #include "storage/disk_space.h"
 
+#include <dirent.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 
 #include "storage/metrics.h"
@@ -13,4 +15,16 @@ enum status disk_space_read(const char *directory, struct disk_space *ret_space)
     metric_set(&metric_storage_disk_free_bytes, (int64_t)ret_space->free_bytes);
     metric_set(&metric_storage_disk_bytes, (int64_t)ret_space->total_bytes);
     return STATUS_OK;
+}
+
+uint64_t disk_space_of_files(const char *directory) {
+    DIR *listing = opendir(directory);
+    if (!listing) return 0;
+    uint64_t bytes = 0;
+    struct stat facts;
+    for (struct dirent *entry; (entry = readdir(listing));)
+        if (fstatat(dirfd(listing), entry->d_name, &facts, 0) == 0 && S_ISREG(facts.st_mode))
+            bytes += (uint64_t)facts.st_size;
+    (void)closedir(listing); /* only read */
+    return bytes;
 }

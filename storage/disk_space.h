@@ -14,4 +14,7 @@ struct disk_space {
 /* Any thread; also sets the metrics storage_disk_*. IO: the directory cannot be asked. */
 enum status disk_space_read(const char *directory, struct disk_space *ret_space) MUST_CHECK;
 
+/* The size of the files in the directory itself; 0 if it cannot be read. */
+uint64_t disk_space_of_files(const char *directory);
+
 #endif

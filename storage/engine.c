@@ -222,6 +222,20 @@ void storage_ingest_free(struct storage_ingest *ingest) {
     ingest->ops->ingest_free(ingest);
 }
 
+enum status storage_ingest_keep(struct storage_ingest *ingest, struct storage_table table,
+                                bool is_plain) {
+    ASSERT(!ingest->any && table.owner <= STORAGE_TABLE_OWNER_MAX && table.number > 0);
+    return ingest->ops->ingest_keep(ingest, table, is_plain);
+}
+
+enum status storage_table_install(struct storage_engine *engine, struct storage_table table) {
+    return engine->ops->table_install(engine, table);
+}
+
+void storage_table_drop(struct storage_engine *engine, struct storage_table table) {
+    engine->ops->table_drop(engine, table);
+}
+
 void storage_set_safe_point(struct storage_engine *engine, struct slice start, struct slice end,
                             struct storage_safe_point point) {
     ASSERT(end.len == 0 || slice_compare(start, end) < 0);
@@ -235,6 +249,10 @@ enum status storage_reclaim(struct storage_engine *engine, const struct storage_
 
 uint64_t storage_approximate_bytes(struct storage_engine *engine, const struct storage_span *span) {
     return engine->ops->approximate_bytes(engine, span);
+}
+
+uint32_t storage_backlog_percent(const struct storage_engine *engine) {
+    return atomic_load_explicit(&engine->backlog_percent, memory_order_relaxed);
 }
 
 uint64_t storage_synced_sequence(const struct storage_engine *engine) {

@@ -157,6 +157,26 @@ enum status storage_ingest_commit(struct storage_ingest *ingest, const struct st
 void storage_ingest_free(
     struct storage_ingest *ingest); /* drops what was not committed; NULL is fine */
 
+/* ---- kept tables ----
+ * Rows of STORAGE_DATA that wait on the disk, also across restarts, until their owner drops them.
+ */
+
+#define STORAGE_TABLE_OWNER_MAX INT32_MAX
+struct storage_table {
+    uint32_t owner, number;
+};
+
+/* Before the first addition. Preparing the ingest, without spans, then keeps its rows under this
+ * name. `is_plain`: without compression. It is not installed, only freed. EXISTS: the name is
+ * taken. UNSUPPORTED: the engine still has long keys (storage/short_keys.h). */
+enum status storage_ingest_keep(struct storage_ingest *ingest, struct storage_table table,
+                                bool is_plain) MUST_CHECK;
+/* The rows join what is there, durably. The table stays, and can be installed again. NOT_FOUND. */
+enum status storage_table_install(struct storage_engine *engine,
+                                  struct storage_table table) MUST_CHECK;
+/* The number 0 drops all of the owner's tables. */
+void storage_table_drop(struct storage_engine *engine, struct storage_table table);
+
 /* ---- forgetting ----
  * Versions that nobody may ask for any more need not be kept. The engine drops them when it
  * rewrites its tables anyway, one here today and another there tomorrow; snapshots of the engine do
@@ -186,6 +206,9 @@ enum status storage_reclaim(struct storage_engine *engine,
 /* What the span takes on the disk, roughly: compressed, with what is deleted but still there, and
  * without what is only in memory yet. It may read the disk, so no worker calls it. */
 uint64_t storage_approximate_bytes(struct storage_engine *engine, const struct storage_span *span);
+/* How far compactions have fallen behind. 0: not so far that writers must slow down. 100: they
+ * should all but stop. The engine itself delays no write for that until much later. No I/O. */
+uint32_t storage_backlog_percent(const struct storage_engine *engine);
 /* A sequence number that every synced write raises and that only grows, over restarts too: all
  * writes up to it survive a power cut. So an engine that opens below a number that it once reported
  * has lost synced writes: it is an older copy, or its disk lost its tail. The number says nothing

@@ -17,6 +17,7 @@ struct storage_engine {
     const struct storage_ops *ops;
     _Atomic bool short_keys_allowed;        /* never taken back */
     _Atomic enum storage_key_form key_form; /* changes once at most; written by the engine */
+    _Atomic uint32_t backlog_percent;       /* written by the engine */
 };
 
 struct storage_batch {
@@ -98,6 +99,10 @@ struct storage_ops {
                                   size_t span_count);
     enum status (*ingest_install)(struct storage_ingest *ingest, struct storage_batch *batch);
     void (*ingest_free)(struct storage_ingest *ingest);
+    enum status (*ingest_keep)(struct storage_ingest *ingest, struct storage_table table,
+                               bool is_plain);
+    enum status (*table_install)(struct storage_engine *engine, struct storage_table table);
+    void (*table_drop)(struct storage_engine *engine, struct storage_table table);
 
     void (*set_safe_point)(struct storage_engine *engine, struct slice start, struct slice end,
                            struct storage_safe_point point);

@@ -18,6 +18,8 @@
     X(storage_ingested_bytes_total, COUNTER, "bytes", "bytes of keys and values ingested in bulk") \
     X(storage_compaction_paused_us_total, COUNTER, "us",                                           \
       "time that compactions were paused to spare the disk")                                       \
+    X(storage_backlog_percent, GAUGE, "percent",                                                   \
+      "how far compactions have fallen behind; above 0, writes are slowed down")                   \
     X(storage_reclaims_total, COUNTER, "spans", "spans compacted to give their space back")        \
     X(storage_reclaims_skipped_total, COUNTER, "spans",                                            \
       "deleted spans left to ordinary compactions, because too many were waiting")                 \

@@ -187,11 +187,14 @@ void raft_log_reset(struct raft_log *log, struct storage_batch *batch, uint64_t 
     log->first_index = index + 1;
     log->last_index = index;
     write_truncation(log, batch);
+    struct state_key measure = state_key_make(log, RAFT_LOG_MEASURE);
+    storage_batch_delete(batch, STORAGE_RAFT, state_key_slice(&measure));
 }
 
 void raft_log_destroy(struct raft_log *log, struct storage_batch *batch) {
     static const enum raft_log_state states[] = {RAFT_LOG_HARD_STATE, RAFT_LOG_APPLY_STATE,
-                                                 RAFT_LOG_TRUNCATION, RAFT_LOG_BALLOT};
+                                                 RAFT_LOG_TRUNCATION, RAFT_LOG_BALLOT,
+                                                 RAFT_LOG_MEASURE};
     delete_entries(log, batch, log->first_index, log->last_index);
     for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
         struct state_key key = state_key_make(log, states[i]);

@@ -5,6 +5,7 @@
  *   's' ‖ group (8, BE) ‖ name (1)       →  state bytes: 'h' hard state, 'a' apply state,
  *                                           't' truncation: index (8, LE), compacted up to here
  *                                           'b' ballot: the vote of a replica yet to be born
+ *                                           'm' measure of the data; a reset deletes it
  *
  * Invariants:
  * 1. The entries first_index .. last_index are all there, once the batches are written.
@@ -25,7 +26,8 @@ enum raft_log_state {
     RAFT_LOG_HARD_STATE = 'h',
     RAFT_LOG_APPLY_STATE = 'a',
     RAFT_LOG_TRUNCATION = 't',
-    RAFT_LOG_BALLOT = 'b'
+    RAFT_LOG_BALLOT = 'b',
+    RAFT_LOG_MEASURE = 'm'
 };
 
 struct raft_log_shared_entry {

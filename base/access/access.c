@@ -1,19 +1,11 @@
 /* Reading a policy, and asking it. */
 #include "base/access/access.h"
 
-#include <stdatomic.h>
+#include <stdlib.h>
 
 #include "base/access/access_limits.h"
-#include "base/access/access_rows.h"
-#include "base/codec.h"
+#include "base/access/access_parts.h"
 #include "base/memory.h"
-
-struct access_policy {
-    _Atomic uint32_t refs;
-    struct buf bytes;
-    struct access_row *rows; /* point into `bytes` */
-    size_t row_count, row_cap;
-};
 
 /* ---- names ---- */
 
@@ -38,12 +30,14 @@ const char *access_permission_name(enum access_permission permission) {
         return "backup";
     case ACCESS_MONITOR:
         return "monitor";
+    case ACCESS_APPEND:
+        return "append";
     }
     return "unknown";
 }
 
 void access_permissions_print(struct buf *out, uint32_t permissions) {
-    for (uint32_t bit = 1; bit < ACCESS_ALL; bit <<= 1)
+    for (uint32_t bit = 1; bit < ACCESS_KNOWN; bit <<= 1)
         if (permissions & bit)
             buf_printf(out, "%s%s", permissions & (bit - 1) ? "," : "",
                        access_permission_name((enum access_permission)bit));
@@ -51,35 +45,29 @@ void access_permissions_print(struct buf *out, uint32_t permissions) {
 
 /* ---- rows ---- */
 
-static int compare_owner(const struct access_row *a, const struct access_row *b) {
+static int compare_rows(const void *left, const void *right) {
+    const struct access_row *a = left, *b = right;
     if (a->kind != b->kind) return a->kind < b->kind ? -1 : 1;
-    return slice_compare(a->name, b->name);
-}
-
-int access_row_compare(const struct access_row *a, const struct access_row *b) {
-    int order = compare_owner(a, b);
+    int order = slice_compare(a->name, b->name);
     return order ? order : slice_compare(a->item, b->item);
 }
 
-struct access_rows access_rows_all(const struct access_policy *policy) {
-    return (struct access_rows){policy->rows, policy->row_count};
-}
-
-struct access_rows access_rows_of(const struct access_policy *policy, enum access_row_kind kind,
-                                  struct slice name) {
-    if (!policy) return (struct access_rows){0};
-    const struct access_row wanted = {.kind = kind, .name = name};
-    size_t first = 0, end = policy->row_count;
-    while (first < end) {
-        size_t middle = first + (end - first) / 2;
-        if (compare_owner(&policy->rows[middle], &wanted) < 0)
-            first = middle + 1;
-        else
-            end = middle;
+struct access_row *access_rows_list(const struct access_policy *policy, enum access_row_kind kind,
+                                    struct slice after, size_t *ret_count) {
+    struct access_row *list = NULL;
+    size_t count = 0, cap = 0;
+    for (uint32_t part = 0; (part = access_next_part(policy, part, 0)) < ACCESS_PARTS; part++) {
+        struct access_rows rows = access_rows_in_part(policy, part);
+        for (size_t i = 0; i < rows.count; i++) {
+            const struct access_row *row = &rows.items[i];
+            if ((kind && row->kind != kind) || slice_compare(row->name, after) <= 0) continue;
+            MEMORY_RESERVE(list, cap, count + 1);
+            list[count++] = *row;
+        }
     }
-    while (end < policy->row_count && compare_owner(&policy->rows[end], &wanted) == 0)
-        end++;
-    return (struct access_rows){&policy->rows[first], end - first};
+    if (list) qsort(list, count, sizeof(*list), compare_rows);
+    *ret_count = count;
+    return list;
 }
 
 struct slice access_verifier_of(const struct access_policy *policy, struct slice user) {
@@ -96,30 +84,46 @@ void access_row_encode(struct buf *out, const struct access_row *row) {
     encode_bytes(out, row->value);
 }
 
-struct slice access_policy_bytes(const struct access_policy *policy) {
-    return slice_from_buf(&policy->bytes);
+struct access_row access_row_decode(struct decoder *in) {
+    struct access_row row = {.kind = (enum access_row_kind)decode_u8(in)};
+    row.name = decode_bytes(in);
+    row.item = decode_bytes(in);
+    row.value = decode_bytes(in);
+    return row;
 }
 
-static void encode_public(struct buf *out, const struct access_policy *policy,
-                          enum access_row_kind last) {
+size_t access_policy_whole_bytes(const struct access_policy *policy) {
+    return 1 + access_policy_summary(policy).whole_bytes;
+}
+
+static void encode(struct buf *out, const struct access_policy *policy, enum access_row_kind last,
+                   bool for_router) {
+    const uint32_t known = for_router ? ACCESS_ALL : ACCESS_KNOWN;
+    size_t count;
+    struct access_row *rows = access_rows_list(policy, 0, SLICE_EMPTY, &count);
     encode_u8(out, ACCESS_POLICY_VERSION);
-    for (size_t i = 0; i < policy->row_count && policy->rows[i].kind <= last; i++) {
-        struct access_row row = policy->rows[i];
-        if (row.kind == ACCESS_ROW_USER && row.value.len) row.value.len = ACCESS_PUBLIC_KEY_BYTES;
-        access_row_encode(out, &row);
+    for (size_t i = 0; i < count && rows[i].kind <= last; i++) {
+        struct access_row row = for_router ? access_row_without_salt(rows[i]) : rows[i];
+        const uint8_t permissions = row.kind == ACCESS_ROW_GRANT ? row.value.data[0] & known : 0;
+        if (permissions) row.value = slice_make(&permissions, 1);
+        if (permissions || row.kind != ACCESS_ROW_GRANT) access_row_encode(out, &row);
     }
+    memory_free(rows);
 }
 
-void access_policy_encode_public(struct buf *out, const struct access_policy *policy) {
-    encode_public(out, policy, ACCESS_ROW_LIMITS);
+void access_policy_encode_whole(struct buf *out, const struct access_policy *policy) {
+    encode(out, policy, ACCESS_ROW_AUDIT, false);
+}
+
+void access_policy_encode_version_6(struct buf *out, const struct access_policy *policy) {
+    encode(out, policy, ACCESS_ROW_LIMITS, true);
 }
 
 void access_policy_encode_released(struct buf *out, const struct access_policy *policy) {
-    encode_public(out, policy, ACCESS_ROW_GRANT);
+    encode(out, policy, ACCESS_ROW_GRANT, true);
 }
 
-/* `rank`: how many rows of its kind and name come before it. */
-static bool row_valid(const struct access_row *row, size_t rank) {
+bool access_row_valid(const struct access_row *row, size_t rank) {
     if (!access_name_valid(row->name)) return false;
     switch (row->kind) {
     case ACCESS_ROW_USER:
@@ -131,55 +135,39 @@ static bool row_valid(const struct access_row *row, size_t rank) {
         return !row->item.len && !row->value.len;
     case ACCESS_ROW_GRANT:
         return rank < ACCESS_ROLE_GRANTS_MAX && row->item.len <= ACCESS_PREFIX_BYTES_MAX &&
-               row->value.len == 1 && row->value.data[0] && row->value.data[0] <= ACCESS_ALL;
+               row->value.len == 1 && row->value.data[0] && row->value.data[0] <= ACCESS_KNOWN;
     case ACCESS_ROW_LIMITS:
         return !row->item.len && row->value.len == ACCESS_LIMITS_BYTES;
+    case ACCESS_ROW_AUDIT:
+        return rank < ACCESS_ROLE_GRANTS_MAX && row->item.len <= ACCESS_PREFIX_BYTES_MAX &&
+               !row->value.len && slice_equal(row->name, SLICE_LITERAL(ACCESS_AUDIT_NAME));
     }
     return false;
 }
 
-static bool decode_rows(struct access_policy *policy) {
-    struct decoder in = decoder_make(access_policy_bytes(policy));
+static bool decode_rows(struct slice bytes, struct access_policy **policy) {
+    struct decoder in = decoder_make(bytes);
     struct access_row last = {0};
-    size_t rank = 0;
-    if (decode_u8(&in) != ACCESS_POLICY_VERSION) return false;
+    if (decode_u8(&in) != ACCESS_POLICY_VERSION || bytes.len > ACCESS_POLICY_BYTES_MAX)
+        return false;
     while (decoder_left(&in)) {
-        struct access_row row = {.kind = (enum access_row_kind)decode_u8(&in)};
-        row.name = decode_bytes(&in);
-        row.item = decode_bytes(&in);
-        row.value = decode_bytes(&in);
-        rank = compare_owner(&last, &row) ? 0 : rank + 1;
-        if (in.failed || !row_valid(&row, rank) || access_row_compare(&last, &row) >= 0)
+        const struct access_row row = access_row_decode(&in);
+        if (in.failed || !row.name.len || compare_rows(&last, &row) >= 0 ||
+            !access_policy_put(policy, &row))
             return false;
-        MEMORY_RESERVE(policy->rows, policy->row_cap, policy->row_count + 1);
-        policy->rows[policy->row_count++] = last = row;
+        last = row;
     }
-    return policy->row_count > 0 &&
-           access_rows_of(policy, ACCESS_ROW_USER, SLICE_LITERAL(ACCESS_ROOT)).count > 0;
+    return true;
 }
 
 enum status access_policy_decode(struct slice bytes, struct access_policy **ret_policy) {
-    if (bytes.len > ACCESS_POLICY_BYTES_MAX) return STATUS_CORRUPTION;
-    struct access_policy *policy = access_policy_ref(MEMORY_NEW(struct access_policy));
-    policy->bytes = buf_from_slice(bytes);
-    if (!decode_rows(policy)) {
+    struct access_policy *policy = NULL;
+    if (!decode_rows(bytes, &policy) || !access_has_user(policy, SLICE_LITERAL(ACCESS_ROOT))) {
         access_policy_unref(policy);
         return STATUS_CORRUPTION;
     }
     *ret_policy = policy;
     return STATUS_OK;
-}
-
-struct access_policy *access_policy_ref(struct access_policy *policy) {
-    if (policy) atomic_fetch_add(&policy->refs, 1);
-    return policy;
-}
-
-void access_policy_unref(struct access_policy *policy) {
-    if (!policy || atomic_fetch_sub(&policy->refs, 1) > 1) return;
-    buf_done(&policy->bytes);
-    memory_free(policy->rows);
-    memory_free(policy);
 }
 
 /* ---- checks ---- */

@@ -4,7 +4,7 @@
  * allowed that no grant allows. Placement keeps the policy; every server holds a copy.
  * base/access/access_change.h makes one.
  *
- * Threads: a policy never changes once it is made, and is counted: any thread may ask it. */
+ * Threads: a policy never changes once it is shared, and is counted: any thread may ask it. */
 #ifndef FLOTILLA_BASE_ACCESS_H
 #define FLOTILLA_BASE_ACCESS_H
 
@@ -22,8 +22,10 @@ enum access_permission {
     ACCESS_ADMIN = 4,
     ACCESS_BACKUP = 8,
     ACCESS_MONITOR = 16, /* status, metrics, health */
+    ACCESS_APPEND = 32,  /* the part of WRITE that range/permissions.h names; cluster version 7 */
 };
-#define ACCESS_ALL 31u
+#define ACCESS_ALL 31u /* root's; they imply the others */
+#define ACCESS_KNOWN (ACCESS_ALL | ACCESS_APPEND)
 
 struct access_policy;
 

@@ -1,8 +1,8 @@
-/* Each change puts or deletes one row (base/access/access_rows.h) of a copy. */
+/* Each change puts or deletes one row (base/access/access_rows.h). */
 #include "base/access/access_change.h"
 
 #include "base/access/access_limits.h"
-#include "base/access/access_rows.h"
+#include "base/access/access_parts.h"
 #include "base/assert.h"
 
 #define MONITOR "monitor"
@@ -23,10 +23,12 @@ static const struct {
     [ACCESS_ROLE_GRANT] = {"role grant", ACCESS_ROW_GRANT, false},
     [ACCESS_ROLE_REVOKE] = {"role revoke", ACCESS_ROW_GRANT, true},
     [ACCESS_USER_LIMIT] = {"user limit", ACCESS_ROW_LIMITS, false},
+    [ACCESS_AUDIT_ADD] = {"audit add", ACCESS_ROW_AUDIT, false},
+    [ACCESS_AUDIT_REMOVE] = {"audit remove", ACCESS_ROW_AUDIT, true},
 };
 
 static bool is_kind(enum access_change_kind kind) {
-    return kind >= ACCESS_USER_ADD && kind <= ACCESS_USER_LIMIT;
+    return kind >= ACCESS_USER_ADD && kind <= ACCESS_AUDIT_REMOVE;
 }
 
 const char *access_change_name(enum access_change_kind kind) {
@@ -54,13 +56,6 @@ void access_change_decode(struct decoder *in, struct access_change *ret_change) 
     if (!is_kind(ret_change->kind)) in->failed = true;
 }
 
-static struct access_policy *policy_take(struct buf *bytes) {
-    struct access_policy *policy = NULL;
-    ASSERT(access_policy_decode(slice_from_buf(bytes), &policy) == STATUS_OK);
-    buf_done(bytes);
-    return policy;
-}
-
 struct access_policy *access_policy_new(void) {
     const struct slice monitor = SLICE_LITERAL(MONITOR), root = SLICE_LITERAL(ACCESS_ROOT);
     const struct access_row rows[] = {
@@ -73,11 +68,10 @@ struct access_policy *access_policy_new(void) {
         {.kind = ACCESS_ROW_GRANT, .name = monitor, .value = {&(uint8_t){ACCESS_MONITOR}, 1}},
         {.kind = ACCESS_ROW_GRANT, .name = root, .value = {&(uint8_t){ACCESS_ALL}, 1}},
     };
-    struct buf bytes = {0};
-    encode_u8(&bytes, ACCESS_POLICY_VERSION);
+    struct access_policy *policy = NULL;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
-        access_row_encode(&bytes, &rows[i]);
-    return policy_take(&bytes);
+        ASSERT(access_policy_put(&policy, &rows[i]));
+    return policy;
 }
 
 /* A grant's value is left out: it depends on the old one. */
@@ -87,7 +81,8 @@ static struct access_row row_of(const struct access_change *change) {
     if (row.kind == ACCESS_ROW_LIMITS) row.value = change->limits;
     if (row.kind == ACCESS_ROW_USER) row.value = change->verifier;
     if (row.kind == ACCESS_ROW_MEMBER) row.item = change->role;
-    if (row.kind == ACCESS_ROW_GRANT) row.item = change->prefix;
+    if (row.kind == ACCESS_ROW_AUDIT) row.name = SLICE_LITERAL(ACCESS_AUDIT_NAME);
+    if (row.kind == ACCESS_ROW_GRANT || row.kind == ACCESS_ROW_AUDIT) row.item = change->prefix;
     return row;
 }
 
@@ -110,8 +105,9 @@ static bool is_well_formed(const struct access_change *change) {
     if (change->verifier.len && (change->kind != ACCESS_USER_PASSWORD ||
                                  change->verifier.len != sizeof(struct access_verifier)))
         return false;
+    if (row == ACCESS_ROW_AUDIT) return !change->permissions && !change->role.len;
     if (row != ACCESS_ROW_GRANT) return !change->permissions && !change->prefix.len;
-    return change->permissions && change->permissions <= ACCESS_ALL;
+    return change->permissions && change->permissions <= ACCESS_KNOWN;
 }
 
 enum status access_change_check(const struct access_change *change, struct buf *error) {
@@ -152,8 +148,8 @@ static enum status check_room(const struct access_policy *policy, const struct a
     bool roles = row->kind == ACCESS_ROW_MEMBER;
     size_t count = access_rows_of(policy, row->kind, row->name).count;
     if (count < (roles ? ACCESS_USER_ROLES_MAX : ACCESS_ROLE_GRANTS_MAX)) return STATUS_OK;
-    buf_printf(error, "%.*s has %zu %s, which is the limit: revoke one first", TEXT(row->name),
-               count, roles ? "roles" : "prefixes");
+    buf_printf(error, "%.*s has %zu %s, which is the limit: %s one first", TEXT(row->name), count,
+               roles ? "roles" : "prefixes", row->kind == ACCESS_ROW_AUDIT ? "remove" : "revoke");
     return STATUS_TOO_LARGE;
 }
 
@@ -168,68 +164,53 @@ static const struct access_row *find(const struct access_policy *policy,
     return NULL;
 }
 
-/* Such rows go with it, so that a later user or role of the same name inherits nothing. */
-static bool refers_to(const struct access_row *row, const struct access_row *deleted) {
-    if (deleted->kind == ACCESS_ROW_USER)
-        return access_row_is_of_user(row->kind) && slice_equal(row->name, deleted->name);
-    if (deleted->kind != ACCESS_ROW_ROLE) return false;
-    return (row->kind == ACCESS_ROW_MEMBER && slice_equal(row->item, deleted->name)) ||
-           (row->kind == ACCESS_ROW_GRANT && slice_equal(row->name, deleted->name));
+static void delete_subject(struct access_policy **policy, const struct access_row *subject) {
+    for (enum access_row_kind kind = ACCESS_ROW_USER; kind < ACCESS_ROW_AUDIT; kind++) {
+        if (access_row_is_of_user(kind) != access_row_is_of_user(subject->kind)) continue;
+        for (struct access_rows rows; (rows = access_rows_of(*policy, kind, subject->name)).count;)
+            access_policy_delete(policy, &rows.items[0]);
+    }
 }
 
-static void encode_without(struct buf *out, struct access_rows rows, const struct access_row *row) {
-    for (size_t i = 0; i < rows.count; i++)
-        if (access_row_compare(&rows.items[i], row) != 0 && !refers_to(&rows.items[i], row))
-            access_row_encode(out, &rows.items[i]);
+/* What refers to a user or role goes with it, so that a later one of that name inherits nothing. */
+static void delete_row(struct access_policy **policy, const struct access_row *row) {
+    if (row->kind == ACCESS_ROW_ROLE) access_policy_delete_members(policy, row->name);
+    if (row->kind == ACCESS_ROW_USER || row->kind == ACCESS_ROW_ROLE)
+        delete_subject(policy, row);
+    else
+        access_policy_delete(policy, row);
 }
 
-static void encode_with(struct buf *out, struct access_rows rows, const struct access_row *row) {
-    size_t i = 0;
-    for (; i < rows.count && access_row_compare(&rows.items[i], row) < 0; i++)
-        access_row_encode(out, &rows.items[i]);
-    access_row_encode(out, row);
-    for (; i < rows.count; i++)
-        if (access_row_compare(&rows.items[i], row) > 0) access_row_encode(out, &rows.items[i]);
-}
-
-static enum status encode_changed(struct buf *out, const struct access_policy *policy,
-                                  const struct access_change *change, struct buf *error) {
+static enum status change_row(struct access_policy **policy, const struct access_change *change,
+                              struct buf *error) {
     struct access_row row = row_of(change);
-    const struct access_row *old = find(policy, &row);
+    const struct access_row *old = find(*policy, &row);
     bool removes = kinds[change->kind].removes;
     uint8_t held = old && row.kind == ACCESS_ROW_GRANT ? old->value.data[0] : 0;
     uint8_t kept = (uint8_t)(removes ? held & ~change->permissions : held | change->permissions);
+    if (removes && !old && row.kind == ACCESS_ROW_AUDIT) {
+        buf_printf(error, "no audit rule has exactly that prefix: see `flotilla admin audit list`");
+        return STATUS_NOT_FOUND;
+    }
     if (removes && (!old || (held && kept == held))) { /* a typo must not look like success */
         buf_printf(error, "%.*s was not granted that: see `flotilla admin %s list`", TEXT(row.name),
                    row.kind == ACCESS_ROW_GRANT ? "role" : "user");
         return STATUS_NOT_FOUND;
     }
-    if (!old && check_room(policy, &row, error)) return STATUS_TOO_LARGE;
+    if (!old && check_room(*policy, &row, error)) return STATUS_TOO_LARGE;
     if (kept) row.value = slice_make(&kept, 1);
-    encode_u8(out, ACCESS_POLICY_VERSION);
     if ((removes && !kept) || (row.kind == ACCESS_ROW_LIMITS && !row.value.len))
-        encode_without(out, access_rows_all(policy), &row);
+        delete_row(policy, &row);
     else
-        encode_with(out, access_rows_all(policy), &row);
-    if (out->len <= ACCESS_POLICY_BYTES_MAX) return STATUS_OK;
-    buf_printf(error, "users and roles together may have at most %u bytes: remove some first",
-               ACCESS_POLICY_BYTES_MAX);
-    return STATUS_TOO_LARGE;
+        ASSERT(access_policy_put(policy, &row));
+    return STATUS_OK;
 }
 
 enum status access_policy_change(struct access_policy **policy, const struct access_change *change,
                                  struct buf *error) {
-    struct buf bytes = {0};
     bool adds = change->kind == ACCESS_USER_ADD || change->kind == ACCESS_ROLE_ADD;
     enum status status = access_change_check(change, error);
     if (!status) status = check_named(*policy, ACCESS_ROW_USER, change->user, adds, error);
     if (!status) status = check_named(*policy, ACCESS_ROW_ROLE, change->role, adds, error);
-    if (!status) status = encode_changed(&bytes, *policy, change, error);
-    if (status) {
-        buf_done(&bytes);
-        return status;
-    }
-    access_policy_unref(*policy);
-    *policy = policy_take(&bytes);
-    return STATUS_OK;
+    return status ? status : change_row(policy, change, error);
 }

@@ -20,6 +20,8 @@ enum access_change_kind {
     ACCESS_ROLE_GRANT = 8,    /* role, prefix, permissions */
     ACCESS_ROLE_REVOKE = 9,   /* role, prefix, permissions */
     ACCESS_USER_LIMIT = 10,   /* user, limits; since cluster version 6 */
+    ACCESS_AUDIT_ADD = 11,    /* prefix; since cluster version 7 */
+    ACCESS_AUDIT_REMOVE = 12, /* likewise */
 };
 
 struct access_change {
@@ -30,6 +32,10 @@ struct access_change {
     struct slice verifier; /* a struct access_verifier; empty: no password */
     struct slice limits;   /* encoded (access_limits.h); empty: none */
 };
+
+static inline bool access_change_is_of_audit(const struct access_change *change) {
+    return change->kind == ACCESS_AUDIT_ADD || change->kind == ACCESS_AUDIT_REMOVE;
+}
 
 /* With the built-in users and roles only. The caller owns one reference. */
 struct access_policy *access_policy_new(void);

@@ -7,21 +7,26 @@
  *   ROLE    role
  *   GRANT   role  prefix  permissions u8
  *   LIMITS  user          see access_limits.h; since cluster version 6
+ *   AUDIT   audit prefix  (a rule of the audit log); since cluster version 7
  *
- * Encoded: version u8 = 1 ‖ (kind u8 ‖ name, item, value: varint length ‖ bytes, each)*
+ * Encoded whole: version u8 = 1 ‖ (kind u8 ‖ name, item, value: varint length ‖ bytes, each)*
+ * Since cluster version 7 only released routers get this form (access_parts.h).
  *
  * Threads: any. Rows and bytes live as long as their policy. */
 #ifndef FLOTILLA_BASE_ACCESS_ROWS_H
 #define FLOTILLA_BASE_ACCESS_ROWS_H
 
 #include "base/access/access.h"
+#include "base/codec.h"
 
 #define ACCESS_POLICY_VERSION 1u
-#define ACCESS_POLICY_BYTES_MAX (512u * 1024u) /* some 5,000 users with passwords */
+#define ACCESS_POLICY_BYTES_MAX (512u * 1024u) /* encoded whole */
 #define ACCESS_PREFIX_BYTES_MAX 256u
 /* These two bound the work of one check. */
 #define ACCESS_USER_ROLES_MAX 16u
 #define ACCESS_ROLE_GRANTS_MAX 64u
+
+#define ACCESS_AUDIT_NAME "audit" /* of all AUDIT rows, which are bounded like a role's grants */
 
 #define ACCESS_PUBLIC_KEY_BYTES 32u
 
@@ -36,7 +41,8 @@ enum access_row_kind {
     ACCESS_ROW_MEMBER,
     ACCESS_ROW_ROLE,
     ACCESS_ROW_GRANT,
-    ACCESS_ROW_LIMITS
+    ACCESS_ROW_LIMITS,
+    ACCESS_ROW_AUDIT
 };
 
 static inline bool access_row_is_of_user(enum access_row_kind kind) {
@@ -53,20 +59,36 @@ struct access_rows {
     size_t count;
 };
 
-struct access_rows access_rows_all(const struct access_policy *policy);
+static inline struct access_row access_row_without_salt(struct access_row row) {
+    if (row.kind == ACCESS_ROW_USER && row.value.len > ACCESS_PUBLIC_KEY_BYTES)
+        row.value.len = ACCESS_PUBLIC_KEY_BYTES;
+    return row;
+}
+
+/* The rows of that kind (0: any) whose names sort after `after`, ascending. It reads the whole
+ * policy. The caller frees the array. */
+struct access_row *access_rows_list(const struct access_policy *policy, enum access_row_kind kind,
+                                    struct slice after, size_t *ret_count);
 /* `policy` NULL: none. */
 struct access_rows access_rows_of(const struct access_policy *policy, enum access_row_kind kind,
                                   struct slice name);
-int access_row_compare(const struct access_row *a, const struct access_row *b);
+/* `policy` NULL: none. Without a rule it takes one comparison. */
+struct access_rows access_audit_rules(const struct access_policy *policy);
+/* `rank`: how many rows of its kind and name come before it. */
+bool access_row_valid(const struct access_row *row, size_t rank);
 void access_row_encode(struct buf *out, const struct access_row *row);
+struct access_row access_row_decode(struct decoder *in); /* borrows, and checks nothing */
 
 /* The value of the user's row. Empty: no such user, or no password. */
 struct slice access_verifier_of(const struct access_policy *policy, struct slice user);
 
-/* For access_policy_decode: all of it, and without the salts. */
-struct slice access_policy_bytes(const struct access_policy *policy);
-void access_policy_encode_public(struct buf *out, const struct access_policy *policy);
-/* Without the limits too: release 0.2.0 would refuse the whole policy for them. */
+/* For access_policy_decode, which takes at most ACCESS_POLICY_BYTES_MAX in this form. */
+void access_policy_encode_whole(struct buf *out, const struct access_policy *policy);
+size_t access_policy_whole_bytes(const struct access_policy *policy);
+/* Without the salts. Without `append` and audit rules too: release 0.3.0 would refuse the whole
+ * policy for them, and so miss revocations. */
+void access_policy_encode_version_6(struct buf *out, const struct access_policy *policy);
+/* Likewise without the limits, for release 0.2.0. */
 void access_policy_encode_released(struct buf *out, const struct access_policy *policy);
 
 #endif

@@ -20,7 +20,14 @@
 
 METRICS_DEFINE(audit, AUDIT_METRICS)
 
-enum record_class { CLASS_OTHER, CLASS_ADMIN, CLASS_DELEGATED, CLASS_LOGIN, CLASS_COUNT };
+enum record_class {
+    CLASS_OTHER,
+    CLASS_ADMIN,
+    CLASS_DELEGATED,
+    CLASS_LOGIN,
+    CLASS_DATA,
+    CLASS_COUNT
+};
 
 /* The file of CLASS_OTHER is the main one: it also gets the records of the other classes. */
 static const struct {
@@ -31,6 +38,7 @@ static const struct {
     [CLASS_ADMIN] = {".admin", 8u << 20},
     [CLASS_DELEGATED] = {".delegated", 128u << 10},
     [CLASS_LOGIN] = {".logins", 1u << 20},
+    [CLASS_DATA] = {".data", 1u << 20},
 };
 
 struct batch {
@@ -74,8 +82,10 @@ static void add_field(cJSON *record, const char *name, struct slice bytes) {
 }
 
 static cJSON *make_record(const struct audit_event *event) {
-    static const char *const kinds[] = {
-        [AUDIT_LOGIN] = "login", [AUDIT_ADMIN] = "admin", [AUDIT_REFUSAL] = "refusal"};
+    static const char *const kinds[] = {[AUDIT_LOGIN] = "login",
+                                        [AUDIT_ADMIN] = "admin",
+                                        [AUDIT_REFUSAL] = "refusal",
+                                        [AUDIT_DATA] = "data"};
     cJSON *record = begin_record(kinds[event->kind]);
     add_field(record, "principal", slice_from_text(event->principal));
     if (event->address) add_field(record, "address", slice_from_text(event->address));
@@ -98,6 +108,7 @@ static void batch_add_take(struct batch *batch, enum record_class of, cJSON *rec
 }
 
 static enum record_class class_of(const struct audit_event *event) {
+    if (event->kind == AUDIT_DATA) return CLASS_DATA;
     if (event->kind == AUDIT_ADMIN) return event->delegated ? CLASS_DELEGATED : CLASS_ADMIN;
     return event->kind == AUDIT_LOGIN && event->succeeded ? CLASS_LOGIN : CLASS_OTHER;
 }
@@ -106,7 +117,7 @@ static enum record_class class_of(const struct audit_event *event) {
 static bool enqueue(const struct audit_event *event) {
     enum record_class of = class_of(event);
     if (!audit.open) return true;
-    if (audit.batch.bytes[of] >= classes[of].batch_bytes_max) return false;
+    if (of != CLASS_DATA && audit.batch.bytes[of] >= classes[of].batch_bytes_max) return false;
     batch_add_take(&audit.batch, of, make_record(event));
     ASSERT(pthread_cond_signal(&audit.changed) == 0);
     return true;
@@ -126,6 +137,13 @@ bool audit_try_record(const struct audit_event *event) {
     bool taken = enqueue(event);
     mutex_unlock(&audit.mutex);
     return taken;
+}
+
+bool audit_has_room_for_data(void) {
+    mutex_lock(&audit.mutex);
+    bool has_room = audit.batch.bytes[CLASS_DATA] < classes[CLASS_DATA].batch_bytes_max;
+    mutex_unlock(&audit.mutex);
+    return has_room;
 }
 
 /* ---- the writer ---- */

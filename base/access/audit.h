@@ -10,7 +10,7 @@
 #include "base/status.h"
 #include "base/telemetry/metrics.h"
 
-enum audit_kind { AUDIT_LOGIN, AUDIT_ADMIN, AUDIT_REFUSAL };
+enum audit_kind { AUDIT_LOGIN, AUDIT_ADMIN, AUDIT_REFUSAL, AUDIT_DATA };
 
 /* All is borrowed for the call. Never a password or a token. */
 struct audit_event {
@@ -25,11 +25,12 @@ struct audit_event {
 };
 
 struct audit_config {
-    /* Of the file with all records. Admin commands are again in PATH.admin or PATH.delegated, and
-     * successful logins in PATH.logins: nobody can rotate away the records of those above it. */
+    /* Of the file with all records. Admin commands are again in PATH.admin or PATH.delegated,
+     * successful logins in PATH.logins, and what audit rules ask for in PATH.data: nobody can
+     * rotate away the records of those above it. */
     const char *path;
     bool keys;               /* users' keys are shown */
-    uint64_t file_bytes_max; /* each of the four is rotated at this size */
+    uint64_t file_bytes_max; /* each of the five is rotated at this size */
     uint32_t files_kept;     /* rotated ones, of each; at least 1 */
 };
 
@@ -41,6 +42,8 @@ void audit_close(void); /* writes what waits; does nothing while no log is open 
 void audit_record(const struct audit_event *event);
 /* For what is yet to be done. False: too many of its kind wait, and the caller must not do it. */
 bool audit_try_record(const struct audit_event *event) MUST_CHECK;
+/* An AUDIT_DATA record is never dropped. Instead, a request asks this before its first. */
+bool audit_has_room_for_data(void) MUST_CHECK;
 
 #define AUDIT_METRICS(X)                                  \
     X(audit_records_dropped_total, COUNTER, "records",    \

@@ -9,6 +9,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#define TREE_HEIGHT_MAX 96 /* more than 2^64 nodes can reach */
+
 struct tree_node {
     struct tree_node *left, *right, *parent; /* NULL: none */
     int height;                              /* of the subtree; a leaf has 1 */

@@ -1,7 +1,8 @@
 /* Every message has every field, whatever its op.
  *
  *   hold     name bytes ‖ kind u8 ‖ state u8 ‖ note bytes ‖
- *            owner, ts, progress ts, lifetime in ms, generation, moved ts: varints
+ *            owner, ts, progress ts, lifetime in ms, generation, moved ts: varints ‖
+ *            tenant bytes, only if the kind has the bit 0x80
  *   request  version u8 (1) ‖ op u8 ‖ hold ‖ digest, restore id, above ts: varints ‖ backup bytes
  *   reply    version u8 (1) ‖ negated status u8 ‖ text bytes ‖ facts ‖ count u8 ‖ hold* ‖
  *            digest varint ‖ backup bytes
@@ -10,6 +11,7 @@
 #include "base/control/control.h"
 
 #define VERSION 1u
+#define HAS_TENANT 0x80U
 
 _Static_assert(HISTORY_HOLDS_MAX <= UINT8_MAX, "a reply counts its holds in one byte");
 
@@ -23,7 +25,7 @@ static uint8_t decode_up_to(struct decoder *in, uint32_t most) {
 
 void history_hold_encode(struct buf *out, const struct history_hold *hold) {
     encode_bytes(out, hold->name);
-    encode_u8(out, (uint8_t)hold->kind);
+    encode_u8(out, (uint8_t)(hold->kind | (hold->tenant.len > 0 ? HAS_TENANT : 0)));
     encode_u8(out, (uint8_t)hold->state);
     encode_bytes(out, hold->note);
     encode_varint(out, hold->owner);
@@ -32,11 +34,13 @@ void history_hold_encode(struct buf *out, const struct history_hold *hold) {
     encode_varint(out, hold->lifetime_ms);
     encode_varint(out, hold->generation);
     encode_varint(out, hold->moved_ts);
+    if (hold->tenant.len > 0) encode_bytes(out, hold->tenant);
 }
 
 bool history_hold_decode(struct decoder *in, struct history_hold *ret_hold) {
     struct history_hold hold = {.name = decode_bytes(in)};
-    hold.kind = (enum history_hold_kind)decode_up_to(in, HISTORY_HOLD_FEED);
+    const uint8_t kind = decode_u8(in);
+    hold.kind = (enum history_hold_kind)(kind & ~HAS_TENANT);
     hold.state = (enum history_hold_state)decode_up_to(in, HISTORY_HOLD_EXPIRED);
     hold.note = decode_bytes(in);
     hold.owner = decode_varint(in);
@@ -45,6 +49,9 @@ bool history_hold_decode(struct decoder *in, struct history_hold *ret_hold) {
     hold.lifetime_ms = decode_varint(in);
     hold.generation = decode_varint(in);
     hold.moved_ts = decode_varint(in);
+    if (kind & HAS_TENANT) hold.tenant = decode_bytes(in);
+    if (hold.kind > HISTORY_HOLD_FEED || (kind & HAS_TENANT && hold.tenant.len == 0))
+        in->failed = true;
     if (!in->failed) *ret_hold = hold;
     return !in->failed;
 }
@@ -100,8 +107,11 @@ void control_reply_encode(struct buf *out, const struct control_reply *reply) {
     encode_bytes(out, reply->text);
     encode_facts(out, &reply->facts);
     encode_u8(out, (uint8_t)reply->hold_count);
-    for (uint32_t i = 0; i < reply->hold_count; i++)
-        history_hold_encode(out, &reply->holds[i]);
+    for (uint32_t i = 0; i < reply->hold_count; i++) {
+        struct history_hold hold = reply->holds[i];
+        hold.tenant = SLICE_EMPTY; /* released programs could not read it */
+        history_hold_encode(out, &hold);
+    }
     encode_varint(out, reply->digest);
     encode_bytes(out, reply->backup);
 }
@@ -116,7 +126,8 @@ enum status control_reply_decode(struct slice bytes, struct history_hold holds[H
     decode_facts(&in, &reply.facts);
     reply.hold_count = decode_up_to(&in, HISTORY_HOLDS_MAX);
     for (uint32_t i = 0; i < reply.hold_count; i++)
-        if (!history_hold_decode(&in, &holds[i]) || !holds[i].kind) return STATUS_CORRUPTION;
+        if (!history_hold_decode(&in, &holds[i]) || !holds[i].kind || holds[i].tenant.len > 0)
+            return STATUS_CORRUPTION;
     reply.digest = decode_varint(&in);
     reply.backup = decode_bytes(&in);
     if (!decoder_finished(&in)) return STATUS_CORRUPTION;

@@ -10,9 +10,15 @@
 #include "base/status.h"
 
 #define HISTORY_HOLDS_MAX 128u
+/* A *tenant* has the permission backup on prefixes only, and holds for its feeds. The holds of
+ * scans have the same bounds, whoever their user is, but never keep a feed or backup out. */
+#define HISTORY_HOLDS_OF_TENANT_MAX 8U
+#define HISTORY_HOLDS_OF_ALL_TENANTS_MAX (HISTORY_HOLDS_MAX / 2)
 #define HISTORY_HOLD_NAME_BYTES_MAX 128u
 #define HISTORY_HOLD_NOTE_BYTES_MAX 1024u
 #define HISTORY_HOLD_LIFETIME_MS (24ull * 3600 * 1000)
+#define HISTORY_HOLD_SCAN_PREFIX "scan/"
+#define HISTORY_HOLD_SCAN_IDLE_MS 600000U
 #define HISTORY_HOLD_LIFETIME_MS_MAX (366 * HISTORY_HOLD_LIFETIME_MS)
 
 enum history_hold_kind {
@@ -31,17 +37,29 @@ struct history_hold {
     uint64_t ts;          /* reads at it, and the changes after it, stay possible */
     uint64_t progress_ts; /* the newest restorable moment, or a feed's resolved mark; 0: none yet */
     uint64_t lifetime_ms; /* it expires if `ts` stands still for so long; 0: the default */
-    struct slice note;    /* the owner's own bytes, which placement does not read */
+    struct slice note; /* the owner's own bytes; a feed's begin as backup/feed/definition.h says */
     /* ---- set by placement ---- */
     uint64_t generation; /* rises with each new owner, also across a drop */
-    uint64_t moved_ts;   /* when `ts` last rose */
+    uint64_t moved_ts;   /* when `ts` last rose, or its scan advanced */
     enum history_hold_state state;
+    /* Whose it is, or who asks; empty: a user of the whole cluster. A tenant reaches only its own
+     * holds, which expire when `ts` is older than their lifetime. No reply has it. Since cluster
+     * version 7. */
+    struct slice tenant;
 };
 
 /* Only the name is left of a feed that was dropped, or that a restored backup had. It keeps a
  * supervisor's restart from creating a new feed, which would skip changes. */
 static inline bool history_hold_is_dropped_feed(const struct history_hold *hold) {
     return hold->kind == HISTORY_HOLD_FEED && hold->state == HISTORY_HOLD_RELEASED;
+}
+
+/* The hold of a long scan has a backup's kind, so that released programs can list it. ACQUIRE does
+ * nothing while its `ts` is young, and later takes or renews it. It is removed once nobody has
+ * renewed it for HISTORY_HOLD_SCAN_IDLE_MS. Since cluster version 7. */
+static inline bool history_hold_is_of_scan(const struct history_hold *hold) {
+    return hold->kind == HISTORY_HOLD_BACKUP &&
+           slice_has_prefix(hold->name, SLICE_LITERAL(HISTORY_HOLD_SCAN_PREFIX));
 }
 
 enum control_op {
@@ -63,7 +81,7 @@ enum control_op {
     /* Removes the hold with this name and generation (0: any). MISMATCH, NOT_FOUND: as above. */
     CONTROL_DROP,
     /* Placement's backup, unless users, roles, rules, settings and feed names have this `digest`.
-     */
+     * If only a large policy has changed, it may be an addition to the backup with that digest. */
     CONTROL_BACKUP,
     /* Enters the state "restoring": nodes refuse reads, writes and watches, forget nothing, and do
      * not merge ranges. BUSY until every live node has heard. Check that the cluster is empty
@@ -81,9 +99,15 @@ enum control_op {
 struct control_request {
     enum control_op op;
     struct history_hold hold;
-    uint64_t digest;     /* BACKUP; 0: none is known */
+    union {
+        uint64_t digest;     /* BACKUP; 0: none is known */
+        uint64_t more_parts; /* RESTORE_FINISH, only in placement's log: 1 if another follows */
+    };
     uint64_t restore_id; /* RESTORE_*: not 0, and the same for the same backup and moment */
-    uint64_t above_ts;   /* RESTORE_BEGIN: the highest timestamp that the archive knows */
+    union {
+        uint64_t above_ts; /* RESTORE_BEGIN: the highest timestamp that the archive knows */
+        uint64_t addition_bytes_max; /* BACKUP: the caller takes an addition up to this size */
+    };
     struct slice backup; /* RESTORE_BEGIN, RESTORE_FINISH */
 };
 
@@ -117,6 +141,22 @@ typedef void control_done_fn(void *ctx, const struct control_reply *reply);
 static inline bool control_may_pass(enum status status) {
     return status == STATUS_UNAVAILABLE || status == STATUS_TIMEOUT || status == STATUS_BUSY ||
            status == STATUS_NOT_LEADER || status == STATUS_SHUTDOWN;
+}
+
+/* A backup of placement followed by its additions is a backup too (placement/state/backup.h). */
+#define CONTROL_ADDITION_MARK 0U
+#define CONTROL_ADDITIONS_BYTES_MAX 1000000U /* of one backup, together */
+
+static inline bool control_backup_is_addition(struct slice backup) {
+    return backup.len > 0 && backup.data[0] == CONTROL_ADDITION_MARK;
+}
+
+/* Brings `held` up to date with `next`: a backup, an addition, or nothing. */
+static inline void control_backup_follow(struct buf *held, struct slice next) {
+    if (control_backup_is_addition(next))
+        buf_append(held, next);
+    else if (next.len > 0)
+        buf_assign(held, next);
 }
 
 /* ---- bytes (layouts in control.c). What is decoded borrows from them. ---- */

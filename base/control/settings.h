@@ -13,6 +13,8 @@
 
 /* What rows share with flags and with the code that treats a setting specially. */
 #define SETTING_KEEP_LEAD "keep-lead"
+#define SETTING_RANGE_SIZE "range-size"
+#define SETTING_LARGE_POLICY "large-policy"
 #define SETTING_SPREAD_LEASES "spread-leases"
 #define SETTING_REPLACE_AFTER_DEFAULT "10m"
 #define SETTING_RETENTION_S_DEFAULT "600"
@@ -32,6 +34,9 @@
     X(keep_lead, COUNT, SETTING_KEEP_LEAD, "0", 0, UINT32_MAX,                                    \
       .help = "the member that keeps placement's lead, as `members transfer-leader` sets it; 0: " \
               "none")                                                                             \
+    X(large_policy, SWITCH, SETTING_LARGE_POLICY, "off", 0, 1, .feature = FEATURE_POLICY_PARTS,   \
+      .help = "let users and roles grow past 512 KiB; routers of 0.3.0 and older then refuse "    \
+              "their users")                                                                      \
     X(leaders_after_ms, DURATION, "leaders-after", "30s", 0, SETTING_YEAR_MS,                     \
       .help = "a node gets no leaderships for this long after it starts, in case it stops again") \
     X(levels, LEVELS, "levels", "region,zone,rack,host", 0, SETTING_LEVELS_MAX,                   \
@@ -42,12 +47,16 @@
       .help = "merge two adjacent cold ranges that together are smaller than this; 0: never")     \
     X(moves_max, COUNT, "moves", "64", 1, 4096,                                                   \
       .help = "most replica moves at a time in the whole cluster")                                \
-    X(node_moves_max, COUNT, "node-moves", "2", 1, 1024,                                          \
+    X(node_moves_max, COUNT, "node-moves", "4", 1, 1024,                                          \
       .help = "most replica moves at a time to or from one node")                                 \
     X(operator_ms, DURATION, "operator-timeout", "10m", 1000, SETTING_YEAR_MS,                    \
       .help = "abandon an operator that takes longer than this")                                  \
     X(paused, SCHEDULERS, "paused", "none", .flag = "paused",                                     \
       .help = "schedulers that start no operators")                                               \
+    X(range_bytes, BYTES, SETTING_RANGE_SIZE, "128MiB", 65536, UINT64_C(1) << 40,                 \
+      .for_nodes = true, .feature = FEATURE_NODE_SETTINGS,                                        \
+      .help = "ranges split at this size, except on nodes with --split-bytes; placement doubles " \
+              "it, up to 512MiB, when the data exceeds 1,024 times this size")                    \
     X(replace_after_ms, DURATION, "replace-after", SETTING_REPLACE_AFTER_DEFAULT, 1000,           \
       SETTING_YEAR_MS, .flag = "replace-after",                                                   \
       .help = "replace the replicas of a node that has been silent for this long")                \

@@ -7,6 +7,8 @@
 /* A restart replays what the write buffers held, and a large memtable is slow to search. Larger
  * ones would also need more free disk than a node reserves by default. */
 #define WRITE_BUFFER_BYTES_MAX (32 * MIB)
+#define DATA_PER_WRITE_BUFFER 4096u
+#define WRITE_BUFFER_BYTES_FOR_MUCH_DATA (128 * MIB)
 /* A small budget makes fewer workers, not workers with useless queues. */
 #define WORKER_QUEUE_BYTES_MIN (64 * MIB)
 #define WORKER_QUEUE_BYTES_MAX (320 * MIB)
@@ -45,6 +47,15 @@ static void divide_node(struct budget *budget) {
                      BUDGET_WRITE_BUFFER_COPIES * budget->write_buffer_bytes;
     budget->block_cache_bytes = whole_mib(budget->memory_bytes - taken - eighth);
     budget->rest_bytes = budget->memory_bytes - taken - budget->block_cache_bytes;
+}
+
+void budget_fit_data(struct budget *budget, uint64_t data_bytes) {
+    uint64_t most = min_u64(budget->memory_bytes / 8 / BUDGET_WRITE_BUFFER_COPIES,
+                            WRITE_BUFFER_BYTES_FOR_MUCH_DATA);
+    uint64_t bytes = whole_mib(min_u64(data_bytes / DATA_PER_WRITE_BUFFER, most));
+    if (bytes <= budget->write_buffer_bytes) return;
+    budget->block_cache_bytes -= BUDGET_WRITE_BUFFER_COPIES * (bytes - budget->write_buffer_bytes);
+    budget->write_buffer_bytes = bytes;
 }
 
 static void divide_router(struct budget *budget) {

@@ -4,7 +4,7 @@
  * |-----------------|---------------------------------|---------------|
  * | clients         | 1/4                             | 3/4           |
  * | workers' queues | 1/8, up to 320 MiB for a worker |               |
- * | write buffers   | 1/8, up to 128 MiB              |               |
+ * | write buffers   | 1/8, up to 64 to 256 MiB        |               |
  * | counters' cache | 1/32, up to 256 MiB a worker    |               |
  * | absent keys     | 1/128, up to 1 GiB              |               |
  * | rest            | 1/8                             | 1/4           |
@@ -54,5 +54,8 @@ uint64_t budget_default_bytes(const struct machine *machine);
  * add up to it. */
 struct budget budget_divide(enum budget_role role, const struct machine *machine,
                             uint64_t memory_bytes);
+
+/* A node with much data gets larger write buffers from its block cache, which spares it a level. */
+void budget_fit_data(struct budget *budget, uint64_t data_bytes);
 
 #endif

@@ -1,10 +1,16 @@
 #include "base/resources/descriptors.h"
 
+#include <fcntl.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
+#include "base/numbers.h"
+
+/* A low limit gives the engine and the reserve a larger share, until they have so many. */
+#define ENGINE_WANTED 4096u
 /* Beside tables the engine has logs, manifests and directories open, and a moment's snapshot files;
  * the process has its queues, timers and own connections to others. */
-#define RESERVE_DIVISOR 8u
+#define RESERVE_WANTED 64u
 
 void descriptors_raise(void) {
     struct rlimit limit;
@@ -22,12 +28,25 @@ uint32_t descriptors_limit(void) {
 }
 
 uint32_t descriptors_for_engine(void) {
-    uint32_t half = descriptors_limit() / 2;
-    if (half > DESCRIPTORS_ENGINE_MAX) return DESCRIPTORS_ENGINE_MAX;
-    return half;
+    uint64_t limit = descriptors_limit();
+    return (uint32_t)min_u64(max_u64(limit / 4, min_u64(limit / 2, ENGINE_WANTED)),
+                             DESCRIPTORS_MAX);
 }
 
-uint32_t descriptors_connection_end(void) {
-    uint32_t limit = descriptors_limit();
-    return limit - descriptors_for_engine() - limit / RESERVE_DIVISOR;
+static uint32_t first_of_connections(void) {
+    uint64_t limit = min_u64(descriptors_limit(), DESCRIPTORS_MAX);
+    uint64_t reserve = max_u64(limit / 8, min_u64(limit / 4, RESERVE_WANTED));
+    return descriptors_for_engine() + (uint32_t)reserve;
+}
+
+uint32_t descriptors_for_connections(void) {
+    return descriptors_limit() - first_of_connections();
+}
+
+int descriptors_take_connection(int fd) {
+    int first = (int)first_of_connections();
+    if (fd >= first) return fd;
+    int moved = fcntl(fd, F_DUPFD_CLOEXEC, first);
+    (void)close(fd); /* Nothing was written to it. */
+    return moved;
 }

@@ -43,7 +43,8 @@
  * Only a redo makes a real copy, and puts the saved end over it.
  *
  * A lone table, without spans and without a batch, has nothing to be tied to. It needs no mark, no
- * tail and no copy: RocksDB takes the staged file itself.
+ * tail and no copy: RocksDB takes the staged file itself. A kept table has no mark either, but a
+ * tail and a copy, since its owner may install it again. Its id is its name, with the top bit set.
  *
  * What others feel of it. RocksDB stops all writes while it installs a file. It would also copy the
  * file and write out a memtable that has rows of the span in that time, or make everybody's syncs
@@ -53,6 +54,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -67,6 +69,7 @@
 
 #define MARK_PREFIX 'i'
 #define MARK_VERSION 1u
+#define KEPT_TABLE (UINT64_C(1) << 63)
 
 /* So much goes to the disk at a time: somebody else's sync waits for it, some milliseconds. */
 #define PIECE_BYTES (1u << 20)
@@ -90,8 +93,9 @@ struct storage_rocksdb_ingest {
     uint8_t families;                      /* prepared: those that have a file */
     uint64_t worked_us;                    /* for its preparation */
     bool plain;                            /* its table of data is not compressed */
-    bool lone; /* prepared: one file and no spans, so a redo is not provided for yet */
-    bool kept; /* a mark may refer to the files: they must not be removed */
+    bool lone;         /* prepared: one file and no spans, so a redo is not provided for yet */
+    bool kept;         /* a mark may refer to the files: they must not be removed */
+    uint64_t table_id; /* not 0: the files get this id when they are whole, and stay */
 };
 
 static void reached(struct storage_rocksdb *engine, enum storage_rocksdb_ingest_step step) {
@@ -321,6 +325,20 @@ static enum status finish_files(struct storage_rocksdb_ingest *ingest) {
     return STATUS_OK;
 }
 
+/* Only now, so that dropping a table takes no file from under a writer. */
+static enum status name_table(const struct storage_rocksdb_ingest *ingest) {
+    static const char *const extensions[] = {"tail", "copy", "sst"};
+    struct buf from = {0}, to = {0};
+    enum status status = STATUS_OK;
+    for (size_t i = 0; i < 3 && status == STATUS_OK; i++)
+        if (rename(staged_path(&from, ingest->engine, ingest->id, STORAGE_DATA, extensions[i]),
+                   staged_path(&to, ingest->engine, ingest->table_id, STORAGE_DATA, extensions[i])))
+            status = system_error(ingest->engine, "rename", buf_text(&from));
+    buf_done(&from);
+    buf_done(&to);
+    return status;
+}
+
 /* The rest of step 1. */
 static enum status provide_for_redo(const struct storage_rocksdb_ingest *ingest) {
     struct storage_rocksdb *engine = ingest->engine;
@@ -331,8 +349,9 @@ static enum status provide_for_redo(const struct storage_rocksdb_ingest *ingest)
     }
     struct buf path = {0};
     const char *staging = staging_path(&path, engine);
-    enum status status = STATUS_OK;
-    if (storage_rocksdb_directory_sync(staging) < 0) status = system_error(engine, "sync", staging);
+    enum status status = ingest->table_id ? name_table(ingest) : STATUS_OK;
+    if (status == STATUS_OK && storage_rocksdb_directory_sync(staging) < 0)
+        status = system_error(engine, "sync", staging);
     buf_done(&path);
     if (status == STATUS_OK) reached(engine, STORAGE_ROCKSDB_INGEST_STAGED);
     return status;
@@ -358,10 +377,12 @@ enum status storage_rocksdb_ingest_prepare(struct storage_ingest *base,
     }
     if (status == STATUS_OK) status = finish_files(ingest);
     ingest->lone = span_count == 0 && __builtin_popcount(ingest->families) == 1;
-    if (status == STATUS_OK && !ingest->lone) status = provide_for_redo(ingest);
+    if (status == STATUS_OK && (!ingest->lone || ingest->table_id))
+        status = provide_for_redo(ingest);
     if (status != STATUS_OK)
         return storage_rocksdb_stop_writes(ingest->engine, status, "a bulk installation failed");
     if (span_count == 0) judge_compression(ingest);
+    if (ingest->table_id) metric_add(&metric_storage_ingested_bytes_total, (int64_t)ingest->bytes);
     ingest->worked_us = clock_monotonic_us(clock_system()) - began_us;
     return STATUS_OK;
 }
@@ -406,7 +427,8 @@ static enum status install_file(struct storage_rocksdb *engine, uint64_t id, uns
     enum status status = note_in_log(engine, STORAGE_ROCKSDB_NOTE_INSTALLING, durability);
     if (status != STATUS_OK) return status;
     struct buf path = {0};
-    const char *table = (marked ? copy_path : file_path)(&path, engine, id, family);
+    const char *table =
+        (marked || id & KEPT_TABLE ? copy_path : file_path)(&path, engine, id, family);
     rocksdb_ingestexternalfileoptions_t *options = rocksdb_ingestexternalfileoptions_create();
     rocksdb_ingestexternalfileoptions_set_move_files(options, 1);
     char *error = NULL;
@@ -515,6 +537,66 @@ void storage_rocksdb_ingest_free(struct storage_ingest *base) {
     memory_free(ingest);
 }
 
+/* ---- kept tables ---- */
+
+static uint64_t id_of(struct storage_table table) {
+    return KEPT_TABLE | (uint64_t)table.owner << 32 | table.number;
+}
+
+/* Any other failure shows when the file is used. */
+static bool is_missing(const char *path) {
+    return access(path, F_OK) < 0 && errno == ENOENT;
+}
+
+enum status storage_rocksdb_ingest_keep(struct storage_ingest *base, struct storage_table table,
+                                        bool is_plain) {
+    struct storage_rocksdb_ingest *ingest = CONTAINER_OF(base, struct storage_rocksdb_ingest, base);
+    /* The next open may shorten the engine's keys, but not the table's. */
+    if (storage_rocksdb_key_form(ingest->engine) == STORAGE_KEYS_LONG) return STATUS_UNSUPPORTED;
+    struct buf path = {0};
+    bool is_free = is_missing(file_path(&path, ingest->engine, id_of(table), STORAGE_DATA));
+    buf_done(&path);
+    if (is_free) ingest->table_id = id_of(table);
+    ingest->plain |= is_plain;
+    return is_free ? STATUS_OK : STATUS_EXISTS;
+}
+
+enum status storage_rocksdb_table_install(struct storage_engine *base, struct storage_table table) {
+    struct storage_rocksdb *engine = storage_rocksdb_of(base);
+    const uint64_t id = id_of(table);
+    uint64_t began_us = clock_monotonic_us(clock_system());
+    struct buf path = {0};
+    bool is_gone = is_missing(file_path(&path, engine, id, STORAGE_DATA)) ||
+                   is_missing(tail_path(&path, engine, id, STORAGE_DATA));
+    bool has_copy = !is_missing(copy_path(&path, engine, id, STORAGE_DATA));
+    buf_done(&path);
+    if (is_gone) return STATUS_NOT_FOUND;
+    enum status status = has_copy ? STATUS_OK : copy_file(engine, id, STORAGE_DATA);
+    uint64_t generation = storage_key_filter_begin_write(engine->absent.filter, NULL);
+    if (status == STATUS_OK) status = install_file(engine, id, STORAGE_DATA, false);
+    storage_key_filter_end_write(engine->absent.filter, generation);
+    if (status != STATUS_OK)
+        return storage_rocksdb_stop_writes(engine, status, "a bulk installation failed");
+    metric_add(&metric_storage_ingests_total, 1);
+    metric_observe(&metric_storage_ingest_install_us,
+                   clock_monotonic_us(clock_system()) - began_us);
+    return STATUS_OK;
+}
+
+/* A failure only wastes room. */
+void storage_rocksdb_table_drop(struct storage_engine *base, struct storage_table table) {
+    struct buf path = {0};
+    DIR *listing = opendir(staging_path(&path, storage_rocksdb_of(base)));
+    buf_done(&path);
+    if (!listing) return;
+    for (struct dirent *entry; (entry = readdir(listing));) {
+        uint64_t id = strtoull(entry->d_name, NULL, 16);
+        if (table.number == 0) id &= ~(uint64_t)UINT32_MAX;
+        if (id == id_of(table)) (void)unlinkat(dirfd(listing), entry->d_name, 0);
+    }
+    (void)closedir(listing); /* only read */
+}
+
 /* ---- at open ---- */
 
 static enum status redo_mark(struct storage_rocksdb *engine, struct slice key, struct slice value) {
@@ -560,6 +642,9 @@ static enum status remove_orphans(struct storage_rocksdb *engine, const char *st
     enum status status = STATUS_OK;
     for (struct dirent *entry; status == STATUS_OK && (entry = readdir(listing));) {
         if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0) continue;
+        /* A copy may have been stamped. */
+        if (strtoull(entry->d_name, NULL, 16) & KEPT_TABLE && !strstr(entry->d_name, ".copy"))
+            continue;
         if (unlinkat(dirfd(listing), entry->d_name, 0) < 0)
             status = system_error(engine, "remove", entry->d_name);
     }

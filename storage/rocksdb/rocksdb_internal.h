@@ -66,7 +66,8 @@ struct storage_rocksdb_reclaim {
 struct storage_rocksdb_reclaiming {
     /* The thread's own: pace.written_bytes when it last tidied, and when that included a flush. */
     uint64_t tidied_bytes, flushed_bytes;
-    pthread_t thread; /* valid when `running` */
+    uint64_t owed_bytes; /* and what must be written before it compacts logs and locks again */
+    pthread_t thread;    /* valid when `running` */
     bool running;
     pthread_mutex_t mutex; /* of all below */
     pthread_cond_t changed;
@@ -80,6 +81,7 @@ struct storage_rocksdb_reclaiming {
 
 /* How fast work in the background may go (rocksdb_pace.c). */
 struct storage_rocksdb_pace {
+    uint64_t buffer_bytes;          /* of all write buffers; never changes */
     _Atomic uint64_t written_bytes; /* by all batches so far */
     _Atomic bool limited;           /* compactions are; not with a backlog, or on a full disk */
     pthread_mutex_t mutex;          /* of `stopping` */
@@ -291,7 +293,7 @@ static inline const char *storage_rocksdb_family_name(unsigned family) {
 
 /* Bounds at which RocksDB slows writers down: memtables of a family, tables in its level 0. */
 #define STORAGE_ROCKSDB_MEMTABLES_MAX 10
-#define STORAGE_ROCKSDB_L0_SLOWDOWN_TRIGGER 40
+#define STORAGE_ROCKSDB_L0_SLOWDOWN_TRIGGER 200
 
 /* ---- rocksdb_pace.c ---- */
 
@@ -302,6 +304,13 @@ void storage_rocksdb_pace_stop(
     struct storage_rocksdb_pace *pace); /* before the database is closed */
 void storage_rocksdb_pace_done(struct storage_rocksdb_pace *pace); /* after */
 uint32_t storage_rocksdb_pace_files(void); /* its share of descriptors_for_engine */
+/* What waits for a compaction in one family. */
+struct storage_rocksdb_backlog {
+    uint64_t level0_tables, pending_bytes, live_bytes;
+};
+/* As storage_backlog_percent. */
+uint32_t storage_rocksdb_pace_percent(const struct storage_rocksdb_pace *pace,
+                                      struct storage_rocksdb_backlog backlog);
 /* Makes RocksDB look whether a compaction is due. */
 void storage_rocksdb_wake_compactions(struct storage_rocksdb *engine);
 /* A compaction has read so many bytes more. Waits while it is ahead of its rate. */
@@ -446,6 +455,11 @@ enum status storage_rocksdb_ingest_prepare(struct storage_ingest *ingest,
 enum status storage_rocksdb_ingest_install(struct storage_ingest *ingest,
                                            struct storage_batch *batch) MUST_CHECK;
 void storage_rocksdb_ingest_free(struct storage_ingest *ingest);
+enum status storage_rocksdb_ingest_keep(struct storage_ingest *base, struct storage_table table,
+                                        bool is_plain) MUST_CHECK;
+enum status storage_rocksdb_table_install(struct storage_engine *base,
+                                          struct storage_table table) MUST_CHECK;
+void storage_rocksdb_table_drop(struct storage_engine *base, struct storage_table table);
 /* Before the database is opened, or made: rocksdb_synced.c needs the directory, too. */
 enum status storage_rocksdb_make_staging(struct storage_rocksdb *engine) MUST_CHECK;
 /* At open: completes what was decided and removes files that nothing refers to. */

@@ -1,5 +1,6 @@
 /* How RocksDB is set up. Figures behind the choices are in storage/README.md. */
 
+#include "base/numbers.h"
 #include "base/resources/descriptors.h"
 #include "storage/mvcc.h"
 #include "storage/rocksdb/rocksdb_internal.h"
@@ -7,9 +8,13 @@
 #define MIB (1ull << 20)
 #define BLOCK_CACHE_BYTES_DEFAULT (64 * MIB)
 #define WRITE_BUFFER_BYTES_DEFAULT (32 * MIB)
-#define TABLE_BYTES_MAX (32 * MIB)
+#define TABLE_BYTES_MAX (16 * MIB) /* in the first two levels */
 #define TABLE_BYTES_MIN MIB
+/* An open table has a reader, and pins the top of its index and filter in the block cache. */
+#define CACHE_BYTES_PER_OPEN_TABLE (32u << 10)
+#define OPEN_TABLES_IN_ANY_CACHE 3072u
 #define BLOCK_BYTES 4096u
+#define INDEX_RESTART_INTERVAL 8 /* keys between them share prefixes, in a third of the room */
 #define SHARD_BYTES_MIN (16 * MIB)
 #define SHARD_BITS_MAX 6
 #define BLOOM_BITS_PER_KEY 10.0
@@ -22,10 +27,11 @@
 #define MEMTABLES_PER_FLUSH 4
 _Static_assert(STORAGE_ROCKSDB_MEMTABLES_MAX == 2 * MEMTABLES_PER_FLUSH + 2, "see above");
 
-/* Compactions may fall behind for a while before writers are slowed down: a stall of the Raft log
- * stalls every range of the node. */
+/* RocksDB stalls all families at once, and so the Raft log. Writers are slowed down long before,
+ * by storage_backlog_percent. Level 0 keeps a last resort, and the bytes to compact need none. */
 #define L0_COMPACTION_TRIGGER 4
-#define L0_STOP_TRIGGER 64
+#define L0_STOP_TRIGGER (STORAGE_ROCKSDB_L0_SLOWDOWN_TRIGGER + 24)
+#define PENDING_BYTES_UNLIMITED (SIZE_MAX / 2)
 
 /* RocksDB's names for its enumerators do not reach C. */
 #define WAL_RECOVERY_ABSOLUTE 1
@@ -75,6 +81,7 @@ static rocksdb_block_based_table_options_t *make_table_options(rocksdb_cache_t *
     rocksdb_block_based_options_set_block_cache(table, cache);
     rocksdb_block_based_options_set_block_size(table, BLOCK_BYTES);
     rocksdb_block_based_options_set_format_version(table, 5);
+    rocksdb_block_based_options_set_index_block_restart_interval(table, INDEX_RESTART_INTERVAL);
     /* Filters and indexes live in the block cache, so that memory is bounded by one number. */
     rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 1);
     rocksdb_block_based_options_set_cache_index_and_filter_blocks_with_high_priority(table, 1);
@@ -100,7 +107,8 @@ static void set_table(rocksdb_options_t *options, rocksdb_cache_t *cache, bool b
 }
 
 /* A compaction takes the room of about a dozen tables until it is done: small write buffers, as for
- * a small disk, make small tables. */
+ * a small disk, make small tables. From the third level on each one doubles them, so the last
+ * level's grow with the data, up to sixteen times this size. */
 static uint64_t table_bytes(uint64_t all_buffer_bytes) {
     if (all_buffer_bytes > TABLE_BYTES_MAX) return TABLE_BYTES_MAX;
     return all_buffer_bytes < TABLE_BYTES_MIN ? TABLE_BYTES_MIN : all_buffer_bytes;
@@ -116,7 +124,10 @@ static rocksdb_options_t *make_family(uint64_t buffer_bytes, uint64_t all_buffer
     rocksdb_options_set_level0_slowdown_writes_trigger(options,
                                                        STORAGE_ROCKSDB_L0_SLOWDOWN_TRIGGER);
     rocksdb_options_set_level0_stop_writes_trigger(options, L0_STOP_TRIGGER);
+    rocksdb_options_set_soft_pending_compaction_bytes_limit(options, PENDING_BYTES_UNLIMITED);
+    rocksdb_options_set_hard_pending_compaction_bytes_limit(options, PENDING_BYTES_UNLIMITED);
     rocksdb_options_set_target_file_size_base(options, table_bytes(all_buffer_bytes));
+    rocksdb_options_set_target_file_size_multiplier(options, 2);
     rocksdb_options_set_max_bytes_for_level_base(options, 4 * buffer_bytes);
     rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1);
     rocksdb_options_set_compression(options, rocksdb_no_compression);
@@ -140,6 +151,9 @@ static void make_families(struct storage_rocksdb *engine, uint64_t buffer_bytes)
                                             is_any_prefix, version_prefix_name));
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(data, 0.1);
     rocksdb_options_set_compression(data, rocksdb_lz4_compression);
+    /* Its tables are compressed, so more of them make up the size of the level that they rewrite.
+     */
+    rocksdb_options_set_level0_file_num_compaction_trigger(data, 2 * L0_COMPACTION_TRIGGER);
     /* Every reader steps over what was deleted, until a table is rewritten: one with so many
      * deletions in a row is, whether it is its turn or not. */
     rocksdb_options_add_compact_on_deletion_collector_factory(data, DELETIONS_WINDOW,
@@ -168,6 +182,12 @@ static void make_families(struct storage_rocksdb *engine, uint64_t buffer_bytes)
     engine->family_options[STORAGE_ROCKSDB_OWN_FAMILY] = own;
 }
 
+static int open_tables_max(rocksdb_cache_t *cache) {
+    uint64_t in_memory = rocksdb_cache_get_capacity(cache) / CACHE_BYTES_PER_OPEN_TABLE;
+    return (int)min_u64(descriptors_for_engine() - storage_rocksdb_pace_files(),
+                        max_u64(in_memory, OPEN_TABLES_IN_ANY_CACHE));
+}
+
 static void set_database_options(rocksdb_options_t *options, uint64_t buffer_bytes) {
     rocksdb_options_set_create_if_missing(options, 1);
     rocksdb_options_set_create_missing_column_families(options, 1);
@@ -179,8 +199,6 @@ static void set_database_options(rocksdb_options_t *options, uint64_t buffer_byt
     /* Written steadily, so that no sync has to carry out seconds of work at once. */
     rocksdb_options_set_bytes_per_sync(options, STORAGE_ROCKSDB_PIECE_BYTES);
     rocksdb_options_set_wal_bytes_per_sync(options, MIB / 2);
-    rocksdb_options_set_max_open_files(
-        options, (int)(descriptors_for_engine() - storage_rocksdb_pace_files()));
     rocksdb_options_set_skip_stats_update_on_db_open(options, 1);
     rocksdb_options_set_max_manifest_file_size(options, 64 * MIB);
     rocksdb_options_set_stats_dump_period_sec(options, 0);
@@ -203,6 +221,8 @@ void storage_rocksdb_make_options(struct storage_rocksdb *engine,
                                                                      : BLOCK_CACHE_BYTES_DEFAULT);
     engine->options = rocksdb_options_create();
     set_database_options(engine->options, buffer_bytes);
+    rocksdb_options_set_max_open_files(engine->options, open_tables_max(engine->block_cache));
+    engine->pace.buffer_bytes = buffer_bytes;
     rocksdb_options_set_max_background_compactions(
         engine->options, config->compaction_threads ? (int)config->compaction_threads : 1);
     make_families(engine, buffer_bytes);

@@ -5,7 +5,7 @@
  * the load: a token bucket that time fills slowly, and each write by more than it will ever cost.
  * Compactions take from it in their filter. A backlog or a full disk lifts all limits.
  *
- * One thread looks for those two, and empties the trash. */
+ * One thread looks for those two, tells the writers of the backlog, and empties the trash. */
 #include <errno.h>
 #include <time.h>
 
@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mutex.h"
+#include "base/numbers.h"
 #include "base/resources/descriptors.h"
 #include "storage/disk_space.h"
 #include "storage/metrics.h"
@@ -25,13 +26,22 @@
 #define PAUSE_US_MAX 2000u
 #define BACKLOG_TABLES 16u /* in level 0 */
 #define BACKLOG_BYTES (1024 * MIB)
-_Static_assert(2 * BACKLOG_TABLES < STORAGE_ROCKSDB_L0_SLOWDOWN_TRIGGER,
-               "long before writers wait");
+/* Writers are slowed down between these numbers of tables in level 0, */
+#define SLOW_TABLES 20u
+#define FULL_TABLES 70u
+/* and from so many write buffers to compact, or a quarter of the family, up to four times that.
+ * Installations can cause such a backlog at once, so it never stops the writers. */
+#define SLOW_BUFFERS 256u
+#define PENDING_PERCENT_MAX 80u
+_Static_assert(BACKLOG_TABLES < SLOW_TABLES &&
+                   2 * FULL_TABLES < STORAGE_ROCKSDB_L0_SLOWDOWN_TRIGGER,
+               "first compactions hurry, then writers slow down, and RocksDB stalls much later");
 
 #define LOOK_US 500000u
 #define RELEASE_US 20000u
 #define RELEASE_BYTES MIB
 #define TRASH_BYTES_MAX (512 * MIB)
+#define TRASH_FILES_MAX 1024u
 /* Nothing is held back on a disk with less: those who watch it must see what is really free. */
 #define FREE_BYTES_MIN (8 * TRASH_BYTES_MAX)
 #define FREE_PERCENT_MIN 15u
@@ -95,13 +105,34 @@ void storage_rocksdb_wake_compactions(struct storage_rocksdb *engine) {
 
 /* ---- the thread ---- */
 
-static bool has_backlog(struct storage_rocksdb *engine) {
-    for (unsigned family = 0; family < STORAGE_ROCKSDB_FAMILY_COUNT; family++)
-        if (storage_rocksdb_level0_tables(engine, family) >= BACKLOG_TABLES ||
-            storage_rocksdb_property(engine, family, "rocksdb.estimate-pending-compaction-bytes") >=
-                BACKLOG_BYTES)
-            return true;
-    return false;
+static uint64_t percent_between(uint64_t value, uint64_t low, uint64_t high) {
+    return value <= low ? 0 : (min_u64(value, high) - low) * 100 / (high - low);
+}
+
+uint32_t storage_rocksdb_pace_percent(const struct storage_rocksdb_pace *pace,
+                                      struct storage_rocksdb_backlog backlog) {
+    uint64_t slow_bytes = max_u64(SLOW_BUFFERS * pace->buffer_bytes, backlog.live_bytes / 4);
+    uint64_t pending = percent_between(backlog.pending_bytes, slow_bytes, 4 * slow_bytes);
+    return (uint32_t)max_u64(percent_between(backlog.level0_tables, SLOW_TABLES, FULL_TABLES),
+                             min_u64(pending, PENDING_PERCENT_MAX));
+}
+
+/* True: compactions must hurry. */
+static bool publish_backlog(struct storage_rocksdb *engine) {
+    uint64_t percent = 0;
+    bool hurry = false;
+    for (unsigned family = 0; family < STORAGE_ROCKSDB_FAMILY_COUNT; family++) {
+        const struct storage_rocksdb_backlog backlog = {
+            .level0_tables = storage_rocksdb_level0_tables(engine, family),
+            .pending_bytes = storage_rocksdb_property(engine, family,
+                                                      "rocksdb.estimate-pending-compaction-bytes"),
+            .live_bytes = storage_rocksdb_property(engine, family, "rocksdb.live-sst-files-size")};
+        hurry |= backlog.level0_tables >= BACKLOG_TABLES || backlog.pending_bytes >= BACKLOG_BYTES;
+        percent = max_u64(percent, storage_rocksdb_pace_percent(&engine->pace, backlog));
+    }
+    atomic_store(&engine->base.backlog_percent, (uint32_t)percent);
+    metric_set(&metric_storage_backlog_percent, (int64_t)percent);
+    return hurry || percent > 0;
 }
 
 static bool has_room(const struct storage_rocksdb *engine) {
@@ -131,7 +162,7 @@ static void *run(void *ctx) {
     struct storage_trash *trash = NULL;
     do {
         storage_rocksdb_synced_persist(engine);
-        bool room = has_room(engine), backlog = has_backlog(engine);
+        bool room = has_room(engine), backlog = publish_backlog(engine);
         atomic_store(&pace->limited, room && !backlog);
         /* Concurrent compactions can overlook what is left (storage/patches/README.md). */
         if (backlog &&
@@ -149,7 +180,7 @@ static void *run(void *ctx) {
 }
 
 uint32_t storage_rocksdb_pace_files(void) {
-    return descriptors_for_engine() / 4;
+    return (uint32_t)min_u64(descriptors_for_engine() / 4, TRASH_FILES_MAX);
 }
 
 void storage_rocksdb_pace_init(struct storage_rocksdb_pace *pace) {

@@ -21,6 +21,7 @@
 #define TIDY_US (30 * (uint64_t)US_PER_S)
 #define TIDY_REST_FACTOR 20u /* times as long as it took, where the logs are large */
 #define WORTH_BYTES (UINT64_C(4) << 20)
+#define FIRST_TIDY_BYTES (16 * WORTH_BYTES)
 /* RocksDB's kForceOptimized: the last level is rewritten too, but only once. */
 #define BOTTOMMOST_ONCE 3
 
@@ -119,12 +120,30 @@ static void reclaim(struct storage_rocksdb *engine, const struct storage_rocksdb
         compact(engine, &span);
 }
 
-void storage_rocksdb_tidy(struct storage_rocksdb *engine) {
+static uint64_t table_bytes(struct storage_rocksdb *engine, enum storage_family family) {
+    return storage_rocksdb_property(engine, family, "rocksdb.live-sst-files-size");
+}
+
+/* The tails of many logs are large, and stay. So what a compaction has left, or a start has found,
+ * is rewritten only after as much was written. Each turn counts as WORTH_BYTES more. */
+static void compact_fleeting(struct storage_rocksdb *engine, uint64_t written_bytes) {
     static const enum storage_family fleeting[] = {STORAGE_RAFT, STORAGE_LOCK};
+    uint64_t *owed_bytes = &engine->reclaiming.owed_bytes;
+    *owed_bytes -= min_u64(*owed_bytes, written_bytes + WORTH_BYTES);
+    if (*owed_bytes > 0) return;
+    for (size_t i = 0; i < sizeof(fleeting) / sizeof(fleeting[0]); i++) {
+        if (table_bytes(engine, fleeting[i]) < WORTH_BYTES) continue;
+        compact(engine, &(struct storage_span){.family = fleeting[i]});
+        *owed_bytes += table_bytes(engine, fleeting[i]);
+    }
+}
+
+void storage_rocksdb_tidy(struct storage_rocksdb *engine) {
     struct storage_rocksdb_reclaiming *reclaiming = &engine->reclaiming;
     uint64_t written_bytes = atomic_load(&engine->pace.written_bytes);
     storage_rocksdb_wake_compactions(engine); /* tables grow old without a write, too */
     if (written_bytes == reclaiming->tidied_bytes) return;
+    uint64_t new_bytes = written_bytes - min_u64(written_bytes, reclaiming->tidied_bytes);
     reclaiming->tidied_bytes = written_bytes;
     if (written_bytes - reclaiming->flushed_bytes >= WORTH_BYTES) {
         reclaiming->flushed_bytes = written_bytes;
@@ -132,10 +151,7 @@ void storage_rocksdb_tidy(struct storage_rocksdb *engine) {
             if (storage_rocksdb_flush(engine, family, true) != STATUS_OK)
                 return; /* the next write reports it */
     }
-    for (size_t i = 0; i < sizeof(fleeting) / sizeof(fleeting[0]); i++)
-        if (storage_rocksdb_property(engine, fleeting[i], "rocksdb.live-sst-files-size") >=
-            WORTH_BYTES)
-            compact(engine, &(struct storage_span){.family = fleeting[i]});
+    compact_fleeting(engine, new_bytes);
 }
 
 /* ---- the thread ---- */
@@ -191,6 +207,8 @@ void storage_rocksdb_reclaiming_init(struct storage_rocksdb_reclaiming *reclaimi
 }
 
 void storage_rocksdb_reclaiming_start(struct storage_rocksdb *engine) {
+    uint64_t log_bytes = table_bytes(engine, STORAGE_RAFT);
+    engine->reclaiming.owed_bytes = log_bytes > FIRST_TIDY_BYTES ? log_bytes : 0;
     int error = pthread_create(&engine->reclaiming.thread, NULL, run, engine);
     engine->reclaiming.running = error == 0;
     if (error)

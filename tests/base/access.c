@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
-#include "base/access/access_rows.h"
+#include "base/access/access_parts.h"
 #include "tests/base/access_policies.h"
 
 #define S slice_from_text
@@ -105,7 +105,7 @@ Test(access, mistakes_are_refused) {
     cr_assert_eq(CHANGE(ACCESS_USER_PASSWORD, .user = S("ada"), .verifier = S("x")),
                  STATUS_INVALID);
     cr_assert_eq(CHANGE(ACCESS_USER_GRANT, .user = S("ada"), .role = S("x")), STATUS_NOT_FOUND);
-    cr_assert_eq(CHANGE(ACCESS_ROLE_GRANT, .role = S("ada"), .permissions = 32), STATUS_INVALID);
+    cr_assert_eq(CHANGE(ACCESS_ROLE_GRANT, .role = S("ada"), .permissions = 64), STATUS_INVALID);
     cr_assert_eq(CHANGE(0), STATUS_INVALID);
 }
 
@@ -121,17 +121,29 @@ static unsigned fill_role(const char *role) {
     }
 }
 
-Test(access, roles_grants_and_bytes_are_bounded) {
+Test(access, roles_and_grants_are_bounded) {
     char role[16];
-    unsigned roles = 1;
-    do {
-        snprintf(role, sizeof(role), "r%u", ++roles);
+    for (unsigned roles = 2; roles <= ACCESS_USER_ROLES_MAX + 1; roles++) {
+        snprintf(role, sizeof(role), "r%u", roles);
         cr_assert(!CHANGE(ACCESS_ROLE_ADD, .role = S(role)));
         cr_assert_eq(CHANGE(ACCESS_USER_GRANT, .user = S("ada"), .role = S(role)),
                      roles <= ACCESS_USER_ROLES_MAX ? STATUS_OK : STATUS_TOO_LARGE);
-    } while (fill_role(role) == ACCESS_ROLE_GRANTS_MAX);
-    cr_assert_lt(ACCESS_POLICY_BYTES_MAX - access_policy_bytes(policy).len, 300);
+        cr_assert_eq(fill_role(role), ACCESS_ROLE_GRANTS_MAX);
+    }
     cr_assert(!CHANGE(ACCESS_ROLE_REMOVE, .role = S("r2")));
+}
+
+Test(access, release_0_3_0_gets_neither_append_nor_audit_rules) {
+    struct buf before = {0};
+    struct buf after = {0};
+    access_policy_encode_whole(&before, policy);
+    policy_allow(&policy, "ada", ACCESS_APPEND, "b");
+    policy_allow(&policy, "ada", ACCESS_APPEND, "c");
+    cr_assert(!CHANGE(ACCESS_AUDIT_ADD, .prefix = S("b")));
+    access_policy_encode_version_6(&after, policy);
+    cr_assert(slice_equal(slice_from_buf(&before), slice_from_buf(&after)));
+    buf_done(&before);
+    buf_done(&after);
 }
 
 Test(access, the_public_copy_has_no_salt) {
@@ -139,7 +151,14 @@ Test(access, the_public_copy_has_no_salt) {
     struct buf bytes = {0};
     cr_assert(!CHANGE(ACCESS_USER_PASSWORD, .user = S("ada"),
                       .verifier = slice_make(&verifier, sizeof(verifier))));
-    access_policy_encode_public(&bytes, policy);
+    access_policy_encode_whole(&bytes, policy);
+    cr_assert_eq(bytes.len, access_policy_whole_bytes(policy));
+    buf_clear(&bytes);
+    for (uint32_t part = 0; part < ACCESS_PARTS; part++)
+        access_part_encode(&bytes, policy, part, false);
+    cr_assert_null(memmem(bytes.data, bytes.len, "the salt", 8));
+    buf_clear(&bytes);
+    access_policy_encode_version_6(&bytes, policy);
     cr_assert_null(memmem(bytes.data, bytes.len, "the salt", 8));
     access_policy_unref(policy);
     cr_assert_eq(access_policy_decode(slice_make(bytes.data, bytes.len - 1), &policy),
@@ -148,4 +167,64 @@ Test(access, the_public_copy_has_no_salt) {
     cr_assert(slice_has_prefix(access_verifier_of(policy, S("ada")), S("key")));
     cr_assert(may("ada", ACCESS_READ, "b"));
     buf_done(&bytes);
+}
+
+Test(access, a_change_leaves_a_shared_policy_as_it_was) {
+    struct access_policy *before = access_policy_ref(policy);
+    cr_assert(!CHANGE(ACCESS_AUDIT_ADD, .prefix = S("b")));
+    cr_assert(!CHANGE(ACCESS_ROLE_REMOVE, .role = S("ada")));
+    cr_assert(access_allows_key(before, S("ada"), ACCESS_READ, S("b")));
+    cr_assert(access_audit_rules(before).count == 0 && access_audit_rules(policy).count == 1);
+    access_policy_unref(before);
+}
+
+/* Returns how many bytes that took. */
+static size_t catch_up(struct access_policy **copy) {
+    struct buf parts = {0};
+    access_parts_encode(&parts, policy, access_policy_summary(*copy).revision);
+    cr_assert_eq(access_parts_decode(slice_from_buf(&parts), copy), STATUS_OK);
+    cr_assert_eq(access_policy_summary(*copy).checksum, access_policy_summary(policy).checksum);
+    size_t len = parts.len;
+    buf_done(&parts);
+    return len;
+}
+
+/* The names are as long as UUIDs, and every user has a password. 50,000 such fit with room. */
+Test(access, a_change_among_many_tenants_is_small) {
+    const struct access_verifier verifier = {.public_key = "key"};
+    struct access_policy *copy = NULL;
+    char name[40];
+    char prefix[50];
+    for (unsigned i = 0; i < 10000; i++) {
+        snprintf(name, sizeof(name), "t-%036u", i);
+        snprintf(prefix, sizeof(prefix), "tenants/%036u/", i);
+        policy_allow(&policy, name, ACCESS_READ, prefix);
+        cr_assert(!CHANGE(ACCESS_USER_PASSWORD, .user = S(name),
+                          .verifier = slice_make(&verifier, sizeof(verifier))));
+    }
+    cr_assert_lt(access_policy_summary(policy).parts_bytes * 5, ACCESS_PARTS_BYTES_MAX / 10 * 8);
+    cr_assert_gt(catch_up(&copy), 10000 * 150);
+    cr_assert(access_allows_key(copy, S(name), ACCESS_READ, S(prefix)));
+    cr_assert(!CHANGE(ACCESS_ROLE_REMOVE, .role = S(name)));
+    cr_assert_lt(catch_up(&copy), 4096);
+    cr_assert(!access_allows_key(copy, S(name), ACCESS_READ, S(prefix)));
+    cr_assert_eq(catch_up(&copy), 0);
+    access_policy_unref(copy);
+}
+
+Test(access, rows_in_another_part_are_refused) {
+    struct buf rows = {0};
+    struct buf parts = {0};
+    access_row_encode(&rows, &(struct access_row){.kind = ACCESS_ROW_USER, .name = S("bob")});
+    for (uint32_t offset = 2; offset-- > 0;) {
+        buf_clear(&parts);
+        encode_varint(&parts, checksum64(S("bob")) % ACCESS_PARTS + offset);
+        encode_varint(&parts, 100);
+        encode_bytes(&parts, slice_from_buf(&rows));
+        cr_assert_eq(access_parts_decode(slice_from_buf(&parts), &policy),
+                     offset ? STATUS_CORRUPTION : STATUS_OK);
+        cr_assert_eq(access_has_user(policy, S("bob")), offset == 0);
+    }
+    buf_done(&rows);
+    buf_done(&parts);
 }

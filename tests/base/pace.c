@@ -168,12 +168,22 @@ Test(base_pace, follows_a_server_that_changes) {
     cr_assert(pace.rate_per_s > 90000, "%lu", pace.rate_per_s);
 }
 
+/* Protects those who come in a trough: only a slowdown that lasts predicts a longer wait. */
+Test(base_pace, a_short_trough_hardly_lengthens_the_wait) {
+    struct pace pace = {0};
+    uint64_t now_us = serve_steadily(&pace, SECOND, 100000, 1000, SECOND);
+    now_us = serve_steadily(&pace, now_us, 10000, 0, SECOND / 4);
+    cr_assert_lt(pace_wait_us(&pace, now_us), SECOND * 5 / 4);
+    now_us = serve_steadily(&pace, now_us, 10000, 0, UINT64_C(5) * PACE_BEST_US);
+    cr_assert_gt(pace_wait_us(&pace, now_us), 9 * SECOND);
+}
+
 /* Protects those who come while nothing moves at all, whatever the rate was. */
 Test(base_pace, a_server_that_stands_is_told_by_how_long) {
     struct pace pace = {0};
     pace_enter(&pace, 100, SECOND);
     cr_assert_eq(pace_wait_us(&pace, SECOND + PACE_STALL_US / 2), 0);
-    cr_assert_eq(pace_wait_us(&pace, SECOND + 3 * PACE_STALL_US), 3 * PACE_STALL_US);
+    cr_assert_eq(pace_wait_us(&pace, SECOND + 3 * PACE_STALL_US), 3 * PACE_STALL_US / 2);
     pace_withdraw(&pace, 100);
     cr_assert_eq(pace_wait_us(&pace, 2 * SECOND), 0);
 }

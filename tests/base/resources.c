@@ -167,6 +167,19 @@ Test(budget, shares_add_up_and_none_is_empty) {
     }
 }
 
+Test(budget, write_buffers_grow_with_the_data_at_the_cost_of_the_cache) {
+    const struct {
+        uint64_t memory_gib, data_gib, buffer_mib;
+    } cases[] = {{8, 100, 32}, {8, 256, 64}, {8, 4096, 128}, {1, 4096, 64}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct budget node = budget_divide(BUDGET_NODE, &large, cases[i].memory_gib * GIB);
+        uint64_t both = node.block_cache_bytes + 2 * node.write_buffer_bytes;
+        budget_fit_data(&node, cases[i].data_gib * GIB);
+        cr_assert_eq(node.write_buffer_bytes, cases[i].buffer_mib * MIB);
+        cr_assert_eq(node.block_cache_bytes + 2 * node.write_buffer_bytes, both);
+    }
+}
+
 /* One request must not get a server in a small container killed. */
 Test(budget, a_large_answer_stays_within_the_machine) {
     struct machine machine = large;

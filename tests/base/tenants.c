@@ -87,7 +87,7 @@ Test(tenants, limits_go_with_their_user_and_are_hidden_from_the_release) {
     cr_assert_eq(
         change((struct access_change){.kind = ACCESS_USER_LIMIT, .user = ADA, .limits = ADA}),
         STATUS_INVALID);
-    access_policy_encode_public(&before, policy);
+    access_policy_encode_version_6(&before, policy);
     cr_assert_eq(limit(ADA, some), STATUS_OK);
     access_policy_encode_released(&after, policy);
     cr_assert(slice_equal(slice_from_buf(&before), slice_from_buf(&after)));

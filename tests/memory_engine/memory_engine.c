@@ -27,6 +27,7 @@ struct storage_engine *memory_engine_new(void) {
     engine->base.ops = &memory_engine_ops;
     ASSERT(pthread_mutex_init(&engine->mutex, NULL) == 0);
     list_init(&engine->pins);
+    list_init(&engine->kept);
     memory_forgetting_init(&engine->forgetting);
     for (int family = 0; family < STORAGE_FAMILY_COUNT; family++)
         memory_table_init(&engine->tables[family]);
@@ -40,6 +41,7 @@ static void memory_close(struct storage_engine *base) {
     for (int family = 0; family < STORAGE_FAMILY_COUNT; family++)
         memory_table_done(&engine->tables[family]);
     memory_forgetting_done(&engine->forgetting);
+    memory_kept_done(engine);
     ASSERT(pthread_mutex_destroy(&engine->mutex) == 0);
     memory_free(engine);
 }
@@ -272,6 +274,9 @@ static const struct storage_ops memory_engine_ops = {
     .ingest_prepare = memory_ingest_prepare,
     .ingest_install = memory_ingest_install,
     .ingest_free = memory_ingest_free,
+    .ingest_keep = memory_ingest_keep,
+    .table_install = memory_kept_install,
+    .table_drop = memory_kept_drop,
     .set_safe_point = memory_set_safe_point,
     .reclaim = memory_reclaim,
     .approximate_bytes = memory_approximate_bytes,

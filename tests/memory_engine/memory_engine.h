@@ -54,6 +54,8 @@ void memory_engine_spoil(struct storage_engine *engine, enum memory_engine_spoil
 bool memory_engine_failed(const struct storage_engine *engine);
 /* The process that used the engine ended in the midst of its work: its open snapshots, iterators
  * and ingests are void, and never used nor freed again. */
+size_t memory_engine_kept_tables(struct storage_engine *engine);
+
 void memory_engine_abandon(struct storage_engine *engine);
 
 /* A look from outside of the process, at what a crash would leave (durable) or at the latest state:

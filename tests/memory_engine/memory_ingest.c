@@ -6,8 +6,26 @@ struct memory_ingest {
     struct storage_ingest base;
     struct memory_engine *engine;
     struct memory_batch *cleared, *added;
-    bool spoilt; /* as it was last placed */
+    bool spoilt;                /* as it was last placed */
+    struct storage_table table; /* with a number: it is kept */
+    struct list_node in_kept;
 };
+
+static void release(struct memory_ingest *ingest) {
+    memory_batch_free(&ingest->cleared->base);
+    memory_batch_free(&ingest->added->base);
+    memory_free(ingest);
+}
+
+static struct memory_ingest *find_kept(struct memory_engine *engine, struct storage_table table) {
+    LIST_FOR_EACH (node, &engine->kept) {
+        struct memory_ingest *ingest = CONTAINER_OF(node, struct memory_ingest, in_kept);
+        if (ingest->table.owner == table.owner &&
+            (table.number == 0 || ingest->table.number == table.number))
+            return ingest;
+    }
+    return NULL;
+}
 
 enum status memory_ingest_new(struct storage_engine *base, struct storage_ingest **ret_ingest) {
     struct memory_engine *engine = memory_engine_of(base);
@@ -128,8 +146,56 @@ void memory_ingest_free(struct storage_ingest *base) {
     struct memory_ingest *ingest = CONTAINER_OF(base, struct memory_ingest, base);
     memory_lock(ingest->engine);
     ingest->engine->open_ingests--;
+    bool is_kept = ingest->table.number > 0 && base->prepared;
+    base->any = false; /* its last key is gone */
+    if (is_kept) list_push_back(&ingest->engine->kept, &ingest->in_kept);
     memory_unlock(ingest->engine);
-    memory_batch_free(&ingest->cleared->base);
-    memory_batch_free(&ingest->added->base);
-    memory_free(ingest);
+    if (!is_kept) release(ingest);
+}
+
+enum status memory_ingest_keep(struct storage_ingest *base, struct storage_table table,
+                               bool is_plain) {
+    struct memory_ingest *ingest = CONTAINER_OF(base, struct memory_ingest, base);
+    memory_lock(ingest->engine);
+    bool is_free = !find_kept(ingest->engine, table);
+    memory_unlock(ingest->engine);
+    if (is_free) ingest->table = table;
+    return is_free ? STATUS_OK : STATUS_EXISTS;
+}
+
+enum status memory_kept_install(struct storage_engine *base, struct storage_table table) {
+    struct memory_engine *engine = memory_engine_of(base);
+    memory_lock(engine);
+    struct memory_ingest *ingest = find_kept(engine, table);
+    memory_unlock(engine);
+    if (!ingest) return STATUS_NOT_FOUND;
+    struct storage_batch *nothing = memory_batch_new(base);
+    enum status status = memory_ingest_install(&ingest->base, nothing);
+    memory_batch_free(nothing);
+    return status;
+}
+
+void memory_kept_drop(struct storage_engine *base, struct storage_table table) {
+    struct memory_engine *engine = memory_engine_of(base);
+    memory_lock(engine);
+    for (struct memory_ingest *ingest; (ingest = find_kept(engine, table));) {
+        list_remove(&ingest->in_kept);
+        release(ingest);
+    }
+    memory_unlock(engine);
+}
+
+size_t memory_engine_kept_tables(struct storage_engine *base) {
+    struct memory_engine *engine = memory_engine_of(base);
+    memory_lock(engine);
+    size_t count = 0;
+    LIST_FOR_EACH (node, &engine->kept)
+        count++;
+    memory_unlock(engine);
+    return count;
+}
+
+void memory_kept_done(struct memory_engine *engine) {
+    for (struct list_node *node; (node = list_pop_front(&engine->kept));)
+        release(CONTAINER_OF(node, struct memory_ingest, in_kept));
 }

@@ -47,6 +47,7 @@ struct memory_engine {
     uint64_t synced;          /* every write up to here survives a crash */
     struct list_node pins;    /* the oldest reader first */
     size_t stale_after_prune; /* versions that the last prune had to leave */
+    struct list_node kept;    /* prepared ingests with a table's name; they outlive a crash */
     size_t open_ingests;      /* for the assert at crash and close */
     struct memory_forgetting forgetting;
     struct memory_cache cache;
@@ -161,5 +162,10 @@ enum status memory_ingest_prepare(struct storage_ingest *base, const struct stor
                                   size_t span_count);
 enum status memory_ingest_install(struct storage_ingest *base, struct storage_batch *batch);
 void memory_ingest_free(struct storage_ingest *base);
+enum status memory_ingest_keep(struct storage_ingest *base, struct storage_table table,
+                               bool is_plain);
+enum status memory_kept_install(struct storage_engine *base, struct storage_table table);
+void memory_kept_drop(struct storage_engine *base, struct storage_table table);
+void memory_kept_done(struct memory_engine *engine);
 
 #endif

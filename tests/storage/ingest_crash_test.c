@@ -202,3 +202,63 @@ Test(rocksdb_ingest, is_completed_although_completing_crashes_too) {
         remove_tree(directory);
     }
 }
+
+/* ---- kept tables ---- */
+
+static enum status keep_table(struct storage_engine *engine, struct storage_table table,
+                              const char *key) {
+    struct storage_ingest *ingest = NULL;
+    CHILD_CHECK(storage_ingest_new(engine, &ingest) == STATUS_OK);
+    enum status status = storage_ingest_keep(ingest, table, false);
+    if (status == STATUS_OK)
+        status = storage_ingest_add(ingest, STORAGE_DATA, TEXT(key), TEXT("new"));
+    if (status == STATUS_OK) status = storage_ingest_prepare(ingest, NULL, 0);
+    storage_ingest_free(ingest);
+    return status;
+}
+
+static const struct storage_table first_table = {7, 1}, second_table = {7, 2},
+                                  foreign_table = {8, 1};
+
+static int keep_and_install(void *ctx) {
+    struct storage_engine *engine = open_hooked(ctx);
+    CHILD_CHECK(keep_table(engine, first_table, "c") == STATUS_OK);
+    CHILD_CHECK(storage_table_install(engine, first_table) == STATUS_OK);
+    _exit(SURVIVED);
+}
+
+static int install_again_and_drop(void *ctx) {
+    struct storage_engine *engine = child_open(((struct crash_plan *)ctx)->directory);
+    CHILD_CHECK(keep_table(engine, first_table, "x") == STATUS_EXISTS);
+    CHILD_CHECK(keep_table(engine, second_table, "e") == STATUS_OK);
+    CHILD_CHECK(keep_table(engine, foreign_table, "f") == STATUS_OK);
+    for (int i = 0; i < 2; i++) {
+        write_pair(engine, STORAGE_DATA, "c", "spoilt");
+        CHILD_CHECK(storage_table_install(engine, first_table) == STATUS_OK);
+        expect(engine, STORAGE_DATA, "a=neighbour c=new d=old ");
+    }
+    storage_table_drop(engine, (struct storage_table){.owner = 7});
+    CHILD_CHECK(storage_table_install(engine, first_table) == STATUS_NOT_FOUND);
+    CHILD_CHECK(storage_table_install(engine, second_table) == STATUS_NOT_FOUND);
+    CHILD_CHECK(storage_table_install(engine, foreign_table) == STATUS_OK);
+    storage_table_drop(engine, foreign_table);
+    expect_no_staged_files(((struct crash_plan *)ctx)->directory);
+    storage_close(engine);
+    engine = child_open(((struct crash_plan *)ctx)->directory);
+    expect(engine, STORAGE_DATA, "a=neighbour c=new d=old f=new ");
+    storage_close(engine);
+    return 0;
+}
+
+/* The first instant is the open. The crash comes when the table is staged, freed or installed. */
+Test(rocksdb_ingest, a_kept_table_outlives_crashes_and_installations) {
+    for (unsigned instant = 2; instant <= 5; instant++) {
+        char directory[64];
+        scratch_directory(directory);
+        struct crash_plan plan = {.directory = directory, .crash_at = instant};
+        cr_assert_eq(child_run(write_old_content, &plan), 0);
+        cr_assert_eq(child_run(keep_and_install, &plan), instant <= 4 ? CRASHED : SURVIVED);
+        cr_assert_eq(child_run(install_again_and_drop, &plan), 0, "instant %u", instant);
+        remove_tree(directory);
+    }
+}

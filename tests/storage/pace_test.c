@@ -42,6 +42,21 @@ Test(pace, the_engine_counts_what_is_written) {
     harness_done(&harness);
 }
 
+static uint32_t percent(uint64_t tables, uint64_t pending_gib, uint64_t live_gib) {
+    const struct storage_rocksdb_pace usual = {.buffer_bytes = 32u << 20};
+    return storage_rocksdb_pace_percent(
+        &usual, (struct storage_rocksdb_backlog){tables, pending_gib << 30, live_gib << 30});
+}
+
+Test(pace, the_backlog_grows_with_level_0_and_with_the_share_to_compact) {
+    cr_assert_eq(percent(20, 8, 10), 0);
+    cr_assert_eq(percent(45, 8, 10), 50);
+    cr_assert_eq(percent(500, 0, 10), 100);
+    cr_assert_eq(percent(21, 20, 10), 50);
+    cr_assert_eq(percent(0, 20, 1000), 0);
+    cr_assert_eq(percent(0, 5000, 1000), 80);
+}
+
 /* ---- the trash ---- */
 
 static char directory[64];

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/prng.h"
+#include "storage/metrics.h"
 #include "storage/mvcc.h"
 #include "storage/rocksdb/rocksdb_internal.h"
 #include "storage/view.h"
@@ -93,6 +94,17 @@ Test(rocksdb_space, tidying_frees_deleted_logs_and_locks_also_after_a_restart) {
         storage_rocksdb_tidy(storage_rocksdb_of(harness.engine));
         await_empty_disk();
         cr_assert_not_null(get(&harness, NULL, STORAGE_META, "identity"));
+    }
+}
+
+Test(rocksdb_space, tidying_leaves_logs_that_stay_alone_for_a_while) {
+    struct storage_rocksdb *engine = storage_rocksdb_of(harness.engine);
+    const int64_t compactions[] = {1, 1, 1, 2};
+    fill(STORAGE_RAFT);
+    for (size_t i = 0; i < 4; i++) {
+        put(&harness, STORAGE_META, "key", "value");
+        storage_rocksdb_tidy(engine);
+        cr_assert_eq(metric_storage_reclaims_total.value, compactions[i], "turn %zu", i);
     }
 }
 
