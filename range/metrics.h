@@ -46,7 +46,7 @@
       "read indexes that followers got from their leaders")                                        \
     X(range_reads_stale_total, COUNTER, "requests", "stale reads served by any replica")           \
     X(range_groups_cut_total, COUNTER, "splits",                                                   \
-      "splits inside a group of keys that had twice --split-bytes")                                \
+      "splits inside a group of keys that had twice the range size")                               \
     X(range_surveyed_bytes_total, COUNTER, "bytes",                                                \
       "bytes read to measure ranges, with 64 for each row")                                        \
     X(range_splits_for_load_total, COUNTER, "splits", "splits of ranges because of their load")    \
@@ -102,6 +102,8 @@
       "followers that are receiving a snapshot or catching up after one; the log is kept for "     \
       "them")                                                                                      \
     X(range_snapshot_bytes_sent_total, COUNTER, "bytes", "bytes of snapshots sent")                \
+    X(range_snapshot_limit_bytes_per_s, GAUGE, "bytes/s",                                          \
+      "rate limit of the worker that last sent a snapshot")                                        \
     X(range_log_entries_compacted_total, COUNTER, "entries", "log entries deleted")                \
     X(range_beats_sent_total, COUNTER, "beats",                                                    \
       "liveness messages sent to other nodes, each covering all ranges")                           \
@@ -111,6 +113,7 @@
       "times that a worker saw another node fall silent or restart")                               \
     X(range_quiet, GAUGE, "ranges", "quiescent replicas, which neither tick nor send heartbeats")  \
     X(range_leaders, GAUGE, "ranges", "ranges led by this node")                                   \
+    X(range_split_bytes, GAUGE, "bytes", "size in force at which ranges split; 0: never")          \
     X(range_splits_total, COUNTER, "ranges", "splits applied by this node's replicas")             \
     X(range_merges_total, COUNTER, "ranges", "merges applied by this node's replicas")             \
     X(range_merges_rolled_back_total, COUNTER, "ranges",                                           \
@@ -127,6 +130,7 @@
     X(range_comparisons_incomplete_total, COUNTER, "ranges",                                       \
       "comparisons in which a replica gave no hash")                                               \
     X(range_checksum_bytes_total, COUNTER, "bytes", "bytes read to compare replicas")              \
+    X(range_compare_limit_bytes_per_s, GAUGE, "bytes/s", "rate limit in force for comparisons")    \
     X(range_replicas_removed_total, COUNTER, "ranges", "replicas deleted from this node")          \
     X(range_replicas, GAUGE, "ranges", "replicas on this node")
 

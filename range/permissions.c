@@ -1,6 +1,7 @@
 #include "range/permissions.h"
 
 #include "base/log.h"
+#include "txn/journal/entry.h"
 #include "txn/reserved.h"
 #include "txn/status_probe.h"
 
@@ -28,6 +29,12 @@ bool range_permits_scan(struct range_permission_check *check, struct slice start
            access_allows_span(check->policy, check->user, ACCESS_BACKUP, start, end);
 }
 
+/* A refusal names write. */
+static bool permits_append(struct range_permission_check *check, struct slice key) {
+    return range_permits_key(check, ACCESS_WRITE, key) ||
+           access_allows_key(check->policy, check->user, ACCESS_APPEND, key);
+}
+
 /* A lock keeps writers out, so only a writer may take it. Its holder may always give it back. */
 bool range_permits_get(struct range_permission_check *check, const struct slice *keys,
                        uint32_t key_count, const struct range_claim *claim) {
@@ -35,7 +42,9 @@ bool range_permits_get(struct range_permission_check *check, const struct slice 
     for (uint32_t i = 0; claim && claim->then_read && i < key_count; i++)
         if (!range_permits_key(check, ACCESS_READ, keys[i])) return false;
     for (uint32_t i = 0; i < key_count; i++)
-        if (!range_permits_key(check, claim ? ACCESS_WRITE : ACCESS_READ, keys[i])) return false;
+        if (claim ? !permits_append(check, keys[i])
+                  : !range_permits_key(check, ACCESS_READ, keys[i]))
+            return false;
     return true;
 }
 
@@ -46,25 +55,60 @@ static bool permits_guard(struct range_permission_check *check, const struct txn
     return range_permits_key(check, ACCESS_READ, guard->key);
 }
 
+static bool is_entry(struct slice key) {
+    return txn_journal_counter_of(key).len < key.len;
+}
+
+bool range_op_appends(const struct txn_op *op) {
+    const struct txn_op_traits *traits = txn_op_traits(op->kind);
+    return (traits->inserts || (traits->adds && op->journal)) && !is_entry(op->key);
+}
+
+/* The end of a hold sends an inserting step as the put of a key that must be absent. A user's own
+ * command is no part, and is checked before it names reserved keys. */
+static bool is_inserting_step(const struct txn_command *command, const struct txn_op *op) {
+    if (!(command->reserved || command->part) || !txn_op_is_blind_put(op) || is_entry(op->key))
+        return false;
+    for (const struct txn_op *before = command->ops; before < op; before++)
+        if (slice_equal(before->key, op->key)) return false;
+    for (uint32_t i = 0; i < command->guard_count; i++)
+        if (command->guards[i].kind == TXN_GUARD_ABSENT &&
+            slice_equal(command->guards[i].key, op->key))
+            return true;
+    return false;
+}
+
 /* The outcome of an insert or an add, even of one in escrow, tells about the value. */
-static bool permits_op(struct range_permission_check *check, const struct txn_op *op) {
-    return range_permits_key(check, ACCESS_WRITE, op->key) &&
-           (!txn_op_traits(op->kind)->reads || range_permits_key(check, ACCESS_READ, op->key));
+static bool permits_op(struct range_permission_check *check, const struct txn_command *command,
+                       const struct txn_op *op) {
+    if (!range_permits_key(check, ACCESS_WRITE, op->key)) {
+        if (!access_allows_key(check->policy, check->user, ACCESS_APPEND, op->key) ||
+            !(range_op_appends(op) || is_inserting_step(command, op)))
+            return false;
+        check->relies_on_append = true;
+    }
+    return !txn_op_traits(op->kind)->reads || range_permits_key(check, ACCESS_READ, op->key);
 }
 
 static bool is_exempt(const struct txn_command *command, struct slice key) {
     return command->reserved && txn_key_is_reserved(key);
 }
 
+bool range_permits_some_write(const struct range_permission_check *check) {
+    return access_allows_some_key(check->policy, check->user, ACCESS_WRITE) ||
+           access_allows_some_key(check->policy, check->user, ACCESS_APPEND);
+}
+
 bool range_permits_command(struct range_permission_check *check,
                            const struct txn_command *command) {
     /* Even a command that changes no key fills the log, may lock, and leaves a request record. */
-    if (!access_allows_some_key(check->policy, check->user, ACCESS_WRITE))
+    if (!range_permits_some_write(check))
         return range_permits_key(check, ACCESS_WRITE, txn_command_anchor(command));
     /* A user who has lost a permission can still learn what became of an earlier write. */
     if (command->request_id.len > 0 && txn_is_status_probe(command)) return true;
     for (uint32_t i = 0; i < command->op_count; i++)
-        if (!is_exempt(command, command->ops[i].key) && !permits_op(check, &command->ops[i]))
+        if (!is_exempt(command, command->ops[i].key) &&
+            !permits_op(check, command, &command->ops[i]))
             return false;
     for (uint32_t i = 0; i < command->guard_count; i++)
         if (!is_exempt(command, command->guards[i].key) &&
@@ -83,6 +127,9 @@ void range_denial_describe(const struct range_permission_check *check, struct bu
     else
         buf_printf(out, "all of [%s, %s)", log_bytes(check->key),
                    check->end.len > 0 ? log_bytes(check->end) : "end");
+    if (check->missing == ACCESS_WRITE && !check->is_span &&
+        access_allows_key(check->policy, check->user, ACCESS_APPEND, check->key))
+        buf_printf(out, " (its `append` allows only inserts, and adds with `journal`)");
     buf_printf(out, "; an administrator can grant it with `flotilla admin role`");
 }
 

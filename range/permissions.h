@@ -16,6 +16,7 @@
 struct range_permission_check {
     const struct access_policy *policy;
     struct slice user;
+    bool relies_on_append; /* a command was permitted a key that the user may not write */
     /* ---- after a function below has returned false: what is missing ---- */
     enum access_permission missing;
     bool is_span; /* on [key, end), else on the key */
@@ -28,11 +29,16 @@ bool range_permits_key(struct range_permission_check *check, enum access_permiss
 bool range_permits_span(struct range_permission_check *check, enum access_permission permission,
                         struct slice start, struct slice end);
 bool range_permits_scan(struct range_permission_check *check, struct slice start, struct slice end);
+bool range_permits_some_write(const struct range_permission_check *check);
 /* These two assume that the request id is the user's own (rpc/kv/kv_request_ids.c).
  * `claim` NULL: the keys are read. */
 bool range_permits_get(struct range_permission_check *check, const struct slice *keys,
                        uint32_t key_count, const struct range_claim *claim);
 bool range_permits_command(struct range_permission_check *check, const struct txn_command *command);
+
+/* Whether `append` allows it: an insert or a journaled add, of a key that has not the form of a
+ * journal's entry. Only a node can tell whether another key lies in a journal. */
+bool range_op_appends(const struct txn_op *op);
 
 /* Appends a sentence for the user. It holds nothing that was not in the check. */
 void range_denial_describe(const struct range_permission_check *check, struct buf *out);

@@ -70,6 +70,7 @@ struct range_oracle {
 
 /* About a millisecond of work: an append that arrives meanwhile waits so long. */
 #define RANGE_GATHER_APPLY_BYTES (64u << 10)
+#define RANGE_GATHER_APPLY_TICKS 50U /* between two batches of one follower */
 
 struct range_store_config {
     uint64_t node_id;
@@ -101,7 +102,7 @@ struct range_store_config {
                               * (RANGE_CATCH_UP_BYTES). Tests send fewer. */
     uint32_t apply_round_commands; /* that are applied with one write of effects; 0: the most there
                                     * may be (RANGE_APPLY_ROUND_COMMANDS). Tests apply fewer. */
-    uint32_t gather_apply_bytes;   /* that followers may leave for the next tick to apply */
+    uint32_t gather_apply_bytes;   /* that a follower may leave for a later tick to apply */
     uint32_t log_work_min;         /* work that a range's log is always given; 0: as much as pays
                                     * (RANGE_LOG_WORK_MIN). Tests keep it shallow. */
     uint32_t overlap_step_us; /* 0: RANGE_OVERLAP_STEP_US. Tests overlap rounds sooner, or never. */
@@ -119,16 +120,17 @@ struct range_store_config {
     uint64_t lock_bytes_max;     /* memory for locks of transactions; 0: no bound */
     uint64_t tombstone_pause_us; /* 0: RANGE_TOMBSTONE_PAUSE_US */
     uint64_t split_bytes;        /* a range that holds more is split; 0: none is */
+    bool follows_range_size;     /* that setting takes the place of split_bytes */
     /* Versions are kept for so long after they were superseded or deleted, and up to an eighth
      * more; 0: for ever. Of the ranges that this node leads, unless the cluster has a setting. */
     uint64_t retention_ms;
     /* Likewise: request records bind for at least so long, and a
      * dated attempt may lock keys for at least so long (txn/expiry.h). Both 0: none is proposed. */
     uint64_t request_window_ms, attempt_life_ms;
-    uint64_t snapshot_bytes_per_s; /* sent by this node, all ranges together */
+    uint64_t snapshot_bytes_per_s; /* sent by this node; 0: what it has to spare */
     /* The replicas of each range that this node leads are compared within so long; 0: never. */
     uint64_t compare_period_ms;
-    uint64_t compare_bytes_per_s; /* read by this node for that, all ranges together; 0: 8 MiB */
+    uint64_t compare_bytes_per_s; /* read by this node for that; 0: as its data needs */
     /* Another one at every start: of the election time-outs, and what other nodes tell the runs of
      * this node apart by. */
     uint64_t seed;

@@ -33,11 +33,17 @@ void range_positions_keep(struct range_replica *replica);
 
 /* ---- apply_queue.c ---- */
 
+void range_apply_init(struct range_worker *worker);
+/* A follower gathers its commands for RANGE_GATHER_APPLY_TICKS, or up to the store's
+ * `gather_apply_bytes`. A transaction that begins and ends within one batch leaves no row of its
+ * locks, and what a round costs a replica is shared. Ranges take turns, so there is no burst. */
 void range_apply_add(struct range_replica *replica, const struct raft_entry *entries,
                      uint32_t count);
-/* Whether a round should begin. Followers' commands gather until the next tick, unless the store's
- * `gather_apply_bytes` are reached: a large round costs each command half as much as a small one.
- */
+/* Somebody needs the replica's newest state, so it gathers nothing for a while. True: it had
+ * gathered something, which the next round applies. */
+bool range_apply_keep_up(struct range_replica *replica);
+/* Whether a round should begin. Followers' jobs wait for a leader's round or the next tick, unless
+ * they have `gather_apply_bytes`: a large round costs each command half as much as a small one. */
 bool range_apply_is_due(const struct range_worker *worker);
 bool range_apply_has_only_commands(const struct range_worker *worker); /* among what waits */
 /* Somebody waits for what has gathered. */
@@ -47,7 +53,8 @@ void range_apply_detach(struct range_replica *replica);
 /* Payload bytes of what waits. */
 size_t range_apply_bytes(const struct range_replica *replica);
 
-/* Those who are held may have what they wait for by now. Once a turn, before the first round. */
+/* Those who are held may have what they wait for by now, and followers their turn. Once a turn,
+ * before the first round. */
 void range_apply_resume(struct range_worker *worker);
 /* A snapshot contains what waits to be applied. The core has its configuration already, so that a
  * change of an older one could not be applied any more. */

@@ -3,13 +3,18 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "range/formats/entry.h"
 #include "storage/view.h"
+
+#define KEEP_UP_US 1000000U
+/* The golden section of the ticks: however few the ranges, their turns lie far apart. */
+#define TURN_STRIDE (RANGE_GATHER_APPLY_TICKS * 31U / 50U)
 
 static void grow_jobs(struct range_apply_job **jobs, uint32_t count, uint32_t *cap) {
     if (count <= *cap) return;
     while (*cap < count)
-        *cap = *cap ? *cap * 2 : 64;
+        *cap = *cap ? *cap * 2 : 8;
     *jobs = memory_realloc(*jobs, *cap * sizeof(**jobs));
 }
 
@@ -21,26 +26,92 @@ static bool holds_commands(const struct raft_entry *entry) {
            kind == RANGE_ENTRY_COMMANDS;
 }
 
-static void gather(const struct range_replica *replica, const struct raft_entry *entries,
-                   uint32_t count) {
-    struct range_worker_applying *apply = replica->worker->applying;
-    if (apply->job_count == 0) {
-        apply->urgent = false;
-        apply->gathered_bytes = 0;
-        apply->gathered_tick = replica->worker->ticks;
-    }
-    apply->urgent |= replica->leads;
-    for (uint32_t i = 0; i < count && !apply->urgent; i++) {
-        apply->urgent = !holds_commands(&entries[i]);
-        apply->gathered_bytes += payload_slice(entries[i].payload).len;
-    }
+static bool has_only_commands(const struct range_apply_job *job) {
+    for (uint32_t i = 0; i < job->count; i++)
+        if (!holds_commands(&job->entries[i])) return false;
+    return true;
 }
+
+static size_t bytes_of(const struct range_apply_job *job) {
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < job->count; i++)
+        bytes += payload_slice(job->entries[i].payload).len;
+    return bytes;
+}
+
+static void enqueue(const struct range_apply_job *job, bool is_urgent) {
+    struct range_worker_applying *apply = job->replica->worker->applying;
+    if (apply->job_count == 0) {
+        apply->urgent = apply->has_reader = false;
+        apply->job_bytes = 0;
+        apply->job_tick = job->replica->worker->ticks;
+    }
+    apply->urgent |= is_urgent;
+    if (!apply->urgent) apply->job_bytes += bytes_of(job);
+    grow_jobs(&apply->jobs, apply->job_count + 1, &apply->job_cap);
+    apply->jobs[apply->job_count++] = *job;
+}
+
+/* ---- what followers gather ---- */
+
+static void drop_gathered(struct range_replica_applying *own) {
+    list_remove(&own->in_gathering);
+    memory_free(own->gathered);
+    own->gathered = NULL;
+    own->gathered_bytes = own->gathered_count = own->gathered_cap = 0;
+}
+
+static void end_gathering(struct range_replica *replica) {
+    struct range_replica_applying *own = replica->applying;
+    if (own->gathered_count == 0) return;
+    for (uint32_t i = 0; i < own->gathered_count; i++)
+        enqueue(&own->gathered[i], false);
+    drop_gathered(own);
+}
+
+/* False: the replica does not gather, or has enough. */
+static bool gather(const struct range_apply_job *job) {
+    struct range_worker *worker = job->replica->worker;
+    struct range_replica_applying *own = job->replica->applying;
+    size_t bytes = own->gathered_bytes + bytes_of(job);
+    if (worker->now_us < own->keeps_up_until_us ||
+        bytes >= worker->store->config.gather_apply_bytes)
+        return false;
+    uint64_t turn = range_replica_id(job->replica) * TURN_STRIDE % RANGE_GATHER_APPLY_TICKS;
+    if (own->gathered_count == 0)
+        list_push_back(&worker->applying->gathering[turn], &own->in_gathering);
+    grow_jobs(&own->gathered, own->gathered_count + 1, &own->gathered_cap);
+    own->gathered[own->gathered_count++] = *job;
+    own->gathered_bytes = bytes;
+    return true;
+}
+
+/* By the clock, since a busy worker skips ticks. */
+static void end_due_gatherings(struct range_worker *worker) {
+    struct range_worker_applying *apply = worker->applying;
+    uint64_t tick = worker->now_us / worker->store->config.tick_us;
+    uint64_t passed = min_u64(tick - apply->emptied_tick, RANGE_GATHER_APPLY_TICKS);
+    apply->emptied_tick = tick;
+    for (uint64_t back = 0; back < passed; back++)
+        LIST_FOR_EACH_SAFE (node, &apply->gathering[(tick - back) % RANGE_GATHER_APPLY_TICKS])
+            end_gathering(RANGE_REPLICA_OF(node, range_replica_applying, in_gathering));
+}
+
+bool range_apply_keep_up(struct range_replica *replica) {
+    bool has_gathered = replica->applying->gathered_count > 0;
+    replica->applying->keeps_up_until_us = replica->worker->now_us + KEEP_UP_US;
+    end_gathering(replica);
+    struct range_worker_applying *apply = replica->worker->applying;
+    if (has_gathered) apply->urgent = apply->has_reader = true;
+    return has_gathered;
+}
+
+/* ---- the worker's jobs ---- */
 
 bool range_apply_is_due(const struct range_worker *worker) {
     const struct range_worker_applying *apply = worker->applying;
-    return apply->job_count > 0 &&
-           (apply->urgent || apply->gathered_tick != worker->ticks ||
-            apply->gathered_bytes >= worker->store->config.gather_apply_bytes);
+    return apply->job_count > 0 && (apply->urgent || apply->job_tick != worker->ticks ||
+                                    apply->job_bytes >= worker->store->config.gather_apply_bytes);
 }
 
 /* The entry with which a leader begins its term changes nothing. */
@@ -63,11 +134,11 @@ void range_apply_hurry(struct range_worker *worker) {
 
 void range_apply_add(struct range_replica *replica, const struct raft_entry *entries,
                      uint32_t count) {
-    struct range_worker *worker = replica->worker;
-    gather(replica, entries, count);
-    grow_jobs(&worker->applying->jobs, worker->applying->job_count + 1, &worker->applying->job_cap);
-    worker->applying->jobs[worker->applying->job_count++] =
-        (struct range_apply_job){.replica = replica, .entries = entries, .count = count};
+    const struct range_apply_job job = {.replica = replica, .entries = entries, .count = count};
+    bool is_urgent = replica->leads || !has_only_commands(&job);
+    if (!is_urgent && gather(&job)) return;
+    end_gathering(replica);
+    enqueue(&job, is_urgent);
 }
 
 void range_apply_hold(struct range_worker *worker, struct range_apply_job *job) {
@@ -84,6 +155,7 @@ static bool waits_for_disk(const struct range_apply_job *job) {
 void range_apply_resume(struct range_worker *worker) {
     struct range_worker_applying *apply = worker->applying;
     uint32_t resumed = 0, kept = 0;
+    end_due_gatherings(worker);
     for (uint32_t i = 0; i < apply->held_count; i++)
         resumed += waits_for_disk(&apply->held_jobs[i]) ? 0 : 1;
     if (resumed == 0) return;
@@ -114,6 +186,7 @@ static uint32_t drop_jobs(struct range_apply_job *jobs, uint32_t count,
 void range_apply_detach(struct range_replica *replica) {
     struct range_worker_applying *apply = replica->worker->applying;
     ASSERT(list_empty(&replica->applying->in_round));
+    drop_gathered(replica->applying);
     apply->job_count = drop_jobs(apply->jobs, apply->job_count, replica);
     apply->held_count = drop_jobs(apply->held_jobs, apply->held_count, replica);
     replica->apply.held = false;
@@ -126,22 +199,22 @@ bool range_apply_waits(const struct range_replica *replica) {
     const struct range_worker_applying *apply = replica->worker->applying;
     for (uint32_t i = 0; i < apply->job_count; i++)
         if (apply->jobs[i].replica == replica && apply->jobs[i].count > 0) return true;
-    return replica->apply.held;
+    return replica->apply.held || replica->applying->gathered_count > 0;
 }
 
 static size_t count_bytes(const struct range_apply_job *jobs, uint32_t count,
                           const struct range_replica *replica) {
     size_t bytes = 0;
     for (uint32_t i = 0; i < count; i++)
-        for (uint32_t j = 0; jobs[i].replica == replica && j < jobs[i].count; j++)
-            bytes += payload_slice(jobs[i].entries[j].payload).len;
+        if (jobs[i].replica == replica) bytes += bytes_of(&jobs[i]);
     return bytes;
 }
 
 size_t range_apply_bytes(const struct range_replica *replica) {
     const struct range_worker_applying *apply = replica->worker->applying;
     return count_bytes(apply->jobs, apply->job_count, replica) +
-           count_bytes(apply->held_jobs, apply->held_count, replica);
+           count_bytes(apply->held_jobs, apply->held_count, replica) +
+           replica->applying->gathered_bytes;
 }
 
 void range_apply_skip(struct range_replica *replica) {
@@ -160,4 +233,11 @@ bool range_replica_is_idle(const struct range_replica *replica) {
 void range_apply_attach(struct range_replica *replica) {
     list_init(&replica->applying->in_round);
     list_init(&replica->applying->in_slot);
+    list_init(&replica->applying->in_gathering);
+}
+
+void range_apply_init(struct range_worker *worker) {
+    range_positions_init(&worker->applying->positions);
+    for (uint32_t i = 0; i < RANGE_GATHER_APPLY_TICKS; i++)
+        list_init(&worker->applying->gathering[i]);
 }

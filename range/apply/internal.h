@@ -47,6 +47,15 @@ struct range_replica_applying {
     bool lacks_rows;           /* the round holds it at a command whose rows are not cached */
     struct list_node in_round; /* worker->applying->round */
     struct list_node in_slot;  /* positions.c: its newest state is only there */
+    /* look_ahead.c: commands that were prepared since the last look, and that it has seen. */
+    uint64_t prepared_commands;
+    uint32_t ahead_commands, ahead_halvings;
+    /* A follower's jobs that the worker has not been given yet. They come behind all others. */
+    struct range_apply_job *gathered;
+    uint32_t gathered_count, gathered_cap;
+    size_t gathered_bytes;
+    struct list_node in_gathering;
+    uint64_t keeps_up_until_us; /* it gathers nothing before */
 };
 
 /* Of a worker. */
@@ -55,10 +64,14 @@ struct range_worker_applying {
     uint32_t job_count, job_cap;
     struct range_apply_job *held_jobs; /* of replicas that are held: for the next turn */
     uint32_t held_count, held_cap;
-    /* Until the jobs are done: one of them must not wait; their bytes; the tick of the first. */
-    bool urgent;
-    size_t gathered_bytes;
-    uint64_t gathered_tick;
+    /* Replicas that gather, by the tick that ends it; the last tick whose list was emptied. */
+    struct list_node gathering[RANGE_GATHER_APPLY_TICKS];
+    uint64_t emptied_tick;
+    /* Until the jobs are done: one of them must not wait, or a read waits for one that was
+     * gathered; their bytes; the tick of the first. */
+    bool urgent, has_reader;
+    size_t job_bytes;
+    uint64_t job_tick;
     struct list_node round; /* replicas of the round */
     uint32_t round_commands;
     size_t round_bytes;

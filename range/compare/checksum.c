@@ -6,8 +6,8 @@
  * Rows that an engine may have dropped by the range's safe point are left out, so it does not
  * matter which replica has compacted. Results stay in memory until later ones need their place.
  *
- * Paced jobs take turns, the oldest first, and together read compare_bytes_per_s. They wait between
- * their portions without a thread, so a snapshot waits for one portion at most. */
+ * Paced jobs take turns, the oldest first, and together read bytes_per_s. They wait between their
+ * portions without a thread, so a snapshot waits for one portion at most. */
 #include "range/compare/internal.h"
 
 #include <inttypes.h>
@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/mutex.h"
+#include "base/numbers.h"
 #include "range/inbox/inbox.h"
 #include "range/maintenance.h"
 #include "range/metrics.h"
@@ -26,9 +27,14 @@
 
 /* Read at a time; then other work beside the turns comes first. */
 #define PORTION_BYTES (1u << 20)
-#define DEFAULT_BYTES_PER_S (8u << 20)
+/* Without a configured rate, a node could read its data so many times in a period. */
+#define READINGS_PER_PERIOD 5U
+#define BYTES_PER_S_MIN (8U << 20)
 /* A slow pace has smaller portions: so many a second. */
 #define PACED_PORTIONS_PER_S 8u
+/* A fast pace has larger ones, since each waits for a tick. */
+#define PACED_PORTIONS_PER_S_MAX 32U
+#define PACED_PORTION_BYTES_MAX (8U << 20)
 /* What a row costs beyond its bytes, so that a portion of tiny rows is short, too. */
 #define ROW_BYTES 16u
 /* `admin check` empties the engine's cache no more often. */
@@ -131,8 +137,11 @@ static bool is_running(const struct range_checksum_job *job) {
 }
 
 static uint64_t bytes_per_s(const struct range_store *store) {
-    uint64_t configured = store->config.compare_bytes_per_s;
-    return configured > 0 ? configured : DEFAULT_BYTES_PER_S;
+    uint64_t period_ms = store->config.compare_period_ms;
+    if (store->config.compare_bytes_per_s > 0) return store->config.compare_bytes_per_s;
+    if (period_ms == 0) return BYTES_PER_S_MIN;
+    return max_u64(atomic_load(&store->data_bytes) / period_ms * 1000 * READINGS_PER_PERIOD,
+                   BYTES_PER_S_MIN);
 }
 
 static void stop_reading(struct range_checksum_job *job) {
@@ -172,9 +181,11 @@ static void portion_done(struct range_job *base) {
                   job->result.descriptor.range_id, status_name(job->status));
     mutex_lock(&checksums->lock);
     uint64_t slowdown = range_is_congested(base->worker) ? 2 : 1; /* clients come first */
-    if (job->paced)
-        checksums->next_portion_us = job->submitted_us + slowdown * job->read_bytes * 1000000 /
-                                                             bytes_per_s(base->worker->store);
+    uint64_t portion_us = job->read_bytes * 1000000 / bytes_per_s(base->worker->store);
+    /* A derived rate leaves the disk and the thread alone for half of the time. */
+    if (base->worker->store->config.compare_bytes_per_s == 0)
+        portion_us = max_u64(portion_us, 2 * (base->worker->now_us - job->submitted_us));
+    if (job->paced) checksums->next_portion_us = job->submitted_us + slowdown * portion_us;
     if (job->snapshot)
         job->parked = true;
     else
@@ -275,6 +286,7 @@ void range_checksums_cancel(struct range_checksums *checksums, uint64_t check_id
 void range_checksums_tick(struct range_worker *worker) {
     struct range_checksums *checksums = worker->store->checksums;
     struct range_checksum_job *oldest = NULL;
+    metric_set(&metric_range_compare_limit_bytes_per_s, (int64_t)bytes_per_s(worker->store));
     if (atomic_load(&checksums->paced) == 0) return;
     mutex_lock(&checksums->lock);
     for (uint32_t i = 0; i < RANGE_CHECKSUMS_MAX; i++) {
@@ -298,7 +310,9 @@ void range_checksums_tick(struct range_worker *worker) {
 
 static size_t portion_bytes(const struct range_store *store, bool paced) {
     uint64_t share_bytes = bytes_per_s(store) / PACED_PORTIONS_PER_S + 1;
-    return paced && share_bytes < PORTION_BYTES ? share_bytes : PORTION_BYTES;
+    uint64_t most_bytes = max_u64(bytes_per_s(store) / PACED_PORTIONS_PER_S_MAX, PORTION_BYTES);
+    most_bytes = min_u64(most_bytes, PACED_PORTION_BYTES_MAX);
+    return paced ? min_u64(share_bytes, most_bytes) : PORTION_BYTES;
 }
 
 /* ---- the entry ---- */

@@ -5,6 +5,7 @@
  * repeats a comparison nor puts one off. */
 #include "range/compare/internal.h"
 
+#include "base/numbers.h"
 #include "storage/mvcc.h"
 
 /* A node that has just started has catching up to do. */
@@ -13,7 +14,9 @@
 #define RETRY_MS_MAX 600000u
 /* Between the beginnings of two comparisons of one worker. */
 #define PAUSE_MS_MIN 100u
-#define PAUSE_MS_MAX 10000u
+/* At most: after an empty range, and a millisecond more for so many bytes. */
+#define PAUSE_MS_EMPTY 10000U
+#define BYTES_PER_PAUSE_MS 256U
 /* The range changes its replicas or stands still for a merge: others go first. */
 #define BUSY_MS 1000u
 /* A node that hashes so many ranges for the background already begins no further one. */
@@ -28,11 +31,14 @@ static uint64_t eighth_at_most(const struct range_worker *worker, uint64_t max_m
     return eighth_ms < max_ms ? eighth_ms : max_ms;
 }
 
-/* If all ranges are due at once, they can begin within an eighth of the period. */
-static uint64_t pause_ms(const struct range_worker *worker) {
-    uint64_t count = worker->comparing->due.count;
-    uint64_t share_ms = eighth_at_most(worker, PAUSE_MS_MAX * count) / count;
-    return share_ms > PAUSE_MS_MIN ? share_ms : PAUSE_MS_MIN;
+/* Ranges that are due at once are spread over the quarter of the period that is left to them, and
+ * over half of it the first time. They stay as far apart in later rounds. */
+static uint64_t pause_ms(const struct range_replica *replica) {
+    const struct range_worker *worker = replica->worker;
+    uint64_t spread_ms = period_ms(worker) / (replica->range_state.compared.at_ms ? 4 : 2);
+    uint64_t bytes = replica->figures.approximate_bytes * worker->store->worker_count;
+    uint64_t most_ms = PAUSE_MS_EMPTY + bytes / BYTES_PER_PAUSE_MS;
+    return max_u64(min_u64(spread_ms / worker->comparing->due.count, most_ms), PAUSE_MS_MIN);
 }
 
 static uint64_t due_ms(const struct range_replica *replica) {
@@ -82,6 +88,6 @@ void range_compare_begin_due(struct range_worker *worker) {
         return;
     }
     worker->oracle.time_wanted = true; /* so that the verdict's time is not a stale estimate */
-    comparing->next_us = worker->now_us + 1000 * pause_ms(worker);
+    comparing->next_us = worker->now_us + 1000 * pause_ms(replica);
     put_off(replica, now_ms + eighth_at_most(worker, RETRY_MS_MAX));
 }

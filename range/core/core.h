@@ -69,6 +69,7 @@ struct range_store {
     _Atomic uint64_t history_held;      /* no safe point passes it; UINT64_MAX: nobody holds it */
     _Atomic uint64_t restore_phase;     /* range_store_set_restore_phase */
     _Atomic uint64_t signal, signal_us; /* packed, or 0; and when it came (requests/congestion.c) */
+    _Atomic uint64_t data_bytes;        /* of all its replicas, roughly (size/size.c) */
     _Atomic uint64_t long_sync_us; /* of any worker's last sync, if it outlasted a tick; or 0 */
     /* Held while a replica changes its worker, and while all are counted. */
     pthread_mutex_t migrating;
@@ -100,6 +101,7 @@ struct range_worker {
     _Atomic bool listens;          /* to its mailbox, although it holds `turn_lock` */
     _Atomic uint32_t leader_count;
     _Atomic uint64_t sync_count, sync_total_us; /* for range_store_syncs */
+    _Atomic uint64_t worked_total_us;           /* in turns, without their syncs */
     _Atomic bool decline_published; /* it declines, and the published statuses are not older */
     pthread_mutex_t published_lock; /* of the copies that components keep for other threads */
 
@@ -129,6 +131,7 @@ struct range_worker {
     struct list_node all;
     struct list_node awake;   /* replicas that are ticked: those that are not quiet */
     struct list_node touched; /* replicas that may have ready work */
+    struct list_node staging; /* tables of a restore that are being written (import/stage.c) */
 
     struct storage_batch *log_batch; /* entries, hard states, creations: synced */
     struct shared_log *shared_log;   /* writes into log_batch */
@@ -274,6 +277,7 @@ struct range_replica {
     struct range_descriptor descriptor; /* as of applied.applied */
     struct raft_conf_state conf;        /* as of applied.applied */
     struct range_state range_state;     /* as of applied.applied */
+    uint64_t last_deletion_ts;          /* no key was deleted later; UINT64_MAX: not known */
     struct list_node in_all;            /* worker->all, in order of creation */
     bool campaign;                      /* stand for election as soon as active */
     struct prng prng;                   /* election time-outs */
@@ -288,7 +292,10 @@ struct range_replica {
     struct range_descriptor sibling;
     uint64_t offered_to_node;      /* that leadership was last offered to; 0: none */
     struct raft_log_id removed_at; /* from LEAVING on: known to be committed when it ended */
-    uint64_t settled_us;           /* it stays with its worker until then (balance.c) */
+    struct {
+        uint64_t claimant, until_us;
+    } claim;             /* of a process that restores the range (import/admit.c) */
+    uint64_t settled_us; /* it stays with its worker until then (balance.c) */
 };
 
 /* The replica whose state, a `struct type` with a pointer `replica`, has `node` as `member`. */

@@ -6,6 +6,7 @@
 #ifndef FLOTILLA_RANGE_DISK_H
 #define FLOTILLA_RANGE_DISK_H
 
+#include "range/disk/crowd.h"
 #include "range/inbox/inbox.h"
 #include "txn/wants.h"
 
@@ -65,6 +66,8 @@ void range_disk_pool_free(struct range_disk_pool *pool);
 
 /* Whether the queue has room for a client's read. If not, the client is told BUSY. */
 bool range_disk_admits(const struct range_worker *worker);
+/* Whether the pool is at work, under half full, and waits for neither the disk nor its queue. */
+bool range_disk_is_quick(const struct range_worker *worker);
 /* A client's read, which needs nothing of its replica any more. The pool takes it. */
 void range_disk_submit_for_client(struct range_worker *worker, uint64_t range_id,
                                   struct range_disk_read *read);
@@ -88,5 +91,6 @@ struct range_disk_part {
 bool range_disk_has_part(struct range_disk_pool *pool);
 bool range_disk_take_part(struct range_disk_pool *pool, struct range_disk_part *ret_part);
 void range_disk_run_part(struct range_disk_pool *pool, struct range_disk_part part);
+void range_disk_report(struct range_disk_pool *pool, struct range_crowd_time time);
 
 #endif

@@ -18,7 +18,6 @@
 #include "base/mutex.h"
 #include "base/resources/reached.h"
 #include "base/telemetry/process.h"
-#include "range/disk/crowd.h"
 #include "range/metrics.h"
 
 /* So many reads at the head of a lane share its threads: a large one does not hold up the next. */
@@ -27,6 +26,7 @@
 #define RESERVED_DIVISOR 4U
 /* A thread reports to the crowd whenever it has read for so long. */
 #define REPORT_US 20000U
+#define QUICK_QUEUE_US 20000U
 
 enum lane { LANE_CLIENTS, LANE_REPLICAS, LANE_COUNT };
 
@@ -200,6 +200,18 @@ bool range_disk_admits(const struct range_worker *worker) {
     return admits;
 }
 
+bool range_disk_is_quick(const struct range_worker *worker) {
+    struct range_disk_pool *pool = worker->store->disk;
+    uint32_t reads_max = range_limit(worker->store->config.pending_max, RANGE_DISK_READS_MAX);
+    mutex_lock(&pool->lock);
+    bool is_quick = pool->client_reads > 0 && pool->client_reads < reads_max / 2 &&
+                    pool->client_bytes < RANGE_DISK_BYTES_MAX / 2 &&
+                    pool->crowd.recent.runnable_us > pool->crowd.recent.reading_us / 4 * 3 &&
+                    queue_us(pool, worker->now_us) < QUICK_QUEUE_US;
+    mutex_unlock(&pool->lock);
+    return is_quick;
+}
+
 void range_disk_submit_for_client(struct range_worker *worker, uint64_t range_id,
                                   struct range_disk_read *read) {
     read->range_id = range_id;
@@ -292,14 +304,17 @@ static bool wait_for_part(struct range_disk_pool *pool, struct range_disk_part *
     return taken;
 }
 
+void range_disk_report(struct range_disk_pool *pool, struct range_crowd_time time) {
+    mutex_lock(&pool->lock);
+    range_crowd_report(&pool->crowd, time);
+    mutex_unlock(&pool->lock);
+}
+
 /* `runnable_us` is the thread's total at its last report. */
 static void report(struct range_disk_pool *pool, uint64_t reading_us, uint64_t *runnable_us) {
     uint64_t total_us = process_thread_runnable_us();
     if (total_us == 0) return;
-    mutex_lock(&pool->lock);
-    range_crowd_report(&pool->crowd,
-                       (struct range_crowd_time){reading_us, total_us - *runnable_us});
-    mutex_unlock(&pool->lock);
+    range_disk_report(pool, (struct range_crowd_time){reading_us, total_us - *runnable_us});
     *runnable_us = total_us;
 }
 

@@ -15,6 +15,7 @@
  *   synced     it is durable; but an open snapshot of the engine may still read below it */
 #include "range/gc/internal.h"
 
+#include "base/numbers.h"
 #include "range/compare/compare.h"
 #include "range/disk/disk.h"
 #include "range/limits.h"
@@ -103,7 +104,7 @@ static void enter_busy(struct range_replica *replica, uint64_t wait_us) {
 
 static bool has_deleted_keys(const struct range_replica *replica) {
     const struct range_state *state = &replica->range_state;
-    return state->safe_point > state->swept && replica->forgetting->last_deletion_ts > state->swept;
+    return state->safe_point > state->swept && replica->last_deletion_ts > state->swept;
 }
 
 static bool has_history(const struct range_replica *replica) {
@@ -113,7 +114,7 @@ static bool has_history(const struct range_replica *replica) {
 
 void range_forget_written(struct range_replica *replica, uint64_t deletions) {
     struct range_replica_forgetting *forgetting = replica->forgetting;
-    if (deletions > 0) forgetting->last_deletion_ts = replica->apply.state.last_commit_ts;
+    if (deletions > 0) range_size_deleted(replica);
     if (!replica->leads || !list_empty(&forgetting->in_due)) return;
     forgetting->since_ts = replica->apply.state.last_commit_ts;
     enter_due(replica);
@@ -121,6 +122,9 @@ void range_forget_written(struct range_replica *replica, uint64_t deletions) {
 
 void range_forget_follow(struct range_replica *replica) {
     struct range_replica_forgetting *forgetting = replica->forgetting;
+    if (replica->last_deletion_ts == UINT64_MAX)
+        replica->last_deletion_ts =
+            max_u64(replica->applied.last_commit_ts, replica->apply.state.last_commit_ts);
     wait_for_sync(replica);
     if (!replica->leads) {
         list_remove(&forgetting->in_due);
@@ -138,15 +142,15 @@ void range_forget_follow(struct range_replica *replica) {
 }
 
 void range_forget_gained(struct range_replica *replica) {
-    replica->forgetting->last_deletion_ts = UINT64_MAX;
+    replica->last_deletion_ts = UINT64_MAX;
     replica->forgetting->sweep_safe_point = 0;
     replica->forgetting->engine_safe_point = 0; /* to the engine, for the keys that came */
     replica->forgetting->engine_expiry = (struct txn_expiry){0};
 }
 
 void range_forget_attach(struct range_replica *replica) {
-    *replica->forgetting =
-        (struct range_replica_forgetting){.replica = replica, .last_deletion_ts = UINT64_MAX};
+    *replica->forgetting = (struct range_replica_forgetting){.replica = replica};
+    replica->last_deletion_ts = UINT64_MAX;
     list_init(&replica->forgetting->in_due);
     list_init(&replica->forgetting->in_publishing);
 }
@@ -222,7 +226,7 @@ static bool raise(struct range_replica *replica) {
     if (replica->applied.last_commit_ts <= replica->range_state.safe_point) return false;
     uint64_t target = target_of(replica);
     if (!is_worth_it(replica, target)) return false;
-    bool none_deleted = replica->forgetting->last_deletion_ts <= replica->range_state.swept;
+    bool none_deleted = replica->last_deletion_ts <= replica->range_state.swept;
     struct range_safe_point change = {.safe_point = target, .swept = none_deleted ? target : 0};
     if (replica->range_state.forgotten.floor == UINT64_MAX)
         change.floor = beyond_now(replica->worker);
@@ -262,8 +266,6 @@ static void search(struct range_replica *replica) {
 static bool begin_search(struct range_replica *replica) {
     struct range_replica_forgetting *forgetting = replica->forgetting;
     if (!has_deleted_keys(replica)) return false;
-    if (forgetting->last_deletion_ts == UINT64_MAX)
-        forgetting->last_deletion_ts = replica->applied.last_commit_ts;
     forgetting->sweep_safe_point = replica->range_state.safe_point;
     buf_clear(&forgetting->sweep_next);
     return true;

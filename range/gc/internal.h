@@ -15,8 +15,7 @@ struct range_replica_forgetting {
     uint64_t disk_ticket;    /* disk reads before this one may need what is below the safe point */
     uint64_t since_ts;       /* it has none from before */
     uint64_t proposed_index; /* of the last entry about it; it is waited for */
-    uint64_t last_deletion_ts;       /* of the last deletion applied; UINT64_MAX: not known */
-    struct buf sweep_next;           /* a search for deleted keys is under way, and goes on here */
+    struct buf sweep_next;   /* a search for deleted keys is under way, and goes on here */
     uint64_t sweep_safe_point;       /* of that search; 0: none is */
     struct list_node in_publishing;  /* worker->forgetting->unsynced or .synced */
     uint64_t engine_safe_point;      /* what the engine knows */

@@ -94,6 +94,7 @@ static void raise_swept(struct range_replica *replica, uint64_t swept) {
 void range_safe_point_start_at(struct range_replica *replica, uint64_t ts) {
     raise_safe_point(replica, ts);
     raise_swept(replica, ts);
+    range_size_deleted(replica); /* later versions may be deletions */
     if (!replica->range_state.forgotten.kept) return;
     range_forgotten_keep(&replica->range_state.forgotten, ts);
     replica->apply.record_changed = true;

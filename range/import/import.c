@@ -3,68 +3,31 @@
  * 1. Applying an import twice leaves the same rows, so it may be sent any number of times.
  * 2. Its rows are void once the safe point has reached its `begun_ts`. A restore seals every range
  *    before it opens the cluster. So a late copy cannot bring back a key that a client has deleted,
- *    not even through a leader that has yet to hear of the opening. */
-#include "range/import/import.h"
+ *    not even through a leader that has yet to hear of the opening. A table, and the rows of a
+ *    claimant, are void after any seal, since another process may have begun earlier.
+ * 3. A table is void unless the range has the replicas at which it was staged (stage.c). */
+#include "range/import/internal.h"
 
 #include "base/numbers.h"
 #include "range/gc/gc.h"
-#include "range/import/internal.h"
-#include "range/protocol/import_message.h"
 #include "range/read/read.h"
-#include "range/requests/requests.h"
 #include "range/size/size.h"
 #include "txn/evaluate.h"
-#include "txn/request_record.h"
 
-static bool fits(const struct range_replica *replica, const struct range_import *import) {
-    return import->rows.len == 0 ||
+bool range_import_fits(const struct range_replica *replica, const struct range_import *import) {
+    return import->first_key.len == 0 ||
            (range_descriptor_contains(&replica->descriptor, import->first_key) &&
             range_descriptor_contains(&replica->descriptor, import->last_key));
 }
 
-/* A row that this program cannot read would stop every replica at the first command for its key. */
-static bool is_readable(struct slice rows) {
-    struct decoder in = decoder_make(rows);
-    struct arena arena = {0};
-    struct range_export_row row;
-    struct txn_request_record record;
-    struct slice value;
-    bool readable = true;
-    while (readable && range_export_row_decode(&in, &row))
-        readable = row.kind == RANGE_EXPORT_RECORD
-                       ? txn_request_record_decode(row.value, &arena, &record) == STATUS_OK
-                       : range_export_row_user_value(&row, &value);
-    arena_done(&arena);
-    return readable;
-}
-
-enum status range_import_propose(struct range_replica *replica, struct slice bytes,
-                                 struct buf *text, struct raft_log_id *ret_id) {
-    const struct range_store *store = replica->worker->store;
-    struct range_import import;
-    if (!range_store_restoring(store) || !range_store_has(store, FEATURE_BACKUPS)) {
-        buf_printf(text, "this node knows of no restore that is under way");
-        return STATUS_UNAVAILABLE;
-    }
-    if (!range_import_decode(bytes, &import) || !fits(replica, &import)) {
-        buf_printf(text, "the imported rows are malformed, or lie outside of the range");
-        return STATUS_INVALID;
-    }
-    if (!is_readable(import.rows)) {
-        buf_printf(text, "the backup has rows that this release cannot read; upgrade the nodes");
-        return STATUS_INVALID;
-    }
-    if (!range_replica_may_propose(replica)) return STATUS_BUSY;
-    struct buf seal = {0};
-    if (import.seals) {
-        import.begins_history = range_store_has(store, FEATURE_HISTORIES);
-        range_import_encode(&seal, &import);
-        bytes = slice_from_buf(&seal);
-    }
-    enum status status = range_admin_propose(replica, RANGE_ENTRY_IMPORT, bytes, false, ret_id);
-    buf_done(&seal);
-    if (status == STATUS_OK) range_propose_only_above(replica, import.newest_ts);
-    return status;
+enum range_import_answer range_import_judge_table(const struct range_replica *replica,
+                                                  const struct range_import *import) {
+    if (replica->range_state.safe_point > 0) return RANGE_IMPORT_SEALED;
+    bool is_meant = import->table.range_id == range_replica_id(replica) &&
+                    import->table.range_id <= STORAGE_TABLE_OWNER_MAX &&
+                    import->table.conf_version == replica->descriptor.epoch.conf_version;
+    return is_meant && range_import_fits(replica, import) ? RANGE_IMPORT_DONE
+                                                          : RANGE_IMPORT_CHANGED;
 }
 
 enum status range_import_check(struct slice body, struct buf *why) {
@@ -84,9 +47,10 @@ static void take(struct range_replica *replica, const struct range_import *impor
         max_u64(replica->apply.state.last_commit_ts, import->newest_ts);
     txn_apply_forget(replica->worker->apply.txn);
     range_effects_forget(replica);
-    range_size_written(replica, import->rows.len);
+    range_size_written(replica, import->rows.len + import->table.bytes);
     if (import->seals) range_safe_point_start_at(replica, import->begun_ts);
     if (import->begins_history) range_history_begin(replica, import->begun_ts);
+    if (import->seals) range_import_tidy(replica);
     range_forget_written(replica, 0);
 }
 
@@ -96,15 +60,22 @@ void range_import_apply(struct range_replica *replica, const struct raft_entry *
     struct range_import import;
     if (!range_import_decode(body, &import))
         range_apply_fail(replica, entry, "its imported rows are malformed");
-    if (!fits(replica, &import)) return; /* a split came first; the sender hears BUSY */
+    /* A split came first; the sender hears BUSY. */
+    if (!import.table.number && !range_import_fits(replica, &import)) return;
     struct range_reply reply = {.code = RANGE_REPLY_OK, .kind = RANGE_IMPORT};
-    if (import.rows.len > 0 && state->safe_point >= import.begun_ts) {
+    bool has_rows = import.first_key.len > 0;
+    if (import.table.number)
+        reply.as_of = range_import_judge_table(replica, &import);
+    else if (import.claimant && state->safe_point > 0)
+        reply.as_of = RANGE_IMPORT_SEALED;
+    if (reply.as_of == RANGE_IMPORT_DONE && has_rows && state->safe_point >= import.begun_ts) {
         reply.code = RANGE_REPLY_INVALID;
         reply.text = SLICE_LITERAL("another run of this restore has completed the range");
-    } else {
-        if (import.rows.len > 0 && !range_import_store_rows(replica, entry, &import)) return;
+    } else if (reply.as_of == RANGE_IMPORT_DONE) {
+        if (has_rows && !range_import_store_rows(replica, entry, &import)) return;
         take(replica, &import);
-        reply.as_of = txn_expiry_after(state->expiry, import.begun_ts).requests;
+        if (!import.table.number && !import.claimant)
+            reply.as_of = txn_expiry_after(state->expiry, import.begun_ts).requests;
     }
     range_admin_answer(replica, entry->id, &reply);
 }

@@ -1,8 +1,30 @@
 #ifndef FLOTILLA_RANGE_IMPORT_INTERNAL_H
 #define FLOTILLA_RANGE_IMPORT_INTERNAL_H
 
-#include "range/core/core.h"
+#include "range/import/import.h"
 #include "range/protocol/import_message.h"
+
+/* ---- import.c ---- */
+
+/* Whether the range holds the keys of the import. */
+bool range_import_fits(const struct range_replica *replica, const struct range_import *import);
+/* Whether the replica, as it is now, takes the import's table: DONE, SEALED or CHANGED. */
+enum range_import_answer range_import_judge_table(const struct range_replica *replica,
+                                                  const struct range_import *import);
+
+/* ---- stage.c ---- */
+
+static inline struct storage_table range_import_name(const struct range_import_table *table) {
+    return (struct storage_table){(uint32_t)table->range_id, table->number};
+}
+
+/* Answers the call when its part of a table is written, and the last part when all is durable.
+ * BUSY: too many tables are being written. */
+enum status range_import_stage(struct range_replica *replica, struct range_client *client,
+                               const struct range_request *request,
+                               const struct range_import *import) MUST_CHECK;
+void range_import_answer(struct range_worker *worker, struct range_client *client, uint64_t call_id,
+                         enum range_import_answer answer);
 
 /* ---- rows.c ---- */
 

@@ -1,6 +1,7 @@
 /* Imported rows reach the engine. The versions of an import become one table, which spares them
  * the write-ahead log, the memtable and every compaction on the way down. Small imports do too: a
- * memtable with a few rows here and there would be compacted with all tables between them.
+ * memtable with a few rows here and there would be compacted with all tables between them. A table
+ * that was staged is installed as it is, and dropped once its rows have read back.
  *
  * The replica then waits at the entry while the disk pool compares the engine's rows with it. Only
  * if they agree does a round write the other rows, and record the entry as applied. After a
@@ -62,20 +63,45 @@ static struct storage_iterator *iterate_over(struct storage_engine *engine,
     return stored;
 }
 
+static bool has_rows(struct storage_iterator *stored, const struct read_back *read) {
+    struct range_import_rows rows = {.in = decoder_make(read->import.rows)};
+    bool agrees = true;
+    while (agrees && range_import_rows_next(&rows)) {
+        if (!rows.for_table) continue;
+        agrees = finds(stored, &rows, read->safe_point);
+        if (agrees) storage_iterator_next(stored);
+    }
+    range_import_rows_done(&rows);
+    return agrees;
+}
+
+/* The range has no safe point, so nothing is dropped. Newer versions are a client's, if any. */
+static bool has_hash_of(struct storage_iterator *stored, const struct range_import_table *table) {
+    struct buf key = {0};
+    uint64_t hash = 0;
+    for (; storage_iterator_valid(stored); storage_iterator_next(stored)) {
+        const struct slice value = storage_iterator_value(stored);
+        struct range_export_row row = {0};
+        if (mvcc_decode_version_key(storage_iterator_key(stored), &key, &row.ts) != STATUS_OK ||
+            value.len == 0 || row.ts > table->newest_ts)
+            continue;
+        row.kind = value.data[0];
+        row.key = slice_from_buf(&key);
+        row.value = slice_make(value.data + 1, value.len - 1);
+        hash = range_import_hash(hash, &row);
+    }
+    buf_done(&key);
+    return hash == table->hash;
+}
+
 static void compare(struct range_disk_read *base, uint32_t part) {
     struct read_back *read = read_back_of(base);
     const struct range_worker *worker = base->job.worker;
+    const struct range_import_table *table = &read->import.table;
     struct storage_iterator *stored = iterate_over(worker->store->engine, &read->import);
-    struct range_import_rows rows = {.in = decoder_make(read->import.rows)};
-    read->agrees = true;
-    while (read->agrees && range_import_rows_next(&rows)) {
-        if (!rows.for_table) continue;
-        read->agrees = finds(stored, &rows, read->safe_point);
-        if (read->agrees) storage_iterator_next(stored);
-    }
+    read->agrees = table->number ? has_hash_of(stored, table) : has_rows(stored, read);
     enum status status = storage_iterator_status(stored);
     storage_iterator_free(stored);
-    range_import_rows_done(&rows);
     if (status != STATUS_OK) range_worker_fatal(worker, "import", base->range_id, status);
 }
 
@@ -127,6 +153,13 @@ static enum status install_table(struct storage_engine *engine, const struct ran
     return status;
 }
 
+/* A table that is gone has read back before a crash. */
+static enum status install_staged(struct storage_engine *engine,
+                                  const struct range_import_table *table) {
+    enum status status = storage_table_install(engine, range_import_name(table));
+    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+}
+
 static void put_rest(struct storage_batch *batch, const struct range_import *import,
                      bool has_table) {
     struct range_import_rows rows = {.in = decoder_make(import->rows)};
@@ -140,9 +173,13 @@ static void put_rest(struct storage_batch *batch, const struct range_import *imp
 bool range_import_store_rows(struct range_replica *replica, const struct raft_entry *entry,
                              const struct range_import *import) {
     struct range_worker *worker = replica->worker;
+    struct storage_engine *engine = worker->store->engine;
     bool has_table = replica->apply.table_index == entry->id.index;
+    if (has_table && import->table.number)
+        storage_table_drop(engine, range_import_name(&import->table));
     if (!has_table) {
-        enum status status = install_table(worker->store->engine, import);
+        enum status status = import->table.number ? install_staged(engine, &import->table)
+                                                  : install_table(engine, import);
         if (status == STATUS_OK) {
             hold_for_read_back(replica, entry, import);
             return false;

@@ -7,7 +7,6 @@
 #include "range/locks/internal.h"
 
 #include "range/requests/requests.h"
-#include "txn/locks/lock_value.h"
 
 void range_announced_note(struct range_replica *replica, const struct txn_part *part,
                           bool is_watched) {
@@ -28,22 +27,17 @@ static uint64_t commit_ts_of(const struct range_worker_lock_waits *waits, const 
     return 0;
 }
 
-static bool fetch_value(const struct range_replica *replica, struct txn_lock *lock) {
-    struct range_worker *worker = replica->worker;
-    enum status status = txn_lock_fetch_value(worker->store->cached, &worker->arena, lock);
-    if (status != STATUS_OK && status != STATUS_NOT_FOUND && status != STATUS_BUSY)
-        range_worker_fatal(worker, "read of a lock", range_replica_id(replica), status);
-    return status == STATUS_OK;
-}
-
 /* Only a PUT or a DELETE has its key to itself. NULL: the read has to wait. */
 static const struct range_row *read_lock(const struct range_replica *replica, struct txn_lock *lock,
                                          uint64_t at) {
-    uint64_t commit_ts = commit_ts_of(replica->worker->lock_waits, &lock->id);
+    struct range_worker *worker = replica->worker;
+    uint64_t commit_ts = commit_ts_of(worker->lock_waits, &lock->id);
     bool puts = lock->kind == TXN_LOCK_PUT;
     if (commit_ts < lock->ts || commit_ts > at) return NULL;
-    if (puts ? !fetch_value(replica, lock) : lock->kind != TXN_LOCK_DELETE) return NULL;
-    struct range_row *row = arena_alloc(&replica->worker->arena, sizeof(*row));
+    if (puts ? !txn_locks_fetch_value(worker->store->locks, &worker->arena, lock)
+             : lock->kind != TXN_LOCK_DELETE)
+        return NULL;
+    struct range_row *row = arena_alloc(&worker->arena, sizeof(*row));
     *row = (struct range_row){.version = puts ? commit_ts : 0, .value = lock->value};
     if (puts) row->meta = mvcc_meta_resolve(lock->meta, commit_ts);
     return row;
@@ -61,7 +55,9 @@ const struct range_row **range_announced_read(const struct range_replica *replic
     for (uint32_t i = 0; i < request->key_count; i++) {
         struct txn_lock lock;
         bool locked =
-            txn_locks_find(worker->store->locks, request->keys[i], &filter, &worker->arena, &lock);
+            txn_locks_meet(worker->store->locks, request->keys[i], &filter, &worker->arena, &lock);
+        if (locked && lock.key.len != request->keys[i].len)
+            return NULL; /* an entry of its journal */
         rows[i] = locked ? read_lock(replica, &lock, request->at) : NULL;
         if (locked && !rows[i]) return NULL;
     }

@@ -38,9 +38,7 @@ uint64_t range_closed_ts(const struct range_replica *replica) {
 void range_lock_split(struct range_replica *replica, struct slice key) {
     const struct txn_span span = {.start = slice_from_buf(&replica->descriptor.start),
                                   .end = slice_from_buf(&replica->descriptor.end)};
-    enum status status = txn_apply_split(replica->worker->apply.txn, &span, key);
-    if (status != STATUS_OK)
-        range_worker_fatal(replica->worker, "read of the locks", range_replica_id(replica), status);
+    txn_apply_split(replica->worker->apply.txn, &span, key);
 }
 
 void range_lock_reload(struct range_worker *worker, const struct range_descriptor *descriptor) {

@@ -15,6 +15,8 @@
 #define RANGE_SIGNAL_RANGE_ID UINT64_MAX
 #define RANGE_SIGNAL_LOAD_MAX 0xffffffU
 #define RANGE_SIGNAL_MARK 0x80U
+/* The reply to any request SIGNAL while writes wait for the node's disk, and not for each other. */
+#define RANGE_SIGNAL_SLOW_DISK ((uint64_t)RANGE_SIGNAL_MARK << 56)
 /* A signal is passed on, and shrinks shares, for so long. */
 #define RANGE_SIGNAL_FRESH_US 200000U
 /* Only after so long does it give way to the signal of a heavier tenant. */

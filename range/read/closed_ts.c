@@ -42,7 +42,7 @@ static uint64_t lowest_lock_of_keys(const struct range_replica *replica,
     struct txn_lock_filter lower = {.writes_only = true, .at = UINT64_MAX};
     struct txn_lock lock;
     for (uint32_t i = 0; i < request->key_count; i++)
-        if (txn_locks_find(worker->store->locks, request->keys[i], &lower, &worker->arena, &lock))
+        if (txn_locks_meet(worker->store->locks, request->keys[i], &lower, &worker->arena, &lock))
             lower.at = lock.ts;
     return lower.at;
 }

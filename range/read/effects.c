@@ -127,9 +127,14 @@ static void on_lock(void *ctx, struct slice key) {
     range_watch_wake_key(ctx, key);
 }
 
+static void on_head(void *ctx, struct slice counter, uint64_t ts) {
+    range_watch_wake_head(ctx, counter, ts);
+}
+
 void range_effects_observe(struct range_replica *replica, struct txn_span *span) {
     static const struct txn_observer observer = {.wrote = on_version,
                                                  .lock_changed = on_lock,
+                                                 .head_changed = on_head,
                                                  .recorded = on_request_record,
                                                  .read_lock_changed = on_read_lock};
     struct range_replica_effects *own = replica->effects;

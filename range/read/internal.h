@@ -133,6 +133,7 @@ struct range_replica_reads {
 
 struct range_worker_reads {
     struct list_node reading;
+    uint32_t misses, gets;   /* of the cache, among recent gets; and gets so far (rows.c) */
     uint64_t steps;          /* that reads have taken in this turn */
     bool left;               /* some could be served, were it not for the steps */
     uint64_t context;        /* last one given out */
@@ -248,6 +249,8 @@ bool range_watch_is_closed_by_rounds(const struct range_pending *pending);
 void range_watch_set_closed_by_rounds(struct range_pending *pending, bool closed);
 /* The command that is being applied changes the key or its locks: the key's watches become due. */
 void range_watch_wake_key(struct range_replica *replica, struct slice key);
+/* The same for the head of its journal at that timestamp. */
+void range_watch_wake_head(struct range_replica *replica, struct slice counter, uint64_t ts);
 /* Likewise for its records or its locks for reading, which concern only watches that export. */
 void range_watch_wake_exporting(struct range_replica *replica, struct slice key);
 

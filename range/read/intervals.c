@@ -39,15 +39,20 @@ void range_intervals_init(struct tree *intervals) {
     *intervals = (struct tree){.compare = compare, .summarize = summarize};
 }
 
-/* If anything in the left subtree ends after the key, then either it begins at or before the key,
- * or nothing further to the right does. */
-struct range_interval *range_intervals_find(const struct tree *intervals, struct slice key) {
+/* If anything in the left subtree ends after the first key, then either it begins at or before the
+ * last, or nothing further to the right does. */
+struct range_interval *range_intervals_overlapping(const struct tree *intervals, struct slice first,
+                                                   struct slice last) {
     const struct tree_node *node = intervals->root;
-    while (reaches(node, key)) {
+    while (reaches(node, first)) {
         struct range_interval *interval = interval_of(node);
-        bool begun = slice_compare(interval->start, key) <= 0;
-        if (begun && ends_after(interval->end, key)) return interval;
-        node = !begun || reaches(node->left, key) ? node->left : node->right;
+        bool begun = slice_compare(interval->start, last) <= 0;
+        if (begun && ends_after(interval->end, first)) return interval;
+        node = !begun || reaches(node->left, first) ? node->left : node->right;
     }
     return NULL;
+}
+
+struct range_interval *range_intervals_find(const struct tree *intervals, struct slice key) {
+    return range_intervals_overlapping(intervals, key, key);
 }

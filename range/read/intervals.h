@@ -16,5 +16,8 @@ struct range_interval {
 void range_intervals_init(struct tree *intervals);
 /* Any one that covers the key; NULL: none does. */
 struct range_interval *range_intervals_find(const struct tree *intervals, struct slice key);
+/* The same for any key from `first` to `last`. */
+struct range_interval *range_intervals_overlapping(const struct tree *intervals, struct slice first,
+                                                   struct slice last);
 
 #endif

@@ -30,6 +30,7 @@
 #include "range/requests/requests.h"
 #include "range/stats/stats.h"
 #include "storage/mvcc.h"
+#include "txn/journal/entry.h"
 #include "txn/reserved.h"
 
 /* ---- serving ---- */
@@ -132,13 +133,18 @@ static bool clip_at_lock(const struct range_replica *replica, const struct range
         *end = ret_lock->key;
         return true;
     }
-    if (!txn_locks_last(worker->store->locks, *start, *end, &filter, &worker->arena, ret_lock))
-        return false;
-    uint8_t *behind = arena_alloc(&worker->arena, ret_lock->key.len + 1);
-    memcpy(behind, ret_lock->key.data, ret_lock->key.len);
-    behind[ret_lock->key.len] = 0;
-    *start = slice_make(behind, ret_lock->key.len + 1);
-    return true;
+    bool clips =
+        txn_locks_last(worker->store->locks, *start, *end, &filter, &worker->arena, ret_lock);
+    if (clips) {
+        uint8_t *behind = arena_alloc(&worker->arena, ret_lock->key.len + 1);
+        memcpy(behind, ret_lock->key.data, ret_lock->key.len);
+        behind[ret_lock->key.len] = 0;
+        *start = slice_make(behind, ret_lock->key.len + 1);
+    }
+    for (; txn_locks_heading(worker->store->locks, *start, &filter, &worker->arena, ret_lock);
+         clips = true)
+        *start = txn_journal_head(&worker->arena, ret_lock->key, ret_lock->ts).end;
+    return clips;
 }
 
 /* Whether the read can do nothing at all before a transaction has ended. */
@@ -154,7 +160,7 @@ static bool meets_lock(const struct range_replica *replica, const struct range_r
     }
     struct txn_lock_filter filter = locks_for(request);
     for (uint32_t i = 0; i < request->key_count; i++)
-        if (txn_locks_find(worker->store->locks, request->keys[i], &filter, &worker->arena,
+        if (txn_locks_meet(worker->store->locks, request->keys[i], &filter, &worker->arena,
                            ret_lock))
             return true;
     return false;

@@ -14,6 +14,10 @@
 /* So many reads that miss the cache cost a turn as much as all the steps of one read. Each searches
  * every level in vain, takes a snapshot, and comes back to be answered. */
 #define MISSES_PER_READ 64U
+/* The share of gets that miss is averaged over so many, and counted in parts of the whole. */
+#define RECENT_GETS 64U
+#define ALL_MISS 65536U
+#define GETS_PER_PROBE 16U
 
 /* ---- reading, on any thread ---- */
 
@@ -180,8 +184,10 @@ static const struct range_row *row_from_lock(const struct range_get *get, uint32
 static struct wanted_key want_key(struct arena *arena, const struct range_get *get,
                                   uint32_t index) {
     const struct range_row *row = row_from_lock(get, index);
-    if (!row) return (struct wanted_key){.key = arena_copy(arena, get->keys[index])};
-    return (struct wanted_key){.is_read = true,
+    struct slice key = arena_copy(arena, get->keys[index]);
+    if (!row) return (struct wanted_key){.key = key};
+    return (struct wanted_key){.key = key,
+                               .is_read = true,
                                .row = {.version = row->version,
                                        .value = arena_copy(arena, row->value),
                                        .meta = row->meta}};
@@ -266,6 +272,18 @@ static void charge_turn(struct range_worker *worker, uint64_t steps, enum status
     worker->reads->steps += min_u64(steps, steps_max);
 }
 
+/* A miss searches every level twice, which costs more than its read from the page cache. So while a
+ * fifth of the gets miss, they go to a quick pool at once. A few still find out if that holds. */
+static bool skips_cache(struct range_worker *worker) {
+    return worker->reads->misses > ALL_MISS / 5 && ++worker->reads->gets % GETS_PER_PROBE != 0 &&
+           range_disk_is_quick(worker);
+}
+
+static void note_lookup(struct range_worker_reads *reads, enum status status) {
+    reads->misses -= reads->misses / RECENT_GETS;
+    if (status == STATUS_BUSY) reads->misses += ALL_MISS / RECENT_GETS;
+}
+
 uint32_t range_rows_get(struct range_replica *replica, struct range_client *client,
                         struct range_reply *reply, const struct range_get *get) {
     struct range_worker *worker = replica->worker;
@@ -273,7 +291,7 @@ uint32_t range_rows_get(struct range_replica *replica, struct range_client *clie
     struct range_row *rows = ARENA_NEW_ARRAY(&worker->arena, struct range_row, get->key_count);
     uint64_t steps_max = range_read_steps_max(worker);
     struct tally tally = {0};
-    enum status status = STATUS_OK;
+    enum status status = skips_cache(worker) ? STATUS_BUSY : STATUS_OK;
     uint32_t count = 0;
     while (status == STATUS_OK && count < get->key_count && has_room(&tally, steps_max)) {
         struct range_row *row = &rows[count];
@@ -286,6 +304,7 @@ uint32_t range_rows_get(struct range_replica *replica, struct range_client *clie
         if (get->key_count > 1) row->value = arena_copy(&worker->arena, row->value);
         count_row(&tally, row);
     }
+    if (count > 0) note_lookup(worker->reads, status);
     charge_turn(worker, tally.steps, status);
     if (status == STATUS_BUSY) return get_from_disk(replica, client, reply, get);
     if (status != STATUS_OK) range_worker_fatal(worker, "read", range_replica_id(replica), status);

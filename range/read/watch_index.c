@@ -13,6 +13,7 @@
 #include "base/numbers.h"
 #include "range/read/intervals.h"
 #include "range/requests/requests.h"
+#include "txn/journal/entry.h"
 
 struct range_sleeper {
     struct range_interval keys; /* its bounds are in `bytes` */
@@ -105,17 +106,27 @@ static uint64_t below_command(const struct range_replica *replica) {
                    replica->range_state.safe_point);
 }
 
-static void wake_covering(struct range_replica *replica, struct tree *index, struct slice key) {
+static void wake_covering(struct range_replica *replica, struct tree *index, struct slice first,
+                          struct slice last) {
     struct range_interval *keys;
-    while ((keys = range_intervals_find(index, key)) != NULL)
+    while ((keys = range_intervals_overlapping(index, first, last)) != NULL)
         wake(CONTAINER_OF(keys, struct range_sleeper, keys), below_command(replica));
 }
 
 void range_watch_wake_exporting(struct range_replica *replica, struct slice key) {
-    wake_covering(replica, &replica->watches->exporting, key);
+    wake_covering(replica, &replica->watches->exporting, key, key);
 }
 
 void range_watch_wake_key(struct range_replica *replica, struct slice key) {
-    wake_covering(replica, &replica->watches->index, key);
+    wake_covering(replica, &replica->watches->index, key, key);
     range_watch_wake_exporting(replica, key);
+}
+
+void range_watch_wake_head(struct range_replica *replica, struct slice counter, uint64_t ts) {
+    if (list_empty(&replica->watches->asleep)) return;
+    struct arena arena = {.block_bytes = TXN_KEY_BYTES_MAX};
+    struct slice last = txn_journal_key(&arena, counter, (struct txn_journal_name){.version = ts});
+    wake_covering(replica, &replica->watches->index, counter, last);
+    wake_covering(replica, &replica->watches->exporting, counter, last);
+    arena_done(&arena);
 }

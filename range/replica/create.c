@@ -137,6 +137,7 @@ void range_create_right_half(struct range_replica *parent, const struct range_de
     if (!voted && leader != parent->replica_id) creation.leader = leader;
     creation.replica->applied = initial_state(parent->apply.state.last_commit_ts);
     *creation.replica->effects = *parent->effects;
+    creation.replica->last_deletion_ts = parent->last_deletion_ts;
     creation.replica->figures.approximate_bytes = parent->figures.approximate_bytes;
     range_replica_put_birth(creation.replica, batch, &creation.hard_state);
     /* What the round writes is not synced; the next turn's batch is, and is behind it. */

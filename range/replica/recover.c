@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "range/node/internal.h"
 #include "range/node/node.h"
+#include "range/size/size.h"
 #include "range/snapshot/snapshot.h"
 #include "storage/engine_impl.h"
 #include "storage/shared_log.h"
@@ -72,10 +73,14 @@ static enum status recover_replica(struct recovery *recovery,
     status = range_snapshot_check_interrupted(store->engine, &record->descriptor);
     if (status != STATUS_OK)
         return explain(error, range_id, "its last snapshot does not read back", status);
-    if (range_descriptor_replica(&record->descriptor, record->replica_id))
-        range_replica_activate(replica, &hard_state, true);
-    else
+    if (!range_descriptor_replica(&record->descriptor, record->replica_id)) {
         range_remove_begin(replica); /* it had applied its removal when the node stopped */
+        return STATUS_OK;
+    }
+    range_replica_activate(replica, &hard_state, true);
+    status = range_size_recall(replica);
+    if (status != STATUS_OK) return explain(error, range_id, "its measure cannot be read", status);
+    range_status_publish(replica);
     return STATUS_OK;
 }
 

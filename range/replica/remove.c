@@ -16,6 +16,7 @@
 
 #include "base/log.h"
 #include "range/formats/raft_frame.h"
+#include "range/import/import.h"
 #include "range/metrics.h"
 #include "range/node/node.h"
 #include "storage/engine_impl.h"
@@ -68,6 +69,7 @@ void range_remove_durable(struct range_worker *worker) {
         range_positions_forget(replica); /* not before: its state is needed until it is deleted */
         range_life_enter(replica, RANGE_TOMBSTONE);
         range_lock_reload(worker, &replica->descriptor);
+        range_import_tidy(replica);
         range_spans_release(worker->store->spans, range_replica_id(replica));
         range_owners_note_gone(worker->store->owners, range_replica_id(replica),
                                replica->replica_id);

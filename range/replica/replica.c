@@ -31,6 +31,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "range/disk/disk.h"
+#include "range/import/import.h"
 #include "range/metrics.h"
 #include "range/node/internal.h"
 
@@ -254,6 +255,7 @@ void range_replica_activate(struct range_replica *replica, const struct raft_har
     }
     range_replica_follow_role(replica);
     range_forget_follow(replica);
+    range_import_tidy(replica);
     range_size_reset(replica, replica->figures.approximate_bytes);
     range_status_publish(replica);
 }

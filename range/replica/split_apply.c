@@ -5,6 +5,17 @@
 
 #include "base/log.h"
 #include "range/metrics.h"
+#include "txn/locks/locks.h"
+
+/* An add that was accepted since the split was proposed has yet to write its entry there. */
+static bool cuts_journal(const struct range_replica *replica, struct slice key) {
+    struct arena arena = {0};
+    struct txn_lock lock;
+    bool cuts = txn_locks_heading(replica->worker->store->locks, key, &(struct txn_lock_filter){0},
+                                  &arena, &lock);
+    arena_done(&arena);
+    return cuts;
+}
 
 static bool fits(const struct range_replica *replica, const struct range_split *split) {
     const struct range_descriptor *descriptor = &replica->descriptor;
@@ -13,7 +24,8 @@ static bool fits(const struct range_replica *replica, const struct range_split *
            split->epoch.conf_version == descriptor->epoch.conf_version && !descriptor->joint &&
            leader && leader->role == RANGE_VOTER &&
            range_split_lies_inside(descriptor, split->key) &&
-           split->right_id != descriptor->range_id && !range_state_binds(&replica->range_state);
+           split->right_id != descriptor->range_id && !range_state_binds(&replica->range_state) &&
+           !cuts_journal(replica, split->key);
 }
 
 /* conf_version rises, so that a range that was born by a split is never taken for one whose

@@ -8,13 +8,19 @@
  * between, so it needs more. */
 #include "range/requests/internal.h"
 
+#include <stdatomic.h>
 #include <stdio.h>
 
 #include "base/assert.h"
 #include "base/mutex.h"
+#include "range/audit_rules.h"
 #include "range/metrics.h"
 #include "range/permissions.h"
+#include "storage/mvcc.h"
+#include "txn/journal/entry.h"
 #include "txn/reserved.h"
+
+#define AUDIT_AGAIN_US 60000000U
 
 void range_authorizer_init(struct range_authorizer *authorizer) {
     ASSERT(pthread_mutex_init(&authorizer->lock, NULL) == 0);
@@ -56,13 +62,57 @@ static bool permits_direct(struct range_permission_check *check,
     return permits_everywhere(check, ACCESS_MONITOR);
 }
 
+static bool stop_at_first(void *ctx, struct slice key, const struct mvcc_version *newest) {
+    *(bool *)ctx = txn_journal_counter_of(key).len < key.len;
+    return false;
+}
+
+/* The older entries of a journal may lie on other nodes than their counter. */
+static bool has_entries(const struct mvcc_reader *reader, struct arena *arena,
+                        struct slice counter) {
+    const struct txn_journal_head all = txn_journal_head(arena, counter, 0);
+    bool found = false;
+    return mvcc_each_newest(reader, all.names, all.end, stop_at_first, &found) != STATUS_OK ||
+           found;
+}
+
+/* Whether the key lies where a counter has its journal, or would have. The key alone cannot tell,
+ * since binary keys and tuples have zero bytes too. A failed read counts as a counter. */
+static bool lies_in_journal(struct range_worker *worker, struct slice key) {
+    const struct mvcc_reader reader = {.engine = worker->store->engine};
+    struct slice counter = {0};
+    struct buf value = {0};
+    bool found = false;
+    while (!found && txn_journal_next_counter(key, 0, &counter)) {
+        struct mvcc_version version;
+        txn_amount number;
+        enum status status = mvcc_get(&reader, counter, UINT64_MAX, &value, &version);
+        found = status == STATUS_OK
+                    ? version.kind != MVCC_DELETE && txn_amount_parse(version.value, &number)
+                    : status != STATUS_NOT_FOUND;
+        bool is_among_names =
+            slice_has_prefix(slice_make(key.data + counter.len, key.len - counter.len),
+                             SLICE_LITERAL(TXN_JOURNAL_MARK));
+        found = found || (is_among_names && has_entries(&reader, &worker->arena, counter));
+    }
+    buf_done(&value);
+    return found;
+}
+
 static bool permits_write(struct range_permission_check *check, struct slice encoded,
-                          struct arena *arena) {
+                          struct range_worker *worker) {
     struct txn_command command;
-    if (txn_command_decode(encoded, arena, &command) != STATUS_OK ||
+    if (txn_command_decode(encoded, &worker->arena, &command) != STATUS_OK ||
         (command.part && command.part->phase != TXN_PREWRITE))
         return permits_everywhere(check, ACCESS_WRITE); /* its keys are not known */
-    return range_permits_command(check, &command);
+    if (!range_permits_command(check, &command)) return false;
+    for (uint32_t i = 0; check->relies_on_append && i < command.op_count; i++) {
+        const struct slice key = command.ops[i].key;
+        if (!txn_key_is_reserved(key) && !range_permits_key(check, ACCESS_WRITE, key) &&
+            lies_in_journal(worker, key))
+            return false;
+    }
+    return true;
 }
 
 static bool permits_range_admin(struct range_permission_check *check,
@@ -98,13 +148,22 @@ static bool permits_get(struct range_permission_check *check, const struct range
     return true;
 }
 
+/* Agents of backups and feeds read directly. That shows nothing that an export would not. */
+static bool permits_agent(struct range_permission_check *check,
+                          const struct range_request *request) {
+    if (permits_everywhere(check, ACCESS_BACKUP)) return true;
+    if (request->kind == RANGE_CLOSE)
+        return access_allows_some_key(check->policy, check->user, ACCESS_BACKUP);
+    return !request->reserved &&
+           range_permits_span(check, ACCESS_BACKUP, request->start, request->end);
+}
+
 static bool permits(struct range_permission_check *check, struct range_worker *worker,
                     const struct range_request *request, bool direct) {
     if (exports(request)) return permits_export(check, request, direct);
-    /* Agents of backups and feeds read directly. That shows nothing that an export would not. */
     bool reads =
         request->kind == RANGE_SCAN || request->kind == RANGE_WATCH || request->kind == RANGE_CLOSE;
-    if (direct && reads && permits_everywhere(check, ACCESS_BACKUP)) return true;
+    if (direct && reads && permits_agent(check, request)) return true;
     if (direct && !permits_direct(check, request)) return false;
     if (reads && request->reserved && txn_key_is_reserved(request->start)) return true;
     switch (request->kind) {
@@ -117,7 +176,7 @@ static bool permits(struct range_permission_check *check, struct range_worker *w
     case RANGE_WATCH:
         return range_permits_span(check, ACCESS_READ, request->start, request->end);
     case RANGE_WRITE:
-        return permits_write(check, request->command, &worker->arena);
+        return permits_write(check, request->command, worker);
     case RANGE_SPLIT:
     case RANGE_MERGE:
         return range_permits_key(check, ACCESS_ADMIN, request->split_key);
@@ -130,8 +189,7 @@ static bool permits(struct range_permission_check *check, struct range_worker *w
     case RANGE_CLOSE: /* it speaks of watches that were permitted */
         return permits_direct(check, request);
     case RANGE_RENEW: /* as for a renewal through the log */
-        return access_allows_some_key(check->policy, check->user, ACCESS_WRITE) ||
-               permits_everywhere(check, ACCESS_WRITE);
+        return range_permits_some_write(check) || permits_everywhere(check, ACCESS_WRITE);
     case RANGE_IMPORT:
         return permits_everywhere(check, ACCESS_ADMIN);
     case RANGE_EXPORT: /* decided above */
@@ -188,6 +246,50 @@ static bool audit_admin(struct range_permission_check *check, const struct range
     return recorded;
 }
 
+static void record(const void *check, const struct audit_event *event) {
+    char principal[PRINCIPAL_BYTES];
+    struct audit_event whole = *event;
+    whole.principal = principal_of(((const struct range_permission_check *)check)->user, principal);
+    audit_record(&whole);
+}
+
+/* A feed asks many times a second, so each user, rule and action is recorded once a minute. */
+static bool audit_span(struct range_worker *worker, const struct range_auditor *auditor,
+                       const char *action, struct slice start, struct slice end) {
+    const struct range_permission_check *check = auditor->ctx;
+    uint64_t seed = checksum64_seeded(slice_from_text(action), worker->now_us / AUDIT_AGAIN_US);
+    seed = checksum64_seeded(check->user, seed);
+    for (size_t i = 0; i < auditor->rules.count; i++) {
+        const struct access_row *rule = &auditor->rules.items[i];
+        uint64_t hash = checksum64_seeded(rule->item, seed);
+        _Atomic uint64_t *seen = &worker->store->authorizer->audited[hash % RANGE_AUDITED_MAX];
+        if (!range_span_overlaps_rule(start, end, rule) || atomic_load(seen) == hash) continue;
+        if (!range_audit_rule(auditor, rule, action, start)) return false;
+        atomic_store(seen, hash);
+    }
+    return true;
+}
+
+/* Of a direct session. False: the log has no room. */
+static bool audit_data(const struct range_permission_check *check, struct range_worker *worker,
+                       const struct range_request *request) {
+    const struct range_auditor auditor = {access_audit_rules(check->policy), record, check};
+    if (auditor.rules.count == 0) return true;
+    if (exports(request) || request->kind == RANGE_SCAN || request->kind == RANGE_WATCH)
+        return audit_span(worker, &auditor,
+                          kinds[exports(request) ? RANGE_EXPORT : request->kind].action,
+                          request->start, request->end);
+    const struct range_replica *replica = range_worker_find(worker, request->range_id);
+    if (replica && request->kind == RANGE_IMPORT)
+        return audit_span(worker, &auditor, kinds[RANGE_IMPORT].action,
+                          slice_from_buf(&replica->descriptor.start),
+                          slice_from_buf(&replica->descriptor.end));
+    struct txn_command command;
+    return request->kind != RANGE_WRITE ||
+           txn_command_decode(request->command, &worker->arena, &command) != STATUS_OK ||
+           range_audit_command(&auditor, &command);
+}
+
 static void deny(struct range_worker *worker, struct range_client *client,
                  const struct range_request *request, const struct range_permission_check *check) {
     char principal[PRINCIPAL_BYTES];
@@ -242,7 +344,8 @@ bool range_authorize(struct range_worker *worker, struct range_client *client,
                           SLICE_LITERAL(RANGE_NO_POLICY));
     } else if (!permitted) {
         deny(worker, client, request, &check);
-    } else if (administers && !audit_admin(&check, request)) {
+    } else if ((administers && !audit_admin(&check, request)) ||
+               (direct && !audit_data(&check, worker, request))) {
         range_refuse(worker, client, request->call_id, RANGE_REPLY_BUSY);
         permitted = false;
     }

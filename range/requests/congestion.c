@@ -6,6 +6,16 @@
 
 #include "range/requests/internal.h"
 
+static void tell(struct range_worker *worker, struct range_client *client,
+                 const struct range_request *request, uint64_t signal) {
+    const struct range_reply reply = {
+        .call_id = request->call_id, .kind = RANGE_SIGNAL, .signal = signal};
+    if (request->kind == RANGE_SIGNAL)
+        range_client_reply(worker, client, &reply);
+    else
+        range_refuse(worker, client, signal, RANGE_REPLY_NO_RANGE);
+}
+
 static uint64_t signal_age_us(const struct range_worker *worker) {
     uint64_t heard_us = atomic_load(&worker->store->signal_us);
     return worker->now_us > heard_us ? worker->now_us - heard_us : 0;
@@ -25,16 +35,15 @@ bool range_congestion_take(struct range_worker *worker, struct range_client *cli
         return false;
     signal = range_signal_pack(range_signal_unpack(signal)); /* it may be told as a call id */
     uint64_t kept = atomic_load(&store->signal);
-    if (range_signal_replaces(range_signal_unpack(signal), range_signal_unpack(kept),
-                              signal_age_us(worker))) {
+    bool replaces = range_signal_replaces(range_signal_unpack(signal), range_signal_unpack(kept),
+                                          signal_age_us(worker));
+    if (replaces) {
         atomic_store(&store->signal, signal);
         atomic_store(&store->signal_us, worker->now_us);
-    } else if (range_is_congested(worker) && is_get) {
-        range_refuse(worker, client, kept, RANGE_REPLY_NO_RANGE);
-    } else if (range_is_congested(worker)) {
-        const struct range_reply reply = {
-            .call_id = request->call_id, .kind = RANGE_SIGNAL, .signal = kept};
-        range_client_reply(worker, client, &reply);
     }
+    if (!is_get && range_overload_node_waits_for_disk(worker))
+        tell(worker, client, request, RANGE_SIGNAL_SLOW_DISK);
+    else if (!replaces && range_is_congested(worker))
+        tell(worker, client, request, kept);
     return true;
 }

@@ -71,7 +71,7 @@ bool range_gather_for_entry(const struct range_replica *replica) {
     const struct range_replica_commands *commands = replica->commands;
     if (range_overload_log_room(replica, range_pending_of(commands->waiting.next)->passes) == 0)
         return true;
-    if (range_company_holds(replica)) return true;
+    if (range_overload_pauses(replica) || range_company_holds(replica)) return true;
     if (list_empty(&commands->proposed) || range_worker_syncs_slowly(worker)) return false;
     if (commands->waiting_count >= RANGE_GATHER_COMMANDS_MAX) return false;
     uint64_t oldest_us = range_pending_of(commands->proposed.next)->since_us;

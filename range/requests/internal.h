@@ -41,9 +41,13 @@ struct range_replica_admin {
 
 /* ---- authorize.c ---- */
 
+#define RANGE_AUDITED_MAX 256U
+
 struct range_authorizer {
     pthread_mutex_t lock;
     struct access_policy *policy; /* counted, under the lock; NULL: none is known yet */
+    /* Hashes of what audit_span has recorded. One that is displaced is recorded again. */
+    _Atomic uint64_t audited[RANGE_AUDITED_MAX];
 };
 
 /* ---- gather.c ---- */
@@ -70,6 +74,10 @@ struct range_load {
     /* Large commands. A replica counts them above as well, whereas a worker has them only here. */
     uint64_t large_work, large_waiting_work; /* of a replica */
     struct pace large_pace;                  /* of a worker */
+    _Atomic int cause; /* of a worker, for the others: why its commands waited in its last turn */
+    /* Of a worker: the work that the engine's backlog allows (0: any), and what was proposed beyond
+     * that rate, as of `paid_us`. */
+    uint64_t allowed_per_s, owed_work, paid_us;
 };
 
 /* A command's way: it waits; and is taken back, or goes into the log; and is applied there, whether
@@ -81,9 +89,13 @@ void range_overload_propose(const struct range_pending *pending);
 /* Work that the log is to be given now, by a command at least; 0: none, commands wait outside,
  * where they can be refused. */
 uint64_t range_overload_log_room(const struct range_replica *replica, bool for_step);
+/* The replica's waiting commands must give compactions time. A tick ends the pause. */
+bool range_overload_pauses(const struct range_replica *replica);
 uint64_t range_overload_work(const struct range_pending *pending);
 /* A waiting command would be answered UNKNOWN. */
 bool range_overload_late(const struct range_pending *pending);
+/* The commands of its node wait for long syncs, and not for each other. */
+bool range_overload_node_waits_for_disk(const struct range_worker *worker);
 void range_overload_refuse_pending(struct range_pending *pending); /* and frees it */
 
 /* ---- propose.c ---- */

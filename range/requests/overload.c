@@ -10,7 +10,9 @@
  *   - a command that would be late in the log is refused before it gets there;
  *   - the steps of transactions pass the commands that wait for room, and have as much room again.
  *     They keep locks in other ranges, which would expire. Their routers bound their number, and
- *     the first command that waits is not passed after three quarters of its time.
+ *     the first command that waits is not passed after three quarters of its time;
+ *   - while compactions are behind, the logs are given work at a rate that halves with each tenth
+ *     of storage_backlog_percent. It settles where they keep up, and writers see a slower node.
  *
  * Estimates are made from the work that was applied of late (base/pace.h), by the range and by its
  * worker: the first knows a hot range, the second that many ranges share a disk.
@@ -26,6 +28,11 @@
 /* An entry waits for the sync that is under way, and then for its own. */
 #define SYNCS_IN_LOG 2U
 #define LARGE_WORK (128U << 10)
+/* Syncs so long, for so little work, would be no shorter if there were less. */
+#define SLOW_DISK_US 40000U
+#define SLOW_DISK_WORK_MAX (2U << 20)
+#define BACKLOG_WORK_PER_S (UINT64_C(256) << 20) /* of a node, when a backlog begins */
+#define BACKLOG_CREDIT_US 20000U                 /* a worker may be so far ahead of its rate */
 
 static uint64_t work_of(size_t command_bytes) {
     return command_bytes + RANGE_WORK_PER_COMMAND;
@@ -46,10 +53,55 @@ bool range_overload_admits_large(const struct range_worker *worker, size_t comma
            pace_patience_us(worker->now_us, deadline_us);
 }
 
+enum cause { CAUSE_NONE, CAUSE_DISK, CAUSE_QUEUE };
+
+static enum cause cause_of_waiting(const struct range_worker *worker) {
+    uint64_t work = range_overload_queued_work(worker);
+    if (work > SLOW_DISK_WORK_MAX) return CAUSE_QUEUE;
+    return work > 0 && worker->sync_us >= SLOW_DISK_US ? CAUSE_DISK : CAUSE_NONE;
+}
+
+static uint64_t allowed_in(const struct range_load *load, uint64_t us) {
+    return load->allowed_per_s * us / 1000000;
+}
+
+static void follow_backlog(struct range_worker *worker) {
+    struct range_load *load = worker->load;
+    uint32_t percent = storage_backlog_percent(worker->store->engine);
+    uint64_t paid = allowed_in(load, worker->now_us - load->paid_us);
+    uint64_t rate = (BACKLOG_WORK_PER_S >> percent / 10) / worker->store->worker_count;
+    load->allowed_per_s = percent == 0 ? 0 : rate - rate * (percent % 10) / 20;
+    load->owed_work = percent == 0 ? 0 : load->owed_work - min_u64(load->owed_work, paid);
+    load->paid_us = worker->now_us;
+}
+
+void range_overload_publish(struct range_worker *worker) {
+    follow_backlog(worker);
+    atomic_store_explicit(&worker->load->cause, cause_of_waiting(worker), memory_order_relaxed);
+}
+
+bool range_overload_node_waits_for_disk(const struct range_worker *worker) {
+    bool waits = false;
+    for (uint32_t i = 0; i < worker->store->worker_count; i++) {
+        const struct range_worker *each = worker->store->workers[i];
+        int cause =
+            each == worker ? (int)cause_of_waiting(worker) : atomic_load(&each->load->cause);
+        if (cause == CAUSE_QUEUE) return false;
+        waits |= cause == CAUSE_DISK;
+    }
+    return waits;
+}
+
+/* On a slow disk all that is in the log shares the same syncs, so only the rest is a queue. */
+static uint64_t wait_us_of(const struct range_worker *worker, const struct range_load *load) {
+    uint64_t wait_us = pace_wait_us(&load->pace, worker->now_us);
+    if (wait_us == 0 || cause_of_waiting(worker) != CAUSE_DISK) return wait_us;
+    return wait_us * load->waiting_work / load->pace.queued;
+}
+
 bool range_overload_admits(const struct range_replica *replica, uint64_t deadline_us) {
     const struct range_worker *worker = replica->worker;
-    uint64_t wait_us = max_u64(pace_wait_us(&replica->load->pace, worker->now_us),
-                               pace_wait_us(&worker->load->pace, worker->now_us));
+    uint64_t wait_us = max_u64(wait_us_of(worker, replica->load), wait_us_of(worker, worker->load));
     return wait_us <= pace_patience_us(worker->now_us, deadline_us);
 }
 
@@ -100,7 +152,18 @@ void range_overload_withdraw(const struct range_pending *pending) {
     pending->replica->load->large_work -= if_large(work);
 }
 
+/* Steps that end locks do not pause: others wait for those. */
+bool range_overload_pauses(const struct range_replica *replica) {
+    const struct range_load *load = replica->worker->load;
+    return load->owed_work > allowed_in(load, BACKLOG_CREDIT_US) &&
+           !range_pending_of(replica->commands->waiting.next)->settles;
+}
+
 void range_overload_propose(const struct range_pending *pending) {
+    struct range_load *common = pending->replica->worker->load;
+    /* A large command makes the worker's other writes wait for a second at most. */
+    common->owed_work =
+        min_u64(common->owed_work + work_of(pending->bytes.len), common->allowed_per_s);
     if (pending->may_defer)
         enter_paces(pending->replica, work_of(pending->bytes.len));
     else
@@ -170,6 +233,7 @@ static uint64_t room_of(const struct range_worker *worker, const struct range_lo
     uint64_t there = in_log(&load->pace, load->waiting_work);
     if (load == worker->load) most *= RANGE_WORKER_LOG_WORK_FACTOR;
     if (measured) most = max_u64(most, pace_work_in(&load->pace, log_us));
+    if (load->allowed_per_s > 0) most = min_u64(most, allowed_in(load, log_us));
     if (for_step) most *= 2;
     return there < most ? most - there : 0;
 }

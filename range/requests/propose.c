@@ -211,6 +211,7 @@ static uint32_t propose_entry(struct range_replica *replica, uint32_t count, uin
     bool budgeted = range_store_has(worker->store, FEATURE_WORK_BUDGETS);
     bool marks_plain = range_store_has(worker->store, FEATURE_PLAIN_MARKS);
     bool knows_unmarked = range_store_has(worker->store, FEATURE_UNMARKED_RELEASES);
+    bool knows_wide = range_store_has(worker->store, FEATURE_LEDGERS);
     uint32_t used = 0;
     buf_clear(entry);
     range_entry_begin(entry, replica->descriptor.epoch.span_version, count);
@@ -221,6 +222,7 @@ static uint32_t propose_entry(struct range_replica *replica, uint32_t count, uin
         used += txn_command_timestamps(pending->bytes);
         txn_command_stamp(entry->data + at, pending->bytes.len, first_ts + used - 1);
         if (budgeted) txn_command_set_budgeted(entry->data + at);
+        if (knows_wide) txn_command_set_knows_wide(entry->data + at);
         txn_command_set_marks_plain(entry->data + at, marks_plain);
         if (!knows_unmarked) txn_command_clear_unmarked(entry->data + at);
     }

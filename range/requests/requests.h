@@ -203,6 +203,7 @@ bool range_overload_admits_large(const struct range_worker *worker, size_t comma
 bool range_overload_has_commands(const struct range_worker *worker);
 /* Their bytes, and RANGE_WORK_PER_COMMAND for each. */
 uint64_t range_overload_queued_work(const struct range_worker *worker);
+void range_overload_publish(struct range_worker *worker); /* in each turn, for the other workers */
 bool range_overload_replica_has_commands(const struct range_replica *replica);
 void range_overload_apply(struct range_replica *replica, const struct raft_entry *entry,
                           size_t command_bytes);

@@ -38,9 +38,11 @@ void range_measure_done(struct range_measure *measure);
 
 /* ---- size.c ---- */
 
+/* Never renumbered: it is stored. */
 enum range_size_knowledge {
     RANGE_SIZE_GUESSED,  /* nothing was read for its present span */
     RANGE_SIZE_GLANCED,  /* by its files, which are compressed */
+    RANGE_SIZE_COUNTED,  /* by the rows of a snapshot, which shows no cut */
     RANGE_SIZE_MEASURED, /* by its rows */
 };
 
@@ -56,12 +58,17 @@ struct range_replica_size {
     uint64_t dead_bytes;                 /* swept before then, and since the last compaction */
     struct storage_safe_point point;     /* what the engine knows */
     struct storage_safe_point surveyed;  /* what it knew when the last survey began */
+    bool reclaims;                       /* that survey asked for a compaction */
+    uint64_t summed_bytes;               /* its part of store->data_bytes */
+    uint64_t row_hash;                   /* of what remember.c has stored */
+    bool row_has_deletion;               /* that includes last_deletion_ts */
 };
 
 /* Of a worker. */
 struct range_worker_sizes {
     struct list_node urgent, leisurely;
-    uint64_t rested_us; /* no leisurely step is made before */
+    uint64_t rested_us;                 /* no leisurely step is made before */
+    uint64_t earned_bytes, spent_bytes; /* of leisurely reading at full speed */
     /* The one survey under way. While `job` is busy, the fields below `replica` are the job's. */
     struct range_job job;
     struct range_replica *replica; /* NULL: nobody wants the result any more */
@@ -76,5 +83,10 @@ struct range_worker_sizes {
     uint64_t work; /* that the step may do, then that it did */
     enum status status;
 };
+
+/* ---- remember.c ---- */
+
+/* For a replica that knows nothing yet. A row that does not fit changes nothing. */
+void range_size_take_row(struct range_replica *replica, struct slice row);
 
 #endif

@@ -7,11 +7,12 @@
  *   urgent     A leader may have outgrown its size, or much has been swept. That takes writes in
  *              proportion to what is read, so these surveys are not slowed down. A replica that
  *              knows nothing comes here, too, but a large one gets only a glance at its files.
- *   leisurely  It has changed by a quarter (a small one: doubled), or its safe point has moved far.
- *              All workers of a node together read these at LEISURELY_BYTES_PER_S.
+ *   leisurely  It has changed much (has_changed), or its safe point has moved far.
+ *              A node reads these at a rate that covers its data in a day. Writes earn it the
+ *              right to read LEISURELY_BYTES_PER_S more, so an idle node reads little.
  *
  * A survey also finds the garbage in each family, and has it compacted if that frees a quarter.
- * This needs no memory of earlier writes, so a restart, a split or a merge loses nothing. */
+ * This needs no memory of earlier writes, so a split or a merge loses nothing. */
 #include "range/size/internal.h"
 
 #include "base/log.h"
@@ -23,12 +24,17 @@
 
 #define KIB UINT64_C(1024)
 #define MIB (KIB * KIB)
-#define URGENT_STEP_WORK (2 * MIB)
-#define LEISURELY_STEP_WORK MIB
+#define STEP_WORK (2 * MIB) /* each step reads ahead anew, in every level of the engine */
 #define LEISURELY_BYTES_PER_S (8 * MIB)
-#define STEP_WORK_MIN (256 * KIB)   /* what a step counts as, however little it reads */
-#define SMALL_DISK_BYTES MIB        /* such a range is read at the first look */
-#define CHANGE_BYTES_MIN (64 * KIB) /* less is not worth a survey */
+#define IDLE_BYTES_PER_S_MIN (128 * KIB)
+#define DAY_S 86400U
+#define EARNED_PER_BYTE 8U
+#define EARNED_AT_START_BYTES (16 * MIB)
+#define SUMMED_BYTES_STEP (64 * KIB)   /* workers seldom write the node's sum */
+#define STEP_US_MIN 31250U             /* what a step counts as, however little it reads */
+#define SMALL_DISK_BYTES MIB           /* such a range is read at the first look */
+#define CHANGE_BYTES_MIN (64 * KIB)    /* less is not worth a survey */
+#define RESTORED_BYTES_MAX (512 * MIB) /* twice what a restore means a range to have */
 #define RESERVED_DIVISOR 4U
 #define GROWTH_DIVISOR 8u           /* of split_bytes: written between two urgent surveys */
 #define GARBAGE_BYTES_MIN (4 * MIB) /* worth a compaction */
@@ -70,13 +76,28 @@ static uint64_t next_bound(const struct range_replica_size *size, uint64_t split
     return bytes + bytes / 2;
 }
 
-/* Read at each quarter of growth, a range reads every row five times; at each doubling, twice. Far
- * below split_bytes, the estimate is good enough for that long. */
-static bool has_changed(const struct range_replica_size *size, uint64_t split_bytes) {
+/* Only a replica that may split its range needs more than the estimate, until its safe point moves.
+ * Read at each quarter of growth, it reads every row five times; whenever it has quadrupled, 1.3
+ * times. Far below split_bytes, that is enough. */
+static bool has_changed(const struct range_replica *replica, uint64_t split_bytes) {
+    const struct range_replica_size *size = replica->size;
     uint64_t least_bytes = max_u64(size->measure.bytes / 4, CHANGE_BYTES_MIN);
-    uint64_t growth_bytes = min_u64(size->measure.bytes, split_bytes / GROWTH_DIVISOR);
+    uint64_t growth_bytes = min_u64(3 * size->measure.bytes, split_bytes / GROWTH_DIVISOR);
+    if (!replica->leads || split_bytes == 0) growth_bytes = UINT64_MAX;
     return size->swept_bytes >= least_bytes ||
            size->written_bytes + size->swept_bytes >= max_u64(least_bytes, growth_bytes);
+}
+
+static void sum_up(struct range_replica *replica, uint64_t bytes) {
+    bytes -= bytes % SUMMED_BYTES_STEP;
+    if (bytes == replica->size->summed_bytes) return;
+    atomic_fetch_add(&replica->worker->store->data_bytes, bytes - replica->size->summed_bytes);
+    replica->size->summed_bytes = bytes;
+}
+
+bool range_size_may_split(const struct range_replica *replica) {
+    return replica->leads && (!range_store_restoring(replica->worker->store) ||
+                              estimate(replica->size) >= RESTORED_BYTES_MAX);
 }
 
 void range_size_look(struct range_replica *replica) {
@@ -84,26 +105,31 @@ void range_size_look(struct range_replica *replica) {
     uint64_t split_bytes = range_size_split_bytes(replica);
     uint64_t quarter = size->measure.bytes / 4;
     bool measured = size->knowledge == RANGE_SIZE_MEASURED;
-    bool outgrown =
-        replica->leads && split_bytes > 0 && estimate(size) >= next_bound(size, split_bytes);
+    bool knows_settings = range_store_version(replica->worker->store) != CLUSTER_VERSION_UNKNOWN;
+    bool outgrown = range_size_may_split(replica) && knows_settings && split_bytes > 0 &&
+                    estimate(size) >= next_bound(size, split_bytes);
+    sum_up(replica, estimate(size));
     replica->figures.approximate_bytes = estimate(size);
     replica->figures.split_bytes = split_bytes;
-    replica->figures.size_measured = measured;
+    replica->figures.size_measured = size->knowledge >= RANGE_SIZE_COUNTED;
     if (size->knowledge == RANGE_SIZE_GUESSED ||
         (outgrown && (!measured || size->written_bytes >= split_bytes / GROWTH_DIVISOR)) ||
         size->swept_bytes >= max_u64(quarter, GARBAGE_BYTES_MIN))
         hurry(replica);
-    else if (!is_surveyed(replica) && (outgrown || !measured || has_changed(size, split_bytes)))
+    else if (!is_surveyed(replica) &&
+             (outgrown || !replica->figures.size_measured || has_changed(replica, split_bytes)))
         enqueue(replica, false);
 }
 
 void range_size_written(struct range_replica *replica, uint64_t bytes) {
     replica->size->written_bytes += bytes;
+    replica->worker->sizes->earned_bytes += EARNED_PER_BYTE * bytes;
     range_size_look(replica);
 }
 
 void range_size_swept(struct range_replica *replica, uint64_t bytes) {
     replica->size->swept_bytes += bytes;
+    replica->worker->sizes->earned_bytes += EARNED_PER_BYTE * bytes;
     range_size_look(replica);
 }
 
@@ -131,8 +157,29 @@ void range_size_reset(struct range_replica *replica, uint64_t guess_bytes) {
     size->knowledge = RANGE_SIZE_GUESSED;
     size->measure.bytes = guess_bytes;
     size->dead_bytes += size->swept_bytes;
-    size->written_bytes = size->swept_bytes = 0;
+    size->written_bytes = size->swept_bytes = size->row_hash = 0;
     range_size_look(replica);
+}
+
+/* The sender has looked for garbage in these rows. */
+void range_size_received(struct range_replica *replica, uint64_t bytes) {
+    range_size_reset(replica, bytes);
+    if (bytes < SMALL_DISK_BYTES) return;
+    list_remove(&replica->size->in_queue);
+    replica->size->knowledge = RANGE_SIZE_COUNTED;
+    replica->size->surveyed = range_state_forgettable(&replica->range_state);
+    range_size_look(replica);
+}
+
+enum status range_size_recall(struct range_replica *replica) {
+    struct buf row = {0};
+    enum status status = raft_log_get_state(&replica->host.log, RAFT_LOG_MEASURE, &row);
+    if (status == STATUS_OK) range_size_take_row(replica, slice_from_buf(&row));
+    buf_done(&row);
+    list_remove(&replica->size->in_queue);
+    if (replica->size->reclaims) enqueue(replica, false); /* the compaction may have been lost */
+    range_size_look(replica);
+    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
 }
 
 const struct range_measure *range_size_measure(const struct range_replica *replica) {
@@ -152,8 +199,13 @@ bool range_size_spreads(const struct range_replica *replica, const struct range_
     return txn_key_is_reserved(middle) && range_may_begin_at(replica->worker->store, middle);
 }
 
+uint64_t range_size_in_force(const struct range_store *store) {
+    return store->config.follows_range_size ? store->settings.range_bytes
+                                            : store->config.split_bytes;
+}
+
 uint64_t range_size_split_bytes(const struct range_replica *replica) {
-    uint64_t split_bytes = replica->worker->store->config.split_bytes;
+    uint64_t split_bytes = range_size_in_force(replica->worker->store);
     const struct range_measure *measure = range_size_measure(replica);
     bool spreads = measure && range_size_spreads(replica, measure);
     return spreads ? (split_bytes + RESERVED_DIVISOR - 1) / RESERVED_DIVISOR : split_bytes;
@@ -176,9 +228,11 @@ static void reclaim(struct range_replica *replica, const struct range_survey *su
     bool rests =
         max_u64(size->point.versions, size->point.requests) >= replica->applied.last_commit_ts;
     uint64_t least_bytes = rests ? RESTING_GARBAGE_BYTES_MIN : GARBAGE_BYTES_MIN;
+    size->reclaims = false;
     for (uint32_t i = 0; i < RANGE_SURVEY_FAMILIES; i++) {
         const struct range_survey_part *part = range_survey_part(survey, i);
         if (garbage_of(size, part) < max_u64(least_bytes, part->kept_bytes / 3)) continue;
+        size->reclaims = true;
         if (storage_reclaim(replica->worker->store->engine, &part->span) != STATUS_OK)
             enqueue(replica, false); /* the engine has to do others first */
         else if (part->span.family == STORAGE_DATA)
@@ -210,9 +264,14 @@ static void step_done(struct range_job *job) {
     const struct range_worker *worker = job->worker;
     metric_add(&metric_range_surveyed_bytes_total, (int64_t)sizes->work);
     if (sizes->hurried) return;
-    sizes->rested_us = worker->now_us + max_u64(sizes->work, STEP_WORK_MIN) *
-                                            worker->store->worker_count * 1000000 /
-                                            LEISURELY_BYTES_PER_S;
+    uint32_t workers = worker->store->worker_count;
+    uint64_t rate = max_u64(atomic_load(&worker->store->data_bytes) / DAY_S, IDLE_BYTES_PER_S_MIN);
+    if (sizes->spent_bytes + sizes->work <= sizes->earned_bytes + EARNED_AT_START_BYTES / workers) {
+        sizes->spent_bytes += sizes->work;
+        rate += LEISURELY_BYTES_PER_S;
+    }
+    sizes->rested_us =
+        worker->now_us + workers * max_u64(sizes->work * 1000000 / rate, STEP_US_MIN);
 }
 
 static void begin(struct range_worker *worker, struct list_node *queue) {
@@ -252,6 +311,7 @@ static void take_result(struct range_replica *replica, const struct range_worker
         size->knowledge = RANGE_SIZE_GLANCED;
         size->measure.bytes =
             max_u64(size->measure.bytes + sizes->written_bytes, sizes->disk_bytes);
+        replica->worker->sizes->earned_bytes += 2 * size->measure.bytes; /* its first reading */
         return;
     }
     size->knowledge = RANGE_SIZE_MEASURED;
@@ -278,12 +338,14 @@ static struct range_replica *end_if_over(struct range_worker_sizes *sizes) {
     sizes->survey = NULL;
     if (!replica) return NULL;
     range_size_look(replica);
+    range_size_remember(replica);
     range_status_stale(replica);
     return replica;
 }
 
 struct range_replica *range_size_tick(struct range_worker *worker) {
     struct range_worker_sizes *sizes = worker->sizes;
+    metric_set(&metric_range_split_bytes, (int64_t)range_size_in_force(worker->store));
     if (sizes->job.busy) return NULL;
     struct range_replica *measured = sizes->survey ? end_if_over(sizes) : NULL;
     bool pressed = !list_empty(&sizes->urgent);
@@ -296,7 +358,7 @@ struct range_replica *range_size_tick(struct range_worker *worker) {
     if (!sizes->survey) return measured;
     if (pressed) sizes->hurried = true; /* it is in the way */
     if (!sizes->hurried && !rested) return measured;
-    sizes->work = sizes->hurried ? URGENT_STEP_WORK : LEISURELY_STEP_WORK;
+    sizes->work = STEP_WORK;
     range_background_submit(worker, &sizes->job, run_step, step_done);
     return measured;
 }
@@ -322,6 +384,7 @@ void range_size_move(struct range_replica *replica, struct range_worker *to) {
 void range_size_detach(struct range_replica *replica) {
     if (is_surveyed(replica)) replica->worker->sizes->replica = NULL;
     list_remove(&replica->size->in_queue);
+    sum_up(replica, 0);
     range_measure_done(&replica->size->measure);
     range_size_attach(replica);
 }

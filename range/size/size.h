@@ -4,7 +4,7 @@
 
 #include "range/core/core.h"
 
-/* A group of keys stays whole up to so many times range_store_config.split_bytes. */
+/* A group of keys stays whole up to so many times range_size_in_force. */
 #define RANGE_GROUP_BYTES_FACTOR 2u
 
 struct range_cut {
@@ -31,6 +31,10 @@ void range_size_swept(struct range_replica *replica, uint64_t bytes);
 void range_size_may_forget(struct range_replica *replica, struct storage_safe_point point);
 /* It begins to take part, or has another span or other content. The guess is its size meanwhile. */
 void range_size_reset(struct range_replica *replica, uint64_t guess_bytes);
+/* In place of that, when a snapshot has brought rows of so many bytes. */
+void range_size_received(struct range_replica *replica, uint64_t bytes);
+/* After its activation at a start: takes what it remembers. Errors are those of the engine. */
+enum status range_size_recall(struct range_replica *replica) MUST_CHECK;
 /* Its role may have changed. */
 void range_size_look(struct range_replica *replica);
 
@@ -38,9 +42,13 @@ void range_size_look(struct range_replica *replica);
 const struct range_measure *range_size_measure(const struct range_replica *replica);
 /* Whether the middle of its bytes lies among reserved keys, and it may be cut there. */
 bool range_size_spreads(const struct range_replica *replica, const struct range_measure *measure);
+/* The node's split_bytes, or the cluster's setting. */
+uint64_t range_size_in_force(const struct range_store *store);
 /* The size at which it splits: split_bytes, or a quarter of that if it spreads. Reserved rows are
  * small, and each is work for its leader, so one range would take a million holds otherwise. */
 uint64_t range_size_split_bytes(const struct range_replica *replica);
+/* It leads. During a restore it must also be very large, since a split voids staged tables. */
+bool range_size_may_split(const struct range_replica *replica);
 /* One that was begun at `since_us` or later. NULL: it is being made; ask again. */
 const struct range_measure *range_size_measure_since(struct range_replica *replica,
                                                      uint64_t since_us);
@@ -53,5 +61,12 @@ void range_size_attach(struct range_replica *replica);
 void range_size_move(struct range_replica *replica, struct range_worker *to);
 void range_size_detach(struct range_replica *replica);
 void range_size_free(struct range_worker *worker);
+
+/* ---- remember.c ---- */
+
+/* Stores what it knows, if that has changed. Not within an apply round. */
+void range_size_remember(struct range_replica *replica);
+/* Within an apply round: keys were deleted. */
+void range_size_deleted(struct range_replica *replica);
 
 #endif

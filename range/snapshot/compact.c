@@ -10,8 +10,8 @@
  * never catch up where writing goes on. RANGE_LOG_SNAPSHOT_* bound it.
  *
  * Entries in a shared log are cut sooner, down to the last one that all followers have: keeping
- * them would take a row for each (storage/shared_log.h). So are large entries, of which a tail
- * would be as large as the range.
+ * them would take a row for each (storage/shared_log.h). So are large entries, and any log of
+ * many bytes: a tail could be as large as the range, and would be compacted along with the rows.
  *
  * During a restore there is no tail, and a follower keeps nothing that it has applied. An import
  * that outlives its memtable is written once more, and then by every compaction of the logs. The
@@ -25,6 +25,7 @@
 #include "storage/shared_log.h"
 
 #define LARGE_ENTRY_BYTES (64u << 10) /* on average */
+#define LARGE_LOG_BYTES (1U << 20)
 
 static uint64_t compact_step(const struct range_replica *replica) {
     const struct range_store_config *config = &replica->worker->store->config;
@@ -97,8 +98,9 @@ static bool has_advanced(const struct range_replica *replica) {
 
 static bool is_pressed(const struct range_replica *replica, uint64_t held) {
     if (is_restoring(replica)) return held > 0;
-    return held > 1 && (replica->log_bytes / held >= LARGE_ENTRY_BYTES ||
-                        shared_log_wants_cut(&replica->host.log));
+    return held > 1 &&
+           (replica->log_bytes / held >= LARGE_ENTRY_BYTES ||
+            replica->log_bytes >= LARGE_LOG_BYTES || shared_log_wants_cut(&replica->host.log));
 }
 
 void range_compact(struct range_replica *replica, struct storage_batch *batch) {

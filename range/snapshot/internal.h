@@ -13,7 +13,7 @@ struct range_snapshot_writer {
     struct storage_ingest *ingest;
     struct buf begin[RANGE_SNAPSHOT_SPANS], end[RANGE_SNAPSHOT_SPANS];
     uint64_t checksum, record_count;
-    uint64_t rows_hash; /* of all that is staged */
+    uint64_t rows_hash, row_bytes; /* of all that is staged */
     enum storage_family last_family;
     struct buf last_key;
     struct buf long_key; /* scratch */
@@ -49,6 +49,8 @@ struct range_worker_snapshots {
     uint32_t receive_count;
     int64_t tokens;     /* bytes that may be sent now; negative: one chunk too many went */
     uint64_t refill_us; /* when tokens were last added */
+    uint64_t spare_bytes_per_s;
+    uint64_t judged_us, busy_us; /* when that was derived; how long all workers had worked then */
 };
 
 struct range_snapshot_receive {

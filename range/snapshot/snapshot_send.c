@@ -22,11 +22,17 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "raft/message_codec.h"
 #include "range/formats/snapshot.h"
 #include "range/lanes/lanes.h"
 #include "range/metrics.h"
 #include "range/requests/requests.h"
+
+/* Without a configured rate: what a node always sends, and what each worker may add to that. */
+#define BUSY_BYTES_PER_S (UINT64_C(32) << 20)
+#define SPARE_BYTES_PER_S (UINT64_C(512) << 20)
+#define JUDGE_US UINT64_C(100000)
 
 struct snapshot_send {
     struct list_node link; /* worker->snapshots->sends */
@@ -379,15 +385,37 @@ static void pump_one(struct snapshot_send *send) {
     range_background_submit(worker, &send->job, read_chunks, chunks_read);
 }
 
-/* A token bucket per worker: the node's rate divided among its workers, so nothing is shared. */
+/* All of SPARE_BYTES_PER_S on an idle node, and none when its workers work or sync half of the
+ * time. Snapshots that slow the disk or the processors down thus lower their own rate. */
+static uint64_t spare_bytes_per_s(struct range_worker *worker) {
+    struct range_worker_snapshots *snapshots = worker->snapshots;
+    const struct range_store *store = worker->store;
+    uint64_t elapsed_us = worker->now_us - snapshots->judged_us;
+    if (elapsed_us < JUDGE_US) return snapshots->spare_bytes_per_s;
+    uint64_t busy_us = 0;
+    for (uint32_t i = 0; i < store->worker_count; i++)
+        busy_us += store->workers[i]->worked_total_us + store->workers[i]->sync_total_us;
+    uint64_t busy_percent = 100 * (busy_us - snapshots->busy_us) / store->worker_count / elapsed_us;
+    bool spares = busy_percent < 50 && elapsed_us < 10 * JUDGE_US; /* a long mean hides a burst */
+    snapshots->spare_bytes_per_s = spares ? SPARE_BYTES_PER_S * (50 - busy_percent) / 50 : 0;
+    snapshots->judged_us = worker->now_us;
+    snapshots->busy_us = busy_us;
+    return snapshots->spare_bytes_per_s;
+}
+
+/* A token bucket per worker: the node's rate divided among its workers, so nothing is shared. What
+ * is spare is not divided, because few workers send at a time. */
 static void refill_tokens(struct range_worker *worker) {
-    uint64_t rate = worker->store->config.snapshot_bytes_per_s / worker->store->worker_count;
-    if (worker->store->config.snapshot_bytes_per_s == 0) { /* no limit */
-        worker->snapshots->tokens = INT64_MAX / 2;
-        return;
-    }
+    uint64_t configured = worker->store->config.snapshot_bytes_per_s;
+    uint64_t rate = (configured ? configured : BUSY_BYTES_PER_S) / worker->store->worker_count;
     uint64_t elapsed_us = worker->now_us - worker->snapshots->refill_us;
-    if (range_is_congested(worker)) rate -= rate / 2; /* clients come first */
+    /* Two of the largest ranges must arrive within placement's time for a move. */
+    if (!configured) rate = max_u64(rate, BUSY_BYTES_PER_S / 8);
+    if (range_is_congested(worker))
+        rate -= rate / 2; /* clients come first */
+    else if (!configured)
+        rate += spare_bytes_per_s(worker);
+    metric_set(&metric_range_snapshot_limit_bytes_per_s, (int64_t)rate);
     if (elapsed_us > 1000000) elapsed_us = 1000000;
     int64_t burst =
         (int64_t)(rate / 10 > RANGE_SNAPSHOT_CHUNK_BYTES ? rate / 10 : RANGE_SNAPSHOT_CHUNK_BYTES);

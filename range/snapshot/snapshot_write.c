@@ -60,6 +60,7 @@ static enum status stage_records(struct range_snapshot_writer *writer, struct de
         buf_assign(&writer->last_key, item.key);
         writer->rows_hash = range_snapshot_hash_row(writer->rows_hash, &item);
         writer->record_count++;
+        writer->row_bytes += item.key.len + item.value.len;
     }
     return records.failed ? STATUS_INVALID : STATUS_OK;
 }

@@ -55,4 +55,9 @@ struct range_replica_splits {
     uint64_t warn_us;      /* when it may say again that it cannot be split */
 };
 
+/* split_journals.c. INVALID: the key lies in the head of a journal, as `text` says. BUSY: the rows
+ * that tell are being read; ask again. */
+enum status range_split_check_journals(struct range_replica *replica, struct slice key,
+                                       struct buf *text) MUST_CHECK;
+
 #endif

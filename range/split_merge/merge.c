@@ -94,6 +94,7 @@ static bool would_break_followers(const struct range_replica *left,
 static enum status propose_with(struct range_replica *left, struct range_replica *right,
                                 struct buf *text, struct raft_log_id *ret_id) {
     if (!right || right->life != RANGE_ACTIVE || range_merge_binds(right)) return STATUS_BUSY;
+    if (range_store_restoring(left->worker->store)) return STATUS_BUSY; /* one may be sealed */
     if (!same_nodes(&left->descriptor, &right->descriptor)) {
         buf_printf(text,
                    "ranges %" PRIu64 " and %" PRIu64 " need all replicas to be voters "

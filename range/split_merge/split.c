@@ -56,6 +56,8 @@ enum status range_split_propose(struct range_replica *replica, struct slice key,
             buf_printf(text, " and before its end %s", log_key(slice_from_buf(&descriptor->end)));
         return STATUS_INVALID;
     }
+    enum status status = range_split_check_journals(replica, key, text);
+    if (status != STATUS_OK) return status;
     if (feature_check(FEATURE_SPLITS, range_store_version(replica->worker->store), text))
         return STATUS_UNAVAILABLE;
     uint64_t right_id;
@@ -70,8 +72,7 @@ enum status range_split_propose(struct range_replica *replica, struct slice key,
     encode_varint(&body, right_id);
     encode_varint(&body, replica->replica_id);
     buf_append(&body, key);
-    enum status status =
-        range_admin_propose(replica, RANGE_ENTRY_SPLIT, slice_from_buf(&body), true, ret_id);
+    status = range_admin_propose(replica, RANGE_ENTRY_SPLIT, slice_from_buf(&body), true, ret_id);
     buf_done(&body);
     return status;
 }

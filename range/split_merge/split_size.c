@@ -25,7 +25,7 @@
 /* Why the largest group is not cut. NULL: it is. */
 static const char *objection(const struct range_replica *replica,
                              const struct range_measure *measure) {
-    uint64_t split_bytes = replica->worker->store->config.split_bytes;
+    uint64_t split_bytes = range_size_in_force(replica->worker->store);
     if (measure->unreadable) return "its leader cannot read it";
     if (measure->between_keys.smaller_bytes <= split_bytes / PART_DIVISOR)
         return "nearly all of it is the versions and request records of one key";
@@ -65,7 +65,7 @@ static const struct range_cut *choose_cut(const struct range_replica *replica,
     if (range_size_spreads(replica, measure) &&
         measure->between_keys.smaller_bytes > split_bytes / PART_DIVISOR)
         return &measure->between_keys;
-    if (bytes < RANGE_GROUP_BYTES_FACTOR * replica->worker->store->config.split_bytes) return NULL;
+    if (bytes < RANGE_GROUP_BYTES_FACTOR * range_size_in_force(replica->worker->store)) return NULL;
     *ret_objection = objection(replica, measure);
     return *ret_objection ? NULL : &measure->between_keys;
 }
@@ -75,7 +75,7 @@ void range_split_when_large(struct range_replica *replica) {
     const struct range_measure *measure = range_size_measure(replica);
     const char *reason = NULL;
     const struct range_cut *cut =
-        replica->leads && measure ? choose_cut(replica, measure, &reason) : NULL;
+        range_size_may_split(replica) && measure ? choose_cut(replica, measure, &reason) : NULL;
     set_oversized(replica, reason != NULL);
     if (reason) warn(replica, reason);
     if (!cut || worker->now_us < replica->splits->retry_us || !range_replica_may_propose(replica) ||

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/mutex.h"
 #include "range/activity.h"
+#include "txn/journal/entry.h"
 
 const char *const range_slow_stage_names[RANGE_SLOW_STAGES] = {
     "mailbox", "gather", "timestamp", "propose", "quorum", "apply", "reply"};
@@ -38,6 +39,14 @@ static void halve(struct range_sampler *sampler) {
     atomic_store(&sampler->threshold, threshold);
 }
 
+/* A journal counts towards its counter. A page of it may begin directly behind an entry. */
+static struct slice label_of(struct slice key) {
+    bool is_behind = key.len > 0 && key.data[key.len - 1] == 0;
+    struct slice entry = slice_make(key.data, key.len - is_behind);
+    struct slice counter = txn_journal_counter_of(entry);
+    return range_key_label(counter.len < entry.len ? counter : key);
+}
+
 void range_activity_sample(struct range_worker_activity *activity, enum range_operation kind,
                            struct slice key) {
     struct range_sampler *sampler = &activity->samplers[kind];
@@ -48,7 +57,7 @@ void range_activity_sample(struct range_worker_activity *activity, enum range_op
             memory_realloc(sampler->samples, sampler->cap * sizeof(sampler->samples[0]));
     }
     sampler->samples[sampler->count++] =
-        (struct range_sample){sampler->draw, key_count_make(range_key_label(key), 1)};
+        (struct range_sample){sampler->draw, key_count_make(label_of(key), 1)};
     while (sampler->count == RANGE_SAMPLES_MAX) /* no two draws are the same */
         halve(sampler);
     mutex_unlock(&activity->lock);

@@ -9,6 +9,7 @@
 
 #include "base/memory.h"
 #include "range/metrics.h"
+#include "txn/journal/entry.h"
 #include "txn/reserved.h"
 
 #define HOT_LOOKS 10u /* in a row, before anything is done */
@@ -48,6 +49,10 @@ void range_heat_forget(struct range_replica *replica) {
 void range_heat_sample(struct range_replica *replica, struct slice key) {
     struct range_heat_log *hot = replica->heat->hot;
     struct samples *samples = hot->looks < HOT_LOOKS / 2 ? &hot->earlier : &hot->later;
+    struct slice counter = txn_journal_counter_of(key); /* it cannot be cut off from new entries */
+    while (counter.len > 1 && counter.data[counter.len - 1] == 0 && !txn_key_is_reserved(key))
+        counter.len--; /* nor by a scan that goes on behind it */
+    if (range_descriptor_contains(&replica->descriptor, counter)) key = counter;
     if (!range_descriptor_contains(&replica->descriptor, key)) return; /* it was, before a split */
     uint32_t at = samples->count < SAMPLES_MAX
                       ? samples->count++

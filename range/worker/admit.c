@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "range/import/import.h"
 #include "range/metrics.h"
+#include "range/protocol/import_message.h"
 #include "range/requests/released.h"
 #include "range/worker/reserve.h"
 #include "txn/reserved.h"
@@ -140,32 +141,35 @@ static bool check_open_for(const struct admission *call, const struct txn_comman
            refuse_as_restoring(call);
 }
 
-/* The steps of transactions still find room in a queue that a flood of writes has filled. */
-static uint64_t bound_for(bool is_step, uint64_t most) {
-    return is_step ? most + most / 8 : most;
+/* The steps of transactions still find room in a queue that a flood of writes has filled. Those
+ * that end locks find it behind the prewrites too, which may be waiting for these very locks. */
+static uint64_t bound_for(const struct txn_part *part, uint64_t most) {
+    if (only_settles(part)) return most + most / 4 + 1;
+    return part ? most + most / 8 : most;
 }
 
-static bool check_room_for(const struct admission *call, size_t bytes, bool is_step) {
+static bool check_room_for(const struct admission *call, size_t bytes,
+                           const struct txn_part *part) {
     const struct range_worker *worker = call->worker;
     const struct range_replica *replica = call->replica;
     uint32_t pending_max = range_limit(worker->store->config.pending_max, RANGE_PENDING_MAX);
     bool full =
-        worker->clients->pending_count >= bound_for(is_step, RANGE_WORKER_PENDING_MAX) ||
+        worker->clients->pending_count >= bound_for(part, RANGE_WORKER_PENDING_MAX) ||
         worker->clients->pending_bytes + bytes >
             range_worker_queue_bytes(worker, RANGE_WORKER_PENDING_BYTES_MAX) ||
         worker->clients->held_bytes >=
             range_worker_queue_bytes(worker, RANGE_WORKER_HELD_BYTES_MAX) ||
-        replica->commands->pending_count >= bound_for(is_step, pending_max) ||
+        replica->commands->pending_count >= bound_for(part, pending_max) ||
         /* A command larger than the bound is let in when it is alone. */
         (replica->commands->pending_bytes > 0 &&
-         replica->commands->pending_bytes + bytes > bound_for(is_step, RANGE_PENDING_BYTES_MAX));
+         replica->commands->pending_bytes + bytes > bound_for(part, RANGE_PENDING_BYTES_MAX));
     if (full) note_stall(call, STALL_OVERLOAD);
     if (full) range_overload_refuse(call->replica, call->client, call->request.call_id);
     return !full;
 }
 
 static bool check_room(const struct admission *call) {
-    return check_room_for(call, 0, false);
+    return check_room_for(call, 0, NULL);
 }
 
 /* A step of a transaction passes the queue, so its length does not count. */
@@ -273,7 +277,7 @@ static void admit_write(struct admission *call) {
     if (feature != FEATURE_PLAIN_WRITES && !check_feature(call, feature)) return;
     if (!check_open_for(call, &command)) return;
     bool is_step = command.part != NULL;
-    if (!check_command(call, &command) || !check_room_for(call, bytes.len, is_step)) return;
+    if (!check_command(call, &command) || !check_room_for(call, bytes.len, command.part)) return;
     if (!check_time(call, is_step)) return;
     if (!range_lock_room_check(call->worker, call->client, call->request.call_id, &command)) {
         note_stall(call, STALL_OVERLOAD);
@@ -360,15 +364,15 @@ static void admit_read(struct admission *call) {
 /* One that is to be fresher than this replica is is the leader's, like any other. */
 static bool is_stale_read(const struct admission *call) {
     const struct range_request *request = &call->request;
-    return (request->kind == RANGE_GET || request->kind == RANGE_SCAN) &&
-           request->read_mode == RANGE_READ_STALE &&
+    return request->read_mode == RANGE_READ_STALE &&
            (request->max_age_ms == 0 || range_read_is_fresh(call->replica, request));
 }
 
-static void admit_stale_read(struct admission *call) {
+/* `is_behind`: it waits for the round that applies what its follower has gathered. */
+static void admit_stale_read(struct admission *call, bool is_behind) {
     call->request.max_age_ms = 0; /* that is settled */
     if (!check_span(call) || !check_read(call)) return;
-    if (range_read_try_stale(call->replica, call->client, &call->request)) return;
+    if (!is_behind && range_read_try_stale(call->replica, call->client, &call->request)) return;
     if (!check_room(call)) return;
     metric_add(&metric_range_reads_stale_total, !call->request.reserved);
     range_read_enqueue_stale(make_pending_read(call));
@@ -492,7 +496,7 @@ static enum status propose_admin(const struct admission *call, struct buf *text,
                                  struct raft_log_id *ret_id) {
     const struct range_request *request = &call->request;
     if (request->kind == RANGE_IMPORT)
-        return range_import_propose(call->replica, request->import, text, ret_id);
+        return range_import_admit(call->replica, call->client, request, text, ret_id);
     if (request->kind == RANGE_SPLIT)
         return range_split_propose(call->replica, request->split_key, text, ret_id);
     return range_merge_propose(call->replica, request->split_key, text, ret_id);
@@ -519,6 +523,7 @@ static void admit_admin(const struct admission *call) {
         refuse(call, RANGE_REPLY_BUSY);
         return;
     }
+    if (id.index == 0) return; /* an import that needs no entry */
     struct range_pending *pending = make_pending(call, RANGE_PENDING_ADMIN);
     pending->id = id;
     range_admin_wait(pending);
@@ -592,12 +597,19 @@ static void admit_call(struct admission *call) {
         if (check_leader(call)) admit_describe(call);
         return;
     }
-    if (is_stale_read(call)) {
-        admit_stale_read(call);
+    bool reads = call->request.kind == RANGE_GET || call->request.kind == RANGE_SCAN;
+    bool is_behind = reads && !call->replica->leads && range_apply_keep_up(call->replica);
+    if (reads && is_stale_read(call)) {
+        admit_stale_read(call, is_behind);
         return;
     }
     if (call->request.follower && !call->replica->leads) {
         admit_follower_read(call);
+        return;
+    }
+    if (call->request.kind == RANGE_IMPORT &&
+        range_import_stages(call->request.import, &(struct range_import){0})) {
+        admit_admin(call);
         return;
     }
     if (!check_epoch(call) || !check_leader(call) || !check_frozen(call)) return;

@@ -10,6 +10,7 @@
  * many bytes. */
 #define AHEAD_WANTS_MAX RANGE_APPLY_ROUND_SEEKS
 #define AHEAD_BYTES_MAX RANGE_ENTRY_BYTES_MAX
+#define AHEAD_HALVINGS_MAX 6U
 
 struct look_ahead {
     struct range_replica *replica;
@@ -34,6 +35,7 @@ enum status range_look_ahead_prepare(struct range_replica *replica, const struct
     struct storage_engine *cached = worker->store->cached;
     struct storage_engine *engine = worker->store->engine;
     enum status status = STATUS_OK;
+    replica->applying->prepared_commands++;
     if (!fetched || has_advanced(replica))
         status = txn_apply_prepare(worker->apply.txn,
                                    fetched ? storage_fetched_player(fetched, cached) : cached, span,
@@ -65,6 +67,7 @@ static bool add_want(void *ctx, const struct txn_want *want) {
  * when it is applied. */
 static bool look_at_entry(struct look_ahead *ahead, const struct raft_entry *entry) {
     struct range_worker *worker = ahead->replica->worker;
+    struct range_replica_applying *own = ahead->replica->applying;
     enum range_entry_kind kind;
     struct range_entry commands;
     struct slice body;
@@ -81,7 +84,10 @@ static bool look_at_entry(struct look_ahead *ahead, const struct raft_entry *ent
         if (txn_command_decode(encoded, &worker->arena, &command) != STATUS_OK) return false;
         txn_each_want(worker->apply.txn, ahead->span, &command, &worker->arena, add_want, ahead);
         ahead->bytes += encoded.len;
-        if (ahead->wants >= AHEAD_WANTS_MAX || ahead->bytes >= AHEAD_BYTES_MAX) return false;
+        own->ahead_commands++;
+        if (ahead->wants >= AHEAD_WANTS_MAX >> own->ahead_halvings ||
+            ahead->bytes >= AHEAD_BYTES_MAX)
+            return false;
     }
     ahead->applied = 0;
     return true;
@@ -100,6 +106,16 @@ static enum status read_want(const struct range_store *store, struct storage_eng
     return txn_want_read(view, want);
 }
 
+/* Looking ahead prepares each command twice, which is in vain where misses are rare. So it goes
+ * less far when many commands behind the last look needed no disk, and farther when few did. */
+static void adapt(struct range_replica_applying *own) {
+    bool is_rare = own->prepared_commands > UINT64_C(2) * own->ahead_commands;
+    if (own->ahead_commands > 0 && is_rare && own->ahead_halvings < AHEAD_HALVINGS_MAX)
+        own->ahead_halvings++;
+    if (!is_rare) own->ahead_halvings /= 2;
+    own->ahead_commands = own->prepared_commands = 0;
+}
+
 void range_look_ahead_fetch(struct range_replica *replica, const struct txn_span *span) {
     const struct range_worker_applying *applying = replica->worker->applying;
     struct look_ahead ahead = {.replica = replica,
@@ -107,6 +123,7 @@ void range_look_ahead_fetch(struct range_replica *replica, const struct txn_span
                                .fetch = range_fetch_new(replica->worker->store, read_want),
                                .applied = replica->applying->entry_commands};
     ASSERT(replica->apply.held && !replica->apply.fetched);
+    adapt(replica->applying);
     if (look_at_jobs(&ahead, applying->held_jobs, applying->held_count))
         (void)look_at_jobs(&ahead, applying->jobs, applying->job_count); /* these are the last */
     range_fetch_submit(replica, ahead.fetch);

@@ -178,6 +178,7 @@ void range_migration_follow(struct range_worker *worker) {
     struct range_worker_migrations *migrations = worker->migrations;
     if (migrations->wanted != 0) {
         struct range_replica *replica = range_worker_find(worker, migrations->wanted);
+        if (replica) (void)range_apply_keep_up(replica); /* it goes when it is idle */
         bool over = !replica || !is_ordinary(worker) || worker->now_us >= migrations->until_us;
         if (over || try_to_go(replica, worker->store->workers[migrations->to]))
             migrations->wanted = 0;

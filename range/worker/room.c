@@ -13,6 +13,9 @@
  *           lost. Heartbeats pass, so that the replica is no candidate, and with room again
  *           it catches up
  *
+ * Nor does a node take entries while its compactions are as far behind as they may be: the leaders
+ * on other nodes know nothing of that backlog.
+ *
  * What is in the log already is applied, and what a leader proposes by itself is small. */
 #include "range/worker/worker.h"
 
@@ -29,6 +32,7 @@ void range_room_set(struct range_worker *worker, enum range_room room, struct sl
 }
 
 bool range_room_takes(const struct range_worker *worker, const struct raft_message *message) {
-    return worker->room.room != RANGE_ROOM_NONE || message->kind != RAFT_MSG_APPEND ||
-           message->entry_count == 0;
+    if (message->kind != RAFT_MSG_APPEND || message->entry_count == 0) return true;
+    return worker->room.room != RANGE_ROOM_NONE &&
+           storage_backlog_percent(worker->store->engine) < 100;
 }

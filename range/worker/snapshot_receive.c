@@ -27,6 +27,7 @@
 #include "base/memory.h"
 #include "raft/message_codec.h"
 #include "range/formats/snapshot.h"
+#include "range/import/import.h"
 #include "range/metrics.h"
 #include "storage/engine_impl.h"
 #include "txn/evaluate.h"
@@ -317,6 +318,7 @@ static void born(struct range_job *job) {
     ASSERT(replica && replica->life == RANGE_CREATING);
     note_installed(receive, true);
     range_replica_activate(replica, &receive->hard_state, false);
+    range_size_received(replica, receive->writer.row_bytes);
     if (!step_raft_message(replica, slice_from_buf(&receive->raft_message)))
         log_warn("range_birth_unanswered", "%s", replica->log_prefix); /* it will be probed */
     range_incoming_answer(receive, RANGE_SNAPSHOT_INSTALLED);
@@ -450,7 +452,7 @@ static void adopt(struct range_replica *replica, const struct range_snapshot_rec
     replica->applied = receive->state;
     range_effects_forget(replica);
     range_forget_gained(replica);
-    range_size_reset(replica, 0);
+    range_size_received(replica, receive->writer.row_bytes);
     range_compare_overtaken(replica);
     replica->applying->entry_commands = RANGE_ENTRY_APPLIED_UNKNOWN;
     range_descriptor_done(&before);
@@ -513,6 +515,7 @@ static void installed(struct range_job *job) {
     range_watch_changed(replica);
     range_lock_wait_look(replica);
     range_forget_follow(replica);
+    range_import_tidy(replica);
     replica->snapshots->finished = receive->snapshot_id;
     range_incoming_answer(receive, RANGE_SNAPSHOT_INSTALLED);
     range_incoming_end(receive);

@@ -2,6 +2,7 @@
 #include "range/worker/worker.h"
 
 #include "raft/slow_sync.h"
+#include "range/import/import.h"
 #include "range/metrics.h"
 #include "range/worker/reserve.h"
 
@@ -54,6 +55,7 @@ static void look_after_one(struct range_worker *worker) {
         CONTAINER_OF(worker->report->sampled, struct range_replica, in_all);
     if (replica->raft) {
         range_size_look(replica);
+        range_size_remember(replica);
         range_split_when_large(replica);
         range_status_stale(replica);
     }
@@ -121,6 +123,7 @@ void range_tick(struct range_worker *worker) {
     look_at_load(worker);
     range_stalls_tick(worker);
     range_snapshot_expire_receives(worker);
+    range_import_expire(worker, worker->now_us);
     range_early_tick(worker);
     range_merge_tick(worker);
     range_orders_tick(worker);

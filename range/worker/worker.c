@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "range/import/import.h"
 #include "range/metrics.h"
 #include "range/worker/reserve.h"
 #include "storage/engine_impl.h"
@@ -60,7 +61,6 @@ struct range_worker *range_worker_new(struct range_store *store, uint32_t index)
                     range_worker_queue_bytes(worker, RANGE_MAILBOX_BYTES_MAX));
     worker->now_us = clock_monotonic_us(store->clock);
     worker->next_tick_us = worker->now_us + store->config.tick_us;
-    worker->snapshots->refill_us = worker->now_us;
     prng_init(&worker->prng, store->config.seed ^ (store->config.node_id << 32) ^ index);
     arena_init(&worker->arena, 0);
     struct list_node *heads[] = {&worker->all,
@@ -74,6 +74,7 @@ struct range_worker *range_worker_new(struct range_store *store, uint32_t index)
                                  &worker->commands->waiting,
                                  &worker->outbox->dirty,
                                  &worker->snapshots->sends,
+                                 &worker->staging,
                                  &worker->report->published,
                                  &worker->snapshots->receives,
                                  &worker->removals->leaving,
@@ -99,7 +100,7 @@ struct range_worker *range_worker_new(struct range_store *store, uint32_t index)
     worker->report->sampled = &worker->all;
     worker->forgetting->retention_ms = store->settings.retention_ms;
     range_closing_init(worker);
-    range_positions_init(&worker->applying->positions);
+    range_apply_init(worker);
     range_worker_activity_init(worker->activity);
     worker->log_batch = storage_batch_new(store->engine);
     worker->shared_log = shared_log_new(store->engine, (uint8_t)index, worker->log_batch,
@@ -137,6 +138,7 @@ void range_worker_free(struct range_worker *worker) {
     range_ballot_free(worker);
     range_snapshot_free_sends(worker);
     range_snapshot_free_receives(worker);
+    range_import_expire(worker, UINT64_MAX);
     range_clients_flush(worker);
     range_clients_free(worker);
     range_outbox_free(worker);
@@ -346,6 +348,7 @@ static void end_turn(struct range_worker *worker) {
     pause_work(worker);
     worker->turn_us += worker->turn_worked_us / 8 - worker->turn_us / 8;
     metric_observe(&metric_range_turn_us, worker->turn_worked_us);
+    atomic_fetch_add(&worker->worked_total_us, worker->turn_worked_us);
     worker->turn_worked_us = 0;
 }
 
@@ -375,7 +378,8 @@ static void take_ready(struct range_worker *worker) {
 
 /* Reads that need nothing of this turn do not wait for its disk write. */
 static void answer_before_sync(struct range_worker *worker) {
-    if (range_worker_syncs_slowly(worker)) apply_before_sync(worker);
+    if (range_worker_syncs_slowly(worker) || worker->applying->has_reader)
+        apply_before_sync(worker);
     range_read_serve(worker);
     range_clients_flush(worker);
     range_stages_flush(worker);
@@ -390,6 +394,7 @@ bool range_worker_turn(struct range_worker *worker, uint64_t now_us) {
     range_tick(worker);
     range_remove_stage(worker);
     take_ready(worker);
+    range_overload_publish(worker);
     if (!worker->log_needs_sync) {
         finish(worker);
         end_turn(worker);

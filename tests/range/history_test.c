@@ -353,7 +353,7 @@ static void search_with_fault(enum status fault) {
     solo_run_us(STEP_US);
     range_forget_gained(solo_replica(SOLO_MIDDLE));
     cr_assert(solo_replica(SOLO_MIDDLE)->forgetting->sweep_safe_point == 0 &&
-              solo_replica(SOLO_MIDDLE)->forgetting->last_deletion_ts == UINT64_MAX);
+              solo_replica(SOLO_MIDDLE)->last_deletion_ts == UINT64_MAX);
     range_forget_follow(solo_replica(SOLO_MIDDLE));
     memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, fault);
     solo.now_us += SOLO_TICK_US;

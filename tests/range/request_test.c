@@ -326,7 +326,7 @@ Test(range_request, refuses_what_it_does_not_know) {
 
 static void encode_replies(struct buf *frame, const struct range_descriptor *descriptor) {
     struct range_row rows[] = {{text("k1"), text("v1"), 5}, {text("k2"), SLICE_EMPTY, 0}};
-    int64_t numbers[] = {-1, 2};
+    txn_amount numbers[] = {-1, 2};
     struct range_replica_progress progress[] = {{1, 300, true, false}, {2, 12, false, true}};
     struct range_reply replies[] = {
         {.call_id = 1, .code = RANGE_REPLY_OK, .kind = RANGE_GET, .row_count = 2, .rows = rows},

@@ -1,4 +1,5 @@
-/* A follower applies once a tick, unless somebody waits or much has gathered. */
+/* A follower applies once in RANGE_GATHER_APPLY_TICKS, unless somebody waits or much has gathered.
+ */
 #include "tests/range/harness/script.h"
 
 TestSuite(range_apply_gathers, .init = script_init, .fini = script_done, .timeout = 60);
@@ -22,15 +23,35 @@ static uint64_t unapplied(const struct range_replica *replica) {
     return script_last_index(replica) - replica->applied.applied.index;
 }
 
-Test(range_apply_gathers, until_the_next_tick) {
-    struct range_replica *follower = gathering(script_follower(2, "c", "m"));
-    for (unsigned round = 0; round < 2; round++) {
+/* Each tick brings another command. Returns in how many of them it applied something. */
+static uint32_t count_batches(struct range_replica *follower, uint32_t ticks) {
+    uint32_t batches = 0;
+    for (uint32_t tick = 0; tick < ticks; tick++) {
+        uint64_t applied = follower->applied.applied.index;
         commit_put(follower, "1");
-        commit_put(follower, "2");
-        cr_assert_eq(unapplied(follower), 2);
         script_pass(TICK_US);
-        cr_assert_eq(unapplied(follower), 0);
+        batches += follower->applied.applied.index > applied;
+        cr_assert_leq(unapplied(follower), RANGE_GATHER_APPLY_TICKS);
     }
+    return batches;
+}
+
+Test(range_apply_gathers, until_its_turn) {
+    struct range_replica *follower = gathering(script_follower(2, "c", "m"));
+    solo.store->config.gather_apply_bytes = RANGE_GATHER_APPLY_BYTES;
+    cr_assert_eq(count_batches(follower, 2 * RANGE_GATHER_APPLY_TICKS), 2);
+}
+
+Test(range_apply_gathers, not_while_it_is_read) {
+    struct range_replica *follower = gathering(script_follower(2, "c", "m"));
+    struct slice key = BYTES('e');
+    commit_put(follower, "1");
+    const struct range_reply *read = script_ask(
+        follower,
+        (struct range_request){
+            .kind = RANGE_GET, .read_mode = RANGE_READ_STALE, .key_count = 1, .keys = &key});
+    cr_assert(read->code == RANGE_REPLY_OK && slice_equal(read->rows[0].value, BYTES('1')));
+    cr_assert_eq(count_batches(follower, RANGE_GATHER_APPLY_TICKS), RANGE_GATHER_APPLY_TICKS);
 }
 
 Test(range_apply_gathers, until_it_is_much) {

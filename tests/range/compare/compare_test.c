@@ -201,6 +201,26 @@ Test(range_compare, keeps_its_pace_and_outlives_its_leaders) {
     cr_assert_eq(compared(1).damaged_ms, 0);
 }
 
+/* At 8 MiB/s, a comparison would take one and a half periods. */
+Test(range_compare, the_rate_follows_the_data) {
+    static const uint8_t value[256 << 10];
+    struct cluster_config config = comparing(11);
+    config.compare_period_ms = 2000;
+    start(config);
+    for (uint64_t node = 1; node <= 3; node++) {
+        for (uint8_t i = 0; i < 96; i++)
+            plant(node, slice_make((uint8_t[]){'b', i}, 2), slice_make(value, sizeof(value)));
+        range_size_reset(range_worker_find(range_store_worker(cluster_store(cluster, node), 0), 1),
+                         0);
+    }
+    cluster_run_us(cluster, 6 * SECOND);
+    for (int round = 0; round < 3; round++) {
+        uint64_t before_ms = compared(1).at_ms;
+        cluster_run_us(cluster, 2 * SECOND);
+        cr_assert_gt(compared(1).at_ms, before_ms);
+    }
+}
+
 /* One life of the nodes is too short for all ranges. */
 Test(range_compare, goes_on_where_it_was_after_restarts) {
     struct cluster_config config = comparing(6);

@@ -114,6 +114,49 @@ Test(range_disk, a_full_or_slow_queue_says_busy) {
     cr_assert_eq(solo_unanswered(), 0);
 }
 
+/* Makes the recent gets of the worker miss, and leaves one of them in the pool. */
+static void miss_often(struct range_crowd_time pool_time) {
+    stall_disk();
+    for (uint32_t i = 0; i < 64; i++) {
+        run_disk();
+        solo_ask(solo_get("a", RANGE_READ_LINEARIZABLE));
+    }
+    range_disk_report(solo.store->disk, pool_time);
+    memory_engine_set_cache(solo.engine, 0, 0);
+}
+
+/* Of so many gets that the cache could answer. None may fail. */
+static uint32_t gets_in_pool(uint32_t count) {
+    const struct range_reply **replies =
+        ARENA_NEW_ARRAY(&solo.arena, const struct range_reply *, count);
+    size_t before = solo_unanswered();
+    for (uint32_t i = 0; i < count; i++)
+        replies[i] = solo_ask(solo_get("a", RANGE_READ_LINEARIZABLE));
+    uint32_t waiting = (uint32_t)(solo_unanswered() - before);
+    run_disk();
+    for (uint32_t i = 0; i < count; i++)
+        expect_value(replies[i], 0, "one");
+    return waiting;
+}
+
+Test(range_disk, gets_skip_the_cache_while_many_miss_it_and_the_pool_is_quick) {
+    solo_start();
+    solo_write(solo_put("a", "one"));
+    miss_often((struct range_crowd_time){.reading_us = 100, .runnable_us = 50});
+    cr_assert_eq(gets_in_pool(16), 0, "the pool waits for the disk");
+    miss_often((struct range_crowd_time){.reading_us = 1000, .runnable_us = 1000});
+    cr_assert_eq(gets_in_pool(32), 30, "two look at the cache");
+    cr_assert_eq(gets_in_pool(16), 0, "the pool rests");
+}
+
+Test(range_disk, gets_that_skip_the_cache_do_not_fill_the_queue) {
+    solo.config.pending_max = 8;
+    solo_start();
+    solo_write(solo_put("a", "one"));
+    miss_often((struct range_crowd_time){.reading_us = 1000, .runnable_us = 1000});
+    cr_assert_eq(gets_in_pool(16), 3);
+}
+
 Test(range_disk, clients_leave_a_thread_for_applying) {
     struct range_disk_part parts[2];
     solo_start();
@@ -167,6 +210,37 @@ Test(range_disk, a_range_waits_for_its_rows_while_others_apply) {
 }
 
 /* Release 747247ff would not recover from the two states that it leaves. */
+/* Returns how many rows the pool reads for adds that all miss the cache, up to its first pause. */
+static uint64_t rows_fetched_at_once(char letter) {
+    struct range_disk_part part;
+    stall_disk();
+    for (uint32_t i = 0; i < 100; i++)
+        (void)solo_send(add_to(solo_key(letter, i), "")); /* run_disk has them answered */
+    solo_settle();
+    uint64_t before = disk_reads();
+    while (range_disk_take_part(solo.store->disk, &part))
+        range_disk_run_part(solo.store->disk, part);
+    uint64_t rows = disk_reads() - before;
+    run_disk();
+    cr_assert_eq(solo_unanswered(), 0);
+    return rows;
+}
+
+Test(range_disk, a_range_looks_less_far_ahead_while_misses_are_rare) {
+    solo_start();
+    cr_assert_eq(rows_fetched_at_once('a'), 100);
+    for (uint32_t miss = 0; miss < 8; miss++) {
+        for (uint32_t i = 0; i < (miss == 0 ? 300 : 10); i++)
+            solo_write(solo_put("a", "1"));
+        (void)solo_send(add_to(solo_key('b', miss), ""));
+        run_disk();
+    }
+    for (uint32_t i = 0; i < 10; i++)
+        solo_write(solo_put("a", "1"));
+    cr_assert_leq(rows_fetched_at_once('c'), 16);
+    cr_assert_eq(rows_fetched_at_once('d'), 100);
+}
+
 Test(range_disk, a_round_that_only_waits_leaves_the_log_uncut) {
     solo_start();
     for (uint32_t i = 0; i < 5; i++)
@@ -207,9 +281,16 @@ Test(range_disk, a_large_command_is_read_by_the_pool_though_it_is_cached) {
     cr_assert_str_eq(stored_value(solo_key('a', 2 * RANGE_APPLY_ROUND_SEEKS - 1)), "");
 }
 
+/* The value of a small part is in memory, and that of a large one in a row of its own. */
 Test(range_disk, a_release_finds_its_lock_on_disk_after_a_restart) {
+    const char *value = solo_text('v', 4000);
     solo_start();
-    uint64_t commit_ts = solo_write(solo_lock("a"));
+    struct txn_command large;
+    struct arena arena = {0};
+    cr_assert_eq(txn_command_decode(solo_lock("a").command, &arena, &large), STATUS_OK);
+    large.ops[0].value = slice_from_text(value);
+    uint64_t commit_ts = solo_write(solo_command(large));
+    arena_done(&arena);
     cr_assert_eq(solo_open(), STATUS_OK);
     solo_run_us(SOLO_SECOND_US);
     cr_assert(solo_status(SOLO_LEFT).leads);
@@ -218,7 +299,7 @@ Test(range_disk, a_release_finds_its_lock_on_disk_after_a_restart) {
     SOLO_EXPECT(reply, SOLO_WAITS);
     run_disk();
     SOLO_EXPECT(reply, RANGE_REPLY_OK);
-    cr_assert_str_eq(stored_value("a"), "1");
+    cr_assert_str_eq(stored_value("a"), value);
 }
 
 /* A miss is dear, and a turn that took them all would hold up its heartbeats. */

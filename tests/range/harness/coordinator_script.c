@@ -260,7 +260,7 @@ void leader_say_span(char key, enum txn_result result, const char *start, const 
                                             .detail = leader_keep(&detail)});
 }
 
-void leader_say_added(char key, uint64_t lock_ts, int64_t sum) {
+void leader_say_added(char key, uint64_t lock_ts, txn_amount sum) {
     leader_answer(key,
                   (struct txn_outcome){.commit_ts = lock_ts, .number_count = 1, .numbers = &sum});
 }
@@ -272,7 +272,7 @@ void leader_say_locked(char key, struct txn_lock lock) {
 }
 
 void leader_say_prewritten(char key, const struct txn_command *prewrite, uint64_t lock_ts,
-                           int64_t sum) {
+                           txn_amount sum) {
     struct buf detail = {0};
     txn_prewritten_encode(&detail, prewrite,
                           &(struct txn_outcome){.number_count = 1, .numbers = &sum});

@@ -75,10 +75,10 @@ struct txn_outcome leader_outcome_to_keep(char key); /* of FINISH */
 void leader_answer(char key, struct txn_outcome outcome);
 void leader_say(char key, enum txn_result result, uint64_t commit_ts);
 void leader_say_span(char key, enum txn_result result, const char *start, const char *end);
-void leader_say_added(char key, uint64_t lock_ts, int64_t sum);
+void leader_say_added(char key, uint64_t lock_ts, txn_amount sum);
 void leader_say_locked(char key, struct txn_lock lock);
 void leader_say_prewritten(char key, const struct txn_command *prewrite, uint64_t lock_ts,
-                           int64_t sum);
+                           txn_amount sum);
 void leader_fail(char key, enum router_code code); /* the router gives up; the text is the key */
 
 #endif

@@ -142,6 +142,7 @@ void script_init(void) {
                                               .log_entries_kept = 10000,
                                               .log_bytes_kept = 1u << 26,
                                               .effects_bytes = 1u << 16,
+                                              .snapshot_bytes_per_s = UINT64_C(1) << 40,
                                               .seed = 1};
     solo.first_range_id = SCRIPT_FIRST_ID;
     solo.conf_version = CONF;

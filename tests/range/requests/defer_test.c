@@ -19,7 +19,7 @@ static void start(void) {
     struct buf shares = {0};
     solo_init();
     solo_start();
-    txn_share_encode(&shares, &(struct txn_share){.positions = 1});
+    txn_share_encode(&shares, &(struct txn_share){.positions = 1}, 1);
     part.members = 1;
     part.shares = solo_keep(&shares);
     commit_ts =

@@ -306,6 +306,17 @@ Test(range_overload, the_longer_of_two_queues_decides) {
     cr_expect_not(range_overload_admits(&shared->replica, 0), "it is over");
 }
 
+Test(range_overload, on_a_slow_disk_only_what_waits_for_the_log_is_a_queue) {
+    struct shared *shared = shared_new();
+    shared->worker.sync_us = 400000;
+    make_pace(&shared->replica.load->pace, 1000);
+    make_pace(&shared->worker.load->pace, 1000);
+    shared->worker.load->waiting_work = 400;
+    cr_expect(range_overload_admits(&shared->replica, KNOWN_US + SECOND));
+    shared->worker.load->waiting_work = 600;
+    cr_expect_not(range_overload_admits(&shared->replica, KNOWN_US + SECOND));
+}
+
 /* The log is given what it does in half an election time-out, 75 ms; the least is 1,000 units for a
  * range and 2,000 for all of a worker. What only waits for the log is not in it. */
 Test(range_overload, the_log_is_given_the_smaller_of_two_rooms) {

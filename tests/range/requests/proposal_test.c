@@ -1,4 +1,7 @@
 /* Commands between admission and the log: timestamps, shared entries, overload, lost leadership. */
+#include <inttypes.h>
+
+#include "storage/engine_impl.h"
 #include "tests/range/harness/solo.h"
 
 SOLO_SUITE(range_proposal);
@@ -436,4 +439,32 @@ Test(range_proposal, a_step_finds_room_in_a_queue_that_writes_have_filled) {
     const struct range_reply *step = solo_ask(solo_lock("a"));
     solo_resume();
     SOLO_EXPECT(step, RANGE_REPLY_OK);
+}
+
+/* How long 40 puts of 8 KiB take, which come at once for two ranges. None may fail. */
+static uint64_t load_us(uint32_t backlog_percent) {
+    const struct range_reply *replies[40];
+    uint64_t began_us = solo.now_us;
+    solo.engine->backlog_percent = backlog_percent;
+    solo_turn();
+    for (size_t i = 0; i < SOLO_COUNT(replies); i++) {
+        struct range_request request = solo_put(i % 2 ? "a" : "h", solo_text('v', 8192));
+        request.timeout_us = 10 * SOLO_SECOND_US;
+        replies[i] = solo_send(request);
+    }
+    solo_settle();
+    while (solo_unanswered() > 0)
+        solo_run_us(SOLO_TICK_US);
+    for (size_t i = 0; i < SOLO_COUNT(replies); i++)
+        SOLO_EXPECT(replies[i], RANGE_REPLY_OK);
+    return solo.now_us - began_us;
+}
+
+Test(range_proposal, a_backlog_of_the_engine_makes_writes_wait_by_its_size) {
+    solo_start();
+    uint64_t long_us = load_us(100);
+    cr_expect_eq(load_us(0), 0);
+    uint64_t short_us = load_us(80);
+    cr_expect(short_us >= 200000 && short_us <= 400000, "%" PRIu64, short_us);
+    cr_expect(long_us >= 1100000 && long_us <= 1500000, "%" PRIu64, long_us);
 }

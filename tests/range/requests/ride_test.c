@@ -18,7 +18,7 @@ static const struct range_reply *prewrite(uint8_t group, const char *key) {
     struct txn_part part = part_of(group, TXN_PREWRITE, key);
     struct txn_op op = {.kind = hot ? TXN_OP_PUT : TXN_OP_INSERT, .key = part.key};
     struct buf shares = {0};
-    txn_share_encode(&shares, &(struct txn_share){.positions = hot ? 1 : 2});
+    txn_share_encode(&shares, &(struct txn_share){.positions = hot ? 1 : 2}, 1);
     part.members = 1;
     part.other_count = 1;
     part.others = SLICE_LITERAL("\001b");

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "range/metrics.h"
 #include "tests/range/harness/script.h"
 
 #define KIB UINT64_C(1024)
@@ -75,6 +76,19 @@ Test(range_size, groups_part_at_the_size_of_a_range) {
     cr_assert_lt(solo_status(SCRIPT_FIRST_ID).approximate_bytes, 26 * KIB);
 }
 
+Test(range_size, a_split_waits_for_the_end_of_a_restore) {
+    lead(0);
+    write_rows((struct rows){"d/1/", 0, 40, KIB});
+    write_rows((struct rows){"e/1/", 0, 40, KIB});
+    range_store_set_restore_phase(solo.store, 1);
+    solo.store->config.split_bytes = solo.config.split_bytes = SPLIT_BYTES;
+    script_pass(20 * SECOND_US);
+    cr_assert_str_eq(end_soon(), "t");
+    range_store_set_restore_phase(solo.store, 2);
+    script_pass(20 * SECOND_US);
+    cr_assert_str_eq(end_soon(), "e/1/");
+}
+
 Test(range_size, a_group_is_cut_at_twice_that_and_a_crumb_is_not_cut_off) {
     lead(SPLIT_BYTES);
     write_rows((struct rows){"c", 0, 1, 1});
@@ -141,17 +155,85 @@ Test(range_size, after_a_restart_a_large_range_is_read_slowly_and_not_merged_mea
     cr_assert(!sizes->survey && list_empty(&sizes->urgent) && list_empty(&sizes->leisurely));
 }
 
-Test(range_size, a_small_range_is_read_again_when_it_has_doubled) {
+static int64_t surveyed_in(uint64_t us) {
+    int64_t before = atomic_load(&metric_range_surveyed_bytes_total.value);
+    script_pass(us);
+    return atomic_load(&metric_range_surveyed_bytes_total.value) - before;
+}
+
+Test(range_size, a_measure_and_its_cuts_outlive_a_restart) {
+    lead(100 * SPLIT_BYTES);
+    write_rows((struct rows){"d/1/", 0, 512, 16 * KIB});
+    script_pass(5 * SECOND_US);
+    uint64_t bytes = solo_status(RANGE).approximate_bytes;
+    script_restart();
+    cr_assert_eq(solo_status(RANGE).approximate_bytes, bytes);
+    cr_assert_eq(solo_status(RANGE).merge_bytes_max, 50 * SPLIT_BYTES);
+    script_elect(script_find(RANGE));
+    cr_assert_eq(surveyed_in(5 * SECOND_US), 0);
+    solo.store->config.split_bytes = 60 * SPLIT_BYTES;
+    cr_assert(is_cut_in("d/1/02"), "%s", end_soon());
+}
+
+Test(range_size, nothing_is_stored_before_the_upgrade_is_finalized) {
+    struct buf row = {0};
+    solo.store->version = 7 - 1;
+    lead(0);
+    write_rows((struct rows){"d", 0, 4, KIB});
+    script_pass(SECOND_US);
+    cr_assert_eq(raft_log_get_state(&script_find(RANGE)->host.log, RAFT_LOG_MEASURE, &row),
+                 STATUS_NOT_FOUND);
+}
+
+Test(range_size, a_restart_knows_that_no_key_was_deleted_and_misses_no_deletion) {
+    lead(0);
+    write_rows((struct rows){"d", 0, 4, KIB});
+    script_pass(SECOND_US);
+    script_restart();
+    cr_assert_eq(script_find(RANGE)->last_deletion_ts, 0);
+    script_elect(script_find(RANGE));
+    write_rows((struct rows){"d", 0, 1, 0});
+    uint64_t deleted_ts = script_find(RANGE)->applied.last_commit_ts;
+    script_restart();
+    cr_assert_geq(script_find(RANGE)->last_deletion_ts, deleted_ts);
+}
+
+/* Each retention calls for another survey, although next to nothing was written. */
+Test(range_size, a_trickle_of_writes_does_not_keep_the_node_reading) {
+    lead_with_retention();
+    write_rows((struct rows){"d", 0, 16, 512 * KIB});
+    script_pass(3 * SECOND_US);
+    script_restart();
+    script_elect(script_find(RANGE));
+    int64_t bytes = 0;
+    for (unsigned i = 0; i < 30; i++) {
+        write_rows((struct rows){"s", 0, 1, 1});
+        bytes += surveyed_in(SECOND_US);
+    }
+    cr_assert_gt((uint64_t)bytes, 8 * KIB * KIB);
+    cr_assert_lt((uint64_t)bytes, 14 * KIB * KIB);
+}
+
+Test(range_size, the_setting_counts_unless_the_node_has_its_own_size) {
+    lead(1024 * SPLIT_BYTES);
+    solo.store->settings.range_bytes = SPLIT_BYTES;
+    write_rows((struct rows){"d", 0, 70, KIB});
+    cr_assert_str_eq(end_soon(), "t");
+    solo.store->config.follows_range_size = true;
+    cr_assert(is_cut_in("d"));
+}
+
+Test(range_size, a_small_range_is_read_again_when_it_has_quadrupled) {
     lead(1024 * SPLIT_BYTES);
     write_rows((struct rows){"d", 0, 1, 512 * KIB});
     script_pass(SECOND_US);
-    write_rows((struct rows){"d", 1, 1, 400 * KIB});
+    write_rows((struct rows){"d", 1, 3, 400 * KIB});
     script_pass(SECOND_US);
     cr_assert_lt(range_size_measure(script_find(RANGE))->bytes, 600 * KIB);
-    cr_assert_gt(solo_status(RANGE).approximate_bytes, 900 * KIB);
-    write_rows((struct rows){"d", 2, 1, 200 * KIB});
+    cr_assert_gt(solo_status(RANGE).approximate_bytes, 1700 * KIB);
+    write_rows((struct rows){"d", 4, 1, 400 * KIB});
     script_pass(SECOND_US);
-    cr_assert_gt(range_size_measure(script_find(RANGE))->bytes, 1100 * KIB);
+    cr_assert_gt(range_size_measure(script_find(RANGE))->bytes, 2100 * KIB);
 }
 
 Test(range_size, a_replica_may_go_while_it_is_read) {

@@ -405,11 +405,11 @@ Test(range_receive_rules, what_was_known_of_the_old_content_is_forgotten) {
     script_lock(replica, "e");
     for (int i = 0; i < 4; i++)
         script_count(replica, "d"); /* so that its value is cached */
-    replica->forgetting->last_deletion_ts = 0;
+    replica->last_deletion_ts = 0;
     begin(2, "c", "m");
     cr_assert_eq(finish(), RANGE_SNAPSHOT_INSTALLED);
     cr_assert(replica->effects->newest == 0 && replica->log_bytes == 0);
-    cr_assert_eq(replica->forgetting->last_deletion_ts, UINT64_MAX);
+    cr_assert_geq(replica->last_deletion_ts, replica->applied.last_commit_ts);
     cr_assert_eq(replica->applying->entry_commands, RANGE_ENTRY_APPLIED_UNKNOWN);
     cr_assert_eq(txn_locks_count(solo.store->locks), 0);
     solo.next_ts = 9000;

@@ -1,6 +1,7 @@
 /* Each rule of sending a snapshot by itself. The test is the receiver, a learner on node 4. */
 #include "raft/internal.h"
 #include "range/gc/internal.h"
+#include "range/metrics.h"
 #include "range/snapshot/internal.h"
 #include "tests/memory_engine/memory_engine.h"
 #include "tests/range/harness/script.h"
@@ -228,6 +229,23 @@ Test(range_send_rules, workers_share_the_rate_and_save_up_little) {
     wait_us(SECOND_US);
     wait_us(TICK_US);
     cr_assert_eq(*tokens, 10000000);
+}
+
+/* After a fifth of a second, in which all workers have worked for so many percent of the time. */
+static int64_t mib_per_s_when_busy(uint64_t percent) {
+    leader->worker->worked_total_us += solo.store->worker_count * percent * SECOND_US / 5 / 100;
+    wait_us(SECOND_US / 5);
+    return atomic_load(&metric_range_snapshot_limit_bytes_per_s.value) >> 20;
+}
+
+Test(range_send_rules, without_a_limit_the_rate_follows_what_the_node_has_to_spare) {
+    solo.store->config.snapshot_bytes_per_s = 100 << 20;
+    cr_assert_eq(mib_per_s_when_busy(0), 50);
+    solo.store->config.snapshot_bytes_per_s = 0;
+    cr_assert_eq(mib_per_s_when_busy(60), 16);
+    cr_assert_eq(mib_per_s_when_busy(0), 16 + 512);
+    cr_assert_eq(mib_per_s_when_busy(25), 16 + 256);
+    cr_assert_eq(mib_per_s_when_busy(60), 16);
 }
 
 Test(range_send_rules, the_log_is_kept_for_the_receiver_while_it_follows) {

@@ -104,6 +104,18 @@ static uint64_t entries_held(struct cluster *cluster, uint64_t node) {
     return status.applied_index + 1 - status.log_first_index;
 }
 
+Test(range_snapshots, are_not_prepared_for_with_a_tail_of_many_bytes) {
+    struct cluster_config config = cluster_config_default(14);
+    struct cluster *cluster = cluster_new(&config);
+    cr_assert_neq(cluster_wait_leader(cluster, 1), 0);
+    for (int i = 0; i < 150; i++)
+        fill(cluster, 1, 32 << 10);
+    cr_assert(cluster_converge(cluster, SECOND));
+    for (uint64_t node = 1; node <= 3; node++)
+        cr_expect_leq(entries_held(cluster, node), 40, "node %lu", (unsigned long)node);
+    cluster_free(cluster);
+}
+
 /* Followers keep what their leader keeps: little while all keep up, all of it for one that is away,
  * and little again when it has come back, although it may take thousands by its limits. */
 Test(range_snapshots, are_not_prepared_for_on_followers_more_than_on_the_leader) {

@@ -462,11 +462,11 @@ Test(range_merge_rules, the_whole_keeps_the_stricter_of_both_histories) {
             script_put(mirrored ? left : right, mirrored ? "d" : "n")->outcome.commit_ts;
         set_history(mirrored ? left : right, 90, 10);
         set_history(mirrored ? right : left, 50, 40);
-        left->forgetting->last_deletion_ts = 0;
+        left->last_deletion_ts = 0;
         merge_by_entries();
         cr_assert(left->range_state.safe_point == 90 && left->range_state.swept == 10);
         cr_assert_eq(left->applied.last_commit_ts, last_ts);
-        cr_assert_eq(left->forgetting->last_deletion_ts, UINT64_MAX, "the right one's are unknown");
+        cr_assert_eq(left->last_deletion_ts, last_ts, "the right one's are unknown");
         cr_assert_eq(left->effects->newest, 0, "a watch would miss the right one's writes");
     }
 }

@@ -316,6 +316,16 @@ Test(range_split_rules, reads_of_its_own_keys_count_as_load) {
     cr_assert_eq(replica->descriptor.end.data[0], 'b');
 }
 
+/* That would leave the key no room for a journal. */
+Test(range_split_rules, scans_that_go_on_behind_a_key_do_not_cut_there) {
+    struct range_replica *replica = loaded("");
+    look(replica, 100, HOT_LOOKS);
+    for (int i = 0; i < 10000; i++)
+        range_heat_read(replica, i % 2 ? SLICE_LITERAL("a") : SLICE_LITERAL("b\0"));
+    look(replica, 100, 1);
+    cr_assert(slice_equal(slice_from_buf(&replica->descriptor.end), SLICE_LITERAL("b")));
+}
+
 /* Rows "k000" and so on, which no look has sampled. */
 static struct range_replica *with_rows(uint32_t count) {
     struct range_replica *replica = loaded("");
@@ -379,6 +389,7 @@ Test(range_split_rules, large_batches_and_values_count_by_their_work) {
 /* The bound of a scan may be a byte longer than a key. */
 Test(range_split_rules, nobody_proposes_a_key_that_is_too_long) {
     static uint8_t bound[TXN_BOUND_BYTES_MAX];
+    memset(bound, 'x', sizeof(bound));
     struct range_replica *replica = loaded("");
     uint64_t last = script_last_index(replica);
     look(replica, 100, HOT_LOOKS);

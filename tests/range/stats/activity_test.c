@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "range/worker/worker.h"
 #include "tests/range/harness/cluster.h"
+#include "txn/journal/entry.h"
 
 static void put(struct cluster *cluster, const char *name) {
     struct buf command = cluster_put(cluster_key(1, name), SLICE_LITERAL("v"));
@@ -50,6 +51,28 @@ Test(range_activity, samples_are_bounded_and_fair) {
     cr_assert_float_eq(activity.keys[RANGE_READS].items[0].count, 100000, 25000);
     cr_assert_float_eq(activity.keys[RANGE_READS].items[1].count, 300000, 25000);
     range_activity_done(&activity);
+    cluster_free(cluster);
+}
+
+Test(range_activity, a_journal_counts_towards_its_counter) {
+    struct cluster_config config = cluster_config_default(3);
+    struct cluster *cluster = cluster_new(&config);
+    struct range_store *store = cluster_store(cluster, 1);
+    struct range_worker_activity *noted = store->workers[0]->activity;
+    struct arena arena = {0};
+    for (uint64_t version = 1; version <= 4; version++) {
+        struct slice key =
+            txn_journal_key(&arena, SLICE_LITERAL("cash"), (struct txn_journal_name){version, 0});
+        key.len += version % 2; /* directly behind the entry */
+        if (range_activity_count(noted, RANGE_READS))
+            range_activity_sample(noted, RANGE_READS, key);
+    }
+    struct range_activity activity;
+    range_store_take_activity(store, &activity);
+    cr_assert_eq(activity.keys[RANGE_READS].count, 1);
+    cr_assert(slice_equal(key_count_key(activity.keys[RANGE_READS].items), SLICE_LITERAL("cash")));
+    range_activity_done(&activity);
+    arena_done(&arena);
     cluster_free(cluster);
 }
 

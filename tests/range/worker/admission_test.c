@@ -151,6 +151,17 @@ Test(range_admission, a_full_range_refuses_whatever_would_wait) {
     SOLO_EXPECT(solo_ask(solo_put("h", "1")), SOLO_WAITS);
 }
 
+Test(range_admission, a_range_that_is_full_of_prewrites_takes_a_release) {
+    solo.config.pending_max = 1;
+    solo_start();
+    solo_write(solo_lock("a"));
+    solo.oracle_held = true;
+    SOLO_EXPECT(solo_ask(solo_lock("b")), SOLO_WAITS);
+    SOLO_EXPECT(solo_ask(solo_lock("c")), RANGE_REPLY_BUSY);
+    SOLO_EXPECT(solo_ask(solo_release("a", 0)), SOLO_WAITS);
+    SOLO_EXPECT(solo_ask(solo_release("a", 0)), RANGE_REPLY_BUSY);
+}
+
 Test(range_admission, every_account_of_bytes_has_its_bound) {
     solo_start();
     struct range_request put = solo_put("a", "1");

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/access/access_change.h"
+#include "range/audit_rules.h"
 #include "tests/range/harness/script.h"
 
 #define S(text) slice_from_text(text)
@@ -17,7 +18,7 @@ static void start(void) {
 }
 
 static void stop(void) {
-    const char *files[] = {"log", "log.admin", "log.delegated", "log.logins"};
+    const char *files[] = {"log", "log.admin", "log.delegated", "log.logins", "log.data"};
     for (size_t i = 0; i < COUNT(files); i++)
         cr_assert_eq(unlink(files[i]), 0);
     cr_assert_eq(rmdir(directory), 0);
@@ -65,4 +66,28 @@ Test(range_audit, no_flood_gets_a_command_past_the_log) {
     audit_close();
     cr_assert_gt(admitted, 0);
     cr_assert_eq(count_lines("log.delegated"), admitted);
+}
+
+static void record(const void *ctx, const struct audit_event *event) {
+    struct audit_event whole = *event;
+    whole.principal = "user:ada";
+    audit_record(&whole);
+}
+
+Test(range_audit, no_flood_gets_an_overwrite_past_the_log) {
+    static const uint8_t key[TXN_KEY_BYTES_MAX] = "z";
+    const struct access_row rule = {.kind = ACCESS_ROW_AUDIT, .item = S("z")};
+    const struct range_auditor auditor = {.rules = {&rule, 1}, .record = record};
+    struct txn_op ops[] = {{.kind = TXN_OP_PUT, .key = {key, sizeof(key)}},
+                           {.kind = TXN_OP_DELETE, .key = S("z")}};
+    const struct txn_command command = {.op_count = COUNT(ops), .ops = ops};
+    const struct audit_config config = {
+        .path = "log", .keys = true, .file_bytes_max = 1U << 30, .files_kept = 1};
+    uint32_t admitted = 0;
+    cr_assert_eq(audit_open(&config, &(struct buf){0}), STATUS_OK);
+    for (int i = 0; i < 2000; i++)
+        admitted += range_audit_command(&auditor, &command);
+    audit_close();
+    cr_assert_gt(admitted, 0);
+    cr_assert_eq(count_lines("log.data"), admitted * COUNT(ops));
 }

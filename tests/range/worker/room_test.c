@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
+#include "storage/engine_impl.h"
 #include "tests/range/harness/cluster.h"
 
 #define SECOND 1000000u
@@ -107,6 +108,20 @@ Test(range_room, without_any_room_no_entries_are_taken) {
     cr_assert_eq(cluster_hash(cluster, node, 1), before);
     cr_assert_neq(cluster_hash(cluster, leader, 1), before);
     set_room(cluster, node, RANGE_ROOM_ROOMY);
+    cr_assert(cluster_converge(cluster, SECOND));
+    cluster_free(cluster);
+}
+
+Test(range_room, a_follower_with_a_full_backlog_takes_no_entries) {
+    struct cluster *cluster = new_cluster();
+    uint64_t leader = cluster_leader(cluster, 1), node = leader % 3 + 1;
+    uint64_t before = cluster_hash(cluster, node, 1);
+    cluster_engine(cluster, node)->backlog_percent = 100;
+    put(cluster, "meanwhile");
+    cluster_run_us(cluster, SECOND);
+    cr_assert_eq(cluster_leader(cluster, 1), leader);
+    cr_assert_eq(cluster_hash(cluster, node, 1), before);
+    cluster_engine(cluster, node)->backlog_percent = 99;
     cr_assert(cluster_converge(cluster, SECOND));
     cluster_free(cluster);
 }

@@ -1,4 +1,5 @@
 /* A worker whose syncs are slow keeps as few commands as possible waiting for them. */
+#include "range/protocol/congestion.h"
 #include "tests/range/harness/solo.h"
 
 SOLO_SUITE(range_slow_disk);
@@ -57,6 +58,43 @@ Test(range_slow_disk, a_write_does_not_wait_for_the_entry_before_it) {
     SOLO_EXPECT(first, SOLO_WAITS);
     solo_resume();
     SOLO_EXPECT(second, RANGE_REPLY_OK);
+}
+
+/* Otherwise it passes on the signal of a light tenant. */
+static bool blames_disk(void) {
+    atomic_store(&solo.store->signal, range_signal_pack((struct range_signal){.load = 1}));
+    atomic_store(&solo.store->signal_us, solo.now_us);
+    const struct range_reply *reply =
+        solo_ask((struct range_request){.kind = RANGE_SIGNAL, .range_id = SOLO_LEFT});
+    SOLO_EXPECT(reply, RANGE_REPLY_OK);
+    return reply->signal == RANGE_SIGNAL_SLOW_DISK;
+}
+
+Test(range_slow_disk, a_node_blames_its_disk_only_while_few_writes_wait_for_long_syncs) {
+    start_with_syncs_of(SLOW_US);
+    solo.worker->sync_us = 400000;
+    cr_assert_not(blames_disk());
+    solo.oracle_held = true;
+    SOLO_EXPECT(solo_ask(solo_put("a", "1")), SOLO_WAITS);
+    cr_assert(blames_disk());
+    solo.worker->sync_us = SLOW_US;
+    cr_assert_not(blames_disk());
+    solo.worker->sync_us = 400000;
+    for (uint32_t i = 0; i < 3; i++)
+        SOLO_EXPECT(solo_ask(solo_put("a", solo_text('v', 1000000))), SOLO_WAITS);
+    cr_assert_not(blames_disk());
+}
+
+Test(range_slow_disk, any_worker_may_blame_the_disk) {
+    solo.config.workers = 2;
+    solo_start();
+    struct range_worker *other = solo_replica(SOLO_MIDDLE)->worker;
+    cr_assert_neq(other, solo_replica(SOLO_LEFT)->worker);
+    solo.oracle_held = true;
+    other->sync_us = 400000;
+    cr_assert_not(blames_disk());
+    SOLO_EXPECT(solo_ask(solo_put("h", "1")), SOLO_WAITS);
+    cr_assert(blames_disk());
 }
 
 /* ---- interim turns ---- */

@@ -466,6 +466,7 @@ Test(range_worker, a_hash_covers_keys_values_and_state) {
         solo_replica(SOLO_LEFT)->range_state.swept += i == 3;
         solo_replica(SOLO_LEFT)->descriptor.next_replica_id += i == 4;
         solo_replica(SOLO_LEFT)->applied.last_commit_ts += i == 5;
+        range_forget_follow(solo_replica(SOLO_LEFT)); /* as after a real command */
         begin_check(SOLO_LEFT, i);
         work_all();
         cr_assert_eq(result_of(i).rows, 1, "what the engine may drop is left out");

@@ -1,0 +1,60 @@
+#include "range/audit_rules.h"
+
+#include "range/permissions.h"
+#include "txn/reserved.h"
+#include "txn/status_probe.h"
+
+static void record(const struct range_auditor *auditor, const struct access_row *rule,
+                   const char *action, struct slice key) {
+    struct buf detail = {0};
+    buf_printf(&detail, "permitted: prefix=");
+    buf_append(&detail, rule->item);
+    auditor->record(auditor->ctx, &(struct audit_event){.kind = AUDIT_DATA,
+                                                        .action = action,
+                                                        .detail = slice_from_buf(&detail),
+                                                        .key = key,
+                                                        .succeeded = true});
+    buf_done(&detail);
+}
+
+/* The rules ascend, so this finds the one with the longest prefix. NULL: none. */
+static const struct access_row *rule_of(struct access_rows rules, struct slice key) {
+    for (size_t i = rules.count; i-- > 0;)
+        if (slice_has_prefix(key, rules.items[i].item)) return &rules.items[i];
+    return NULL;
+}
+
+bool range_audit_command(const struct range_auditor *auditor, const struct txn_command *command) {
+    if (auditor->rules.count == 0 || txn_is_status_probe(command)) return true;
+    bool has_room = false; /* asked once, so that no command is too large for the log */
+    for (uint32_t i = 0; i < command->op_count; i++) {
+        const struct txn_op *op = &command->ops[i];
+        if (range_op_appends(op) || txn_key_is_reserved(op->key)) continue;
+        const struct access_row *rule = rule_of(auditor->rules, op->key);
+        if (!rule) continue;
+        has_room = has_room || audit_has_room_for_data();
+        if (!has_room) return false;
+        bool attaches = op->tracked && op->lease != 0;
+        record(auditor, rule, attaches ? "put with lease" : txn_op_traits(op->kind)->name, op->key);
+    }
+    return true;
+}
+
+bool range_audit_rule(const struct range_auditor *auditor, const struct access_row *rule,
+                      const char *action, struct slice key) {
+    if (!audit_has_room_for_data()) return false;
+    record(auditor, rule, action, key);
+    return true;
+}
+
+bool range_span_overlaps_rule(struct slice start, struct slice end, const struct access_row *rule) {
+    return slice_has_prefix(start, rule->item) ||
+           (slice_compare(start, rule->item) < 0 &&
+            (end.len == 0 || slice_compare(rule->item, end) < 0));
+}
+
+bool range_span_covers_rule(struct slice start, struct slice end, const struct access_row *rule) {
+    return slice_compare(start, rule->item) <= 0 &&
+           (end.len == 0 ||
+            (slice_compare(rule->item, end) < 0 && !slice_has_prefix(end, rule->item)));
+}
