@@ -31,10 +31,14 @@ enum placement_admin_what {
     PLACEMENT_ADMIN_OPERATOR_ADD = 11,
     PLACEMENT_ADMIN_RANGES = 20, /* one page, from the key `start` on */
     PLACEMENT_ADMIN_BACKUP = 12, /* the answer: {backup: backup.h, in hexadecimal} */
-    PLACEMENT_ADMIN_USERS = 30,  /* `key`: only that one */
-    PLACEMENT_ADMIN_ROLES = 31,  /* likewise */
-    /* `access`. The answer is that user or role; after a removal, those that are left. */
+    /* `key`: only that one. `start`: one page, of the names after it; if more follow, the
+     * answer's `next` is the next `start`. */
+    PLACEMENT_ADMIN_USERS = 30,
+    PLACEMENT_ADMIN_ROLES = 31, /* likewise */
+    /* `access`. The answer is that user or role; after a removal, those that are left, or none
+     * with the setting large-policy. */
     PLACEMENT_ADMIN_ACCESS_CHANGE = 32,
+    PLACEMENT_ADMIN_AUDIT_RULES = 33,
     PLACEMENT_ADMIN_UPGRADE = 40,          /* the answer: upgrade.h */
     PLACEMENT_ADMIN_UPGRADE_FINALIZE = 41, /* likewise; asking again is harmless */
 };

@@ -204,6 +204,7 @@ struct placement_driver {
     uint64_t serving_term;       /* 0: not serving */
     uint64_t housekeeping_index; /* FORM or BIRTH on its way, until it is applied */
     uint64_t permit_index;       /* likewise, of a PERMIT */
+    uint64_t young_scan_ms;      /* a scan at a younger version needs no history hold yet */
     uint64_t first_book_version; /* when this member began to serve */
     uint64_t note_synced_us;     /* when SYNCED may be proposed next */
     struct placement_timestamps timestamps;

@@ -49,6 +49,7 @@ placement_sources = files(
   'state/member_plan.c',
   'state/members.c',
   'state/options.c',
+  'state/policy.c',
   'state/restoring.c',
   'state/settings.c',
   'state/state.c',

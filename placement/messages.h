@@ -403,6 +403,7 @@ struct placement_status {
     uint32_t ranges_left_out; /* of `ranges`, by a summary; none of them has lost its majority */
     uint64_t counted_ms;      /* in the time of timestamps; the ages in `damage` are as of then */
     struct placement_damage damage;
+    uint64_t policy_bytes, policy_bytes_max; /* of users and roles */
     bool restoring;
     uint32_t hold_count;
     const struct history_hold *holds; /* base/control/control.h */

@@ -128,6 +128,8 @@ enum status placement_driver_ranges(struct placement_driver *driver, uint64_t no
 /* Users and roles as this member has applied them, borrowed until its next turn. NULL: they were
  * never changed. */
 struct access_policy *placement_driver_policy(const struct placement_driver *driver);
+/* Then the revisions of its parts are the same on every member. */
+bool placement_driver_policy_is_in_parts(const struct placement_driver *driver);
 /* This member leads and holds its lease: it has applied every change that was acknowledged. */
 bool placement_driver_is_current(struct placement_driver *driver, uint64_t now_us);
 /* Any member answers for what it knows. Walks all ranges. */

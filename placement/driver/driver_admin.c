@@ -10,6 +10,7 @@
 #include "placement/report/status_print.h"
 #include "placement/service/service.h"
 #include "placement/state/backup.h"
+#include "placement/state/policy.h"
 #include "raft/membership/id_set.h"
 
 struct admin_call {
@@ -59,10 +60,13 @@ static void tell(struct placement_driver *driver, enum placement_admin_what what
         placement_answer_rules(driver, &answer);
         break;
     case PLACEMENT_ADMIN_USERS:
-        placement_answer_access(driver, ACCESS_ROW_USER, only, &answer);
+        placement_answer_access(driver, ACCESS_ROW_USER, only, SLICE_EMPTY, &answer);
         break;
     case PLACEMENT_ADMIN_ROLES:
-        placement_answer_access(driver, ACCESS_ROW_ROLE, only, &answer);
+        placement_answer_access(driver, ACCESS_ROW_ROLE, only, SLICE_EMPTY, &answer);
+        break;
+    case PLACEMENT_ADMIN_AUDIT_RULES:
+        placement_answer_audit_rules(driver, &answer);
         break;
     case PLACEMENT_ADMIN_UPGRADE:
     case PLACEMENT_ADMIN_UPGRADE_FINALIZE:
@@ -86,12 +90,32 @@ static void tell(struct placement_driver *driver, enum placement_admin_what what
     buf_done(&json);
 }
 
+/* A removal is answered with those that are left, unless they may be very many. */
 static void tell_changed(struct placement_driver *driver, const struct access_change *change,
                          const struct placement_admin_wait *wait) {
     bool removed = change->kind == ACCESS_USER_REMOVE || change->kind == ACCESS_ROLE_REMOVE;
     struct slice name = change->user.len ? change->user : change->role;
-    tell(driver, change->user.len ? PLACEMENT_ADMIN_USERS : PLACEMENT_ADMIN_ROLES,
+    enum placement_admin_what what =
+        change->user.len ? PLACEMENT_ADMIN_USERS : PLACEMENT_ADMIN_ROLES;
+    if (removed && placement_policy_may_be_large(&driver->state)) {
+        const char *json = change->user.len ? "{\"users\":[]}" : "{\"roles\":[]}";
+        wait->done(wait->ctx, &(struct placement_admin_reply){.text = SLICE_LITERAL("removed\n"),
+                                                              .json = slice_from_text(json)});
+        return;
+    }
+    tell(driver, access_change_is_of_audit(change) ? PLACEMENT_ADMIN_AUDIT_RULES : what,
          removed ? SLICE_EMPTY : name, 0, wait->done, wait->ctx);
+}
+
+static void tell_page(const struct admin_call *call, enum access_row_kind kind) {
+    struct buf lines = {0}, json = {0};
+    struct placement_answer answer = {.lines = &lines, .json = json_object()};
+    placement_answer_access(call->driver, kind, SLICE_EMPTY, call->request->start, &answer);
+    json_print_take(&json, answer.json);
+    call->done(call->ctx, &(struct placement_admin_reply){.text = slice_from_buf(&lines),
+                                                          .json = slice_from_buf(&json)});
+    buf_done(&lines);
+    buf_done(&json);
 }
 
 /* One from before the birth would bear the ranges a second time. */
@@ -109,8 +133,9 @@ static void tell_backup(const struct admin_call *call) {
         /* Nobody could tell later whether that restore has finished. */
         buf_printf(&driver->text, "the cluster is being restored: wait for `flotilla restore`");
         refuse(call, STATUS_INVALID);
-    } else if (bytes.len > PLACEMENT_BACKUP_BYTES_MAX) {
-        buf_printf(&driver->text, "its state is too large: copy a stopped member's directory");
+    } else if (bytes.len > PLACEMENT_BACKUP_BYTES_MAX / 2) { /* in hexadecimal */
+        buf_printf(&driver->text,
+                   "its state is too large for this release of `placement --backup`");
         refuse(call, STATUS_TOO_LARGE);
     } else {
         cJSON *object = json_object();
@@ -631,14 +656,21 @@ void placement_driver_admin(struct placement_driver *driver,
     case PLACEMENT_ADMIN_BACKUP:
         tell_backup(&call);
         return;
+    case PLACEMENT_ADMIN_USERS:
+    case PLACEMENT_ADMIN_ROLES:
+        if (request->start.len > 0)
+            tell_page(&call,
+                      request->what == PLACEMENT_ADMIN_USERS ? ACCESS_ROW_USER : ACCESS_ROW_ROLE);
+        else
+            tell(driver, request->what, request->key, 0, done, ctx);
+        return;
     case PLACEMENT_ADMIN_NODES:
         tell(driver, request->what, request->node, 0, done, ctx);
         return;
     case PLACEMENT_ADMIN_OPERATORS:
     case PLACEMENT_ADMIN_SCHEDULERS:
     case PLACEMENT_ADMIN_SETTINGS:
-    case PLACEMENT_ADMIN_USERS:
-    case PLACEMENT_ADMIN_ROLES:
+    case PLACEMENT_ADMIN_AUDIT_RULES:
     case PLACEMENT_ADMIN_RULES:
     case PLACEMENT_ADMIN_UPGRADE:
         tell(driver, request->what, request->key, request->operator_id, done, ctx);

@@ -8,6 +8,7 @@
 #include "placement/driver/internal.h"
 #include "placement/service/service.h"
 #include "placement/state/backup.h"
+#include "placement/state/policy.h"
 #include "placement/state/restoring.h"
 
 /* By so much the lost oracle may have been ahead of both its last backup and this clock. The time
@@ -20,6 +21,10 @@ struct control_call {
     struct buf bytes; /* of the request, which borrows from them */
     struct placement_control control;
     struct buf text, backup;
+    struct placement_backup lost; /* of a restore; its policy's parts are in `parts` */
+    struct buf parts;
+    uint32_t next_part;                                   /* of the next page; 0 after the last */
+    struct history_hold own[HISTORY_HOLDS_OF_TENANT_MAX]; /* of a tenant's list */
     struct control_reply reply;
     control_done_fn *done;
     void *ctx;
@@ -43,17 +48,41 @@ static void answer_take(struct control_call *call, enum status status) {
     buf_done(&call->bytes);
     buf_done(&call->text);
     buf_done(&call->backup);
+    buf_done(&call->parts);
+    placement_state_done(&call->lost.state);
     memory_free(call);
 }
 
 /* ---- questions ---- */
 
+/* The low half is the policy's revision, and the high half stands for all else. Revisions compare
+ * only within a term and a cluster version. */
+static uint64_t digest_of(const struct placement_driver *driver, struct buf *scratch) {
+    placement_configuration_encode(scratch, &driver->state, SLICE_EMPTY);
+    encode_u64(scratch, driver->serving_term);
+    encode_u32(scratch, driver->state.range_version);
+    return (checksum64(slice_from_buf(scratch)) | 1) << 32 |
+           (uint32_t)access_policy_summary(driver->state.policy).revision;
+}
+
+static bool add_addition(struct control_call *call) {
+    const struct placement_state *state = &call->driver->state;
+    const struct control_request *asked = &call->control.request;
+    if (!placement_policy_may_be_large(state) || asked->digest >> 32 != call->reply.digest >> 32)
+        return false;
+    placement_backup_encode_addition(state->policy, (uint32_t)asked->digest, &call->backup);
+    if (call->backup.len > asked->addition_bytes_max) return false;
+    call->reply.backup = slice_from_buf(&call->backup);
+    return true;
+}
+
 static enum status add_backup(struct control_call *call) {
     struct placement_driver *driver = call->driver;
-    placement_configuration_encode(&call->backup, &driver->state);
-    bool fits = call->backup.len <= CONFIGURATION_BYTES_MAX;
-    call->reply.digest = checksum64(slice_from_buf(&call->backup)) | 1;
-    if (call->reply.digest == call->control.request.digest) return STATUS_OK;
+    call->reply.digest = digest_of(driver, &call->backup);
+    size_t policy_bytes =
+        min_u64(access_policy_whole_bytes(driver->state.policy), ACCESS_POLICY_BYTES_MAX);
+    bool fits = call->backup.len + policy_bytes <= CONFIGURATION_BYTES_MAX;
+    if (call->reply.digest == call->control.request.digest || add_addition(call)) return STATUS_OK;
     const struct placement_backup backup = {.term = driver->serving_term,
                                             .wall_ms = placement_driver_wall_ms(driver),
                                             .state = driver->state};
@@ -66,12 +95,19 @@ static enum status add_backup(struct control_call *call) {
     return STATUS_OK;
 }
 
+static void list_holds(struct control_call *call) {
+    const struct placement_history *history = &call->driver->state.history;
+    const struct slice tenant = call->control.request.hold.tenant;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < history->hold_count && count < HISTORY_HOLDS_OF_TENANT_MAX; i++)
+        if (slice_equal(history->holds[i].tenant, tenant)) call->own[count++] = history->holds[i];
+    call->reply.holds = tenant.len > 0 ? call->own : history->holds;
+    call->reply.hold_count = tenant.len > 0 ? count : history->hold_count;
+}
+
 static enum status answer_question(struct control_call *call) {
     if (call->control.request.op == CONTROL_BACKUP) return add_backup(call);
-    if (call->control.request.op == CONTROL_LIST) {
-        call->reply.holds = call->driver->state.history.holds;
-        call->reply.hold_count = call->driver->state.history.hold_count;
-    }
+    if (call->control.request.op == CONTROL_LIST) list_holds(call);
     return STATUS_OK;
 }
 
@@ -104,7 +140,9 @@ static void hold_changed(void *ctx, const struct placement_admin_reply *outcome)
 static void change_hold(struct control_call *call) {
     const struct control_request *asked = &call->control.request;
     enum status status = placement_history_check_request(&call->control, &call->text);
-    if (status != STATUS_OK)
+    const struct placement_driver *driver = call->driver;
+    if (status != STATUS_OK ||
+        placement_history_can_skip(&driver->state.history, &call->control, driver->young_scan_ms))
         answer_take(call, status);
     else
         propose_take(call, &(struct control_request){.op = asked->op, .hold = asked->hold},
@@ -129,10 +167,17 @@ static enum status check_nodes_heard(struct control_call *call) {
     return STATUS_BUSY;
 }
 
+static void propose_phase(struct control_call *call);
+
 static void phase_changed(void *ctx, const struct placement_admin_reply *outcome) {
     struct control_call *call = ctx;
     enum status status = outcome->status;
     buf_assign(&call->text, outcome->text);
+    if (status == STATUS_OK && call->control.request.op == CONTROL_RESTORE_FINISH &&
+        call->next_part > 0) {
+        propose_phase(call);
+        return;
+    }
     if (status == STATUS_OK) status = check_nodes_heard(call);
     /* The call's timestamp is from before the oracle was raised. */
     if (status == STATUS_OK && call->control.request.op == CONTROL_RESTORE_BEGIN)
@@ -140,13 +185,35 @@ static void phase_changed(void *ctx, const struct placement_admin_reply *outcome
     answer_take(call, status);
 }
 
-static enum status read_configuration(struct control_call *call) {
+/* With one page of the policy, since a long stall or a long entry would cost the lead. */
+static enum status encode_configuration(struct control_call *call) {
     if (call->control.request.backup.len == 0) return STATUS_OK;
-    struct placement_backup lost = {0};
-    enum status status = placement_backup_decode(call->control.request.backup, &lost, &call->text);
-    if (status == STATUS_OK) placement_configuration_encode(&call->backup, &lost.state);
-    placement_state_done(&lost.state);
+    struct buf policy = {0};
+    enum status status = STATUS_OK;
+    if (call->parts.len > 0) {
+        encode_u8(&policy, PLACEMENT_CONFIGURATION_OF_PARTS);
+        status = access_parts_page(slice_from_buf(&call->parts), &call->next_part, &policy);
+    } else if (call->lost.state.policy) {
+        access_policy_encode_whole(&policy, call->lost.state.policy);
+    }
+    buf_clear(&call->backup);
+    placement_configuration_encode(&call->backup, &call->lost.state, slice_from_buf(&policy));
+    buf_done(&policy);
     return call->backup.len > CONFIGURATION_BYTES_MAX ? STATUS_TOO_LARGE : status;
+}
+
+static void propose_phase(struct control_call *call) {
+    const struct control_request *asked = &call->control.request;
+    enum status status = encode_configuration(call);
+    struct control_request request = {
+        .op = asked->op, .restore_id = asked->restore_id, .backup = slice_from_buf(&call->backup)};
+    if (asked->op == CONTROL_RESTORE_BEGIN)
+        request.above_ts = max_u64(asked->above_ts, call->control.now_ts) + RESTORE_MARGIN_TS;
+    request.more_parts = asked->op == CONTROL_RESTORE_FINISH && call->next_part > 0;
+    if (status != STATUS_OK)
+        answer_take(call, status);
+    else
+        propose_take(call, &request, phase_changed);
 }
 
 static void change_phase(struct control_call *call) {
@@ -161,15 +228,17 @@ static void change_phase(struct control_call *call) {
         answer_take(call, check_nodes_heard(call));
         return;
     }
-    enum status status = read_configuration(call);
-    struct control_request request = {
-        .op = asked->op, .restore_id = asked->restore_id, .backup = slice_from_buf(&call->backup)};
-    if (asked->op == CONTROL_RESTORE_BEGIN)
-        request.above_ts = max_u64(asked->above_ts, call->control.now_ts) + RESTORE_MARGIN_TS;
+    enum status status = STATUS_OK;
+    call->lost.parts = &call->parts;
+    if (asked->backup.len > 0)
+        status = placement_backup_decode(asked->backup, &call->lost, &call->text);
+    if (status == STATUS_OK && call->parts.len > 0)
+        status =
+            feature_check(FEATURE_POLICY_PARTS, call->driver->state.range_version, &call->text);
     if (status != STATUS_OK)
         answer_take(call, status);
     else
-        propose_take(call, &request, phase_changed);
+        propose_phase(call);
 }
 
 void placement_driver_follow_control(struct placement_driver *driver,
@@ -187,6 +256,12 @@ static enum status check_cluster(struct control_call *call) {
     if (!state->born) {
         buf_printf(&call->text, "the cluster has no ranges yet: start its nodes first");
         return STATUS_UNAVAILABLE;
+    }
+    if (call->control.request.hold.tenant.len > 0 &&
+        !feature_is_on(FEATURE_LEDGERS, state->range_version)) {
+        buf_printf(&call->text, "a feed needs the permission backup on the whole cluster until "
+                                "`flotilla admin upgrade finalize`");
+        return STATUS_UNSUPPORTED;
     }
     return feature_check(FEATURE_BACKUPS, state->range_version, &call->text);
 }

@@ -111,6 +111,7 @@ struct plan_view {
     uint32_t rule_count;
     const struct plan_rule *rules; /* at least one */
     struct cluster_settings settings;
+    bool filling; /* a restore stages tables, which a move would void */
 };
 
 /* ---- what is done ---- */

@@ -3,8 +3,12 @@
 #include <inttypes.h>
 
 #include "base/access/access_limits.h"
+#include "base/memory.h"
 #include "base/printable.h"
 #include "placement/driver.h"
+#include "placement/state/policy.h"
+
+#define PAGE_LINES_BYTES (512U << 10)
 
 static void add_limit(const char *name, const char *unit, uint64_t per_s, cJSON *object,
                       struct buf *lines) {
@@ -49,20 +53,43 @@ static void add_role(const struct access_policy *policy, const struct access_row
     }
 }
 
-void placement_answer_access(const struct placement_driver *driver, enum access_row_kind kind,
-                             struct slice only, struct placement_answer *answer) {
-    struct access_policy *policy = placement_state_policy(&driver->state);
-    struct access_rows rows =
-        only.len ? access_rows_of(policy, kind, only) : access_rows_all(policy);
+static void add_rows(const struct access_policy *policy, enum access_row_kind kind,
+                     struct access_rows rows, size_t lines_bytes, struct placement_answer *answer) {
     cJSON *array = json_add_array(answer->json, kind == ACCESS_ROW_USER ? "users" : "roles");
     for (size_t i = 0; i < rows.count; i++) {
         const struct access_row *row = &rows.items[i];
-        if (row->kind != kind) continue;
         cJSON *object = json_add_object(array, NULL);
         json_add_escaped(object, "name", row->name);
         buf_printf(answer->lines, "%-16.*s", (int)row->name.len, (const char *)row->name.data);
         (kind == ACCESS_ROW_USER ? add_user : add_role)(policy, row, object, answer->lines);
         buf_append_byte(answer->lines, '\n');
+        if (answer->lines->len < lines_bytes || i + 1 == rows.count) continue;
+        json_add_escaped(answer->json, "next", row->name);
+        return;
     }
+}
+
+void placement_answer_access(const struct placement_driver *driver, enum access_row_kind kind,
+                             struct slice only, struct slice after,
+                             struct placement_answer *answer) {
+    struct access_policy *policy = placement_state_policy(&driver->state);
+    struct access_rows rows = access_rows_of(policy, kind, only);
+    struct access_row *listed = NULL;
+    if (!only.len) rows.items = listed = access_rows_list(policy, kind, after, &rows.count);
+    add_rows(policy, kind, rows, after.len ? PAGE_LINES_BYTES : SIZE_MAX, answer);
+    memory_free(listed);
     access_policy_unref(policy);
+}
+
+void placement_answer_audit_rules(const struct placement_driver *driver,
+                                  struct placement_answer *answer) {
+    struct access_rows rules = access_audit_rules(driver->state.policy);
+    cJSON *array = json_add_array(answer->json, "audit_rules");
+    if (!rules.count) buf_printf(answer->lines, "no audit rules\n");
+    for (size_t i = 0; i < rules.count; i++) {
+        json_add_bytes(json_add_object(array, NULL), "prefix", rules.items[i].item, false);
+        buf_append_byte(answer->lines, '\'');
+        printable_append(answer->lines, rules.items[i].item);
+        buf_printf(answer->lines, "'\n");
+    }
 }

@@ -7,8 +7,12 @@
 
 /* `kind` USER: {users: [{name, password, roles: [name]}]}
  * `kind` ROLE: {roles: [{name, grants: [{prefix, permissions}]}]}
- * `only`: a name; empty: all. */
+ * `only`: a name; empty: all. With `after`, one page of the names after it, and `next` if more
+ * follow. */
 void placement_answer_access(const struct placement_driver *driver, enum access_row_kind kind,
-                             struct slice only, struct placement_answer *answer);
+                             struct slice only, struct slice after,
+                             struct placement_answer *answer);
+void placement_answer_audit_rules(const struct placement_driver *driver,
+                                  struct placement_answer *answer);
 
 #endif

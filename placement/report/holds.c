@@ -15,9 +15,10 @@ static const char *const state_names[] = {
     [HISTORY_HOLD_EXPIRED] = "expired",
 };
 
-const char *placement_hold_kind_name(enum history_hold_kind kind) {
-    if (kind == HISTORY_HOLD_FEED) return "feed";
-    return kind == HISTORY_HOLD_BACKUP ? "backup" : "continuous-backup";
+const char *placement_hold_kind_name(const struct history_hold *hold) {
+    if (hold->kind == HISTORY_HOLD_FEED) return "feed";
+    if (history_hold_is_of_scan(hold)) return "scan";
+    return hold->kind == HISTORY_HOLD_BACKUP ? "backup" : "continuous-backup";
 }
 
 uint64_t placement_holds_age_ms(const struct placement_holds *holds, uint64_t ts) {
@@ -28,7 +29,7 @@ uint64_t placement_holds_age_ms(const struct placement_holds *holds, uint64_t ts
 uint64_t placement_holds_backup_age_ms(const struct placement_holds *holds) {
     uint64_t newest_ts = 0;
     for (uint32_t i = 0; i < holds->count; i++)
-        if (holds->items[i].kind != HISTORY_HOLD_FEED)
+        if (holds->items[i].kind != HISTORY_HOLD_FEED && !history_hold_is_of_scan(&holds->items[i]))
             newest_ts = max_u64(newest_ts, holds->items[i].progress_ts);
     return placement_holds_age_ms(holds, newest_ts);
 }
@@ -37,8 +38,9 @@ uint64_t placement_holds_backup_age_ms(const struct placement_holds *holds) {
 static uint64_t expires_in_ms(const struct placement_holds *holds,
                               const struct history_hold *hold) {
     if (hold->state != HISTORY_HOLD_ACTIVE) return UINT64_MAX;
-    return hold->lifetime_ms -
-           min_u64(hold->lifetime_ms, placement_holds_age_ms(holds, hold->moved_ts));
+    uint64_t lifetime_ms =
+        history_hold_is_of_scan(hold) ? HISTORY_HOLD_SCAN_IDLE_MS : hold->lifetime_ms;
+    return lifetime_ms - min_u64(lifetime_ms, placement_holds_age_ms(holds, hold->moved_ts));
 }
 
 static void print_duration(uint64_t ms, struct buf *out) {
@@ -98,7 +100,7 @@ void placement_holds_print_table(const struct placement_holds *holds, struct buf
         const struct history_hold *hold = &holds->items[i];
         uint64_t held_ts = hold->state == HISTORY_HOLD_ACTIVE ? hold->ts : 0;
         table_add(&table, hold->name);
-        table_add(&table, slice_from_text(placement_hold_kind_name(hold->kind)));
+        table_add(&table, slice_from_text(placement_hold_kind_name(hold)));
         table_add(&table, slice_from_text(state_names[hold->state]));
         add_duration(&table, placement_holds_age_ms(holds, hold->progress_ts));
         add_duration(&table, placement_holds_age_ms(holds, held_ts));
@@ -115,7 +117,7 @@ void placement_holds_add_json(const struct placement_holds *holds, cJSON *object
         const struct history_hold *hold = &holds->items[i];
         cJSON *item = json_add_object(list, NULL);
         json_add_escaped(item, "name", hold->name);
-        json_add_text(item, "kind", placement_hold_kind_name(hold->kind));
+        json_add_text(item, "kind", placement_hold_kind_name(hold));
         json_add_text(item, "state", state_names[hold->state]);
         json_add_u64(item, "version", hold->ts);
         json_add_known(item, "progress_version",

@@ -16,7 +16,7 @@ struct placement_holds {
     uint64_t now_ts;
 };
 
-const char *placement_hold_kind_name(enum history_hold_kind kind);
+const char *placement_hold_kind_name(const struct history_hold *hold);
 /* How long ago `ts` was. UINT64_MAX for 0, which means never. */
 uint64_t placement_holds_age_ms(const struct placement_holds *holds, uint64_t ts);
 /* Of the newest moment that any backup can restore; UINT64_MAX: there is none. */

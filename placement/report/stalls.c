@@ -56,6 +56,12 @@ const struct stall *placement_stall_of(const struct placement_node_status *node,
     return node->alive && stall->ms > 0 ? stall : NULL;
 }
 
+/* A refused give-back concerns one customer, and no restart makes it better or worse. */
+static bool is_unhealthy(const struct stall *stall, enum stall_cause cause) {
+    if (cause == STALL_UPDATE_LOCK) return stall->ms > TRANSACTION_MS_MAX;
+    return cause != STALL_REFUSED_HOLDS;
+}
+
 static void add_stall(const struct stall *stall, enum stall_cause cause, cJSON *object) {
     struct buf what = {0};
     buf_printf(&what, "%s", words[cause].what);
@@ -68,8 +74,7 @@ static void add_stall(const struct stall *stall, enum stall_cause cause, cJSON *
     json_add_u64(object, "range", stall->range_id);
     json_add_u64(object, "count", stall->count);
     json_add_u64(object, "since_ms_ago", stall->ms);
-    json_add_bool(object, "unhealthy",
-                  cause != STALL_UPDATE_LOCK || stall->ms > TRANSACTION_MS_MAX);
+    json_add_bool(object, "unhealthy", is_unhealthy(stall, cause));
     json_add_text(object, "what", buf_text(&what));
     json_add_text(object, "advice", words[cause].advice);
     buf_done(&what);

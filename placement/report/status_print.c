@@ -21,6 +21,7 @@
  *   ranges_damaged, ranges_never_compared, oldest_comparison_ms_ago (null: there was none),
  *   damaged: [{range, unreadable_node (0: the replicas differ), since_ms_ago}]
  *   stalls.h has the field `stalls` of each node
+ *   policy_bytes, policy_bytes_max (of users and roles)
  *   restoring, and the fields of holds.h and majority.h
  * Not the ranges: there may be any number of them, and placement tells them in pages.
  * Keys are text in which any byte but printable ASCII, and the backslash, is \xHH. Whole numbers
@@ -348,6 +349,8 @@ void placement_status_print_json(const struct placement_status *status, struct b
     json_add_u64(object, "operators", status->operator_count);
     json_add_u64(object, "problems_total", status->problem_total);
     json_add_u64(object, "leader_ms", status->leader_ms);
+    json_add_u64(object, "policy_bytes", status->policy_bytes);
+    json_add_u64(object, "policy_bytes_max", status->policy_bytes_max);
     json_add_bool(object, "restoring", status->restoring);
     const struct placement_holds holds = placement_status_holds(status);
     placement_holds_add_json(&holds, object);

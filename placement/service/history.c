@@ -5,6 +5,7 @@
  * rises in steps of an eighth. So without a hold it does not delay the node. */
 #define STEPS_PER_RETENTION 8u
 #define STEPS_AHEAD 2u
+#define YOUNG_SCAN_DIVISOR 16U /* of the retention; the rest is for slow pages */
 #define QUICK_HEARTBEAT_MS 100u
 
 static void raise_permitted(struct placement_driver *driver, uint64_t retention_ms) {
@@ -50,6 +51,8 @@ void placement_driver_tell_history(struct placement_driver *driver,
     struct cluster_settings settings = {.retention_ms = request->retention_ms};
     settings_set_list(&settings, reply->settings);
     raise_permitted(driver, settings.retention_ms);
+    driver->young_scan_ms =
+        settings.retention_ms ? settings.retention_ms / YOUNG_SCAN_DIVISOR : UINT64_MAX;
     placement_view_node(&driver->view, request->node_id)->restore_phase = request->restore_phase;
     reply->permitted_ts = history->permitted_ts;
     reply->restore_phase = history->restore_phase;

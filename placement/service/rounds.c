@@ -6,6 +6,8 @@
  *
  * The cluster goes on meanwhile, so an operator starts only if what it rests on is unchanged. A
  * round of an earlier leadership starts nothing. One round at most is away at a time. */
+#include <inttypes.h>
+
 #include "base/assert.h"
 #include "base/numbers.h"
 #include "placement/metrics.h"
@@ -19,8 +21,13 @@
 #define ROUND_US_MAX 2000000U
 /* How soon a round that somebody waits for is looked after again. */
 #define AWAITED_US 1000U
+#define EMPTY_BYTES_MAX (1U << 20)
+#define EMPTY_MOVES_FACTOR 8U /* an empty replica costs little to move */
 /* Ids of operators of one leadership: a newer leader's are higher, so that its orders win. */
 #define OPERATORS_PER_TERM 10000000U
+/* The size of ranges doubles when the data would fill more of them, up to the second bound. */
+#define FULL_RANGES_MAX 1024U
+#define GROWN_BYTES_MAX (UINT64_C(512) << 20)
 
 void placement_driver_begin_planning(struct placement_driver *driver) {
     struct placement_planning *planning = &driver->planning;
@@ -80,18 +87,31 @@ static bool is_round_due(const struct placement_driver *driver) {
            (driver->now_us >= planning->next_us || planning->wanted > planning->begun);
 }
 
+static bool has_rows(const struct plan_view *view) {
+    for (uint32_t i = 0; i < view->range_count; i++)
+        if (view->ranges[i].bytes >= EMPTY_BYTES_MAX) return true;
+    return false;
+}
+
 static void begin_survey(struct placement_driver *driver) {
     struct placement_planning *planning = &driver->planning;
     struct placement_settings settings;
     placement_settings_read(&driver->state.options, &driver->config.settings, &settings);
-    /* A restore splits first, and fills the empty ranges later. */
+    /* A restore splits first, waits for the empty ranges to spread, and then fills them. */
     planning->restoring = placement_history_restoring(&driver->state.history);
-    if (planning->restoring) settings.values.paused |= 1U << PLAN_MERGE;
+    bool filling = planning->restoring && has_rows(&planning->survey.view);
+    if (planning->restoring)
+        settings.values.paused |= 1U << PLAN_MERGE | 1U << PLAN_HOT | 1U << PLAN_PEERS;
+    if (planning->restoring && !filling) {
+        settings.values.balance_interval_ms = 0;
+        settings.values.node_moves_max *= EMPTY_MOVES_FACTOR;
+    }
     /* Much copying would be unwelcome during an upgrade, which may yet be rolled back. */
     if (!feature_is_on(FEATURE_FEW_PEERS, driver->state.range_version))
         settings.values.paused |= 1U << PLAN_PEERS;
     placement_survey_begin(&planning->next_survey, &planning->survey, &driver->state, &driver->view,
                            &settings, driver->now_us, driver->config.silence_ms * 1000);
+    planning->next_survey.view.filling = filling;
     planning->phase = PLACEMENT_SURVEYING;
     planning->next_us = driver->now_us;
     planning->outdated = false;
@@ -154,6 +174,22 @@ static bool may_start(void *ctx, const struct plan_operator *planned) {
     return true;
 }
 
+/* The size never shrinks by itself, so neither a partial view nor a deletion sets off splits. */
+static void grow_ranges(struct placement_driver *driver) {
+    const struct plan_view *view = &driver->planning.survey.view;
+    uint64_t data_bytes = 0, bytes = view->settings.range_bytes;
+    if (!feature_is_on(FEATURE_NODE_SETTINGS, driver->state.range_version)) return;
+    for (uint32_t i = 0; i < view->range_count; i++)
+        data_bytes += view->ranges[i].bytes;
+    if (bytes >= GROWN_BYTES_MAX || data_bytes <= FULL_RANGES_MAX * bytes) return;
+    struct buf value = {0};
+    buf_printf(&value, "%" PRIu64 "KiB", min_u64(2 * bytes, GROWN_BYTES_MAX) >> 10);
+    /* If it is dropped, the next round proposes it again. */
+    (void)placement_driver_propose_setting(driver, SLICE_LITERAL(SETTING_RANGE_SIZE),
+                                           slice_from_buf(&value));
+    buf_done(&value);
+}
+
 static void finish_round(struct placement_driver *driver) {
     struct placement_planning *planning = &driver->planning;
     struct planner *stand_in = planning->planner;
@@ -162,6 +198,7 @@ static void finish_round(struct placement_driver *driver) {
     metric_add(&metric_placement_operators_withdrawn_total,
                planner_resume(planning->planner, stand_in, may_start, driver));
     placement_driver_log_operators(driver);
+    if (!planning->outdated) grow_ranges(driver);
     placement_alarms_follow(driver);
     placement_events_of_alarms(driver);
     uint64_t pause_us = ROUND_US + (uint64_t)planning->survey.view.range_count * ROUND_US_PER_RANGE;

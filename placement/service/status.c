@@ -1,6 +1,7 @@
 #include <stdlib.h>
 
 #include "placement/service/service.h"
+#include "placement/state/policy.h"
 #include "placement/view/damage.h"
 
 uint64_t placement_driver_roster(const struct placement_driver *driver, struct buf *addresses,
@@ -248,6 +249,9 @@ struct placement_node_status *placement_status_begin(struct placement_driver *dr
     }
     status.counted_ms = placement_driver_timestamp_ms(driver);
     status.restoring = placement_history_restoring(&state->history);
+    const struct placement_policy_size policy = placement_policy_size(state);
+    status.policy_bytes = policy.bytes;
+    status.policy_bytes_max = policy.bytes_max;
     status.holds = state->history.holds;
     status.hold_count = state->history.hold_count;
     /* Only a member that serves knows how far its clock is to be believed. */
@@ -290,6 +294,10 @@ void placement_driver_status(struct placement_driver *driver, uint64_t now_us,
         placement_view_entries(&driver->view, now_us, driver->config.silence_ms * 1000, &count);
     for (uint32_t i = 0; i < count; i++)
         placement_status_count(driver, &ret_status->ranges[i], ret_status, nodes);
+}
+
+bool placement_driver_policy_is_in_parts(const struct placement_driver *driver) {
+    return placement_policy_is_in_parts(&driver->state);
 }
 
 struct access_policy *placement_driver_policy(const struct placement_driver *driver) {

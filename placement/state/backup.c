@@ -1,6 +1,8 @@
 /* The bytes of a backup. */
 #include "placement/state/backup.h"
 
+#include "base/access/access_parts.h"
+
 #define MAGIC SLICE_LITERAL("flotilla placement backup\n")
 #define VERSION 1u
 
@@ -16,6 +18,16 @@ void placement_backup_encode(const struct placement_backup *backup, struct buf *
     buf_done(&snapshot);
 }
 
+void placement_backup_encode_addition(const struct access_policy *policy, uint64_t since,
+                                      struct buf *out) {
+    struct buf parts = {0};
+    access_parts_encode(&parts, policy, since);
+    buf_clear(out);
+    encode_u8(out, CONTROL_ADDITION_MARK);
+    encode_bytes(out, slice_from_buf(&parts));
+    buf_done(&parts);
+}
+
 enum status placement_backup_decode(struct slice bytes, struct placement_backup *backup,
                                     struct buf *error) {
     struct decoder in = decoder_make(bytes);
@@ -28,15 +40,21 @@ enum status placement_backup_decode(struct slice bytes, struct placement_backup 
     backup->term = decode_u64(&in);
     backup->wall_ms = decode_u64(&in);
     struct slice snapshot = decode_bytes(&in);
-    uint64_t checksum = decode_u64(&in);
-    if (!decoder_finished(&in) ||
-        checksum != checksum64(slice_make(bytes.data, bytes.len - sizeof(checksum)))) {
+    uint64_t checksum = checksum64(slice_make(bytes.data, bytes.len - decoder_left(&in)));
+    bool intact = decode_u64(&in) == checksum && !in.failed;
+    bool known =
+        intact && version == VERSION &&
+        placement_state_restore_apart(&backup->state, snapshot, backup->parts) == STATUS_OK;
+    while (intact && decoder_left(&in) > 0) {
+        intact = backup->parts && decode_u8(&in) == CONTROL_ADDITION_MARK;
+        if (intact) buf_append(backup->parts, decode_bytes(&in));
+    }
+    if (!intact || in.failed) {
         buf_printf(error,
                    "the backup is damaged or cut short: use another one, even if it is older");
         return STATUS_CORRUPTION;
     }
-    if (version == VERSION && placement_state_restore(&backup->state, snapshot) == STATUS_OK)
-        return STATUS_OK;
+    if (known) return STATUS_OK;
     buf_printf(error,
                "the backup is from a newer version of flotilla: restore it with that version");
     return STATUS_UNSUPPORTED;

@@ -1,7 +1,9 @@
 /* A backup of the replicated state, and a new group of one member made from it.
  *
  *   "flotilla placement backup\n" ‖ version u8 (1) ‖ term u64 ‖ wall clock in ms u64 ‖
- *   snapshot (state_records.c): varint length ‖ bytes ‖ checksum64 of all before
+ *   snapshot (state_records.c): varint length ‖ bytes ‖ checksum64 of all before ‖ addition*
+ *   addition = CONTROL_ADDITION_MARK u8 ‖ parts of the policy that have changed since
+ *              (base/access/access_parts.h): varint length ‖ bytes
  *
  * The lost group went on after the backup, so a restore skips all that it may have handed out: ids
  * of nodes, members and ranges, versions of the address book, and terms, from which operator ids
@@ -13,12 +15,15 @@
 
 #include "placement/state/state.h"
 
-/* In hexadecimal it fits into one message. */
-#define PLACEMENT_BACKUP_BYTES_MAX (PLACEMENT_SNAPSHOT_BYTES_MAX / 2)
+/* With its additions it fits into one message. */
+#define PLACEMENT_BACKUP_BYTES_MAX PLACEMENT_SNAPSHOT_BYTES_MAX
 
 struct placement_backup {
     uint64_t term, wall_ms; /* of the member that led */
     struct placement_state state;
+    /* If set before decoding, it gets the policy's parts unread, and those of additions. Otherwise
+     * there must be no addition. */
+    struct buf *parts;
 };
 
 struct placement_restore {
@@ -27,6 +32,9 @@ struct placement_restore {
 };
 
 void placement_backup_encode(const struct placement_backup *backup, struct buf *out);
+/* Replaces `out` by the addition to a backup whose policy had the revision `since`. */
+void placement_backup_encode_addition(const struct access_policy *policy, uint64_t since,
+                                      struct buf *out);
 /* Into a zeroed backup, whose state the caller frees also after a failure. CORRUPTION, UNSUPPORTED,
  * with a sentence. */
 enum status placement_backup_decode(struct slice bytes, struct placement_backup *backup,

@@ -33,12 +33,20 @@
 
 #define VERSION_COPIES PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_COPY_CHECKS))
 
+static bool needs_ledgers(const struct placement_command *command) {
+    if (command->kind == PLACEMENT_CONTROL) return command->control.request.hold.tenant.len > 0;
+    return command->kind == PLACEMENT_ACCESS && (access_change_is_of_audit(&command->access) ||
+                                                 command->access.permissions & ACCESS_APPEND);
+}
+
 uint32_t placement_command_version(const struct placement_command *command) {
     if (command->kind == PLACEMENT_RELOCATE ||
         (command->kind == PLACEMENT_REGISTER && command->registration.predecessor))
         return VERSION_COPIES;
     if (command->kind == PLACEMENT_FINALIZE)
         return PLACEMENT_COMMAND_VERSION_OF(command->cluster_version);
+    if (needs_ledgers(command))
+        return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_LEDGERS));
     if (command->kind == PLACEMENT_PERMIT || command->kind == PLACEMENT_CONTROL)
         return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_BACKUPS));
     if (command->kind == PLACEMENT_JOIN_TOKEN) return PLACEMENT_COMMAND_VERSION_JOIN_TOKEN;

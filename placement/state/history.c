@@ -7,6 +7,7 @@
 #include "base/numbers.h"
 #include "storage/mvcc.h"
 
+#define SCAN_RENEWAL_MS 10000U
 #define NAME_OF(hold) (int)(hold)->name.len, (const char *)(hold)->name.data
 
 /* ---- the table ---- */
@@ -30,15 +31,17 @@ static struct history_hold *insert(struct placement_history *history,
         history->holds[at] = history->holds[at - 1];
     struct history_hold *hold = &history->holds[at];
     *hold = *from;
-    hold->name = hold->note = (struct slice){0};
+    hold->name = hold->note = hold->tenant = (struct slice){0};
     replace_bytes(&hold->name, from->name);
     replace_bytes(&hold->note, from->note);
+    replace_bytes(&hold->tenant, from->tenant);
     return hold;
 }
 
 static void erase(struct placement_history *history, struct history_hold *hold) {
     replace_bytes(&hold->name, SLICE_EMPTY);
     replace_bytes(&hold->note, SLICE_EMPTY);
+    replace_bytes(&hold->tenant, SLICE_EMPTY);
     history->hold_count--;
     memmove(hold, hold + 1, (size_t)(history->holds + history->hold_count - hold) * sizeof(*hold));
 }
@@ -59,9 +62,21 @@ struct history_hold *placement_history_find(const struct placement_history *hist
 
 /* ---- the permitted point ---- */
 
+static uint64_t age_ms(uint64_t ts, uint64_t now_ts) {
+    return (max_u64(ts, now_ts) - ts) >> MVCC_TS_COUNTER_BITS;
+}
+
+/* Without a tenant, it could be from a cluster version that gave its name no meaning. */
+static bool is_of_scan(const struct history_hold *hold) {
+    return hold->tenant.len > 0 && history_hold_is_of_scan(hold);
+}
+
+/* A tenant gains nothing by moving its hold a little now and then. */
 static bool is_overdue(const struct history_hold *hold, uint64_t now_ts) {
-    return hold->state == HISTORY_HOLD_ACTIVE && now_ts > hold->moved_ts &&
-           (now_ts - hold->moved_ts) >> MVCC_TS_COUNTER_BITS >= hold->lifetime_ms;
+    uint64_t since_ts = hold->tenant.len > 0 ? hold->ts : hold->moved_ts;
+    bool is_idle = is_of_scan(hold) && age_ms(hold->moved_ts, now_ts) >= HISTORY_HOLD_SCAN_IDLE_MS;
+    return hold->state == HISTORY_HOLD_ACTIVE &&
+           (is_idle || age_ms(since_ts, now_ts) >= hold->lifetime_ms);
 }
 
 /* Before the first command, nodes of an older cluster version may have forgotten anything. */
@@ -84,9 +99,11 @@ bool placement_history_is_due(const struct placement_history *history,
 }
 
 void placement_history_permit(struct placement_history *history, struct placement_permit permit) {
-    for (uint32_t i = 0; i < history->hold_count; i++)
-        if (is_overdue(&history->holds[i], permit.now_ts))
-            history->holds[i].state = HISTORY_HOLD_EXPIRED;
+    for (uint32_t i = history->hold_count; i-- > 0;) {
+        struct history_hold *hold = &history->holds[i];
+        if (is_overdue(hold, permit.now_ts)) hold->state = HISTORY_HOLD_EXPIRED;
+        if (is_of_scan(hold) && hold->state != HISTORY_HOLD_ACTIVE) erase(history, hold);
+    }
     history->permitted_ts =
         max_u64(permitted_at(history, permit.now_ts), allowed_by_holds(history, permit.wanted_ts));
 }
@@ -114,6 +131,9 @@ enum status placement_history_check_request(const struct placement_control *cont
                    HISTORY_HOLD_NOTE_BYTES_MAX);
     else if (asked->lifetime_ms > HISTORY_HOLD_LIFETIME_MS_MAX)
         buf_printf(why, "a history hold may stand still for a year at most");
+    else if (asked->tenant.len > 0 && asked->lifetime_ms > HISTORY_HOLD_LIFETIME_MS)
+        buf_printf(why, "without the permission backup on the whole cluster, a feed may keep 24 "
+                        "hours of history at most: lower --expire-after");
     else if (control->request.op == CONTROL_ACQUIRE && (!asked->kind || !asked->owner))
         buf_printf(why, "a history hold needs a kind and an owner");
     else if (max_u64(asked->ts, asked->progress_ts) > control->now_ts)
@@ -124,9 +144,43 @@ enum status placement_history_check_request(const struct placement_control *cont
     return STATUS_INVALID;
 }
 
+/* Scans take only the room that feeds leave. */
+static bool has_share(const struct placement_history *history, const struct history_hold *asked) {
+    uint32_t own = 0;
+    uint32_t all = 0;
+    for (uint32_t i = 0; asked->tenant.len > 0 && i < history->hold_count; i++) {
+        if (is_of_scan(&history->holds[i]) && !is_of_scan(asked)) continue;
+        own += slice_equal(history->holds[i].tenant, asked->tenant);
+        all += history->holds[i].tenant.len > 0;
+    }
+    return own < HISTORY_HOLDS_OF_TENANT_MAX && all < HISTORY_HOLDS_OF_ALL_TENANTS_MAX;
+}
+
+bool placement_history_can_skip(const struct placement_history *history,
+                                const struct placement_control *control, uint64_t young_ms) {
+    const struct history_hold *asked = &control->request.hold;
+    if (control->request.op != CONTROL_ACQUIRE || !is_of_scan(asked)) return false;
+    const struct history_hold *hold = placement_history_find(history, asked->name);
+    if (hold) return age_ms(hold->moved_ts, control->now_ts) < SCAN_RENEWAL_MS;
+    uint64_t age = age_ms(asked->ts, control->now_ts);
+    return age < young_ms || age >= HISTORY_HOLD_LIFETIME_MS || asked->ts < history->permitted_ts ||
+           !has_share(history, asked);
+}
+
+static bool is_out_of_reach(const struct history_hold *hold, const struct history_hold *asked) {
+    return asked->tenant.len > 0 && !slice_equal(hold->tenant, asked->tenant);
+}
+
 static enum status check_name_free(const struct placement_history *history,
                                    const struct history_hold *asked, struct buf *why) {
     const struct history_hold *hold = placement_history_find(history, asked->name);
+    if (hold && is_out_of_reach(hold, asked)) {
+        buf_printf(why,
+                   "the history hold %.*s is not this user's: choose another name, or ask an "
+                   "administrator to drop it",
+                   NAME_OF(hold));
+        return STATUS_EXISTS;
+    }
     if (hold && (hold->kind == HISTORY_HOLD_FEED) != (asked->kind == HISTORY_HOLD_FEED)) {
         buf_printf(why, "the history hold %.*s belongs to a %s: choose another name", NAME_OF(hold),
                    hold->kind == HISTORY_HOLD_FEED ? "feed" : "backup");
@@ -135,14 +189,26 @@ static enum status check_name_free(const struct placement_history *history,
     return STATUS_OK;
 }
 
-/* Backups to ever new targets leave holds behind, so the oldest that has ended makes room. A feed's
- * hold never does: its next run would take itself for new, and skip changes without a word. */
-static bool make_room(struct placement_history *history) {
+static enum status check_share(const struct placement_history *history,
+                               const struct history_hold *asked, struct buf *why) {
+    if (has_share(history, asked)) return STATUS_OK;
+    buf_printf(why,
+               "without the permission backup on the whole cluster, a user may have %u feeds, and "
+               "all such users together %u: `flotilla feed drop NAME --forget`",
+               HISTORY_HOLDS_OF_TENANT_MAX, HISTORY_HOLDS_OF_ALL_TENANTS_MAX);
+    return STATUS_TOO_LARGE;
+}
+
+/* Backups to ever new targets leave holds behind, so the oldest that has ended makes room, as a
+ * scan does for any other job. A feed's hold never does: its next run would take itself for new,
+ * and skip changes without a word. */
+static bool make_room(struct placement_history *history, const struct history_hold *asked) {
     if (history->hold_count < HISTORY_HOLDS_MAX) return true;
     struct history_hold *oldest = NULL;
     for (uint32_t i = 0; i < history->hold_count; i++) {
         struct history_hold *hold = &history->holds[i];
-        if (hold->kind != HISTORY_HOLD_BACKUP || hold->state == HISTORY_HOLD_ACTIVE) continue;
+        bool has_ended = hold->kind == HISTORY_HOLD_BACKUP && hold->state != HISTORY_HOLD_ACTIVE;
+        if (!has_ended && (!is_of_scan(hold) || is_of_scan(asked))) continue;
         if (!oldest || hold->moved_ts < oldest->moved_ts) oldest = hold;
     }
     if (oldest) erase(history, oldest);
@@ -155,6 +221,7 @@ static enum status acquire(struct placement_history *history, const struct histo
     uint64_t permitted_ts = permitted_at(history, now_ts), ts = asked->ts;
     if (ts == 0) ts = hold ? hold->ts : now_ts;
     enum status status = check_name_free(history, asked, why);
+    if (status == STATUS_OK && !hold) status = check_share(history, asked, why);
     if (status != STATUS_OK) return status;
     if (ts < permitted_ts) {
         buf_printf(why,
@@ -163,7 +230,7 @@ static enum status acquire(struct placement_history *history, const struct histo
                    NAME_OF(asked), ts, permitted_ts);
         return STATUS_COMPACTED;
     }
-    if (!hold && !make_room(history)) {
+    if (!hold && !make_room(history, asked)) {
         buf_printf(why,
                    "there are %u history holds, which is the limit: `flotilla admin holds drop`",
                    HISTORY_HOLDS_MAX);
@@ -175,7 +242,9 @@ static enum status acquire(struct placement_history *history, const struct histo
                                                       .progress_ts = asked->progress_ts});
     if (hold->owner != asked->owner) hold->generation = ++history->last_generation;
     /* A job that only ever restarts must not keep history for ever. */
-    if (ts > hold->ts || hold->state != HISTORY_HOLD_ACTIVE) hold->moved_ts = now_ts;
+    if (ts > hold->ts || hold->state != HISTORY_HOLD_ACTIVE || is_of_scan(asked))
+        hold->moved_ts = now_ts;
+    replace_bytes(&hold->tenant, asked->tenant);
     hold->owner = asked->owner;
     hold->kind = asked->kind;
     hold->ts = ts;
@@ -188,7 +257,7 @@ static enum status acquire(struct placement_history *history, const struct histo
 static enum status check_holder(const struct history_hold *hold,
                                 const struct control_request *request, struct buf *why) {
     const struct history_hold *asked = &request->hold;
-    if (!hold) {
+    if (!hold || is_out_of_reach(hold, asked)) {
         buf_printf(why, "there is no history hold %.*s: see `flotilla admin holds list`",
                    NAME_OF(asked));
         return STATUS_NOT_FOUND;
@@ -206,10 +275,11 @@ static enum status check_holder(const struct history_hold *hold,
 }
 
 static void move(struct history_hold *hold, const struct history_hold *asked, uint64_t now_ts) {
-    if (asked->ts > hold->ts) {
-        hold->ts = asked->ts;
-        hold->moved_ts = now_ts;
-    }
+    /* Before its first mark, a feed sends a note only to tell how far its scan is. */
+    bool scans = hold->kind == HISTORY_HOLD_FEED && asked->progress_ts == 0 &&
+                 asked->note.len > 0 && !slice_equal(asked->note, hold->note);
+    if (asked->ts > hold->ts || scans) hold->moved_ts = now_ts;
+    hold->ts = max_u64(hold->ts, asked->ts);
     hold->progress_ts = max_u64(hold->progress_ts, asked->progress_ts);
     /* A request that arrives late must not take a backup's note back. */
     bool is_late = hold->kind != HISTORY_HOLD_FEED && slice_compare(asked->note, hold->note) < 0;

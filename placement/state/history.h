@@ -59,6 +59,10 @@ void placement_history_permit(struct placement_history *history, struct placemen
 /* The checks of ACQUIRE, MOVE, RELEASE and DROP that need no state. INVALID, with a sentence. */
 enum status placement_history_check_request(const struct placement_control *control,
                                             struct buf *why) MUST_CHECK;
+/* Whether it is a scan's ACQUIRE that is not worth an entry of the log: the hold was just renewed,
+ * or its timestamp is younger than `young_ms`, or too old to be kept, or its user has no room. */
+bool placement_history_can_skip(const struct placement_history *history,
+                                const struct placement_control *control, uint64_t young_ms);
 /* Applies one of these four. A refusal appends a sentence and changes nothing. */
 enum status placement_history_apply(struct placement_history *history,
                                     const struct placement_control *control,

@@ -1,7 +1,8 @@
 #include "placement/state/restoring.h"
 
-#include "base/access/access_rows.h"
+#include "base/memory.h"
 #include "base/numbers.h"
+#include "placement/state/policy.h"
 #include "placement/state/settings.h"
 
 /* ---- adopting a configuration ---- */
@@ -13,8 +14,9 @@ struct configuration {
     uint32_t feed_count;
 };
 
-void placement_configuration_encode(struct buf *out, const struct placement_state *state) {
-    encode_bytes(out, state->policy ? access_policy_bytes(state->policy) : SLICE_EMPTY);
+void placement_configuration_encode(struct buf *out, const struct placement_state *state,
+                                    struct slice policy) {
+    encode_bytes(out, policy);
     placement_options_encode(out, &state->options);
     for (uint32_t i = 0; i < state->history.hold_count; i++)
         if (state->history.holds[i].kind == HISTORY_HOLD_FEED)
@@ -26,48 +28,38 @@ static void configuration_done(struct configuration *configuration) {
     placement_options_done(&configuration->options);
 }
 
-/* Whether `policy` has the user or role that the row belongs to. */
-static bool has_subject(const struct access_policy *policy, const struct access_row *row) {
+/* The cluster's own users and roles stay as they are. But every cluster has root and monitor, and
+ * their passwords have to come back too. */
+static bool is_adopted(const struct access_policy *own, const struct access_row *row) {
+    if (row->kind == ACCESS_ROW_AUDIT) return true;
+    if (row->kind == ACCESS_ROW_USER) return access_verifier_of(own, row->name).len == 0;
     enum access_row_kind kind =
         access_row_is_of_user(row->kind) ? ACCESS_ROW_USER : ACCESS_ROW_ROLE;
-    return access_rows_of(policy, kind, row->name).count > 0;
+    return access_rows_of(own, kind, row->name).count == 0;
 }
 
-static void merge_rows(struct buf *out, const struct access_policy *own,
-                       const struct access_policy *lost) {
-    struct access_rows ours = access_rows_all(own), theirs = access_rows_all(lost);
-    for (size_t i = 0, j = 0; i < ours.count || j < theirs.count;) {
-        if (i == ours.count ||
-            (j < theirs.count && access_row_compare(&theirs.items[j], &ours.items[i]) < 0)) {
-            if (!has_subject(own, &theirs.items[j])) access_row_encode(out, &theirs.items[j]);
-            j++;
-            continue;
-        }
-        struct access_row row = ours.items[i++];
-        /* Every cluster has root and monitor, but their passwords have to come back too. */
-        if (row.kind == ACCESS_ROW_USER && row.value.len == 0)
-            row.value = access_verifier_of(lost, row.name);
-        access_row_encode(out, &row);
-    }
-}
-
+/* The merged settings decide on the size: the operator's consent comes back with them. */
 static enum status merge_policies(const struct placement_state *state, struct slice lost_bytes,
-                                  struct access_policy **ret_policy) {
-    struct access_policy *lost = NULL;
-    enum status status = access_policy_decode(lost_bytes, &lost);
-    if (status != STATUS_OK) return status;
-    struct access_policy *own =
-        state->policy ? access_policy_ref(state->policy) : access_policy_new();
-    struct buf bytes = {0};
-    encode_u8(&bytes, ACCESS_POLICY_VERSION);
-    merge_rows(&bytes, own, lost);
-    status = bytes.len > ACCESS_POLICY_BYTES_MAX
-                 ? STATUS_TOO_LARGE
-                 : access_policy_decode(slice_from_buf(&bytes), ret_policy);
-    buf_done(&bytes);
-    access_policy_unref(own);
+                                  struct configuration *merged) {
+    struct access_policy *own = placement_state_policy(state), *lost = NULL;
+    enum status status =
+        lost_bytes.data[0] == PLACEMENT_CONFIGURATION_OF_PARTS
+            ? access_parts_decode(slice_make(lost_bytes.data + 1, lost_bytes.len - 1), &lost)
+            : access_policy_decode(lost_bytes, &lost);
+    size_t count;
+    struct access_row *rows = access_rows_list(lost, 0, SLICE_EMPTY, &count);
+    merged->policy = access_policy_ref(own);
+    for (size_t i = 0; !status && i < count; i++)
+        if (is_adopted(own, &rows[i]) && !access_policy_put(&merged->policy, &rows[i]))
+            status = STATUS_CORRUPTION;
+    memory_free(rows);
     access_policy_unref(lost);
-    return status;
+    access_policy_unref(own);
+    const struct placement_policy_size size =
+        placement_policy_size(&(struct placement_state){.range_version = state->range_version,
+                                                        .options = merged->options,
+                                                        .policy = merged->policy});
+    return !status && size.bytes > size.bytes_max ? STATUS_TOO_LARGE : status;
 }
 
 /* Adds the settings that `into` lacks, and the rules that overlap none of its own. */
@@ -106,12 +98,12 @@ static enum status merge(const struct placement_state *state, struct slice lost_
         status = placement_options_set(&lost, SLICE_LITERAL(SETTING_KEEP_LEAD), SLICE_EMPTY);
     if (!status) status = add_options(&merged->options, &state->options);
     if (!status) status = add_options(&merged->options, &lost);
-    if (!status && policy.len > 0) status = merge_policies(state, policy, &merged->policy);
+    if (!status && policy.len > 0) status = merge_policies(state, policy, merged);
     if (status)
         buf_printf(why, "the backup's users, roles, rules and settings %s",
-                   status == STATUS_TOO_LARGE
-                       ? "do not fit beside this cluster's: remove some first"
-                       : "are damaged");
+                   status == STATUS_TOO_LARGE ? "do not fit beside this cluster's: remove some "
+                                                "first, or see the setting " SETTING_LARGE_POLICY
+                                              : "are damaged");
     placement_options_done(&lost);
     return status;
 }
@@ -185,6 +177,8 @@ static enum status end(struct placement_state *state, const struct placement_con
     if (cancels) {
         history->restore_id = 0;
         history->restore_phase++;
+    } else if (restoring && control->request.more_parts) {
+        adopt_take(state, merged);
     } else if (restoring) {
         finish(history, control->now_ts);
         if (feature_is_on(FEATURE_RESTORE_MOMENTS, state->range_version))

@@ -67,7 +67,7 @@ void placement_settings_say(const struct setting_row *setting, struct buf *text)
         [SETTING_COUNT] = "a number",
         [SETTING_DURATION] = "a time",
         [SETTING_LIFETIME] = "0s, or a time",
-        [SETTING_BYTES] = "a size such as 0, 512KiB or 20MiB",
+        [SETTING_BYTES] = "a size",
         [SETTING_LEVELS] = "at most four label keys, comma-separated",
         [SETTING_SCHEDULERS] = "all, none, or names of schedulers, comma-separated",
         [SETTING_SWITCH] = "on or off",
@@ -75,6 +75,9 @@ void placement_settings_say(const struct setting_row *setting, struct buf *text)
     buf_printf(text, "%s", forms[setting->kind]);
     if (setting->kind == SETTING_COUNT)
         buf_printf(text, " from %" PRIu64 " to %" PRIu64, setting->minimum, setting->maximum);
+    if (setting->kind == SETTING_BYTES)
+        buf_printf(text, " from %" PRIu64 "KiB to %" PRIu64 "GiB", setting->minimum >> 10,
+                   setting->maximum >> 30);
     if (setting->kind == SETTING_DURATION || setting->kind == SETTING_LIFETIME) {
         buf_printf(text, " from ");
         say_time(setting->minimum, text);

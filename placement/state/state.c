@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "placement/state/birth.h"
+#include "placement/state/policy.h"
 #include "placement/state/restoring.h"
 
 void placement_state_init(struct placement_state *state) {
@@ -408,7 +409,12 @@ static void apply_range_ids(struct placement_state *state, uint32_t count,
 static void apply_finalize(struct placement_state *state, uint32_t version,
                            struct storage_batch *batch) {
     if (version <= state->range_version) return;
+    bool was_in_parts = placement_policy_is_in_parts(state);
     state->range_version = version;
+    if (state->policy && placement_policy_is_in_parts(state) && !was_in_parts) {
+        placement_renumber_policy(state);
+        placement_put_policy(state, 0, batch);
+    }
     for (uint32_t i = 0; i < state->node_count; i++) {
         struct placement_node *node = &state->nodes[i];
         if (node->state == PLACEMENT_NODE_GONE || node->range_version >= version) continue;
@@ -434,10 +440,18 @@ static enum status apply_member(struct placement_state *state,
     return STATUS_MISMATCH;
 }
 
+static void apply_access(struct placement_state *state, const struct access_change *change,
+                         struct storage_batch *batch, struct placement_outcome *outcome) {
+    const uint64_t revision = access_policy_summary(state->policy).revision;
+    placement_apply_access(state, change, outcome);
+    if (outcome->status == STATUS_OK) placement_put_policy(state, revision, batch);
+}
+
 static void apply_control(struct placement_state *state, const struct placement_control *control,
                           struct storage_batch *batch, struct placement_outcome *outcome) {
     struct buf unwanted = {0};
     struct buf *why = outcome->text ? outcome->text : &unwanted;
+    const uint64_t revision = access_policy_summary(state->policy).revision;
     outcome->status = placement_control_is_of_hold(control)
                           ? placement_history_apply(&state->history, control, why)
                           : placement_apply_restore(state, control, why);
@@ -447,7 +461,7 @@ static void apply_control(struct placement_state *state, const struct placement_
     if (placement_control_is_of_hold(control)) return;
     placement_put_small(state, batch);
     placement_put_options(state, batch);
-    if (state->policy) placement_put_policy(state, batch);
+    if (state->policy) placement_put_policy(state, revision, batch);
 }
 
 void placement_state_apply(struct placement_state *state, const struct placement_command *command,
@@ -486,7 +500,7 @@ void placement_state_apply(struct placement_state *state, const struct placement
         if (outcome->status == STATUS_OK) placement_put_members(state, batch);
         return;
     case PLACEMENT_ACCESS:
-        placement_apply_access(state, &command->access, batch, outcome);
+        apply_access(state, &command->access, batch, outcome);
         return;
     case PLACEMENT_NODE_SET:
         placement_apply_node_change(state, &command->node, batch, outcome);

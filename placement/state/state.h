@@ -21,6 +21,7 @@
  *   'n' ‖ node id (8, BE)    a node
  *   'r' ‖ range id (8, BE)   an initial range: descriptor and confirmed replicas
  *   'a'                      users and roles, from their first change on
+ *   'a' ‖ index + 1 (8, BE)  in its place from cluster version 7 on: one part of them
  *   'm'                      the members of placement (members.h), once one has a record
  *   'o'                      the version of commands that all members understand, and what people
  *                            have set; from the first command on that needs it */
@@ -155,10 +156,6 @@ void placement_apply_setting(struct placement_state *state, const struct placeme
                              struct placement_outcome *outcome);
 void placement_apply_rule(struct placement_state *state, const struct placement_rule *rule,
                           struct placement_outcome *outcome);
-/* Never NULL. The caller owns one reference. */
-struct access_policy *placement_state_policy(const struct placement_state *state);
-void placement_apply_access(struct placement_state *state, const struct access_change *change,
-                            struct storage_batch *batch, struct placement_outcome *outcome);
 
 /* What the process runs that registered last. */
 struct placement_program placement_node_program(const struct placement_node *node);
@@ -175,7 +172,9 @@ void placement_put_small(const struct placement_state *state, struct storage_bat
 void placement_put_node(const struct placement_node *node, struct storage_batch *batch);
 void placement_put_range(const struct placement_birth_range *range, struct storage_batch *batch);
 void placement_put_options(const struct placement_state *state, struct storage_batch *batch);
-void placement_put_policy(const struct placement_state *state, struct storage_batch *batch);
+/* What has changed after the revision `since`. With 0 it replaces all that is stored. */
+void placement_put_policy(const struct placement_state *state, uint64_t since,
+                          struct storage_batch *batch);
 void placement_put_split_keys(const struct placement_state *state, struct storage_batch *batch);
 void placement_put_members(const struct placement_state *state, struct storage_batch *batch);
 void placement_put_history(const struct placement_state *state, struct storage_batch *batch);
@@ -187,6 +186,9 @@ enum status placement_state_load(struct placement_state *state,
 /* The whole state as bytes, for members too far behind; and back, into an empty one. CORRUPTION. */
 void placement_state_snapshot(const struct placement_state *state, struct buf *out);
 enum status placement_state_restore(struct placement_state *state, struct slice bytes) MUST_CHECK;
+/* The same, but the parts of the policy are appended to `parts` unread, unless that is NULL. */
+enum status placement_state_restore_apart(struct placement_state *state, struct slice bytes,
+                                          struct buf *parts) MUST_CHECK;
 /* Replaces every record in the engine by this state's. */
 void placement_state_replace_records(const struct placement_state *state,
                                      struct storage_batch *batch);

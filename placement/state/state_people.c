@@ -1,4 +1,4 @@
-/* Applying what people set: names, labels and states of nodes, settings, rules, users, roles. */
+/* Applying what people set: names, labels and states of nodes, settings and rules. */
 #include <ctype.h>
 #include <inttypes.h>
 
@@ -205,23 +205,4 @@ void placement_apply_rule(struct placement_state *state, const struct placement_
     else
         buf_printf(outcome->text, "another rule covers some of these keys: delete that one first, "
                                   "or choose keys outside it");
-}
-
-struct access_policy *placement_state_policy(const struct placement_state *state) {
-    return state->policy ? access_policy_ref(state->policy) : access_policy_new();
-}
-
-void placement_apply_access(struct placement_state *state, const struct access_change *change,
-                            struct storage_batch *batch, struct placement_outcome *outcome) {
-    struct access_policy *policy = placement_state_policy(state);
-    struct buf unwanted = {0};
-    outcome->status =
-        access_policy_change(&policy, change, outcome->text ? outcome->text : &unwanted);
-    if (outcome->status == STATUS_OK) {
-        access_policy_unref(state->policy);
-        state->policy = access_policy_ref(policy);
-        placement_put_policy(state, batch);
-    }
-    access_policy_unref(policy);
-    buf_done(&unwanted);
 }

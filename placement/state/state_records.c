@@ -13,17 +13,16 @@
  *                4: state u8 ‖ name, labels, and what its start said of both: varint length ‖
  *                bytes, each ‖ 5: predecessor u64 ‖ unconfirmed u8
  *   range        confirmed varint ‖ descriptor (messages.c)
- *   policy       base/access/access_rows.h
+ *   policy       base/access/access_rows.h; of a part, access_parts.h
  *   members      members.h
  *   options      command version varint ‖ settings and rules (options.h)
  *   join tokens  join_tokens.h
  *   history      history.h
  *
  *   snapshot     version u8 = 1 ‖ (key, value: varint length ‖ bytes)* */
-#include "base/access/access_rows.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "placement/state/state.h"
+#include "placement/state/policy.h"
 
 #define RECORD_VERSION 1u
 #define SMALL_RECORD_VERSION 3u
@@ -33,6 +32,8 @@
 #define PLAIN_NODE_RECORD_VERSION 3u /* of a node that nobody has said anything about */
 #define RECORD_PREFIX SLICE_LITERAL("\0p")
 #define RECORD_PREFIX_END SLICE_LITERAL("\0q")
+#define POLICY_KEY SLICE_LITERAL("\0pa")
+#define POLICY_KEYS_END SLICE_LITERAL("\0pb")
 
 enum record_kind {
     RECORD_SMALL = 's',
@@ -134,9 +135,21 @@ static void make_options(struct record *record, const struct placement_state *st
     placement_options_encode(&record->value, &state->options);
 }
 
-static void make_policy(struct record *record, const struct placement_state *state) {
-    begin_record(record, RECORD_POLICY, 0);
-    buf_append(&record->value, access_policy_bytes(state->policy));
+static void emit_policy(const struct placement_state *state, uint64_t since,
+                        placement_record_fn *emit, void *ctx) {
+    struct record record = {0};
+    if (placement_policy_is_in_parts(state)) {
+        for (uint32_t i = 0; (i = access_next_part(state->policy, i, since)) < ACCESS_PARTS; i++) {
+            begin_record(&record, RECORD_POLICY, i + 1);
+            access_part_encode(&record.value, state->policy, i, true);
+            emit(ctx, slice_from_buf(&record.key), slice_from_buf(&record.value));
+        }
+    } else {
+        begin_record(&record, RECORD_POLICY, 0);
+        access_policy_encode_whole(&record.value, state->policy);
+        emit(ctx, slice_from_buf(&record.key), slice_from_buf(&record.value));
+    }
+    record_done(&record);
 }
 
 static void make_range(struct record *record, const struct placement_birth_range *range) {
@@ -173,10 +186,7 @@ void placement_state_records(const struct placement_state *state, placement_reco
         make_split_keys(&record, state);
         emit(ctx, slice_from_buf(&record.key), slice_from_buf(&record.value));
     }
-    if (state->policy) {
-        make_policy(&record, state);
-        emit(ctx, slice_from_buf(&record.key), slice_from_buf(&record.value));
-    }
+    if (state->policy) emit_policy(state, 0, emit, ctx);
     if (has_options(state)) {
         make_options(&record, state);
         emit(ctx, slice_from_buf(&record.key), slice_from_buf(&record.value));
@@ -239,10 +249,10 @@ void placement_put_options(const struct placement_state *state, struct storage_b
     put_and_free(&record, batch);
 }
 
-void placement_put_policy(const struct placement_state *state, struct storage_batch *batch) {
-    struct record record = {0};
-    make_policy(&record, state);
-    put_and_free(&record, batch);
+void placement_put_policy(const struct placement_state *state, uint64_t since,
+                          struct storage_batch *batch) {
+    if (since == 0) storage_batch_delete_range(batch, STORAGE_META, POLICY_KEY, POLICY_KEYS_END);
+    emit_policy(state, since, put_record, batch);
 }
 
 void placement_put_split_keys(const struct placement_state *state, struct storage_batch *batch) {
@@ -371,6 +381,10 @@ static void load_range(struct placement_state *state, struct decoder *in) {
     state->ranges[state->range_count++] = range;
 }
 
+static bool is_of_part(struct slice key) {
+    return key.len > POLICY_KEY.len && slice_has_prefix(key, POLICY_KEY);
+}
+
 static enum status load_record(struct placement_state *state, struct slice key,
                                struct slice value) {
     if (!slice_has_prefix(key, RECORD_PREFIX) || key.len <= RECORD_PREFIX.len)
@@ -393,6 +407,8 @@ static enum status load_record(struct placement_state *state, struct slice key,
         load_range(state, &in);
         break;
     case RECORD_POLICY:
+        if (is_of_part(key))
+            return access_parts_decode(slice_make(in.at, decoder_left(&in)), &state->policy);
         if (state->policy) return STATUS_CORRUPTION;
         return access_policy_decode(slice_make(in.at, decoder_left(&in)), &state->policy);
     case RECORD_MEMBERS:
@@ -428,6 +444,11 @@ static enum status check_loaded(const struct placement_state *state) {
         previous = key;
     }
     if (!decoder_finished(&keys)) return STATUS_CORRUPTION;
+    if (state->policy && !access_has_user(state->policy, SLICE_LITERAL(ACCESS_ROOT)))
+        return STATUS_CORRUPTION;
+    if (!placement_policy_is_in_parts(state) &&
+        access_policy_whole_bytes(state->policy) > ACCESS_POLICY_BYTES_MAX)
+        return STATUS_CORRUPTION;
     if (state->born != (state->range_count > 0) || state->next_range_id <= state->range_count)
         return STATUS_CORRUPTION;
     if (!state->cluster_id && (state->node_count || state->born)) return STATUS_CORRUPTION;
@@ -480,12 +501,21 @@ void placement_state_snapshot(const struct placement_state *state, struct buf *o
 }
 
 enum status placement_state_restore(struct placement_state *state, struct slice bytes) {
+    return placement_state_restore_apart(state, bytes, NULL);
+}
+
+enum status placement_state_restore_apart(struct placement_state *state, struct slice bytes,
+                                          struct buf *parts) {
     ASSERT(!state->cluster_id && !state->node_count);
     struct decoder in = decoder_make(bytes);
     if (decode_u8(&in) != RECORD_VERSION) return STATUS_CORRUPTION;
     while (decoder_left(&in) > 0 && !in.failed) {
         struct slice key = decode_bytes(&in), value = decode_bytes(&in);
         if (in.failed) break;
+        if (parts && is_of_part(key) && value.len > 0 && value.data[0] == RECORD_VERSION) {
+            buf_append(parts, slice_make(value.data + 1, value.len - 1));
+            continue;
+        }
         enum status status = load_record(state, key, value);
         if (status) return status;
     }

@@ -46,6 +46,7 @@ void plan_balance_replicas(struct plan_round *round) {
         while (relieve(round, i))
             ;
     }
+    if (round->view->filling) return;
     plan_level(round, PLAN_BALANCE_REPLICAS, PLAN_MEASURE_BYTES);
     plan_level(round, PLAN_BALANCE_REPLICAS, PLAN_MEASURE_REPLICAS);
 }

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "placement/admin.h"
+#include "placement/state/cluster_version.h"
 #include "tests/placement/harness/group.h"
 
 #define NODES 5u
@@ -17,9 +18,28 @@ static bool away[NODES + 1];
 static uint32_t sync_us[NODES + 1];
 static uint64_t lagging_node; /* reports older epochs; 0: none does */
 static uint32_t leftovers;    /* replicas of each node, of ranges that are no more */
-static bool all_current;      /* as the last answer said */
-static uint32_t order_count;  /* since it was last set to 0 */
-static const char *refuses;   /* what nodes say to every order; NULL: they obey */
+static uint64_t range_bytes = 1 << 20;
+static uint64_t range_size;  /* as the last answer said */
+static bool all_current;     /* as the last answer said */
+static uint32_t order_count; /* since it was last set to 0 */
+static const char *refuses;  /* what nodes say to every order; NULL: they obey */
+
+static bool newest; /* the cluster is born with the newest version */
+
+static void give_birth_as_newest(uint32_t nodes) {
+    for (uint64_t id = 1; id <= nodes; id++) {
+        struct buf version = {0};
+        struct placement_register_request request = group_node(id);
+        request.range_version = placement_program_announce(
+            (struct placement_program){request.version, CLUSTER_VERSION_NEWEST}, &version);
+        request.version = slice_from_buf(&version);
+        cr_assert_eq(group_register(&group, &request).status, STATUS_OK);
+        buf_done(&version);
+    }
+    for (uint64_t id = 1; id <= nodes; id++)
+        group_beat(&group, id);
+    group_run(&group, BEAT_US);
+}
 
 static void begin(uint32_t members, uint32_t nodes, uint32_t paused) {
     struct placement_config config;
@@ -31,7 +51,10 @@ static void begin(uint32_t members, uint32_t nodes, uint32_t paused) {
     config.settings.replace_after_ms = 10000;
     config.settings.paused = paused;
     group_init(&group, members, 1, &config);
-    group_give_birth(&group, nodes);
+    if (newest)
+        give_birth_as_newest(nodes);
+    else
+        group_give_birth(&group, nodes);
     struct placement_status status = group_status(&group);
     cr_assert_eq(status.range_count, RANGES);
     for (uint32_t i = 0; i < RANGES; i++) {
@@ -100,7 +123,7 @@ static void beat(uint64_t node_id) {
             .epoch = ranges[i].epoch,
             .term = terms[i],
             .leads = leads,
-            .data_bytes = 1 << 20,
+            .data_bytes = range_bytes,
             .descriptor = leads ? &ranges[i] : NULL,
         };
         if (node_id == lagging_node && !leads)
@@ -114,6 +137,9 @@ static void beat(uint64_t node_id) {
     placement_driver_heartbeat(driver, &request, group.now_us, &reply);
     cr_assert_eq(reply.status, STATUS_OK, "%.*s", (int)reply.text.len, (char *)reply.text.data);
     all_current = reply.all_current;
+    struct cluster_settings settings = settings_defaults();
+    settings_set_list(&settings, reply.settings);
+    range_size = settings.range_bytes;
     order_count += reply.order_count;
     for (uint32_t i = 0; i < reply.order_count; i++) {
         cr_assert_eq(leaders[reply.orders[i].range_id - 1], node_id, "another leads that range");
@@ -223,6 +249,19 @@ Test(placement_plans, a_replica_on_an_unknown_node_may_be_outdated) {
 }
 
 /* What a range's leader refuses is not ordered again at once, nor for ever. */
+Test(placement_plans, ranges_grow_with_the_data_and_never_shrink) {
+    static const struct {
+        uint64_t data_gib, range_mib;
+    } steps[] = {{127, 128}, {129, 256}, {1, 256}, {10000, 512}, {1, 512}};
+    newest = true;
+    begin(1, 4, ONLY_REPAIR);
+    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+        range_bytes = (steps[i].data_gib << 30) / RANGES;
+        pass(3000, 4);
+        cr_assert_eq(range_size, steps[i].range_mib << 20);
+    }
+}
+
 Test(placement_plans, takes_no_for_an_answer) {
     begin(1, 4, ONLY_REPAIR);
     ranges[0].replica_count--;

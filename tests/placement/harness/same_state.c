@@ -1,7 +1,7 @@
 #include "tests/placement/harness/same_state.h"
 
-#include "base/access/access_rows.h"
 #include "base/assert.h"
+#include "placement/state/policy.h"
 
 #define SAME(field) ASSERT(a->field == b->field)
 #define SAME_BYTES(field) ASSERT(slice_equal(slice_from_buf(&a->field), slice_from_buf(&b->field)))
@@ -68,6 +68,21 @@ static void same_token(const struct placement_join_token *a, const struct placem
     SAME(spent);
 }
 
+/* In parts, the revisions must be the same too. */
+static void assert_same_policy(const struct placement_state *a, const struct placement_state *b) {
+    struct buf bytes[2] = {0};
+    for (size_t i = 0; i < 2; i++) {
+        const struct placement_state *state = i ? b : a;
+        if (placement_policy_is_in_parts(state))
+            access_parts_encode(&bytes[i], state->policy, 0);
+        else
+            access_policy_encode_whole(&bytes[i], state->policy);
+    }
+    ASSERT(slice_equal(slice_from_buf(&bytes[0]), slice_from_buf(&bytes[1])));
+    buf_done(&bytes[0]);
+    buf_done(&bytes[1]);
+}
+
 void assert_same_state(const struct placement_state *a, const struct placement_state *b) {
     SAME(cluster_id);
     SAME(site);
@@ -85,8 +100,7 @@ void assert_same_state(const struct placement_state *a, const struct placement_s
     SAME(range_count);
     SAME(unconfirmed);
     ASSERT(!a->policy == !b->policy);
-    if (a->policy)
-        ASSERT(slice_equal(access_policy_bytes(a->policy), access_policy_bytes(b->policy)));
+    if (a->policy) assert_same_policy(a, b);
     SAME(command_version);
     SAME(members.next_id);
     SAME(members.count);

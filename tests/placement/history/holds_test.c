@@ -191,3 +191,79 @@ Test(placement_holds_upgrade, no_hold_reaches_back_before_it, .init = calls_begi
     cr_assert_eq(on_hold(CONTROL_ACQUIRE, hold), STATUS_COMPACTED);
     cr_assert_gt(beat_for_ms(200), hold.ts);
 }
+
+static struct history_hold feed_of(const char *tenant, const char *name) {
+    struct history_hold hold = feed(name);
+    hold.tenant = slice_from_text(tenant);
+    return hold;
+}
+
+Test(placement_holds, a_tenant_gains_nothing_by_creeping_also_across_a_crash) {
+    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 7});
+    struct history_hold hold = feed_of("tess", "a");
+    hold.lifetime_ms = 60000;
+    hold = acquire(hold);
+    crash_all();
+    cr_assert_eq(on_hold(CONTROL_DROP, feed_of("tom", "a")), STATUS_NOT_FOUND);
+    enum status status = STATUS_OK;
+    for (int i = 0; i < 20 && status == STATUS_OK; i++) {
+        beat_for_ms(5000);
+        hold.ts++;
+        status = on_hold(CONTROL_MOVE, hold);
+    }
+    cr_assert_eq(status, STATUS_COMPACTED);
+    cr_assert_gt(beat_for_ms(200), hold.ts);
+}
+
+static struct history_hold scan_of(const char *user) {
+    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 7});
+    beat_for_ms(1000);
+    struct history_hold hold = feed_of(user, HISTORY_HOLD_SCAN_PREFIX "a");
+    hold.kind = HISTORY_HOLD_BACKUP;
+    hold.ts = now_ts();
+    return hold;
+}
+
+Test(placement_holds, a_scan_is_held_from_when_it_gets_old_until_it_is_idle) {
+    const struct history_hold hold = scan_of("tess");
+    cr_assert(on_hold(CONTROL_ACQUIRE, hold) == STATUS_OK && reply.hold_count == 0);
+    beat_for_ms(RETENTION_MS / 4);
+    for (int i = 0; i < 2; i++) {
+        cr_assert_eq(on_hold(CONTROL_ACQUIRE, hold), STATUS_OK);
+        crash_all();
+        cr_assert_eq(beat_for_ms(HISTORY_HOLD_SCAN_IDLE_MS * 2 / 3), hold.ts);
+    }
+    cr_assert_gt(beat_for_ms(HISTORY_HOLD_SCAN_IDLE_MS / 2), hold.ts);
+    cr_assert(on_hold(CONTROL_LIST, feed("a")) == STATUS_OK && reply.hold_count == 0);
+}
+
+Test(placement_holds, scans_keep_no_feed_out) {
+    struct history_hold scan = scan_of("tess");
+    char name[16];
+    char user[16];
+    beat_for_ms(RETENTION_MS / 4);
+    for (uint32_t i = 0; i <= HISTORY_HOLDS_OF_ALL_TENANTS_MAX; i++) {
+        snprintf(name, sizeof(name), HISTORY_HOLD_SCAN_PREFIX "%u", i);
+        snprintf(user, sizeof(user), "u%u", i / HISTORY_HOLDS_OF_TENANT_MAX);
+        scan.name = slice_from_text(name);
+        scan.tenant = slice_from_text(user);
+        cr_assert_eq(on_hold(CONTROL_ACQUIRE, scan), STATUS_OK);
+        cr_assert_eq(reply.hold_count, i < HISTORY_HOLDS_OF_ALL_TENANTS_MAX);
+    }
+    acquire(feed_of("u0", "a"));
+    for (uint32_t i = 1; i < HISTORY_HOLDS_MAX; i++) {
+        snprintf(name, sizeof(name), "f%u", i);
+        acquire(feed(name));
+    }
+}
+
+Test(placement_holds, tenants_leave_room_for_others) {
+    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 7});
+    for (uint32_t i = 0; i < HISTORY_HOLDS_OF_ALL_TENANTS_MAX; i++) {
+        char name[16];
+        snprintf(name, sizeof(name), "f%u", i);
+        acquire(feed_of(name, name));
+    }
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, feed_of("tess", "a")), STATUS_TOO_LARGE);
+    acquire(feed("a"));
+}

@@ -1,5 +1,8 @@
 /* A restore closes the cluster first, repeats no timestamp, and brings the configuration back. */
-#include "base/access/access_rows.h"
+#include <stdio.h>
+
+#include "placement/state/policy.h"
+#include "tests/placement/harness/same_state.h"
 #include "tests/placement/history/fixture.h"
 
 TestSuite(placement_restoring, .init = fixture_begin, .fini = fixture_end);
@@ -154,10 +157,94 @@ Test(placement_restoring, placement_plans_no_merge_and_makes_no_backup_of_itself
     set(TEXT("paused"), TEXT("none"));
     pass(CONTROL_RESTORE_BEGIN);
     beat_for_ms(300);
-    cr_assert_eq(driver->planning.survey.view.settings.paused, below_version_6 | 1u << PLAN_MERGE);
+    cr_assert_eq(driver->planning.survey.view.settings.paused,
+                 below_version_6 | 1u << PLAN_MERGE | 1u << PLAN_HOT);
     call_admin((struct placement_admin_request){.what = PLACEMENT_ADMIN_BACKUP}, &result);
     cr_assert_eq(settled(&result), STATUS_INVALID);
     pass(CONTROL_RESTORE_FINISH);
     beat_for_ms(300);
     cr_assert_eq(driver->planning.survey.view.settings.paused, below_version_6);
+}
+
+static void audit(struct slice prefix) {
+    change((struct access_change){.kind = ACCESS_AUDIT_ADD, .prefix = prefix});
+}
+
+Test(placement_restoring, audit_rules_come_back_beside_those_of_the_cluster) {
+    const struct placement_command finalize = {.kind = PLACEMENT_FINALIZE, .cluster_version = 7};
+    commit_command(finalize);
+    audit(TEXT("a"));
+    audit(TEXT("b"));
+    struct buf backup = back_up_and_lose_a_cluster();
+    commit_command(finalize);
+    audit(TEXT("b"));
+    audit(TEXT("c"));
+    restore.backup = slice_from_buf(&backup);
+    pass(CONTROL_RESTORE_BEGIN);
+    pass(CONTROL_RESTORE_FINISH);
+    cr_assert_eq(access_audit_rules(driver->state.policy).count, 3);
+    buf_done(&backup);
+}
+
+static void finalize(void) {
+    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 7});
+}
+
+/* Proposes grants of long prefixes in one turn. Returns by how many bytes the policy has grown. */
+static size_t grow(unsigned count) {
+    static unsigned next;
+    const size_t before = access_policy_whole_bytes(driver->state.policy);
+    char role[16];
+    char prefix[ACCESS_PREFIX_BYTES_MAX + 1];
+    for (; count > 0; count--, next++) {
+        snprintf(role, sizeof(role), "r%u", next / ACCESS_ROLE_GRANTS_MAX);
+        snprintf(prefix, sizeof(prefix), "%0256u", next);
+        struct placement_command command = {
+            .kind = PLACEMENT_ACCESS,
+            .access = {.kind = ACCESS_ROLE_ADD, .role = slice_from_text(role)}};
+        cr_assert_eq(placement_driver_propose(driver, &command, NULL), STATUS_OK);
+        command.access.kind = ACCESS_ROLE_GRANT;
+        command.access.prefix = slice_from_text(prefix);
+        command.access.permissions = ACCESS_READ;
+        cr_assert_eq(placement_driver_propose(driver, &command, NULL), STATUS_OK);
+    }
+    group_settle(&group);
+    return access_policy_whole_bytes(driver->state.policy) - before;
+}
+
+Test(placement_restoring, a_large_policy_needs_consent_and_comes_back_from_additions) {
+    add_user(TEXT("zoe"), TEXT("root"));
+    add_user(TEXT("gone"), TEXT("root"));
+    finalize();
+    cr_assert_gt(grow(2100), 0);
+    cr_assert_lt(ACCESS_POLICY_BYTES_MAX - access_policy_whole_bytes(driver->state.policy), 300);
+    set(TEXT(SETTING_LARGE_POLICY), TEXT("on"));
+    cr_assert_gt(grow(10), 2560);
+    struct control_request request = {.op = CONTROL_BACKUP, .addition_bytes_max = 1000};
+    cr_assert_eq(control(request), STATUS_OK);
+    struct buf backup = buf_from_slice(reply.backup);
+    request.digest = reply.digest;
+    change((struct access_change){.kind = ACCESS_USER_REMOVE, .user = TEXT("gone")});
+    cr_assert(control(request) == STATUS_OK && control_backup_is_addition(reply.backup));
+    control_backup_follow(&backup, reply.backup);
+    request.addition_bytes_max = 0;
+    cr_assert(control(request) == STATUS_OK && reply.backup.len > ACCESS_POLICY_BYTES_MAX / 2);
+    const uint64_t checksum = access_policy_summary(driver->state.policy).checksum;
+    assert_state_is_stored(&driver->state, driver->engine);
+
+    set(TEXT(SETTING_LARGE_POLICY), TEXT("off"));
+    cr_assert_eq(grow(1), 0);
+    change((struct access_change){.kind = ACCESS_USER_REMOVE, .user = TEXT("zoe")});
+    cr_assert_not(access_has_user(driver->state.policy, TEXT("zoe")));
+
+    fixture_end();
+    fixture_begin();
+    restore.backup = slice_from_buf(&backup);
+    cr_assert_eq(ask(CONTROL_RESTORE_BEGIN), STATUS_UNSUPPORTED);
+    finalize();
+    pass(CONTROL_RESTORE_BEGIN);
+    pass(CONTROL_RESTORE_FINISH);
+    crash_all();
+    cr_assert_eq(access_policy_summary(driver->state.policy).checksum, checksum);
+    buf_done(&backup);
 }

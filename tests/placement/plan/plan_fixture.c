@@ -36,6 +36,7 @@ void cluster_begin(struct cluster *cluster, uint32_t nodes, uint32_t ranges, uin
                                        .rule_count = 1,
                                        .rules = cluster->rules};
     cluster->view.settings = settings_defaults();
+    cluster->view.settings.node_moves_max = 2;      /* so that few ranges reach it */
     cluster->view.settings.balance_interval_ms = 0; /* a round without orders means: settled */
     cluster->planner = planner_new(100);
 }

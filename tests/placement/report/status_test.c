@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "base/log.h"
+#include "placement/report/stalls.h"
 #include "tests/placement/harness/group.h"
 
 static struct group group;
@@ -173,4 +174,16 @@ Test(placement_status, the_status_follows_replaced_replicas) {
     (void)group_report(&group, 1, NULL, 0, false);
     (void)group_report(&group, 2, NULL, 0, false);
     cr_assert_eq(group_status(&group).ranges_under_replicated, 1, "node 4 has fallen silent");
+}
+
+Test(placement_status, a_refused_give_back_is_a_warning_and_an_overdue_hold_is_not) {
+    struct placement_node_status node = {.alive = true};
+    node.figures.stalls.by_cause[STALL_EXPIRY].ms = 3600000;
+    node.figures.stalls.by_cause[STALL_REFUSED_HOLDS].ms = 3600000;
+    cJSON *object = cJSON_CreateObject();
+    placement_stalls_add_json(&node, object);
+    const cJSON *expiry = cJSON_GetObjectItem(object, "stalls")->child;
+    cr_assert(cJSON_IsTrue(cJSON_GetObjectItem(expiry, "unhealthy")));
+    cr_assert(cJSON_IsFalse(cJSON_GetObjectItem(expiry->next, "unhealthy")));
+    cJSON_Delete(object);
 }
