@@ -79,7 +79,7 @@ static void replied(void *ctx, const struct router_reply *reply) {
     reply = lease_hold_follow_key(call, reply);
     if (!reply)
         lease_call_fail_unreadable(call);
-    else if (reply->code == ROUTER_OK)
+    else if (reply->code == ROUTER_OK || (reply->code == ROUTER_DENIED && call->hears_denial))
         call->on_reply(call, reply);
     else if (call->has_result)
         lease_call_answer(call, call->reply.result);

@@ -4,7 +4,7 @@
 #ifndef FLOTILLA_LEASES_CALL_H
 #define FLOTILLA_LEASES_CALL_H
 
-#include "leases/rows.h"
+#include "leases/ending.h"
 
 #define LEASE_TIMEOUT_US UINT64_C(5000000)
 /* Keys that one write deletes. Each takes up to 16 KiB of TXN_COMMAND_BYTES_MAX. */
@@ -36,6 +36,7 @@ struct lease_call {
     struct slice timer_key, marker_key;
     lease_reply_fn *on_reply;
     const char *denial; /* replaces the text of a denial, which may name a key; NULL: it does not */
+    bool hears_denial;  /* `on_reply` gets that too */
     bool has_result;    /* `reply` has it, and stands even if a further request fails */
     bool has_guessed;   /* a confirmation has been sent before its timer was read */
     bool guess_is_void; /* the hold has turned out to be another than was guessed */
@@ -55,6 +56,7 @@ struct lease_call {
     size_t item_bytes;
     uint32_t own_guard_count;   /* of a write */
     struct txn_outcome refusal; /* of a give-back */
+    struct lease_waiver waiver; /* likewise */
     struct txn_command sent;    /* a confirmation or a give-back, in `scratch` */
 };
 

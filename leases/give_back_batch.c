@@ -3,10 +3,23 @@
 #include "base/assert.h"
 #include "leases/call.h"
 
+/* Of an itemized batch, unless its first hold has more. They keep the write far from its limits. */
+#define ITEMS_MAX 512U
+#define ITEM_BYTES_MAX (256U << 10)
+#define SHAPE_HAS_OWNER 4U
+
+static bool is_itemized(const struct lease_timer *timer) {
+    return lease_timer_format(timer) == LEASE_TIMER_LEDGER;
+}
+
 void lease_batch_encode_shape(struct buf *out, const struct lease_timer *timer) {
+    bool itemized = is_itemized(timer);
     for (uint32_t i = 0; i < timer->add_count; i++) {
         encode_bytes(out, timer->adds[i].key);
-        encode_u8(out, timer->adds[i].delta < 0);
+        bool has_owner = i == 0 && timer->on_lapse.count > 0;
+        encode_u8(out, (uint8_t)((timer->adds[i].delta < 0) | itemized << 1 |
+                                 (has_owner ? SHAPE_HAS_OWNER : 0)));
+        if (has_owner) encode_bytes(out, timer->owner);
     }
 }
 
@@ -15,7 +28,7 @@ uint32_t lease_batch_shape_keys(struct slice shape, struct slice ret_keys[LEASE_
     uint32_t count = 0;
     while (decoder_left(&in) > 0 && count < LEASE_HOLD_ADDS_MAX) {
         ret_keys[count++] = decode_bytes(&in);
-        (void)decode_u8(&in); /* the direction */
+        if (decode_u8(&in) & SHAPE_HAS_OWNER) (void)decode_bytes(&in);
     }
     ASSERT(decoder_finished(&in)); /* it was encoded here */
     return count;
@@ -41,8 +54,31 @@ static bool sums_fit(const struct lease_batch *batch, const struct lease_timer *
     return true;
 }
 
+static size_t bytes_of(struct lease_steps items) {
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < items.count; i++)
+        bytes += items.ops[i].key.len + items.ops[i].value.len;
+    return bytes;
+}
+
+static bool take_items(struct lease_batch *batch, const struct lease_batch_member *member) {
+    const struct lease_steps adds = {member->timer.add_count, member->timer.adds};
+    const struct lease_steps steps = member->timer.on_lapse;
+    uint32_t count = batch->item_count + adds.count + steps.count;
+    size_t bytes = batch->item_bytes + bytes_of(adds) + bytes_of(steps);
+    if (batch->count > 0 && (count > ITEMS_MAX || bytes > ITEM_BYTES_MAX)) return false;
+    for (uint32_t i = 0; i < batch->count; i++)
+        if (!lease_ending_may_follow(batch->members[i].timer.on_lapse, steps, NULL)) return false;
+    batch->itemized = batch->records_ends = true; /* such a timer proves the cluster version */
+    batch->item_count = count;
+    batch->item_bytes = bytes;
+    batch->members[batch->count++] = *member;
+    return true;
+}
+
 bool lease_batch_take(struct lease_batch *batch, const struct lease_batch_member *member) {
     const struct lease_timer *timer = &member->timer;
+    if (is_itemized(timer)) return take_items(batch, member);
     if (batch->count == 1 && repeats_a_key(timer)) return false;
     if (batch->count > 0 && !sums_fit(batch, timer)) return false;
     if (batch->count == 0)
@@ -62,10 +98,10 @@ bool lease_batch_take(struct lease_batch *batch, const struct lease_batch_member
     return true;
 }
 
-/* With room for so many operations per member, and for the sums and their guards. */
+/* With room for so many operations per member, and for the sums or items and their guards. */
 static struct txn_command guard_versions(const struct lease_batch *batch, uint32_t ops_each) {
     ASSERT_CMP(batch->count, >, 0);
-    size_t adds = batch->members->timer.add_count;
+    size_t adds = batch->itemized ? batch->item_count : batch->members->timer.add_count;
     struct txn_command command = {
         .guards = ARENA_NEW_ARRAY(batch->arena, struct txn_guard, batch->count + adds),
         .ops =
@@ -88,8 +124,16 @@ struct txn_command lease_batch_give_back(const struct lease_batch *batch) {
     for (uint32_t i = 0; i < batch->count; i++) {
         const struct lease_batch_member *member = &batch->members[i];
         lease_hold_add_end(&command, batch->arena, member->hold.id, &member->timer,
-                           LEASE_HOLD_LAPSED);
+                           LEASE_HOLD_LAPSED, batch->waiver.steps);
         if (!batch->records_ends) command.op_count--; /* the last one records it */
+    }
+    if (batch->itemized) {
+        for (uint32_t i = 0; i < batch->count; i++) {
+            const struct lease_timer *timer = &batch->members[i].timer;
+            lease_ending_add_give_back(&command, timer, &batch->waiver, true);
+            if (!batch->waiver.steps) lease_ending_add_steps(&command, timer->on_lapse);
+        }
+        return command;
     }
     for (uint32_t i = 0; i < batch->members->timer.add_count; i++) {
         struct txn_op add = batch->sums[i];
@@ -111,9 +155,16 @@ struct txn_command lease_batch_store_refusal(const struct lease_batch *batch,
     return command;
 }
 
+bool lease_batch_waive(struct lease_batch *batch, const struct txn_outcome *outcome) {
+    const struct lease_timer *timer = &batch->members->timer;
+    return batch->count == 1 &&
+           lease_ending_waive(&batch->waiver, timer, timer->on_lapse, LEASE_HOLD_END_OPS, outcome);
+}
+
 enum txn_result lease_batch_refusal_of(const struct lease_batch *batch, uint32_t member,
                                        const struct txn_outcome *outcome) {
     const struct lease_timer *timer = &batch->members[member].timer;
+    if (batch->itemized && batch->count > 1) return TXN_DONE;
     if (outcome->result == TXN_REFUSED_GUARD) return TXN_REFUSED_NOT_A_NUMBER;
     if (batch->count == 1 || outcome->result == TXN_REFUSED_NOT_A_NUMBER) return outcome->result;
     uint32_t position = outcome->index - batch->count * (LEASE_HOLD_END_OPS - !batch->records_ends);

@@ -2,8 +2,8 @@
 #ifndef FLOTILLA_LEASES_GIVE_BACK_BATCH_H
 #define FLOTILLA_LEASES_GIVE_BACK_BATCH_H
 
+#include "leases/ending.h"
 #include "leases/give_backs.h"
-#include "leases/rows.h"
 
 struct lease_batch_member {
     struct lease_lapsed_hold hold;
@@ -17,10 +17,17 @@ struct lease_batch {
     uint32_t count;
     struct lease_batch_member *members; /* the caller makes room */
     struct txn_op *sums;                /* of their adds, by position */
+    /* Timers of a ledger have no sums: each add may leave its own entry, and steps follow. */
+    bool itemized;
+    uint32_t item_count; /* of those adds and steps */
+    size_t item_bytes;
+    struct lease_waiver waiver; /* only of a single member */
 };
 
-/* Appends the *shape* of a give-back, which is (key (bytes) ‖ whether it subtracts u8)*. If the sum
- * of give-backs of one shape keeps all their bounds, each would have kept its own in any order. */
+/* Appends the *shape* of a give-back, which is (key (bytes) ‖ flags u8)*: bit 0 says that it
+ * subtracts, bit 1 that it is itemized, and bit 2 that the owner (bytes) of its steps follows. If
+ * the sum of give-backs of one shape keeps all their bounds, each would have kept its own in any
+ * order. */
 void lease_batch_encode_shape(struct buf *out, const struct lease_timer *timer);
 /* Reads the keys of a shape, and returns their count. They borrow from it. */
 uint32_t lease_batch_shape_keys(struct slice shape, struct slice ret_keys[LEASE_HOLD_ADDS_MAX]);
@@ -31,7 +38,10 @@ bool lease_batch_take(struct lease_batch *batch, const struct lease_batch_member
 struct txn_command lease_batch_give_back(const struct lease_batch *batch);
 struct txn_command lease_batch_store_refusal(const struct lease_batch *batch,
                                              enum txn_result refusal);
-/* The give-back was refused, though not for a version. Returns what the member would have heard by
+/* The give-back was refused, though not for a version. True: it may pass without an entry or the
+ * steps, which lease_batch_give_back leaves out from now on. */
+bool lease_batch_waive(struct lease_batch *batch, const struct txn_outcome *outcome);
+/* Otherwise this returns what the member would have heard by
  * itself at that moment; DONE: it might have passed. */
 enum txn_result lease_batch_refusal_of(const struct lease_batch *batch, uint32_t member,
                                        const struct txn_outcome *outcome);

@@ -310,7 +310,7 @@ static void sorted(void *ctx, const struct router_reply *reply) {
 
 static void written(void *ctx, const struct router_reply *reply);
 
-static void write_batch(struct job *job, struct txn_command command) {
+static void write_batch(struct job *job, struct txn_command command, struct slice user) {
     const struct lease_env *env = &job->owner->env;
     /* With a request id, the router sees it through an election. */
     const uint64_t id[2] = {env->random(env->ctx), env->random(env->ctx)};
@@ -320,10 +320,18 @@ static void write_batch(struct job *job, struct txn_command command) {
     command.short_lived = true;
     /* No other command has this id, so nobody needs to hash the keys to tell them apart. */
     if (job->batch.records_ends) command.fingerprint = id[0] | 1;
-    /* In the router's name: permissions were checked with the reservation. */
     const struct router_request request = {
-        .op = ROUTER_WRITE, .deadline_us = now + WRITE_US, .command = &command};
+        .op = ROUTER_WRITE, .user = user, .deadline_us = now + WRITE_US, .command = &command};
     router_submit(env->router, &request, now, written, job);
+}
+
+static struct slice user_of(const struct job *job) {
+    const struct lease_timer *timer = &job->batch.members->timer;
+    return lease_ending_user(&job->owner->env, timer, timer->on_lapse, &job->batch.waiver);
+}
+
+static void give_back(struct job *job) {
+    write_batch(job, lease_batch_give_back(&job->batch), user_of(job));
 }
 
 static void halve(struct job *job) {
@@ -359,8 +367,11 @@ static void keep_refused(struct job *job, const struct txn_outcome *outcome) {
 static void written(void *ctx, const struct router_reply *reply) {
     struct job *job = ctx;
     struct queue *queue = job->queue;
-    const struct txn_outcome *outcome = reply->outcome;
-    if (reply->code != ROUTER_OK) {
+    /* Steps that are denied count as refused by their first guard. */
+    const struct txn_outcome denial = {.result = TXN_REFUSED_GUARD, .index = job->batch.count};
+    bool denied = reply->code == ROUTER_DENIED && user_of(job).len > 0;
+    const struct txn_outcome *outcome = denied ? &denial : reply->outcome;
+    if (reply->code != ROUTER_OK && !denied) {
         fail_batch(job);
         return;
     }
@@ -377,10 +388,13 @@ static void written(void *ctx, const struct router_reply *reply) {
     } else if (job->refusal != TXN_DONE) {
         fail_batch(job); /* it took too many steps */
         return;
+    } else if (!is_withdrawn(job) && lease_batch_waive(&job->batch, outcome)) {
+        give_back(job);
+        return;
     } else if (!is_withdrawn(job)) {
         keep_refused(job, outcome);
         if (job->batch.count > 0) {
-            write_batch(job, lease_batch_store_refusal(&job->batch, job->refusal));
+            write_batch(job, lease_batch_store_refusal(&job->batch, job->refusal), SLICE_EMPTY);
             return;
         }
         halve(job);
@@ -418,7 +432,7 @@ static void reread(void *ctx, const struct router_reply *reply) {
         job->queue->batch_max = (uint32_t)max_u64(job->batch.count, 1);
     }
     if (job->batch.count > 0)
-        write_batch(job, lease_batch_give_back(&job->batch));
+        give_back(job);
     else
         end_job(job, next);
 }

@@ -20,7 +20,8 @@ static void read_rows(struct lease_call *call, lease_reply_fn *then) {
     lease_call_send(call, request, then);
 }
 
-/* UNTOLD: a row cannot be read. Of a hold that has ended, `ret_timer` has only the owner. */
+/* UNTOLD: a row cannot be read. Of a hold that has ended, `ret_timer` has only the owner, and the
+ * reply learns whether its steps were skipped. */
 static enum lease_hold_state state_of(struct lease_call *call, const struct range_row *rows,
                                       struct lease_timer *ret_timer) {
     struct lease_hold_end end;
@@ -33,6 +34,7 @@ static enum lease_hold_state state_of(struct lease_call *call, const struct rang
     if (rows[END].version == 0) return LEASE_HOLD_UNKNOWN;
     if (!lease_hold_end_decode(rows[END].value, &end)) return LEASE_HOLD_UNTOLD;
     ret_timer->owner = end.owner;
+    call->reply.steps_skipped = end.steps_skipped;
     return end.state;
 }
 
@@ -59,7 +61,9 @@ static void got(struct lease_call *call, const struct router_reply *reply) {
         .add_count = timer.add_count,
         .adds = timer.adds,
         .step_count = timer.step_count,
-        .steps = timer.steps};
+        .steps = timer.steps,
+        .on_release = timer.on_release,
+        .on_lapse = timer.on_lapse};
     lease_call_answer(call, state == LEASE_HOLD_UNKNOWN ? LEASE_NOT_FOUND : LEASE_DONE);
 }
 
@@ -101,7 +105,7 @@ static const struct txn_outcome *copy_outcome(struct arena *arena, const struct 
     struct txn_outcome *outcome = ARENA_NEW_ARRAY(arena, struct txn_outcome, 1);
     *outcome = *from;
     outcome->detail = arena_copy(arena, from->detail);
-    outcome->numbers = ARENA_NEW_ARRAY(arena, int64_t, from->number_count);
+    outcome->numbers = ARENA_NEW_ARRAY(arena, txn_amount, from->number_count);
     for (uint32_t i = 0; i < from->number_count; i++)
         outcome->numbers[i] = from->numbers[i];
     return outcome;
@@ -113,6 +117,7 @@ static void add_state(struct lease_call *call, const struct router_reply *reply)
     /* An end from before this reservation is that of an earlier hold with the same id. */
     bool predates = reply->rows[TIMER].version == 0 && reply->rows[END].version < call->reply.ts;
     call->reply.state = predates || !lease_call_owns(call, &timer) ? LEASE_HOLD_UNKNOWN : state;
+    if (call->reply.state == LEASE_HOLD_UNKNOWN) call->reply.steps_skipped = false;
     if (call->may_have_lost && call->reply.state == LEASE_HOLD_CONFIRMED) {
         call->reply.result = note_outcome(call, NULL);
         call->reply.refused_key = SLICE_EMPTY;

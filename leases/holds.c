@@ -22,13 +22,18 @@ static void reserved(struct lease_call *call, const struct router_reply *reply) 
         lease_hold_answer(call, outcome, LEASE_HOLD_OPEN);
 }
 
-/* Only the bound that the give-back moves towards can be a reason to refuse it. */
-static struct txn_op undo(const struct txn_op *add) {
-    return (struct txn_op){.kind = TXN_OP_ADD,
-                           .key = add->key,
-                           .delta = -add->delta,
-                           .minimum = add->delta > 0 ? add->minimum : INT64_MIN,
-                           .maximum = add->delta < 0 ? add->maximum : INT64_MAX};
+/* Only the bound that the give-back moves towards can be a reason to refuse it. Every give-back
+ * needs its key, so `must_exist` is not kept. Without bounds, 64 bits are none either. */
+static struct txn_op undo(const struct txn_op *add, bool bounded) {
+    struct txn_op back = {.kind = TXN_OP_ADD,
+                          .wide = add->wide || !bounded,
+                          .journal = add->journal,
+                          .key = add->key,
+                          .value = add->value,
+                          .delta = -add->delta};
+    back.minimum = bounded && add->delta > 0 ? add->minimum : txn_add_least(&back);
+    back.maximum = bounded && add->delta < 0 ? add->maximum : txn_add_most(&back);
+    return back;
 }
 
 /* The fingerprint depends on the request alone, and is that of release 0.2.0's command. So a
@@ -60,14 +65,17 @@ static void reserve(struct lease_call *call) {
     bool fits = true;
     for (uint32_t i = own->op_count; fits && i-- > 0;) {
         if (!txn_op_traits(own->ops[i].kind)->adds) continue;
-        fits = timer.add_count < LEASE_HOLD_ADDS_MAX && own->ops[i].delta != INT64_MIN;
-        if (fits) adds[timer.add_count++] = undo(&own->ops[i]);
+        fits = timer.add_count < LEASE_HOLD_ADDS_MAX &&
+               own->ops[i].delta != txn_add_least(&own->ops[i]);
+        if (fits)
+            adds[timer.add_count++] = undo(&own->ops[i], !call->request.give_back_ignores_bounds);
     }
     if (fits && timer.add_count > 0)
         lease_call_write(call, reservation(call, &timer), call->request.user, reserved);
     else
         lease_call_fail(call, ROUTER_INVALID,
-                        SLICE_LITERAL("a hold needs 1 to 100 adds (--add), none of them of -2^63"));
+                        SLICE_LITERAL("a hold needs 1 to 100 adds (--add), none of them of -2^63, "
+                                      "or of -2^127 if it is wide"));
 }
 
 /* ---- giving back ---- */
@@ -95,43 +103,61 @@ static enum lease_hold_state end_of_give_back(const struct lease_call *call) {
     return call->due.version > 0 ? LEASE_HOLD_LAPSED : LEASE_HOLD_RELEASED;
 }
 
-/* The last guard is the timer's, and any before it are those of the keys. */
-static void given_back(struct lease_call *call, const struct router_reply *reply) {
-    struct txn_outcome outcome = *reply->outcome;
-    if (outcome.result == TXN_REFUSED_GUARD && outcome.index + 1 < call->sent.guard_count)
-        outcome.result = TXN_REFUSED_NOT_A_NUMBER;
-    if (outcome.result == TXN_DONE)
-        lease_hold_answer(call, reply->outcome, end_of_give_back(call));
-    else if (outcome.result == TXN_REFUSED_GUARD)
-        lease_call_read(call);
-    else
-        store_refusal(call, &outcome);
+static struct lease_steps steps_of_give_back(const struct lease_call *call) {
+    return end_of_give_back(call) == LEASE_HOLD_LAPSED ? call->timer.on_lapse
+                                                       : call->timer.on_release;
 }
 
-/* In the router's name: permissions were checked with the reservation. A plain add would count a
- * deleted key as 0, and so bring back seats of a show that is cancelled. */
+static void give_back(struct lease_call *call);
+
+/* Before cluster version 6, guards on the keys stand before the timer's. */
+static void given_back(struct lease_call *call, const struct router_reply *reply) {
+    call->hears_denial = false;
+    if (reply->code == ROUTER_DENIED) {
+        call->waiver.steps = true;
+        give_back(call);
+        return;
+    }
+    struct txn_outcome outcome = *reply->outcome;
+    const struct txn_guard *guard =
+        outcome.result == TXN_REFUSED_GUARD && outcome.index < call->sent.guard_count
+            ? &call->sent.guards[outcome.index]
+            : NULL;
+    if (guard && guard->kind == TXN_GUARD_EXISTS) outcome.result = TXN_REFUSED_NOT_A_NUMBER;
+    if (outcome.result == TXN_DONE) {
+        call->reply.steps_skipped = call->waiver.steps;
+        lease_hold_answer(call, reply->outcome, end_of_give_back(call));
+    } else if (guard && guard->kind == TXN_GUARD_VERSION) {
+        lease_call_read(call);
+    } else if (lease_ending_waive(&call->waiver, &call->timer, steps_of_give_back(call), 0,
+                                  &outcome)) {
+        give_back(call);
+    } else {
+        store_refusal(call, &outcome);
+    }
+}
+
 static void give_back(struct lease_call *call) {
     ASSERT(call->version > 0 && !lease_call_is_stale(call) && lease_call_owns(call, &call->timer));
-    bool records_end = lease_hold_records_ends(call) || call->timer.step_count > 0;
-    struct txn_command command = {.op_count = call->timer.add_count, .ops = call->timer.adds};
-    lease_command_grow(&command, &call->scratch, command.op_count + LEASE_HOLD_END_OPS);
-    for (uint32_t i = 0; i < command.op_count; i++) {
-        if (records_end)
-            command.ops[i].needs_key = true;
-        else
-            command.guards[command.guard_count++] =
-                (struct txn_guard){.kind = TXN_GUARD_EXISTS, .key = command.ops[i].key};
+    bool records_end = lease_hold_records_ends(call) || !lease_timer_is_plain(&call->timer);
+    struct txn_command command = {0};
+    lease_command_grow(&command, &call->scratch, lease_ending_room(&call->timer));
+    lease_ending_add_give_back(&command, &call->timer, &call->waiver, false);
+    for (uint32_t i = 0; !records_end && i < command.op_count; i++) {
+        command.ops[i].needs_key = false;
+        command.guards[command.guard_count++] =
+            (struct txn_guard){.kind = TXN_GUARD_EXISTS, .key = command.ops[i].key};
     }
     command.guards[command.guard_count++] = lease_guard_version(call->timer_key, call->version);
-    if (records_end) {
-        lease_hold_add_end(&command, &call->scratch, call->name.id, &call->timer,
-                           end_of_give_back(call));
-    } else {
-        command.ops[command.op_count++] = lease_op_delete(call->timer_key);
-        command.ops[command.op_count++] = lease_op_delete(call->marker_key);
-    }
+    lease_hold_add_end(&command, &call->scratch, call->name.id, &call->timer,
+                       end_of_give_back(call), call->waiver.steps);
+    if (!records_end) command.op_count--; /* the last one records it */
+    if (!call->waiver.steps) lease_ending_add_steps(&command, steps_of_give_back(call));
     call->sent = command;
-    lease_call_write(call, command, SLICE_EMPTY, given_back);
+    const struct slice user =
+        lease_ending_user(&call->env, &call->timer, steps_of_give_back(call), &call->waiver);
+    call->hears_denial = user.len > 0;
+    lease_call_write(call, command, user, given_back);
 }
 
 /* ---- extending ---- */
@@ -161,6 +187,7 @@ static void extend(struct lease_call *call) {
 
 static void decide(struct lease_call *call) {
     bool extends = call->request.op == LEASE_HOLD_EXTEND;
+    call->waiver = (struct lease_waiver){0};
     if (call->version != 0 && !lease_call_owns(call, &call->timer))
         lease_call_deny(call);
     else if (lease_call_is_stale(call))
@@ -204,7 +231,7 @@ static bool adopt_command(struct lease_call *call, struct buf *error) {
     return true;
 }
 
-/* An insert is judged before all operations (confirm.c), so it cannot see another step. */
+/* An insert is judged before all operations (ending.h), so it cannot see another step. */
 static bool check_insert(const struct txn_command *steps, uint32_t insert, struct buf *error) {
     for (uint32_t i = 0; i < steps->op_count; i++) {
         if (i == insert || !slice_equal(steps->ops[i].key, steps->ops[insert].key)) continue;
@@ -215,25 +242,24 @@ static bool check_insert(const struct txn_command *steps, uint32_t insert, struc
     return true;
 }
 
-/* They are encoded before the call first waits, so their bytes stay borrowed. */
-static bool adopt_steps(struct lease_call *call, struct buf *error) {
-    const struct lease_request *request = &call->request;
+static bool check_steps(struct lease_call *call, struct lease_steps given, const char *when,
+                        struct buf *error) {
     size_t bytes = 0;
-    if (request->step_count == 0) return true;
-    for (uint32_t i = 0; i < request->step_count; i++)
-        bytes += request->steps[i].key.len + request->steps[i].value.len;
-    if (request->step_count > LEASE_HOLD_STEPS_MAX || bytes > LEASE_HOLD_STEP_BYTES_MAX) {
+    if (given.count == 0) return true;
+    for (uint32_t i = 0; i < given.count; i++)
+        bytes += given.ops[i].key.len + given.ops[i].value.len;
+    if (given.count > LEASE_HOLD_STEPS_MAX || bytes > LEASE_HOLD_STEP_BYTES_MAX) {
         buf_printf(error,
                    "the hold has %u steps with %zu bytes; the limits are %u and %u. Pass larger "
                    "writes to the confirmation itself",
-                   request->step_count, bytes, LEASE_HOLD_STEPS_MAX, LEASE_HOLD_STEP_BYTES_MAX);
+                   given.count, bytes, LEASE_HOLD_STEPS_MAX, LEASE_HOLD_STEP_BYTES_MAX);
         return false;
     }
-    struct txn_command steps = {.op_count = request->step_count};
+    struct txn_command steps = {.op_count = given.count};
     steps.ops = ARENA_NEW_ARRAY(&call->arena, struct txn_op, steps.op_count);
-    memcpy(steps.ops, request->steps, steps.op_count * sizeof(*steps.ops));
+    memcpy(steps.ops, given.ops, steps.op_count * sizeof(*steps.ops));
     if (txn_command_check(&steps, error) != STATUS_OK) {
-        buf_printf(error, " (among the steps on confirmation)");
+        buf_printf(error, " (among the steps on %s)", when);
         return false;
     }
     for (uint32_t i = 0; i < steps.op_count; i++) {
@@ -246,14 +272,34 @@ static bool adopt_steps(struct lease_call *call, struct buf *error) {
         }
         if (traits->inserts && !check_insert(&steps, i, error)) return false;
     }
-    call->timer.step_count = steps.op_count;
-    call->timer.steps = steps.ops;
+    return true;
+}
+
+/* They are encoded before the call first waits, so their bytes stay borrowed. */
+static bool adopt_steps(struct lease_call *call, struct buf *error) {
+    const struct lease_request *request = &call->request;
+    const struct lease_steps on_confirm = {request->step_count, request->steps};
+    if (!check_steps(call, on_confirm, "confirmation", error) ||
+        !check_steps(call, request->on_release, "release", error) ||
+        !check_steps(call, request->on_lapse, "lapse", error))
+        return false;
+    call->timer = (struct lease_timer){
+        .step_count = on_confirm.count,
+        .steps = ARENA_NEW_ARRAY(&call->arena, struct txn_op, on_confirm.count),
+        .on_release = request->on_release,
+        .on_lapse = request->on_lapse};
+    for (uint32_t i = 0; i < on_confirm.count; i++)
+        call->timer.steps[i] = on_confirm.ops[i];
     return true;
 }
 
 static bool adopt_amounts(struct lease_call *call, struct lease_amounts *amounts,
                           struct buf *error) {
     if (amounts->count == 0) return true;
+    if (call->request.keeps_amount) {
+        buf_printf(error, "give either one amount to keep or an amount for each add, not both");
+        return false;
+    }
     if (amounts->count > LEASE_HOLD_ADDS_MAX || call->request.keep.count == 0) {
         buf_printf(error, "a partial confirmation needs one amount to keep for each add of the "
                           "reservation, and one for each add among its steps");
@@ -281,6 +327,9 @@ static bool adopt(struct lease_call *call, struct buf *error) {
 
 static enum router_code check_features(const struct lease_call *call, struct buf *error) {
     const struct lease_request *request = &call->request;
+    if (request->keeps_amount || request->give_back_ignores_bounds ||
+        lease_timer_format(&call->timer) == LEASE_TIMER_LEDGER)
+        return router_check_feature(call->env.router, FEATURE_HOLD_ENDS, error);
     bool needs_state = request->op == LEASE_HOLD_GET || request->op == LEASE_HOLD_EXTEND ||
                        request->step_count > 0 || request->keep.count > 0;
     return needs_state ? router_check_feature(call->env.router, FEATURE_HOLD_STATES, error)

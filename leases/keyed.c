@@ -13,13 +13,16 @@ void lease_hold_encode_amounts(struct buf *out, const struct lease_request *requ
         encode_varint(out, lists[list].count);
         for (uint32_t i = 0; i < lists[list].count; i++) {
             encode_bytes(out, lists[list].items[i].key);
-            encode_zigzag(out, lists[list].items[i].delta);
+            txn_amount_encode(out, lists[list].items[i].delta);
         }
     }
+    if (request->keeps_amount) txn_amount_encode(out, request->keep_amount);
 }
 
-/* Of what was asked for, so without an id that was drawn or a timer that was read. Never 0. */
-static uint64_t fingerprint_of(const struct lease_call *call) {
+/* Of what was asked for, so without an id that was drawn or a timer that was read. Never 0.
+ * For `same_steps`, `once` also gets the steps themselves, since checksums can be made to collide.
+ */
+static uint64_t fingerprint_of(struct lease_call *call, struct router_once *once) {
     const struct lease_request *request = &call->request;
     const struct txn_command steps = {.op_count = call->timer.step_count, .ops = call->timer.steps};
     struct buf asked = {0};
@@ -28,7 +31,16 @@ static uint64_t fingerprint_of(const struct lease_call *call) {
     encode_u64(&asked, txn_command_fingerprint_of(request->command));
     encode_u64(&asked, txn_command_fingerprint_of(&steps));
     lease_hold_encode_amounts(&asked, request);
+    const struct lease_timer ends = {.on_release = request->on_release,
+                                     .on_lapse = request->on_lapse};
+    if (!lease_timer_is_plain(&ends)) buf_append(&asked, lease_timer_encode(&call->scratch, &ends));
+    if (request->give_back_ignores_bounds) encode_u8(&asked, 1);
     uint64_t fingerprint = checksum64(slice_from_buf(&asked)) | 1;
+    if (once->same_steps) {
+        txn_command_encode(&asked, request->command);
+        txn_command_encode(&asked, &steps);
+        once->asked = arena_copy(&call->arena, slice_from_buf(&asked));
+    }
     buf_done(&asked);
     return fingerprint;
 }
@@ -47,8 +59,10 @@ bool lease_hold_adopt_key(struct lease_call *call, struct buf *error) {
                                  .result = arena_copy(&call->arena, given->result),
                                  .kind = call->request.op == LEASE_HOLD_RESERVE ? KIND_RESERVE
                                                                                 : KIND_CONFIRM,
-                                 .steps = fingerprint_of(call),
+                                 .fingerprint = arena_copy(&call->arena, given->fingerprint),
+                                 .same_steps = given->same_steps,
                                  .label = arena_copy(&call->arena, slice_from_buf(&label))};
+    once->steps = fingerprint_of(call, once);
     call->request.once = once;
     buf_done(&label);
     return true;

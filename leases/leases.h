@@ -20,6 +20,7 @@ struct lease_env {
     void *ctx;
     uint64_t (*now_us)(void *ctx); /* the router's clock */
     uint64_t (*random)(void *ctx); /* for ids: no two processes may draw the same sequence */
+    bool has_users;                /* with TLS; without it, no node can check a permission */
 };
 
 enum lease_op {
@@ -57,8 +58,14 @@ struct lease_amounts {
     uint32_t count;
     const struct lease_amount {
         struct slice key;
-        int64_t delta;
+        txn_amount delta;
     } * items;
+};
+
+/* Operations that are done atomically with one way in which a hold ends. */
+struct lease_steps {
+    uint32_t count;
+    const struct txn_op *ops;
 };
 
 static inline bool lease_op_takes_command(enum lease_op op) {
@@ -86,6 +93,13 @@ struct lease_request {
     const struct txn_op *steps;
     /* CONFIRM of a part: for the adds of the reservation, and for those among its steps. */
     struct lease_amounts keep, step_amounts;
+    /* Since cluster version 7: */
+    struct lease_steps on_release, on_lapse; /* RESERVE; if one is refused, all are skipped */
+    bool give_back_ignores_bounds;           /* RESERVE */
+    /* CONFIRM of a part, in place of the two lists. All adds of the reservation and of `steps` are
+     * of one amount, up or down, and `keep_amount` lies between 0 and that. */
+    bool keeps_amount;
+    txn_amount keep_amount;
 };
 
 enum lease_result {
@@ -104,6 +118,7 @@ struct lease_info {
     const struct txn_op *adds;
     uint32_t step_count; /* HOLD_GET */
     const struct txn_op *steps;
+    struct lease_steps on_release, on_lapse; /* likewise */
 };
 
 /* Valid during the callback. */
@@ -122,6 +137,7 @@ struct lease_reply {
     /* Of the hold after the call. UNTOLD after a reservation that was not DONE, and if the state
      * could not be read once the result was known. */
     enum lease_hold_state state;
+    bool steps_skipped; /* RELEASED, LAPSED: the amounts have returned without that end's steps */
     /* CONFIRM, REFUSED by a step or by the give-back of the rest: its key, if the hold was still
      * there. The outcome's index is then the number of the command's operations. */
     struct slice refused_key;

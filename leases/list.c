@@ -19,6 +19,7 @@ static bool take_row(struct lease_call *call, const struct range_row *row) {
     for (uint32_t i = 0; i < timer.add_count; i++) {
         adds[i] = timer.adds[i];
         adds[i].key = arena_copy(&call->arena, adds[i].key);
+        adds[i].value = SLICE_EMPTY; /* a list has no notes */
     }
     const struct lease_info info = {.id = name.id,
                                     .ttl_ms = timer.ttl_ms,

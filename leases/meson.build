@@ -2,6 +2,8 @@ leases_sources = files(
   'attachments.c',
   'call.c',
   'confirm.c',
+  'end_holds.c',
+  'ending.c',
   'give_back_batch.c',
   'give_backs.c',
   'hold_state.c',

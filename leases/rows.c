@@ -4,9 +4,8 @@
 #include "storage/mvcc.h"
 #include "txn/reserved.h"
 
-#define TIMER_FORMAT 1U
-#define TIMER_FORMAT_STEPS 2U
 #define END_FORMAT 1U
+#define END_FORMAT_SKIPPED 2U
 #define STRETCHES_FORMAT 1U
 #define NAME_BYTES 10U /* row, kind and id */
 
@@ -51,49 +50,81 @@ static struct slice keep_take(struct arena *arena, struct buf *bytes) {
 
 /* ---- timers ---- */
 
-static void encode_op(struct buf *out, const struct txn_op *op) {
+static bool has_add_of_ledger(const struct txn_op *ops, uint32_t count) {
+    for (uint32_t i = 0; i < count; i++)
+        if (txn_op_is_of_ledger(&ops[i])) return true;
+    return false;
+}
+
+enum lease_timer_format lease_timer_format(const struct lease_timer *timer) {
+    if (timer->on_release.count + timer->on_lapse.count > 0 ||
+        has_add_of_ledger(timer->adds, timer->add_count) ||
+        has_add_of_ledger(timer->steps, timer->step_count))
+        return LEASE_TIMER_LEDGER;
+    return timer->step_count > 0 ? LEASE_TIMER_STEPS : LEASE_TIMER_PLAIN;
+}
+
+static bool has_options(unsigned format, enum txn_op_kind kind) {
+    return format == LEASE_TIMER_LEDGER && txn_op_traits(kind)->adds;
+}
+
+static void encode_op(struct buf *out, unsigned format, const struct txn_op *op) {
+    if (has_options(format, op->kind)) txn_add_options_encode(out, op);
     encode_bytes(out, op->key);
     txn_operand_encode(out, op);
 }
 
-static struct txn_op decode_op(struct decoder *in, enum txn_op_kind kind) {
-    struct txn_op op = {.kind = kind, .key = decode_bytes(in)};
+static struct txn_op decode_op(struct decoder *in, unsigned format, enum txn_op_kind kind) {
+    struct txn_op op = {.kind = kind};
+    if (has_options(format, kind)) txn_add_options_decode(in, &op);
+    op.key = decode_bytes(in);
     txn_operand_decode(in, &op);
     return op;
 }
 
+static void encode_steps(struct buf *out, unsigned format, struct lease_steps steps) {
+    encode_varint(out, steps.count);
+    for (uint32_t i = 0; i < steps.count; i++) {
+        encode_u8(out, (uint8_t)steps.ops[i].kind);
+        encode_op(out, format, &steps.ops[i]);
+    }
+}
+
+static struct txn_op *decode_steps(struct decoder *in, unsigned format, struct arena *arena,
+                                   uint32_t *ret_count) {
+    uint64_t count = decode_varint(in);
+    if (count > LEASE_HOLD_STEPS_MAX) in->failed = true;
+    if (in->failed) return NULL;
+    struct txn_op *steps = ARENA_NEW_ARRAY(arena, struct txn_op, count);
+    for (uint32_t i = 0; i < count; i++)
+        steps[i] = decode_op(in, format, (enum txn_op_kind)decode_u8(in));
+    *ret_count = (uint32_t)count;
+    return steps;
+}
+
 struct slice lease_timer_encode(struct arena *arena, const struct lease_timer *timer) {
     struct buf out = {0};
-    encode_u8(&out, timer->step_count > 0 ? TIMER_FORMAT_STEPS : TIMER_FORMAT);
+    enum lease_timer_format format = lease_timer_format(timer);
+    encode_u8(&out, (uint8_t)format);
     encode_u8(&out, timer->closed);
     encode_u8(&out, (uint8_t)timer->refusal);
     encode_varint(&out, timer->ttl_ms);
     encode_bytes(&out, timer->owner);
     encode_varint(&out, timer->add_count);
     for (uint32_t i = 0; i < timer->add_count; i++)
-        encode_op(&out, &timer->adds[i]);
-    if (timer->step_count > 0) encode_varint(&out, timer->step_count);
-    for (uint32_t i = 0; i < timer->step_count; i++) {
-        encode_u8(&out, (uint8_t)timer->steps[i].kind);
-        encode_op(&out, &timer->steps[i]);
+        encode_op(&out, format, &timer->adds[i]);
+    if (format != LEASE_TIMER_PLAIN)
+        encode_steps(&out, format, (struct lease_steps){timer->step_count, timer->steps});
+    if (format == LEASE_TIMER_LEDGER) {
+        encode_steps(&out, format, timer->on_release);
+        encode_steps(&out, format, timer->on_lapse);
     }
     return keep_take(arena, &out);
-}
-
-static bool decode_steps(struct decoder *in, struct arena *arena, struct lease_timer *timer) {
-    uint64_t count = decode_varint(in);
-    if (count == 0 || count > LEASE_HOLD_STEPS_MAX) return false;
-    timer->step_count = (uint32_t)count;
-    timer->steps = ARENA_NEW_ARRAY(arena, struct txn_op, count);
-    for (uint32_t i = 0; i < timer->step_count; i++)
-        timer->steps[i] = decode_op(in, (enum txn_op_kind)decode_u8(in));
-    return true;
 }
 
 bool lease_timer_decode(struct slice bytes, struct arena *arena, struct lease_timer *ret_timer) {
     struct decoder in = decoder_make(bytes);
     uint8_t format = decode_u8(&in);
-    if (format != TIMER_FORMAT && format != TIMER_FORMAT_STEPS) return false;
     uint8_t closed = decode_u8(&in);
     uint8_t refusal = decode_u8(&in);
     if (closed > 1 || refusal > TXN_REFUSED_TOO_OLD) return false;
@@ -105,9 +136,14 @@ bool lease_timer_decode(struct slice bytes, struct arena *arena, struct lease_ti
     timer.add_count = (uint32_t)count;
     timer.adds = ARENA_NEW_ARRAY(arena, struct txn_op, count);
     for (uint32_t i = 0; i < timer.add_count; i++)
-        timer.adds[i] = decode_op(&in, TXN_OP_ADD);
-    if (format == TIMER_FORMAT_STEPS && !decode_steps(&in, arena, &timer)) return false;
-    if (!decoder_finished(&in)) return false;
+        timer.adds[i] = decode_op(&in, format, TXN_OP_ADD);
+    if (format != LEASE_TIMER_PLAIN)
+        timer.steps = decode_steps(&in, format, arena, &timer.step_count);
+    if (format == LEASE_TIMER_LEDGER) {
+        timer.on_release.ops = decode_steps(&in, format, arena, &timer.on_release.count);
+        timer.on_lapse.ops = decode_steps(&in, format, arena, &timer.on_lapse.count);
+    }
+    if (!decoder_finished(&in) || format != lease_timer_format(&timer)) return false;
     *ret_timer = timer;
     return true;
 }
@@ -126,11 +162,11 @@ static struct slice hold_key(struct arena *arena, enum lease_row row, int64_t id
 struct slice lease_hold_marker_key(struct arena *arena, int64_t id,
                                    const struct lease_timer *timer) {
     return lease_row_key(arena, LEASE_ROW_MARKER, (struct lease_name){LEASE_KIND_HOLD, id},
-                         timer->step_count > 0 ? SLICE_LITERAL("s") : SLICE_EMPTY);
+                         lease_timer_is_plain(timer) ? SLICE_EMPTY : SLICE_LITERAL("s"));
 }
 
 struct slice lease_hold_marker_value(struct arena *arena, const struct lease_timer *timer) {
-    if (timer->step_count == 0) return timer->owner;
+    if (lease_timer_is_plain(timer)) return timer->owner;
     struct lease_timer timeless = *timer;
     timeless.ttl_ms = 0;
     struct buf out = {0};
@@ -144,8 +180,9 @@ static void add_op(struct txn_command *command, enum txn_op_kind kind, struct sl
 }
 
 void lease_hold_add_end(struct txn_command *command, struct arena *arena, int64_t id,
-                        const struct lease_timer *timer, enum lease_hold_state state) {
-    const struct lease_hold_end end = {state, timer->owner};
+                        const struct lease_timer *timer, enum lease_hold_state state,
+                        bool steps_skipped) {
+    const struct lease_hold_end end = {state, timer->owner, steps_skipped};
     add_op(command, TXN_OP_DELETE, hold_key(arena, LEASE_ROW_TIMER, id), SLICE_EMPTY);
     add_op(command, TXN_OP_DELETE, lease_hold_marker_key(arena, id, timer), SLICE_EMPTY);
     add_op(command, TXN_OP_PUT, hold_key(arena, LEASE_ROW_END, id),
@@ -169,7 +206,7 @@ static bool is_end(unsigned state) {
 struct slice lease_hold_end_encode(struct arena *arena, const struct lease_hold_end *end) {
     ASSERT(is_end(end->state));
     struct buf out = {0};
-    encode_u8(&out, END_FORMAT);
+    encode_u8(&out, end->steps_skipped ? END_FORMAT_SKIPPED : END_FORMAT);
     encode_u8(&out, (uint8_t)end->state);
     encode_bytes(&out, end->owner);
     return keep_take(arena, &out);
@@ -180,8 +217,10 @@ bool lease_hold_end_decode(struct slice bytes, struct lease_hold_end *ret_end) {
     uint8_t format = decode_u8(&in);
     uint8_t state = decode_u8(&in);
     struct slice owner = decode_bytes(&in);
-    if (format != END_FORMAT || !is_end(state) || !decoder_finished(&in)) return false;
-    *ret_end = (struct lease_hold_end){(enum lease_hold_state)state, owner};
+    bool skipped = format == END_FORMAT_SKIPPED;
+    if ((format != END_FORMAT && !skipped) || !is_end(state) || !decoder_finished(&in))
+        return false;
+    *ret_end = (struct lease_hold_end){(enum lease_hold_state)state, owner, skipped};
     return true;
 }
 

@@ -3,9 +3,10 @@
  *   row         name                    value
  *   timer       't' ‖ kind ‖ id         below; its version is the time of the last renewal
  *   marker      'o' ‖ kind ‖ id         the owner; present while the timer is not closed
- *   marker      'o' ‖ 'h' ‖ id ‖ 's'    in its place, of a hold with steps: checksum u64
+ *   marker      'o' ‖ 'h' ‖ id ‖ 's'    in its place, unless the timer is plain: checksum u64
  *   attachment  'a' ‖ 'l' ‖ id ‖ key    empty
  *   end         'e' ‖ 'h' ‖ id          format u8 (1) ‖ enum lease_hold_state u8 ‖ owner (bytes)
+ *                                       Its format is 2 if the steps of that end were skipped.
  *   stretches   'g' ‖ checksum u64      format u8 (1) ‖ (timestamp u64)*, the oldest first
  *
  *   timer  format u8 (1) ‖ closed u8 ‖ refusal u8 ‖ ttl_ms varint ‖ owner (varint length, bytes) ‖
@@ -16,9 +17,14 @@
  *          count varint (not 0) ‖ (enum txn_op_kind u8 ‖ key ‖ rest)*
  *   rest   of a put or insert the value (bytes); of an add delta ‖ minimum ‖ maximum
  *
- * Routers of release 0.2.0 would skip the steps. They refuse that format, and the marker that
- * guards their confirmations is absent. Steps, ends and stretches are written from cluster version
- * 6 on. */
+ * Format 3 is for a hold with steps on release or lapse, or with an add of a ledger. It has three
+ * lists of steps, which may be empty: on confirmation, release and lapse. Each add has its options
+ * (txn/ops/ops.h) before its key, and with a journal its note (bytes) at its end.
+ *
+ * A timer has the least format that can say it, and is *plain* with format 1. Release 0.2.0 would
+ * skip the steps of format 2, and 0.3.0 the steps and entries of format 3. They refuse those
+ * formats, and the marker that guards the confirmations which they send unread is absent. Steps,
+ * ends and stretches are written from cluster version 6 on, and format 3 from version 7 on. */
 #ifndef FLOTILLA_LEASES_ROWS_H
 #define FLOTILLA_LEASES_ROWS_H
 
@@ -47,11 +53,15 @@ struct lease_timer {
     struct txn_op *adds;
     uint32_t step_count; /* what its confirmation does */
     struct txn_op *steps;
+    struct lease_steps on_release, on_lapse;
 };
+
+enum lease_timer_format { LEASE_TIMER_PLAIN = 1, LEASE_TIMER_STEPS, LEASE_TIMER_LEDGER };
 
 struct lease_hold_end {
     enum lease_hold_state state; /* CONFIRMED, RELEASED or LAPSED */
     struct slice owner;
+    bool steps_skipped;
 };
 
 struct slice lease_row_key(struct arena *arena, enum lease_row row, struct lease_name name,
@@ -66,6 +76,10 @@ static inline int lease_compare_ids(const void *a, const void *b) {
     return (left > right) - (left < right);
 }
 
+enum lease_timer_format lease_timer_format(const struct lease_timer *timer);
+static inline bool lease_timer_is_plain(const struct lease_timer *timer) {
+    return lease_timer_format(timer) == LEASE_TIMER_PLAIN;
+}
 struct slice lease_timer_encode(struct arena *arena, const struct lease_timer *timer);
 /* The result borrows from `bytes`. */
 bool lease_timer_decode(struct slice bytes, struct arena *arena, struct lease_timer *ret_timer);
@@ -81,7 +95,8 @@ struct slice lease_hold_marker_value(struct arena *arena, const struct lease_tim
 /* Appends the operations that end a hold: they delete its timer, then its marker, and record the
  * state. The command must have room for LEASE_HOLD_END_OPS more. The caller adds the guard. */
 void lease_hold_add_end(struct txn_command *command, struct arena *arena, int64_t id,
-                        const struct lease_timer *timer, enum lease_hold_state state);
+                        const struct lease_timer *timer, enum lease_hold_state state,
+                        bool steps_skipped);
 #define LEASE_HOLD_REFUSAL_OPS 2U
 /* Likewise for a give-back that was refused: they close the timer, and delete the marker. */
 void lease_hold_add_refusal(struct txn_command *command, struct arena *arena, int64_t id,

@@ -145,6 +145,7 @@ _Static_assert(RANGE_ROW_BYTES + TXN_KEY_BYTES_MAX + TXN_TRACKED_VALUE_BYTES_MAX
  * of at least so many members. */
 #define ROUTER_SPARSE_GROUPS 3U
 #define ROUTER_SPARSE_MEMBERS_MIN 6U
+#define ROUTER_DENSE_GROUPS 2U /* likewise after any other group, of at least 128 members */
 /* No group is formed for so long after a range has refused one as invalid. */
 #define ROUTER_LANES_CLOSED_US 5000000u
 /* All members of a group wait for its slowest node. So it takes no further one once it has so many
@@ -152,6 +153,9 @@ _Static_assert(RANGE_ROW_BYTES + TXN_KEY_BYTES_MAX + TXN_TRACKED_VALUE_BYTES_MAX
 #define ROUTER_GROUP_NODES_MAX 16u
 #define ROUTER_GROUP_RANGES_MAX 240u
 #define ROUTER_GROUP_SILENCE_US 200000u
+#define ROUTER_GROUP_TIMESTAMPS_MAX 65536U /* members times ranges: 16 ms of the oracle's */
+/* Prewrites end at the earliest deadline of the members, but get this much if any member has it. */
+#define ROUTER_GROUP_TIME_US 1000000U
 /* A write goes alone when so many groups have not decided it. */
 #define ROUTER_GROUP_MISSES_MAX 8u
 

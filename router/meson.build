@@ -4,6 +4,7 @@ router_sources = files(
   'record_gc.c',
   'router.c',
   'span_delete.c',
+  'statement.c',
   'watch.c',
   'admission/queue.c',
   'admission/window.c',
@@ -17,6 +18,7 @@ router_sources = files(
   'coordinator/group_cut.c',
   'coordinator/heartbeat.c',
   'coordinator/intervals.c',
+  'coordinator/key_heat.c',
   'coordinator/key_wait.c',
   'coordinator/lane.c',
   'coordinator/linger.c',
@@ -59,6 +61,7 @@ router_sources = files(
   'interactive/request_status.c',
   'interactive/write_buffer.c',
   'once/check.c',
+  'once/look_up.c',
   'once/once.c',
   'once/record.c',
   'watching/held.c',
@@ -67,6 +70,7 @@ router_sources = files(
   'watching/witnesses.c',
 )
 
+router_deps = [range_dep, dependency('libcrypto', version: '>=3.0', include_type: 'system')]
 router_lib = static_library('router', router_sources,
-  implicit_include_directories: false, include_directories: root_inc, dependencies: range_dep)
-router_dep = declare_dependency(link_with: router_lib, dependencies: range_dep)
+  implicit_include_directories: false, include_directories: root_inc, dependencies: router_deps)
+router_dep = declare_dependency(link_with: router_lib, dependencies: router_deps)

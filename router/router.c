@@ -67,7 +67,12 @@ void router_leave(struct router *router, bool outermost) {
 void router_submit(struct router *router, const struct router_request *request, uint64_t now_us,
                    router_done_fn *done, void *ctx) {
     bool outermost = router_enter(router, now_us);
-    if (request->once)
+    if (request->hold_ends)
+        done(ctx, &(struct router_reply){.code = ROUTER_INVALID,
+                                         .text = SLICE_LITERAL("this call cannot end holds")});
+    else if (request->once && request->op == ROUTER_GET)
+        router_once_look_up(router, request, done, ctx);
+    else if (request->once)
         router_once_submit(router, request, done, ctx);
     else
         router_coordinator_submit(router->coordinator, request, done, ctx);

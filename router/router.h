@@ -37,6 +37,8 @@ struct router_io {
      * answer comes by router_set_ranges or router_no_range (or nothing, and the router asks again
      * with back-off). */
     void (*refresh)(void *ctx, const struct router_lack *lack);
+    /* A client's scan has more pages at this version, and so needs its history. May be NULL. */
+    void (*scan_goes_on)(void *ctx, uint64_t version, struct slice user);
 };
 
 struct router_config {
@@ -84,18 +86,29 @@ enum router_op {
 
 #define ROUTER_ONCE_KEY_BYTES_MAX 256U
 #define ROUTER_ONCE_RESULT_BYTES_MAX 1024U
+#define ROUTER_ONCE_FINGERPRINT_BYTES_MAX 1024U
 
 /* An idempotency key: of a user's writes under one key, the first that is done or refused decides.
  * The command may be empty. It has no request id, unless it is an attempt (txn/attempt.h), whose
  * failed guards are conflicts: they are not recorded, and never `replayed`. Since cluster
- * version 6. */
+ * version 6.
+ *
+ * A GET without keys that has one is a look-up. It writes nothing. Its reply has the `outcome`,
+ * without numbers, and the `once` of the run that has decided, or no outcome if none has. */
 struct router_once {
     struct slice key;
     struct slice result; /* stored if the write is done */
+    /* At most one of these, since cluster version 7. A repeat is MISMATCH unless both runs have the
+     * same fingerprint, or both ask for the same steps and have them, or both have neither. */
+    struct slice fingerprint;
+    bool same_steps;
     /* ---- for the cluster's own code, which adds steps to a user's ---- */
     uint8_t kind;   /* 0: a write or transaction. A repeat of another kind is REQUEST_ID_REUSED. */
-    uint64_t steps; /* the fingerprint of what the user has asked for; 0: that of the command */
+    uint64_t steps; /* a checksum of what the user has asked for; 0: that of the command */
+    struct slice asked; /* all of that, encoded, for `same_steps`; empty: the command */
     struct slice label; /* a few bytes that are stored with any outcome */
+    /* Restates a refusal in the user's terms before it is recorded. It gets the request's `ctx`. */
+    void (*explain)(void *ctx, struct txn_outcome *refusal);
 };
 
 /* Of the run that has decided. */
@@ -107,6 +120,21 @@ struct router_once_reply {
 /* What can be checked without state. INVALID or TOO_LARGE, with a sentence in `error`. */
 enum status router_once_check(const struct router_once *once, const struct txn_command *command,
                               struct buf *error) MUST_CHECK;
+
+#define ROUTER_HOLD_ENDS_MAX 16U
+
+/* Holds that end atomically with a write. A router refuses them: lease_end_holds (leases/write.h)
+ * turns them into guards and operations. Since cluster version 7. */
+struct router_hold_ends {
+    uint32_t count; /* not 0 */
+    bool admin;     /* as in lease_request */
+    struct router_hold_end {
+        int64_t id;
+        bool release;      /* else it is confirmed */
+        bool keeps_amount; /* only a part is confirmed, as in lease_request */
+        txn_amount keep_amount;
+    } items[ROUTER_HOLD_ENDS_MAX];
+};
 
 /* A client's request. Slices are copied by router_submit. */
 struct router_request {
@@ -140,15 +168,17 @@ struct router_request {
     bool narrowed;                  /* set by router_submit_narrowed alone */
     uint32_t row_limit, byte_limit; /* SCAN; 0: the most there may be (range/protocol/request.h) */
     const struct txn_command *command; /* WRITE */
-    const struct router_once *once;    /* WRITE; NULL: it has no idempotency key */
+    const struct router_once *once;    /* WRITE, GET; NULL: it has no idempotency key */
     enum txn_priority priority;        /* WRITE over several ranges */
+    /* WRITE; NULL: none. With them the command may be empty. */
+    const struct router_hold_ends *hold_ends;
     /* WRITE: nobody else knows its request id, which only lets this router send it again. */
     bool has_private_id;
     /* WRITE; not 0: the claim of this age and the command's request id holds the keys that it
      * writes. GET, SCAN: its transaction holds locks; this is not sent to another router. */
     uint64_t claim_age;
     uint64_t range_id; /* operators */
-    uint64_t to_node;  /* TRANSFER, CLOSE */
+    uint64_t to_node;  /* TRANSFER, CLOSE; IMPORT, if it stages a part of a table */
     /* CHANGE_REPLICAS: one step, for the descriptor of this epoch and no other. BUSY: it was not
      * made; the descriptor has changed, or the range is not ready for it. UNKNOWN: DESCRIBE tells.
      */
@@ -181,6 +211,7 @@ struct router_reply {
     uint64_t count; /* SCAN, count_only: of the keys up to `resume` */
     bool more; /* SCAN: a limit or the deadline ended it, perhaps before any row; go on at `resume`
                 */
+    uint32_t ranges_left; /* SCAN, more: about how many ranges the rest lies in; 0: unknown */
     /* READ_AT: the timestamp of the cut. Stale reads: every write of the ranges read up to this
      * timestamp is shown (the smallest of what the ranges said, each of which shows nothing above
      * its own); 0: no more than that. */
@@ -273,6 +304,8 @@ bool router_locate(const struct router *router, struct slice key, uint64_t *ret_
  */
 const struct range_descriptor *router_range_of(const struct router *router, struct slice key,
                                                uint64_t *ret_leader_node);
+/* Asks placement once for that range and those behind it. */
+void router_ask_for_range(struct router *router, struct slice key);
 /* When the key's range was last asked, it had no leader, or one that did not serve. */
 bool router_range_is_failing(const struct router *router, struct slice key);
 

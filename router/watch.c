@@ -126,13 +126,18 @@ static void tell_progress(struct router_watch *watch, uint64_t frontier) {
     watch->events->progress(watch->ctx, frontier);
 }
 
+static void raise_horizon(struct router_watch *watch) {
+    if (watch->large_version != watch->horizon + 1) watch->large_version = 0;
+    watch->horizon = watch->large_version > 0 ? watch->large_version : UINT64_MAX;
+}
+
 void router_watch_turn(struct router_watch *watch, uint64_t now_us) {
     if (watch->over) return;
     bool outermost = router_enter(watch->router, now_us);
     watch->due_us = UINT64_MAX;
     uint64_t frontier = router_pieces_frontier(watch);
     if (watch->begun && tell_backlog(watch, frontier) && !watch->over) {
-        if (frontier == watch->horizon) watch->horizon = UINT64_MAX;
+        if (frontier == watch->horizon) raise_horizon(watch);
         tell_progress(watch, frontier);
     }
     router_pieces_join(watch);

@@ -37,6 +37,10 @@ struct router_watch_events {
      * last comes alone, with a progress of 0. False: as for `changed`. */
     bool (*committed)(void *ctx, const struct range_event *events, uint32_t count,
                       uint64_t progress);
+    /* If set, an ordered watch does not end at a transaction that is too large to hold. Its events
+     * come here as they arrive, in no order of keys, after all older ones and before all newer
+     * ones. It is complete when the progress reaches its version. False: as for `changed`. */
+    bool (*part)(void *ctx, const struct range_event *events, uint32_t count);
     /* If set, it comes in place of `changed`, and the watch follows for a backup: it tells versions
      * and request records as encoded rows (range/protocol/export_message.h), each once. Only the
      * rows of one call are in order. `progress` covers records as well. Such a watch begins at a

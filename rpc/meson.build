@@ -27,7 +27,7 @@ if grpc_static
 endif
 protobuf_c_dep = dependency('libprotobuf-c', include_type: 'system')
 openssl_dep = dependency('openssl', version: '>=3.0', include_type: 'system')
-# The program replaces four functions that these call (replaced_functions/README.md).
+# The program replaces functions that these call (replaced_functions/README.md).
 # gRPC 1.51 has the core 29.
 foreach name, tried : {'gRPC core': [grpc_core_dep, ['29.0'], '1.51'],
                        'OpenSSL': [openssl_dep, ['3.0', '3.5'], '3.0 or 3.5']}
@@ -94,6 +94,9 @@ rpc_sources = files(
   'kv/lock/client.c',
   'kv/lock/service.c',
   'kv/span_service.c',
+  'kv/ledger/amounts.c',
+  'kv/ledger/look_up_service.c',
+  'kv/ledger/statement_service.c',
   'kv/txn_service.c',
   'kv/watch_client.c',
   'kv/watch_line.c',
@@ -142,6 +145,7 @@ rpc_sources = files(
   'placement/timestamp_probe.c',
   'replaced_functions/accept4.c',
   'replaced_functions/check.c',
+  'replaced_functions/connect.c',
   'replaced_functions/d2i_x509.c',
   'replaced_functions/pacing.c',
   'replaced_functions/recvmsg.c',
@@ -152,6 +156,7 @@ rpc_sources = files(
   'router/relay.c',
   'router/router_runtime.c',
   'router/router_runtime_store.c',
+  'router/scan_holds.c',
   'security/admin_guard.c',
   'security/authenticate.c',
   'security/authorize.c',

@@ -39,6 +39,7 @@ bool etcd_source_decode_page(const cJSON *answer, struct slice from, struct aren
     const cJSON *items = field(answer, "kvs");
     *page = (struct etcd_source_page){.more = cJSON_IsTrue(field(answer, "more"))};
     if (!etcd_source_decode_number(field(answer, "header"), "revision", &page->revision) ||
+        !etcd_source_decode_number(answer, "count", &page->left) || page->left < 0 ||
         page->revision <= 0 || (items && !cJSON_IsArray(items)))
         return false;
     page->rows =

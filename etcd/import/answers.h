@@ -13,6 +13,7 @@ struct etcd_source_row {
 
 struct etcd_source_page {
     int64_t revision; /* etcd's present one */
+    int64_t left;     /* keys from this page's first to etcd's last */
     uint32_t count;
     struct etcd_source_row *rows; /* in ascending order */
     bool more;                    /* only behind a row */

@@ -35,7 +35,7 @@ struct lease_survey_item {
             uint32_t add_count, step_count; /* `amounts` has the first of the adds */
             struct lease_survey_amount {
                 struct lease_survey_text key;
-                int64_t give_back;
+                txn_amount give_back;
             } amounts[LEASE_SURVEY_AMOUNTS_MAX];
         } hold;
         struct {

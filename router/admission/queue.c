@@ -14,6 +14,7 @@
 /* An answer that takes longer is a reason to signal, once its tenant has shown its load. */
 #define SLOW_US 3000U
 #define SIGNAL_AGE_US 200000U
+#define MUTE_US 3000000U /* half of it outlasts the drain of a backlog */
 #define PART_LOAD_FACTOR 4U
 #define TELL_US 50000U
 /* A ticket is overdue after four times the base, and at least this. */
@@ -22,6 +23,9 @@
 /* Bulk work rests for a multiple of the time that its last request took. */
 #define REST_FACTOR 3U
 #define REST_US_MAX 250000U
+/* A burst meets a window that has yet to grow, so the first rate says little. A queue predicts no
+ * wait beyond this multiple of its age. */
+#define FORESIGHT_FACTOR 4U
 
 /* Tickets of one tenant and rank, the oldest first. */
 struct admission_line {
@@ -38,13 +42,15 @@ struct admission_tenant {
     bool is_bulk, is_throttled;
     /* Throttled tickets have lines of their own, since they wait for the end of the others. */
     struct admission_line lines[ADMISSION_RANKS][2];
-    struct pace pace; /* a ticket in those lines is one unit of work */
+    struct pace pace;   /* a ticket in those lines is one unit of work */
+    uint64_t queued_us; /* since when they have not been empty */
     uint32_t tickets, throttled_tickets;
     struct list_node open; /* tickets, the oldest first */
     uint64_t open_work;
     uint32_t guess; /* the work of its last request whose work was not known before */
-    uint64_t born_us, used_us, rest_until_us;
-    uint64_t latency_us; /* a moving mean, from which a descent begins */
+    uint64_t used_us, rest_until_us;
+    uint64_t mute_until_us; /* it sends no signal before */
+    uint64_t latency_us;    /* a moving mean, from which a descent begins */
     uint64_t peak, peak_before, peak_until_us;
     uint64_t load, trough, trough_before, trough_until_us; /* 0: not measured yet */
     uint64_t work_us, summed_from_us, summed_us;           /* the integral of `open_work` */
@@ -74,7 +80,8 @@ static struct admission_tenant *tenant_new(struct admission_queue *queue, uint64
     struct admission_tenant *tenant = MEMORY_NEW(struct admission_tenant);
     tenant->queue = queue;
     tenant->guess = 1;
-    tenant->born_us = tenant->summed_from_us = tenant->summed_us = now_us;
+    tenant->mute_until_us = now_us + SIGNAL_AGE_US;
+    tenant->summed_from_us = tenant->summed_us = now_us;
     list_init(&tenant->in_use);
     list_init(&tenant->in_blocked);
     list_init(&tenant->open);
@@ -138,6 +145,10 @@ void admission_hear(struct admission_queue *queue, struct range_signal signal, u
     queue->signal_us = now_us;
 }
 
+void admission_hear_slow_disk(struct admission_queue *queue, uint64_t now_us) {
+    queue->slow_disk_until_us = now_us + ADMISSION_CALM_US;
+}
+
 bool admission_tell(struct admission_queue *queue, uint64_t now_us,
                     struct range_signal *ret_signal) {
     if (now_us < queue->tell_us || (queue->untold.load == 0 && !queue->has_heavy)) return false;
@@ -146,6 +157,18 @@ bool admission_tell(struct admission_queue *queue, uint64_t now_us,
     queue->has_heavy = false;
     queue->tell_us = now_us + TELL_US;
     return true;
+}
+
+bool admission_finds_backlog(const struct admission_ticket *ticket, uint64_t now_us) {
+    struct admission_tenant *tenant = ticket->line->tenant;
+    if (tenant->pace.queued < ADMISSION_FLOOR || now_us + MUTE_US / 2 < tenant->mute_until_us)
+        return false;
+    tenant->mute_until_us = now_us + MUTE_US;
+    return true;
+}
+
+void admission_mute(struct admission_queue *queue, uint32_t tenant_id, uint64_t now_us) {
+    use_tenant(queue, tenant_id, false, now_us)->mute_until_us = now_us + MUTE_US;
 }
 
 /* A steady tenant's load swells with the queue. If shares followed it, the queue would stay. */
@@ -184,7 +207,9 @@ static bool is_heavy(const struct admission_tenant *tenant) {
 
 static void follow_signal(struct admission_tenant *tenant, uint64_t now_us) {
     uint64_t age_us = signal_age_us(tenant, now_us);
-    if (tenant->is_bulk)
+    if (admission_has_slow_disk(tenant->queue, now_us))
+        set_throttled(tenant, false);
+    else if (tenant->is_bulk)
         set_throttled(tenant, age_us < RANGE_SIGNAL_KEPT_US);
     else if (tenant->is_throttled)
         set_throttled(tenant, age_us < ADMISSION_CALM_US || tenant->throttled_tickets > 0);
@@ -264,8 +289,7 @@ static void note_served(const struct admission_ticket *ticket, uint64_t now_us) 
                                         &(struct admission_sample){ticket->opened_us, now_us,
                                                                    share_min(tenant->queue),
                                                                    signal_age_us(tenant, now_us)});
-    else if (took_us > SLOW_US && !ticket->is_slow_by_itself &&
-             now_us >= tenant->born_us + SIGNAL_AGE_US)
+    else if (took_us > SLOW_US && !ticket->is_slow_by_itself && now_us >= tenant->mute_until_us)
         signal_congestion(tenant, now_us);
 }
 
@@ -316,7 +340,9 @@ uint64_t admission_wait(struct admission_queue *queue, struct admission_ticket *
     list_push_back(&line->tickets, &ticket->in_line);
     queue->waiting++;
     queue->waiting_for_permits += !is_throttled;
-    uint64_t wait_us = pace_wait_us(&tenant->pace, now_us);
+    if (tenant->pace.queued == 0) tenant->queued_us = now_us;
+    uint64_t wait_us = min_u64(pace_wait_us(&tenant->pace, now_us),
+                               FORESIGHT_FACTOR * (now_us - tenant->queued_us));
     pace_enter(&tenant->pace, 1, now_us);
     while (++rank < ADMISSION_RANKS) /* it passes those, so their wait says nothing of its own */
         if (tenant->lines[rank][0].tenant || tenant->lines[rank][1].tenant) return 0;

@@ -9,7 +9,8 @@
  * 2. A tenant whose request was slow sends a congestion signal (range/protocol/congestion.h). Any
  *    other with a quarter more load is then *throttled* to a *share* of open work. So a lone tenant
  *    is never throttled. A share is at least the signal's load, and all shares together are at
- *    least the queue's floor. Bulk requests go one at a time instead, with rests between.
+ *    least the queue's floor. Bulk requests go one at a time instead, with rests between. Nobody is
+ *    throttled while the node says that its disk is what is slow.
  *
  * What stays open for long waits for something other than the node, and gives up its place.
  * Waiting decides nothing. Nothing here reads a clock, and a queue is used by one thread. */
@@ -64,9 +65,10 @@ struct admission_queue {
     uint32_t throttled;         /* tenants that have a share */
     struct range_signal signal; /* the lightest, from here or from the node */
     uint64_t signal_us;
-    struct range_signal untold; /* the lightest from here since the node was last told */
-    bool has_heavy;             /* since then, a tenant has had enough load to be throttled */
-    uint64_t tell_us;           /* the node is not told before */
+    uint64_t slow_disk_until_us; /* the node has said that throttling would gain nothing */
+    struct range_signal untold;  /* the lightest from here since the node was last told */
+    bool has_heavy;              /* since then, a tenant has had enough load to be throttled */
+    uint64_t tell_us;            /* the node is not told before */
 };
 
 /* A small request is 1. */
@@ -107,5 +109,13 @@ void admission_give_back(struct admission_permit *permit);
 bool admission_tell(struct admission_queue *queue, uint64_t now_us,
                     struct range_signal *ret_signal);
 void admission_hear(struct admission_queue *queue, struct range_signal signal, uint64_t now_us);
+/* Of a ticket that waits. True, once in a while: its tenant has so many waiting here that it must
+ * be muted in all queues. It would look light in the others, since its callers are stuck here. */
+bool admission_finds_backlog(const struct admission_ticket *ticket, uint64_t now_us);
+void admission_mute(struct admission_queue *queue, uint32_t tenant_id, uint64_t now_us);
+void admission_hear_slow_disk(struct admission_queue *queue, uint64_t now_us);
+static inline bool admission_has_slow_disk(const struct admission_queue *queue, uint64_t now_us) {
+    return now_us < queue->slow_disk_until_us;
+}
 
 #endif

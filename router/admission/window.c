@@ -50,7 +50,7 @@ void admission_window_init(struct admission_window *window, uint32_t permits_min
 void admission_window_take(struct admission_window *window, uint64_t now_us) {
     if (window->permits_taken == 0 && now_us > window->prewrites.since_us + FORGET_US) {
         window->permits = window->permits_min;
-        window->prewrites.mean_us = window->permits_peak = 0;
+        window->prewrites.mean_us = window->group_us = window->permits_peak = 0;
         window->least_us = UINT64_MAX;
         begin_period(&window->prewrites, now_us);
     }
@@ -59,13 +59,20 @@ void admission_window_take(struct admission_window *window, uint64_t now_us) {
 
 /* The latency of a queue is proportional to its length. A period halves or doubles the permits at
  * most, and adds some only if all were used. */
-static void resize_permits(struct admission_window *window) {
+static void resize_permits(struct admission_window *window, uint64_t queue_us) {
     const struct admission_latency *latency = &window->prewrites;
     uint64_t used = min_u64(window->permits_peak, window->permits);
-    uint64_t permits = used * (latency->base_us + ADMISSION_QUEUE_US) / latency->mean_us;
+    uint64_t permits = used * (latency->base_us + queue_us) / latency->mean_us;
     permits = min_u64(max_u64(permits, used / 2), 2 * used);
     if (used < window->permits) permits = min_u64(permits, window->permits);
     window->permits = (uint32_t)max_u64(permits, window->permits_min);
+}
+
+void admission_window_note_group(struct admission_window *window, uint32_t parts,
+                                 uint32_t waiting) {
+    uint64_t most_us =
+        min_u64((uint64_t)parts * ADMISSION_GROUP_US_PER_PART, ADMISSION_GROUP_US_MAX);
+    window->group_us += most_us * 2 * waiting / (UINT64_C(2) * waiting + window->permits);
 }
 
 /* The base rises only while this router's own load is small. Otherwise the queue that the permits
@@ -74,11 +81,13 @@ void admission_window_note_prewrite(struct admission_window *window, uint64_t la
                                     bool met_lock, uint64_t now_us) {
     struct admission_latency *latency = &window->prewrites;
     if (!met_lock) window->least_us = min_u64(window->least_us, max_u64(latency_us, 1));
+    uint64_t answers = latency->answers + 1;
     if (!add_sample(latency, latency_us, 2, now_us)) return;
     bool may_rise = latency->base_us == 0 || window->permits_peak < window->permits_min;
     if (window->least_us < (may_rise ? UINT64_MAX : latency->base_us))
         latency->base_us = window->least_us;
-    resize_permits(window);
+    resize_permits(window, ADMISSION_QUEUE_US + window->group_us / answers);
+    window->group_us = 0;
     window->least_us = UINT64_MAX;
     window->permits_peak = window->permits_taken;
 }

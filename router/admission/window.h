@@ -5,6 +5,8 @@
  * prewrites.
  *
  * - The *permits* aim at the base plus ADMISSION_QUEUE_US, so distance alone does not shrink them.
+ *   A group pays for each of its ranges, whatever its size. So wide ones may take longer, and grow,
+ *   the more writes wait here. That also makes writes wait about equally long at all routers.
  * - The *share* aims at the base plus a quarter. A flood hides the base, so the share first
  *   *descends* for as long as that shortens the latency. */
 #ifndef FLOTILLA_ROUTER_ADMISSION_WINDOW_H
@@ -14,6 +16,8 @@
 #include <stdint.h>
 
 #define ADMISSION_QUEUE_US 50000U
+#define ADMISSION_GROUP_US_PER_PART 3000U
+#define ADMISSION_GROUP_US_MAX 180000U
 /* After so long without a congestion signal, the share grows whatever the latency. */
 #define ADMISSION_CALM_US 2000000U
 
@@ -38,6 +42,7 @@ struct admission_window {
     uint32_t permits, permits_min, permits_taken;
     uint32_t permits_peak; /* in this period, */
     uint64_t least_us;     /* and its quickest prewrite */
+    uint64_t group_us;     /* what its prewrites may take longer, in all */
     /* ---- the share of work that each throttled tenant may have open ---- */
     struct admission_latency throttled;
     uint64_t share;
@@ -56,6 +61,8 @@ struct admission_sample {
 
 void admission_window_init(struct admission_window *window, uint32_t permits_min, uint64_t now_us);
 void admission_window_take(struct admission_window *window, uint64_t now_us); /* a permit */
+/* Before a prewrite is noted: its group has so many parts, and so many writes wait for permits. */
+void admission_window_note_group(struct admission_window *window, uint32_t parts, uint32_t waiting);
 /* `latency_us` leaves out any wait for a lock, so that of a prewrite which met one is no base. */
 void admission_window_note_prewrite(struct admission_window *window, uint64_t latency_us,
                                     bool met_lock, uint64_t now_us);

@@ -66,13 +66,14 @@ void coordinator_client_prewritten(const struct participant *participant,
     const struct router_transaction *transaction = participant->transaction;
     struct router_coordinator *coordinator = transaction->coordinator;
     if (reply->code == ROUTER_OK) {
-        router_admit_hear(prewrite, reply->outcome->result);
+        router_admit_hear(prewrite, reply->outcome->result,
+                          transaction->group ? transaction->participant_count : 0);
         coordinator->lanes.queue_us =
             router_admit_queue_us(coordinator->router, prewrite->last_node_id);
     }
     if (transaction->client)
         router_admit_return(transaction->client->call, prewrite->last_range_id);
-    for (uint32_t i = 0; i < participant->share_count; i++) {
+    for (uint32_t i = 0; transaction->group && i < participant->share_count; i++) {
         struct coordinator_client *client =
             transaction->group->clients[participant->shares[i].member];
         if (client) router_admit_return(client->call, prewrite->last_range_id);

@@ -24,17 +24,31 @@ void coordinator_member_go_alone(struct coordinator_client *client) {
 
 /* ---- questions ---- */
 
+/* Only the owner has the shares. They name every member that any copy of its prewrite has had. */
+static bool takes_excerpt(const struct participant *participant, const struct txn_part *header) {
+    const struct router_transaction *transaction = participant->transaction;
+    return header->phase == TXN_RELEASE && participant->share_count > 0 &&
+           transaction->group->fates.members > 0 &&
+           feature_is_on(FEATURE_LARGE_GROUPS, transaction->coordinator->router->cluster_version);
+}
+
 void coordinator_group_fill(const struct participant *participant, struct txn_part *header) {
     struct router_transaction *transaction = participant->transaction;
-    if (header->commit_ts > 0) header->decision = transaction->group->decision;
-    if (header->phase != TXN_PREWRITE) return;
-    struct buf shares = {0};
-    for (uint32_t i = 0; i < participant->share_count; i++)
-        txn_share_encode(&shares, &participant->shares[i]);
-    header->members = (uint8_t)transaction->group->members;
-    header->patience = participant->patience;
-    header->shares = arena_copy(&transaction->arena, slice_from_buf(&shares));
-    buf_done(&shares);
+    const struct router_group *group = transaction->group;
+    struct buf bytes = {0};
+    if (header->phase == TXN_PREWRITE) {
+        for (uint32_t i = 0; i < participant->share_count; i++)
+            txn_share_encode(&bytes, &participant->shares[i], group->members);
+        header->members = (uint16_t)group->members;
+        header->patience = participant->patience;
+        header->shares = arena_copy(&transaction->arena, slice_from_buf(&bytes));
+    } else if (header->commit_ts > 0 && takes_excerpt(participant, header)) {
+        txn_excerpt_encode(&bytes, &group->fates, participant->shares, participant->share_count);
+        header->decision = arena_copy(&transaction->arena, slice_from_buf(&bytes));
+    } else if (header->commit_ts > 0) {
+        header->decision = group->decision;
+    }
+    buf_done(&bytes);
 }
 
 bool coordinator_group_waits_for(const struct participant *participant, struct slice key) {
@@ -136,10 +150,11 @@ void coordinator_group_answer(struct router_transaction *transaction) {
     if (transaction->commit_ts == 0 || group->client_count == 0) return;
     if (txn_decision_decode(group->decision, transaction->commit_ts, &transaction->arena,
                             &decision) != STATUS_OK ||
-        decision.members != group->members) {
+        decision.members != group->members || decision.excerpt) {
         coordinator_group_detach(transaction);
         return;
     }
+    group->fates = decision;
     for (uint32_t i = 0; i < group->members; i++) {
         struct coordinator_client *client = group->clients[i];
         const struct txn_outcome *outcome = &decision.outcomes[i];
@@ -177,6 +192,9 @@ void coordinator_group_give_back(struct router_transaction *transaction) {
     struct router_group *group = transaction->group;
     struct router_lanes *lanes = &transaction->coordinator->lanes;
     uint64_t pause_us = pause_of(transaction);
+    /* Lone writes would only add to a load that was too much for their group. */
+    bool has_failed = transaction->failed != ROUTER_OK && transaction->failed != ROUTER_BUSY &&
+                      transaction->failed != ROUTER_TIMEOUT;
     if (transaction->failed == ROUTER_INVALID)
         lanes->closed_until_us = lanes->router->now_us + ROUTER_LANES_CLOSED_US;
     for (uint32_t i = group->members; group->client_count > 0 && i-- > 0;) {
@@ -185,8 +203,8 @@ void coordinator_group_give_back(struct router_transaction *transaction) {
         metric_add(&metric_router_transactions_retried_total, 1);
         leave_out(client);
         leave_group(client);
-        if (transaction->failed != ROUTER_OK ||
-            is_out_of_tries(&client->member, group->client_count == 0))
+        client->member.was_left_out = transaction->commit_ts > 0;
+        if (has_failed || is_out_of_tries(&client->member, group->client_count == 0))
             client->member.alone = true;
         if (client->member.alone)
             coordinator_member_go_alone(client);

@@ -16,7 +16,8 @@ struct router_group {
     /* ---- of an owner ---- */
     struct coordinator_client **clients; /* by member; NULL: that one is gone */
     uint32_t client_count;
-    uint64_t deadline_us; /* the earliest of theirs */
+    struct txn_decision fates; /* decoded; no members: it was not */
+    uint64_t deadline_us;      /* of its prewrites */
 };
 
 /* ---- group_cut.c ---- */

@@ -3,6 +3,9 @@
 #include "base/numbers.h"
 #include "txn/group/group.h"
 
+/* Escrow adds share their key, so it counts as less contended than one that is overwritten. */
+#define ESCROW_HEAT_DIVISOR 8U
+
 static void free_lane(struct router_lane *lane) {
     ASSERT_CMP(lane->writes, ==, 0);
     ASSERT(bytesmap_remove(&lane->lanes->by_name, lane->by_name.key));
@@ -21,10 +24,19 @@ static uint64_t patience_end_us(const struct router_lane *lane) {
            min_u64(2 * lane->lanes->queue_us, ROUTER_GROUP_SILENCE_US);
 }
 
+uint32_t router_lanes_members_max(const struct router_lanes *lanes) {
+    return feature_is_on(FEATURE_LARGE_GROUPS, lanes->router->cluster_version)
+               ? TXN_GROUP_MEMBERS_MAX
+               : TXN_PART_MEMBERS_MAX;
+}
+
+/* A crowd goes in a few groups that overlap, so that one is judged while another is synced. Nodes
+ * that have a queue gain more from fewer groups. */
 static uint32_t full_group(const struct router_lane *lane) {
-    if (!lane->sparse) return TXN_GROUP_MEMBERS_MAX;
-    uint32_t share = lane->writes / ROUTER_SPARSE_GROUPS;
-    return (uint32_t)min_u64(max_u64(share, ROUTER_SPARSE_MEMBERS_MIN), TXN_GROUP_MEMBERS_MAX);
+    if (!lane->sparse && lane->lanes->queue_us > ROUTER_LANE_PATIENCE_US) return lane->room;
+    uint32_t share = lane->writes / (lane->sparse ? ROUTER_SPARSE_GROUPS : ROUTER_DENSE_GROUPS);
+    uint32_t least = lane->sparse ? ROUTER_SPARSE_MEMBERS_MIN : TXN_PART_MEMBERS_MAX;
+    return (uint32_t)min_u64(max_u64(share, least), lane->room);
 }
 
 /* A second group that overwrites the same key would only wait at its leader. */
@@ -109,6 +121,28 @@ static struct slice first_overwritten(const struct txn_command *command) {
     return first;
 }
 
+static bool is_clearly_hotter(uint32_t heat, uint32_t other) {
+    return heat > other + other / 2 + 1;
+}
+
+/* Counts the write's keys, and returns that of its lane. The first one that it overwrites gives way
+ * only to a clearly hotter one, or writes with two equally hot keys would fall into two lanes. */
+static struct slice choose_key(struct router_lanes *lanes, const struct txn_command *command) {
+    struct slice first = first_overwritten(command), hottest = first;
+    uint32_t first_heat = 0, most_heat = 0;
+    if (first.len == 0) return first;
+    for (const struct txn_op *op = command->ops; op < command->ops + command->op_count; op++) {
+        if (!op->escrow && !router_lane_takes_turns(command, op)) continue;
+        uint32_t heat = router_key_heat_note(&lanes->heat, op->key);
+        if (op->escrow) heat /= ESCROW_HEAT_DIVISOR;
+        if (slice_equal(op->key, first)) first_heat = heat;
+        if (!is_clearly_hotter(heat, most_heat)) continue;
+        hottest = op->key;
+        most_heat = heat;
+    }
+    return is_clearly_hotter(most_heat, first_heat) ? hottest : first;
+}
+
 static uint8_t priority_of(const struct router_call *call) {
     return (uint8_t)(call->age >> TXN_AGE_TS_BITS);
 }
@@ -131,8 +165,11 @@ static struct router_lane *lane_for(struct router_lanes *lanes, const struct rou
     struct router_lane *lane = find_lane(lanes, call, key);
     if (lane) return lane;
     lane = memory_alloc(sizeof(*lane) + name->len);
-    *lane = (struct router_lane){
-        .lanes = lanes, .alarm.fire = on_alarm, .departure = 1, .priority = priority_of(call)};
+    *lane = (struct router_lane){.lanes = lanes,
+                                 .alarm.fire = on_alarm,
+                                 .room = TXN_PART_MEMBERS_MAX,
+                                 .departure = 1,
+                                 .priority = priority_of(call)};
     memcpy(lane->name, name->data, name->len);
     lane->key = slice_make(lane->name + name->len - key.len, key.len);
     list_init(&lane->queue);
@@ -194,7 +231,7 @@ bool router_lane_enter(struct router_lanes *lanes, struct router_lane_place *pla
                        const struct router_call *call, const struct txn_command *command) {
     ASSERT(!place->lane);
     if (lanes->router->now_us < lanes->closed_until_us || !admits(lanes, command)) return false;
-    struct router_lane *lane = lane_for(lanes, call, first_overwritten(command));
+    struct router_lane *lane = lane_for(lanes, call, choose_key(lanes, command));
     if (is_mixed(lane, call)) return false;
     place->lane = lane;
     place->lane->writes++;
@@ -228,7 +265,7 @@ struct router_lane *router_lanes_find_departing(struct router_lanes *lanes,
     enum status status = txn_command_decode(call->command, &router->scratch, &command);
     ASSERT_CMP(status, ==, STATUS_OK); /* it was encoded here */
     if (!admits(lanes, &command)) return NULL;
-    struct router_lane *lane = find_lane(lanes, call, first_overwritten(&command));
+    struct router_lane *lane = find_lane(lanes, call, choose_key(lanes, &command));
     if (!lane) return NULL;
     if (lane->key.len > 0) return keeps_key_locked(lane, call) ? lane : NULL;
     return departs_soon(lane) && txn_command_has_escrow(&command) ? lane : NULL;
@@ -257,7 +294,7 @@ void router_lane_expect_return(const struct router_lane_place *place) {
     struct router_lane *lane = place->lane;
     uint64_t now_us = lane->lanes->router->now_us;
     if (place->departure != lane->departure) return;
-    lane->expected = (uint32_t)min_u64(lane->waiting + lane->under_way, TXN_GROUP_MEMBERS_MAX);
+    lane->expected = (uint32_t)min_u64(lane->waiting + lane->under_way, TXN_PART_MEMBERS_MAX);
     lane->held_until_us = now_us + min_u64((now_us - lane->departed_us) / 2, ROUTER_LANE_RETURN_US);
 }
 

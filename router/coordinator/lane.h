@@ -1,15 +1,16 @@
 /* Lanes: where writes that span ranges wait for each other, to go as a group (group.h).
  *
- * Writes of one user and priority share a lane if they only insert and make escrow adds, or if the
- * first key that they overwrite is the same. Reserved keys do not count. While a lane is not
- * crowded, its writes go alone and at once. In a crowded one, those that come while a group is
- * under way form the next.
+ * Writes of one user and priority share a lane if they only insert and make escrow adds, or if
+ * their most contended key is the same. Reserved keys do not count. While a lane is not crowded,
+ * its writes go alone and at once. In a crowded one, those that come while a group is under way
+ * form the next.
  *
  * Waiting saves work and decides nothing. Each waiting write is a call, which bounds their number.
  * Private to router/coordinator/. */
 #ifndef FLOTILLA_ROUTER_COORDINATOR_LANE_H
 #define FLOTILLA_ROUTER_COORDINATOR_LANE_H
 
+#include "router/coordinator/key_heat.h"
 #include "router/core/core.h"
 #include "txn/locks/wait_queue.h"
 
@@ -23,6 +24,7 @@ struct router_lanes {
     uint64_t queue_us;         /* that prewrites have lately spent in a node's queue */
     uint32_t waiting;          /* in all lanes */
     struct buf name;           /* scratch */
+    struct router_key_heat heat;
 };
 
 /* It lives while it has writes, or is crowded. */
@@ -31,12 +33,13 @@ struct router_lane {
     struct list_node in_due;
     struct router_lanes *lanes;
     struct router_alarm alarm;
-    struct slice key; /* that its writes overwrite; empty: none */
+    struct slice key; /* for which its writes contend; empty: they overwrite none */
     struct list_node queue;
     uint32_t writes, waiting; /* all of them; those in the queue */
     /* Only the newest departure is waited for, so one that is stuck holds the lane up once. */
     uint64_t departure, departed_us;
     uint32_t under_way;
+    uint32_t room;    /* the members with which its last group would have been full */
     bool left_behind; /* it had no room for the ranges of the writes that wait */
     bool sparse;      /* its last group had more ranges than members; set by that group */
     /* The next departure is put off until then, or until so many writes wait. */
@@ -58,7 +61,8 @@ struct router_lane_place {
 
 void router_lanes_init(struct router_lanes *lanes, struct router *router,
                        const struct txn_wait_table *turns);
-void router_lanes_done(struct router_lanes *lanes); /* no write is left */
+void router_lanes_done(struct router_lanes *lanes);                  /* no write is left */
+uint32_t router_lanes_members_max(const struct router_lanes *lanes); /* of one group */
 /* Whether a member's operation makes its group wait for the key. A put of an absent key does not.
  */
 bool router_lane_takes_turns(const struct txn_command *command, const struct txn_op *op);

@@ -274,7 +274,7 @@ void coordinator_resume(struct router_transaction *transaction) {
 /* Every result in the order of the operations; false: an answer that had some is lost. */
 static bool merge_numbers(struct router_transaction *transaction, struct txn_outcome *outcome) {
     uint32_t count = transaction->number_count;
-    if (count > 0) outcome->numbers = ARENA_NEW_ARRAY(&transaction->arena, int64_t, count);
+    if (count > 0) outcome->numbers = ARENA_NEW_ARRAY(&transaction->arena, txn_amount, count);
     for (uint32_t i = 0; i < transaction->participant_count; i++)
         transaction->participants[i].next_number = 0;
     for (uint32_t i = 0; i < count; i++) {
@@ -440,11 +440,11 @@ static void advance(struct router_transaction *transaction) {
 
 /* ---- answers ---- */
 
-static int64_t *copy_numbers(struct router_transaction *transaction,
-                             const struct txn_outcome *outcome) {
+static txn_amount *copy_numbers(struct router_transaction *transaction,
+                                const struct txn_outcome *outcome) {
     if (outcome->number_count == 0) return NULL;
-    return memcpy(ARENA_NEW_ARRAY(&transaction->arena, int64_t, outcome->number_count),
-                  outcome->numbers, outcome->number_count * sizeof(int64_t));
+    return memcpy(ARENA_NEW_ARRAY(&transaction->arena, txn_amount, outcome->number_count),
+                  outcome->numbers, outcome->number_count * sizeof(txn_amount));
 }
 
 void coordinator_keep_numbers(struct participant *participant, const struct txn_outcome *outcome) {

@@ -37,9 +37,10 @@ struct coordinator_member {
     struct router_lane_place place;
     struct router_transaction *of; /* NULL: it is in none */
     uint32_t index;
-    uint32_t misses; /* groups that have not decided it */
-    bool alone;      /* it joins no more */
-    bool skips_lane; /* its next attempt goes alone */
+    uint32_t misses;   /* groups that have not decided it */
+    bool was_left_out; /* by its last group, which has committed */
+    bool alone;        /* it joins no more */
+    bool skips_lane;   /* its next attempt goes alone */
 };
 
 /* What a large write (router/bulk.h) has beyond its call's command. It is borrowed. */
@@ -93,7 +94,7 @@ struct participant {
     bool released_early; /* all its locks are gone, and its record is left */
     uint64_t lock_ts;
     uint32_t number_count, next_number; /* results of its adds */
-    int64_t *numbers;
+    txn_amount *numbers;
     /* ---- of a group ---- */
     uint32_t share_count;
     struct txn_share *shares;

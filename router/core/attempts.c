@@ -144,7 +144,7 @@ void router_part_send(struct router_part *part, struct route *route, uint64_t no
     part->range_id = route->descriptor.range_id;
     part->sent = route->descriptor.epoch;
     if (!route->searching) part->obstacle = OBSTACLE_NONE;
-    bool waits = part->call->op == ROUTER_CLOSE || /* its deadline is all the patience with it */
+    bool waits = router_call_is_direct(part->call) || /* its deadline is all the patience with it */
                  (part->call->op == ROUTER_WATCH && !route->searching); /* to be answered late */
     if (!router_part_bypasses_leader(part) && !waits) router_silence_sent(router, route, node_id);
     list_push_back(&node->framed, &part->link);

@@ -10,6 +10,11 @@ static inline bool router_call_by_range(const struct router_call *call) {
            call->op == ROUTER_DESCRIBE || call->op == ROUTER_CLOSE;
 }
 
+/* It is for one node, whoever leads. */
+static inline bool router_call_is_direct(const struct router_call *call) {
+    return call->op == ROUTER_CLOSE || (call->op == ROUTER_IMPORT && call->to_node != 0);
+}
+
 static inline bool router_call_changes(const struct router_call *call) {
     return call->op == ROUTER_WRITE || call->op == ROUTER_CHANGE_REPLICAS ||
            call->op == ROUTER_SPLIT || call->op == ROUTER_MERGE || call->op == ROUTER_IMPORT;

@@ -32,7 +32,7 @@ void router_part_dispatch(struct router_part *part, struct route *route) {
     if (part->call->op == ROUTER_WATCH || part->call->op == ROUTER_EXPORT ||
         part->call->op == ROUTER_IMPORT)
         router_watch_fit(part, route);
-    if (part->call->op == ROUTER_CLOSE) {
+    if (router_call_is_direct(part->call)) {
         router_close_dispatch(part, route);
         return;
     }

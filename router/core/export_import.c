@@ -1,5 +1,5 @@
 /* EXPORT and IMPORT go to the range that holds the span's first key. It gives one page, or gets its
- * share of the rows. */
+ * share of the rows. A part of a table goes to the given node instead, in a single attempt. */
 #include "range/protocol/import_message.h"
 #include "router/core/operations.h"
 
@@ -48,6 +48,7 @@ bool router_import_begin(struct router_call *call, const struct router_request *
     call->anchor = arena_copy(&call->arena, request->start);
     call->end = arena_copy(&call->arena, request->end);
     call->command = arena_copy(&call->arena, request->import);
+    call->to_node = request->to_node;
     return true;
 }
 
@@ -66,4 +67,15 @@ void router_import_reply(struct router_part *part, const struct range_reply *rep
                                       .resume = call->piece_end,
                                       .as_of = reply->as_of};
     router_call_finish(call, &done);
+}
+
+enum status router_stage_reply(struct router_part *part, const struct range_reply *reply) {
+    struct router_reply told = {.code = ROUTER_UNAVAILABLE, .text = reply->text};
+    if (reply->code == RANGE_REPLY_OK && reply->kind != RANGE_IMPORT) return STATUS_CORRUPTION;
+    if (reply->code == RANGE_REPLY_OK) told = (struct router_reply){.as_of = reply->as_of};
+    if (reply->code == RANGE_REPLY_NO_RANGE || reply->code == RANGE_REPLY_STALE_EPOCH)
+        told = (struct router_reply){.as_of = RANGE_IMPORT_CHANGED};
+    if (reply->code == RANGE_REPLY_BUSY) told.code = ROUTER_BUSY;
+    router_call_finish(part->call, &told);
+    return STATUS_OK;
 }

@@ -46,6 +46,9 @@ enum status router_export_reply(struct router_part *part,
 bool router_import_begin(struct router_call *call, const struct router_request *request);
 void router_import_fill(const struct router_call *call, struct range_request *request);
 void router_import_reply(struct router_part *part, const struct range_reply *reply);
+/* Takes refusals, too. */
+enum status router_stage_reply(struct router_part *part,
+                               const struct range_reply *reply) MUST_CHECK;
 
 bool router_close_begin(struct router_call *call, const struct router_request *request);
 void router_close_dispatch(struct router_part *part, struct route *route);

@@ -3,7 +3,7 @@
  *   - What the range has of this router's writes and has not answered is the queue that the next
  * one waits in, wherever it is: in this router's stream, in the node's mailbox, in the log. When
  *     that takes half of the time that a write has left, it is refused here (base/pace.h), and
- *     costs the node nothing.
+ *     costs the node nothing. A node that blames its disk is left to refuse by itself.
  *   - BUSY is waited out as long as the range answers others: what it has done pays for a
  *     tenth of an attempt more. So attempts exceed requests by a tenth at most, whatever happens.
  *   - A node that answers others of the range is not silent: who waits in its queue is not sent
@@ -111,14 +111,23 @@ bool router_overload_persists(const struct router_part *part) {
     return part->uncertain || part->call->service == CALL_URGENT_STEP;
 }
 
+/* Such a node does many writes in the time of one, so its rate only shows how many it was sent. */
+static bool waits_for_disk(const struct router *router, const struct route *route) {
+    const struct idmap_node *node = idmap_get(&router->nodes, route->leader_node);
+    if (!node) return false;
+    const struct router_queue *queue = &CONTAINER_OF(node, struct router_node, by_id)->queue;
+    return admission_has_slow_disk(&queue->admission, router->now_us);
+}
+
 /* A step waits only for a range that stands still. If nothing is open there, it is sent whatever
  * went unanswered before: nothing else might ever ask that range again. */
 static uint64_t expected_wait_us(const struct router_call *call, const struct route *route) {
     uint64_t now_us = call->router->now_us;
-    if (is_paced(call)) return pace_wait_us(&route->pace, now_us);
+    if (is_paced(call))
+        return waits_for_disk(call->router, route) ? 0 : pace_wait_us(&route->pace, now_us);
     if (route->unheard_us == 0 || route->writes_open == 0) return 0;
     uint64_t stands_us = now_us - max_u64(route->unheard_us, route->writes_since_us);
-    return stands_us >= PACE_STALL_US ? stands_us : 0;
+    return stands_us >= PACE_STALL_US ? stands_us / 2 : 0;
 }
 
 bool router_overload_refuses(struct router_part *part, struct route *route) {

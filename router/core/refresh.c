@@ -50,6 +50,10 @@ void router_want_refresh(struct router *router) {
     if (router->refresh_timer.node.slot == 0) ask(router);
 }
 
+void router_ask_for_range(struct router *router, struct slice key) {
+    router->io.refresh(router->io.ctx, &(struct router_lack){.kind = ROUTER_LACKS_KEY, .key = key});
+}
+
 void router_part_await_map(struct router_part *part) {
     part->state = PART_UNROUTED;
     list_push_back(&part->call->router->unrouted, &part->link);

@@ -244,6 +244,10 @@ static void hear_range(const struct router_part *part, enum range_reply_code cod
 static enum status on_unawaited(struct router *router, uint64_t node_id,
                                 const struct range_reply *reply) {
     bool is_signal = reply->code == RANGE_REPLY_OK && reply->kind == RANGE_SIGNAL;
+    if (is_signal && reply->signal == RANGE_SIGNAL_SLOW_DISK) {
+        admission_hear_slow_disk(&router_node(router, node_id)->queue.admission, router->now_us);
+        return STATUS_OK;
+    }
     if (is_signal || range_signal_is_packed(reply->call_id)) {
         admission_hear(&router_node(router, node_id)->queue.admission,
                        range_signal_unpack(is_signal ? reply->signal : reply->call_id),
@@ -265,6 +269,7 @@ enum status router_on_reply(struct router *router, uint64_t node_id,
     struct router_part *part = CONTAINER_OF(attempt, struct router_part, attempt);
     if (part->node_id != node_id || part->state != PART_SENT) return STATUS_CORRUPTION;
     if (part->call->op == ROUTER_CLOSE) return router_close_reply(part, reply);
+    if (router_call_is_direct(part->call)) return router_stage_reply(part, reply);
     if (router_part_stale(part) && refuses_to_serve(reply->code)) {
         router_stale_refused(part, reply);
         return STATUS_OK;

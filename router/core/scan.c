@@ -11,7 +11,10 @@
 #include "base/log.h"
 #include "base/numbers.h"
 #include "router/core/operations.h"
+#include "router/core/routes.h"
 #include "txn/reserved.h"
+
+#define READ_AHEAD_PAUSE_US 1000000U
 
 static bool check_bounds(struct router_call *call, const struct router_request *request) {
     struct buf error = {0};
@@ -128,6 +131,29 @@ static size_t bytes_of(const struct range_reply *reply) {
     return bytes;
 }
 
+/* A scan with pages of full size is bulk work, for which the rest of the map is worth fetching. */
+static void read_map_ahead(const struct router_call *call, const struct route *known) {
+    struct router *router = call->router;
+    if (!call->narrowed || call->row_limit < RANGE_SCAN_ROWS_MAX ||
+        router->now_us < router->read_ahead_us)
+        return;
+    router->read_ahead_us = router->now_us + READ_AHEAD_PAUSE_US;
+    router->refreshes_total++;
+    router_ask_for_range(router, slice_from_buf(&known->descriptor.end));
+}
+
+/* Gaps in the middle of the cache make it too small. */
+static uint32_t ranges_left(const struct router_call *call) {
+    const struct route_cache *cache = &call->router->cache;
+    if (!route_cache_find(cache, call->start)) return 0;
+    size_t first = route_cache_seek(cache, call->start);
+    size_t end = call->end.len > 0 ? route_cache_seek(cache, call->end) : cache->count;
+    const struct route *last = route_cache_find_before(cache, call->end);
+    if (last) return (uint32_t)(end - first) + (end < cache->count && cache->ordered[end] == last);
+    read_map_ahead(call, cache->ordered[end - 1]);
+    return 0;
+}
+
 static void answer(struct router_call *call, const struct range_row *rows, uint32_t row_count,
                    bool more) {
     struct router_reply done = {.code = ROUTER_OK,
@@ -137,6 +163,10 @@ static void answer(struct router_call *call, const struct range_row *rows, uint3
                                 .more = more,
                                 .as_of = call->as_of};
     if (more) done.resume = call->reverse ? call->end : call->start;
+    if (more) done.ranges_left = ranges_left(call);
+    const struct router_io *io = &call->router->io;
+    if (more && call->narrowed && call->read_mode == RANGE_READ_AT && io->scan_goes_on)
+        io->scan_goes_on(io->ctx, call->at, call->user);
     router_call_finish(call, &done);
 }
 

@@ -331,6 +331,7 @@ struct router {
     bool (*blame)(const struct router_call *call, struct buf *text);
     /* ---- the range map (refresh.c) ---- */
     struct router_timer refresh_timer; /* when it may be asked for again */
+    uint64_t read_ahead_us;            /* a scan may then ask for more of it again */
     bool refresh_wanted;
     uint32_t refresh_attempts; /* since it last helped */
     bool map_seen;

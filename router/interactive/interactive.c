@@ -11,6 +11,8 @@
  * (txn/attempt.h). */
 #include "router/interactive/interactive.h"
 
+#include <inttypes.h>
+
 #include "base/assert.h"
 #include "base/containers/list.h"
 #include "base/log.h"
@@ -34,6 +36,11 @@ struct conflict_span {
     struct conflict_span *previous;
 };
 
+struct buffered_hold_ends {
+    struct router_hold_ends list;
+    uint64_t serials[ROUTER_HOLD_ENDS_MAX]; /* among those of the writes */
+};
+
 struct router_txn {
     struct router_port port;
     struct router_txn_options options;
@@ -44,7 +51,8 @@ struct router_txn {
     struct router_lock_set locks;
     bool has_shortcuts; /* its router has read with a lock, so it knows `claim_age` too */
     struct router_write_buffer writes;
-    struct router_once once; /* its key is empty if it has none */
+    struct buffered_hold_ends *hold_ends; /* NULL until the first */
+    struct router_once once;              /* its key is empty if it has none */
     struct conflict_span *last_span;
     struct bytesmap guarded_keys;
     uint32_t span_count;
@@ -110,6 +118,12 @@ static const char *check_options(const struct router_txn_options *options) {
         return "an idempotency key has at most 256 bytes";
     if (options->idempotency_key.len > 0 && (!options->fresh_id || options->read_only))
         return "a transaction with an idempotency key takes no request id, and is not read-only";
+    if (options->fingerprint.len > ROUTER_ONCE_FINGERPRINT_BYTES_MAX)
+        return "a fingerprint has at most 1024 bytes";
+    if (options->fingerprint.len > 0 && options->same_steps)
+        return "give either a fingerprint or same_steps, not both";
+    if ((options->fingerprint.len > 0 || options->same_steps) && options->idempotency_key.len == 0)
+        return "requests are compared under an idempotency key; give one";
     return NULL;
 }
 
@@ -129,7 +143,12 @@ struct router_txn *router_txn_new(const struct router_port *port,
     if (own->age == 0) own->age = port->now_us(port->ctx);
     const char *wrong = check_options(own);
     own->request_id = wrong ? SLICE_EMPTY : arena_copy(&txn->arena, options->request_id);
-    if (!wrong) txn->once.key = arena_copy(&txn->arena, options->idempotency_key);
+    if (!wrong)
+        txn->once =
+            (struct router_once){.key = arena_copy(&txn->arena, options->idempotency_key),
+                                 .fingerprint = arena_copy(&txn->arena, options->fingerprint),
+                                 .same_steps = options->same_steps};
+    own->fingerprint = txn->once.fingerprint;
     own->idempotency_key = txn->once.key;
     txn->deadline_us = port->now_us(port->ctx) + (wrong ? 0 : own->timeout_us);
     int32_t priority = (own->priority == TXN_PRIORITY_HIGH) - (own->priority == TXN_PRIORITY_LOW);
@@ -185,8 +204,9 @@ static bool take_answer(struct router_txn *txn) {
 /* ---- limits ---- */
 
 _Static_assert(TXN_COMMAND_PARTS_MAX == 10000 && TXN_COMMAND_BYTES_MAX == 10u << 20 &&
-                   ROUTER_ONCE_KEY_BYTES_MAX == 256 && TXN_REQUEST_ID_BYTES_MAX == 64 &&
-                   ROUTER_TXN_TIMEOUT_US_MAX == 5 * 60000000,
+                   ROUTER_ONCE_KEY_BYTES_MAX == 256 && ROUTER_ONCE_FINGERPRINT_BYTES_MAX == 1024 &&
+                   TXN_REQUEST_ID_BYTES_MAX == 64 && ROUTER_TXN_TIMEOUT_US_MAX == 5 * 60000000 &&
+                   ROUTER_HOLD_ENDS_MAX == 16,
                "texts of this file name the limits");
 
 static void end_too_large(struct router_txn *txn) {
@@ -516,6 +536,24 @@ void router_txn_write_with_lease(struct router_txn *txn, const struct txn_op *op
     charge_lease(txn, op->key, lease);
 }
 
+static uint32_t hold_end_count(const struct router_txn *txn) {
+    return txn->hold_ends ? txn->hold_ends->list.count : 0;
+}
+
+void router_txn_end_hold(struct router_txn *txn, const struct router_hold_end *hold_end) {
+    uint32_t count = hold_end_count(txn);
+    if (!may_write(txn)) return;
+    if (count == ROUTER_HOLD_ENDS_MAX) {
+        end(txn, ROUTER_TXN_TOO_LARGE, SLICE_LITERAL("a transaction can end at most 16 holds"));
+        return;
+    }
+    if (!txn->hold_ends) txn->hold_ends = arena_alloc(&txn->arena, sizeof(*txn->hold_ends));
+    txn->hold_ends->list.admin = false;
+    txn->hold_ends->list.items[count] = *hold_end;
+    txn->hold_ends->list.count = count + 1;
+    txn->hold_ends->serials[count] = ++txn->writes.serial;
+}
+
 void router_txn_set_result(struct router_txn *txn, struct slice result) {
     const struct router_once once = {.key = txn->once.key, .result = result};
     struct buf error = {0};
@@ -535,6 +573,8 @@ void router_txn_roll_back_to(struct router_txn *txn, uint64_t savepoint) {
         end(txn, ROUTER_TXN_INVALID, SLICE_LITERAL("that is not a savepoint of this transaction"));
     else
         router_buffer_drop_after(&txn->writes, savepoint);
+    while (hold_end_count(txn) > 0 && txn->hold_ends->serials[hold_end_count(txn) - 1] > savepoint)
+        txn->hold_ends->list.count--;
 }
 
 /* ---- the commit ---- */
@@ -576,6 +616,12 @@ static void end_refused(struct router_txn *txn, const struct txn_outcome *outcom
         buf_printf(
             &text,
             "the request id is used up, by another write or by a status query; use a new one");
+    } else if (outcome->result == TXN_REFUSED_HOLD_ENDED && outcome->index < hold_end_count(txn)) {
+        buf_printf(&text, "hold %016" PRIx64 " is not open; nothing was written",
+                   (uint64_t)txn->hold_ends->list.items[outcome->index].id);
+    } else if (outcome->index >= command->op_count && hold_end_count(txn) > 0) {
+        buf_printf(&text, "a step or the give-back of a hold: %s",
+                   txn_result_text(outcome->result));
     } else {
         if (outcome->index < command->op_count) txn->outcome.key = command->ops[outcome->index].key;
         buf_printf(&text, "key %s: %s", log_bytes(txn->outcome.key),
@@ -593,7 +639,7 @@ static void end_committed(struct router_txn *txn, uint64_t commit_ts) {
 }
 
 static bool is_validated(const struct router_txn *txn) {
-    return txn->writes.count > 0 || txn->validates;
+    return txn->writes.count > 0 || txn->validates || hold_end_count(txn) > 0;
 }
 
 static void end_decided(struct router_txn *txn, const struct txn_outcome *outcome) {
@@ -619,6 +665,8 @@ static void end_under_key(struct router_txn *txn, const struct router_reply *rep
     if (outcome->result == TXN_REFUSED_REQUEST_ID_REUSED)
         buf_printf(&text,
                    "the idempotency key was used for another kind of request; use a new one");
+    else if (outcome->result == TXN_REFUSED_MISMATCH)
+        buf_printf(&text, "%s", txn_result_text(outcome->result));
     else if (outcome->other_attempt)
         buf_printf(&text, "an earlier run under this idempotency key was refused: %s",
                    txn_result_text(outcome->result));
@@ -710,11 +758,12 @@ static void send_commit(struct router_txn *txn) {
         txn->commit_done(txn->ctx, &txn->outcome);
         return;
     }
-    const struct router_request request = {.op = ROUTER_WRITE,
-                                           .command = &txn->command,
-                                           .once = has_key(txn) ? &txn->once : NULL,
-                                           .claim_age =
-                                               txn->has_shortcuts && !again ? txn->options.age : 0};
+    const struct router_request request = {
+        .op = ROUTER_WRITE,
+        .command = &txn->command,
+        .once = has_key(txn) ? &txn->once : NULL,
+        .hold_ends = hold_end_count(txn) > 0 ? &txn->hold_ends->list : NULL,
+        .claim_age = txn->has_shortcuts && !again ? txn->options.age : 0};
     submit(txn, request, on_commit);
 }
 

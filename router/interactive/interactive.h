@@ -28,6 +28,8 @@ struct router_txn_options {
     /* Copied; needs `fresh_id`. Of the transactions and writes under one key, the first that
      * commits or is refused decides (struct router_once). */
     struct slice idempotency_key;
+    struct slice fingerprint; /* copied; it and the next need that key */
+    bool same_steps;
     uint64_t timeout_us;      /* for all of it; 0: ROUTER_TXN_TIMEOUT_US_MAX */
     uint64_t call_timeout_us; /* for each read and the commit; 0: the default */
     bool snapshot_isolation;  /* what is written must be unchanged, instead of what was read */
@@ -111,6 +113,10 @@ void router_txn_write(struct router_txn *txn, const struct txn_op *op);
  * so the port must attach those (leases/write.h). The failure of a guard that the port has
  * added means `lease_ended`. */
 void router_txn_write_with_lease(struct router_txn *txn, const struct txn_op *op, int64_t lease);
+/* The commit confirms or releases the hold, so the port must take `hold_ends` (leases/write.h).
+ * Reads do not show what that will write. If the hold is not open then, the transaction is REFUSED
+ * with HOLD_ENDED. */
+void router_txn_end_hold(struct router_txn *txn, const struct router_hold_end *hold_end);
 /* Copies what the commit stores under the idempotency key. Without a key, or with a result that is
  * too large, the transaction ends. */
 void router_txn_set_result(struct router_txn *txn, struct slice result);

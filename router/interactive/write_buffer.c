@@ -84,8 +84,8 @@ static void apply_writes(struct page *page, struct range_row *row) {
         last->has_value = true;
         for (const struct router_buffered *write = last->first; write; write = write->next) {
             struct txn_op op = write->op;
-            op.minimum = INT64_MIN;
-            op.maximum = INT64_MAX;
+            op.minimum = txn_add_least(&op);
+            op.maximum = txn_add_most(&op);
             if (txn_op_apply(&op, &last->value) != TXN_DONE) last->has_value = false;
         }
     }
@@ -169,7 +169,9 @@ void router_buffer_overlay(const struct router_write_buffer *buffer,
     reply->row_count = page.row_count;
     if (page.no_number.len == 0) return;
     struct buf text = {0};
-    buf_printf(&text, "the transaction's operations on key %s do not give a 64-bit number",
+    buf_printf(&text,
+               "the transaction's operations on key %s do not give a 64-bit number, or a wide one "
+               "where they ask for that",
                log_bytes(page.no_number));
     *reply = (struct router_reply){.code = ROUTER_INVALID,
                                    .text = arena_copy(arena, slice_from_buf(&text))};

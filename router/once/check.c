@@ -6,8 +6,18 @@ enum status router_once_check(const struct router_once *once, const struct txn_c
     bool attempt = txn_command_is_attempt(command);
     uint32_t parts = command->guard_count + command->op_count;
     if (once->key.len == 0) {
-        buf_printf(error, "a result is stored under an idempotency key; give one");
+        buf_printf(error, "%s under an idempotency key; give one",
+                   once->result.len > 0 ? "a result is stored" : "requests are compared");
         return STATUS_INVALID;
+    }
+    if (once->fingerprint.len > 0 && once->same_steps) {
+        buf_printf(error, "give either a fingerprint or same_steps, not both");
+        return STATUS_INVALID;
+    }
+    if (once->fingerprint.len > ROUTER_ONCE_FINGERPRINT_BYTES_MAX) {
+        buf_printf(error, "the fingerprint has %zu bytes; the limit is %u", once->fingerprint.len,
+                   ROUTER_ONCE_FINGERPRINT_BYTES_MAX);
+        return STATUS_TOO_LARGE;
     }
     if (!attempt && command->request_id.len > 0) {
         buf_printf(error, "give either an idempotency key or a request id, not both");

@@ -9,6 +9,8 @@
  * 4. A conflict, which is a failed guard of an attempt or a wrong guess, is told only if the row
  *    is absent. It is not recorded.
  * 5. A row is never changed. It is deleted when the window of request ids has passed.
+ * 6. A run whose digest is not the row's is a mismatch, and hears nothing of the row. That includes
+ *    a run that has a digest where the row has none, and the reverse.
  *
  *   [a user's: look_among_plaintext] ─▶ send_write ─ done ──────────────────────────▶ answer
  *                    │                      ├─ refused ─▶ record_refusal ─ done ────▶ answer
@@ -18,6 +20,8 @@
  * A run has one request under way. Any function that sends or answers may free the run, so it is
  * the last of its step. */
 #include "router/once/once.h"
+
+#include <openssl/sha.h>
 
 #include "base/resources/account.h"
 #include "router/coordinator/coordinator.h"
@@ -44,6 +48,7 @@ struct run {
     struct slice command;          /* encoded, while it looks among the plaintext rows */
     struct router_once_record own; /* what it stores */
     uint32_t guard_count;
+    void (*explain)(void *ctx, struct txn_outcome *refusal); /* as in router_once */
     step_fn *then;    /* gets the next reply, if that is OK */
     bool has_written; /* its write was answered */
     bool released;
@@ -181,12 +186,12 @@ static void replay(struct run *run, const struct router_once_record *record, uin
         answer(run, &(struct txn_outcome){.result = TXN_REFUSED_REQUEST_ID_REUSED});
         return;
     }
-    run->outcome = (struct txn_outcome){.result = record->refusal,
-                                        .replayed = true,
-                                        .other_attempt = run->own.attempt,
-                                        .commit_ts = record->refusal == TXN_DONE ? version : 0,
-                                        .index = record->index,
-                                        .number = record->number};
+    if (!slice_equal(record->digest, run->own.digest)) {
+        answer(run, &(struct txn_outcome){.result = TXN_REFUSED_MISMATCH});
+        return;
+    }
+    run->outcome = router_once_record_outcome(record, version);
+    run->outcome.other_attempt = run->own.attempt;
     run->told = (struct router_once_reply){.result = arena_copy(&run->arena, record->result),
                                            .label = arena_copy(&run->arena, record->label),
                                            .steps_differed = record->steps != run->own.steps};
@@ -200,7 +205,7 @@ static void replay(struct run *run, const struct router_once_record *record, uin
 static bool decode_row(struct run *run, const struct range_row *row,
                        struct router_once_record *ret_record) {
     if (router_once_record_decode(row->value, ret_record)) return true;
-    fail_for_now(run, "the key's record has an unknown format; upgrade this program");
+    fail_for_now(run, ROUTER_ONCE_UNREADABLE);
     return false;
 }
 
@@ -261,7 +266,8 @@ static void on_written(struct run *run, const struct router_reply *reply) {
     run->outcome = (struct txn_outcome){
         .result = outcome.result, .index = callers_index(run, &outcome), .number = outcome.number};
     bool row_exists = outcome.result == TXN_REFUSED_EXISTS && outcome.index == 0;
-    bool conflict = (run->own.attempt || run->guesses) && is_of_guard(outcome.result);
+    if (run->explain && !outcome.other_attempt) run->explain(run->ctx, &run->outcome);
+    bool conflict = (run->own.attempt || run->guesses) && is_of_guard(run->outcome.result);
     if (row_exists || conflict || outcome.result == TXN_REFUSED_REQUEST_ID_REUSED)
         read_row(run, on_row);
     else
@@ -342,18 +348,36 @@ static void look_among_plaintext(struct run *run, const struct txn_command *comm
 /* ---- the beginning ---- */
 
 /* What an attempt has read differs from run to run, so only its operations count. */
-static uint64_t steps_of(const struct txn_command *command) {
-    const struct txn_command steps = {
-        .guard_count = txn_command_is_attempt(command) ? 0 : command->guard_count,
-        .guards = command->guards,
-        .op_count = command->op_count,
-        .ops = command->ops};
-    return txn_command_fingerprint_of(&steps);
+static struct txn_command steps_of(const struct txn_command *command) {
+    return (struct txn_command){.guard_count =
+                                    txn_command_is_attempt(command) ? 0 : command->guard_count,
+                                .guards = command->guards,
+                                .op_count = command->op_count,
+                                .ops = command->ops};
+}
+
+static struct slice digest_of(const struct router_once *once, const struct txn_command *steps,
+                              struct arena *arena) {
+    _Static_assert(ROUTER_ONCE_DIGEST_BYTES == SHA256_DIGEST_LENGTH, "a digest is not cut");
+    if (once->fingerprint.len == 0 && !once->same_steps) return SLICE_EMPTY;
+    uint8_t *digest = arena_alloc(arena, ROUTER_ONCE_DIGEST_BYTES);
+    struct buf input = {0};
+    encode_u8(&input, once->same_steps ? 's' : 'f');
+    if (!once->same_steps)
+        buf_append(&input, once->fingerprint);
+    else if (once->asked.len > 0)
+        buf_append(&input, once->asked);
+    else
+        txn_command_encode(&input, steps);
+    ASSERT(SHA256(input.data, input.len, digest));
+    buf_done(&input);
+    return slice_make(digest, ROUTER_ONCE_DIGEST_BYTES);
 }
 
 static struct run *run_new(struct router *router, const struct router_request *request) {
     const struct router_once *once = request->once;
     const struct txn_command *command = request->command;
+    const struct txn_command steps = steps_of(command);
     bool attempt = txn_command_is_attempt(command);
     struct run *run = MEMORY_NEW(struct run);
     struct arena *arena = &run->arena;
@@ -368,14 +392,17 @@ static struct run *run_new(struct router *router, const struct router_request *r
         .priority = request->priority};
     run->claim_age = attempt ? request->claim_age : 0;
     run->key = arena_copy(arena, once->key);
-    run->own = (struct router_once_record){.plaintext = router->config.plaintext,
-                                           .attempt = attempt,
-                                           .kind = once->kind,
-                                           .steps = once->steps ? once->steps : steps_of(command),
-                                           .label = arena_copy(arena, once->label),
-                                           .result = arena_copy(arena, once->result)};
+    run->own = (struct router_once_record){
+        .plaintext = router->config.plaintext,
+        .attempt = attempt,
+        .kind = once->kind,
+        .steps = once->steps ? once->steps : txn_command_fingerprint_of(&steps),
+        .digest = digest_of(once, &steps, arena),
+        .label = arena_copy(arena, once->label),
+        .result = arena_copy(arena, once->result)};
     run->told.label = run->own.label;
     run->guard_count = command->guard_count;
+    run->explain = once->explain;
     run->guesses = command->guard_count == 1 && command->guards->presumed;
     return run;
 }
@@ -388,6 +415,8 @@ static enum router_code admit(struct router *router, const struct router_request
     if (router_once_check(request->once, &command, error) != STATUS_OK) return ROUTER_INVALID;
     enum router_code code = router_check_feature(router, FEATURE_IDEMPOTENCY_KEYS, error);
     if (code == ROUTER_INVALID) buf_printf(error, "; or use a request id");
+    if (code == ROUTER_OK && (request->once->fingerprint.len > 0 || request->once->same_steps))
+        code = router_check_feature(router, FEATURE_FINGERPRINTS, error);
     return code;
 }
 

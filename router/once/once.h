@@ -8,5 +8,8 @@
 /* As router_coordinator_submit, for a WRITE that has `once`. */
 void router_once_submit(struct router *router, const struct router_request *request,
                         router_done_fn *done, void *ctx);
+/* Likewise for a GET that has `once`. */
+void router_once_look_up(struct router *router, const struct router_request *request,
+                         router_done_fn *done, void *ctx);
 
 #endif

@@ -8,6 +8,7 @@
 #define FLAG_PLAINTEXT 1U
 #define FLAG_FENCE 2U
 #define FLAG_ATTEMPT 4U
+#define FLAG_DIGEST 8U
 
 struct slice router_once_row_key(struct arena *arena, struct slice user, struct slice key) {
     const uint8_t head[1 + SPREAD_BYTES] = {ROW_LETTER};
@@ -28,23 +29,26 @@ struct slice router_once_record_encode(struct arena *arena,
     encode_u8(&out, FORMAT);
     encode_u8(&out,
               (uint8_t)((record->plaintext ? FLAG_PLAINTEXT : 0) |
-                        (record->fence ? FLAG_FENCE : 0) | (record->attempt ? FLAG_ATTEMPT : 0)));
+                        (record->fence ? FLAG_FENCE : 0) | (record->attempt ? FLAG_ATTEMPT : 0) |
+                        (record->digest.len > 0 ? FLAG_DIGEST : 0)));
     encode_u8(&out, record->kind);
     encode_u64(&out, record->steps);
     encode_u8(&out, (uint8_t)record->refusal);
     encode_varint(&out, record->index);
-    encode_zigzag(&out, record->number);
+    txn_amount_encode(&out, record->number);
     encode_bytes(&out, record->request_id);
     encode_bytes(&out, record->label);
     encode_bytes(&out, record->result);
+    buf_append(&out, record->digest);
     struct slice bytes = arena_copy(arena, slice_from_buf(&out));
     buf_done(&out);
     return bytes;
 }
 
 static bool is_recorded(uint8_t refusal) {
-    return refusal <= TXN_REFUSED_TOO_OLD && refusal != TXN_REFUSED_REQUEST_ID_REUSED &&
-           refusal != TXN_REFUSED_WRONG_RANGE;
+    return refusal <= TXN_RESULT_LAST && txn_result_is_verdict(refusal) &&
+           refusal != TXN_REFUSED_REQUEST_ID_REUSED && refusal != TXN_REFUSED_WRONG_RANGE &&
+           refusal != TXN_REFUSED_MISMATCH;
 }
 
 bool router_once_record_decode(struct slice bytes, struct router_once_record *ret_record) {
@@ -58,17 +62,28 @@ bool router_once_record_decode(struct slice bytes, struct router_once_record *re
     record.steps = decode_u64(&in);
     uint8_t refusal = decode_u8(&in);
     uint64_t index = decode_varint(&in);
-    record.number = decode_zigzag(&in);
+    record.number = txn_amount_decode(&in);
     record.request_id = decode_bytes(&in);
     record.label = decode_bytes(&in);
     record.result = decode_bytes(&in);
+    if (flags & FLAG_DIGEST) record.digest = decode_fixed(&in, ROUTER_ONCE_DIGEST_BYTES);
     if (!decoder_finished(&in) || format != FORMAT ||
-        flags > (FLAG_PLAINTEXT | FLAG_FENCE | FLAG_ATTEMPT) || !is_recorded(refusal) ||
-        index >= TXN_ATTEMPT_PARTS_MAX || record.request_id.len > TXN_REQUEST_ID_BYTES_MAX ||
+        flags > (FLAG_PLAINTEXT | FLAG_FENCE | FLAG_ATTEMPT | FLAG_DIGEST) ||
+        !is_recorded(refusal) || index >= TXN_ATTEMPT_PARTS_MAX ||
+        record.request_id.len > TXN_REQUEST_ID_BYTES_MAX ||
         record.result.len > ROUTER_ONCE_RESULT_BYTES_MAX)
         return false;
     record.refusal = (enum txn_result)refusal;
     record.index = (uint32_t)index;
     *ret_record = record;
     return true;
+}
+
+struct txn_outcome router_once_record_outcome(const struct router_once_record *record,
+                                              uint64_t version) {
+    return (struct txn_outcome){.result = record->refusal,
+                                .replayed = true,
+                                .commit_ts = record->refusal == TXN_DONE ? version : 0,
+                                .index = record->index,
+                                .number = record->number};
 }

@@ -146,6 +146,12 @@ static size_t move_oldest(struct held_events *held, struct heap *to) {
     return bytes;
 }
 
+uint64_t router_held_drop_waiting(struct held_events *held) {
+    uint64_t version = oldest_version(held);
+    drop_waiting(held);
+    return version;
+}
+
 uint64_t router_held_trim(struct held_events *held, size_t bytes_max, size_t *ret_oldest_bytes) {
     struct heap kept = {0}, next = {0};
     size_t bytes = held->waiting.count > 0 ? move_oldest(held, &kept) : 0;

@@ -39,5 +39,7 @@ void router_held_pop(struct held_events *held, uint32_t count); /* of the last b
  * that waits. Returns the version up to which nothing was dropped; UINT64_MAX if nothing was at
  * all. `ret_oldest_bytes` gets the size of that oldest transaction. */
 uint64_t router_held_trim(struct held_events *held, size_t bytes_max, size_t *ret_oldest_bytes);
+/* Drops all that waits, and returns the oldest version of it. */
+uint64_t router_held_drop_waiting(struct held_events *held);
 
 #endif

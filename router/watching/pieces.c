@@ -176,9 +176,14 @@ void router_pieces_fit_backlog(struct router_watch *watch) {
     size_t room = report_backlog(watch), oldest_bytes = 0;
     if (watch->backlog.bytes <= room) return;
     uint64_t horizon = router_held_trim(&watch->backlog, room / 2, &oldest_bytes);
+    bool is_large = oldest_bytes > ROUTER_WATCH_TRANSACTION_BYTES_MAX;
+    if (is_large && watch->events->part) {
+        watch->large_version = router_held_drop_waiting(&watch->backlog);
+        horizon = watch->large_version - 1;
+    }
     if (horizon < watch->horizon) lower_horizon(watch, horizon);
     (void)report_backlog(watch); /* what is left cannot be dropped */
-    if (oldest_bytes > ROUTER_WATCH_TRANSACTION_BYTES_MAX)
+    if (is_large && !watch->events->part)
         end(watch, 0,
             SLICE_LITERAL("the events of one transaction take more than 64 MiB, which an ordered "
                           "watch cannot hold; watch without previous values, or fewer keys"));
@@ -186,9 +191,21 @@ void router_pieces_fit_backlog(struct router_watch *watch) {
 
 /* ---- answers ---- */
 
+static bool tell_part(struct router_watch *watch, const struct range_watch_answer *answer) {
+    struct range_event *events = memory_alloc(answer->event_count * sizeof(*events));
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < answer->event_count; i++)
+        if (answer->events[i].version == watch->large_version) events[count++] = answer->events[i];
+    bool taken = count == 0 || watch->events->part(watch->ctx, events, count);
+    memory_free(events);
+    return taken;
+}
+
 /* False: the client has no room for the events. */
 static bool take_events(struct router_watch *watch, const struct range_watch_answer *answer) {
     if (answer->rows.len > 0) return watch->events->exported(watch->ctx, answer->rows);
+    if (answer->event_count > 0 && watch->horizon == watch->large_version)
+        return tell_part(watch, answer);
     bool (*take)(void *, const struct range_event *, uint32_t) =
         watch->ordered ? watch->events->may_hold : watch->events->changed;
     if (take && answer->event_count > 0 && !take(watch->ctx, answer->events, answer->event_count))

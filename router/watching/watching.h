@@ -65,6 +65,10 @@ struct router_watch {
     /* Events above it were dropped for lack of room, and are asked for again once all up to it are
      * told. UINT64_MAX: none were. */
     uint64_t horizon;
+    /* Of a transaction that is too large to hold; 0: none. The horizon waits just below it until
+     * all older events are told. Then it rises to this version, whose events are told as they come.
+     */
+    uint64_t large_version;
 };
 
 static inline struct watch_piece *watch_piece_of(struct list_node *link) {

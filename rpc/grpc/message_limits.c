@@ -12,6 +12,7 @@
 #include "placement/view/gateways.h"
 #include "range/activity.h"
 #include "range/limits.h"
+#include "router/statement.h"
 #include "router/watch.h"
 #include "rpc/grpc/wire.h"
 #include "rpc/limits.h"
@@ -27,7 +28,7 @@
 #define SMALL_BYTES RPC_SMALL_REQUEST_BYTES_MAX
 /* The most fields of one element, itself included: an add with both bounds, a report without its
  * descriptor, a descriptor, a replica. */
-#define PART_FIELDS 8u
+#define PART_FIELDS 12u
 #define REPORT_FIELDS 17u
 #define DESCRIPTOR_FIELDS 12u
 #define REPLICA_FIELDS 6u
@@ -83,11 +84,18 @@
     X(batch_get_response, RPC_MESSAGE_BYTES_MAX, KEYS_ELEMENTS, 8 * KEYS_ELEMENTS)                 \
     X(transact_request, RPC_MESSAGE_BYTES_MAX, WRITE_ELEMENTS, WRITE_ELEMENTS *PART_FIELDS)        \
     X(transact_response, RPC_MESSAGE_BYTES_MAX, KEYS_ELEMENTS, 8 * KEYS_ELEMENTS)                  \
+    X(statement_request, SMALL_BYTES, 0, SLACK)                                                    \
+    X(statement_response, RPC_MESSAGE_BYTES_MAX, ROUTER_STATEMENT_ENTRIES_MAX,                     \
+      SLACK + 8 * ROUTER_STATEMENT_ENTRIES_MAX)                                                    \
+    X(balance_request, SMALL_BYTES, 0, SLACK)                                                      \
+    X(balance_response, SMALL_BYTES, 0, SLACK)                                                     \
     X(get_policy_request, SMALL_BYTES, 0, SLACK)                                                   \
     X(get_policy_response, RPC_MESSAGE_BYTES_MAX, 0, SLACK)                                        \
     X(login_request, SMALL_BYTES, 0, SLACK)                                                        \
     X(forward_login_request, SMALL_BYTES, 0, SLACK)                                                \
     X(login_response, SMALL_BYTES, 0, SLACK)                                                       \
+    X(look_up_request, SMALL_BYTES, 0, SLACK)                                                      \
+    X(look_up_response, SMALL_BYTES, 0, SLACK)                                                     \
     X(outcome_request, SMALL_BYTES, 0, SLACK)                                                      \
     X(outcome, SMALL_BYTES, 0, SLACK)                                                              \
     X(watch_request, RPC_MESSAGE_BYTES_MAX, ROUTER_WATCH_INTERVALS_MAX + SLACK,                    \

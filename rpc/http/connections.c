@@ -52,7 +52,7 @@ static void attach_api(struct http_connection *connection, uint64_t now_us) {
 
 void http_connections_init(struct http_connections *connections, struct http_tls *tls,
                            const struct http_api *api) {
-    uint32_t share = descriptors_connection_end() / HTTP_DESCRIPTORS_DIVISOR;
+    uint32_t share = descriptors_for_connections() / HTTP_DESCRIPTORS_DIVISOR;
     uint64_t wanted = HTTP_CONNECTIONS_MAX;
     if (api) {
         uint64_t bytes = client_share_view(api->share).bytes / HTTP_API_MEMORY_DIVISOR;

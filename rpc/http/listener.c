@@ -77,7 +77,7 @@ void http_listener_close(struct http_listener *listener) {
 
 void http_listener_adopt(const struct http_listener *listener, int fd) {
     uint64_t count_max =
-        min_u64(HTTP_API_ADOPTED_MAX, descriptors_connection_end() / HTTP_DESCRIPTORS_DIVISOR);
+        min_u64(HTTP_API_ADOPTED_MAX, descriptors_for_connections() / HTTP_DESCRIPTORS_DIVISOR);
     int queued_bytes = 0;
     ASSERT(ioctl(listener->adopted[1], FIONREAD, &queued_bytes) == 0);
     if ((size_t)queued_bytes / sizeof(fd) < count_max &&
@@ -109,10 +109,8 @@ enum status http_listener_accept(const struct http_listener *listener,
                               SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (arrival.fd < 0)
         return errno == EAGAIN || errno == ECONNABORTED ? STATUS_NOT_FOUND : STATUS_BUSY;
-    if ((uint32_t)arrival.fd >= descriptors_connection_end()) {
-        (void)close(arrival.fd); /* Nothing was written to it. */
-        return STATUS_BUSY;
-    }
+    arrival.fd = descriptors_take_connection(arrival.fd);
+    if (arrival.fd < 0) return STATUS_BUSY;
     *ret_arrival = arrival;
     return STATUS_OK;
 }

@@ -9,7 +9,7 @@ static bool is_step_of_transaction(const struct router_request *request) {
 
 bool kv_hint_key(const struct router_request *request, struct slice *ret_key) {
     if (request->follower || request->read_mode == RANGE_READ_STALE) return false;
-    if (is_step_of_transaction(request)) return false;
+    if (request->hold_ends || is_step_of_transaction(request)) return false;
     if (request->op == ROUTER_WRITE)
         *ret_key = txn_command_anchor(request->command);
     else if (request->op == ROUTER_GET && request->key_count > 0)

@@ -1,4 +1,5 @@
 #include "base/assert.h"
+#include "range/audit_rules.h"
 #include "range/permissions.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/service_internal.h"
@@ -7,6 +8,7 @@
  * hears what is known instead of hearing nothing. */
 #define ANSWER_MARGIN_DIVISOR 20u
 #define ANSWER_MARGIN_US_MAX 50000u
+#define EXPORT_ROWS_MIN 1000U /* the first page of `flotilla export` */
 #define NOT_READY KV_NOT_READY "; this attempt changed nothing"
 
 const struct rpc_status kv_not_ready = {
@@ -58,6 +60,21 @@ static struct range_permission_check check_of(const struct kv_caller *caller) {
         .user = caller->user};
 }
 
+static void record(const void *ctx, const struct audit_event *event) {
+    const struct kv_caller *caller = ctx;
+    if (caller->call)
+        rpc_call_audit(caller->call, event);
+    else
+        rpc_stream_audit(caller->stream, event);
+}
+
+bool kv_access_is_admin(const struct kv_caller *caller) {
+    if (caller->user.len == 0) return false;
+    const struct access_policy *policy = check_of(caller).policy;
+    return policy &&
+           access_allows_span(policy, caller->user, ACCESS_ADMIN, SLICE_EMPTY, SLICE_EMPTY);
+}
+
 static enum router_code deny(const struct kv_caller *caller,
                              const struct range_permission_check *check, struct buf *error) {
     if (!check->policy) {
@@ -65,10 +82,7 @@ static enum router_code deny(const struct kv_caller *caller,
         return ROUTER_UNAVAILABLE;
     }
     const struct audit_event event = range_denial_event(check);
-    if (caller->call)
-        rpc_call_audit(caller->call, &event);
-    else
-        rpc_stream_audit(caller->stream, &event);
+    record(caller, &event);
     range_denial_describe(check, error);
     return ROUTER_DENIED;
 }
@@ -91,8 +105,8 @@ enum router_code kv_access_check_watch(const struct kv_caller *caller,
     return ROUTER_OK;
 }
 
-enum router_code kv_access_check_write(const struct kv_caller *caller,
-                                       const struct txn_command *command, struct buf *error) {
+enum router_code kv_access_check_lock(const struct kv_caller *caller,
+                                      const struct txn_command *command, struct buf *error) {
     struct range_permission_check check = check_of(caller);
     if (caller->user.len == 0 || range_permits_command(&check, command)) return ROUTER_OK;
     return deny(caller, &check, error);
@@ -100,27 +114,61 @@ enum router_code kv_access_check_write(const struct kv_caller *caller,
 
 /* ---- requests ---- */
 
-static void refuse(const struct kv_caller *caller, const struct range_permission_check *check,
-                   router_done_fn *done, void *ctx) {
-    struct buf text = {0};
-    struct router_reply reply = {.code = deny(caller, check, &text)};
-    reply.text = slice_from_buf(&text);
-    done(ctx, &reply);
-    buf_done(&text);
+/* An export is a series of scans. It shows by asking for many rows or for a whole prefix, or by
+ * needing `backup`. */
+static bool audit_scan(const struct range_auditor *auditor,
+                       const struct range_permission_check *check,
+                       const struct router_request *scan) {
+    if (scan->keys_only) return true;
+    bool may_read = check->user.len == 0 || access_allows_span(check->policy, check->user,
+                                                               ACCESS_READ, scan->start, scan->end);
+    bool is_small = scan->row_limit > 0 && scan->row_limit < EXPORT_ROWS_MIN;
+    for (size_t i = 0; i < auditor->rules.count; i++) {
+        const struct access_row *rule = &auditor->rules.items[i];
+        bool exports = may_read && is_small
+                           ? range_span_covers_rule(scan->start, scan->end, rule)
+                           : range_span_overlaps_rule(scan->start, scan->end, rule);
+        if (exports && !range_audit_rule(auditor, rule, "export", scan->start)) return false;
+    }
+    return true;
+}
+
+static enum router_code admit(const struct kv_caller *caller, const struct router_request *request,
+                              struct buf *error) {
+    struct range_permission_check check = check_of(caller);
+    if (caller->user.len > 0 && !permits(&check, request)) return deny(caller, &check, error);
+    const struct range_auditor auditor = {access_audit_rules(check.policy), record, caller};
+    if (auditor.rules.count == 0 || request->op == ROUTER_GET) return ROUTER_OK;
+    if (request->op == ROUTER_SCAN ? audit_scan(&auditor, &check, request)
+                                   : range_audit_command(&auditor, request->command))
+        return ROUTER_OK;
+    buf_printf(error, "the audit log has no room for this request; retry after a pause");
+    return ROUTER_BUSY;
+}
+
+enum router_code kv_access_check_write(const struct kv_caller *caller,
+                                       const struct txn_command *command, struct buf *error) {
+    return admit(caller, &(struct router_request){.op = ROUTER_WRITE, .command = command}, error);
 }
 
 void kv_access_submit(const struct kv_caller *caller, const struct router_request *request,
                       router_done_fn *done, void *ctx) {
-    if (caller->user.len > 0) {
-        struct range_permission_check check = check_of(caller);
-        if (!permits(&check, request)) {
-            refuse(caller, &check, done, ctx);
-            return;
-        }
+    struct buf text = {0};
+    enum router_code code = admit(caller, request, &text);
+    if (code != ROUTER_OK) {
+        done(ctx, &(struct router_reply){.code = code, .text = slice_from_buf(&text)});
+        buf_done(&text);
+        return;
     }
     struct router_request charged = *request;
     charged.account =
         caller->call ? rpc_call_account(caller->call) : rpc_stream_account(caller->stream);
+    struct router_hold_ends ends;
+    if (request->hold_ends) {
+        ends = *request->hold_ends;
+        ends.admin = kv_access_is_admin(caller);
+        charged.hold_ends = &ends;
+    }
     kv_request_ids_submit(caller, &charged, done, ctx);
 }
 

@@ -46,15 +46,59 @@ static void on_unary_done(void *ctx, const struct rpc_status *status, struct sli
     buf_done(&text);
 }
 
-static void submit_unary(struct pending *pending, const Flotilla__V1__PipeCall *call,
-                         uint64_t timeout_us) {
+static void on_looked_up(void *ctx, const struct rpc_status *status, struct slice bytes) {
+    struct pending *pending = ctx;
+    struct arena *arena = &pending->client->reply_arena;
+    Flotilla__V1__PipeReply reply = FLOTILLA__V1__PIPE_REPLY__INIT;
+    struct router_reply answer = {.code = ROUTER_OK};
+    struct buf text = buf_from_slice(status->text);
+    ProtobufCMessage *message = NULL;
+    arena_reset(arena);
+    reply.code = status->code;
+    reply.reason = FLOTILLA__V1__REASON__REASON_NOT_WRITTEN;
+    reply.retry_after_us = status->retry_after_us;
+    if (status->code == RPC_UNIMPLEMENTED) {
+        reply.code = RPC_INVALID_ARGUMENT;
+        buf_assign(&text, SLICE_LITERAL("this server cannot look up idempotency keys; upgrade it"));
+    } else if (status->code == RPC_OK &&
+               rpc_message_unpack_response(arena, &flotilla__v1__look_up_response__descriptor,
+                                           bytes, &text, &message) != STATUS_OK) {
+        reply.code = RPC_UNAVAILABLE;
+    }
+    reply.text = buf_text(&text);
+    reply.response_case = FLOTILLA__V1__PIPE_REPLY__RESPONSE_WRITE;
+    if (message) reply.write = ((const Flotilla__V1__LookUpResponse *)(void *)message)->outcome;
+    if (reply.code != RPC_OK || reply.write)
+        kv_reply_from_proto(arena,
+                            reply.write ? FLOTILLA__V1__PIPE_CALL__REQUEST_WRITE
+                                        : FLOTILLA__V1__PIPE_CALL__REQUEST_GET,
+                            false, &reply, &answer);
+    kv_pending_finish(pending, &answer);
+    buf_done(&text);
+}
+
+static void call_unary(struct pending *pending, const char *path, const ProtobufCMessage *message,
+                       uint64_t timeout_us, rpc_response_fn *done) {
     struct kv_client *client = pending->client;
+    if (!client->channel) {
+        client->channel = rpc_client_new(client->loop, buf_text(&client->addresses));
+        rpc_client_expect(client->channel, SERVER);
+    }
     struct rpc_call_options options = {.timeout_us = timeout_us,
                                        .wait_for_ready = !client->fail_fast,
                                        .retry = !pending->is_write};
     list_push_back(&client->unary_calls, &pending->link);
-    rpc_client_call_message(client->channel, kv_method_of(pending->request_case)->path,
-                            kv_call_message(call), &options, on_unary_done, pending);
+    rpc_client_call_message(client->channel, path, message, &options, done, pending);
+}
+
+static void look_up(struct kv_client *client, struct slice key, uint64_t timeout_us,
+                    router_done_fn *done, void *ctx) {
+    Flotilla__V1__LookUpRequest message = FLOTILLA__V1__LOOK_UP_REQUEST__INIT;
+    struct pending *pending = kv_pending_new(client);
+    message.idempotency_key = rpc_bytes_from_slice(key);
+    pending->done = done;
+    pending->ctx = ctx;
+    call_unary(pending, KV_METHOD("LookUp"), &message.base, timeout_us, on_looked_up);
 }
 
 /* ---- the public face ---- */
@@ -66,6 +110,7 @@ static void end_of_turn(struct rpc_turn_hook *hook) {
 struct kv_client *kv_client_new(struct rpc_loop *loop, const struct kv_client_config *config) {
     struct kv_client *client = MEMORY_NEW(struct kv_client);
     client->loop = loop;
+    client->addresses = buf_from_slice(slice_from_text(config->address));
     client->unary = config->unary;
     client->fail_fast = config->fail_fast;
     client->once = config->once;
@@ -129,6 +174,7 @@ void kv_client_free(struct kv_client *client) {
     arena_done(&client->request_arena);
     arena_done(&client->reply_arena);
     buf_done(&client->out);
+    buf_done(&client->addresses);
     buf_done(&client->address);
     memory_free(client);
 }
@@ -232,6 +278,10 @@ void kv_client_submit_via(struct kv_client *home, struct kv_client *via,
     uint64_t now_us = rpc_loop_now_us(home->loop), deadline_us = request->deadline_us;
     via = admit(home, via, &deadline_us, done, ctx);
     if (!via) return;
+    if (request->op == ROUTER_GET && request->once) {
+        look_up(home, request->once->key, deadline_us - now_us, done, ctx);
+        return;
+    }
     Flotilla__V1__PipeCall call;
     kv_request_to_proto(&home->request_arena, request, &call);
     struct pending *pending = take_call(home, &call, deadline_us, done, ctx);
@@ -240,7 +290,8 @@ void kv_client_submit_via(struct kv_client *home, struct kv_client *via,
     pending->repeatable =
         !pending->is_write || request->once || request->command->request_id.len > 0;
     if (home->unary)
-        submit_unary(pending, &call, deadline_us - now_us);
+        call_unary(pending, kv_method_of(call.request_case)->path, kv_call_message(&call),
+                   deadline_us - now_us, on_unary_done);
     else
         kv_pending_enqueue(via, pending, now_us);
 }

@@ -59,7 +59,7 @@ void kv_client_free(struct kv_client *client);
  * INVALID, as is a request too large for a message. The callback comes exactly once, on the loop
  * thread, possibly before submit returns; it may submit. Replies are as the router gives them; a
  * router that stays silent past a deadline is answered for: TIMEOUT for reads, UNKNOWN for writes.
- */
+ * A look-up (struct router_once) is always a unary call, and its reply has no label. */
 void kv_client_submit(struct kv_client *client, const struct router_request *request,
                       router_done_fn *done, void *ctx);
 /* Likewise for LEASE_HOLD_RESERVE and LEASE_HOLD_CONFIRM, which fail as writes do. Any other `op`,

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/kv_service.h"
+#include "rpc/kv/ledger/amounts.h"
 
 /* ---- requests ---- */
 
@@ -38,11 +39,26 @@ static Flotilla__V1__Guard *write_guard(struct arena *arena, const struct txn_gu
     return guard;
 }
 
-static Flotilla__V1__Bound *write_bound(struct arena *arena, int64_t value, int64_t none) {
+static Flotilla__V1__Bound *write_bound(struct arena *arena, txn_amount value, txn_amount none) {
     if (value == none) return NULL;
     Flotilla__V1__Bound *bound = KV_NEW(arena, Flotilla__V1__Bound, flotilla__v1__bound);
-    bound->value = value;
+    kv_amount_to_proto(arena, value, &bound->value, &bound->wide_value);
     return bound;
+}
+
+static Flotilla__V1__Add *write_add(struct arena *arena, const struct txn_op *from) {
+    Flotilla__V1__Add *add = KV_NEW(arena, Flotilla__V1__Add, flotilla__v1__add);
+    add->escrow = from->escrow;
+    add->must_exist = from->must_exist;
+    add->journal = from->journal;
+    if (from->journal) add->note = rpc_bytes_from_slice(from->value);
+    if (from->wide)
+        add->wide_delta = kv_amount_text(arena, from->delta);
+    else
+        add->delta = (int64_t)from->delta;
+    add->minimum = write_bound(arena, from->minimum, txn_add_least(from));
+    add->maximum = write_bound(arena, from->maximum, txn_add_most(from));
+    return add;
 }
 
 Flotilla__V1__Operation *kv_op_to_proto(struct arena *arena, const struct txn_op *from) {
@@ -63,11 +79,7 @@ Flotilla__V1__Operation *kv_op_to_proto(struct arena *arena, const struct txn_op
         break;
     case TXN_OP_ADD:
         op->action_case = FLOTILLA__V1__OPERATION__ACTION_ADD;
-        op->add = KV_NEW(arena, Flotilla__V1__Add, flotilla__v1__add);
-        op->add->escrow = from->escrow;
-        op->add->delta = from->delta;
-        op->add->minimum = write_bound(arena, from->minimum, INT64_MIN);
-        op->add->maximum = write_bound(arena, from->maximum, INT64_MAX);
+        op->add = write_add(arena, from);
         break;
     case TXN_OP_MAX:
         op->action_case = FLOTILLA__V1__OPERATION__ACTION_MAX;
@@ -81,6 +93,14 @@ Flotilla__V1__Operation *kv_op_to_proto(struct arena *arena, const struct txn_op
     return op;
 }
 
+Flotilla__V1__Operation **kv_ops_to_proto(struct arena *arena, const struct txn_op *from,
+                                          uint32_t count) {
+    Flotilla__V1__Operation **ops = ARENA_NEW_ARRAY(arena, Flotilla__V1__Operation *, count);
+    for (uint32_t i = 0; i < count; i++)
+        ops[i] = kv_op_to_proto(arena, &from[i]);
+    return ops;
+}
+
 static Flotilla__V1__WriteRequest *write_command(struct arena *arena,
                                                  const struct txn_command *command) {
     Flotilla__V1__WriteRequest *write =
@@ -91,10 +111,22 @@ static Flotilla__V1__WriteRequest *write_command(struct arena *arena,
     for (uint32_t i = 0; i < command->guard_count; i++)
         write->guards[i] = write_guard(arena, &command->guards[i]);
     write->n_operations = command->op_count;
-    write->operations = ARENA_NEW_ARRAY(arena, Flotilla__V1__Operation *, command->op_count);
-    for (uint32_t i = 0; i < command->op_count; i++)
-        write->operations[i] = kv_op_to_proto(arena, &command->ops[i]);
+    write->operations = kv_ops_to_proto(arena, command->ops, command->op_count);
     return write;
+}
+
+static void write_hold_ends(struct arena *arena, const struct router_hold_ends *ends,
+                            Flotilla__V1__WriteRequest *write) {
+    write->n_hold_ends = ends->count;
+    write->hold_ends = ARENA_NEW_ARRAY(arena, Flotilla__V1__HoldEnd *, ends->count);
+    for (uint32_t i = 0; i < ends->count; i++) {
+        const struct router_hold_end *from = &ends->items[i];
+        Flotilla__V1__HoldEnd *end = KV_NEW(arena, Flotilla__V1__HoldEnd, flotilla__v1__hold_end);
+        end->id = from->id;
+        end->release = from->release;
+        if (from->keeps_amount) end->keep_amount = kv_amount_text(arena, from->keep_amount);
+        write->hold_ends[i] = end;
+    }
 }
 
 /* 0: the first range makes one. */
@@ -175,11 +207,14 @@ void kv_request_to_proto(struct arena *arena, const struct router_request *reque
     case ROUTER_WRITE:
         ret_call->request_case = FLOTILLA__V1__PIPE_CALL__REQUEST_WRITE;
         ret_call->write = write_command(arena, request->command);
+        if (request->hold_ends) write_hold_ends(arena, request->hold_ends, ret_call->write);
         ret_call->write->claim_age = request->claim_age;
         ret_call->write->priority = (Flotilla__V1__Priority)request->priority;
         if (!request->once) break;
         ret_call->write->idempotency_key = rpc_bytes_from_slice(request->once->key);
         ret_call->write->result = rpc_bytes_from_slice(request->once->result);
+        ret_call->write->fingerprint = rpc_bytes_from_slice(request->once->fingerprint);
+        ret_call->write->same_steps = request->once->same_steps;
         break;
     case ROUTER_TRANSFER:
     case ROUTER_CHANGE_REPLICAS:
@@ -222,7 +257,21 @@ static void read_rows(struct arena *arena, const Flotilla__V1__ScanResponse *sca
     reply->rows = rows;
     reply->more = scan->more;
     if (scan->more) reply->resume = rpc_slice_from_bytes(scan->resume);
+    reply->ranges_left = scan->ranges_left;
     reply->as_of = scan->as_of;
+}
+
+/* The results end before one that is malformed. The write's outcome stands all the same. */
+static void read_numbers(struct arena *arena, const Flotilla__V1__WriteResponse *write,
+                         struct txn_outcome *outcome) {
+    bool wide = write->n_wide_numbers > 0;
+    size_t count = wide ? write->n_wide_numbers : write->n_numbers;
+    if (!kv_amount_from_proto(write->number, write->wide_number, &outcome->number, NULL)) return;
+    if (count > 0) outcome->numbers = ARENA_NEW_ARRAY(arena, txn_amount, count);
+    for (size_t i = 0; i < count; i++, outcome->number_count++)
+        if (!kv_amount_from_proto(wide ? 0 : write->numbers[i], wide ? write->wide_numbers[i] : "",
+                                  &outcome->numbers[i], NULL))
+            return;
 }
 
 static void read_outcome(struct arena *arena, const Flotilla__V1__WriteResponse *write,
@@ -232,10 +281,8 @@ static void read_outcome(struct arena *arena, const Flotilla__V1__WriteResponse 
                                     .replayed = write->replayed,
                                     .other_attempt = write->other_attempt,
                                     .commit_ts = write->version,
-                                    .index = write->index,
-                                    .number = write->number,
-                                    .number_count = (uint32_t)write->n_numbers,
-                                    .numbers = write->numbers};
+                                    .index = write->index};
+    read_numbers(arena, write, outcome);
     reply->outcome = outcome;
     reply->released = write->released;
     if (write->result.len == 0 && !write->steps_differed) return;

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/printable.h"
 #include "rpc/kv/kv_service.h"
+#include "rpc/kv/ledger/amounts.h"
 
 _Static_assert((int)FLOTILLA__V1__REFUSAL__REFUSAL_GUARD == (int)TXN_REFUSED_GUARD &&
                    (int)FLOTILLA__V1__REFUSAL__REFUSAL_EXISTS == (int)TXN_REFUSED_EXISTS &&
@@ -14,7 +15,9 @@ _Static_assert((int)FLOTILLA__V1__REFUSAL__REFUSAL_GUARD == (int)TXN_REFUSED_GUA
                        (int)TXN_REFUSED_REQUEST_ID_REUSED,
                "refusals have the same numbers inside and outside");
 _Static_assert((int)FLOTILLA__V1__REFUSAL__REFUSAL_WORK == (int)TXN_REFUSED_WORK &&
-                   (int)FLOTILLA__V1__REFUSAL__REFUSAL_TOO_OLD == (int)TXN_REFUSED_TOO_OLD,
+                   (int)FLOTILLA__V1__REFUSAL__REFUSAL_TOO_OLD == (int)TXN_REFUSED_TOO_OLD &&
+                   (int)FLOTILLA__V1__REFUSAL__REFUSAL_MISSING == (int)TXN_REFUSED_MISSING &&
+                   (int)FLOTILLA__V1__REFUSAL__REFUSAL_HOLD_ENDED == (int)TXN_RESULT_LAST,
                "refusals have the same numbers inside and outside");
 _Static_assert((int)FLOTILLA__V1__READ_MODE__READ_MODE_READ_INDEX == (int)RANGE_READ_INDEX &&
                    (int)FLOTILLA__V1__READ_MODE__READ_MODE_STALE == (int)RANGE_READ_STALE &&
@@ -219,6 +222,28 @@ static bool read_guard(const Flotilla__V1__Guard *from, size_t index, struct txn
     }
 }
 
+static bool read_bound(const Flotilla__V1__Bound *bound, txn_amount none, txn_amount *ret_amount,
+                       struct buf *error) {
+    *ret_amount = none;
+    return !bound || kv_amount_from_proto(bound->value, bound->wide_value, ret_amount, error);
+}
+
+static bool read_add(const Flotilla__V1__Add *add, struct txn_op *op, struct buf *error) {
+    op->kind = TXN_OP_ADD;
+    op->escrow = add->escrow;
+    op->must_exist = add->must_exist;
+    op->wide = add->wide_delta[0] != 0;
+    op->journal = add->journal;
+    op->value = rpc_slice_from_bytes(add->note);
+    if (!add->journal && add->note.len > 0) {
+        buf_printf(error, "a note belongs to a journal entry; ask for one");
+        return false;
+    }
+    return kv_amount_from_proto(add->delta, add->wide_delta, &op->delta, error) &&
+           read_bound(add->minimum, txn_add_least(op), &op->minimum, error) &&
+           read_bound(add->maximum, txn_add_most(op), &op->maximum, error);
+}
+
 bool kv_op_from_proto(const Flotilla__V1__Operation *from, size_t index, struct txn_op *op,
                       struct buf *error) {
     *op = (struct txn_op){.key = rpc_slice_from_bytes(from->key)};
@@ -235,12 +260,7 @@ bool kv_op_from_proto(const Flotilla__V1__Operation *from, size_t index, struct 
         op->kind = TXN_OP_DELETE;
         return true;
     case FLOTILLA__V1__OPERATION__ACTION_ADD:
-        op->kind = TXN_OP_ADD;
-        op->escrow = from->add->escrow;
-        op->delta = from->add->delta;
-        op->minimum = from->add->minimum ? from->add->minimum->value : INT64_MIN;
-        op->maximum = from->add->maximum ? from->add->maximum->value : INT64_MAX;
-        return true;
+        return read_add(from->add, op, error);
     case FLOTILLA__V1__OPERATION__ACTION_MAX:
         op->kind = TXN_OP_MAX;
         op->number = from->max;
@@ -253,6 +273,14 @@ bool kv_op_from_proto(const Flotilla__V1__Operation *from, size_t index, struct 
         buf_printf(error, "operation %zu has no action", index);
         return false;
     }
+}
+
+struct txn_op *kv_ops_from_proto(struct arena *arena, Flotilla__V1__Operation *const *from,
+                                 size_t count, struct buf *error) {
+    struct txn_op *ops = ARENA_NEW_ARRAY(arena, struct txn_op, count + 1);
+    for (size_t i = 0; i < count; i++)
+        if (!kv_op_from_proto(from[i], i, &ops[i], error)) return NULL;
+    return ops;
 }
 
 static struct txn_command *new_command(struct arena *arena, ProtobufCBinaryData request_id,
@@ -268,11 +296,34 @@ static struct txn_command *new_command(struct arena *arena, ProtobufCBinaryData 
 
 const struct router_once *kv_once_from_proto(struct arena *arena,
                                              const Flotilla__V1__WriteRequest *write) {
-    if (write->idempotency_key.len + write->result.len == 0) return NULL;
+    if (!kv_write_has_once(write)) return NULL;
     struct router_once *once = arena_alloc(arena, sizeof(*once));
     *once = (struct router_once){.key = rpc_slice_from_bytes(write->idempotency_key),
-                                 .result = rpc_slice_from_bytes(write->result)};
+                                 .result = rpc_slice_from_bytes(write->result),
+                                 .fingerprint = rpc_slice_from_bytes(write->fingerprint),
+                                 .same_steps = write->same_steps};
     return once;
+}
+
+static bool read_hold_ends(struct arena *arena, const Flotilla__V1__WriteRequest *write,
+                           struct router_request *request, struct buf *error) {
+    if (write->n_hold_ends == 0) return true;
+    if (write->n_hold_ends > ROUTER_HOLD_ENDS_MAX) {
+        buf_printf(error, "the write ends %zu holds; the limit is %u", write->n_hold_ends,
+                   ROUTER_HOLD_ENDS_MAX);
+        return false;
+    }
+    struct router_hold_ends *ends = arena_alloc(arena, sizeof(*ends));
+    *ends = (struct router_hold_ends){.count = (uint32_t)write->n_hold_ends};
+    for (uint32_t i = 0; i < ends->count; i++) {
+        const Flotilla__V1__HoldEnd *from = write->hold_ends[i];
+        struct router_hold_end *end = &ends->items[i];
+        *end = (struct router_hold_end){
+            .id = from->id, .release = from->release, .keeps_amount = from->keep_amount[0] != 0};
+        if (!kv_amount_from_proto(0, from->keep_amount, &end->keep_amount, error)) return false;
+    }
+    request->hold_ends = ends;
+    return true;
 }
 
 static bool read_write(struct arena *arena, const Flotilla__V1__WriteRequest *write,
@@ -300,7 +351,7 @@ static bool read_write(struct arena *arena, const Flotilla__V1__WriteRequest *wr
         if (!kv_op_from_proto(write->operations[i], i, &command->ops[i], error)) return false;
     request->op = ROUTER_WRITE;
     request->command = command;
-    return true;
+    return read_hold_ends(arena, write, request, error);
 }
 
 static void read_single_op(struct arena *arena, ProtobufCBinaryData request_id, struct txn_op op,
@@ -403,6 +454,7 @@ static Flotilla__V1__ScanResponse *write_rows(struct arena *arena,
     response->more = reply->more;
     if (reply->more) response->resume = rpc_bytes_from_slice(reply->resume);
     if (reply->more) response->next_page_token = write_page_token(arena, reply);
+    response->ranges_left = reply->ranges_left;
     response->as_of = reply->as_of;
     response->n_rows = reply->row_count;
     response->rows = ARENA_NEW_ARRAY(arena, Flotilla__V1__Row *, reply->row_count);
@@ -416,6 +468,23 @@ static Flotilla__V1__ScanResponse *write_rows(struct arena *arena,
     return response;
 }
 
+static void write_numbers(struct arena *arena, const struct txn_outcome *outcome,
+                          Flotilla__V1__WriteResponse *response) {
+    uint32_t count = outcome->number_count, narrow = 0;
+    if (count == 0) return;
+    response->numbers = ARENA_NEW_ARRAY(arena, int64_t, count);
+    for (; narrow < count && !txn_amount_is_wide(outcome->numbers[narrow]); narrow++)
+        response->numbers[narrow] = (int64_t)outcome->numbers[narrow];
+    if (narrow == count) {
+        response->n_numbers = count;
+        return;
+    }
+    response->wide_numbers = ARENA_NEW_ARRAY(arena, char *, count);
+    for (; response->n_wide_numbers < count; response->n_wide_numbers++)
+        response->wide_numbers[response->n_wide_numbers] =
+            kv_amount_text(arena, outcome->numbers[response->n_wide_numbers]);
+}
+
 static Flotilla__V1__WriteResponse *write_outcome(struct arena *arena,
                                                   const struct txn_outcome *outcome) {
     Flotilla__V1__WriteResponse *response =
@@ -427,9 +496,8 @@ static Flotilla__V1__WriteResponse *write_outcome(struct arena *arena,
     response->other_attempt = outcome->other_attempt;
     response->version = outcome->commit_ts;
     response->index = outcome->index;
-    response->number = outcome->number;
-    response->n_numbers = outcome->number_count;
-    response->numbers = outcome->numbers;
+    kv_amount_to_proto(arena, outcome->number, &response->number, &response->wide_number);
+    write_numbers(arena, outcome, response);
     return response;
 }
 

@@ -40,7 +40,12 @@ enum status kv_request_from_proto(struct arena *arena, const Flotilla__V1__PipeC
 /* `index` is for the error. */
 bool kv_op_from_proto(const Flotilla__V1__Operation *from, size_t index, struct txn_op *op,
                       struct buf *error);
-/* NULL: the write has neither an idempotency key nor a result. */
+/* Whether the write has an idempotency key, or a field that needs one. */
+static inline bool kv_write_has_once(const Flotilla__V1__WriteRequest *write) {
+    return write->idempotency_key.len + write->result.len + write->fingerprint.len > 0 ||
+           write->same_steps;
+}
+/* NULL: it has none. */
 const struct router_once *kv_once_from_proto(struct arena *arena,
                                              const Flotilla__V1__WriteRequest *write);
 /* All but the id. */
@@ -55,6 +60,11 @@ char *kv_printable(struct arena *arena, struct slice text);
 void kv_request_to_proto(struct arena *arena, const struct router_request *request,
                          Flotilla__V1__PipeCall *ret_call);
 Flotilla__V1__Operation *kv_op_to_proto(struct arena *arena, const struct txn_op *from);
+/* Lists of them, in the arena. NULL from the first: `error` says why. */
+struct txn_op *kv_ops_from_proto(struct arena *arena, Flotilla__V1__Operation *const *from,
+                                 size_t count, struct buf *error);
+Flotilla__V1__Operation **kv_ops_to_proto(struct arena *arena, const struct txn_op *from,
+                                          uint32_t count);
 /* The answer to a request of that kind. `write_unclear`: codes that a gRPC library may have made by
  * itself do not say that a write was not done. */
 void kv_reply_from_proto(struct arena *arena, kv_request_case request_case, bool write_unclear,

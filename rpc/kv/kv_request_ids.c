@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "leases/write.h"
 #include "rpc/kv/service_internal.h"
 #include "rpc/security/tls/tls.h"
 #include "txn/status_probe.h"
@@ -34,6 +35,11 @@ struct slice kv_request_ids_scope(const struct kv_caller *caller, struct slice i
 
 static void submit(const struct kv_backend *backend, const struct router_request *request,
                    router_done_fn *done, void *ctx) {
+    if (request->hold_ends) {
+        const struct lease_env env = kv_lease_env(backend);
+        lease_end_holds(&env, request, done, ctx);
+        return;
+    }
     router_submit_narrowed(backend->router, request, rpc_loop_now_us(backend->loop), done, ctx);
 }
 
@@ -134,7 +140,7 @@ static void submit_read(const struct kv_caller *caller, struct router_request re
 
 static void submit_scoped(const struct kv_caller *caller, const struct router_request *request,
                           router_done_fn *done, void *ctx) {
-    if (txn_is_status_probe(request->command))
+    if (!request->hold_ends && txn_is_status_probe(request->command))
         submit_probe(caller, *request, done, ctx);
     else
         submit_write(caller, *request, done, ctx);
@@ -152,6 +158,7 @@ struct plaintext_lookup {
     struct kv_caller caller; /* without its call or stream, which may end meanwhile */
     struct router_request request;
     struct txn_command command;
+    struct router_hold_ends hold_ends;
     router_done_fn *done;
     void *ctx;
 };
@@ -206,11 +213,16 @@ static void look_up_plaintext_id(const struct kv_caller *caller, struct router_r
     lookup->request.user = arena_copy(&lookup->arena, caller->user);
     lookup->caller = (struct kv_caller){.backend = caller->backend, .user = lookup->request.user};
     keep_command(lookup, command);
+    if (request.hold_ends) {
+        lookup->hold_ends = *request.hold_ends;
+        lookup->request.hold_ends = &lookup->hold_ends;
+    }
 
     struct txn_status_probe probe;
     txn_status_probe_init(&probe, command->request_id, txn_command_anchor(command),
                           txn_command_inserts(command));
     request.claim_age = 0;
+    request.hold_ends = NULL;
     request.command = &probe.command;
     request.user = caller->user;
     submit(caller->backend, &request, on_looked_up, lookup);

@@ -55,6 +55,24 @@ struct unary_method {
     const struct kv_method *method;
 };
 
+/* Unary methods that take a chain of requests to the router, in files of their own. */
+typedef void chain_fn(const struct kv_backend *backend, struct rpc_call *call, struct slice bytes);
+
+struct chain_method {
+    struct rpc_method method;
+    const struct kv_service *service;
+    chain_fn *serve;
+};
+
+static const struct {
+    const char *path;
+    chain_fn *serve;
+} chain_methods[] = {{KV_METHOD("DeleteSpan"), kv_delete_span},
+                     {KV_METHOD("LookUp"), kv_serve_look_up},
+                     {KV_METHOD("Statement"), kv_serve_statement},
+                     {KV_METHOD("Balance"), kv_serve_balance}};
+#define CHAIN_METHOD_COUNT (sizeof(chain_methods) / sizeof(*chain_methods))
+
 struct kv_service {
     struct kv_backend backend;
     const struct rpc_node_client *nodes; /* NULL: it gives no hints */
@@ -65,7 +83,8 @@ struct kv_service {
     struct arena request_arena, reply_arena; /* a reply may come while its request is submitted */
     struct unary_method unary[KV_METHOD_COUNT];
     struct rpc_method methods[KV_METHOD_COUNT];
-    struct rpc_method pipe_method, span_method;
+    struct rpc_method pipe_method;
+    struct chain_method chains[CHAIN_METHOD_COUNT];
     struct watch_service *watches;
     struct txn_service *transactions;
     struct lease_service *leases;
@@ -271,10 +290,10 @@ static void on_unary(void *ctx, struct rpc_call *call, struct slice request_byte
     buf_done(&error);
 }
 
-static void on_delete_span(void *ctx, struct rpc_call *call, struct slice request_bytes) {
-    const struct kv_service *service = ctx;
-    if (service->ready)
-        kv_delete_span(&service->backend, call, request_bytes);
+static void on_chain(void *ctx, struct rpc_call *call, struct slice request_bytes) {
+    const struct chain_method *chain = ctx;
+    if (chain->service->ready)
+        chain->serve(&chain->service->backend, call, request_bytes);
     else
         rpc_call_fail_status(call, &kv_not_ready);
 }
@@ -470,9 +489,14 @@ struct kv_service *kv_service_new(struct rpc_loop *loop, struct rpc_server *serv
         (struct rpc_method){RPC_METHOD(KV_PIPE, RPC_ROLE_USER), .open = on_pipe_open,
                             .stream = {.merge = true, .hold_back = true}};
     rpc_server_add(server, &service->pipe_method, 1, service);
-    service->span_method = (struct rpc_method){RPC_METHOD(KV_METHOD("DeleteSpan"), RPC_ROLE_USER),
-                                               .unary = on_delete_span};
-    rpc_server_add(server, &service->span_method, 1, service);
+    for (size_t i = 0; i < CHAIN_METHOD_COUNT; i++) {
+        struct chain_method *chain = &service->chains[i];
+        *chain = (struct chain_method){
+            .method = {RPC_METHOD(chain_methods[i].path, RPC_ROLE_USER), .unary = on_chain},
+            .service = service,
+            .serve = chain_methods[i].serve};
+        rpc_server_add(server, &chain->method, 1, chain);
+    }
     service->transactions = txn_service_new(loop, server, router);
     service->leases = lease_service_new(&service->backend, &service->ready);
     service->locks = lock_service_new(&service->backend, &service->ready);

@@ -1,6 +1,7 @@
 #include "rpc/kv/lease_client.h"
 
 #include "rpc/kv/kv_messages.h"
+#include "rpc/kv/ledger/amounts.h"
 
 const char *kv_lease_method(enum lease_op op) {
     static const char *const paths[] = {
@@ -45,7 +46,7 @@ static Flotilla__V1__Amount **write_amounts(struct arena *arena, struct lease_am
     for (uint32_t i = 0; i < amounts.count; i++) {
         list[i] = KV_NEW(arena, Flotilla__V1__Amount, flotilla__v1__amount);
         list[i]->key = rpc_bytes_from_slice(amounts.items[i].key);
-        list[i]->delta = amounts.items[i].delta;
+        kv_amount_to_proto(arena, amounts.items[i].delta, &list[i]->delta, &list[i]->wide_delta);
     }
     return list;
 }
@@ -65,9 +66,14 @@ Flotilla__V1__LeaseRequest *kv_lease_to_proto(struct arena *arena,
         message->write = call.write;
     }
     message->n_on_confirm = request->step_count;
-    message->on_confirm = ARENA_NEW_ARRAY(arena, Flotilla__V1__Operation *, request->step_count);
-    for (uint32_t i = 0; i < request->step_count; i++)
-        message->on_confirm[i] = kv_op_to_proto(arena, &request->steps[i]);
+    message->on_confirm = kv_ops_to_proto(arena, request->steps, request->step_count);
+    message->n_on_release = request->on_release.count;
+    message->on_release =
+        kv_ops_to_proto(arena, request->on_release.ops, request->on_release.count);
+    message->n_on_lapse = request->on_lapse.count;
+    message->on_lapse = kv_ops_to_proto(arena, request->on_lapse.ops, request->on_lapse.count);
+    message->give_back_ignores_bounds = request->give_back_ignores_bounds;
+    if (request->keeps_amount) message->keep_amount = kv_amount_text(arena, request->keep_amount);
     message->n_keep = request->keep.count;
     message->keep = write_amounts(arena, request->keep);
     message->n_step_amounts = request->step_amounts.count;
@@ -85,22 +91,31 @@ struct slice kv_lease_pack(struct arena *arena, const struct lease_request *requ
 
 static bool read_steps(struct arena *arena, const Flotilla__V1__Lease *from, struct kv_lease *lease,
                        struct buf *error) {
-    lease->step_count = from ? from->n_on_confirm : 0;
-    lease->steps = ARENA_NEW_ARRAY(arena, struct txn_op, lease->step_count);
-    for (size_t i = 0; i < lease->step_count; i++)
-        if (!kv_op_from_proto(from->on_confirm[i], i, &lease->steps[i], error)) return false;
-    return true;
+    lease->step_count = from->n_on_confirm;
+    lease->steps = kv_ops_from_proto(arena, from->on_confirm, from->n_on_confirm, error);
+    lease->on_release.count = (uint32_t)from->n_on_release;
+    lease->on_release.ops = kv_ops_from_proto(arena, from->on_release, from->n_on_release, error);
+    lease->on_lapse.count = (uint32_t)from->n_on_lapse;
+    lease->on_lapse.ops = kv_ops_from_proto(arena, from->on_lapse, from->n_on_lapse, error);
+    return lease->steps && lease->on_release.ops && lease->on_lapse.ops;
 }
 
-static struct kv_lease read_lease(struct arena *arena, const Flotilla__V1__Lease *lease) {
-    if (!lease) return (struct kv_lease){.refusal = ""};
-    struct txn_op *adds = ARENA_NEW_ARRAY(arena, struct txn_op, lease->n_give_back);
-    for (size_t i = 0; i < lease->n_give_back; i++)
+static bool read_lease(struct arena *arena, const Flotilla__V1__Lease *from, struct kv_lease *lease,
+                       struct buf *error) {
+    *lease = (struct kv_lease){.refusal = ""};
+    if (!from) return true;
+    struct txn_op *adds = ARENA_NEW_ARRAY(arena, struct txn_op, from->n_give_back);
+    for (size_t i = 0; i < from->n_give_back; i++) {
+        const Flotilla__V1__GiveBack *add = from->give_back[i];
         adds[i] = (struct txn_op){.kind = TXN_OP_ADD,
-                                  .key = rpc_slice_from_bytes(lease->give_back[i]->key),
-                                  .delta = lease->give_back[i]->delta};
-    return (struct kv_lease){lease->id,      lease->ttl_ms,      lease->left_ms,
-                             lease->refusal, lease->n_give_back, adds};
+                                  .wide = add->wide_delta[0] != 0,
+                                  .key = rpc_slice_from_bytes(add->key)};
+        if (!kv_amount_from_proto(add->delta, add->wide_delta, &adds[i].delta, error)) return false;
+    }
+    *lease = (struct kv_lease){from->id,      from->ttl_ms,      from->left_ms,
+                               from->refusal, from->n_give_back, adds};
+    return from->n_on_confirm + from->n_on_release + from->n_on_lapse == 0 ||
+           read_steps(arena, from, lease, error);
 }
 
 const struct kv_lease_answer *kv_lease_unpack(struct arena *arena, struct slice bytes,
@@ -116,19 +131,19 @@ const struct kv_lease_answer *
 kv_lease_from_proto(struct arena *arena, const Flotilla__V1__LeaseResponse *in, struct buf *error) {
     struct kv_lease_answer *answer = arena_alloc(arena, sizeof(*answer));
     *answer = (struct kv_lease_answer){.result = (enum lease_result)in->result,
-                                       .lease = read_lease(arena, in->lease),
                                        .key_count = in->n_keys,
                                        .list_count = in->n_list,
                                        .more = in->more,
+                                       .steps_skipped = in->steps_skipped,
                                        .refused_key = rpc_slice_from_bytes(in->refused_key)};
     if ((unsigned)in->state <= LEASE_HOLD_UNKNOWN) answer->state = (enum lease_hold_state)in->state;
-    if (!read_steps(arena, in->lease, &answer->lease, error)) return NULL;
+    if (!read_lease(arena, in->lease, &answer->lease, error)) return NULL;
     answer->keys = ARENA_NEW_ARRAY(arena, struct slice, in->n_keys);
     for (size_t i = 0; i < in->n_keys; i++)
         answer->keys[i] = rpc_slice_from_bytes(in->keys[i]);
     answer->list = ARENA_NEW_ARRAY(arena, struct kv_lease, in->n_list);
     for (size_t i = 0; i < in->n_list; i++)
-        answer->list[i] = read_lease(arena, in->list[i]);
+        if (!read_lease(arena, in->list[i], &answer->list[i], error)) return NULL;
     if (!in->write) return answer;
     Flotilla__V1__PipeReply written = FLOTILLA__V1__PIPE_REPLY__INIT;
     written.response_case = FLOTILLA__V1__PIPE_REPLY__RESPONSE_WRITE;

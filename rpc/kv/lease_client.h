@@ -12,6 +12,7 @@ struct kv_lease {
     struct txn_op *give_back;
     size_t step_count;
     struct txn_op *steps;
+    struct lease_steps on_release, on_lapse;
 };
 
 struct kv_lease_answer {
@@ -24,6 +25,7 @@ struct kv_lease_answer {
     struct kv_lease *list;
     bool more;
     enum lease_hold_state state;
+    bool steps_skipped;
     struct slice refused_key;
     struct router_once_reply once; /* with `outcome` */
 };

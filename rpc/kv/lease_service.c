@@ -5,6 +5,7 @@
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/kv_service.h"
 #include "rpc/kv/lease_client.h"
+#include "rpc/kv/ledger/amounts.h"
 #include "rpc/kv/service_internal.h"
 #include "rpc/security/tls/tls.h"
 
@@ -55,12 +56,15 @@ static Flotilla__V1__Lease *lease_to_proto(struct arena *arena, const struct lea
     for (uint32_t i = 0; i < info->add_count; i++) {
         lease->give_back[i] = KV_NEW(arena, Flotilla__V1__GiveBack, flotilla__v1__give_back);
         lease->give_back[i]->key = rpc_bytes_from_slice(info->adds[i].key);
-        lease->give_back[i]->delta = info->adds[i].delta;
+        kv_amount_to_proto(arena, info->adds[i].delta, &lease->give_back[i]->delta,
+                           &lease->give_back[i]->wide_delta);
     }
     lease->n_on_confirm = info->step_count;
-    lease->on_confirm = ARENA_NEW_ARRAY(arena, Flotilla__V1__Operation *, info->step_count);
-    for (uint32_t i = 0; i < info->step_count; i++)
-        lease->on_confirm[i] = kv_op_to_proto(arena, &info->steps[i]);
+    lease->on_confirm = kv_ops_to_proto(arena, info->steps, info->step_count);
+    lease->n_on_release = info->on_release.count;
+    lease->on_release = kv_ops_to_proto(arena, info->on_release.ops, info->on_release.count);
+    lease->n_on_lapse = info->on_lapse.count;
+    lease->on_lapse = kv_ops_to_proto(arena, info->on_lapse.ops, info->on_lapse.count);
     return lease;
 }
 
@@ -74,6 +78,7 @@ static Flotilla__V1__LeaseResponse *response_of(struct arena *arena,
     out->write = write;
     out->more = reply->more;
     out->state = (Flotilla__V1__HoldState)reply->state;
+    out->steps_skipped = reply->steps_skipped;
     out->refused_key = rpc_bytes_from_slice(reply->refused_key);
     out->keys = ARENA_NEW_ARRAY(arena, ProtobufCBinaryData, reply->count);
     out->list = ARENA_NEW_ARRAY(arena, Flotilla__V1__Lease *, reply->count);
@@ -148,6 +153,11 @@ static uint64_t env_random(void *ctx) {
     return prng_seed_from_system();
 }
 
+struct lease_env kv_lease_env(const struct kv_backend *backend) {
+    return (struct lease_env){backend->router, backend->loop, env_now_us, env_random,
+                              .has_users = rpc_loop_tls(backend->loop) != NULL};
+}
+
 /* The user's keys are checked here, before the command may name reserved ones. */
 static enum router_code read_command(const struct kv_caller *caller,
                                      Flotilla__V1__WriteRequest *write, struct arena *arena,
@@ -170,53 +180,74 @@ static enum router_code read_command(const struct kv_caller *caller,
     return kv_access_check_write(caller, command, error);
 }
 
-/* The nodes check these permissions again, when the hold is confirmed. */
+/* The nodes check these permissions again, when the hold ends. */
 static enum router_code read_steps(const struct kv_caller *caller,
-                                   const Flotilla__V1__LeaseRequest *message, struct arena *arena,
-                                   struct buf *error, struct lease_request *request) {
-    if (message->n_on_confirm == 0) return ROUTER_OK;
-    if (message->n_on_confirm > LEASE_HOLD_STEPS_MAX) {
-        buf_printf(error, "the hold has %zu steps; the limit is %u", message->n_on_confirm,
-                   LEASE_HOLD_STEPS_MAX);
+                                   Flotilla__V1__Operation *const *from, size_t count,
+                                   struct arena *arena, struct buf *error,
+                                   struct lease_steps *ret_steps) {
+    if (count == 0) return ROUTER_OK;
+    if (count > LEASE_HOLD_STEPS_MAX) {
+        buf_printf(error, "the hold has %zu steps; the limit is %u", count, LEASE_HOLD_STEPS_MAX);
         return ROUTER_INVALID;
     }
-    struct txn_command steps = {.op_count = (uint32_t)message->n_on_confirm};
-    steps.ops = ARENA_NEW_ARRAY(arena, struct txn_op, steps.op_count);
-    for (uint32_t i = 0; i < steps.op_count; i++)
-        if (!kv_op_from_proto(message->on_confirm[i], i, &steps.ops[i], error))
-            return ROUTER_INVALID;
-    request->step_count = steps.op_count;
-    request->steps = steps.ops;
+    struct txn_command steps = {.op_count = (uint32_t)count};
+    steps.ops = kv_ops_from_proto(arena, from, count, error);
+    if (!steps.ops) return ROUTER_INVALID;
+    *ret_steps = (struct lease_steps){steps.op_count, steps.ops};
     return kv_access_check_write(caller, &steps, error);
 }
 
-static struct lease_amounts read_amounts(struct arena *arena, Flotilla__V1__Amount *const *from,
-                                         size_t count) {
+static bool read_amounts(struct arena *arena, Flotilla__V1__Amount *const *from, size_t count,
+                         struct lease_amounts *ret_amounts, struct buf *error) {
     struct lease_amount *items = ARENA_NEW_ARRAY(arena, struct lease_amount, count);
-    for (size_t i = 0; i < count; i++)
-        items[i] = (struct lease_amount){rpc_slice_from_bytes(from[i]->key), from[i]->delta};
-    return (struct lease_amounts){(uint32_t)count, items};
+    for (size_t i = 0; i < count; i++) {
+        items[i].key = rpc_slice_from_bytes(from[i]->key);
+        if (!kv_amount_from_proto(from[i]->delta, from[i]->wide_delta, &items[i].delta, error))
+            return false;
+    }
+    *ret_amounts = (struct lease_amounts){(uint32_t)count, items};
+    return true;
+}
+
+/* Its amounts and steps. */
+static enum router_code read_hold(const struct kv_caller *caller,
+                                  const Flotilla__V1__LeaseRequest *from, struct arena *arena,
+                                  struct buf *error, struct lease_request *request) {
+    request->give_back_ignores_bounds = from->give_back_ignores_bounds;
+    request->keeps_amount = from->keep_amount[0] != 0;
+    if (!kv_amount_from_proto(0, from->keep_amount, &request->keep_amount, error) ||
+        !read_amounts(arena, from->keep, from->n_keep, &request->keep, error) ||
+        !read_amounts(arena, from->step_amounts, from->n_step_amounts, &request->step_amounts,
+                      error))
+        return ROUTER_INVALID;
+    struct lease_steps on_confirm = {0};
+    enum router_code code =
+        read_steps(caller, from->on_confirm, from->n_on_confirm, arena, error, &on_confirm);
+    request->step_count = on_confirm.count;
+    request->steps = on_confirm.ops;
+    if (code != ROUTER_OK) return code;
+    code = read_steps(caller, from->on_release, from->n_on_release, arena, error,
+                      &request->on_release);
+    if (code != ROUTER_OK) return code;
+    return read_steps(caller, from->on_lapse, from->n_on_lapse, arena, error, &request->on_lapse);
 }
 
 /* NULL: the method takes all that the message has. */
 static const char *stray_field(enum lease_op op, const Flotilla__V1__LeaseRequest *message) {
     bool takes_ttl = op == LEASE_GRANT || op == LEASE_HOLD_RESERVE || op == LEASE_HOLD_EXTEND;
     if (message->write && !lease_op_takes_command(op)) return "write";
-    if (op == LEASE_WRITE && message->write &&
-        message->write->idempotency_key.len + message->write->result.len > 0)
+    if (op == LEASE_WRITE && message->write && kv_write_has_once(message->write))
         return "idempotency key";
     if (message->ttl_ms != 0 && !takes_ttl) return "ttl_ms";
     if (message->n_on_confirm > 0 && op != LEASE_HOLD_RESERVE) return "on_confirm";
+    if (message->n_on_release > 0 && op != LEASE_HOLD_RESERVE) return "on_release";
+    if (message->n_on_lapse > 0 && op != LEASE_HOLD_RESERVE) return "on_lapse";
+    if (message->give_back_ignores_bounds && op != LEASE_HOLD_RESERVE)
+        return "give_back_ignores_bounds";
+    if (message->write && message->write->n_hold_ends > 0) return "hold_ends";
+    if (message->keep_amount[0] != 0 && op != LEASE_HOLD_CONFIRM) return "keep_amount";
     if (message->n_keep > 0 && op != LEASE_HOLD_CONFIRM) return "keep";
     return message->n_step_amounts > 0 && op != LEASE_HOLD_CONFIRM ? "step_amounts" : NULL;
-}
-
-static bool is_admin(const struct kv_caller *caller) {
-    if (caller->user.len == 0) return false;
-    const struct access_policy *policy =
-        caller->call ? caller->policy : rpc_server_policy(caller->backend->server);
-    return policy &&
-           access_allows_span(policy, caller->user, ACCESS_ADMIN, SLICE_EMPTY, SLICE_EMPTY);
 }
 
 /* A unary call, or one of a Pipe. */
@@ -254,21 +285,19 @@ static enum router_code begin(const struct question *question, struct arena *are
     struct lease_request request = {
         .op = op,
         .user = caller.user,
-        .admin = is_admin(&caller),
+        .admin = kv_access_is_admin(&caller),
         .account = caller.call ? rpc_call_account(caller.call) : rpc_stream_account(caller.stream),
         .deadline_us = timeout_us ? rpc_loop_now_us(backend->loop) + timeout_us : 0,
         .id = message->id,
         .ttl_ms = message->ttl_ms,
         .with_keys = message->with_keys,
         .command = &command,
-        .once = message->write ? kv_once_from_proto(arena, message->write) : NULL,
-        .keep = read_amounts(arena, message->keep, message->n_keep),
-        .step_amounts = read_amounts(arena, message->step_amounts, message->n_step_amounts)};
-    code = read_steps(&caller, message, arena, error, &request);
+        .once = message->write ? kv_once_from_proto(arena, message->write) : NULL};
+    code = read_hold(&caller, message, arena, error, &request);
     if (code != ROUTER_OK) return code;
     if (op == LEASE_WRITE) return attach(&caller, request, arena, error);
     command.request_id = kv_request_ids_scope(&caller, command.request_id, arena);
-    const struct lease_env env = {backend->router, backend->loop, env_now_us, env_random};
+    const struct lease_env env = kv_lease_env(backend);
     lease_submit(&env, &request, question->done, question->ctx);
     return ROUTER_OK;
 }

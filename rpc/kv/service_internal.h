@@ -2,6 +2,7 @@
 #ifndef FLOTILLA_RPC_KV_SERVICE_INTERNAL_H
 #define FLOTILLA_RPC_KV_SERVICE_INTERNAL_H
 
+#include "leases/leases.h"
 #include "router/interactive/interactive.h"
 #include "router/router.h"
 #include "router/watch.h"
@@ -75,6 +76,10 @@ struct router_port kv_access_port(struct kv_caller *caller);
 enum router_code kv_access_check_watch(const struct kv_caller *caller,
                                        const struct router_interval *intervals, uint32_t count,
                                        struct buf *error);
+/* Whether the caller might write this. Nothing is written, so audit rules do not apply. */
+enum router_code kv_access_check_lock(const struct kv_caller *caller,
+                                      const struct txn_command *command, struct buf *error);
+/* For a write that does not go through kv_access_submit. Audit rules apply. */
 enum router_code kv_access_check_write(const struct kv_caller *caller,
                                        const struct txn_command *command, struct buf *error);
 
@@ -95,6 +100,14 @@ void lock_service_free(struct lock_service *service);
 
 /* span_service.c: answers a call of KeyValue.DeleteSpan, now or later. Threads: the loop thread. */
 void kv_delete_span(const struct kv_backend *backend, struct rpc_call *call, struct slice bytes);
+
+/* ledger/look_up_service.c: likewise for KeyValue.LookUp. */
+void kv_serve_look_up(const struct kv_backend *backend, struct rpc_call *call, struct slice bytes);
+
+/* ledger/statement_service.c: likewise for KeyValue.Statement and Balance. */
+void kv_serve_statement(const struct kv_backend *backend, struct rpc_call *call,
+                        struct slice bytes);
+void kv_serve_balance(const struct kv_backend *backend, struct rpc_call *call, struct slice bytes);
 
 /* txn_service.c: Transact and Status of flotilla.v1.KeyValue: a part of kv_service.h, with its
  * threads and its order at stop. */
@@ -117,5 +130,10 @@ struct watch_service *watch_service_new(struct rpc_loop *loop, struct rpc_server
 void watch_service_free(struct watch_service *service);
 /* New watches are refused with this status, which is borrowed. NULL: no longer. */
 void watch_service_refuse(struct watch_service *service, const struct rpc_status *why);
+
+/* Whether the caller is a user who may act on the leases and holds of others. */
+bool kv_access_is_admin(const struct kv_caller *caller);
+/* lease_service.c */
+struct lease_env kv_lease_env(const struct kv_backend *backend);
 
 #endif

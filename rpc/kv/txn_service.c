@@ -158,6 +158,8 @@ static void begin(struct session *session, const Flotilla__V1__Begin *message) {
                                          .read_only = message->read_only,
                                          .at = message->at};
     options.idempotency_key = rpc_slice_from_bytes(message->idempotency_key);
+    options.fingerprint = rpc_slice_from_bytes(message->fingerprint);
+    options.same_steps = message->same_steps;
     if (options.request_id.len == 0) {
         snprintf(fresh, sizeof(fresh), "%016" PRIx64 "%016" PRIx64, prng_seed_from_system(),
                  prng_seed_from_system());
@@ -269,6 +271,8 @@ static void read_or_write(struct session *session, const Flotilla__V1__TransactR
         buf_printf(error,
                    "a write in a transaction takes only operations: read instead of using guards");
     } else {
+        for (uint32_t i = 0; request.hold_ends && i < request.hold_ends->count; i++)
+            router_txn_end_hold(session->txn, &request.hold_ends->items[i]);
         take_writes(session, command, step->lease, error);
     }
 }

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "rpc/grpc/core.h"
 
@@ -16,6 +17,7 @@
 #define KEY_SUCCESSOR "flotilla-successor"
 #define KEY_CERTIFICATE "flotilla-certificate"
 #define KEY_HINTS "flotilla-hints"
+#define KEY_PROGRAM "flotilla-program"
 #define KEY_FOR_CLIENTS "flotilla-for-clients"
 #define HINTS_ADVERTISED "advertised"
 #define HINTS_ALL "all"
@@ -48,6 +50,7 @@ void rpc_handshake_write(struct rpc_handshake_metadata *metadata,
 }
 
 void rpc_handshake_write_hints(struct rpc_handshake_metadata *metadata, enum rpc_hints hints) {
+    add(metadata, KEY_PROGRAM, (uint64_t)getpid());
     if (hints != RPC_HINTS_NONE)
         add_text(metadata, KEY_HINTS, hints == RPC_HINTS_ALL ? HINTS_ALL : HINTS_ADVERTISED);
 }
@@ -112,6 +115,8 @@ void rpc_handshake_read(const grpc_metadata_array *metadata, struct rpc_handshak
             (void)rpc_metadata_number(value, &reasons);
         else if (slice_equal(key, SLICE_LITERAL(KEY_CERTIFICATE)))
             (void)rpc_metadata_number(value, &ret_handshake->certificate);
+        else if (slice_equal(key, SLICE_LITERAL(KEY_PROGRAM)))
+            (void)rpc_metadata_number(value, &ret_handshake->program);
         else if (slice_equal(key, SLICE_LITERAL(KEY_HINTS)))
             ret_handshake->hints = read_hints(value);
         else if (slice_equal(key, SLICE_LITERAL(KEY_FOR_CLIENTS)))
@@ -152,6 +157,10 @@ enum status rpc_handshake_check_caller(const struct rpc_identity *self,
                    " to cluster %016" PRIx64 "; check the placement address of both",
                    caller->cluster_id, noun_of(self->member), self->node_id, self->cluster_id);
         return STATUS_MISMATCH;
+    }
+    if (caller->to_node != 0 && self->node_id == 0) {
+        buf_printf(error, "this process is still starting");
+        return STATUS_UNAVAILABLE;
     }
     if (caller->to_node != 0 &&
         (caller->to_node != self->node_id || caller->member != self->member)) {

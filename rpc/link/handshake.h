@@ -14,6 +14,8 @@
  *                          to placement, and for a node's maintenance, send it too
  *   flotilla-successor     request only; 1: it replaces a stream that the caller will half-close
  *   flotilla-certificate   request: 1, to hear of renewals; answer: the server's present digest
+ *   flotilla-program       request of a client only: its process id, which tells callers on
+ *                          loopback apart
  *
  * Two more are words, and serve hints (`Hint` in kv.proto):
  *
@@ -43,7 +45,7 @@ enum rpc_hints { RPC_HINTS_NONE, RPC_HINTS_ADVERTISED, RPC_HINTS_ALL };
 /* What the other side said; `protocol` 0 when it said nothing. */
 struct rpc_handshake {
     uint32_t protocol;
-    uint64_t cluster_id, node_id, to_node, incarnation, certificate;
+    uint64_t cluster_id, node_id, to_node, incarnation, certificate, program;
     bool member, successor, reads_reasons;
     enum rpc_hints hints;
     struct slice client_address; /* borrowed from the call; not checked */

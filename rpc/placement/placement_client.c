@@ -83,6 +83,7 @@ uint64_t placement_client_answers(const struct placement_client *client) {
     "upgrade all servers, then run `flotilla admin upgrade finalize`"
 
 struct placement_call {
+    uint32_t timeout_ms; /* of one attempt */
     struct placement_client *client;
     const char *method;
     struct buf request;
@@ -177,7 +178,7 @@ static void on_response(void *ctx, const struct rpc_status *outcome, struct slic
 static void send_call(struct placement_call *call) {
     struct placement_client *client = call->client;
     bool nobody_else = call->tried >= placement_client_choices(client) && call->told.len == 0;
-    const struct rpc_call_options options = {.timeout_us = (uint64_t)client->timeout_ms * 1000,
+    const struct rpc_call_options options = {.timeout_us = (uint64_t)call->timeout_ms * 1000,
                                              .retry_slow_connect = nobody_else,
                                              .tells_release = true};
     rpc_client_call(
@@ -198,9 +199,17 @@ static void call_member(struct placement_call *call) {
 void placement_client_call_packed(struct placement_client *client, const char *method,
                                   struct slice request, placement_answer_fn *answer,
                                   void (*freed)(void *ctx), void *ctx) {
+    placement_client_call_within(client, method, request, client->timeout_ms, answer, freed, ctx);
+}
+
+void placement_client_call_within(struct placement_client *client, const char *method,
+                                  struct slice request, uint32_t timeout_ms,
+                                  placement_answer_fn *answer, void (*freed)(void *ctx),
+                                  void *ctx) {
     struct placement_call *call = MEMORY_NEW(struct placement_call);
     *call = (struct placement_call){
         .client = client, .method = method, .answer = answer, .freed = freed, .ctx = ctx};
+    call->timeout_ms = timeout_ms;
     buf_append(&call->request, request);
     call_member(call);
 }

@@ -198,6 +198,10 @@ void placement_client_call(struct placement_client *client, const char *method,
 void placement_client_call_packed(struct placement_client *client, const char *method,
                                   struct slice request, placement_answer_fn *answer,
                                   void (*freed)(void *ctx), void *ctx);
+/* Likewise, with another timeout for each attempt than the client's. */
+void placement_client_call_within(struct placement_client *client, const char *method,
+                                  struct slice request, uint32_t timeout_ms,
+                                  placement_answer_fn *answer, void (*freed)(void *ctx), void *ctx);
 void placement_client_pack(struct buf *out, const ProtobufCMessage *message); /* out is empty */
 /* Unpacks and reads the outcome. A response that cannot be read is CORRUPTION. Text borrows from
  * the arena or is static. */

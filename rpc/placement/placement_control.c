@@ -2,6 +2,10 @@
 #include "base/memory.h"
 #include "rpc/placement/placement_client_internal.h"
 
+/* A backup of placement may have 15 MiB. */
+#define LARGE_REQUEST_BYTES (1U << 20)
+#define LARGE_TIMEOUT_MS 30000U
+
 struct control_query {
     control_done_fn *done;
     void *ctx;
@@ -56,7 +60,12 @@ void placement_client_control(struct placement_client *client,
     control_request_encode(&bytes, request);
     Flotilla__V1__ControlRequest message = FLOTILLA__V1__CONTROL_REQUEST__INIT;
     message.request = rpc_bytes_from_slice(slice_from_buf(&bytes));
-    placement_client_call(client, PLACEMENT_METHOD("Control"), &message.base, on_answer, on_freed,
-                          query);
+    struct buf packed = {0};
+    placement_client_pack(&packed, &message.base);
+    bool large = request->op == CONTROL_BACKUP || bytes.len > LARGE_REQUEST_BYTES;
+    placement_client_call_within(client, PLACEMENT_METHOD("Control"), slice_from_buf(&packed),
+                                 large ? LARGE_TIMEOUT_MS : client->timeout_ms, on_answer, on_freed,
+                                 query);
+    buf_done(&packed);
     buf_done(&bytes);
 }

@@ -614,7 +614,7 @@ static const struct rpc_method methods[] = {
     {RPC_METHOD(PLACEMENT_METHOD("Status"), RPC_ROLE_MONITOR), .unary = serve_status},
     {RPC_METHOD(PLACEMENT_METHOD("Admin"), RPC_ROLE_USER), .unary = serve_admin,
      .bytes_max = RPC_SMALL_REQUEST_BYTES_MAX},
-    {RPC_METHOD(PLACEMENT_METHOD("Control"), RPC_ROLE_OPERATOR), .unary = serve_control},
+    {RPC_METHOD(PLACEMENT_METHOD("Control"), RPC_ROLE_OBSERVER), .unary = serve_control},
     /* Who takes timestamps faster than the clock makes them moves the cluster's time forward. */
     {RPC_METHOD(PLACEMENT_METHOD("Timestamps"), RPC_ROLE_NODE_OR_ADMIN), .open = open_timestamps,
      .handshake = true,

@@ -140,6 +140,14 @@ static void refresh(void *ctx, const struct router_lack *lack) {
     placement_client_ranges(runtime->placement, &query, came, runtime);
 }
 
+static void scan_goes_on(void *ctx, uint64_t version, struct slice user) {
+    struct router_runtime *runtime = ctx;
+    if (!runtime->config.has_own_hold &&
+        feature_is_on(FEATURE_LONG_SCANS, router_cluster_version(runtime->router)))
+        rpc_scan_holds_note_page(&runtime->scan_holds, runtime->placement, version, user,
+                                 rpc_loop_now_us(runtime->loop));
+}
+
 /* The router asks only when a request needs the map; but whoever balances load over routers waits
  * for them to be ready before it sends any request. So the first map is asked for unprompted, by
  * one question after the other, until there is one. */
@@ -206,7 +214,8 @@ enum status router_runtime_new(struct rpc_loop *loop, const struct router_runtim
     runtime->placement = placement;
     runtime->owns_placement = !config->client;
     runtime->nodes = rpc_node_client_new(loop);
-    struct router_io io = {.ctx = runtime, .send = send, .refresh = refresh};
+    struct router_io io = {
+        .ctx = runtime, .send = send, .refresh = refresh, .scan_goes_on = scan_goes_on};
     runtime->router = router_new(&runtime->config.router, &io);
     rpc_node_client_set_router(runtime->nodes, runtime->router);
     runtime->first_timer.fire = first_timer_fired;

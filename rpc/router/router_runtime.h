@@ -18,6 +18,7 @@ struct router_runtime_config {
      * own one. */
     struct placement_client *client;
     bool beside_store; /* idle until router_runtime_set_store */
+    bool has_own_hold; /* its owner keeps the history that its scans need */
     struct router_config router;
     /* Called whenever a range map has come; `ranges` 0: the cluster is not born yet. NULL: none. */
     void (*mapped)(void *ctx, bool born);

@@ -8,6 +8,7 @@
 #include "base/prng.h"
 #include "range/orphans.h"
 #include "rpc/router/router_runtime.h"
+#include "rpc/router/scan_holds.h"
 
 struct router_runtime {
     struct rpc_loop *loop;
@@ -28,6 +29,7 @@ struct router_runtime {
     uint64_t known_version;
     bool news_asked;
     uint64_t news_version; /* that the news under way lead to; 0: no page of them came yet */
+    struct rpc_scan_holds scan_holds;
     /* ---- beside a store ---- */
     struct range_store *store;
     struct rpc_timer version_timer; /* until the store has the newest cluster version */

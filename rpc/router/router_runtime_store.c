@@ -6,6 +6,7 @@
 #include "router/record_gc.h"
 #include "rpc/router/node_client.h"
 #include "rpc/router/router_runtime_internal.h"
+#include "rpc/security/tls/tls.h"
 
 #define VERSION_PAUSE_US 200000U
 
@@ -56,7 +57,8 @@ static void turn_reaper(struct rpc_timer *timer) {
 }
 
 static void start_reaper(struct router_runtime *runtime) {
-    const struct lease_env env = {runtime->router, runtime, reaper_now_us, reaper_random};
+    const struct lease_env env = {runtime->router, runtime, reaper_now_us, reaper_random,
+                                  .has_users = rpc_loop_tls(runtime->loop) != NULL};
     prng_init(&runtime->reaper_prng, prng_seed_from_system());
     runtime->reaper = lease_reaper_new(&env);
     runtime->reaper_timer.fire = turn_reaper;
@@ -71,7 +73,8 @@ static void turn_sweeper(struct rpc_timer *timer) {
 }
 
 static void start_sweeper(struct router_runtime *runtime) {
-    const struct lease_env env = {runtime->router, runtime, reaper_now_us, reaper_random};
+    const struct lease_env env = {runtime->router, runtime, reaper_now_us, reaper_random,
+                                  .has_users = rpc_loop_tls(runtime->loop) != NULL};
     runtime->sweeper = lease_sweeper_new(&env);
     runtime->sweeper_timer.fire = turn_sweeper;
     turn_sweeper(&runtime->sweeper_timer);

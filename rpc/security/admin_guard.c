@@ -41,6 +41,8 @@ static struct admin_command command_of(const struct placement_admin_request *req
         return (struct admin_command){"user list", ACCESS_ADMIN};
     case PLACEMENT_ADMIN_ROLES:
         return (struct admin_command){"role list", ACCESS_ADMIN};
+    case PLACEMENT_ADMIN_AUDIT_RULES:
+        return (struct admin_command){"audit list", ACCESS_ADMIN};
     case PLACEMENT_ADMIN_ACCESS_CHANGE:
         return (struct admin_command){access_change_name(request->access.kind), ACCESS_ADMIN};
     }
@@ -128,10 +130,10 @@ static bool has(const struct access_policy *policy, const struct principal *call
                               SLICE_EMPTY);
 }
 
-static void refuse(struct rpc_call *call, struct admin_command command) {
+static void refuse(struct rpc_call *call, struct admin_command command, const char *or_else) {
     struct buf text = {0};
-    buf_printf(&text, "%s needs the permission %s on the whole cluster", command.name,
-               access_permission_name(command.needs));
+    buf_printf(&text, "%s needs the permission %s on the whole cluster%s", command.name,
+               access_permission_name(command.needs), or_else);
     rpc_call_audit(call, &(struct audit_event){.kind = AUDIT_REFUSAL,
                                                .action = command.name,
                                                .detail = slice_from_buf(&text)});
@@ -148,7 +150,7 @@ bool admin_guard_admit(const struct access_policy *policy, struct rpc_call *call
     bool looks = command.needs == ACCESS_MONITOR;
     bool is_admin = has(policy, caller, ACCESS_ADMIN);
     if (!has(policy, caller, command.needs) && !(looks && is_admin)) {
-        refuse(call, command);
+        refuse(call, command, "");
         return false;
     }
     *ret_record =
@@ -176,15 +178,43 @@ static const struct {
     [CONTROL_RESTORE_CANCEL] = {{"restore cancel", ACCESS_ADMIN}, 0, true},
 };
 
+/* Whether the user may ask this as a tenant (base/control/control.h). Nodes decide what a feed
+ * reads. Its prefix is checked here too, so that a feed that cannot run leaves no hold. */
+static bool suits_tenant(const struct access_policy *policy, struct slice user,
+                         const struct control_request *request) {
+    if (request->op != CONTROL_ACQUIRE)
+        return request->op <= CONTROL_DROP && access_allows_some_key(policy, user, ACCESS_BACKUP);
+    struct decoder note = decoder_make(request->hold.note);
+    (void)decode_fixed(&note, 2); /* its format and flags */
+    const struct slice prefix = decode_bytes(&note);
+    return request->hold.kind == HISTORY_HOLD_FEED &&
+           slice_has_prefix(request->hold.name, SLICE_LITERAL("feed/")) &&
+           access_allows_key(policy, user, ACCESS_BACKUP, prefix);
+}
+
+/* A server names the user whose page it has just served. A user's own router speaks for itself. */
+static bool suits_scan(const struct access_policy *policy, const struct principal *caller,
+                       struct control_request *request) {
+    if (request->op != CONTROL_ACQUIRE || !history_hold_is_of_scan(&request->hold)) return false;
+    if (caller->kind != PRINCIPAL_USER) return request->hold.tenant.len > 0;
+    request->hold.tenant = slice_from_text(caller->name);
+    return access_allows_some_key(policy, request->hold.tenant, ACCESS_READ);
+}
+
 bool admin_guard_admit_control(const struct access_policy *policy, struct rpc_call *call,
-                               const struct control_request *request,
-                               struct admin_record *ret_record) {
+                               struct control_request *request, struct admin_record *ret_record) {
     const struct principal *caller = rpc_call_principal(call);
+    *ret_record = (struct admin_record){0};
+    if (suits_scan(policy, caller, request)) return true;
     struct admin_command command = controls[request->op].command;
     enum access_permission also = controls[request->op].also;
     bool is_admin = has(policy, caller, ACCESS_ADMIN);
-    if (!has(policy, caller, command.needs) && !(also && (is_admin || has(policy, caller, also)))) {
-        refuse(call, command);
+    bool of_cluster =
+        has(policy, caller, command.needs) || (also && (is_admin || has(policy, caller, also)));
+    request->hold.tenant = of_cluster ? SLICE_EMPTY : slice_from_text(caller->name);
+    if (!of_cluster &&
+        (caller->kind != PRINCIPAL_USER || !suits_tenant(policy, request->hold.tenant, request))) {
+        refuse(call, command, request->op == CONTROL_ACQUIRE ? ", or on the feed's prefix" : "");
         return false;
     }
     *ret_record = (struct admin_record){.delegated = !is_admin};

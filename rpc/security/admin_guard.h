@@ -25,9 +25,9 @@ void admin_guard_finish(const struct rpc_call *call, struct admin_record *record
 
 /* The same for Placement/Control. Holds need backup or admin, and a restore needs admin. What a job
  * repeats every few seconds is not audited: moving its hold, and hearing that nothing has changed.
- */
+ * It sets the request's tenant, which is borrowed from the call. */
 bool admin_guard_admit_control(const struct access_policy *policy, struct rpc_call *call,
-                               const struct control_request *request,
+                               struct control_request *request,
                                struct admin_record *ret_record) MUST_CHECK;
 void admin_guard_finish_control(const struct rpc_call *call, struct admin_record *record,
                                 const struct control_reply *reply);

@@ -29,8 +29,6 @@ static const struct rule {
     [RPC_ROLE_ADMIN] = {0, ACCESS_ADMIN, "the permission admin on the whole cluster"},
     [RPC_ROLE_OBSERVER] = {ROUTERS | NODES, ACCESS_MONITOR | ACCESS_BACKUP | ACCESS_ADMIN,
                            "the permission monitor, or backup for a backup or feed"},
-    [RPC_ROLE_OPERATOR] = {0, ACCESS_MONITOR | ACCESS_BACKUP | ACCESS_ADMIN,
-                           "the permission backup on the whole cluster"},
     [RPC_ROLE_REQUESTER] = {ROUTERS | NODES | USERS, 0, "a router's or a user's certificate"},
     [RPC_ROLE_CLUSTER] = {SERVERS, 0, "a server's certificate"},
     [RPC_ROLE_ROUTER] = {ROUTERS | NODES, 0, "a router's certificate"},
@@ -81,6 +79,9 @@ static bool allows(const struct rule *rule, const struct access_policy *policy,
                    const struct principal *principal) {
     if (rule->kinds & (1u << principal->kind)) return true;
     if (principal->kind != PRINCIPAL_USER) return false;
+    if (rule->permissions & ACCESS_BACKUP &&
+        access_allows_some_key(policy, slice_from_text(principal->name), ACCESS_BACKUP))
+        return true; /* for the feed of a prefix */
     for (unsigned one = 1; one <= rule->permissions; one <<= 1) {
         if ((rule->permissions & one) &&
             access_allows_span(policy, slice_from_text(principal->name),

@@ -1,5 +1,6 @@
 #include "rpc/security/policy_feed.h"
 
+#include "base/access/access_parts.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "rpc/metrics.h"
@@ -10,6 +11,14 @@
 #define POLL_US 200000u
 #define STALE_WARNING_US (10u * 1000u * 1000u)
 
+/* A pass fetches, in pages, the parts that have changed after the revision `since`. */
+struct pass {
+    struct access_policy *draft; /* counted; the policy at `since`, and the pages so far */
+    uint64_t since;
+    uint64_t begun_revision; /* placement's at the first page */
+    uint32_t next_part;
+};
+
 struct policy_feed {
     struct rpc_loop *loop;
     struct rpc_server *server;
@@ -17,16 +26,16 @@ struct policy_feed {
     struct placement_client *placement;
     struct login_service *logins;
     struct rpc_timer timer;
-    uint64_t checksum;     /* of the server's policy; 0: it has none */
-    uint64_t confirmed_us; /* when placement last answered */
+    uint64_t checksum;     /* of the server's policy, if that came whole; otherwise 0 */
+    uint64_t confirmed_us; /* when placement last confirmed the server's policy */
     bool warned;           /* that this is long ago */
+    bool in_parts;         /* placement has shown that it knows such requests */
+    struct pass pass;
 };
 
 /* ---- the policy ---- */
 
-static enum status install(struct policy_feed *feed,
-                           const Flotilla__V1__GetPolicyResponse *response) {
-    struct slice bytes = rpc_slice_from_bytes(response->policy);
+static enum status take_whole(struct policy_feed *feed, struct slice bytes) {
     struct access_policy *policy;
     if (!bytes.len) return STATUS_OK;
     enum status status = access_policy_decode(bytes, &policy);
@@ -37,9 +46,47 @@ static enum status install(struct policy_feed *feed,
     return STATUS_OK;
 }
 
-static void end_poll(struct policy_feed *feed, enum status status) {
+/* The server gets only a draft with placement's checksum, never a mixture of two policies.
+ * BUSY: more is to be fetched. */
+static enum status take_page(struct policy_feed *feed,
+                             const Flotilla__V1__GetPolicyResponse *response) {
+    struct pass *pass = &feed->pass;
+    bool is_first = pass->next_part == 0;
+    enum status status = access_parts_decode(rpc_slice_from_bytes(response->policy), &pass->draft);
+    if (is_first) pass->begun_revision = response->revision;
+    pass->next_part = response->next_part;
+    if (!status && pass->next_part > 0) return STATUS_BUSY;
+    if (!status && access_policy_summary(pass->draft).checksum == response->checksum) {
+        pass->since = response->revision;
+        feed->checksum = 0;
+        if (pass->draft != rpc_server_policy(feed->server))
+            rpc_server_set_policy(feed->server, pass->draft);
+        return STATUS_OK;
+    }
+    if (!status && !is_first) { /* the policy has changed between the pages */
+        pass->since = pass->begun_revision;
+        return STATUS_BUSY;
+    }
+    /* After a restore, the revisions are those of another history. */
+    status = status || pass->since == 0 ? STATUS_CORRUPTION : STATUS_BUSY;
+    access_policy_unref(pass->draft);
+    *pass = (struct pass){0};
+    return status;
+}
+
+static enum status install(struct policy_feed *feed,
+                           const Flotilla__V1__GetPolicyResponse *response) {
+    bool asked_parts = feed->in_parts;
+    feed->in_parts = response->has_parts;
+    if (!response->has_parts) return take_whole(feed, rpc_slice_from_bytes(response->policy));
+    return asked_parts ? take_page(feed, response) : STATUS_BUSY;
+}
+
+/* `fetching`: the next request follows at once. */
+static void end_poll(struct policy_feed *feed, enum status status, bool fetching) {
     uint64_t now_us = rpc_loop_now_us(feed->loop);
     if (status == STATUS_OK) feed->confirmed_us = now_us;
+    if (status != STATUS_OK && !fetching) feed->in_parts = false;
     bool stale = now_us - feed->confirmed_us > STALE_WARNING_US;
     if (stale && !feed->warned)
         log_warn("policy_stale",
@@ -47,7 +94,7 @@ static void end_poll(struct policy_feed *feed, enum status status) {
                  status_text(status));
     feed->warned = stale;
     metric_set(&metric_rpc_policy_age_ms, (int64_t)((now_us - feed->confirmed_us) / 1000));
-    rpc_timer_start(feed->loop, &feed->timer, now_us + POLL_US);
+    rpc_timer_start(feed->loop, &feed->timer, now_us + (fetching ? 0 : POLL_US));
 }
 
 static enum placement_verdict on_policy(void *ctx, enum status status, struct slice text,
@@ -57,10 +104,11 @@ static enum placement_verdict on_policy(void *ctx, enum status status, struct sl
     if (!status)
         status = placement_client_read(&arena, &flotilla__v1__get_policy_response__descriptor,
                                        bytes, &response, &text);
-    if (!status) status = install(ctx, (const void *)response);
+    bool answered = status == STATUS_OK;
+    if (answered) status = install(ctx, (const void *)response);
     arena_done(&arena);
-    if (!status || last) end_poll(ctx, status);
-    return status ? PLACEMENT_NEXT : PLACEMENT_DONE;
+    if (answered || last) end_poll(ctx, status, answered && status == STATUS_BUSY);
+    return answered ? PLACEMENT_DONE : PLACEMENT_NEXT;
 }
 
 /* One call at a time, so that an older answer never follows a newer one. */
@@ -68,6 +116,12 @@ static void poll_placement(struct rpc_timer *timer) {
     struct policy_feed *feed = CONTAINER_OF(timer, struct policy_feed, timer);
     Flotilla__V1__GetPolicyRequest request = FLOTILLA__V1__GET_POLICY_REQUEST__INIT;
     request.checksum = feed->checksum;
+    if (feed->in_parts) {
+        request.in_parts = true;
+        request.checksum = access_policy_summary(feed->pass.draft).checksum;
+        request.since = feed->pass.since;
+        request.first_part = feed->pass.next_part;
+    }
     placement_client_call(feed->placement, PLACEMENT_METHOD("GetPolicy"), &request.base, on_policy,
                           NULL, feed);
 }
@@ -135,5 +189,6 @@ void policy_feed_free(struct policy_feed *feed) {
     rpc_timer_stop(feed->loop, &feed->timer);
     placement_client_free(feed->placement);
     login_service_free(feed->logins);
+    access_policy_unref(feed->pass.draft);
     memory_free(feed);
 }

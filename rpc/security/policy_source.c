@@ -1,15 +1,15 @@
 #include "rpc/security/policy_source.h"
 
 #include "base/access/access_change.h"
-#include "base/access/access_rows.h"
+#include "base/access/access_parts.h"
 #include "base/memory.h"
 #include "rpc/placement/placement_messages.h"
 #include "rpc/security/login/login_service.h"
 #include "rpc/security/tls/tls.h"
 
-/* The server's policy without its salts. */
+/* The server's policy in a released form. It is made when a router asks for it. */
 struct edition {
-    struct buf bytes;
+    struct buf bytes; /* empty: it is outdated */
     uint64_t checksum;
 };
 
@@ -19,20 +19,50 @@ struct policy_source {
     struct placement_driver *driver;
     const struct clock *clock;
     struct rpc_turn_hook hook;
-    struct edition full, released; /* the second is for routers of release 0.2.0 */
-    struct arena arena;            /* of the request at hand */
-    struct login_service *logins;  /* both NULL without TLS */
+    struct edition version_6, released; /* for releases 0.3.0 and 0.2.0 */
+    struct arena arena;                 /* of the request at hand */
+    struct login_service *logins;       /* both NULL without TLS */
     struct password_checker *checker;
 };
 
 static void publish(struct policy_source *source, struct access_policy *policy) {
     rpc_server_set_policy(source->server, policy);
-    buf_clear(&source->full.bytes);
-    access_policy_encode_public(&source->full.bytes, policy);
-    source->full.checksum = checksum64(slice_from_buf(&source->full.bytes));
+    buf_clear(&source->version_6.bytes);
     buf_clear(&source->released.bytes);
-    access_policy_encode_released(&source->released.bytes, policy);
-    source->released.checksum = checksum64(slice_from_buf(&source->released.bytes));
+}
+
+/* A released router keeps its last policy when it gets an error or too many bytes. So in place of
+ * a large policy it gets one without users: it then serves only root's certificate. */
+static const struct edition *edition_for(struct policy_source *source, bool released) {
+    const struct access_policy *policy = rpc_server_policy(source->server);
+    const struct access_row root = {.kind = ACCESS_ROW_USER, .name = SLICE_LITERAL(ACCESS_ROOT)};
+    struct edition *edition = released ? &source->released : &source->version_6;
+    if (edition->bytes.len > 0) return edition;
+    if (access_policy_whole_bytes(policy) > ACCESS_POLICY_BYTES_MAX) {
+        encode_u8(&edition->bytes, ACCESS_POLICY_VERSION);
+        access_row_encode(&edition->bytes, &root);
+    } else if (released) {
+        access_policy_encode_released(&edition->bytes, policy);
+    } else {
+        access_policy_encode_version_6(&edition->bytes, policy);
+    }
+    edition->checksum = checksum64(slice_from_buf(&edition->bytes));
+    return edition;
+}
+
+static void add_page(const struct access_policy *policy,
+                     const Flotilla__V1__GetPolicyRequest *request, struct buf *page,
+                     Flotilla__V1__GetPolicyResponse *response) {
+    response->revision = access_policy_summary(policy).revision;
+    response->checksum = access_policy_summary(policy).checksum;
+    if (request->checksum == response->checksum) return;
+    uint32_t part = access_next_part(policy, request->first_part, request->since);
+    while (part < ACCESS_PARTS && page->len < ACCESS_PAGE_BYTES) {
+        access_part_encode(page, policy, part, false);
+        part = access_next_part(policy, part + 1, request->since);
+    }
+    response->next_part = part % ACCESS_PARTS;
+    response->policy = rpc_bytes_from_slice(slice_from_buf(page));
 }
 
 /* After the driver's turn, so before any call sees what it has applied. */
@@ -50,10 +80,17 @@ static void reply_policy(struct policy_source *source, struct rpc_call *call,
     response.outcome = placement_outcome_of(
         &source->arena, source->driver, current ? STATUS_OK : STATUS_NOT_LEADER,
         current ? SLICE_EMPTY : placement_driver_not_leader_text(source->driver), 0);
-    const struct edition *edition = rpc_call_is_released(call) ? &source->released : &source->full;
-    if (current && request->checksum != edition->checksum)
-        response.policy = rpc_bytes_from_slice(slice_from_buf(&edition->bytes));
+    struct buf page = {0};
+    response.has_parts = placement_driver_policy_is_in_parts(source->driver);
+    if (current && request->in_parts && response.has_parts) {
+        add_page(rpc_server_policy(source->server), request, &page, &response);
+    } else if (current) {
+        const struct edition *edition = edition_for(source, rpc_call_is_released(call));
+        if (request->checksum != edition->checksum)
+            response.policy = rpc_bytes_from_slice(slice_from_buf(&edition->bytes));
+    }
     rpc_call_reply_message(call, &response.base);
+    buf_done(&page);
 }
 
 static void serve_policy(void *ctx, struct rpc_call *call, struct slice bytes) {
@@ -96,7 +133,7 @@ void policy_source_free(struct policy_source *source) {
     if (source->checker) password_checker_free(source->checker);
     if (source->logins) login_service_free(source->logins);
     rpc_loop_remove_hook(source->loop, &source->hook);
-    buf_done(&source->full.bytes);
+    buf_done(&source->version_6.bytes);
     buf_done(&source->released.bytes);
     arena_done(&source->arena);
     memory_free(source);

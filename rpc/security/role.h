@@ -10,8 +10,7 @@ enum rpc_role {
     RPC_ROLE_USER,          /* every user; the handler checks the permissions */
     RPC_ROLE_MONITOR,       /* users with the permission monitor or admin */
     RPC_ROLE_ADMIN,         /* users with the permission admin */
-    RPC_ROLE_OBSERVER,      /* routers, nodes, and the users of RPC_ROLE_OPERATOR */
-    RPC_ROLE_OPERATOR,      /* users with monitor, backup or admin; the handler checks which */
+    RPC_ROLE_OBSERVER,      /* routers, nodes, users with monitor, admin, or backup anywhere */
     RPC_ROLE_REQUESTER,     /* routers, nodes, users; the handler checks the permissions */
     RPC_ROLE_CLUSTER,       /* routers, nodes, members of placement */
     RPC_ROLE_ROUTER,        /* routers, and nodes: each has a router inside */

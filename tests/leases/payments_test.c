@@ -486,3 +486,29 @@ Test(payments, steps_and_ends_survive_encoding_and_no_prefix_decodes) {
         cr_assert(!lease_hold_end_decode(bytes, &end));
     }
 }
+
+Test(payments, what_release_0_3_0_cannot_read_waits_for_cluster_version_7) {
+    struct txn_op journaled = add(PAYEE, 30), row = insert("order");
+    journaled.journal = true;
+    FAILS(INVALID, RESERVE, .ttl_ms = LONG_MS, .command = debit(30, "a"), .step_count = 1,
+          .steps = &journaled);
+    FAILS(INVALID, RESERVE, .ttl_ms = LONG_MS, .command = debit(30, "b"), .on_lapse = {1, &row});
+    FAILS(INVALID, RESERVE, .ttl_ms = LONG_MS, .command = debit(30, "c"), .on_release = {1, &row});
+    expect_balances("100", "");
+}
+
+Test(payments, a_timer_of_a_ledger_keeps_its_options_and_has_its_own_marker) {
+    struct txn_op wide = add("ada", 1), row = insert("order");
+    wide.wide = wide.journal = true;
+    wide.delta = TXN_AMOUNT_MAX;
+    wide.value = S("note");
+    struct lease_timer timer = {.add_count = 1, .adds = &wide, .on_lapse = {1, &row}}, back;
+    struct slice bytes = lease_timer_encode(&rig.arena, &timer);
+    cr_assert(bytes.data[0] == 3 && lease_timer_decode(bytes, &rig.arena, &back));
+    cr_assert(back.adds->delta == TXN_AMOUNT_MAX && slice_equal(back.adds->value, S("note")));
+    cr_assert(back.on_release.count == 0 && back.on_lapse.count == 1);
+    cr_assert_not(slice_equal(lease_hold_marker_key(&rig.arena, 1, &timer),
+                              lease_hold_marker_key(&rig.arena, 1, &(struct lease_timer){0})));
+    while (bytes.len-- > 0)
+        cr_assert_not(lease_timer_decode(bytes, &rig.arena, &back));
+}

@@ -37,6 +37,7 @@ static struct router_once_record random_record(struct prng *prng) {
     record.request_id = slice_make(filler, prng_below(prng, TXN_REQUEST_ID_BYTES_MAX + 1));
     record.label = slice_make(filler + 1, prng_below(prng, 20));
     record.result = slice_make(filler, prng_below(prng, sizeof(filler) + 1));
+    if (bits & 32) record.digest = slice_make(filler + 2, ROUTER_ONCE_DIGEST_BYTES);
     return record;
 }
 
@@ -53,7 +54,7 @@ Test(router_once, a_record_comes_back_whole_or_not_at_all) {
                   out.attempt == in.attempt && out.kind == in.kind && out.steps == in.steps);
         cr_assert(out.refusal == in.refusal && out.index == in.index && out.number == in.number);
         cr_assert(slice_equal(out.request_id, in.request_id) && slice_equal(out.label, in.label) &&
-                  slice_equal(out.result, in.result));
+                  slice_equal(out.result, in.result) && slice_equal(out.digest, in.digest));
         cr_assert(
             !router_once_record_decode(slice_make(bytes.data, prng_below(&prng, bytes.len)), &out));
         arena_reset(&arena);
@@ -96,6 +97,15 @@ Test(router_once, waits_for_cluster_version_6) {
     cr_assert_eq(refusal_of(0, once, empty), ROUTER_UNAVAILABLE);
     cr_assert_eq(refusal_of(5, once, empty), ROUTER_INVALID);
     cr_assert_eq(refusal_of(6, once, empty), ROUTER_OK);
+}
+
+Test(router_once, comparing_requests_waits_for_cluster_version_7) {
+    const struct router_once both[] = {{.key = S("pay"), .fingerprint = S("50")},
+                                       {.key = S("pay"), .same_steps = true}};
+    for (size_t i = 0; i < 2; i++) {
+        cr_assert_eq(refusal_of(6, both[i], (struct txn_command){0}), ROUTER_INVALID);
+        cr_assert_eq(refusal_of(7, both[i], (struct txn_command){0}), ROUTER_OK);
+    }
 }
 
 Test(router_once, opens_no_reserved_row_to_a_user) {

@@ -16,8 +16,8 @@
 #define RANGE_PERMITS 2U
 
 _Static_assert(ADMISSION_PERMIT_LIFE_US == TXN_LOCK_TTL_MS * 1000 &&
-                   3 * ADMISSION_QUEUE_US < ADMISSION_PERMIT_LIFE_US / 2,
-               "the three rounds that end a transaction's locks leave them most of their life");
+                   2 * (ADMISSION_QUEUE_US + ADMISSION_GROUP_US_MAX) < ADMISSION_PERMIT_LIFE_US,
+               "the two rounds between a commit and its release take less than a lock's life");
 
 /* ---- queues ---- */
 
@@ -44,12 +44,15 @@ static struct router_queue *queue_for(struct router *router, uint64_t range_id) 
     return queue;
 }
 
-void router_admit_hear(const struct router_call *prewrite, enum txn_result result) {
+void router_admit_hear(const struct router_call *prewrite, enum txn_result result,
+                       uint32_t group_parts) {
     struct router *router = prewrite->router;
     if (prewrite->last_node_id == 0) return; /* a split has refused it before it was sent */
     struct router_queue *queue = &router_node(router, prewrite->last_node_id)->queue;
     uint64_t latency_us = router->now_us - prewrite->last_sent_us;
     if (result == TXN_LOCKED) latency_us -= min_u64(latency_us, RANGE_LOCK_PATIENCE_US);
+    admission_window_note_group(&queue->admission.window, group_parts,
+                                queue->admission.waiting_for_permits);
     admission_window_note_prewrite(&queue->admission.window, latency_us, result == TXN_LOCKED,
                                    router->now_us);
     router_queue_review_soon(queue);
@@ -131,6 +134,20 @@ static void shed(struct router_call *call) {
     buf_done(&text);
 }
 
+static bool is_bulk(const struct admission_ticket *ticket) {
+    return ticket->state == TICKET_THROTTLED && ticket->work >= ADMISSION_BULK_WORK;
+}
+
+/* A call keeps its place until only the time for its work is left: a quarter of what it came with,
+ * or two of the node's writes, up to a half. Bulk work needs that half. A write that runs out of
+ * time later costs far more than a refusal. */
+static uint64_t wait_us_max(struct router_call *call, uint64_t node_id) {
+    uint64_t half_us = pace_patience_us(call->router->now_us, call->deadline.node.key);
+    if (is_bulk(&call->admittance.ticket)) return half_us;
+    uint64_t work_us = router_overload_patience_us(router_call_part(call), node_id);
+    return 2 * half_us - min_u64(max_u64(work_us, half_us / 2), half_us);
+}
+
 /* A call is shed when its patience would end before its turn. Throttled calls also leave half of
  * the router to the others. But bulk work always advances, and a write that wants a range without a
  * leader waits until its deadline, to hear which range that is. True: it goes on out of turn. */
@@ -138,15 +155,14 @@ static bool keep_waiting(struct router_call *call, uint64_t expected_us) {
     struct router_admittance *own = &call->admittance;
     struct router *router = call->router;
     bool is_throttled = own->ticket.state == TICKET_THROTTLED;
-    bool is_bulk = is_throttled && own->ticket.work >= ADMISSION_BULK_WORK;
     bool is_crowded = router->outstanding > router->config.outstanding_max / 2 ||
                       router->outstanding_bytes > router->config.outstanding_bytes_max / 2;
     if (own->has_begun || own->waits_in->node_id == 0) {
         router_call_part(call)->state = PART_HELD;
-    } else if (router->now_us + (is_bulk ? 0 : expected_us) < own->until_us &&
+    } else if (router->now_us + (is_bulk(&own->ticket) ? 0 : expected_us) < own->until_us &&
                !(is_throttled && is_crowded)) {
         router_part_pause(router_call_part(call), own->until_us - router->now_us);
-    } else if (is_bulk) {
+    } else if (is_bulk(&own->ticket)) {
         router_admit_release(call);
         admission_open(&own->ticket, router->now_us);
         return true;
@@ -156,14 +172,22 @@ static bool keep_waiting(struct router_call *call, uint64_t expected_us) {
     return false;
 }
 
+static void mute_everywhere(struct router *router, uint32_t tenant_id) {
+    for (struct idmap_node *each = NULL; (each = idmap_next(&router->nodes, each));)
+        admission_mute(&CONTAINER_OF(each, struct router_node, by_id)->queue.admission, tenant_id,
+                       router->now_us);
+}
+
 static bool wait_in(struct router_queue *queue, struct router_call *call) {
     struct router_admittance *own = &call->admittance;
     uint64_t now_us = call->router->now_us;
     uint64_t age = call->op == ROUTER_WRITE ? call->age : txn_age(TXN_PRIORITY_NORMAL, 0);
     uint32_t rank = own->has_begun ? ADMISSION_RANK_BEGUN : 1 + (uint32_t)(age >> TXN_AGE_TS_BITS);
     own->waits_in = queue;
-    own->until_us = now_us + pace_patience_us(now_us, call->deadline.node.key);
+    own->until_us = now_us + wait_us_max(call, queue->node_id);
     uint64_t expected_us = admission_wait(&queue->admission, &own->ticket, rank, now_us);
+    if (admission_finds_backlog(&own->ticket, now_us))
+        mute_everywhere(call->router, own->ticket.tenant_id);
     arm(queue);
     return keep_waiting(call, expected_us);
 }

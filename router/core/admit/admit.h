@@ -29,8 +29,10 @@ bool router_admit_prewrites(struct router_call *call, const struct txn_command *
 void router_admit_return(struct router_call *call, uint64_t range_id);
 /* Gives back all permits, or stops waiting. */
 void router_admit_release(struct router_call *call);
-/* A leader has answered the call, which is a prewrite, with this result. */
-void router_admit_hear(const struct router_call *prewrite, enum txn_result result);
+/* A leader has answered the call, which is a prewrite, with this result. Its group has
+ * `group_parts`; 0: it is of none. */
+void router_admit_hear(const struct router_call *prewrite, enum txn_result result,
+                       uint32_t group_parts);
 /* How much longer the node's last answers took than those of an idle node. */
 uint64_t router_admit_queue_us(const struct router *router, uint64_t node_id);
 

@@ -59,7 +59,8 @@ static bool is_loopback(struct slice host) {
 }
 
 /* Many programs may call as root, or without a name, so their hosts are the parties. Loopback tells
- * no programs apart; there the connections are. The space keeps a host's name from any user's. */
+ * no programs apart; there the connections are, unless they name their program. The space keeps a
+ * host's name from any user's. */
 static void identify(struct account *account, const struct rpc_accept *accept) {
     const struct principal *principal = rpc_credentials_principal(&accept->credentials);
     struct slice user = slice_from_text(principal->kind == PRINCIPAL_USER ? principal->name : "");
@@ -71,6 +72,9 @@ static void identify(struct account *account, const struct rpc_accept *accept) {
     struct slice host = host_of(peer);
     struct account_party party = {.is_connection = is_loopback(host)};
     party.hash = (uint32_t)checksum64(party.is_connection ? slice_from_text(peer) : host);
+    const uint64_t *program = &accept->handshake.program;
+    if (party.is_connection && *program != 0)
+        party.hash = (uint32_t)checksum64(slice_make(program, sizeof(*program)));
     (void)snprintf(name, sizeof(name), "host %.*s", (int)host.len,
                    (const char *)host.data); /* or cut */
     account_identify(account, slice_from_text(name), party);

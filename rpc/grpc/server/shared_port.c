@@ -165,7 +165,7 @@ static bool add_waiter(struct rpc_shared_port *port, int fd) {
         clock_monotonic_us(clock_system()) + RPC_SERVER_HANDSHAKE_TIMEOUT_MS * UINT64_C(1000);
     list_push_back(&port->waiters, &waiter->node);
     port->count_by_host[waiter->host_bucket]++;
-    if (++port->count > min_u64(WAITERS_MAX, descriptors_connection_end() / DESCRIPTORS_DIVISOR))
+    if (++port->count > min_u64(WAITERS_MAX, descriptors_for_connections() / DESCRIPTORS_DIVISOR))
         evict(port, oldest_of_busiest_host(port));
     return true;
 }

@@ -48,13 +48,14 @@ struct pending {
 
 struct kv_client {
     struct rpc_loop *loop;
-    struct rpc_client *channel;   /* for unary calls, */
-    struct rpc_failover *routers; /* or for the pipe */
+    struct rpc_client *channel;   /* for unary calls; with a pipe, from its first look-up on */
+    struct rpc_failover *routers; /* for the pipe */
     bool unary, fail_fast, once;
     enum rpc_hints hints;
     const struct kv_client_events *events;
     void *events_ctx;
-    struct buf address; /* of the last attempt to open the pipe */
+    struct buf addresses; /* as configured */
+    struct buf address;   /* of the last attempt to open the pipe */
     enum router_code
         failure; /* of the last round of attempts to open the pipe; OK: none is known */
     uint64_t default_timeout_us;

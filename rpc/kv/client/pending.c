@@ -51,7 +51,8 @@ void kv_pending_enqueue(struct kv_client *client, struct pending *pending, uint6
 static void withdraw(struct pending *pending) {
     struct kv_client *client = pending->client;
     bool was_sent = idmap_remove(&client->sent_by_id, pending->id) != NULL;
-    if (!was_sent && !client->unary) pace_withdraw(&client->pace, kv_pending_work(pending));
+    bool was_enqueued = pending->id != 0;
+    if (!was_sent && was_enqueued) pace_withdraw(&client->pace, kv_pending_work(pending));
     if (was_sent && kv_pending_is_guest(pending)) client->guests_sent--;
     heap_remove(&client->deadlines, &pending->deadline);
     list_remove(&pending->link);

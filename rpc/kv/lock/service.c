@@ -82,7 +82,7 @@ static enum router_code authorize(const struct kv_caller *caller, struct slice k
     struct txn_op put = {.kind = TXN_OP_PUT, .key = key};
     const struct txn_command command = {
         .guard_count = 1, .guards = &absent, .op_count = 1, .ops = &put};
-    return kv_access_check_write(caller, &command, error);
+    return kv_access_check_lock(caller, &command, error);
 }
 
 static enum router_code begin(struct lock_call *call, const Flotilla__V1__LockRequest *message,

@@ -222,6 +222,38 @@ Test(admission_queue, a_slow_disk_is_not_taken_for_a_queue) {
     cr_assert_geq(heavy.done, 10 * SECOND_US / delay_us * 2000 * 3 / 4, "%lu", heavy.done);
 }
 
+Test(admission_queue, nobody_is_throttled_while_the_node_blames_its_disk) {
+    add_callers(2000, (struct caller){.tenant = &heavy, .queue = &queues[0]});
+    add_callers(1, (struct caller){.tenant = &light, .queue = &queues[0]});
+    run(2);
+    cr_assert_gt(queues[0].waiting, 1000);
+    delay_us = 800000;
+    for (uint32_t second = 0; second < 4; second++) {
+        admission_hear_slow_disk(&queues[0], now_us);
+        run(1);
+        cr_assert_eq(queues[0].waiting, 0);
+    }
+    delay_us = 1000;
+    run(5);
+    run(1);
+    cr_assert_leq(light.worst_us, 5 * delay_us, "%lu us", light.worst_us);
+}
+
+/* Its first rate, a thousand a second, would predict four seconds. */
+Test(admission_queue, a_young_queue_predicts_no_long_wait) {
+    static struct admission_ticket tickets[4096];
+    uint64_t wait_us = 0;
+    for (uint32_t i = 0; i < 4096; i++) {
+        wait_us = admission_wait(queues, &tickets[i], 1, now_us);
+        if (i < 3896) continue;
+        now_us += 1000;
+        cr_assert(admission_next(queues, now_us));
+    }
+    for (uint32_t i = 200; i < 4096; i++)
+        admission_stop_waiting(&tickets[i]);
+    cr_assert(wait_us > 0 && wait_us < SECOND_US, "%lu us", wait_us);
+}
+
 Test(admission_queue, a_disk_that_becomes_slower_keeps_nobody_at_the_floor) {
     add_callers(2000, (struct caller){.tenant = &heavy, .queue = &queues[0]});
     add_callers(1, (struct caller){.tenant = &light, .queue = &queues[0]});
@@ -302,4 +334,25 @@ Test(admission_queue, a_throttled_tenant_does_not_wait_for_permits_that_it_does_
     expect_light_is_spared();
     cr_assert_eq(queues[0].window.permits, 0, "its requests say nothing of prewrites");
     admission_stop_waiting(&transfer);
+}
+
+/* The permits after a steady time in which each prewrite takes 100 ms, and an idle one 1 ms. */
+static uint32_t permits_with(uint32_t parts, uint32_t waiting) {
+    struct admission_window window;
+    admission_window_init(&window, 128, 0);
+    window.prewrites.base_us = 1000;
+    for (uint64_t at_us = 0; at_us < 5000000; at_us += 10000) {
+        window.permits_peak = window.permits;
+        admission_window_note_group(&window, parts, waiting);
+        admission_window_note_prewrite(&window, 100000, false, at_us);
+    }
+    return window.permits;
+}
+
+Test(router_admission_window, only_wide_groups_behind_a_long_queue_may_take_longer) {
+    cr_assert_eq(permits_with(0, 1000), 128);
+    cr_assert_eq(permits_with(2, 1000), 128);
+    cr_assert_eq(permits_with(64, 0), 128);
+    cr_assert_gt(permits_with(64, 200), 512);
+    cr_assert_gt(permits_with(64, 1000), 4 * permits_with(64, 200));
 }

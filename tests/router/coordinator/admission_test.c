@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "router/admission/queue.h"
+#include "router/core/core.h"
 #include "router/metrics.h"
 #include "tests/range/harness/router_fake.h"
 
@@ -103,16 +104,51 @@ Test(router_admission, write_that_is_shed_from_the_queue_has_changed_nothing) {
     cr_assert_eq(hasty->answer.row_count, 2 * (WRITES - 1));
 }
 
-Test(router_admission, write_is_refused_if_the_queue_would_take_half_of_its_time) {
+Test(router_admission, write_is_refused_if_the_queue_would_take_most_of_its_time) {
     struct transfer *late = &writes[WRITES - 1];
     fake_freeze(&fake, 2);
     for (uint32_t i = 0; i < WRITES - 1; i++)
         fake_submit(&fake, &writes[i].request, &writes[i].answer);
     run_us(300000);
-    late->request.deadline_us = fake.now_us + 400000;
+    late->request.deadline_us = fake.now_us + 180000;
     fake_submit(&fake, &late->request, &late->answer);
     cr_assert(late->answer.times == 1 && late->answer.code == ROUTER_BUSY, "%d", late->answer.code);
     cr_assert_gt(late->answer.retry_after_us, 0);
+}
+
+Test(router_admission, write_keeps_its_place_while_it_can_meet_its_deadline) {
+    struct transfer *last = &writes[WRITES - 1];
+    last->request.deadline_us = fake.now_us + 600000;
+    fake_freeze(&fake, 2);
+    submit_all();
+    run_us(350000);
+    fake_thaw(&fake, 2);
+    run_us(FAKE_SECOND);
+    expect_done(last);
+}
+
+static void expect_ok(void *ctx, const struct router_reply *reply) {
+    cr_assert_eq(reply->code, ROUTER_OK);
+}
+
+/* Only a client's calls count in its load. Returns the signal that node 3's queue has then. */
+static uint32_t put_as_client(void) {
+    struct txn_op op = {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("q")};
+    struct txn_command command = {.op_count = 1, .ops = &op};
+    struct router_request put = {.op = ROUTER_WRITE, .command = &command};
+    router_submit_narrowed(fake.router, &put, fake.now_us, expect_ok, NULL);
+    run_us(4 * FAKE_SECOND);
+    return router_node(fake.router, 3)->queue.admission.signal.load;
+}
+
+/* Its calls at node 3 are few only because the others wait for node 2. */
+Test(router_admission, client_with_a_backlog_at_one_node_signals_at_no_other) {
+    cr_assert_eq(put_as_client(), 0);
+    fake.delay_min_us = fake.delay_max_us = 5000;
+    for (uint32_t i = 0; i < WRITES; i++)
+        router_submit_narrowed(fake.router, &writes[i].request, fake.now_us, expect_ok, NULL);
+    cr_assert_eq(put_as_client(), 0);
+    cr_assert_gt(put_as_client(), 0);
 }
 
 Test(router_admission, high_priority_passes_the_queue) {

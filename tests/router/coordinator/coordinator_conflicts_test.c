@@ -426,7 +426,7 @@ static const struct txn_command *check_parts(uint64_t *ret_fingerprint) {
 }
 
 Test(router_conflicts, recovery_leaves_the_record_that_the_coordinator_would) {
-    const int64_t sums[] = {1, 2, 3};
+    const txn_amount sums[] = {1, 2, 3};
     uint64_t fingerprint;
     leader_say_prewritten('b', check_parts(&fingerprint), 20, 2);
     ASKED("finish r 30");

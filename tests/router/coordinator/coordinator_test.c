@@ -43,7 +43,7 @@ Test(router_coordinator, anchor_is_told_all_that_recovery_needs) {
     cr_assert(slice_equal(anchor->part->numbers, SLICE_LITERAL("\1\2\1")));
     cr_assert(slice_equal(other->part->anchor, SLICE_LITERAL("i")));
     leader_answer('q', (struct txn_outcome){
-                           .commit_ts = 30, .number_count = 2, .numbers = (int64_t[]){7, 9}});
+                           .commit_ts = 30, .number_count = 2, .numbers = (txn_amount[]){7, 9}});
     leader_say_added('b', 20, 8);
     cr_assert_not(client->answered);
     leader_say('i', TXN_DONE, 10);
@@ -51,7 +51,7 @@ Test(router_coordinator, anchor_is_told_all_that_recovery_needs) {
     const struct txn_part *finish = leader_command('i')->part;
     cr_assert(finish->inserts && finish->fingerprint == anchor->part->fingerprint);
     const struct txn_outcome outcomes[] = {client->outcome, leader_outcome_to_keep('i')};
-    const int64_t sums[] = {7, 8, 9};
+    const txn_amount sums[] = {7, 8, 9};
     for (int i = 0; i < 2; i++) {
         cr_assert(outcomes[i].commit_ts == 30 && outcomes[i].number_count == 3);
         cr_assert_arr_eq(outcomes[i].numbers, sums, sizeof(sums));
@@ -258,8 +258,9 @@ Test(router_coordinator, replay_outweighs_what_other_parts_say) {
         client = leader_write("id", "?h +a +q");
         ASKED("prewrite a +a; prewrite h ?h; prewrite q +q");
         if (!replay_first) leader_say('h', TXN_REFUSED_GUARD, 0);
-        leader_answer('a', (struct txn_outcome){
-                               .replayed = true, .number_count = 2, .numbers = (int64_t[]){3, 4}});
+        leader_answer('a', (struct txn_outcome){.replayed = true,
+                                                .number_count = 2,
+                                                .numbers = (txn_amount[]){3, 4}});
         if (replay_first) leader_say('h', TXN_REFUSED_GUARD, 0);
         leader_say_added('q', 10, 9);
         cr_assert(client->outcome.replayed && client->outcome.result == TXN_DONE);

@@ -17,12 +17,13 @@ struct reservation {
 
 static struct fake fake;
 static struct reservation writes[WRITES];
-static uint32_t prewrites, commits, largest_group;
+static uint32_t prewrites, commits, largest_group, patient_prewrites;
 
 static void count(void *ctx, const struct txn_command *command, const struct txn_outcome *outcome) {
     commits += outcome->result == TXN_COMMITTED;
     if (!command->part || command->part->phase != TXN_PREWRITE) return;
     prewrites++;
+    patient_prewrites += command->part->patience == TXN_WAITS;
     if (command->part->members > largest_group) largest_group = command->part->members;
 }
 
@@ -112,6 +113,59 @@ Test(router_group, writes_of_one_range_join_the_crowd_at_their_key) {
     submit_all();
     run();
     expect_done(25);
+}
+
+/* Each write takes 1 from a payer of its own, and gives it to `payee`. The second round is counted.
+ */
+static void pay(const char *payee, bool escrow, bool journal, bool keyed) {
+    static struct router_once keys[WRITES];
+    start(escrow, INT64_MAX);
+    router_set_cluster_version(fake.router, CLUSTER_VERSION_NEWEST);
+    for (uint32_t round = 0; round < 2; round++) {
+        prewrites = largest_group = patient_prewrites = 0;
+        for (uint32_t i = 0; i < WRITES; i++) {
+            struct reservation *write = &writes[i];
+            (void)snprintf(write->row, sizeof(write->row), "h%u-%u", round, i); /* it fits */
+            write->ops[0].key = slice_from_text(payee);
+            write->ops[0].journal = journal;
+            write->ops[1] = (struct txn_op){.kind = TXN_OP_ADD,
+                                            .journal = journal,
+                                            .key = slice_from_text(write->row),
+                                            .delta = -1,
+                                            .minimum = -1};
+            keys[i] = (struct router_once){.key = write->ops[1].key, .same_steps = true};
+            write->command.request_id = keyed ? SLICE_EMPTY : write->ops[1].key;
+            write->request.once = keyed ? &keys[i] : NULL;
+            write->answer = (struct answer){0};
+        }
+        submit_all();
+        run();
+        for (uint32_t i = 0; i < WRITES; i++)
+            cr_assert(writes[i].answer.times == 1 && writes[i].answer.code == ROUTER_OK &&
+                          writes[i].answer.outcome.result == TXN_DONE,
+                      "%s", writes[i].answer.text);
+    }
+}
+
+Test(router_group, payments_share_a_group_whatever_the_name_of_their_payee) {
+    for (uint32_t form = 0; form < 16; form++) {
+        if (form > 0) fake_done(&fake);
+        pay(form & 1 ? "a" : "z", form & 2, form & 4, form & 8);
+        cr_assert_eq(largest_group, WRITES - 1, "form %u: %u", form, largest_group);
+        cr_assert_leq(prewrites, 9, "form %u: %u", form, prewrites);
+        cr_assert_eq(patient_prewrites, 0, "form %u waits for its payers", form);
+    }
+}
+
+Test(router_group, group_waits_for_payers_that_have_just_paid) {
+    pay("z", false, false, false);
+    for (uint32_t i = 0; i < WRITES; i++) {
+        writes[i].command.request_id = SLICE_EMPTY;
+        writes[i].answer = (struct answer){0};
+    }
+    submit_all();
+    run();
+    cr_assert_gt(patient_prewrites, 0);
 }
 
 Test(router_group, users_and_priorities_stay_apart) {

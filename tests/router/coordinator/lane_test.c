@@ -37,6 +37,21 @@ Test(router_lane, a_group_waits_for_the_one_before_it) {
     cr_assert_eq(waiting_when_due(false), 0);
 }
 
+Test(router_lane, writes_of_two_equally_hot_keys_stay_in_one_lane) {
+    static const struct txn_wait_table turns;
+    fake_start_warm(&fake, 1);
+    router_lanes_init(&lanes, fake.router, &turns);
+    const struct router_call call = {.router = fake.router};
+    const struct txn_op both[] = {{.kind = TXN_OP_PUT, .key = SLICE_LITERAL("a")},
+                                  {.kind = TXN_OP_PUT, .key = SLICE_LITERAL("z")}};
+    for (uint32_t i = 0; i < WRITES; i++) {
+        struct txn_op ops[] = {both[i % 2], both[1 - i % 2]};
+        const struct txn_command command = {.op_count = 2, .ops = ops};
+        cr_assert_eq(router_lane_enter(&lanes, &places[i], &call, &command), i > 0);
+        cr_assert_eq(places[i].lane, places[0].lane);
+    }
+}
+
 Test(router_lane, a_sparse_group_leaves_with_a_third_of_the_writes) {
     cr_assert_eq(waiting_when_due(true), 7);
 }

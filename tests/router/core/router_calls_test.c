@@ -365,10 +365,10 @@ Test(router_calls, a_stalled_range_is_spared_new_writes_with_little_time) {
     wire_put("a", "");
     struct sent *first = TAKE(1);
     wire_pass(300 * MS);
-    wire.timeout_us = 600 * MS;
+    wire.timeout_us = 300 * MS;
     wire_put("a", "");
     struct sent *second = TAKE(1);
-    wire.timeout_us = 599 * MS;
+    wire.timeout_us = 299 * MS;
     ENDED(wire_put("a", ""), BUSY, "");
     ENDED(wire_phase(TXN_PREWRITE), BUSY, "");
     cr_assert(!wire_phase(TXN_CHECK)->done);

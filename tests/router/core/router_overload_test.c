@@ -1,5 +1,6 @@
 /* The router when nodes refuse for want of room, and when it has none itself. */
 #include "base/memory.h"
+#include "router/core/core.h"
 #include "tests/range/harness/router_fake.h"
 
 /* BUSY is waited out a few times, then told; nothing was changed. */
@@ -57,7 +58,7 @@ Test(router, refuses_what_cannot_be_done_in_time) {
     struct txn_op op = {.kind = TXN_OP_PUT, .key = slice_from_text("i")};
     struct txn_command command = {.op_count = 1, .ops = &op};
     struct router_request request = {
-        .op = ROUTER_WRITE, .command = &command, .deadline_us = fake.now_us + 400000};
+        .op = ROUTER_WRITE, .command = &command, .deadline_us = fake.now_us + 250000};
     uint64_t before = fake_requests(&fake);
     fake_submit(&fake, &request, &late);
     cr_assert(late.times == 1 && late.code == ROUTER_BUSY, "%d", late.code);
@@ -67,6 +68,26 @@ Test(router, refuses_what_cannot_be_done_in_time) {
     fake_run(&fake, fake.now_us + FAKE_SECOND);
     cr_assert(patient.times == 1 && patient.code == ROUTER_OK);
     cr_assert_eq(fake_requests(&fake) - before, 2);
+    fake_done(&fake);
+}
+
+/* Such a node has little to do, and refuses by itself what would be late. */
+Test(router, leaves_refusals_to_a_node_that_blames_its_disk) {
+    struct fake fake;
+    struct answer first, hasty;
+    fake_start_warm(&fake, 1);
+    fake_freeze(&fake, 1);
+    fake_put(&fake, "h", "v", NULL, &first);
+    fake_run(&fake, fake.now_us + 300000);
+    admission_hear_slow_disk(&router_node(fake.router, 1)->queue.admission, fake.now_us);
+    struct txn_op op = {.kind = TXN_OP_PUT, .key = slice_from_text("i")};
+    struct txn_command command = {.op_count = 1, .ops = &op};
+    struct router_request request = {
+        .op = ROUTER_WRITE, .command = &command, .deadline_us = fake.now_us + 250000};
+    fake_submit(&fake, &request, &hasty);
+    fake_thaw(&fake, 1);
+    fake_run(&fake, fake.now_us + FAKE_SECOND);
+    cr_assert(hasty.times == 1 && hasty.code == ROUTER_OK, "%s", hasty.text);
     fake_done(&fake);
 }
 

@@ -611,6 +611,44 @@ static struct held ask_hold(struct lease_request request) {
     return held;
 }
 
+static void keep_look_up(void *ctx, const struct router_reply *reply) {
+    struct waiting *waiting = ctx;
+    waiting->answer.times++;
+    waiting->answer.code = reply->code;
+    waiting->answer.found = reply->outcome != NULL;
+    if (reply->outcome) waiting->answer.outcome.commit_ts = reply->outcome->commit_ts;
+    waiting->done = true;
+}
+
+static struct waiting *look_up(const char *key) {
+    static struct waiting waiting;
+    const struct router_once once = {.key = slice_from_text(key)};
+    waiting = (struct waiting){0};
+    kv_client_submit(client, &(struct router_request){.op = ROUTER_GET, .once = &once},
+                     keep_look_up, &waiting);
+    await(&waiting);
+    return &waiting;
+}
+
+Test(rpc_kv, a_client_with_a_pipe_gives_fingerprints_and_looks_keys_up) {
+    struct txn_op add = add_op("cash", 5, 0, 100);
+    const struct txn_command command = {.op_count = 1, .ops = &add};
+    struct router_once once = {.key = SLICE_LITERAL("pay"), .fingerprint = SLICE_LITERAL("5")};
+    const struct router_request write = {.op = ROUTER_WRITE, .command = &command, .once = &once};
+    struct waiting first, second;
+    router_set_cluster_version(fake.router, CLUSTER_VERSION_NEWEST);
+    connect_client(false);
+    const struct answer *told = &look_up("pay")->answer;
+    cr_assert(told->code == ROUTER_OK && !told->found);
+    ask(&write, &first);
+    once.fingerprint = SLICE_LITERAL("50");
+    ask(&write, &second);
+    cr_assert_eq(second.answer.outcome.result, TXN_REFUSED_MISMATCH);
+    told = &look_up("pay")->answer;
+    cr_assert(told->found && told->outcome.commit_ts == first.answer.outcome.commit_ts);
+    cr_assert_eq(look_up("")->answer.code, ROUTER_INVALID);
+}
+
 Test(rpc_kv, a_pipe_reserves_and_confirms) {
     struct txn_op add = add_op("seats", 2, 0, 10);
     const struct txn_command command = {.op_count = 1, .ops = &add};

@@ -58,7 +58,10 @@ Test(rpc_handshake, refuses_each_wrong_caller_with_both_values) {
 
 /* A process that knows no cluster yet cannot judge, and says so; a retry will find it wiser. */
 Test(rpc_handshake, waits_for_its_own_cluster) {
-    struct rpc_identity young = {0};
+    struct rpc_identity young = {0}, starting = {.cluster_id = 77};
+    cr_assert_eq(check_caller(&starting, (struct rpc_handshake){RPC_PROTOCOL_VERSION, 77, 1, 2},
+                              "starting", NULL),
+                 STATUS_UNAVAILABLE);
     cr_assert_eq(check_caller(&young, (struct rpc_handshake){RPC_PROTOCOL_VERSION, 77, 1, 0},
                               "placement", NULL),
                  STATUS_UNAVAILABLE);
