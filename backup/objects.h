@@ -17,6 +17,7 @@
 
 #define BACKUP_NAME_BYTES_MAX 128 /* with the NUL */
 #define BACKUP_LIST_NAMES_MAX 1000
+#define BACKUP_DIRECTORY_NAMES_MAX 100000 /* each page of a directory costs reading all of it */
 
 /* A part of an object. What lies beyond the object's end is left out, without an error. */
 struct backup_extent {
@@ -30,7 +31,7 @@ struct backup_object_result {
     const char *error;        /* unless OK: the reason, for the user, without credentials */
     struct slice bytes;       /* get */
     const char *const *names; /* list: whole names, ascending */
-    size_t name_count;        /* at most BACKUP_LIST_NAMES_MAX */
+    size_t name_count;        /* at most one of the two bounds above */
     bool more;                /* list: ask again after the last name; there is at least one */
 };
 

@@ -4,6 +4,7 @@
 #include "backup/agent/follow.h"
 #include "backup/agent/keeper.h"
 #include "backup/agent/pass.h"
+#include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "storage/mvcc.h"
@@ -39,12 +40,13 @@ struct backup_agent *backup_agent_new(const struct backup_agent_config *config) 
     struct backup_agent *agent = MEMORY_NEW(struct backup_agent);
     struct backup_agent_config *own = &agent->state.config;
     *own = *config;
+    ASSERT(!config->shares || agent_is_single_full(&agent->state));
     if (!own->cut_us) own->cut_us = CUT_US;
     if (!own->base_age_ms) own->base_age_ms = BASE_AGE_MS;
     if (!own->retry_us) own->retry_us = RETRY_US;
     own->piece_bytes = limit_or_max(own->piece_bytes, PIECE_BYTES);
     agent->batches.state = &agent->state;
-    agent->keeper.batches = agent->pass.scan.batches = &agent->batches;
+    agent->keeper.batches = agent->pass.batches = &agent->batches;
     return agent;
 }
 
@@ -67,32 +69,39 @@ void backup_agent_free(struct backup_agent *agent) {
 static void start(struct backup_agent *agent) {
     if (!agent->keeper.start_ts) return;
     bool bridges = agent_is_single_full(&agent->state);
-    const struct agent_pass_goal goal = {.bases = !agent->state.config.continuous && !bridges,
-                                         .increments = true,
-                                         .reach_ts = agent->keeper.held_ts};
+    const struct agent_goal goal = {.bases = !agent->state.config.continuous && !bridges,
+                                    .increments = true,
+                                    .reach_ts = agent->keeper.held_ts,
+                                    .level_ts = agent->keeper.start_ts};
     agent_pass_start(&agent->pass, &goal);
     agent->phase = bridges ? BRIDGING : LEVELLING;
 }
 
-/* Lets the hold move to `start_ts`. A pass has sealed its last batch in this tick, if it had any.
- */
+/* Lets the hold move to `start_ts`, once the batches of the pass are listed. */
 static void end_pass(struct backup_agent *agent) {
     if (agent->batches.first)
         agent_batch_seal_take(agent_batch_new(&agent->batches), agent->keeper.start_ts);
+    else
+        agent->batches.reach_ts = agent->keeper.start_ts;
 }
 
 /* A full copy needs no history, so it goes on if a range has lost some in spite of the hold. */
 static void bridge(struct backup_agent *agent) {
-    static const struct agent_pass_goal all_broken = {
-        .bases = true, .increments = true, .reach_ts = UINT64_MAX};
+    struct agent_goal renewal = {.bases = true,
+                                 .reach_ts = agent->keeper.held_ts,
+                                 .renewed_ts = agent->keeper.full_ts,
+                                 .overdue_ts = UINT64_MAX};
     agent_pass_tick(&agent->pass, agent->keeper.start_ts);
-    if (agent->pass.scan.forgotten) {
-        agent->state.report.gap_ts = agent->keeper.moment_ts;
+    if (agent->state.forgotten) {
+        renewal.reach_ts = agent->keeper.start_ts;
+        /* Agents that share the pass may have stored the changes, and moved the hold. */
+        if (!agent->state.config.shares) agent->state.report.gap_ts = agent->keeper.moment_ts;
+        agent->state.forgotten = false;
         agent_pass_done(&agent->pass);
     }
     if (agent->pass.running) return;
     end_pass(agent);
-    agent_pass_start(&agent->pass, &all_broken);
+    agent_pass_start(&agent->pass, &renewal);
     agent->phase = LEVELLING;
 }
 
@@ -100,7 +109,8 @@ static void level(struct backup_agent *agent) {
     const struct backup_agent_config *config = &agent->state.config;
     uint64_t start_ts = agent->keeper.start_ts;
     agent_pass_tick(&agent->pass, start_ts);
-    if (agent->pass.running) return;
+    if (agent->state.forgotten) agent_pass_done(&agent->pass); /* others may have finished */
+    if (agent->pass.running || config->shares) return; /* the keeper sees when all are done */
     end_pass(agent);
     if (config->continuous) {
         agent->follow = agent_follow_new(&agent->batches, start_ts);
@@ -118,10 +128,10 @@ static void start_bases(struct backup_agent *agent, uint64_t cut_ts) {
     const struct backup_agent_config *config = &agent->state.config;
     uint64_t age = min_u64(cut_ts, config->base_age_ms << MVCC_TS_COUNTER_BITS);
     uint64_t lowest_ts = config->full ? agent->keeper.start_ts : 0;
-    const struct agent_pass_goal goal = {.bases = true,
-                                         .reach_ts = agent->keeper.start_ts,
-                                         .renewed_ts = max_u64(lowest_ts, cut_ts - age / 2),
-                                         .overdue_ts = max_u64(lowest_ts, cut_ts - age)};
+    const struct agent_goal goal = {.bases = true,
+                                    .reach_ts = agent->keeper.start_ts,
+                                    .renewed_ts = max_u64(lowest_ts, cut_ts - age / 2),
+                                    .overdue_ts = max_u64(lowest_ts, cut_ts - age)};
     agent_pass_start(&agent->pass, &goal);
 }
 
@@ -157,6 +167,10 @@ uint64_t backup_agent_tick(struct backup_agent *agent, uint64_t now_us) {
     state->due_us = UINT64_MAX;
     state->report.trouble = NULL;
     if (state->report.over || (agent->stopping && agent->phase != FOLLOWING)) stop_reading(agent);
+    if (state->config.shares && state->report.moment_ts) {
+        stop_reading(agent);
+        agent_batches_done(&agent->batches); /* other agents have stored the same rows */
+    }
     if (agent->phase == STARTING) start(agent);
     if (agent->phase == BRIDGING) bridge(agent);
     if (agent->phase == LEVELLING) level(agent);
@@ -164,6 +178,9 @@ uint64_t backup_agent_tick(struct backup_agent *agent, uint64_t now_us) {
     if (state->report.over) return UINT64_MAX;
     if (state->met_break) stop_reading(agent);
     agent->keeper.wants_stamp = agent->stopping && agent->phase == FOLLOWING;
+    agent->keeper.gathers = agent->pass.reading;
+    agent->keeper.wants_news =
+        state->config.shares && agent->phase != ENDING && !agent->pass.reading;
     agent->keeper.needed_ts = agent_pass_needed_ts(&agent->pass);
     agent_keeper_tick(&agent->keeper);
     if (agent->phase == ENDING) end(agent);

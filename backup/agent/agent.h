@@ -17,7 +17,8 @@ struct backup_agent_config {
     struct backup_control *control;
     struct backup_archive *archive; /* not yet claimed; a failure of it ends the agent */
     bool continuous;
-    bool full;            /* takes a new base of all keys, after the changes that were held */
+    bool full;   /* takes a new base of all keys, after the changes that were held */
+    bool shares; /* takes that base together with other agents; needs `full`, not `continuous` */
     bool keeps_history;   /* a single run leaves its hold, so that the next can be an increment */
     uint64_t bytes_per_s; /* of rows that are scanned; 0: no limit */
     /* 0 for the defaults. */
@@ -40,10 +41,13 @@ struct backup_agent_report {
     uint64_t moment_ts;  /* the newest moment that this run has made restorable; 0: none */
     uint64_t gap_ts;     /* not 0: the changes after this were forgotten, so it takes a new base */
     uint64_t history_ts; /* not 0: this run follows a break, which was noticed then */
+    bool continues;      /* a full copy that another run has begun */
+    bool awaits_others;  /* agents that share the copy have reserved all that is left */
     bool took_base;      /* of some keys, in this run */
     bool took_increment; /* likewise */
-    uint64_t rows, row_bytes; /* read in this run */
-    uint64_t stored_bytes;    /* of the pieces that it has listed */
+    uint64_t rows, row_bytes;        /* read in this run */
+    uint64_t stored_bytes;           /* of the pieces that it has listed */
+    uint64_t spans_done, span_count; /* of the bases under way, also by agents that share them */
 };
 
 struct backup_agent *backup_agent_new(const struct backup_agent_config *config);

@@ -85,6 +85,7 @@ void agent_batch_seal_take(struct agent_batch *batch, uint64_t reach_ts) {
     *(batches->first ? &batches->last->next : &batches->first) = batch;
     batches->last = batch;
     batches->sealed++;
+    batches->sealed_reach_ts = max_u64(batches->sealed_reach_ts, reach_ts);
 }
 
 static void drop_first(struct agent_batches *batches) {
@@ -109,6 +110,11 @@ size_t agent_batches_stored(const struct agent_batches *batches) {
          batch && batch->stored_count == batch->piece_count; batch = batch->next)
         count++;
     return count;
+}
+
+bool agent_batches_can_wait(const struct agent_batches *batches) {
+    return batches->sealed_reach_ts <= batches->reach_ts &&
+           batches->sealed - batches->listed < UNLISTED_BATCHES_MAX / 2;
 }
 
 struct backup_piece *agent_batches_pieces(const struct agent_batches *batches, size_t count,

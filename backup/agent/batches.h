@@ -12,6 +12,7 @@ struct agent_batches {
     struct agent_batch *first, *last; /* sealed, and not yet listed */
     uint64_t sealed, listed;          /* counts of batches since the start */
     uint64_t reach_ts;                /* the highest of any listed batch */
+    uint64_t sealed_reach_ts;         /* and of any sealed one */
     uint32_t uploads;                 /* under way */
 };
 
@@ -29,6 +30,8 @@ void agent_batch_seal_take(struct agent_batch *batch, uint64_t reach_ts);
 
 /* How many of the oldest batches are completely stored. */
 size_t agent_batches_stored(const struct agent_batches *batches);
+/* Whether those that wait may be joined by more, so that a long copy needs few manifests. */
+bool agent_batches_can_wait(const struct agent_batches *batches);
 /* The pieces of so many. The caller frees the array, which borrows from the batches. */
 struct backup_piece *agent_batches_pieces(const struct agent_batches *batches, size_t count,
                                           size_t *ret_piece_count);

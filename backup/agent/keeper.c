@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "storage/mvcc.h"
 
 /* A daily run must be able to finish before the hold of the last one ends. */
 #define KEPT_HISTORY_MS (36ULL * 3600 * 1000)
@@ -20,16 +21,26 @@ static const struct backup_catalog *catalog_of(const struct agent_keeper *keeper
     return backup_archive_catalog(state_of(keeper)->config.archive);
 }
 
+static bool has_manifest_tails(const struct agent_keeper *keeper) {
+    return feature_is_on(FEATURE_HISTORIES, keeper->facts.cluster_version);
+}
+
+static uint64_t usual_lifetime_ms(const struct agent_keeper *keeper) {
+    return state_of(keeper)->config.keeps_history ? KEPT_HISTORY_MS : HISTORY_HOLD_LIFETIME_MS;
+}
+
+static uint64_t idle_ms(const struct agent_keeper *keeper, const struct history_hold *hold) {
+    return (max_u64(keeper->facts.now_ts, hold->moved_ts) - hold->moved_ts) >> MVCC_TS_COUNTER_BITS;
+}
+
 /* ---- where to start ---- */
 
 static void choose_held_ts(struct agent_keeper *keeper, const struct history_hold *hold,
                            uint64_t lowest_ts) {
     struct agent_state *state = state_of(keeper);
-    if (keeper->facts.now_ts <= catalog_of(keeper)->newest_ts)
-        agent_fail(state, STATUS_MISMATCH,
-                   SLICE_LITERAL("the backup has versions that the cluster has not reached; check "
-                                 "placement's clock, or back up to a new location"));
     keeper->held_ts = hold ? keeper->facts.now_ts : 0; /* a new hold starts at the present */
+    /* Without a permitted point, only the present is granted. That hold then sets the point. */
+    if (keeper->shared_ts && keeper->facts.permitted_ts) keeper->held_ts = keeper->shared_ts;
     if (agent_is_single_full(state) && hold && hold->state == HISTORY_HOLD_RELEASED) return;
     struct backup_chains chains = backup_catalog_chains(catalog_of(keeper), UINT64_MAX);
     for (size_t i = 0; i < chains.count; i++) {
@@ -43,11 +54,43 @@ static void choose_held_ts(struct agent_keeper *keeper, const struct history_hol
     backup_chains_done(&chains);
 }
 
+/* Whether the cluster has the history of the shared copy, and is still the one that it began in. */
+static bool can_share(const struct agent_keeper *keeper, const struct history_hold *hold,
+                      uint64_t lowest_ts) {
+    uint64_t ts = keeper->shared_ts;
+    if (!ts || ts > keeper->facts.now_ts || ts < keeper->facts.permitted_ts) return false;
+    if (hold && hold->owner == ts && hold->state != HISTORY_HOLD_ACTIVE) return false;
+    return lowest_ts == UINT64_MAX ? catalog_of(keeper)->newest_ts < ts : lowest_ts <= ts;
+}
+
+static void adopt_hold(struct agent_keeper *keeper, const struct history_hold *hold) {
+    keeper->generation = hold->generation;
+    keeper->held_ts = hold->ts;
+    keeper->lifetime_ms = hold->lifetime_ms;
+    if (!keeper->start_ts)
+        keeper->start_ts = keeper->shared_ts ? keeper->shared_ts : keeper->facts.now_ts;
+    if (!keeper->full_ts) keeper->full_ts = keeper->start_ts;
+}
+
 /* Before it gives up any history, the agent makes sure that its catalog is still the newest. */
 static enum agent_step survey(struct agent_keeper *keeper, const struct control_reply *list) {
     const struct history_hold *hold = backup_hold_find(catalog_of(keeper), list);
-    choose_held_ts(keeper, hold, backup_hold_continuable_ts(catalog_of(keeper), list));
-    if (backup_hold_is_broken(hold)) {
+    uint64_t lowest_ts = backup_hold_continuable_ts(catalog_of(keeper), list);
+    if (keeper->facts.now_ts <= catalog_of(keeper)->newest_ts)
+        agent_fail(state_of(keeper), STATUS_MISMATCH,
+                   SLICE_LITERAL("the backup has versions that the cluster has not reached; check "
+                                 "placement's clock, or back up to a new location"));
+    if (state_of(keeper)->config.shares && !can_share(keeper, hold, lowest_ts)) return AGENT_FACTS;
+    keeper->lifetime_ms = usual_lifetime_ms(keeper);
+    if (hold && hold->state == HISTORY_HOLD_ACTIVE &&
+        idle_ms(keeper, hold) > keeper->lifetime_ms / 2)
+        keeper->lifetime_ms = max_u64(keeper->lifetime_ms, hold->lifetime_ms); /* see check_hold */
+    if (hold && hold->owner == keeper->owner && keeper->shared_ts) {
+        adopt_hold(keeper, hold);
+        return AGENT_IDLE;
+    }
+    choose_held_ts(keeper, hold, lowest_ts);
+    if (hold && backup_hold_is_broken(hold)) {
         state_of(keeper)->report.history_ts = hold->ts;
         return AGENT_PROBE;
     }
@@ -65,25 +108,53 @@ static enum agent_step end_at_break(const struct agent_keeper *keeper, bool is_h
     return AGENT_IDLE;
 }
 
+/* The hold of a single run cannot move during the copy, so its lifetime grows while pieces come. */
+static enum agent_step prolong_if_due(struct agent_keeper *keeper,
+                                      const struct history_hold *hold) {
+    uint64_t wanted_ms =
+        min_u64(idle_ms(keeper, hold) + usual_lifetime_ms(keeper), HISTORY_HOLD_LIFETIME_MS_MAX);
+    if (state_of(keeper)->config.continuous ||
+        wanted_ms < hold->lifetime_ms + usual_lifetime_ms(keeper) / 2)
+        return keeper->shared_ts && keeper->digest ? AGENT_ANNOUNCE : AGENT_PLACEMENT; /* rule 6 */
+    keeper->lifetime_ms = wanted_ms;
+    return AGENT_PROBE;
+}
+
+/* A hold that has moved gives back the time that was added while it stood. */
+static enum agent_step shorten_if_due(struct agent_keeper *keeper,
+                                      const struct history_hold *hold) {
+    uint64_t wanted_ms = idle_ms(keeper, hold) + usual_lifetime_ms(keeper);
+    if (keeper->wants_release || hold->lifetime_ms < wanted_ms + usual_lifetime_ms(keeper) / 4)
+        return AGENT_IDLE;
+    keeper->lifetime_ms = wanted_ms;
+    return AGENT_PROBE;
+}
+
 /* A lower timestamp alone may come from a late ACQUIRE. */
-static enum agent_step check_hold(const struct agent_keeper *keeper,
-                                  const struct history_hold *hold) {
+static enum agent_step check_hold(struct agent_keeper *keeper, const struct history_hold *hold) {
     if (backup_hold_is_broken(hold))
         return end_at_break(keeper, hold->generation == keeper->generation);
+    keeper->released =
+        hold && hold->owner == keeper->shared_ts && hold->state == HISTORY_HOLD_RELEASED;
+    if (keeper->released) return AGENT_LOOK;
     if (hold && hold->generation > keeper->generation) return AGENT_PROBE;
     if (!hold || hold->state != HISTORY_HOLD_ACTIVE)
         agent_lose_history(state_of(keeper), HOLD_LOST);
     else if (hold->generation < keeper->generation ||
              (hold->ts < keeper->held_ts && !backup_hold_knows(hold, catalog_of(keeper))))
         agent_lose_history(state_of(keeper), "the cluster was set back to an older state");
+    else
+        return prolong_if_due(keeper, hold);
     return AGENT_PLACEMENT;
 }
 
 static enum agent_step take_hold(struct agent_keeper *keeper, const struct control_reply *reply) {
     ASSERT(reply->hold_count == 1);
-    keeper->generation = reply->holds[0].generation;
-    keeper->held_ts = reply->holds[0].ts;
-    if (!keeper->start_ts) keeper->start_ts = reply->facts.now_ts;
+    if (keeper->step == AGENT_ACQUIRE && keeper->shared_ts &&
+        reply->holds[0].ts > keeper->shared_ts)
+        return AGENT_FACTS;
+    adopt_hold(keeper, &reply->holds[0]);
+    if (keeper->step == AGENT_MOVE) return shorten_if_due(keeper, &reply->holds[0]);
     return keeper->step == AGENT_REGAIN ? AGENT_MOVE : AGENT_IDLE;
 }
 
@@ -95,6 +166,10 @@ static enum agent_step after_success(struct agent_keeper *keeper,
         if (reply->facts.restoring)
             agent_fail(state_of(keeper), STATUS_BUSY,
                        SLICE_LITERAL("the cluster is being restored; finish that first"));
+        if (state_of(keeper)->config.shares && !has_manifest_tails(keeper))
+            agent_fail(state_of(keeper), STATUS_UNSUPPORTED,
+                       SLICE_LITERAL("a shared backup needs cluster version 7; finalize the "
+                                     "upgrade, or leave out --share"));
         keeper->owner = reply->facts.now_ts; /* no other process is given this number */
         return AGENT_CLAIM;
     case AGENT_SURVEY:
@@ -102,7 +177,11 @@ static enum agent_step after_success(struct agent_keeper *keeper,
     case AGENT_CHECK:
         return check_hold(keeper, backup_hold_find(catalog_of(keeper), reply));
     case AGENT_PLACEMENT:
-        if (reply->backup.len > 0) buf_assign(&keeper->placement, reply->backup);
+        control_backup_follow(&keeper->placement, reply->backup);
+        if (control_backup_is_addition(reply->backup))
+            keeper->addition_bytes_max -= min_u64(reply->backup.len, keeper->addition_bytes_max);
+        else if (reply->backup.len > 0)
+            keeper->addition_bytes_max = CONTROL_ADDITIONS_BYTES_MAX;
         keeper->digest = reply->digest;
         return AGENT_ANNOUNCE;
     case AGENT_ANNOUNCE:
@@ -128,6 +207,9 @@ static enum agent_step after_refusal(struct agent_keeper *keeper,
     bool taken = reply->status == STATUS_MISMATCH;
     enum agent_step step = keeper->step;
     if (lost && step == AGENT_ACQUIRE) return AGENT_SURVEY;
+    if ((lost || taken) && step == AGENT_MOVE && keeper->shared_ts &&
+        state_of(keeper)->report.moment_ts)
+        return AGENT_IDLE; /* another agent has ended the hold, or begun the next backup */
     if (taken && (step == AGENT_ANNOUNCE || step == AGENT_MOVE)) return AGENT_PROBE;
     if (lost && (step == AGENT_ANNOUNCE || step == AGENT_MOVE)) return AGENT_CHECK; /* says why */
     if ((lost || taken) && step == AGENT_MARK_BREAK) return end_at_break(keeper, false);
@@ -167,7 +249,7 @@ static struct history_hold hold_of(const struct agent_keeper *keeper) {
                                  .owner = keeper->owner,
                                  .ts = ts,
                                  .progress_ts = keeper->moment_ts,
-                                 .lifetime_ms = config->keeps_history ? KEPT_HISTORY_MS : 0,
+                                 .lifetime_ms = keeper->lifetime_ms,
                                  .generation = keeper->generation};
 }
 
@@ -183,6 +265,7 @@ static void call_placement(struct agent_keeper *keeper) {
     struct control_request request = {
         .op = ops[keeper->step], .hold = hold_of(keeper), .digest = keeper->digest};
     struct buf note = {0};
+    if (keeper->step == AGENT_PLACEMENT) request.addition_bytes_max = keeper->addition_bytes_max;
     if (keeper->step == AGENT_ANNOUNCE) encode_u64_be(&note, keeper->facts.now_ts);
     request.hold.note = slice_from_buf(&note);
     if (keeper->step == AGENT_MARK_BREAK)
@@ -194,40 +277,77 @@ static void call_placement(struct agent_keeper *keeper) {
 /* ---- the archive ---- */
 
 static bool has_reached_goal(const struct agent_keeper *keeper) {
-    if (!agent_is_single_full(state_of(keeper))) return keeper->moment_ts >= keeper->start_ts;
-    struct backup_chains chains = backup_catalog_chains(catalog_of(keeper), UINT64_MAX);
-    bool renewed = backup_chains_oldest_base(&chains) >= keeper->start_ts;
-    backup_chains_done(&chains);
-    return renewed;
+    return keeper->moment_ts >= keeper->start_ts &&
+           (!agent_is_single_full(state_of(keeper)) ||
+            backup_catalog_oldest_base(catalog_of(keeper)) >= keeper->full_ts);
+}
+
+static enum agent_step after_claim(struct agent_keeper *keeper) {
+    const struct backup_catalog *catalog = catalog_of(keeper);
+    buf_assign(&keeper->name, slice_from_text(backup_hold_name(catalog).text));
+    keeper->full_ts = catalog->full_ts;
+    keeper->shared_ts = catalog->shared_ts;
+    state_of(keeper)->report.continues = keeper->full_ts && keeper->full_ts != keeper->facts.now_ts;
+    if (keeper->shared_ts) keeper->owner = keeper->shared_ts;
+    return AGENT_SURVEY;
+}
+
+/* After APPEND and LOOK. */
+static enum agent_step take_stock(struct agent_keeper *keeper) {
+    struct agent_state *state = state_of(keeper);
+    keeper->batch_count = 0;
+    if (!has_reached_goal(keeper)) {
+        if (catalog_of(keeper)->shared_ts != keeper->shared_ts)
+            agent_fail(state, STATUS_LOCKED,
+                       SLICE_LITERAL("another agent has taken over this backup"));
+        if (keeper->released || state->forgotten) agent_lose_history(state, HOLD_LOST);
+        return keeper->step == AGENT_LOOK ? AGENT_IDLE : AGENT_MOVE;
+    }
+    state->report.moment_ts = keeper->moment_ts;
+    if (keeper->shared_ts) {
+        keeper->batches->reach_ts = keeper->start_ts;
+        keeper->wants_release = !state->config.keeps_history;
+    }
+    return AGENT_MOVE;
 }
 
 static void on_manifest(void *ctx, enum status status, const char *error) {
     struct agent_keeper *keeper = ctx;
+    struct agent_state *state = state_of(keeper);
     keeper->calling = false;
     if (status != STATUS_OK) {
-        agent_fail(state_of(keeper), status, slice_from_text(error));
+        agent_fail(state, status, slice_from_text(error));
         return;
     }
     keeper->moment_ts = backup_catalog_newest_moment(catalog_of(keeper));
-    if (keeper->step == AGENT_CLAIM) {
-        buf_printf(&keeper->name, "%s", backup_hold_name(catalog_of(keeper)).text);
-        keeper->step = AGENT_SURVEY;
-    } else if (keeper->step == AGENT_PROBE) {
-        keeper->step = keeper->generation ? AGENT_REGAIN : AGENT_ACQUIRE;
-    } else {
+    keeper->look_at_us = state->now_us + state->config.retry_us;
+    if (keeper->step == AGENT_APPEND) {
         agent_batches_note_listed(keeper->batches, keeper->batch_count);
-        keeper->batch_count = 0;
         buf_done(&keeper->placement);
-        if (has_reached_goal(keeper)) state_of(keeper)->report.moment_ts = keeper->moment_ts;
-        keeper->step = AGENT_MOVE;
+        keeper->list_at_us = state->now_us + state->config.cut_us;
     }
+    if (keeper->step == AGENT_CLAIM)
+        keeper->step = after_claim(keeper);
+    else if (keeper->step == AGENT_PROBE)
+        keeper->step = keeper->generation ? AGENT_REGAIN : AGENT_ACQUIRE;
+    else
+        keeper->step = take_stock(keeper);
+}
+
+static void claim(struct agent_keeper *keeper) {
+    const struct agent_state *state = state_of(keeper);
+    struct backup_claim asked = {.cluster_id = keeper->facts.cluster_id,
+                                 .shares = state->config.shares,
+                                 .refused_ts = keeper->shared_ts};
+    if (agent_is_single_full(state) && has_manifest_tails(keeper))
+        asked.full_ts = keeper->facts.now_ts;
+    backup_archive_claim_for(state->config.archive, &asked, on_manifest, keeper);
 }
 
 static void append(struct agent_keeper *keeper) {
     struct backup_addition addition = {.cluster_version = keeper->facts.cluster_version};
     struct backup_piece *pieces = NULL;
-    if (feature_is_on(FEATURE_HISTORIES, addition.cluster_version))
-        addition.history_ts = state_of(keeper)->report.history_ts;
+    if (has_manifest_tails(keeper)) addition.history_ts = state_of(keeper)->report.history_ts;
     if (keeper->step == AGENT_APPEND) {
         pieces = agent_batches_pieces(keeper->batches, keeper->batch_count, &addition.piece_count);
         addition.pieces = pieces;
@@ -242,8 +362,12 @@ static void append(struct agent_keeper *keeper) {
 /* The batches are chosen first, so that placement's backup has every user of their records. */
 static enum agent_step next_task(struct agent_keeper *keeper) {
     if (keeper->wants_stamp && !keeper->stamp_ts) return AGENT_STAMP;
+    if (keeper->gathers && agent_batches_can_wait(keeper->batches) &&
+        !agent_is_due(state_of(keeper), keeper->list_at_us))
+        return AGENT_IDLE;
     keeper->batch_count = agent_batches_stored(keeper->batches);
     if (keeper->batch_count > 0) return AGENT_CHECK;
+    if (keeper->wants_news && agent_is_due(state_of(keeper), keeper->look_at_us)) return AGENT_LOOK;
     return keeper->wants_release && !keeper->batches->first ? AGENT_RELEASE : AGENT_IDLE;
 }
 
@@ -257,7 +381,9 @@ void agent_keeper_tick(struct agent_keeper *keeper) {
     if (!agent_is_due(state, keeper->call_at_us)) return;
     keeper->calling = true;
     if (keeper->step == AGENT_CLAIM)
-        backup_archive_claim(state->config.archive, keeper->facts.cluster_id, on_manifest, keeper);
+        claim(keeper);
+    else if (keeper->step == AGENT_LOOK)
+        backup_archive_open(state->config.archive, on_manifest, keeper);
     else if (keeper->step == AGENT_APPEND || keeper->step == AGENT_PROBE)
         append(keeper);
     else

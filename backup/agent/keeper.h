@@ -3,6 +3,7 @@
  *   start        FACTS, CLAIM, SURVEY, perhaps PROBE, ACQUIRE
  *   a manifest   CHECK, PLACEMENT, ANNOUNCE, APPEND, MOVE
  *   hold taken   PROBE, REGAIN, and the manifest from its beginning
+ *   waiting      LOOK, for the manifests of agents that share the claim
  *   a break      DATE_BREAK, MARK_BREAK, and the run ends
  *
  * 1. The hold moves only after the manifest that makes its history needless.
@@ -12,7 +13,10 @@
  *    note is behind the archive was set back to an older copy, and lacks writes that the archive
  *    has. Its changes must not be added to those.
  * 4. A break in the history is marked in the hold (hold.h), and the next run stores it in a
- * manifest before it takes the hold again. Batches that were not listed by then are dropped. */
+ * manifest before it takes the hold again. Batches that were not listed by then are dropped.
+ * 5. Agents that share a copy have one claim, one `start_ts`, and that timestamp as the owner of
+ * the hold. To the archive and to placement, they are one agent.
+ * 6. Each of them stores placement's backup only once: an addition might follow another's. */
 #ifndef FLOTILLA_BACKUP_AGENT_KEEPER_H
 #define FLOTILLA_BACKUP_AGENT_KEEPER_H
 
@@ -30,6 +34,7 @@ enum agent_step {
     AGENT_ANNOUNCE,
     AGENT_APPEND,
     AGENT_MOVE,
+    AGENT_LOOK,
     AGENT_PROBE,
     AGENT_REGAIN,
     AGENT_STAMP,
@@ -43,24 +48,30 @@ struct agent_keeper {
     struct agent_batches *batches;
     /* Set by the owner. */
     uint64_t needed_ts; /* a scan reads at this timestamp */
+    bool gathers;       /* more batches are coming */
+    bool wants_news;
     bool wants_stamp;
     bool wants_release; /* cleared when that is done */
     /* For the owner. */
-    uint64_t start_ts; /* issued after the hold was granted; 0 until then */
+    uint64_t start_ts; /* the hold keeps its history; 0 until that is granted */
+    uint64_t full_ts;  /* a full run renews the bases below this */
     uint64_t held_ts;
     uint64_t stamp_ts; /* issued after `wants_stamp` was set */
 
     enum agent_step step;
     bool calling;
-    uint64_t call_at_us;
+    uint64_t call_at_us, list_at_us, look_at_us;
     struct buf trouble;
     struct control_facts facts; /* of the last reply */
-    struct buf name;            /* these three are of the hold */
-    uint64_t owner, generation;
+    struct buf name;            /* these five are of the hold */
+    uint64_t owner, generation, lifetime_ms;
+    bool released;        /* by an agent that shares it */
+    uint64_t shared_ts;   /* of the last claim */
     uint64_t moment_ts;   /* the catalog's newest */
     size_t batch_count;   /* of the manifest under way */
     struct buf placement; /* its backup, until that is in a manifest */
     uint64_t digest;
+    uint64_t addition_bytes_max; /* beyond which the next backup of placement is whole again */
 };
 
 void agent_keeper_tick(struct agent_keeper *keeper);

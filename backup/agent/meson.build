@@ -6,5 +6,6 @@ backup_sources += files(
   'keeper.c',
   'pass.c',
   'scan.c',
+  'spans.c',
   'state.c',
 )

@@ -126,7 +126,7 @@ static void take_page(struct agent_scan *scan, const struct router_export_result
     scan->next_key = page->next_key;
     state->report.row_bytes += page->rows.len;
     if (state->config.bytes_per_s)
-        scan->read_at_us = state->now_us + page->rows.len * 1000000 / state->config.bytes_per_s;
+        state->read_at_us = state->now_us + page->rows.len * 1000000 / state->config.bytes_per_s;
     agent_wake_at(state, state->now_us);
 }
 
@@ -150,8 +150,9 @@ static void poll_export(struct agent_scan *scan) {
         state->report.denied = result.denied;
         if (result.broken)
             state->met_break = true;
-        else if (result.compacted && scan->after_ts && agent_is_single_full(state))
-            scan->forgotten = true;
+        else if (result.compacted && (scan->after_ts || state->config.shares) &&
+                 agent_is_single_full(state))
+            state->forgotten = true;
         else if (result.compacted)
             agent_lose_history(state, "the cluster has forgotten history that the backup needs");
         else
@@ -163,6 +164,6 @@ static void poll_export(struct agent_scan *scan) {
 void agent_scan_tick(struct agent_scan *scan) {
     if (scan->has_page && !write_page(scan)) return;
     if (agent_batches_have_room(scan->batches) &&
-        agent_is_due(scan->batches->state, scan->read_at_us))
+        agent_is_due(scan->batches->state, scan->batches->state->read_at_us))
         poll_export(scan);
 }

@@ -10,13 +10,11 @@
 struct agent_scan {
     struct agent_batches *batches;
     struct router_export *export; /* NULL: no scan is under way */
-    /* The keys that no piece has yet. After a scan, an empty `begin` means that none are left. */
+    /* The keys that no piece has yet. After a scan, none are left if the two are equal. */
     struct buf begin, end;
     uint64_t after_ts, until_ts;
-    bool forgotten;      /* a full run has found the changes gone; its owner ends the scan */
     bool brief;          /* it ends at `seal_at_us`, wherever it has got to */
     uint64_t seal_at_us; /* a slow scan stores its progress then */
-    uint64_t read_at_us; /* by the rate limit */
     bool has_page;
     struct decoder rows; /* what is left of the page */
     struct slice next_key;

@@ -9,6 +9,8 @@ struct agent_state {
     struct backup_agent_report report;
     struct buf error;
     bool met_break;          /* a range has refused a timestamp of an earlier history */
+    bool forgotten;          /* a single full run has found its history gone */
+    uint64_t read_at_us;     /* by the rate limit */
     uint64_t now_us, due_us; /* of the present tick, and of the next */
 };
 

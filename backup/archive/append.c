@@ -7,11 +7,13 @@
 
 #include "backup/archive/state.h"
 #include "base/assert.h"
+#include "base/codec.h"
 #include "base/memory.h"
 #include "base/numbers.h"
 
 struct claim {
-    uint64_t id, cluster_id;
+    uint64_t id;
+    struct backup_claim asked;
 };
 
 struct append {
@@ -73,22 +75,27 @@ static void put_next(struct backup_archive *archive, struct backup_manifest mani
         summarize(&archive->catalog, &manifest);
     bool needs_placement = head->summary == head->number;
     for (size_t i = 0; i < manifest.piece_count; i++) {
-        needs_placement |= backup_is_base(&manifest.pieces[i].coverage);
-        head->newest_ts = max_u64(head->newest_ts, manifest.pieces[i].coverage.until_ts);
+        const struct backup_coverage *coverage = &manifest.pieces[i].coverage;
+        needs_placement |= backup_is_base(coverage) && coverage->begin.len == 0;
+        head->newest_ts = max_u64(head->newest_ts, coverage->until_ts);
     }
-    if (needs_placement && manifest.placement.len == 0)
-        manifest.placement = slice_from_buf(&archive->catalog.placement);
+    struct buf placement = {0};
+    if (needs_placement) buf_assign(&placement, slice_from_buf(&archive->catalog.placement));
+    control_backup_follow(&placement, manifest.placement);
+    manifest.placement = slice_from_buf(&placement);
 
     uint8_t id[BACKUP_ID_BYTES];
     backup_archive_random(archive, id, sizeof id);
     struct backup_objects *objects = archive->config.objects;
     archive->after_put = then;
+    archive->outgoing_number = head->number;
     if (backup_manifest_seal(&archive->sealer, id, &manifest, &archive->outgoing))
         objects->put(objects, backup_manifest_name(head->number).text,
                      slice_from_buf(&archive->outgoing), on_put, archive);
     else
         backup_archive_load(archive, fail_too_large); /* so as not to call back from the call */
     memory_free(manifest.runs);
+    buf_done(&placement);
 }
 
 void backup_archive_retire(struct backup_archive *archive, uint64_t first, backup_step_fn *then) {
@@ -113,17 +120,21 @@ static void fail_fenced(struct backup_archive *archive) {
 
 static void try_claim(struct backup_archive *archive) {
     const struct claim *claim = archive->operation.state;
+    const struct backup_claim *asked = &claim->asked;
     struct backup_head head = archive->head;
+    bool resumes = asked->full_ts && backup_catalog_oldest_base(&archive->catalog) < head.full_ts;
+    bool joins = resumes && asked->shares && head.shared_ts && head.shared_ts != asked->refused_ts;
     if (head.number == 0)
         head = (struct backup_head){
-            .backup_id = random_id(archive), .cluster_id = claim->cluster_id, .first = 1};
-    if (head.cluster_id != claim->cluster_id) {
+            .backup_id = random_id(archive), .cluster_id = asked->cluster_id, .first = 1};
+    if (head.cluster_id != asked->cluster_id) {
         backup_archive_fail(archive, STATUS_MISMATCH,
                             "this location holds a backup of another cluster (%016" PRIx64
                             ", not %016" PRIx64 "); back up to a new location",
-                            head.cluster_id, claim->cluster_id);
-    } else if (head.claim_id == claim->id) {
-        archive->claim_id = claim->id;
+                            head.cluster_id, asked->cluster_id);
+    } else if (head.claim_id == claim->id || joins) {
+        archive->claim_id = head.claim_id;
+        archive->own_id = claim->id;
         archive->writer = head.writer;
         backup_archive_succeed(archive);
     } else if (archive->stored) {
@@ -131,17 +142,41 @@ static void try_claim(struct backup_archive *archive) {
     } else {
         head.writer = head.number + 1;
         head.claim_id = claim->id;
+        if (!resumes || asked->shares) head.full_ts = asked->full_ts;
+        head.shared_ts = asked->shares && head.newest_ts < head.full_ts ? head.full_ts : 0;
         put_next(archive, (struct backup_manifest){.head = head}, try_claim);
     }
 }
 
-void backup_archive_claim(struct backup_archive *archive, uint64_t cluster_id, backup_done_cb *cb,
-                          void *ctx) {
+void backup_archive_claim_for(struct backup_archive *archive, const struct backup_claim *asked,
+                              backup_done_cb *cb, void *ctx) {
     struct claim *claim = MEMORY_NEW(struct claim);
-    *claim = (struct claim){random_id(archive), cluster_id};
+    *claim = (struct claim){random_id(archive), *asked};
     backup_archive_begin(archive, (struct backup_operation){cb, ctx, claim});
     archive->claim_id = 0;
     backup_archive_load(archive, try_claim);
+}
+
+void backup_archive_claim(struct backup_archive *archive, uint64_t cluster_id, backup_done_cb *cb,
+                          void *ctx) {
+    backup_archive_claim_for(archive, &(struct backup_claim){cluster_id}, cb, ctx);
+}
+
+/* The name reveals no key of an encrypted backup, whose id is secret. */
+void backup_archive_reserve(struct backup_archive *archive, struct slice task, backup_object_cb *cb,
+                            void *ctx) {
+    struct buf named = buf_from_slice(task);
+    uint8_t id[BACKUP_HASH_BYTES];
+    encode_u64(&named, archive->head.backup_id);
+    backup_sha256(slice_from_buf(&named), id);
+    buf_done(&named);
+    struct backup_objects *objects = archive->config.objects;
+    objects->put(objects, backup_piece_name(archive->writer, id).text,
+                 slice_make(&archive->own_id, sizeof archive->own_id), cb, ctx);
+}
+
+void backup_archive_cancel_reserving(struct backup_archive *archive, void *ctx) {
+    archive->config.objects->cancel(archive->config.objects, ctx);
 }
 
 bool backup_archive_is_new(const struct backup_archive *archive) {
@@ -152,6 +187,10 @@ static void try_append(struct backup_archive *archive) {
     const struct append *append = archive->operation.state;
     if (archive->head.claim_id != append->claim_id) {
         fail_fenced(archive);
+    } else if (archive->stored && archive->outgoing_number < archive->head.first) {
+        /* Only writers that share the claim can have got so far ahead. */
+        backup_archive_fail(archive, STATUS_LOCKED,
+                            "the other processes have finished this backup without this one");
     } else if (archive->stored) {
         archive->claim_id = append->claim_id;
         backup_archive_succeed(archive);

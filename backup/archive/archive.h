@@ -55,6 +55,26 @@ bool backup_archive_may_hide_newer(const struct backup_archive *archive);
  * writer can append after that, so only now does the catalog say for certain what is left to do. */
 void backup_archive_claim(struct backup_archive *archive, uint64_t cluster_id, backup_done_cb *cb,
                           void *ctx);
+
+struct backup_claim {
+    uint64_t cluster_id;
+    /* Not 0: for a full copy. If one is unfinished, the catalog keeps that one's `full_ts`. */
+    uint64_t full_ts;
+    /* Joins the writers of an unfinished shared copy, or else begins one at `full_ts`. If the
+     * backup has reached that timestamp by then, the claim is not shared. */
+    bool shares;
+    uint64_t refused_ts; /* the shared copy at this timestamp cannot be finished */
+};
+
+/* The same with more to say. A later claim fences all writers that share this one. */
+void backup_archive_claim_for(struct backup_archive *archive, const struct backup_claim *asked,
+                              backup_done_cb *cb, void *ctx);
+/* Takes a task among the writers of a claim: OK for the first that names it, EXISTS for the others.
+ * This only saves work. It stores a tiny piece that no manifest lists, and runs beside any
+ * operation. */
+void backup_archive_reserve(struct backup_archive *archive, struct slice task, backup_object_cb *cb,
+                            void *ctx);
+void backup_archive_cancel_reserving(struct backup_archive *archive, void *ctx);
 bool backup_archive_is_new(const struct backup_archive *archive); /* our claim has created it */
 
 struct backup_addition {

@@ -46,6 +46,8 @@ struct backup_catalog {
     /* The last break in the cluster's history; 0: none is known. Moments below it may have writes
      * that later moments lack. It rises before any piece of the new history is listed. */
     uint64_t history_ts;
+    uint64_t full_ts;   /* not 0: the last claim is for a full copy, of bases from here on */
+    uint64_t shared_ts; /* not 0: several writers take that copy, at this same timestamp */
     struct backup_run *runs;
     size_t run_count, run_cap;
     struct arena keys;

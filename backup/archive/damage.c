@@ -5,32 +5,19 @@
 
 /* ---- sets of pieces ---- */
 
-static size_t lower_bound(const struct backup_piece_set *set, const uint8_t *id) {
-    size_t low = 0, high = set->count;
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        if (memcmp(set->ids[middle], id, BACKUP_ID_BYTES) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
 void backup_piece_set_add(struct backup_piece_set *set, const struct backup_piece *piece) {
-    size_t idx = lower_bound(set, piece->id);
-    MEMORY_RESERVE(set->ids, set->cap, set->count + 1);
-    memmove(set->ids + idx + 1, set->ids + idx, (set->count++ - idx) * BACKUP_ID_BYTES);
-    memcpy(set->ids[idx], piece->id, BACKUP_ID_BYTES);
+    if (backup_piece_set_has(set, piece)) return;
+    bytesmap_put(&set->ids, ARENA_NEW_ARRAY(&set->arena, struct bytesmap_node, 1),
+                 arena_copy(&set->arena, slice_make(piece->id, sizeof piece->id)));
 }
 
 bool backup_piece_set_has(const struct backup_piece_set *set, const struct backup_piece *piece) {
-    size_t idx = lower_bound(set, piece->id);
-    return idx < set->count && memcmp(set->ids[idx], piece->id, BACKUP_ID_BYTES) == 0;
+    return bytesmap_get(&set->ids, slice_make(piece->id, sizeof piece->id)) != NULL;
 }
 
 void backup_piece_set_done(struct backup_piece_set *set) {
-    memory_free(set->ids);
+    bytesmap_done(&set->ids);
+    arena_done(&set->arena);
     *set = (struct backup_piece_set){0};
 }
 
@@ -70,7 +57,7 @@ static bool share_rows(const struct backup_coverage *a, const struct backup_cove
 
 void backup_manifest_drop_lost(struct backup_manifest *manifest,
                                const struct backup_piece_set *damaged) {
-    if (damaged->count == 0) return;
+    if (damaged->ids.count == 0) return;
     struct backup_coverage *lost = memory_alloc((manifest->piece_count + 1) * sizeof *lost);
     /* Round 0 drops the damaged pieces, and each later one the partners of one lost piece. */
     for (size_t round = 0, lost_count = 0; round <= lost_count; round++) {

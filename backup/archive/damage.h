@@ -9,11 +9,12 @@
 
 #include "backup/archive/state.h"
 #include "backup/archive/upkeep.h"
+#include "base/containers/hashmap.h"
 
 /* Zeroed is empty. */
 struct backup_piece_set {
-    uint8_t (*ids)[BACKUP_ID_BYTES]; /* ascending */
-    size_t count, cap;
+    struct bytesmap ids;
+    struct arena arena;
 };
 
 void backup_piece_set_add(struct backup_piece_set *set, const struct backup_piece *piece);

@@ -73,7 +73,8 @@ static bool continue_check(struct backup_inspection *inspection, struct backup_c
 
 static void advance(void *ctx) {
     struct backup_inspection *inspection = ctx;
-    const struct backup_read_options options = {.checks_sha256 = true, .wake = advance, .ctx = ctx};
+    const struct backup_read_options options = {
+        .checks_sha256 = !inspection->trusts_blocks, .wake = advance, .ctx = ctx};
     bool busy = false;
     for (size_t i = 0; i < BACKUP_CHECKS_AT_ONCE; i++) {
         struct backup_check *check = &inspection->checks[i];
@@ -92,6 +93,7 @@ void backup_inspection_add(struct backup_inspection *inspection, const struct ba
     MEMORY_RESERVE(inspection->pieces, inspection->cap, inspection->count + 1);
     struct backup_piece *added = &inspection->pieces[inspection->count++];
     *added = *piece;
+    inspection->found->total_bytes += piece->bytes;
     added->coverage = backup_coverage_copy(&piece->coverage, &inspection->keys);
 }
 
@@ -106,5 +108,6 @@ void backup_inspection_done(struct backup_inspection *inspection) {
     backup_piece_set_done(&inspection->damaged);
     memory_free(inspection->pieces);
     arena_done(&inspection->keys);
-    *inspection = (struct backup_inspection){inspection->archive, inspection->found};
+    *inspection = (struct backup_inspection){inspection->archive, inspection->found,
+                                             inspection->trusts_blocks};
 }

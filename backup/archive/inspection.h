@@ -17,10 +17,11 @@ struct backup_check {
     bool misfit; /* a row is out of order, or outside the coverage */
 };
 
-/* Zeroed except `archive` and `found` is ready for use. */
+/* Zeroed except the first three fields is ready for use. */
 struct backup_inspection {
     struct backup_archive *archive;
     struct backup_verify *found;
+    bool trusts_blocks; /* their own checks suffice, as for any reader; no SHA-256 is computed */
     struct backup_piece_set damaged;
 
     struct backup_piece *pieces;

@@ -6,7 +6,7 @@
 
 #define MAGIC SLICE_LITERAL("FLOTMANI")
 #define FORMAT 1
-#define FORMAT_WITH_HISTORY 2
+#define FORMAT_OF_VERSION_7 2
 
 void backup_manifest_done(struct backup_manifest *manifest) {
     memory_free(manifest->runs);
@@ -106,6 +106,26 @@ static bool decode_piece(struct decoder *in, const struct backup_head *head,
     return piece->index_offset < piece->bytes && piece->bytes <= UINT32_MAX;
 }
 
+static bool has_tail(const struct backup_head *head) {
+    return head->history_ts || head->full_ts;
+}
+
+static void encode_tail(struct buf *out, const struct backup_head *head) {
+    if (has_tail(head)) encode_varint(out, head->history_ts);
+    if (head->full_ts) encode_varint(out, head->full_ts);
+    if (head->shared_ts) encode_varint(out, head->shared_ts);
+}
+
+static bool decode_tail(struct decoder *in, struct backup_head *head) {
+    if (decoder_left(in) == 0) return true;
+    head->history_ts = decode_varint(in);
+    if (decoder_left(in) == 0) return head->history_ts > 0;
+    head->full_ts = decode_varint(in);
+    if (decoder_left(in) == 0) return head->full_ts > 0;
+    head->shared_ts = decode_varint(in);
+    return head->full_ts > 0 && head->shared_ts == head->full_ts;
+}
+
 void backup_manifest_encode(const struct backup_manifest *manifest, struct buf *out) {
     encode_head(out, &manifest->head);
     encode_bytes(out, manifest->placement);
@@ -115,7 +135,7 @@ void backup_manifest_encode(const struct backup_manifest *manifest, struct buf *
     encode_varint(out, manifest->piece_count);
     for (size_t i = 0; i < manifest->piece_count; i++)
         encode_piece(out, &manifest->pieces[i]);
-    if (manifest->head.history_ts) encode_varint(out, manifest->head.history_ts);
+    encode_tail(out, &manifest->head);
 }
 
 bool backup_manifest_decode(struct slice body, struct backup_manifest *manifest) {
@@ -131,11 +151,7 @@ bool backup_manifest_decode(struct slice body, struct backup_manifest *manifest)
         MEMORY_RESERVE(manifest->pieces, manifest->piece_cap, manifest->piece_count + 1);
         if (!decode_piece(&in, head, &manifest->pieces[manifest->piece_count++])) return false;
     }
-    if (decoder_left(&in) > 0) {
-        head->history_ts = decode_varint(&in);
-        if (head->history_ts == 0) return false;
-    }
-    return decoder_finished(&in);
+    return decode_tail(&in, head) && decoder_finished(&in);
 }
 
 bool backup_manifest_seal(struct backup_sealer *sealer, const uint8_t *id,
@@ -145,7 +161,8 @@ bool backup_manifest_seal(struct backup_sealer *sealer, const uint8_t *id,
     bool fits = body.len <= BACKUP_BLOCK_CONTENTS_BYTES_MAX;
     if (fits) {
         buf_assign(object, MAGIC);
-        encode_u8(object, manifest->head.history_ts ? FORMAT_WITH_HISTORY : FORMAT);
+        bool is_new = has_tail(&manifest->head) || control_backup_is_addition(manifest->placement);
+        encode_u8(object, is_new ? FORMAT_OF_VERSION_7 : FORMAT);
         encode_u8(object, sealer->encrypts);
         buf_append(object, slice_make(id, BACKUP_ID_BYTES));
         backup_block_seal(sealer, id, slice_from_buf(&body), object);
@@ -172,7 +189,7 @@ enum status backup_manifest_open(struct backup_sealer *sealer, struct slice obje
     in = decoder_make(checked);
     decode_fixed(&in, MAGIC.len);
     uint8_t format = decode_u8(&in);
-    if (format != FORMAT && format != FORMAT_WITH_HISTORY)
+    if (format != FORMAT && format != FORMAT_OF_VERSION_7)
         return refuse(STATUS_UNSUPPORTED, "has a newer format; use a newer flotilla", ret_why);
     if (decode_u8(&in) != sealer->encrypts)
         return refuse(STATUS_MISMATCH,

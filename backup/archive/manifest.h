@@ -4,19 +4,21 @@
  *              checksum64 of all before
  *   body     = number ‖ SHA-256 of the manifest before ‖ backup id u64 ‖ cluster id u64 ‖
  *              cluster version u32 ‖ writer ‖ claim id u64 ‖ first ‖ summary ‖ newest ts ‖
- *              placement bytes ‖ count ‖ run* ‖ count ‖ piece* ‖ history ts, unless it is 0
+ *              placement bytes ‖ count ‖ run* ‖ count ‖ piece* ‖ tail
+ *   tail     = history ts ‖ full ts ‖ shared ts, without those at its end that are 0
  *   coverage = begin bytes ‖ end bytes ‖ after ts ‖ until ts
  *   run      = coverage ‖ first manifest ‖ last manifest ‖ pieces ‖ size
  *   piece    = coverage ‖ rows, and unless that is 0: size of rows ‖ size ‖ offset of the index ‖
  *              id 16 ‖ SHA-256
  *
- * The format is 2 if there is a history ts (from cluster version 7), and otherwise 1.
+ * The format is 2 with a tail or an addition to placement (from cluster version 7), otherwise 1.
  * Every later format keeps the first two fields and the last, so that a newer format, a wrong key
  * and damage can be told apart. */
 #ifndef FLOTILLA_BACKUP_ARCHIVE_MANIFEST_H
 #define FLOTILLA_BACKUP_ARCHIVE_MANIFEST_H
 
 #include "backup/archive/block.h"
+#include "base/control/control.h"
 
 #define BACKUP_MANIFEST_BYTES_MAX (BACKUP_BLOCK_CONTENTS_BYTES_MAX + (2u << 20))
 
@@ -30,12 +32,13 @@ struct backup_head {
     uint64_t first;            /* the oldest manifest that is not retired */
     uint64_t summary;          /* the last manifest that is a summary; it may be this one */
     uint64_t newest_ts;
-    uint64_t history_ts; /* as in the catalog */
+    uint64_t history_ts, full_ts, shared_ts; /* as in the catalog */
 };
 
 struct backup_manifest {
     struct backup_head head;
-    /* If it has changed, and repeated with every summary and base, where reading may begin. */
+    /* What has changed, for control_backup_follow. All of it with every summary, where loading
+     * begins, and with every base of the first key, since each plan needs one of those. */
     struct slice placement;
     struct backup_run *runs; /* a summary: the catalog before this manifest */
     size_t run_count, run_cap;

@@ -58,12 +58,11 @@ static bool all_reach(const struct backup_chains *chains, uint64_t ts) {
 
 static void choose_pieces(struct planning *planning, const struct backup_manifest *manifest) {
     struct backup_plan *plan = &planning->plan;
-    if (manifest->placement.len > 0) buf_assign(&planning->placement, manifest->placement);
+    control_backup_follow(&planning->placement, manifest->placement);
     for (size_t i = 0; i < manifest->piece_count; i++) {
         struct backup_piece piece = manifest->pieces[i];
         if (!is_needed(planning, &piece.coverage)) continue;
-        if (planning->placement.len > 0)
-            buf_assign(&plan->placement, slice_from_buf(&planning->placement));
+        control_backup_follow(&plan->placement, slice_from_buf(&planning->placement));
         buf_clear(&planning->placement);
         backup_catalog_add_piece(&planning->found, &piece, 0);
         if (piece.rows == 0) continue;
@@ -82,7 +81,7 @@ static void deliver(struct backup_archive *archive) {
 
 static void on_inspected(struct backup_archive *archive) {
     struct planning *planning = archive->operation.state;
-    if (planning->inspection.damaged.count == planning->avoided_count)
+    if (planning->inspection.damaged.ids.count == planning->avoided_count)
         deliver(archive);
     else
         backup_salvage_start(&planning->salvage);
@@ -195,7 +194,7 @@ static void on_salvaged(struct backup_archive *archive) {
     }
     round_done(planning);
     planning->plan.at_ts = planning->salvage.newest_ts;
-    planning->avoided_count = planning->inspection.damaged.count;
+    planning->avoided_count = planning->inspection.damaged.ids.count;
     choose_manifests(archive, &planning->salvage.catalog);
 }
 
@@ -211,12 +210,12 @@ void backup_archive_plan_intact(struct backup_archive *archive, uint64_t at_ts,
                                 struct backup_plan_check *check, struct backup_plan *ret_plan,
                                 backup_done_cb *cb, void *ctx) {
     struct planning *planning = MEMORY_NEW(struct planning);
-    *planning =
-        (struct planning){.plan.at_ts = at_ts,
-                          .ret_plan = ret_plan,
-                          .check = check,
-                          .inspection = {archive, check ? &check->found : NULL},
-                          .salvage = {archive, &planning->inspection.damaged, at_ts, on_salvaged}};
+    *planning = (struct planning){
+        .plan.at_ts = at_ts,
+        .ret_plan = ret_plan,
+        .check = check,
+        .inspection = {archive, check ? &check->found : NULL, .trusts_blocks = true},
+        .salvage = {archive, &planning->inspection.damaged, at_ts, on_salvaged}};
     backup_archive_begin(archive, (struct backup_operation){cb, ctx, planning, planning_done});
     backup_archive_load(archive, on_loaded);
 }

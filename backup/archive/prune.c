@@ -33,7 +33,6 @@ struct pruning {
 
     uint64_t inspected_ts; /* the pieces up to this moment are read; 0 if nothing is retired */
     struct backup_inspection inspection;
-    struct backup_verify found;
 
     struct backup_name *doomed; /* to be removed */
     size_t doomed_count, doomed_cap;
@@ -207,7 +206,7 @@ static void retire(struct backup_archive *archive) {
 
 static void on_inspected(struct backup_archive *archive) {
     struct pruning *pruning = archive->operation.state;
-    if (pruning->found.problem_count > 0)
+    if (pruning->prune->checked.problem_count > 0)
         backup_inspection_fail(&pruning->inspection, NOTHING_PRUNED);
     else
         backup_archive_load(archive, retire);
@@ -301,6 +300,9 @@ static void choose(struct backup_archive *archive) {
     if (pruning->first > archive->head.first)
         pruning->inspected_ts = moment_from(&archive->catalog, pruning->prune->keep_ts);
     pruning->writer = archive->head.writer;
+    for (size_t i = 0; i < archive->catalog.run_count; i++)
+        if (archive->catalog.runs[i].first_manifest < pruning->first)
+            pruning->prune->total_bytes += archive->catalog.runs[i].bytes;
     pruning->prune->oldest_ts = oldest_moment_left(&archive->catalog, pruning->first);
     backup_archive_walk(archive, pruning->first, archive->head.number, on_kept_arrived);
 }
@@ -311,14 +313,14 @@ static void pruning_done(void *state) {
     memory_free(pruning->doomed);
     buf_done(&pruning->cursor);
     backup_inspection_done(&pruning->inspection);
-    buf_done(&pruning->found.problems);
+    buf_done(&pruning->prune->checked.problems);
 }
 
 void backup_archive_prune(struct backup_archive *archive, struct backup_prune *prune,
                           backup_done_cb *cb, void *ctx) {
     struct pruning *pruning = MEMORY_NEW(struct pruning);
     pruning->prune = prune;
-    pruning->inspection = (struct backup_inspection){archive, &pruning->found};
+    pruning->inspection = (struct backup_inspection){archive, &pruning->prune->checked};
     backup_archive_begin(archive, (struct backup_operation){cb, ctx, pruning, pruning_done});
     backup_archive_load(archive, choose);
 }

@@ -42,6 +42,34 @@ void backup_catalog_add_run(struct backup_catalog *catalog, const struct backup_
     added->coverage = backup_coverage_copy(&run->coverage, &catalog->keys);
 }
 
+static bool are_neighbours(const struct backup_coverage *a, const struct backup_coverage *b) {
+    return backup_is_base(a) && backup_is_base(b) && a->until_ts == b->until_ts &&
+           (a->end.len == 0 || slice_compare(b->begin, a->end) <= 0) &&
+           (b->end.len == 0 || slice_compare(a->begin, b->end) <= 0);
+}
+
+static void absorb_base(struct backup_run *run, const struct backup_run *later) {
+    struct backup_coverage *own = &run->coverage;
+    if (slice_compare(later->coverage.begin, own->begin) < 0) own->begin = later->coverage.begin;
+    if (own->end.len > 0 && backup_is_before_end(own->end, later->coverage.end))
+        own->end = later->coverage.end;
+    run->last_manifest = max_u64(run->last_manifest, later->last_manifest);
+    run->pieces += later->pieces;
+    run->bytes += later->bytes;
+}
+
+/* A copy of any size becomes one run, in whatever order its pieces come. */
+static void join_last_base(struct backup_catalog *catalog) {
+    struct backup_run *runs = catalog->runs;
+    size_t own = catalog->run_count - 1, lowest = own - min_u64(own, JOIN_CANDIDATES_MAX);
+    for (size_t idx = own; idx-- > lowest;) {
+        if (!are_neighbours(&runs[idx].coverage, &runs[own].coverage)) continue;
+        absorb_base(&runs[idx], &runs[own]);
+        memmove(&runs[own], &runs[own + 1], (--catalog->run_count - own) * sizeof *runs);
+        own = idx;
+    }
+}
+
 void backup_catalog_add_piece(struct backup_catalog *catalog, const struct backup_piece *piece,
                               size_t open_run_idx) {
     uint64_t number = catalog->last_manifest;
@@ -56,6 +84,7 @@ void backup_catalog_add_piece(struct backup_catalog *catalog, const struct backu
         return;
     }
     backup_catalog_add_run(catalog, &own);
+    if (backup_is_base(&piece->coverage)) join_last_base(catalog);
 }
 
 bool backup_windows_contain(const struct backup_windows *windows, struct backup_window window) {
@@ -63,6 +92,13 @@ bool backup_windows_contain(const struct backup_windows *windows, struct backup_
         if (windows->items[i].last_ts >= window.last_ts)
             return windows->items[i].first_ts <= window.first_ts;
     return false;
+}
+
+uint64_t backup_catalog_oldest_base(const struct backup_catalog *catalog) {
+    struct backup_chains chains = backup_catalog_chains(catalog, UINT64_MAX);
+    uint64_t ts = backup_chains_oldest_base(&chains);
+    backup_chains_done(&chains);
+    return ts;
 }
 
 uint64_t backup_chains_oldest_base(const struct backup_chains *chains) {

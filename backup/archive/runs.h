@@ -20,11 +20,14 @@ bool backup_coverage_join(struct backup_coverage *coverage, const struct backup_
 
 void backup_catalog_done(struct backup_catalog *catalog); /* leaves it zeroed */
 void backup_catalog_add_run(struct backup_catalog *catalog, const struct backup_run *run);
-/* Adds a piece of `catalog->last_manifest`. It may join the runs from `open_run_idx` on. */
+/* Adds a piece of `catalog->last_manifest`. An increment may join the runs from `open_run_idx` on.
+ * A base joins those of its timestamp, which may leave fewer runs than before. */
 void backup_catalog_add_piece(struct backup_catalog *catalog, const struct backup_piece *piece,
                               size_t open_run_idx);
 
 bool backup_windows_contain(const struct backup_windows *windows, struct backup_window window);
+uint64_t
+backup_catalog_oldest_base(const struct backup_catalog *catalog); /* of the newest chains */
 uint64_t backup_chains_oldest_base(const struct backup_chains *chains);
 
 #endif

@@ -104,7 +104,9 @@ void backup_archive_apply(struct backup_archive *archive, const struct backup_ma
     catalog->last_manifest = head->number;
     catalog->newest_ts = head->newest_ts;
     catalog->history_ts = head->history_ts;
-    if (manifest->placement.len > 0) buf_assign(&catalog->placement, manifest->placement);
+    catalog->full_ts = head->full_ts;
+    catalog->shared_ts = head->shared_ts;
+    control_backup_follow(&catalog->placement, manifest->placement);
     for (size_t i = 0; i < manifest->piece_count; i++) {
         backup_catalog_add_piece(catalog, &manifest->pieces[i], archive->open_run_idx);
         /* Pruning keeps or drops whole runs, and a base is where it can cut. */

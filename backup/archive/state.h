@@ -39,6 +39,7 @@ struct backup_archive {
     struct backup_head head; /* of the last manifest */
     uint8_t head_sha256[BACKUP_HASH_BYTES];
     uint64_t claim_id, writer; /* of our claim; the id is 0 without one */
+    uint64_t own_id;           /* tells this writer from those that share its claim */
 
     struct backup_operation operation;
     struct backup_walk walk;
@@ -49,6 +50,7 @@ struct backup_archive {
     /* The state of append.c. */
     struct buf outgoing;
     bool stored; /* the target has taken `outgoing` */
+    uint64_t outgoing_number;
     backup_step_fn *after_put;
 };
 

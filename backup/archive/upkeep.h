@@ -12,6 +12,7 @@ bool backup_is_damage(enum status status);
 /* The caller zeroes it, and may read it at any time. */
 struct backup_verify {
     uint64_t manifests, pieces, rows, bytes; /* found intact */
+    uint64_t total_bytes;                    /* of the pieces to read */
     uint64_t problem_count;
     uint64_t spared_ts;  /* after damage: the newest moment that intact objects give; 0: none */
     struct buf problems; /* a line for each of the first ones; the caller frees it */
@@ -29,6 +30,9 @@ struct backup_prune {
     uint64_t oldest_ts;                /* the oldest moment that stays restorable; 0: none */
     uint64_t manifests, pieces, bytes; /* retired and removed */
     uint64_t orphans;                  /* removed pieces that earlier agents never listed */
+    /* Progress, which the caller may read at any time. */
+    struct backup_verify checked; /* without `problems` */
+    uint64_t total_bytes;         /* to remove */
 };
 
 /* Retires the oldest manifests in a new one, and then removes them with their pieces. It needs no

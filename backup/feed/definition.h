@@ -1,6 +1,8 @@
 /* What a feed is, as the note of its history hold keeps it.
  *
  *   note   format u8 (1) ‖ flags u8 (bit 0 ordered, 1 previous, 2 scan) ‖ prefix bytes ‖ sink bytes
+ *          ‖ scan
+ *   scan   sink hash u64 ‖ key bytes; only while the first scan runs, from cluster version 7
  */
 #ifndef FLOTILLA_BACKUP_FEED_DEFINITION_H
 #define FLOTILLA_BACKUP_FEED_DEFINITION_H
@@ -22,6 +24,10 @@ struct backup_feed_definition {
     bool ordered;      /* whole transactions, in commit order */
     bool previous;     /* events carry the value that they replace */
     bool scan;         /* it begins with the keys as they are at its start */
+    /* The sink with this hash of its id has the keys before the prefix with this appended; empty:
+     * none. If the note lacks the room, it is cut short, which only causes repeats. */
+    struct slice scan_key;
+    uint64_t scan_sink;
 };
 
 void backup_feed_definition_encode(struct buf *out,

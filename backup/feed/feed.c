@@ -19,9 +19,11 @@ struct backup_feed {
     bool writing;
     struct backup_feed_batch batch; /* the one that the sink has, or had last */
     struct backup_events events;    /* of that batch */
+    struct buf scan_key; /* where the scan goes on behind that batch, without the prefix */
+    uint32_t ranges_left, batch_ranges_left; /* to scan: behind what the sink has, and that batch */
     uint64_t mark_due_us;
     uint64_t timed_mark_ts; /* the last mark that the clock asked for */
-    uint64_t event_count;
+    uint64_t event_count, event_bytes;
 
     enum status status;
     struct buf error;
@@ -40,6 +42,7 @@ void backup_feed_free(struct backup_feed *feed) {
     backup_source_done(&feed->source);
     backup_position_done(&feed->position);
     backup_events_done(&feed->events);
+    buf_done(&feed->scan_key);
     buf_done(&feed->error);
     memory_free(feed);
 }
@@ -54,22 +57,32 @@ static void end_on_failure(struct backup_feed *feed, enum status status, struct 
 static void on_written(void *ctx, enum status status, const char *error) {
     struct backup_feed *feed = ctx;
     feed->writing = false;
+    feed->event_bytes += feed->events.bytes - feed->events.count * sizeof(struct range_event);
     backup_events_done(&feed->events);
     if (status != STATUS_OK) {
         end_on_failure(feed, STATUS_IO, slice_from_text(error));
         return;
     }
     feed->event_count += feed->batch.count;
+    feed->ranges_left = feed->batch_ranges_left;
+    if (feed->source.scanning)
+        backup_position_scan_to(&feed->position, slice_from_buf(&feed->scan_key));
     if (feed->batch.resolved_ts > 0) feed->position.delivered_ts = feed->batch.resolved_ts;
 }
 
 static void write_batch(struct backup_feed *feed, bool with_mark) {
     feed->events = feed->source.events;
     feed->source.events = (struct backup_events){0};
+    feed->batch_ranges_left = feed->source.ranges_left;
+    const struct buf *key = &feed->source.scan_key;
+    const size_t prefix_len = feed->config.definition.prefix.len;
+    if (key->len > prefix_len)
+        buf_assign(&feed->scan_key, slice_make(key->data + prefix_len, key->len - prefix_len));
+    const bool has_written = feed->position.stored_ts > 0 || feed->position.scan_key.len > 0;
     feed->batch = (struct backup_feed_batch){
         .feed_id = feed->position.feed_id,
         .after_ts = max_u64(feed->position.start_ts, feed->position.delivered_ts),
-        .continues = feed->position.stored_ts > 0 && !feed->config.new_sink,
+        .continues = has_written && !feed->config.new_sink,
         .events = feed->events.items,
         .count = feed->events.count,
         .resolved_ts = with_mark ? feed->source.resolved_ts : 0};
@@ -81,13 +94,14 @@ static uint64_t deliver(struct backup_feed *feed, uint64_t now_us) {
     const struct backup_feed_config *config = &feed->config;
     const struct backup_source *source = &feed->source;
     if (feed->writing || source->inside_transaction) return UINT64_MAX;
-    if (feed->stop_wanted || (config->once && source->resolved_ts >= feed->position.acquired_ts))
-        feed->phase = FINISHING;
-    const bool has_mark = source->resolved_ts > feed->position.delivered_ts;
+    const bool is_whole = source->resolved_ts >= source->parted_ts;
+    const bool is_current = source->resolved_ts >= feed->position.acquired_ts;
+    if (is_whole && (feed->stop_wanted || (config->once && is_current))) feed->phase = FINISHING;
+    const bool has_mark = is_whole && source->resolved_ts > feed->position.delivered_ts;
     const bool has_events = source->events.count > 0;
     if (!has_mark && !has_events) return UINT64_MAX;
     if (feed->phase == FINISHING || now_us >= feed->mark_due_us) {
-        feed->mark_due_us = now_us + config->mark_us;
+        if (is_whole) feed->mark_due_us = now_us + config->mark_us;
         feed->timed_mark_ts = source->resolved_ts;
         write_batch(feed, has_mark);
     } else if (has_events && (config->eager || backup_source_is_full(source))) {
@@ -102,12 +116,14 @@ static void advance_phase(struct backup_feed *feed) {
     const struct backup_position *position = &feed->position;
     end_on_failure(feed, position->status, slice_from_buf(&position->text));
     end_on_failure(feed, feed->source.status, slice_from_buf(&feed->source.text));
-    const bool settled = !feed->writing && position->stored_ts >= position->delivered_ts;
+    const bool settled = !feed->writing && backup_position_is_stored(position);
     if ((feed->phase == ACQUIRING && feed->stop_wanted) || (feed->phase == FINISHING && settled))
         feed->phase = ENDED;
-    if (feed->phase != ACQUIRING || position->op != CONTROL_MOVE) return;
+    if (feed->phase != ACQUIRING || position->op != CONTROL_MOVE || position->has_stale_scan)
+        return;
     backup_source_init(&feed->source, &feed->config, position->start_ts,
                        feed->config.definition.scan && position->stored_ts == 0);
+    buf_append(&feed->source.scan_key, slice_from_buf(&position->scan_key));
     feed->phase = DELIVERING;
 }
 
@@ -139,6 +155,9 @@ struct backup_feed_report backup_feed_report(struct backup_feed *feed) {
                                        .start_ts = feed->position.start_ts,
                                        .resolved_ts = feed->position.delivered_ts,
                                        .event_count = feed->event_count,
+                                       .event_bytes = feed->event_bytes,
+                                       .scanning = feed->source.scanning,
+                                       .ranges_left = feed->ranges_left,
                                        .status = feed->status,
                                        .denied = feed->source.denied,
                                        .broken = feed->source.broken,

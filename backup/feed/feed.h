@@ -4,8 +4,10 @@
  * 2. After a mark, only repeats arrive at or below it.
  * 3. The position is the timestamp of a history hold. It moves to a mark only after the sink has
  *    acknowledged that mark. The hold has no progress until the scan, if any, is delivered.
+ *    Meanwhile its note says how much of the scan the sink has acknowledged.
  * 4. A batch of an ordered feed holds whole transactions, and ends with a mark at or above them.
- *    The scan is the exception: it goes by key.
+ *    The scan is an exception: it goes by key. A transaction that is too large for a watch to hold
+ *    is another: it takes several batches, with no mark between them.
  * 5. One batch is written while the next one fills. Reading stops while that one is full.
  *
  * One thread, the router's. */
@@ -43,6 +45,9 @@ struct backup_feed_report {
     uint64_t start_ts;    /* once started: this run delivers the changes after it */
     uint64_t resolved_ts; /* the last mark that the sink has acknowledged in this run */
     uint64_t event_count; /* acknowledged in this run */
+    uint64_t event_bytes; /* of their keys and values */
+    bool scanning;
+    uint32_t ranges_left; /* to scan; 0: unknown */
     /* Once ended. INVALID: refused as it was asked for. MISMATCH: another process took it over.
      * NOT_FOUND: dropped. COMPACTED: its history is gone. IO: the sink failed. */
     enum status status;

@@ -1,20 +1,31 @@
 #include "backup/feed/position.h"
 
 #include "backup/feed/owner.h"
+#include "base/control/features.h"
 #include "base/table.h"
 
 void backup_position_init(struct backup_position *position,
                           const struct backup_feed_config *config) {
     *position = (struct backup_position){.config = config, .op = CONTROL_LIST};
     buf_printf(&position->name, BACKUP_FEED_HOLD_PREFIX "%s", config->name);
-    backup_feed_definition_encode(&position->note, &config->definition);
 }
 
 void backup_position_done(struct backup_position *position) {
     position->config->control->cancel(position->config->control, position);
     buf_done(&position->name);
     buf_done(&position->note);
+    buf_done(&position->scan_key);
     buf_done(&position->text);
+}
+
+void backup_position_scan_to(struct backup_position *position, struct slice key) {
+    buf_assign(&position->scan_key, key);
+    position->scan_steps += position->stores_scan;
+}
+
+bool backup_position_is_stored(const struct backup_position *position) {
+    return position->stored_ts >= position->delivered_ts &&
+           position->stored_steps == position->scan_steps;
 }
 
 static enum status check_definition(const struct backup_feed_config *config,
@@ -83,6 +94,17 @@ static uint64_t feed_id(const struct backup_position *position, uint64_t cluster
                              checksum64_seeded(slice_from_buf(&position->name), cluster_id));
 }
 
+/* Another sink gets the scan from its beginning. */
+static void take_scan_key(struct backup_position *position, const struct history_hold *hold) {
+    const struct backup_feed_config *config = position->config;
+    struct backup_feed_definition stored;
+    if (hold->progress_ts > 0 || !backup_feed_definition_decode(hold->note, &stored)) return;
+    if (!config->new_sink && slice_equal(stored.sink, config->definition.sink) &&
+        stored.scan_sink == checksum64(config->sink_id))
+        buf_assign(&position->scan_key, stored.scan_key);
+    position->has_stale_scan = stored.scan_key.len > position->scan_key.len;
+}
+
 static enum status take_hold(struct backup_position *position, const struct control_reply *reply) {
     const struct history_hold *hold = &reply->holds[0];
     position->op = CONTROL_MOVE;
@@ -91,6 +113,8 @@ static enum status take_hold(struct backup_position *position, const struct cont
     position->start_ts = hold->ts;
     position->acquired_ts = reply->facts.now_ts;
     position->stored_ts = hold->progress_ts;
+    position->stores_scan = feature_is_on(FEATURE_LONG_SCANS, reply->facts.cluster_version);
+    take_scan_key(position, hold);
     /* Another process may have created it since the list. */
     return check_definition(position->config, hold, &position->text);
 }
@@ -136,11 +160,13 @@ static void on_reply(void *ctx, const struct control_reply *reply) {
         position->status = take_hold(position, reply);
     } else {
         position->stored_ts = reply->holds[0].progress_ts;
+        position->stored_steps = position->sent_steps;
+        position->has_stale_scan = false;
         position->due_us = position->now_us + position->config->mark_us;
     }
 }
 
-static struct control_request next_request(const struct backup_position *position) {
+static struct control_request next_request(struct backup_position *position) {
     if (position->op == CONTROL_LIST) return (struct control_request){.op = CONTROL_LIST};
     struct history_hold hold = {.name = slice_from_buf(&position->name),
                                 .kind = HISTORY_HOLD_FEED,
@@ -151,8 +177,15 @@ static struct control_request next_request(const struct backup_position *positio
                                 .progress_ts = position->delivered_ts};
     const bool acquires = position->op == CONTROL_ACQUIRE;
     if (acquires && !position->existed) hold.ts = position->config->after_ts;
+    const bool scans = position->stores_scan && position->delivered_ts + position->stored_ts == 0;
+    struct backup_feed_definition definition = position->config->definition;
+    definition.scan_key = scans ? slice_from_buf(&position->scan_key) : SLICE_EMPTY;
+    definition.scan_sink = checksum64(position->config->sink_id);
+    buf_clear(&position->note);
     /* A new sink counts only once it has taken a mark. */
-    if (acquires || position->delivered_ts > 0) hold.note = slice_from_buf(&position->note);
+    if (acquires || scans || position->delivered_ts > 0)
+        backup_feed_definition_encode(&position->note, &definition);
+    hold.note = slice_from_buf(&position->note);
     return (struct control_request){.op = position->op, .hold = hold};
 }
 
@@ -160,10 +193,10 @@ static struct control_request next_request(const struct backup_position *positio
 uint64_t backup_position_tick(struct backup_position *position, uint64_t now_us, bool hurry) {
     position->now_us = now_us;
     if (position->calling) return UINT64_MAX;
-    const bool urgent =
-        hurry && position->delivered_ts > position->stored_ts && position->text.len == 0;
+    const bool urgent = hurry && !backup_position_is_stored(position) && position->text.len == 0;
     if (!urgent && now_us < position->due_us) return position->due_us;
     const struct control_request request = next_request(position);
+    position->sent_steps = position->scan_steps;
     position->calling = true;
     position->config->control->call(position->config->control, &request, on_reply, position);
     return UINT64_MAX;

@@ -19,6 +19,11 @@ struct backup_position {
     uint64_t start_ts, acquired_ts;
     uint64_t delivered_ts; /* the feed sets it to each mark that the sink acknowledges */
     uint64_t stored_ts;    /* the last mark that placement has; 0: none */
+    /* The sink has the scan up to this key, without the prefix. */
+    struct buf scan_key;
+    uint64_t scan_steps, sent_steps, stored_steps; /* how often it has advanced */
+    bool stores_scan;                              /* the cluster allows that in the note */
+    bool has_stale_scan; /* the note has a key that is not this sink's: deliver nothing yet */
 
     enum status status; /* a final failure */
     struct buf text;    /* why the last call failed */
@@ -27,6 +32,9 @@ struct backup_position {
 void backup_position_init(struct backup_position *position,
                           const struct backup_feed_config *config);
 void backup_position_done(struct backup_position *position);
+void backup_position_scan_to(struct backup_position *position, struct slice key);
+/* Placement knows all that the sink has acknowledged. */
+bool backup_position_is_stored(const struct backup_position *position);
 /* `hurry`: store a new mark at once, rather than at the usual pace. Returns when it is next due. */
 uint64_t backup_position_tick(struct backup_position *position, uint64_t now_us, bool hurry);
 

@@ -70,6 +70,13 @@ static bool on_committed(void *ctx, const struct range_event *events, uint32_t c
     return true;
 }
 
+static bool on_part(void *ctx, const struct range_event *events, uint32_t count) {
+    struct backup_source *source = ctx;
+    if (!on_changed(source, events, count)) return false;
+    source->parted_ts = events[0].version;
+    return true;
+}
+
 static void on_over(void *ctx, uint64_t compacted, struct slice why) {
     struct backup_source *source = ctx;
     source->status = compacted > 0 ? STATUS_COMPACTED : STATUS_UNSUPPORTED;
@@ -100,6 +107,7 @@ static void on_wake_at(void *ctx, uint64_t at_us) {
 static void begin_watch(struct backup_source *source) {
     static const struct router_watch_events events = {.changed = on_changed,
                                                       .committed = on_committed,
+                                                      .part = on_part,
                                                       .progress = on_progress,
                                                       .over = on_over,
                                                       .broken = on_broken,
@@ -135,6 +143,7 @@ static void take_page(struct backup_source *source, const struct router_reply *p
     }
     buf_clear(&source->text);
     source->scanning = page->more;
+    source->ranges_left = page->ranges_left;
     if (page->more)
         buf_assign(&source->scan_key, page->resume);
     else

@@ -18,12 +18,14 @@ struct backup_source {
     struct buf end;
     bool scanning;
     struct buf scan_key;
+    uint32_t ranges_left;               /* to scan; 0: unknown */
     struct backup_scan_call *scan_call; /* under way */
     struct router_watch *watch;
 
     struct backup_events events; /* the feed takes them */
     uint64_t resolved_ts;        /* all changes up to it have been in `events`; 0 during the scan */
     bool inside_transaction;     /* `events` ends with a part of one */
+    uint64_t parted_ts;          /* of the last transaction that was too large for one batch */
 
     enum status status; /* a final failure */
     bool denied, broken;

@@ -1,224 +1,233 @@
 #include "backup/restore/fill.h"
 
+#include "backup/restore/span.h"
 #include "base/memory.h"
-#include "range/protocol/import_message.h"
-#include "router/export.h"
 
-#define IMPORTS_MAX 3U
-#define IMPORT_SLACK_BYTES 64U /* the headers of an import and of one row */
-#define SPANS_MAX 4U
+#define SPANS_MAX 6U
+#define RECORD_BATCHES_MAX 3U
+#define PASS_RETRIES 4U /* pauses of `retry_us` before the next pass */
 
-struct span {
-    struct buf start, end;
-    uint64_t keys, records, bytes;
-    uint64_t merged_hash, found_hash;
-    uint64_t last_call; /* of the sender, when the span was complete */
-    struct router_export *export;
+struct closed_span {
+    struct backup_span *span;
+    uint64_t last_call;                /* of the sender: the span's records are among those */
+    struct buf range_start, range_end; /* as it was found */
+    bool ends_range;
 };
+
+enum step { FIND_RANGE, AWAIT_RANGE, MERGE, END_PASS };
 
 struct backup_fill {
     struct backup_restoring *state;
     struct backup_layers *layers;
     struct backup_sender *sender;
-    /* ---- of the pass, which runs from a key to the end or to the first difference ---- */
-    bool imports;
-    bool failed_before;         /* the last pass found a difference in what it had imported */
-    uint64_t records_end;       /* older records are imported, but left out of the hashes */
-    struct backup_merge *merge; /* NULL while the ranges are asked for their expiry */
-    bool merged;
-    struct span open;             /* it gets the merged rows */
-    struct span spans[SPANS_MAX]; /* complete, and not yet compared; oldest first */
+    enum step step;
+    /* ---- of the pass over all ranges ---- */
+    struct backup_merge *merge;          /* NULL until a range is to be filled */
+    uint64_t pass_us;                    /* it begins no sooner */
+    struct backup_answers found, others; /* for the next range; for claims and seals */
+    uint64_t renewal_us;
+    /* ---- of the range that is being merged ---- */
+    struct buf range_start, range_end;
+    struct backup_span *open;
+    struct buf open_start, last_key;
+    struct closed_span spans[SPANS_MAX]; /* oldest first */
     uint32_t span_count;
-    struct buf batch, batch_start, last_key;
+    /* The records of one key may exceed any memory, so they are sent as they come. */
+    struct buf records, records_start;
+    struct backup_answers batches;
 };
 
-static uint64_t hash_of(const struct backup_fill *fill, const struct range_export_row *row) {
-    if (row->kind == RANGE_EXPORT_RECORD && row->ts < fill->records_end) return 0;
-    uint64_t hash = checksum64_seeded(row->key, row->ts) + row->kind;
-    if (row->id.len > 0) hash = checksum64_seeded(row->id, hash);
-    return checksum64_seeded(row->value, hash);
-}
+/* ---- rows ---- */
 
-/* ---- passes ---- */
-
-static void span_done(struct span *span) {
-    router_export_free(span->export);
-    buf_done(&span->start);
-    buf_done(&span->end);
-    *span = (struct span){0};
-}
-
-static void drop_pass(struct backup_fill *fill) {
-    while (fill->span_count > 0)
-        span_done(&fill->spans[--fill->span_count]);
-    span_done(&fill->open);
-    backup_merge_free(fill->merge);
-    fill->merge = NULL;
-    fill->merged = false;
-    buf_clear(&fill->batch);
-}
-
-/* Exports omit expired records. An import without rows tells which those are. */
-static void prepare_pass(struct backup_fill *fill, struct slice from) {
-    struct buf start = buf_from_slice(from);
-    drop_pass(fill);
-    fill->open.start = start;
-    backup_sender_add(fill->sender,
-                      &(struct backup_send){.op = ROUTER_IMPORT, .start = slice_from_buf(&start)});
-}
-
-/* A node that has restarted may raise an expiry before it hears of the restore. Nothing else
- * excuses a difference. */
-static void begin_pass(struct backup_fill *fill) {
-    struct slice from = slice_from_buf(&fill->open.start);
-    if (fill->failed_before && fill->records_end == fill->sender->records_end) {
-        backup_restoring_fail(
-            fill->state, STATUS_MISMATCH,
-            "the cluster's rows differ from the backup's, probably because a client wrote just "
-            "before the restore closed the cluster. It stays closed, and another run will not "
-            "help: restore into a new cluster, and keep clients away from it");
-        return;
-    }
-    fill->records_end = fill->sender->records_end;
-    fill->merge = backup_layers_read(fill->layers, from);
-}
-
-/* ---- importing ---- */
-
-static void send_batch(struct backup_fill *fill) {
-    if (fill->batch.len == 0) return;
+static void send_records(struct backup_fill *fill) {
+    if (fill->records.len == 0) return;
     struct buf end = buf_from_slice(slice_from_buf(&fill->last_key));
     buf_append_byte(&end, 0);
     const struct backup_send import = {.op = ROUTER_IMPORT,
-                                       .start = slice_from_buf(&fill->batch_start),
+                                       .start = slice_from_buf(&fill->records_start),
                                        .end = slice_from_buf(&end),
-                                       .rows = slice_from_buf(&fill->batch)};
+                                       .rows = slice_from_buf(&fill->records),
+                                       .answers = &fill->batches};
     backup_sender_add(fill->sender, &import);
-    buf_clear(&fill->batch);
+    buf_clear(&fill->records);
     buf_done(&end);
 }
 
-static void complete_span(struct backup_fill *fill, struct slice end) {
-    send_batch(fill);
-    fill->open.end = buf_from_slice(end);
-    fill->open.last_call = fill->sender->made;
-    fill->spans[fill->span_count++] = fill->open;
-    fill->open = (struct span){.start = buf_from_slice(end)};
-}
-
-/* A span ends with a batch where it can, since a few rows more would be a table of their own. */
-static bool is_full(const struct backup_fill *fill) {
-    uint64_t check_bytes = fill->state->config.check_bytes;
-    return fill->open.bytes >= (fill->batch.len == 0 ? check_bytes : 2 * check_bytes);
+static void close_span(struct backup_fill *fill, struct slice end, bool ends_range) {
+    send_records(fill);
+    backup_span_close(fill->open, slice_from_buf(&fill->open_start), end);
+    fill->spans[fill->span_count++] =
+        (struct closed_span){.span = fill->open,
+                             .last_call = fill->sender->made,
+                             .range_start = buf_from_slice(slice_from_buf(&fill->range_start)),
+                             .range_end = buf_from_slice(slice_from_buf(&fill->range_end)),
+                             .ends_range = ends_range};
+    fill->open = backup_span_new(fill->sender);
+    buf_assign(&fill->open_start, end);
+    backup_restoring_wait(fill->state, fill->state->now_us, SLICE_EMPTY);
 }
 
 static void take_row(struct backup_fill *fill, const struct range_export_row *row) {
     const struct backup_restore_config *config = &fill->state->config;
-    struct span *span = &fill->open;
-    if (is_full(fill) && row->key.len <= TXN_KEY_BYTES_MAX &&
+    if (backup_span_bytes(fill->open) >= config->check_bytes &&
         !slice_equal(row->key, slice_from_buf(&fill->last_key)))
-        complete_span(fill, row->key);
-    size_t bytes = row->key.len + row->id.len + row->value.len;
-    if (fill->batch.len + bytes + IMPORT_SLACK_BYTES > RANGE_IMPORT_BYTES_MAX) send_batch(fill);
+        close_span(fill, row->key, false);
+    backup_span_add(fill->open, row);
+    if (row->kind == RANGE_EXPORT_RECORD) {
+        if (fill->records.len + row->key.len + row->value.len > config->batch_bytes)
+            send_records(fill);
+        if (fill->records.len == 0) buf_assign(&fill->records_start, row->key);
+        range_export_row_encode(&fill->records, row);
+    }
     buf_assign(&fill->last_key, row->key);
-    span->merged_hash += hash_of(fill, row);
-    span->records += row->kind == RANGE_EXPORT_RECORD;
-    span->keys += row->kind != RANGE_EXPORT_RECORD;
-    span->bytes += bytes;
-    if (!fill->imports) return;
-    if (fill->batch.len == 0) buf_assign(&fill->batch_start, row->key);
-    range_export_row_encode(&fill->batch, row);
-    if (fill->batch.len >= config->batch_bytes) send_batch(fill);
 }
 
-static void merge_some(struct backup_fill *fill) {
-    while (!fill->merged && fill->span_count < SPANS_MAX && fill->sender->count < IMPORTS_MAX) {
+/* ---- ranges ---- */
+
+/* Without rows, an import tells where a range ends. That of a claimant claims it too. */
+static void claim(struct backup_fill *fill, const struct buf *start, const struct buf *end) {
+    backup_sender_add(fill->sender, &(struct backup_send){.op = ROUTER_IMPORT,
+                                                          .start = slice_from_buf(start),
+                                                          .end = slice_from_buf(end),
+                                                          .answers = &fill->others});
+}
+
+static void renew_claims(struct backup_fill *fill) {
+    struct backup_restoring *state = fill->state;
+    if (!state->claimant) return;
+    if (state->now_us >= fill->renewal_us && fill->others.open <= 2 * SPANS_MAX) {
+        fill->renewal_us = state->now_us + (RANGE_IMPORT_CLAIM_US / 3);
+        for (uint32_t i = 0; i < fill->span_count; i++)
+            if (fill->spans[i].ends_range)
+                claim(fill, &fill->spans[i].range_start, &fill->spans[i].range_end);
+        if (fill->step == MERGE) claim(fill, &fill->range_start, &fill->range_end);
+    }
+    if (state->now_us < fill->renewal_us)
+        backup_restoring_wait(state, fill->renewal_us, SLICE_EMPTY);
+}
+
+static enum step leave_range(struct backup_fill *fill) {
+    buf_assign(&fill->range_start, slice_from_buf(&fill->range_end));
+    return fill->range_end.len > 0 ? FIND_RANGE : END_PASS;
+}
+
+static enum step step_find_range(struct backup_fill *fill) {
+    if (fill->state->now_us < fill->pass_us) {
+        backup_restoring_wait(fill->state, fill->pass_us, SLICE_EMPTY);
+        return FIND_RANGE;
+    }
+    fill->found.worst = RANGE_IMPORT_DONE;
+    backup_sender_add(fill->sender,
+                      &(struct backup_send){.op = ROUTER_IMPORT,
+                                            .start = slice_from_buf(&fill->range_start),
+                                            .one_range = true,
+                                            .answers = &fill->found});
+    return AWAIT_RANGE;
+}
+
+static enum step step_await_range(struct backup_fill *fill) {
+    const struct slice start = slice_from_buf(&fill->range_start);
+    if (fill->found.open > 0) return AWAIT_RANGE;
+    buf_assign(&fill->range_end, slice_from_buf(&fill->found.reached));
+    if (fill->found.worst == RANGE_IMPORT_TAKEN) fill->others.worst = RANGE_IMPORT_TAKEN;
+    if (fill->found.worst != RANGE_IMPORT_DONE) {
+        fill->state->report.ranges_passed += fill->pass_us == 0;
+        return leave_range(fill);
+    }
+    if (!fill->merge) fill->merge = backup_layers_read(fill->layers, start);
+    backup_merge_limit(fill->merge, start, slice_from_buf(&fill->range_end));
+    buf_assign(&fill->open_start, start);
+    return MERGE;
+}
+
+static enum step step_merge(struct backup_fill *fill) {
+    while (fill->span_count < SPANS_MAX && fill->batches.open < RECORD_BATCHES_MAX) {
         struct range_export_row row;
         enum backup_read read = backup_merge_next(fill->merge, &row);
-        fill->merged = read == BACKUP_READ_END;
-        if (fill->merged) complete_span(fill, SLICE_EMPTY);
-        if (read != BACKUP_READ_ROW) return;
+        if (read == BACKUP_READ_END) {
+            close_span(fill, slice_from_buf(&fill->range_end), true);
+            return leave_range(fill);
+        }
+        if (read != BACKUP_READ_ROW) break;
         take_row(fill, &row);
     }
+    return MERGE;
 }
 
-/* ---- comparing ---- */
+static bool is_idle(const struct backup_fill *fill) {
+    return fill->span_count == 0 && fill->sender->count == 0;
+}
 
-/* True: `found_hash` is complete. */
-static bool read_back(struct backup_fill *fill, struct span *span) {
+/* A range that another process had, or that refused its seal, needs another look. */
+static enum step step_end_pass(struct backup_fill *fill) {
     struct backup_restoring *state = fill->state;
-    if (!backup_sender_passed(fill->sender, span->last_call)) return false;
-    const struct router_export_config config = {.start = slice_from_buf(&span->start),
-                                                .end = slice_from_buf(&span->end),
-                                                .until = state->begun_ts,
-                                                .newest_only = true,
-                                                .records = true};
-    if (!span->export) span->export = router_export_new(state->config.router, &config);
-    struct router_export_result page;
-    enum router_export_state progress;
-    while ((progress = backup_restoring_poll(state, span->export, &page)) == ROUTER_EXPORT_PAGE) {
-        struct decoder rows = decoder_make(page.rows);
-        struct range_export_row row;
-        while (range_export_row_decode(&rows, &row))
-            span->found_hash += hash_of(fill, &row);
-    }
-    if (page.compacted > 0)
-        backup_restoring_fail(state, STATUS_LOCKED, "another run of this restore has overtaken it");
-    return progress == ROUTER_EXPORT_DONE;
+    if (!is_idle(fill) || fill->others.worst != RANGE_IMPORT_TAKEN) return END_PASS;
+    backup_merge_free(fill->merge);
+    fill->merge = NULL;
+    fill->others.worst = RANGE_IMPORT_DONE;
+    fill->pass_us = state->now_us + ((uint64_t)PASS_RETRIES * state->config.retry_us);
+    return FIND_RANGE;
 }
 
-/* A leader cuts its log only when it applies an entry, so a full range gets one without rows. */
-static void let_logs_go(struct backup_fill *fill, const struct span *span) {
-    const struct backup_send nothing = {.op = ROUTER_IMPORT,
-                                        .start = slice_from_buf(&span->start),
-                                        .end = slice_from_buf(&span->end)};
-    backup_sender_add(fill->sender, &nothing);
+/* ---- spans ---- */
+
+static void drop_first(struct backup_fill *fill) {
+    backup_span_free(fill->spans[0].span);
+    buf_done(&fill->spans[0].range_start);
+    buf_done(&fill->spans[0].range_end);
+    memmove(fill->spans, fill->spans + 1, --fill->span_count * sizeof(fill->spans[0]));
 }
 
-static void judge_first(struct backup_fill *fill) {
-    struct backup_restore_report *report = &fill->state->report;
-    struct span *span = &fill->spans[0];
-    if (span->found_hash != span->merged_hash) {
-        fill->failed_before = fill->imports;
-        fill->imports = true;
-        prepare_pass(fill, slice_from_buf(&span->start));
-        return;
+/* In their order, so that a range is complete with its last span. */
+static void retire_spans(struct backup_fill *fill) {
+    for (uint32_t i = 1; i < fill->span_count; i++)
+        (void)backup_span_poll(fill->spans[i].span); /* it is asked again when it is the first */
+    const struct closed_span *first = &fill->spans[0];
+    while (fill->span_count > 0 && backup_span_poll(first->span) &&
+           backup_sender_passed(fill->sender, first->last_call)) {
+        const struct backup_send seal = {.op = ROUTER_IMPORT,
+                                         .start = slice_from_buf(&first->range_start),
+                                         .end = slice_from_buf(&first->range_end),
+                                         .seals = true,
+                                         .answers = &fill->others};
+        if (first->ends_range && fill->state->claimant) backup_sender_add(fill->sender, &seal);
+        fill->state->report.ranges_passed += first->ends_range && fill->pass_us == 0;
+        drop_first(fill);
     }
-    report->keys += span->keys;
-    report->records += span->records;
-    report->row_bytes += span->bytes;
-    if (fill->imports)
-        let_logs_go(fill, span);
-    else
-        report->kept_bytes += span->bytes;
-    span_done(span);
-    memmove(span, span + 1, --fill->span_count * sizeof *span);
-    fill->state->due_us = fill->state->now_us; /* there is room for another span */
 }
 
 bool backup_fill_poll(struct backup_fill *fill) {
-    if (!fill->merge && fill->sender->count == 0) begin_pass(fill);
-    if (!fill->merge) return false;
-    merge_some(fill);
-    for (uint32_t i = fill->span_count; i-- > 0;)
-        if (read_back(fill, &fill->spans[i]) && i == 0) judge_first(fill);
-    return fill->merged && fill->span_count == 0;
+    static enum step (*const steps[])(struct backup_fill *) = {[FIND_RANGE] = step_find_range,
+                                                               [AWAIT_RANGE] = step_await_range,
+                                                               [MERGE] = step_merge,
+                                                               [END_PASS] = step_end_pass};
+    retire_spans(fill);
+    renew_claims(fill);
+    for (enum step next; (next = steps[fill->step](fill)) != fill->step;)
+        fill->step = next;
+    return fill->step == END_PASS && is_idle(fill);
 }
 
-struct backup_fill *backup_fill_new(struct backup_layers *layers, struct backup_sender *sender,
-                                    bool resumes) {
+struct backup_fill *backup_fill_new(struct backup_layers *layers, struct backup_sender *sender) {
     struct backup_fill *fill = MEMORY_NEW(struct backup_fill);
-    *fill = (struct backup_fill){
-        .state = sender->state, .layers = layers, .sender = sender, .imports = !resumes};
-    prepare_pass(fill, SLICE_EMPTY);
+    *fill = (struct backup_fill){.state = sender->state,
+                                 .layers = layers,
+                                 .sender = sender,
+                                 .open = backup_span_new(sender)};
     return fill;
 }
 
 void backup_fill_free(struct backup_fill *fill) {
     if (!fill) return;
-    drop_pass(fill);
-    buf_done(&fill->batch);
-    buf_done(&fill->batch_start);
-    buf_done(&fill->last_key);
+    while (fill->span_count > 0)
+        drop_first(fill);
+    backup_span_free(fill->open);
+    backup_merge_free(fill->merge);
+    struct buf *const bufs[] = {
+        &fill->range_start,   &fill->range_end,      &fill->open_start,
+        &fill->last_key,      &fill->records,        &fill->records_start,
+        &fill->found.reached, &fill->others.reached, &fill->batches.reached};
+    for (size_t i = 0; i < sizeof bufs / sizeof bufs[0]; i++)
+        buf_done(bufs[i]);
     memory_free(fill);
 }

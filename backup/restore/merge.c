@@ -17,12 +17,14 @@ struct cursor {
     struct buf block;                   /* of spilled rows */
     struct decoder rows;                /* what is left of it */
     struct range_export_row row;
+    bool passed; /* its piece ends before `start` */
 };
 
 struct backup_merge {
     struct backup_restoring *state;
     struct backup_spill *spill;
-    struct buf from;
+    struct buf from;       /* it never changes, because cursors borrow from it */
+    struct buf start, end; /* of the keys that are wanted now */
     bool partial;
     struct cursor *cursors; /* by `begin` */
     size_t count;
@@ -38,9 +40,9 @@ struct backup_merge {
 
 static void open_cursor(struct backup_merge *merge, struct cursor *cursor) {
     const struct backup_piece *piece = cursor->source.piece;
-    if (!piece) return;
+    if (!piece || cursor->passed) return;
     const struct backup_read_options options = {
-        .from = slice_from_buf(&merge->from),
+        .from = slice_from_buf(&merge->start),
         .read_bytes = piece->coverage.after_ts == 0 ? BASE_READ_BYTES : INCREMENT_READ_BYTES};
     cursor->reader = backup_piece_reader_new(merge->state->config.archive, piece, &options);
 }
@@ -62,6 +64,7 @@ static enum backup_read read_spilled(struct backup_merge *merge, struct cursor *
 }
 
 static enum backup_read read_piece(struct backup_merge *merge, struct cursor *cursor) {
+    if (cursor->passed) return BACKUP_READ_END;
     enum backup_read read = backup_piece_reader_next(cursor->reader, &cursor->row);
     if (read != BACKUP_READ_FAILED) return read;
     enum status status = backup_piece_reader_status(cursor->reader);
@@ -171,11 +174,28 @@ enum backup_read backup_merge_next(struct backup_merge *merge, struct range_expo
         enum backup_read read = find_lowest(merge);
         if (read != BACKUP_READ_ROW) return read;
         const struct range_export_row *row = &merge->heap[0]->row;
+        if (!is_before(row->key, slice_from_buf(&merge->end))) return BACKUP_READ_END;
         if (!use(merge, row) || (row->kind == RANGE_EXPORT_DELETION && !merge->partial)) continue;
+        if (slice_compare(row->key, slice_from_buf(&merge->start)) < 0) continue;
         *ret_row = *row;
         return BACKUP_READ_ROW;
     }
     return BACKUP_READ_FAILED;
+}
+
+static void pass_if_before(struct cursor *cursor, struct slice key) {
+    const struct backup_piece *piece = cursor->source.piece;
+    cursor->passed = piece && !is_before(key, piece->coverage.end);
+}
+
+void backup_merge_limit(struct backup_merge *merge, struct slice start, struct slice end) {
+    buf_assign(&merge->start, start);
+    buf_assign(&merge->end, end);
+    for (size_t i = 0; i < merge->heap_count; i++)
+        pass_if_before(merge->heap[i], start);
+    for (size_t i = merge->joined;
+         i < merge->count && slice_compare(merge->cursors[i].begin, start) < 0; i++)
+        pass_if_before(&merge->cursors[i], start);
 }
 
 static int compare_begins(const void *a, const void *b) {
@@ -191,6 +211,7 @@ struct backup_merge *backup_merge_new(struct backup_spill *spill,
         .state = spill->state,
         .spill = spill,
         .from = buf_from_slice(config->from),
+        .start = buf_from_slice(config->from),
         .partial = config->partial,
         .cursors = memory_alloc((config->count + 1) * sizeof(struct cursor)),
         .heap = (struct cursor **)memory_alloc((config->count + 1) * sizeof(struct cursor *))};
@@ -216,6 +237,8 @@ void backup_merge_free(struct backup_merge *merge) {
     memory_free(merge->cursors);
     memory_free((void *)merge->heap);
     buf_done(&merge->from);
+    buf_done(&merge->start);
+    buf_done(&merge->end);
     buf_done(&merge->last_key);
     buf_done(&merge->last_id);
     memory_free(merge);

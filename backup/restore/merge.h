@@ -21,6 +21,9 @@ struct backup_merge_config {
 struct backup_merge *backup_merge_new(struct backup_spill *spill,
                                       const struct backup_merge_config *config);
 void backup_merge_free(struct backup_merge *merge);
+/* Goes on with the keys in [start, end), which lie behind all rows so far. The pieces that end
+ * before them are not read. Empty `end`: none. */
+void backup_merge_limit(struct backup_merge *merge, struct slice start, struct slice end);
 /* The row is valid until the next call. WAIT: ask in the next tick. FAILED: the restore is over. */
 enum backup_read backup_merge_next(struct backup_merge *merge, struct range_export_row *ret_row);
 

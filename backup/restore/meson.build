@@ -5,7 +5,9 @@ backup_sources += files(
   'prefix.c',
   'restore.c',
   'sender.c',
+  'span.c',
   'spill.c',
   'splits.c',
+  'spread.c',
   'state.c',
 )

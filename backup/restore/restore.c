@@ -1,12 +1,13 @@
 /* The steps of a restore. Each is polled until it returns its successor:
  *
- *   a new cluster   OPEN ASK LOOK PLAN REDUCE CLOSE LOOK_AGAIN SPLIT FILL SEAL FINISH
- *   resumed         OPEN ASK      PLAN REDUCE CLOSE            SPLIT FILL SEAL FINISH
- *   finished before OPEN ASK                                                   FINISH
+ *   a new cluster   OPEN ASK LOOK PLAN REDUCE CLOSE LOOK_AGAIN SPLIT SPREAD FILL SEAL FINISH
+ *   resumed         OPEN ASK      PLAN REDUCE CLOSE            SPLIT SPREAD FILL SEAL FINISH
+ *   finished before OPEN ASK                                                          FINISH
  *   a prefix        OPEN          PLAN REDUCE WRITE
  *
  * PLAN reads every piece that a cluster needs, so damage is avoided or refused before CLOSE. A
- * prefix needs only some blocks. It does the same only after its rehearsal has met damage.
+ * prefix, or one process of a shared restore, needs only some blocks. It does the same only after
+ * it has met damage. A shared restore seals each range as it goes, and skips SEAL.
  *
  * LOOK spares a cluster that is in use. If LOOK_AGAIN finds that a client got in before CLOSE, then
  * CANCEL opens the cluster again. Any other failure after CLOSE leaves it closed. */
@@ -17,13 +18,15 @@
 #include "backup/restore/fill.h"
 #include "backup/restore/prefix.h"
 #include "backup/restore/splits.h"
+#include "backup/restore/spread.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
 
 /* Closing and opening wait for a heartbeat of each node, which is no trouble. */
 #define QUIET_RETRIES_US 15000000U
-#define RECHECK_US 1000000U
+#define RECHECK_US 500000U
+#define RANGES_PER_NODE 4U
 
 enum step {
     OPEN,
@@ -35,6 +38,7 @@ enum step {
     LOOK_AGAIN,
     CANCEL,
     SPLIT,
+    SPREAD,
     FILL,
     SEAL,
     FINISH,
@@ -57,12 +61,14 @@ struct backup_restore {
     bool resumes;
     uint64_t recheck_us; /* of those facts; UINT64_MAX: the question is under way */
     struct router_export *look;
+    uint32_t looks; /* that have found rows */
     bool checks_pieces;
     struct backup_plan_check check;
     struct backup_layers layers;
     struct backup_sender sender;
     struct backup_splits splits;
     size_t splits_sent;
+    struct backup_spread spread;
     struct backup_fill *fill;
     struct backup_prefix *prefix;
 };
@@ -103,7 +109,8 @@ static void placement_answered(void *ctx, const struct control_reply *reply) {
         restore->retry_us = state->now_us + state->config.retry_us;
         if (reply->status != STATUS_BUSY || state->now_us > restore->step_us + QUIET_RETRIES_US)
             buf_assign(&restore->why, reply->text);
-    } else if (restore->step == CLOSE && restore->resumes && reply->status == STATUS_EXISTS) {
+    } else if (restore->step == CLOSE && reply->status == STATUS_EXISTS &&
+               (restore->resumes || state->config.shares)) {
         /* The last request of the killed run came late. FINISH refuses any other cause. */
         restore->call = CALL_SUCCEEDED;
         state->report.finished_before = true;
@@ -200,6 +207,10 @@ static enum step step_ask(struct backup_restore *restore) {
                               "the backup needs cluster version %u, and this cluster has %u; "
                               "upgrade it first",
                               catalog_of(restore)->cluster_version, restore->facts.cluster_version);
+    else if (state->config.shares &&
+             !feature_is_on(FEATURE_STAGED_TABLES, restore->facts.cluster_version))
+        backup_restoring_fail(state, STATUS_UNSUPPORTED,
+                              "--share needs `flotilla admin upgrade finalize` first");
     else if (restore->facts.restoring)
         resume(restore, at_ts);
     else
@@ -216,16 +227,33 @@ static enum step step_plan(struct backup_restore *restore) {
                                    archive_answered, restore);
     if (restore->call != CALL_SUCCEEDED) return PLAN;
     backup_layers_start(&restore->layers);
+    uint64_t stored_bytes = 0;
+    for (size_t i = 0; i < state->plan.piece_count; i++) {
+        state->report.expected_bytes += state->plan.pieces[i].row_bytes;
+        stored_bytes += state->plan.pieces[i].bytes;
+    }
+    state->is_plain = stored_bytes > state->report.expected_bytes / 8 * 7;
     return REDUCE;
 }
 
 static void plan_again_after_damage(struct backup_restore *restore) {
     struct backup_restoring *state = &restore->state;
-    if (!state->report.damaged || state->report.begun || restore->checks_pieces) return;
+    if (!state->report.damaged || restore->checks_pieces) return;
+    if (state->report.begun && !state->config.shares) return;
+    backup_sender_done(&restore->sender);
     backup_prefix_free(restore->prefix);
     restore->prefix = NULL;
-    state->report = (struct backup_restore_report){
-        .at_ts = state->report.at_ts, .checked = &restore->check.found, .error = ""};
+    backup_fill_free(restore->fill);
+    restore->fill = NULL;
+    restore->resumes |= state->report.begun;
+    state->report = (struct backup_restore_report){.at_ts = state->report.at_ts,
+                                                   .begun = state->report.begun,
+                                                   .checked = &restore->check.found,
+                                                   .error = ""};
+    memory_free(restore->splits.keys); /* they borrow from the plan */
+    restore->splits = (struct backup_splits){0};
+    restore->splits_sent = 0;
+    restore->spread = (struct backup_spread){0};
     backup_layers_clear(&restore->layers);
     backup_plan_done(&state->plan);
     state->due_us = state->now_us;
@@ -274,7 +302,11 @@ static enum step step_look(struct backup_restore *restore) {
     router_export_free(restore->look);
     restore->look = NULL;
     if (progress == ROUTER_EXPORT_DONE) return restore->step == LOOK ? PLAN : SPLIT;
+    /* The rows may be those of a process that has begun since this one asked. */
+    if (restore->step == LOOK && restore->state.config.shares && restore->looks++ == 0) return ASK;
     if (restore->step == LOOK) return refuse_used_cluster(restore);
+    if (!imported && restore->state.config.shares) /* others may have begun to fill it */
+        backup_restoring_fail_as_used(&restore->state);
     return imported ? SPLIT : CANCEL;
 }
 
@@ -283,6 +315,7 @@ static enum step step_close(struct backup_restore *restore) {
     if (!ask_placement(restore, CONTROL_RESTORE_BEGIN)) return CLOSE;
     if (restore->state.report.finished_before) return FINISH;
     restore->state.begun_ts = restore->facts.now_ts;
+    restore->state.stages = feature_is_on(FEATURE_STAGED_TABLES, restore->facts.cluster_version);
     return restore->resumes ? SPLIT : LOOK_AGAIN;
 }
 
@@ -292,22 +325,40 @@ static enum step step_cancel(struct backup_restore *restore) {
 
 /* ---- the rows ---- */
 
+/* Smaller where that gives each node several. */
+static uint64_t split_bytes_of(const struct backup_restore *restore) {
+    const uint64_t bytes = restore->state.report.expected_bytes;
+    if (restore->state.config.split_bytes) return restore->state.config.split_bytes;
+    uint64_t shared = bytes / RANGES_PER_NODE / max_u64(restore->facts.node_count, 1);
+    uint64_t least = min_u64(max_u64(shared, 16U << 20), 48U << 20);
+    return min_u64(max_u64(bytes / 4096, least), 256U << 20);
+}
+
 /* One at a time, since each cuts the range that the one before has made. */
 static enum step step_split(struct backup_restore *restore) {
     const struct backup_restoring *state = &restore->state;
     if (!restore->splits.keys)
-        restore->splits = backup_splits_choose(&state->plan, state->config.split_bytes);
+        restore->splits = backup_splits_choose(&state->plan, split_bytes_of(restore));
     if (restore->sender.count > 0) return SPLIT;
-    if (restore->splits_sent == restore->splits.count) return FILL;
+    if (restore->splits_sent == restore->splits.count) return SPREAD;
     struct slice key = restore->splits.keys[restore->splits_sent++];
     backup_sender_add(&restore->sender, &(struct backup_send){.op = ROUTER_SPLIT, .start = key});
     return SPLIT;
 }
 
+static enum step step_spread(struct backup_restore *restore) {
+    struct backup_restore_report *report = &restore->state.report;
+    report->range_count = restore->splits.count + 1;
+    uint32_t nodes = max_u64(restore->facts.node_count, 1);
+    report->spreading =
+        restore->splits.count > 0 && !backup_spread_poll(&restore->spread, &restore->state, nodes);
+    return report->spreading ? SPREAD : FILL;
+}
+
 static enum step step_fill(struct backup_restore *restore) {
-    if (!restore->fill)
-        restore->fill = backup_fill_new(&restore->layers, &restore->sender, restore->resumes);
-    return backup_fill_poll(restore->fill) ? SEAL : FILL;
+    if (!restore->fill) restore->fill = backup_fill_new(&restore->layers, &restore->sender);
+    if (!backup_fill_poll(restore->fill)) return FILL;
+    return restore->state.config.shares ? FINISH : SEAL;
 }
 
 /* Watches, snapshots and guards from the lost cluster then hear that their history is gone. */
@@ -343,10 +394,10 @@ static void recheck_answered(void *ctx, const struct control_reply *reply) {
 
 /* Another run, or a killed one's late request, may open the cluster. The nodes then refuse imports
  * just as they do before they have heard of the restore, so only placement can tell. */
-static void recheck_in_trouble(struct backup_restore *restore) {
+static void recheck(struct backup_restore *restore) {
     const struct backup_restoring *state = &restore->state;
-    if (!is_importing(restore) || !state->report.trouble || state->now_us < restore->recheck_us)
-        return;
+    bool has_cause = state->config.shares || state->report.trouble;
+    if (!is_importing(restore) || !has_cause || state->now_us < restore->recheck_us) return;
     restore->recheck_us = UINT64_MAX;
     const struct control_request request = {.op = CONTROL_FACTS};
     state->config.control->call(state->config.control, &request, recheck_answered, restore);
@@ -355,10 +406,10 @@ static void recheck_in_trouble(struct backup_restore *restore) {
 /* ---- the owner's side ---- */
 
 static enum step (*const steps[OVER])(struct backup_restore *) = {
-    [OPEN] = step_open,     [ASK] = step_ask,     [PLAN] = step_plan,       [LOOK] = step_look,
-    [REDUCE] = step_reduce, [CLOSE] = step_close, [LOOK_AGAIN] = step_look, [CANCEL] = step_cancel,
-    [SPLIT] = step_split,   [FILL] = step_fill,   [SEAL] = step_seal,       [FINISH] = step_finish,
-    [WRITE] = step_write};
+    [OPEN] = step_open,     [ASK] = step_ask,      [PLAN] = step_plan,       [LOOK] = step_look,
+    [REDUCE] = step_reduce, [CLOSE] = step_close,  [LOOK_AGAIN] = step_look, [CANCEL] = step_cancel,
+    [SPLIT] = step_split,   [FILL] = step_fill,    [SEAL] = step_seal,       [FINISH] = step_finish,
+    [WRITE] = step_write,   [SPREAD] = step_spread};
 
 uint64_t backup_restore_tick(struct backup_restore *restore, uint64_t now_us) {
     struct backup_restoring *state = &restore->state;
@@ -377,7 +428,7 @@ uint64_t backup_restore_tick(struct backup_restore *restore, uint64_t now_us) {
     }
     plan_again_after_damage(restore);
     backup_sender_tick(&restore->sender);
-    recheck_in_trouble(restore);
+    recheck(restore);
     return state->report.over ? UINT64_MAX : state->due_us;
 }
 
@@ -386,8 +437,7 @@ struct backup_restore_report backup_restore_report(const struct backup_restore *
 }
 
 static struct backup_restore_config with_defaults(struct backup_restore_config config) {
-    if (!config.split_bytes) config.split_bytes = 48U << 20;
-    if (!config.check_bytes) config.check_bytes = 8U << 20;
+    if (!config.check_bytes) config.check_bytes = 25U << 20;
     if (!config.batch_bytes) config.batch_bytes = config.prefix.len ? 256U << 10 : 2816U << 10;
     if (!config.fan_in) config.fan_in = 64;
     if (!config.retry_us) config.retry_us = 50000;
@@ -403,7 +453,8 @@ struct backup_restore *backup_restore_new(const struct backup_restore_config *co
     state->report.error = "";
     if (!buf_assign_prefix_end(&state->prefix_end, config->prefix)) buf_clear(&state->prefix_end);
     state->report.checked = &restore->check.found;
-    restore->checks_pieces = config->prefix.len == 0;
+    restore->checks_pieces = config->prefix.len == 0 && !config->shares;
+    state->claimant = config->shares ? config->entropy[0] | 1U : 0;
     restore->check = (struct backup_plan_check){config->prefix, slice_from_buf(&state->prefix_end)};
     backup_layers_init(&restore->layers, state);
     backup_sender_init(&restore->sender, state);
@@ -426,5 +477,6 @@ void backup_restore_free(struct backup_restore *restore) {
     buf_done(&state->prefix_end);
     buf_done(&state->error);
     buf_done(&state->trouble);
+    buf_done(&state->spare);
     memory_free(restore);
 }

@@ -37,14 +37,18 @@ struct backup_restore_config {
      * the cluster's unfinished restore. */
     struct backup_window at;
 
+    /* Other processes may restore the same moment beside this one. It fills the ranges that none of
+     * them has claimed or sealed, and checks only the pieces that it reads. */
+    bool shares;
+
     /* Not empty: only the keys with `prefix` are written, as ordinary writes, with `into` in the
      * prefix's place. Both are borrowed for the restore's life. */
     struct slice prefix, into;
     enum backup_existing existing;
 
     /* 0 for the defaults. */
-    uint64_t split_bytes; /* of rows in a new range: 48 MiB */
-    uint32_t check_bytes; /* of rows under one hash: 8 MiB */
+    uint64_t split_bytes; /* of rows in a new range: 16 to 256 MiB, by the size and the nodes */
+    uint32_t check_bytes; /* of rows in a table, under one hash: 25 MiB */
     uint32_t batch_bytes; /* of rows in a request: 2.75 MiB, for a prefix 256 KiB */
     uint32_t fan_in;      /* increments that are read at once, at least 2: 64 */
     uint32_t retry_us;    /* the pause after a failure: 50 ms */
@@ -54,11 +58,14 @@ struct backup_restore_config {
 struct backup_restore_report {
     uint64_t at_ts;                      /* 0 until the moment is chosen */
     uint64_t keys, records, row_bytes;   /* so far */
+    uint64_t expected_bytes;             /* of the plan's pieces, replaced rows included */
+    uint64_t ranges_passed, range_count; /* in the first walk, whoever fills them */
     uint64_t kept_bytes;                 /* those of `row_bytes` that an earlier run had imported */
     uint64_t existing_keys;              /* left as they are, and not among `keys` */
     uint64_t leased_keys;                /* of a prefix: made permanent, or with KEEP left out */
     const struct backup_verify *checked; /* the pieces that were read ahead, and their damage */
     const char *trouble;                 /* why a request is being repeated, or NULL */
+    bool spreading;                      /* it waits for placement to spread the empty ranges */
     bool begun; /* the cluster may be closed, or the prefix partly written */
     bool over;
     /* ---- when it is over ---- */

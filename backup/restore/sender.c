@@ -3,7 +3,8 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
-#include "range/protocol/import_message.h"
+
+#define STAGE_RETRIES 600U /* a node has so many pauses of `retry_us` for a part of a table */
 
 struct call {
     struct list_node link;
@@ -15,10 +16,15 @@ struct call {
     size_t head_bytes; /* before the rows */
     uint64_t due_us;   /* UINT64_MAX: the router has it */
     struct buf why;    /* its last attempt failed */
+    bool one_range;
+    bool has_answer; /* an enum range_import_answer */
+    uint64_t to_node;
+    struct backup_answers *answers;
 };
 
 static void call_free(struct call *call) {
     if (call->sender) call->sender->count--;
+    if (call->sender && call->answers) call->answers->open--;
     list_remove(&call->link);
     buf_done(&call->start);
     buf_done(&call->end);
@@ -39,6 +45,7 @@ void backup_sender_done(struct backup_sender *sender) {
         call->sender = NULL;
         if (call->due_us != UINT64_MAX) call_free(call);
     }
+    sender->count = 0;
 }
 
 void backup_sender_add(struct backup_sender *sender, const struct backup_send *send) {
@@ -47,8 +54,16 @@ void backup_sender_add(struct backup_sender *sender, const struct backup_send *s
                           .number = ++sender->made,
                           .op = send->op,
                           .start = buf_from_slice(send->start),
-                          .end = buf_from_slice(send->end)};
-    const struct range_import head = {.begun_ts = sender->state->begun_ts, .seals = send->seals};
+                          .end = buf_from_slice(send->end),
+                          .one_range = send->one_range,
+                          .has_answer = sender->state->claimant || send->table.number,
+                          .to_node = send->to_node,
+                          .answers = send->answers};
+    const struct range_import head = {.begun_ts = sender->state->begun_ts,
+                                      .seals = send->seals,
+                                      .claimant = sender->state->claimant,
+                                      .table = send->table};
+    if (call->answers) call->answers->open++;
     if (send->op == ROUTER_IMPORT) range_import_encode(&call->bytes, &head);
     call->head_bytes = call->bytes.len;
     buf_append(&call->bytes, send->rows);
@@ -133,8 +148,11 @@ static void on_served(struct call *call, const struct router_reply *reply) {
     else if (result != TXN_DONE && !(result == TXN_REFUSED_WORK && send_in_halves(call)))
         backup_restoring_fail(sender->state, STATUS_INVALID, "the cluster has refused a write: %s",
                               txn_result_text(result));
-    if (call->op == ROUTER_IMPORT) sender->records_end = max_u64(sender->records_end, reply->as_of);
-    if (reply->more)
+    struct backup_answers *answers = call->answers;
+    if (answers && call->has_answer) answers->worst = max_u64(answers->worst, reply->as_of);
+    if (answers)
+        buf_assign(&answers->reached, reply->more ? reply->resume : slice_from_buf(&call->end));
+    if (reply->more && !call->one_range)
         go_on_at(call, reply->resume);
     else
         call_free(call);
@@ -142,6 +160,12 @@ static void on_served(struct call *call, const struct router_reply *reply) {
 
 static void on_failure(struct call *call, const struct router_reply *reply) {
     struct backup_restoring *state = call->sender->state;
+    if (call->to_node && reply->code != ROUTER_BUSY) {
+        call->answers->failed_node = call->to_node;
+        call->answers->timed_out |= reply->code != ROUTER_UNAVAILABLE;
+        call_free(call);
+        return;
+    }
     call->due_us = state->now_us + state->config.retry_us;
     buf_assign(&call->why, reply->text);
     if (reply->code != ROUTER_INVALID && reply->code != ROUTER_DENIED) return;
@@ -215,7 +239,11 @@ static void submit_get(struct call *call) {
 
 static void submit(struct call *call) {
     const struct backup_restoring *state = call->sender->state;
+    const uint64_t stage_us = (uint64_t)STAGE_RETRIES * state->config.retry_us;
     const struct router_request request = {.op = call->op,
+                                           .deadline_us =
+                                               call->to_node ? state->now_us + stage_us : 0,
+                                           .to_node = call->to_node,
                                            .start = slice_from_buf(&call->start),
                                            .end = slice_from_buf(&call->end),
                                            .keys_only = true,
@@ -227,6 +255,8 @@ static void submit(struct call *call) {
         submit_write(call);
     else if (call->op == ROUTER_GET)
         submit_get(call);
+    else if (call->op == ROUTER_IMPORT)
+        router_submit(state->config.router, &request, state->now_us, answered, call);
     else
         router_submit_narrowed(state->config.router, &request, state->now_us, answered, call);
 }

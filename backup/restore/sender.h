@@ -5,13 +5,22 @@
 
 #include "backup/restore/state.h"
 #include "base/containers/list.h"
+#include "range/protocol/import_message.h"
 
 struct backup_sender {
     struct backup_restoring *state;
     struct list_node calls; /* oldest first */
     uint32_t count;
-    uint64_t made;        /* the number of the newest call */
-    uint64_t records_end; /* by the answers to imports, older request records may have expired */
+    uint64_t made; /* the number of the newest call */
+};
+
+/* What some imports have brought. It must outlive them, or their sender. */
+struct backup_answers {
+    uint32_t open;
+    enum range_import_answer worst;
+    uint64_t failed_node; /* it has not taken its part of a table; or 0 */
+    bool timed_out;       /* that was the reason */
+    struct buf reached;   /* the end of the last range that has answered */
 };
 
 /*   IMPORT  `rows` into [start, end)
@@ -22,7 +31,12 @@ struct backup_sender {
 struct backup_send {
     enum router_op op;
     struct slice start, end, rows; /* copied */
+    /* ---- IMPORT ---- */
     bool seals;
+    bool one_range; /* it ends with the first */
+    struct range_import_table table;
+    uint64_t to_node;               /* with a part of the table, which is repeated only if BUSY */
+    struct backup_answers *answers; /* or NULL */
 };
 
 void backup_sender_init(struct backup_sender *sender, struct backup_restoring *state);

@@ -41,6 +41,8 @@ struct backup_splits backup_splits_choose(const struct backup_plan *plan, uint64
         int order = slice_compare(key, last); /* below 0: the group is cut already */
         if (order < 0 || (order == 0 && bytes / GROUP_FACTOR >= split_bytes)) key = bases[i].begin;
         if (key.len > TXN_KEY_BYTES_MAX) key.len = TXN_KEY_BYTES_MAX;
+        while (key.len > 0 && key.data[key.len - 1] == 0)
+            key.len--; /* or it might part a counter from its journal */
         if (bytes < split_bytes || slice_compare(key, last) <= 0) continue;
         splits.keys[splits.count++] = last = key;
         bytes = 0;

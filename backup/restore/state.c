@@ -24,6 +24,14 @@ void backup_restoring_fail(struct backup_restoring *state, enum status status, c
     backup_restoring_fail_with(state, status, slice_from_text(text));
 }
 
+void backup_restoring_fail_as_used(struct backup_restoring *state) {
+    backup_restoring_fail(
+        state, STATUS_MISMATCH,
+        "the cluster's rows differ from the backup's, probably because a client wrote just "
+        "before the restore closed the cluster. It stays closed, and another run will not "
+        "help: restore into a new cluster, and keep clients away from it");
+}
+
 void backup_restoring_wait(struct backup_restoring *state, uint64_t due_us, struct slice why) {
     state->due_us = min_u64(state->due_us, due_us);
     if (why.len == 0 || state->report.trouble) return;

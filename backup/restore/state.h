@@ -10,7 +10,13 @@ struct backup_restoring {
     struct backup_restore_config config; /* with its defaults */
     struct backup_plan plan;
     struct buf prefix_end; /* empty: none */
-    uint64_t begun_ts;     /* as in range_import */
+    uint64_t begun_ts;     /* as in range_import, like the next */
+    uint64_t claimant;
+    bool is_plain;    /* the pieces did not shrink, so tables will not either */
+    struct buf spare; /* the memory of the last span, for the next */
+    bool stages;      /* the cluster takes staged tables */
+    uint64_t tables;  /* that were begun */
+    uint64_t shunned_node, shunned_until_us; /* no table is staged there for a while */
     struct backup_restore_report report;
     struct buf error, trouble;
     /* ---- of this tick ---- */
@@ -23,6 +29,8 @@ void backup_restoring_fail(struct backup_restoring *state, enum status status, c
                            ...) __attribute__((format(printf, 3, 4)));
 void backup_restoring_fail_with(struct backup_restoring *state, enum status status,
                                 struct slice text);
+/* The closed cluster has rows that are not the backup's. */
+void backup_restoring_fail_as_used(struct backup_restoring *state);
 /* Something waits until `due_us` at most. `why`: the failure that it retries, or empty. */
 void backup_restoring_wait(struct backup_restoring *state, uint64_t due_us, struct slice why);
 /* router_export_poll, which also waits, and ends the restore on any failure but `compacted`. */

@@ -9,6 +9,7 @@
 #include "tests/sim/clients/clients.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/clients/transactions.h"
+#include "tests/sim/journals/journals.h"
 #include "tests/sim/rules/rules.h"
 #include "tests/sim/trace.h"
 
@@ -160,7 +161,10 @@ static void answered(void *ctx, const struct router_reply *reply) {
         return;
     }
     /* A node that has just started does not know yet that it may split at a reserved key. */
-    if (reply->code == ROUTER_INVALID && !txn_key_is_reserved(slice_from_buf(&splitter->key)))
+    bool may_be_refused =
+        txn_key_is_reserved(slice_from_buf(&splitter->key)) ||
+        txn_journal_next_counter(slice_from_buf(&splitter->key), 0, &(struct slice){0});
+    if (reply->code == ROUTER_INVALID && !may_be_refused)
         sim_broken(sim, "a split between two keys is not refused", "%.*s", (int)reply->text.len,
                    (const char *)reply->text.data);
     if (reply->code != ROUTER_OK) return;
@@ -185,6 +189,8 @@ static void ask(struct sim *sim) {
     buf_clear(&splitter->key);
     if (sim->config.spreading && sim_chance(sim, 500))
         choose_reserved_cut(sim, &splitter->key);
+    else if (sim->config.programs == SIM_PROGRAMS_JOURNALS && sim_chance(sim, 700))
+        sim_journals_cut(sim, &splitter->key);
     else if (sim->config.programs)
         buf_append(&splitter->key,
                    sim_program_key((uint32_t)prng_between(&sim->prng, 1, SERIAL_KEYS - 1)));

@@ -186,6 +186,10 @@ static const struct scenario scenarios[] = {
     {.name = "overload",
      .what = "30 times the transfers that saturate the nodes; in odd seeds under any fault",
      .programs = SIM_PROGRAMS_OVERLOAD},
+    {.name = "journals",
+     .what = "journaled transfers and statements; splits in journals, keys in a head; any fault",
+     .faults = EVERYTHING,
+     .programs = SIM_PROGRAMS_JOURNALS},
     {.name = "bulk",
      .what = "large writes over links of 32 to 100 Mbit/s, and no other fault",
      .programs = SIM_PROGRAMS_BULK},
@@ -477,7 +481,10 @@ static void choose_overload(struct sim *sim) {
     config->request_window_ms = TXN_REQUEST_WINDOW_MS;
     config->attempt_life_ms = TXN_ATTEMPT_LIFE_MS;
     config->faultless = sim->options.seed % 2 == 0;
-    if (!config->faultless) choose_weights(sim, EVERYTHING);
+    if (config->faultless) return;
+    choose_weights(sim, EVERYTHING);
+    config->large_groups = sim_chance(sim, 500);
+    if (config->large_groups) config->command_us = 0;
 }
 
 static void choose_bulk(struct sim *sim) {
@@ -564,6 +571,7 @@ void sim_config_make(struct sim *sim) {
     if (scenario->programs == SIM_PROGRAMS_BREAKS) choose_breaks(sim);
     if (scenario->programs == SIM_PROGRAMS_ETCD) choose_etcd(sim);
     if (scenario->programs == SIM_PROGRAMS_OVERLOAD) choose_overload(sim);
+    if (scenario->programs == SIM_PROGRAMS_JOURNALS) config->finalized_us = 0;
     if (scenario->programs == SIM_PROGRAMS_BULK) choose_bulk(sim);
     if (scenario->plans) choose_fates(sim);
     if (scenario->commands) choose_commands(sim);

@@ -26,6 +26,7 @@
 #include "tests/sim/faults/full.h"
 #include "tests/sim/faults/spikes.h"
 #include "tests/sim/faults/unfit.h"
+#include "tests/sim/journals/journals.h"
 #include "tests/sim/machines/links.h"
 #include "tests/sim/rules/rules_health.h"
 #include "tests/sim/trace.h"
@@ -424,6 +425,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
         ret_result->operations = sim_etcd_run(sim);
     else if (sim->config.programs == SIM_PROGRAMS_OVERLOAD)
         ret_result->operations = sim_overload_run(sim);
+    else if (sim->config.programs == SIM_PROGRAMS_JOURNALS)
+        ret_result->operations = sim_journals_run(sim);
     else if (sim->config.programs == SIM_PROGRAMS_BULK)
         ret_result->operations = sim_bulk_run(sim);
     else

@@ -59,6 +59,7 @@ struct sim_options {
     X(txns_in_conflict, "that met a conflict")                   \
     X(txns_settled, "that were settled by their status")         \
     X(group_prewrites, "prewrites of groups of several writes")  \
+    X(large_prewrites, "prewrites of large groups")              \
     X(write_skews, "snapshot-isolated runs with write skew")     \
     X(programs_committed, "programs committed")                  \
     X(programs_refused, "programs refused for a reason")         \

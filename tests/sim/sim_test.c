@@ -88,6 +88,13 @@ Test(sim, forms_groups) {
     cr_assert_gt(prewrites, 0);
 }
 
+Test(sim, forms_large_groups) {
+    uint64_t prewrites = 0;
+    for (uint64_t seed = 1; seed <= 19 && prewrites == 0; seed += 2)
+        prewrites = run(seed, "overload").life.large_prewrites;
+    cr_assert_gt(prewrites, 0);
+}
+
 /* Ten thousand seeds are worth nothing if they are all the same run. */
 Test(sim, makes_another_run_of_another_seed) {
     cr_assert_neq(run(1, "mixed").trace_hash, run(2, "mixed").trace_hash);
@@ -110,10 +117,12 @@ static int run_alone(const struct sim_options *options) {
 }
 
 /* Each has a limit so tiny that the run would not end if it stayed: a mailbox of one frame beside
- * slow syncs, and ranges of 2 kB. */
+ * slow syncs, and ranges of 2 kB. With a queue of one request, releases need room of their own. */
 Test(sim, ends_in_spite_of_tiny_limits) {
     struct sim_options options = {.seed = 3600698, .scenario = "handovers", .hurt_us = 10000000};
     log_set_level(LOG_NONE);
+    cr_assert_eq(run_alone(&options), 0);
+    options.seed = 910051;
     cr_assert_eq(run_alone(&options), 0);
     options.seed = 3600579;
     options.scenario = "transactions";

@@ -366,6 +366,7 @@ enum sim_programs_kind {
     SIM_PROGRAMS_BACKUP,   /* their keys only, for the clients of backup/ */
     SIM_PROGRAMS_BREAKS,   /* likewise */
     SIM_PROGRAMS_ETCD,     /* likewise, of etcd/ */
+    SIM_PROGRAMS_JOURNALS, /* likewise, of journals/ */
     SIM_PROGRAMS_BULK,     /* likewise, of bulk.c */
     SIM_PROGRAMS_OVERLOAD, /* likewise, of overload.c; each key begins a range */
 };
@@ -405,9 +406,10 @@ struct sim_config {
     uint32_t catch_up_bytes;       /* 0: as in production */
     uint32_t apply_round_commands; /* 0: as in production */
     uint32_t command_us;           /* that a worker takes to apply a command */
-    uint32_t log_work_min;         /* 0: as in production */
-    uint32_t read_steps_max;       /* 0: as in production */
-    uint32_t command_steps_max;    /* 0: as in production */
+    bool large_groups;       /* routers admit all transfers at once, and nearly all join groups */
+    uint32_t log_work_min;   /* 0: as in production */
+    uint32_t read_steps_max; /* 0: as in production */
+    uint32_t command_steps_max; /* 0: as in production */
     /* The ends of queues, arrays and windows (range/store.h); 0: as in production. */
     uint32_t mailbox_items_max, pending_max, position_row_max, snapshot_chunk_bytes, snapshots_max;
     uint32_t turn_nodes_bytes, turn_clients_bytes;

@@ -20,10 +20,10 @@ void backup_request_add_name(struct backup_request *request, const char *entry) 
     if (snprintf(name, sizeof(name), "%s%s", request->name, entry) >= (int)sizeof(name)) return;
     if (strcmp(name, request->after) <= 0) return;
     /* Once a page has overflowed, its last name bounds what can still get in. */
-    if (request->more && strcmp(name, request->names[BACKUP_LIST_NAMES_MAX - 1]) > 0) return;
+    if (request->more && strcmp(name, request->names[BACKUP_DIRECTORY_NAMES_MAX - 1]) > 0) return;
     MEMORY_RESERVE(request->names, request->name_cap, request->name_count + 1);
     request->names[request->name_count++] = memory_copy_text(name);
-    if (request->name_count / 2 == BACKUP_LIST_NAMES_MAX) backup_request_sort_names(request);
+    if (request->name_count / 2 == BACKUP_DIRECTORY_NAMES_MAX) backup_request_sort_names(request);
 }
 
 static int compare_names(const void *a, const void *b) {
@@ -33,7 +33,7 @@ static int compare_names(const void *a, const void *b) {
 void backup_request_sort_names(struct backup_request *request) {
     if (request->name_count == 0) return;
     qsort(request->names, request->name_count, sizeof(char *), compare_names);
-    while (request->name_count > BACKUP_LIST_NAMES_MAX) {
+    while (request->name_count > BACKUP_DIRECTORY_NAMES_MAX) {
         memory_free(request->names[--request->name_count]);
         request->more = true;
     }

@@ -228,6 +228,153 @@ Test(backup_agent, stops_scanning_while_the_target_is_full) {
     expect_end(STATUS_OK);
 }
 
+/* ---- long copies ---- */
+
+#define SLOWLY .bytes_per_s = 100 * SOURCE_ROW_BYTES
+#define SHARE(process, ...)                      \
+    start(process, (struct backup_agent_config){ \
+                       .cut_us = 20000, .full = true, .shares = true, __VA_ARGS__})
+
+static void use_many_ranges(void) {
+    source.cluster_version = 7;
+    source.range_keys = 4;
+}
+
+Test(backup_agent, reads_one_range_of_each_node_at_once_and_lists_them_together) {
+    use_many_ranges();
+    start(&first, (struct backup_agent_config){0});
+    expect_end(STATUS_OK);
+    cr_assert_eq(source.most_exports, 3);
+    cr_assert_eq(first.report.rows, SOURCE_KEYS);
+    cr_assert_leq(backup_archive_catalog(first.archive)->last_manifest, 4);
+}
+
+Test(backup_agent, a_killed_full_run_goes_on) {
+    use_many_ranges();
+    START();
+    expect_end(STATUS_OK);
+    uint64_t ts = source_put(3);
+    START(.full = true, SLOWLY);
+    UNTIL(first.report.rows >= 30);
+    START(.full = true);
+    expect_end(STATUS_OK);
+    cr_assert_leq(first.report.rows, SOURCE_KEYS / 2);
+    cr_assert_gt(backup_catalog_oldest_base(backup_archive_catalog(first.archive)), ts);
+    START(.full = true);
+    expect_end(STATUS_OK);
+    cr_assert_eq(first.report.rows, SOURCE_KEYS);
+}
+
+static void copy_for_ten_hours(void) {
+    uint64_t bytes = first.report.stored_bytes;
+    source.now_us += UINT64_C(10) * 3600 * 1000000;
+    UNTIL(first.report.stored_bytes > bytes || first.report.over);
+    cr_assert(!first.report.over, "%s", first.report.error);
+}
+
+Test(backup_agent, keeps_its_hold_for_as_long_as_pieces_come) {
+    use_many_ranges();
+    SHARE(&first, .bytes_per_s = SOURCE_ROW_BYTES);
+    UNTIL(first.report.stored_bytes);
+    for (int i = 0; i < 4; i++)
+        copy_for_ten_hours();
+    START(.full = true, SLOWLY);
+    expect_end(STATUS_OK);
+    cr_assert_lt(first.report.rows, SOURCE_KEYS);
+}
+
+Test(backup_agent, a_daily_run_leaves_history_held_for_36_hours) {
+    for (int day = 0; day < 3; day++) {
+        source.now_us += UINT64_C(24) * 3600 * 1000000;
+        START(.keeps_history = true);
+        expect_end(STATUS_OK);
+        cr_assert_eq(first.report.gap_ts, 0);
+        cr_assert_eq(source.hold.lifetime_ms / 60000, 36 * 60);
+    }
+}
+
+Test(backup_agent, shares_a_copy_and_the_changes_before_it) {
+    use_many_ranges();
+    START(.keeps_history = true);
+    expect_end(STATUS_OK);
+    uint64_t ts = source_put(3);
+    SHARE(&first, SLOWLY);
+    SHARE(&second, SLOWLY);
+    UNTIL(second.report.over);
+    expect_end(STATUS_OK);
+    cr_assert_eq(second.report.status, STATUS_OK);
+    cr_assert_eq(second.report.moment_ts, first.report.moment_ts);
+    cr_assert_leq(first.report.rows + second.report.rows, SOURCE_KEYS + 1);
+    cr_assert(first.report.rows > 4 && second.report.rows > 4);
+    cr_assert_eq(source.hold.state, HISTORY_HOLD_RELEASED);
+    expect_restorable(ts);
+}
+
+Test(backup_agent, sharers_store_no_additions_to_the_users_of_another) {
+    use_many_ranges();
+    source.users_change = true;
+    SHARE(&first, SLOWLY);
+    SHARE(&second, SLOWLY);
+    expect_end(STATUS_OK);
+}
+
+Test(backup_agent, finishes_the_spans_of_a_sharer_that_died) {
+    use_many_ranges();
+    SHARE(&second, SLOWLY);
+    UNTIL(second.report.stored_bytes);
+    uint64_t ts = source.hold.ts;
+    kill_process(&second);
+    write_for(100);
+    SHARE(&first);
+    expect_end(STATUS_OK);
+    cr_assert_eq(first.report.moment_ts, ts);
+    cr_assert_lt(first.report.rows, SOURCE_KEYS);
+}
+
+Test(backup_agent, a_sharer_that_finds_the_history_gone_fails_only_if_the_copy_is_unfinished) {
+    use_many_ranges();
+    SHARE(&first, SLOWLY);
+    UNTIL(first.report.stored_bytes);
+    struct process stalled = first;
+    first = (struct process){0};
+    SHARE(&second);
+    UNTIL(second.report.over);
+    source.forgotten_ts = source_put(0);
+    first = stalled;
+    expect_end(STATUS_OK);
+    SHARE(&first, SLOWLY);
+    UNTIL(first.report.stored_bytes);
+    source.forgotten_ts = source_put(0);
+    expect_end(STATUS_COMPACTED);
+}
+
+Test(backup_agent, begins_a_new_shared_copy_if_the_history_is_gone) {
+    use_many_ranges();
+    SHARE(&first, SLOWLY);
+    UNTIL(first.report.stored_bytes);
+    source.hold.state = HISTORY_HOLD_EXPIRED;
+    uint64_t ts = source_put(0);
+    SHARE(&first);
+    expect_end(STATUS_OK);
+    cr_assert_gt(first.report.moment_ts, ts);
+}
+
+Test(backup_agent, a_run_that_does_not_share_fences_all_sharers) {
+    use_many_ranges();
+    SHARE(&first, SLOWLY);
+    UNTIL(first.report.stored_bytes);
+    start(&second, (struct backup_agent_config){.cut_us = 20000, SLOWLY});
+    expect_end(STATUS_LOCKED);
+    UNTIL(second.report.moment_ts);
+    expect_restorable(second.report.moment_ts);
+}
+
+Test(backup_agent, shares_only_after_the_upgrade) {
+    SHARE(&first);
+    expect_end(STATUS_UNSUPPORTED);
+    cr_assert_eq(backup_archive_catalog(first.archive)->last_manifest, 0);
+}
+
 /* ---- following ---- */
 
 Test(backup_agent, stops_following_while_the_target_is_full) {
@@ -262,11 +409,7 @@ Test(backup_agent, lets_the_hold_move_during_a_slow_base) {
 }
 
 static uint64_t oldest_base_ts(void) {
-    struct backup_chains chains =
-        backup_catalog_chains(backup_archive_catalog(first.archive), UINT64_MAX);
-    uint64_t ts = backup_chains_oldest_base(&chains);
-    backup_chains_done(&chains);
-    return ts;
+    return backup_catalog_oldest_base(backup_archive_catalog(first.archive));
 }
 
 Test(backup_agent, renews_bases_when_they_are_old_or_on_request) {
@@ -365,6 +508,7 @@ Test(backup_agent, leaves_no_gap_and_no_wrong_moment_after_kills_and_faults) {
     for (uint64_t seed = 1; seed <= 10; seed++) {
         tear_down();
         set_up_from(seed);
+        if (seed % 2) use_many_ranges();
         store->faults =
             (struct memory_faults){.refused = .01, .reply_lost = .01, .delay_us_max = 2000};
         source.replies_lost = .1;

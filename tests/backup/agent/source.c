@@ -67,7 +67,10 @@ static enum status apply(const struct control_request *request) {
         if (ts < permitted_ts) return STATUS_COMPACTED;
         memcpy(hold_name, asked->name.data, asked->name.len);
         hold->name = slice_make(hold_name, asked->name.len);
-        hold->generation++;
+        hold->generation += hold->owner != asked->owner;
+        if (ts > hold->ts || hold->state != HISTORY_HOLD_ACTIVE) hold->moved_ts = next_ts();
+        hold->owner = asked->owner;
+        hold->lifetime_ms = asked->lifetime_ms;
         hold->state = HISTORY_HOLD_ACTIVE;
         hold->ts = ts;
     }
@@ -75,6 +78,7 @@ static enum status apply(const struct control_request *request) {
     if (!hold->generation) return STATUS_NOT_FOUND;
     if (hold->generation != asked->generation) return STATUS_MISMATCH;
     if (hold->state != HISTORY_HOLD_ACTIVE) return STATUS_COMPACTED;
+    if (asked->ts > hold->ts) hold->moved_ts = next_ts();
     hold->ts = max_u64(hold->ts, asked->ts);
     hold->progress_ts = max_u64(hold->progress_ts, asked->progress_ts);
     if (asked->note.len > 0) memcpy(source.note, asked->note.data, sizeof source.note);
@@ -88,10 +92,14 @@ static void answer(struct call asked) {
     ASSERT(control_request_decode(slice_from_buf(&asked.request), &request) == STATUS_OK);
     struct control_reply reply = {
         .status = apply(&request), .text = SLICE_LITERAL("no"), .holds = &source.hold, .digest = 1};
-    reply.facts = (struct control_facts){
-        .now_ts = next_ts(), .cluster_id = 7, .cluster_version = 5, .permitted_ts = permitted_ts};
+    reply.facts = (struct control_facts){.now_ts = next_ts(),
+                                         .cluster_id = 7,
+                                         .cluster_version = source.cluster_version,
+                                         .permitted_ts = permitted_ts};
     reply.hold_count = source.hold.generation > 0;
-    if (request.digest != reply.digest) reply.backup = SLICE_LITERAL("users");
+    if (source.users_change) reply.digest = reply.facts.now_ts;
+    if (request.digest != reply.digest)
+        reply.backup = request.addition_bytes_max ? SLICE_LITERAL("\0a") : SLICE_LITERAL("users");
     if (prng_unit(&source.prng) < source.replies_lost) reply.status = STATUS_TIMEOUT;
     cancel(&source.control, asked.ctx);
     asked.done(asked.ctx, &reply);
@@ -102,6 +110,8 @@ void source_init(uint64_t seed) {
     source.control = (struct backup_control){call, cancel};
     source.now_us = 1000000000;
     source.history_ms = 50;
+    source.cluster_version = 5;
+    source.range_keys = SOURCE_KEYS;
     permitted_ts = 0;
     prng_init(&source.prng, seed);
 }
@@ -109,11 +119,35 @@ void source_init(uint64_t seed) {
 void source_step(void) {
     source.now_us += 1000;
     uint64_t ts = next_ts() - (source.history_ms << MVCC_TS_COUNTER_BITS);
+    uint64_t idle_ms = (source.last_ts - source.hold.moved_ts) >> MVCC_TS_COUNTER_BITS;
+    if (source.hold.generation && source.hold.state == HISTORY_HOLD_ACTIVE &&
+        idle_ms >= source.hold.lifetime_ms)
+        source.hold.state = HISTORY_HOLD_EXPIRED;
     if (source.hold.generation && source.hold.state == HISTORY_HOLD_ACTIVE)
         ts = min_u64(ts, source.hold.ts);
     permitted_ts = max_u64(permitted_ts, ts);
     for (size_t i = 0; i < CALLS_MAX; i++)
         if (calls[i].ctx) answer(calls[i]);
+}
+
+/* ---- the range map ---- */
+
+const struct range_descriptor *router_range_of(const struct router *router, struct slice key,
+                                               uint64_t *ret_leader_node) {
+    static uint8_t start, end;
+    static struct range_descriptor range;
+    unsigned idx = key.len > 0 ? key.data[0] / source.range_keys : 0;
+    start = (uint8_t)(idx * source.range_keys);
+    end = start + source.range_keys;
+    if (start >= source.mapped_keys) return NULL;
+    range.start = (struct buf){.data = &start, .len = start > 0};
+    range.end = (struct buf){.data = &end, .len = end < SOURCE_KEYS};
+    *ret_leader_node = 1 + idx % 3;
+    return &range;
+}
+
+void router_ask_for_range(struct router *router, struct slice key) {
+    source.mapped_keys += SOURCE_KEYS / 2;
 }
 
 /* ---- exports ---- */
@@ -137,6 +171,7 @@ struct router_export *router_export_new(struct router *router,
     ASSERT(config->records && config->after < config->until);
     export->needed_ts = config->after ? config->after : config->until;
     export->page_bytes = config->page_bytes;
+    source.most_exports = max_u64(source.most_exports, ++source.exports);
     for (size_t i = source.row_count; i-- > 0;) {
         const struct range_export_row *row = &source.rows[i];
         if (row->ts <= config->after || row->ts > config->until || seen[row->key.data[0]]) continue;
@@ -151,6 +186,7 @@ struct router_export *router_export_new(struct router *router,
 }
 
 void router_export_free(struct router_export *export) {
+    source.exports--;
     memory_free(export->rows);
     buf_done(&export->page);
     memory_free(export);

@@ -17,12 +17,17 @@ extern struct source {
     struct backup_control control;
     struct prng prng;
     uint64_t now_us, last_ts, history_ms;
+    uint32_t cluster_version;
+    uint8_t range_keys; /* of each range that is exported; the three nodes lead them in turn */
+    size_t mapped_keys; /* the router knows the ranges of so many */
+    size_t exports, most_exports;                  /* open at once */
     struct range_export_row rows[SOURCE_ROWS_MAX]; /* oldest first */
     size_t row_count;
     struct history_hold hold; /* generation 0: none */
     uint8_t note[sizeof(uint64_t)];
     bool stalled[SOURCE_RANGES]; /* watches hear nothing of the keys with this remainder */
     uint64_t forgotten_ts;       /* exports of earlier changes fail, whatever is held */
+    bool users_change;           /* all the time, in a large policy */
     double replies_lost;         /* the share of placement's */
 } source;
 

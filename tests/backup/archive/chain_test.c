@@ -131,6 +131,36 @@ Test(backup_chain, a_moment_has_the_placement_of_its_time_also_after_pruning) {
     expect_placement(31, "new users");
 }
 
+/* For the last moment, reading begins at a manifest that has only an addition. */
+Test(backup_chain, a_moment_has_the_additions_to_placement_of_its_time) {
+    const struct {
+        struct backup_coverage coverage;
+        struct slice placement;
+    } steps[] = {
+        {cover("", "m", 0, 10), SLICE_LITERAL("users")},
+        {cover("m", "", 0, 10), SLICE_LITERAL("\0a")},
+        {cover("", "", 10, 20), SLICE_LITERAL("\0b")},
+        {cover("", "m", 0, 20), SLICE_LITERAL("\0c")},
+        {cover("", "", 20, 30), SLICE_LITERAL("\0d")},
+    };
+    config.summary_every = 100;
+    struct backup_archive *writer = new_writer();
+    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
+        struct backup_piece piece = {steps[i].coverage};
+        struct backup_addition addition = {&piece, 1, 5, steps[i].placement};
+        MUST(backup_archive_append, writer, &addition);
+    }
+    const struct buf *last = memory_objects_find(store, backup_manifest_name(6).text);
+    cr_assert_eq(last->data[8], 2, "a format that release 0.3.0 refuses");
+    struct backup_plan plan;
+    MUST(backup_archive_plan, new_archive(), 10, &plan);
+    cr_assert(slice_equal(slice_from_buf(&plan.placement), SLICE_LITERAL("users\0a")));
+    backup_plan_done(&plan);
+    MUST(backup_archive_plan, new_archive(), 30, &plan);
+    cr_assert(slice_equal(slice_from_buf(&plan.placement), SLICE_LITERAL("users\0a\0b\0c\0d")));
+    backup_plan_done(&plan);
+}
+
 /* Bases at 10 and 30, and increments up to 40. */
 static struct backup_archive *two_generations(void) {
     struct backup_archive *writer = new_writer();
@@ -231,4 +261,19 @@ Test(backup_chain, a_piece_that_is_pruned_between_two_attempts_is_stored_again) 
     memory_objects_erase(store, "piece/a");
     cr_assert_eq(wait_for(&stored), STATUS_OK);
     cr_assert_not_null(memory_objects_find(store, "piece/a"));
+}
+
+/* The prune has freed the number that the sleeper takes next. */
+Test(backup_chain, a_sharer_that_slept_through_a_prune_lists_nothing) {
+    add(new_writer(), 0, 10);
+    const struct backup_claim claim = {CLUSTER_ID, .full_ts = 20, .shares = true};
+    struct backup_archive *busy = new_archive(), *sleeper = new_archive();
+    MUST(backup_archive_claim_for, busy, &claim);
+    MUST(backup_archive_claim_for, sleeper, &claim);
+    struct backup_piece late = store_piece(sleeper, cover("", "", 0, 20));
+    add(busy, 10, 20);
+    add(busy, 0, 20);
+    cr_assert_eq(prune(20).pieces, 2);
+    cr_assert_eq(list_piece(sleeper, late), STATUS_LOCKED);
+    cr_assert_eq(verify(), STATUS_OK);
 }

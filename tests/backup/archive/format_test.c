@@ -226,6 +226,8 @@ Test(backup_format, a_manifest_has_one_encoding) {
     for (int round = 0; round < rounds; round++) {
         struct buf body = {0}, again = {0};
         sample.head.history_ts = prng_below(&prng, 2);
+        sample.head.full_ts = prng_below(&prng, 2);
+        sample.head.shared_ts = prng_below(&prng, sample.head.full_ts + 1);
         backup_manifest_encode(&sample, &body);
         size_t at = prng_below(&prng, body.len);
         body.data[at] = (uint8_t)prng_next(&prng);

@@ -12,6 +12,8 @@ static struct {
     struct history_hold hold; /* exists once its generation is above 0 */
     struct buf note;
     enum status refusal;
+    bool loses_moves;
+    uint32_t cluster_version;
     struct control_request request;
     control_done_fn *reply;
     void *reply_ctx;
@@ -46,10 +48,12 @@ static void apply(const struct control_request *request) {
 static void serve_call(void) {
     control_done_fn *reply = world.reply;
     world.reply = NULL;
-    const enum status status = world.request.op == CONTROL_LIST ? STATUS_OK : world.refusal;
+    enum status status = world.request.op == CONTROL_LIST ? STATUS_OK : world.refusal;
+    if (world.loses_moves && world.request.op == CONTROL_MOVE) status = STATUS_TIMEOUT;
     if (status == STATUS_OK) apply(&world.request);
     reply(world.reply_ctx, &(struct control_reply){.status = status,
                                                    .facts.now_ts = 20,
+                                                   .facts.cluster_version = world.cluster_version,
                                                    .hold_count = world.hold.generation > 0,
                                                    .holds = &world.hold});
 }
@@ -213,6 +217,97 @@ Test(feed, a_scan_is_repeated_until_all_of_it_is_delivered) {
     acknowledge(1, 10);
     start();
     cr_assert_null(asked(RANGE_SCAN));
+}
+
+static void deliver_first_page(void) {
+    world.config.definition.scan = true;
+    world.cluster_version = feature_version(FEATURE_LONG_SCANS);
+    start();
+    answer_scan("b", "b2");
+    acknowledge(1, 0);
+    pass(MARK_US);
+}
+
+Test(feed, a_scan_continues_behind_what_the_sink_has_acknowledged) {
+    deliver_first_page();
+    answer_scan("b2", "b3");
+    pass(MARK_US);
+    start();
+    answer_scan("b2", "b3");
+    cr_assert(world.batch->continues);
+    backup_feed_stop(world.feed);
+    acknowledge(1, 0);
+    expect_end(STATUS_OK, NULL);
+    start();
+    answer_scan("b3", "");
+    acknowledge(1, 10);
+    struct backup_feed_definition stored;
+    cr_assert(backup_feed_definition_decode(world.hold.note, &stored) && stored.scan_key.len == 0);
+}
+
+Test(feed, another_sink_gets_the_whole_scan_even_if_its_first_run_is_killed) {
+    deliver_first_page();
+    world.config.new_sink = world.loses_moves = true;
+    start();
+    cr_assert_null(asked(RANGE_SCAN));
+    world.loses_moves = false;
+    pass(MARK_US);
+    pass(0);
+    answer_scan("b", "b2");
+    world.config.new_sink = false;
+    deliver_first_page();
+    world.config.sink_id = S("another cluster");
+    deliver_first_page();
+    world.config.definition.sink = S("there");
+    deliver_first_page();
+}
+
+/* One event of the transaction at version 12, which has `count` of them. */
+static void answer_large(size_t number, size_t count) {
+    const struct range_event event = {
+        .key = wire_bytes('b', number), .version = 12, .value = wire_bytes('v', MIB)};
+    struct range_watch_answer part = {.position.after = 12, .events = &event, .event_count = 1};
+    if (number < count) part.position = (struct range_watch_position){11, 12, event.key, 12};
+    answer(part);
+}
+
+#define LARGE_COUNT (ROUTER_WATCH_TRANSACTION_BYTES_MAX / MIB + 2)
+
+static void deliver_all_parts_but_the_last(void) {
+    const size_t count = LARGE_COUNT;
+    world.config.definition.ordered = world.config.eager = true;
+    start();
+    answer((struct range_watch_answer){.position.after = 10});
+    for (size_t i = 1; i <= count - 2; i++)
+        answer_large(i, count);
+    for (size_t i = 1; i < count; i++) {
+        answer_large(i, count);
+        if (i == 1) acknowledge(0, 10); /* the sink was too slow for the mark at 11 */
+        acknowledge(1, 0);
+    }
+    cr_assert_eq(world.hold.ts, 10);
+}
+
+Test(feed, a_transaction_beyond_all_bounds_takes_batches_with_no_mark_between) {
+    deliver_all_parts_but_the_last();
+    answer_large(LARGE_COUNT, LARGE_COUNT);
+    cr_assert_eq(world.batch->count, 1);
+    complete(STATUS_OK);
+    commit(13);
+    if (world.batch->count == 0) acknowledge(0, 12);
+    acknowledge(1, 13);
+}
+
+Test(feed, stopping_waits_for_the_last_part_of_a_transaction) {
+    deliver_all_parts_but_the_last();
+    backup_feed_stop(world.feed);
+    pass(MARK_US);
+    answer_large(LARGE_COUNT, LARGE_COUNT);
+    cr_assert_not(backup_feed_report(world.feed).ended);
+    while (world.batch)
+        complete(STATUS_OK);
+    expect_end(STATUS_OK, NULL);
+    cr_assert_eq(world.hold.ts, 12);
 }
 
 Test(feed, a_transaction_that_comes_in_parts_stays_in_one_batch) {

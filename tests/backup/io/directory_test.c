@@ -67,3 +67,17 @@ Test(directory, others_may_delete_a_file_but_not_its_folder) {
     cr_assert_eq(rmdir("mount/manifest"), 0);
     cr_assert_eq(perform(BACKUP_VERB_PUT, "manifest/2"), STATUS_IO);
 }
+
+Test(backup_directory_names, a_page_has_the_lowest_names_of_a_huge_folder) {
+    struct backup_request request = {.verb = BACKUP_VERB_LIST};
+    char name[16];
+    for (unsigned i = 2 * BACKUP_DIRECTORY_NAMES_MAX + 10; i-- > 0;) {
+        (void)snprintf(name, sizeof name, "%06u", i); /* fits */
+        backup_request_add_name(&request, name);
+    }
+    backup_request_sort_names(&request);
+    cr_assert(request.more && request.name_count == BACKUP_DIRECTORY_NAMES_MAX);
+    cr_assert_str_eq(request.names[0], "000000");
+    cr_assert_str_eq(request.names[BACKUP_DIRECTORY_NAMES_MAX - 1], "099999");
+    backup_request_done(&request);
+}

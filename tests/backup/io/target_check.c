@@ -86,16 +86,16 @@ static void check_race(void) {
     ASSERT_CMP(await_calls(8), ==, 1);
 }
 
-static void check_pages(void) {
+static void check_pages(bool is_bucket) {
     struct buf name = {0}, page = {0};
     for (int i = 0; i <= BACKUP_LIST_NAMES_MAX; i++) {
         buf_clear(&name);
         buf_printf(&name, "many/%04d", i);
         objects->put(objects, buf_text(&name), SLICE_EMPTY, on_result, NULL);
-        if (i < BACKUP_LIST_NAMES_MAX) buf_printf(&page, "%s ", buf_text(&name));
+        if (i < BACKUP_LIST_NAMES_MAX || !is_bucket) buf_printf(&page, "%s ", buf_text(&name));
     }
     ASSERT_CMP(await_calls(BACKUP_LIST_NAMES_MAX + 1), ==, BACKUP_LIST_NAMES_MAX + 1);
-    ASSERT(lists("many/", "", buf_text(&page)) && seen.more);
+    ASSERT(lists("many/", "", buf_text(&page)) && seen.more == is_bucket);
     ASSERT(lists("many/", "many/0999", "many/1000 ") && !seen.more);
     buf_done(&name);
     buf_done(&page);
@@ -111,7 +111,7 @@ int main(int count, char **arguments) {
     check_small_objects();
     check_large_object_and_cancelling();
     check_race();
-    check_pages();
+    check_pages(strncmp(arguments[1], "s3:", 3) == 0);
     objects->list(objects, "", "", on_result, &error);
     backup_target_close(objects);
     rpc_loop_free(loop);

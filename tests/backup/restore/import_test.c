@@ -193,3 +193,142 @@ Test(range_import, can_be_cut_at_any_key) {
         cr_assert_not(range_import_decode(slice_make(all.data, before - 1), &part));
     }
 }
+
+/* ---- staged tables ---- */
+
+static struct range_request request_of(const struct range_import *import) {
+    struct buf bytes = {0};
+    range_import_encode(&bytes, import);
+    return (struct range_request){.kind = RANGE_IMPORT,
+                                  .range_id = SOLO_MIDDLE,
+                                  .start = SLICE_LITERAL("g"),
+                                  .end = SLICE_LITERAL("p"),
+                                  .import = solo_keep(&bytes)};
+}
+
+static uint64_t answer_to(struct range_import import) {
+    import.begun_ts = BEGUN_TS;
+    const struct range_reply *reply = solo_ask(request_of(&import));
+    while (range_store_work(solo.store))
+        solo_settle();
+    SOLO_EXPECT(reply, RANGE_REPLY_OK);
+    return reply->as_of;
+}
+
+static struct slice encoded(const char *key) {
+    struct buf bytes = {0};
+    const struct range_export_row row = put(key);
+    range_export_row_encode(&bytes, &row);
+    return solo_keep(&bytes);
+}
+
+/* It has the keys h and i. */
+static struct range_import_table table_of_two(void) {
+    const struct range_export_row rows[] = {put("h"), put("i")};
+    return (struct range_import_table){
+        .number = 1,
+        .range_id = SOLO_MIDDLE,
+        .conf_version = solo.conf_version,
+        .bytes = 2 * encoded("h").len,
+        .hash = range_import_hash(range_import_hash(0, &rows[0]), &rows[1]),
+        .newest_ts = rows[0].ts,
+        .first_key = rows[0].key,
+        .last_key = rows[1].key};
+}
+
+static uint64_t stage(struct range_import_table table, const char *key, uint32_t part) {
+    table.offset = part * encoded(key).len;
+    return answer_to((struct range_import){.table = table, .rows = encoded(key)});
+}
+
+static struct range_import_table stage_both(void) {
+    const struct range_import_table table = table_of_two();
+    cr_assert_eq(stage(table, "h", 0), RANGE_IMPORT_DONE);
+    cr_assert_eq(stage(table, "i", 1), RANGE_IMPORT_DONE);
+    return table;
+}
+
+static void restart(void) {
+    cr_assert_eq(solo_open(), STATUS_OK);
+    range_store_set_restore_phase(solo.store, 1);
+    solo_resume();
+    solo_depose(SOLO_MIDDLE);
+    solo_elect(SOLO_MIDDLE);
+}
+
+Test(range_import, a_follower_keeps_a_table_across_a_restart_until_it_is_installed) {
+    start();
+    solo_depose(SOLO_MIDDLE);
+    const struct range_import install = {.table = stage_both()};
+    restart();
+    cr_assert_not(is_stored("h"));
+    memory_engine_spoil(solo.engine, MEMORY_ENGINE_LOSES_ALL, 1);
+    cr_assert_eq(answer_to(install), RANGE_IMPORT_DONE);
+    cr_assert(is_stored("h") && is_stored("i") && mismatches() == 1);
+    cr_assert_eq(memory_engine_kept_tables(solo.engine), 0);
+    cr_assert_eq(answer_to(install), RANGE_IMPORT_DONE); /* as in a replay */
+}
+
+Test(range_import, a_table_that_a_replica_lacks_stops_the_node) {
+    start();
+    solo_send(request_of(&(struct range_import){.begun_ts = BEGUN_TS, .table = table_of_two()}));
+    solo_expect_fatal("import failed");
+}
+
+Test(range_import, a_table_with_a_gap_a_repeat_or_another_hash_is_not_kept) {
+    start();
+    struct range_import_table table = table_of_two();
+    cr_assert_eq(stage(table, "i", 1), RANGE_IMPORT_CHANGED);
+    cr_assert_eq(stage(table, "h", 0), RANGE_IMPORT_DONE);
+    cr_assert_eq(stage(table, "h", 1), RANGE_IMPORT_CHANGED);
+    table.hash++;
+    cr_assert_eq(stage(table, "h", 0), RANGE_IMPORT_DONE);
+    cr_assert_eq(stage(table, "i", 1), RANGE_IMPORT_CHANGED);
+    cr_assert_eq(memory_engine_kept_tables(solo.engine), 0);
+}
+
+Test(range_import, a_table_is_void_for_other_replicas_and_behind_a_seal) {
+    start();
+    const struct range_import_table table = stage_both();
+    struct range_import_table outdated = table;
+    outdated.conf_version--;
+    cr_assert_eq(stage(outdated, "h", 0), RANGE_IMPORT_CHANGED);
+    cr_assert_eq(answer_to((struct range_import){.table = outdated}), RANGE_IMPORT_CHANGED);
+    cr_assert_eq(answer_to((struct range_import){.claimant = 1, .seals = true}), RANGE_IMPORT_DONE);
+    cr_assert_eq(memory_engine_kept_tables(solo.engine), 0);
+    cr_assert_eq(answer_to((struct range_import){.table = table}), RANGE_IMPORT_SEALED);
+    cr_assert_not(is_stored("h"));
+}
+
+/* ---- claims ---- */
+
+Test(range_import, a_claim_lapses_and_a_seal_ends_all_claims_and_rows) {
+    start();
+    cr_assert_eq(answer_to((struct range_import){.claimant = 1}), RANGE_IMPORT_DONE);
+    cr_assert_eq(answer_to((struct range_import){.claimant = 2}), RANGE_IMPORT_TAKEN);
+    solo_run_us(RANGE_IMPORT_CLAIM_US);
+    cr_assert_eq(answer_to((struct range_import){.claimant = 2}), RANGE_IMPORT_DONE);
+    cr_assert_eq(answer_to((struct range_import){.claimant = 1, .seals = true}), RANGE_IMPORT_DONE);
+    cr_assert_eq(answer_to((struct range_import){.claimant = 2}), RANGE_IMPORT_SEALED);
+    const struct range_import late = {
+        .begun_ts = BEGUN_TS + 1, .claimant = 2, .rows = encoded("h")};
+    cr_assert_eq(solo_ask(request_of(&late))->as_of, RANGE_IMPORT_SEALED);
+    cr_assert_not(is_stored("h"));
+}
+
+Test(range_import, a_claimant_cannot_seal_keys_that_it_has_not_filled) {
+    start();
+    struct range_request seal =
+        request_of(&(struct range_import){.begun_ts = BEGUN_TS, .claimant = 1, .seals = true});
+    seal.end = SLICE_LITERAL("k");
+    cr_assert_eq(solo_ask(seal)->as_of, RANGE_IMPORT_TAKEN);
+    cr_assert_eq(solo_replica(SOLO_MIDDLE)->range_state.safe_point, 0);
+}
+
+Test(range_import, a_safe_point_of_a_used_range_is_no_seal) {
+    solo_start();
+    solo_safe_point(SOLO_MIDDLE, solo_write(solo_put("h", "mine")));
+    range_store_set_restore_phase(solo.store, 1);
+    SOLO_EXPECT(solo_ask(request_of(&(struct range_import){.begun_ts = BEGUN_TS, .claimant = 1})),
+                RANGE_REPLY_INVALID);
+}

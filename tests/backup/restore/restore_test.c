@@ -1,6 +1,7 @@
 /* A restore gives the state of its moment, and opens no cluster that holds anything else. */
 #include <inttypes.h>
 
+#include "range/protocol/import_message.h"
 #include "tests/backup/restore/site.h"
 #include "txn/request_record.h"
 
@@ -155,6 +156,12 @@ static void run_until_some_are_checked(void) {
         cr_assert(site_turn());
 }
 
+/* The site has only node 1, and answers for the other replicas. */
+static void stage_at_one_replica(void) {
+    site.facts.cluster_version = CLUSTER_VERSION_NEWEST;
+    site.answers_for_peers = true;
+}
+
 /* ---- into a new cluster ---- */
 
 Test(backup_restore, equals_the_model_whatever_is_lost_or_killed) {
@@ -175,6 +182,9 @@ Test(backup_restore, equals_the_model_whatever_is_lost_or_killed) {
         site.config.split_bytes = prng_between(prng, 1, 400);
         site.loss = 0.05;
         store->faults.refused = 0.05;
+        site.config.retry_us = 1000;
+        if (seed % 3 > 0) stage_at_one_replica();
+        site.config.shares = seed % 3 == 2;
         for (int kills = 0; kills < 3; kills++) {
             site_begin();
             while (site_turn() && prng_below(prng, site.report.begun ? 50 : 500) > 0)
@@ -211,6 +221,40 @@ Test(backup_restore, reads_few_pieces_at_once_if_one_key_fills_many_bases) {
     for (uint64_t calls = store->calls_made; site_turn(); calls = store->calls_made)
         if (store->calls_made - calls > TIMES / 4) cr_assert_fail("too many gets at once");
     expect_state_at(2);
+}
+
+Test(backup_restore, uses_the_log_if_a_replica_takes_no_table) {
+    back_up_letters();
+    site.facts.cluster_version = CLUSTER_VERSION_NEWEST;
+    expect_run(STATUS_OK, "");
+    expect_state_at(2);
+    cr_assert_eq(memory_engine_kept_tables(solo.engine), 0);
+}
+
+Test(backup_restore, a_shared_one_passes_over_sealed_ranges_and_waits_for_claimed_ones) {
+    back_up_letters();
+    stage_at_one_replica();
+    site.config.shares = true;
+    site_begin();
+    while (solo_replica(SOLO_LEFT)->range_state.safe_point == 0)
+        cr_assert(site_turn());
+    uint64_t killed_us = solo.now_us;
+    site.config.entropy[0]++;
+    expect_run(STATUS_OK, "");
+    cr_assert_geq(solo.now_us, killed_us + (RANGE_IMPORT_CLAIM_US / 2));
+    cr_assert_leq(site.report.keys, KEYS - 6); /* the left range has a to f */
+    expect_state_at(2);
+}
+
+/* Its merge begins at "g", with spilled rows, and is then limited to the keys from "p" on. */
+Test(backup_restore, a_shared_one_that_begins_in_the_middle_misses_no_spilled_row) {
+    back_up_random_history(&site.prng);
+    stage_at_one_replica();
+    site.config.shares = true;
+    site.config.fan_in = 2;
+    solo_replica(SOLO_LEFT)->claim.until_us = solo.now_us + RANGE_IMPORT_CLAIM_US;
+    expect_run(STATUS_OK, "");
+    expect_state_at(TIMES);
 }
 
 Test(backup_restore, splits_where_bases_begin) {
@@ -296,6 +340,18 @@ Test(backup_restore, a_write_just_before_the_closing_is_spared) {
     cr_assert_str_eq(solo_value("a"), "");
 }
 
+Test(backup_restore, a_shared_one_never_opens_a_cluster_that_others_may_be_filling) {
+    back_up_letters();
+    stage_at_one_replica();
+    site.config.shares = true;
+    site_begin();
+    while (!site.report.begun)
+        cr_assert(site_turn());
+    solo_write(solo_put("x", "mine"));
+    expect_end(STATUS_MISMATCH, "stays closed");
+    cr_assert(site.facts.restoring);
+}
+
 /* The piece becomes missing. */
 static void back_up_and_lose(uint64_t after, uint64_t until) {
     memory_objects_erase(store, add(writer, after, until).text);
@@ -317,6 +373,16 @@ Test(backup_restore, older_pieces_stand_in_for_damaged_bases) {
     back_up_and_lose(0, TIMES - 5);
     expect_run(STATUS_OK, "");
     cr_assert_eq(site.report.checked->problem_count, 2);
+    expect_state_at(TIMES);
+}
+
+Test(backup_restore, a_shared_one_plans_around_the_damage_that_it_meets) {
+    back_up_random_history(&site.prng);
+    back_up_and_lose(0, TIMES - 5);
+    stage_at_one_replica();
+    site.config.shares = true;
+    expect_run(STATUS_OK, "");
+    cr_assert_eq(site.report.checked->problem_count, 1);
     expect_state_at(TIMES);
 }
 

@@ -1,11 +1,12 @@
 #include "tests/backup/restore/site.h"
 
 #include "base/assert.h"
+#include "range/protocol/import_message.h"
 
 struct site site;
 
 static struct backup_restore *restore;
-static struct buf replies; /* frames, each with its length */
+static struct buf replies; /* frames, each with its node and length */
 static bool map_is_wanted;
 static struct {
     struct control_request request;
@@ -16,23 +17,51 @@ static struct {
 /* ---- the network ---- */
 
 static void take_replies(struct range_session *session, struct slice frame) {
-    if (prng_unit(&site.prng) >= site.loss) encode_bytes(&replies, frame);
+    if (prng_unit(&site.prng) < site.loss) return;
+    encode_varint(&replies, 1);
+    encode_bytes(&replies, frame);
+}
+
+static enum status answer_for_peer(uint64_t node_id, struct slice frame) {
+    struct decoder calls;
+    struct slice call;
+    struct buf answers = {0};
+    ASSERT(range_frame_open(frame, &calls) == STATUS_OK);
+    range_frame_begin(&answers);
+    while (range_frame_next(&calls, &call)) {
+        struct range_request request;
+        ASSERT(range_request_decode(call, &solo.arena, &request) == STATUS_OK);
+        bool stages = request.kind == RANGE_IMPORT &&
+                      range_import_stages(request.import, &(struct range_import){0});
+        const struct range_reply reply = {.call_id = request.call_id,
+                                          .code = stages ? RANGE_REPLY_OK : RANGE_REPLY_NOT_LEADER,
+                                          .kind = RANGE_IMPORT,
+                                          .leader_node = 1};
+        range_reply_encode(&answers, &reply);
+    }
+    encode_varint(&replies, node_id);
+    encode_bytes(&replies, solo_keep(&answers));
+    return STATUS_OK;
 }
 
 static void ignore(struct range_session *session) {}
 
 static enum status send_requests(void *ctx, uint64_t node_id, struct slice frame) {
     static struct range_session session = {take_replies, ignore, ignore};
-    if (node_id != 1) return STATUS_UNAVAILABLE;
+    if (node_id != 1)
+        return site.answers_for_peers ? answer_for_peer(node_id, frame) : STATUS_UNAVAILABLE;
     if (prng_unit(&site.prng) < site.loss || (site.stalls && site.report.begun)) return STATUS_OK;
     return range_store_requests(solo.store, &session, frame);
 }
 
 static void deliver_replies(void) {
-    struct decoder in = decoder_make(slice_from_buf(&replies));
-    while (!decoder_finished(&in))
-        ASSERT(router_replies(site.config.router, 1, decode_bytes(&in), solo.now_us) == STATUS_OK);
-    buf_clear(&replies);
+    struct decoder in = decoder_make(solo_keep(&replies));
+    replies = (struct buf){0};
+    while (!decoder_finished(&in)) {
+        uint64_t node_id = decode_varint(&in);
+        ASSERT(router_replies(site.config.router, node_id, decode_bytes(&in), solo.now_us) ==
+               STATUS_OK);
+    }
 }
 
 /* ---- placement ---- */
@@ -122,6 +151,8 @@ bool site_turn(void) {
     (void)turn(); /* the target's */
     solo.now_us += 1000;
     solo_settle();
+    while (range_store_work(solo.store))
+        solo_settle();
     deliver_replies();
     if (map_is_wanted) send_map();
     if (asked.done) answer_control();

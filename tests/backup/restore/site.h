@@ -13,8 +13,9 @@ struct site {
     struct backup_restore_config config; /* of the next restore */
     struct backup_restore_report report;
     struct control_facts facts;
-    double loss; /* of frames, both ways */
-    bool stalls; /* requests are lost once the restore has begun to write */
+    double loss;            /* of frames, both ways */
+    bool stalls;            /* requests are lost once the restore has begun to write */
+    bool answers_for_peers; /* they take every part of a table; otherwise they are unreachable */
     struct prng prng;
 };
 

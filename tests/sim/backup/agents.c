@@ -22,9 +22,14 @@ static void start_agent(struct site_job *job) {
     config.archive = job->archive;
     config.continuous = sim_chance(sim, runner->agents->continuous_per_mille);
     config.full = sim->hurting && sim_chance(sim, 150);
-    sim_note(sim, "%s: continuous=%d full=%d keeps_history=%d", job->kind->name, config.continuous,
-             config.full, config.keeps_history);
+    config.shares = runner->agents->has_sharers && runner != &runner->agents->rival &&
+                    (runner != &runner->agents->main || sim_chance(sim, 800));
+    config.full |= config.shares;
+    config.continuous &= !config.shares;
+    sim_note(sim, "%s: continuous=%d full=%d shares=%d keeps_history=%d", job->kind->name,
+             config.continuous, config.full, config.shares, config.keeps_history);
     runner->owed_ts = config.continuous ? 0 : sim->rules->last_timestamp;
+    if (config.shares) runner->owed_ts = 1; /* it may join a copy of an earlier moment */
     runner->stop_us = UINT64_MAX;
     if (sim->hurting && sim_chance(sim, 300))
         runner->stop_us = sim->now_us + prng_below(&sim->prng, job->life_us);
@@ -67,7 +72,8 @@ static uint64_t tick_agent(struct site_job *job, uint64_t host_us) {
     bool lost = report.gap_ts > 0 || (report.over && report.status == STATUS_COMPACTED);
     if ((report.broken || report.history_ts) && !sim->rules->history_broken)
         sim_broken(sim, "a backup sees no break where there is none", "%s", job->kind->name);
-    if (lost && !sim->rules->history_broken && agents->config.keeps_history && !agents->has_rival)
+    if (lost && !sim->rules->history_broken && agents->config.keeps_history && !agents->has_rival &&
+        !agents->has_sharers)
         sim_broken(sim, "a backup holds the history that it needs", "a gap after %" PRIu64 ": %s",
                    report.gap_ts, report.error ? report.error : "it takes a new base");
     if (report.over) judge_end(runner, &report);
@@ -118,6 +124,7 @@ static void choose_config(struct agents *agents, struct site *site) {
     struct backup_agent_config *config = &agents->config;
     agents->continuous_per_mille = continuous_per_mille[prng_below(&sim->prng, 4)];
     agents->has_rival = sim_chance(sim, 400);
+    agents->has_sharers = sim_chance(sim, 300);
     config->keeps_history = agents->continuous_per_mille == 1000 || sim_chance(sim, 750);
     config->cut_us = prng_between(&sim->prng, 50000, 600000);
     config->retry_us = 30000;
@@ -130,6 +137,7 @@ static void choose_config(struct agents *agents, struct site *site) {
 void agents_start(struct agents *agents, struct site *site) {
     static const struct site_job_kind agent = {"agent", start_agent, tick_agent, stop_agent};
     static const struct site_job_kind rival = {"rival", start_agent, tick_agent, stop_agent};
+    static const struct site_job_kind sharer = {"sharer", start_agent, tick_agent, stop_agent};
     static const struct site_job_kind prune = {.name = "prune", .start = start_prune};
     struct sim *sim = site->sim;
     choose_config(agents, site);
@@ -144,6 +152,13 @@ void agents_start(struct agents *agents, struct site *site) {
     site_add(site, &agents->main.job);
     site_add(site, &agents->rival.job);
     site_add(site, &agents->pruner);
+    for (uint32_t i = 0; i < AGENTS_SHARERS; i++) {
+        agents->sharers[i] =
+            (struct agents_runner){.job = {&sharer, .life_us = 300000 << 2 * i, .pause_us = 300000,
+                                           .retired = !agents->has_sharers},
+                                   .agents = agents};
+        site_add(site, &agents->sharers[i].job);
+    }
 }
 
 static bool has_caught_up(void *ctx) {
@@ -154,6 +169,8 @@ static bool has_caught_up(void *ctx) {
 void agents_finish(struct agents *agents) {
     struct site *site = agents->main.job.site;
     site_retire(&agents->rival.job);
+    for (uint32_t i = 0; i < AGENTS_SHARERS; i++)
+        agents->sharers[i].job.retired = true;
     agents->pruner.retired = true;
     agents->goal_ts = site->sim->rules->last_timestamp;
     site_await(site, has_caught_up, agents, "a backup catches up");

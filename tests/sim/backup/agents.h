@@ -1,4 +1,5 @@
-/* The jobs that write to the target: an agent, now and then a second one, and prunes. */
+/* The jobs that write to the target: an agent, now and then a second one, agents that share
+ * full copies, and prunes. */
 #ifndef FLOTILLA_TESTS_SIM_BACKUP_AGENTS_H
 #define FLOTILLA_TESTS_SIM_BACKUP_AGENTS_H
 
@@ -7,6 +8,7 @@
 #include "tests/sim/backup/site.h"
 
 #define AGENTS_COPIES_MAX 16u
+#define AGENTS_SHARERS 2u
 
 /* The target as a disaster would have left it at some moment. */
 struct agents_copy {
@@ -24,10 +26,10 @@ struct agents_runner {
 };
 
 struct agents {
-    struct agents_runner main, rival;
+    struct agents_runner main, rival, sharers[AGENTS_SHARERS];
     struct backup_agent_config config;
     uint32_t continuous_per_mille; /* of the runs */
-    bool has_rival;
+    bool has_rival, has_sharers;
     uint64_t claimed_ts, keep_ts; /* for the next copy */
     uint64_t goal_ts;             /* that must become restorable in the end */
     struct site_job pruner;

@@ -63,6 +63,7 @@ static void add_sum(struct ledger_request *request, struct slice account, bool e
     request->ops[request->command.op_count++] =
         (struct txn_op){.kind = TXN_OP_ADD,
                         .escrow = escrow,
+                        .journal = request->ledger->journals && account.data[1] % 2 == 0,
                         .key = account,
                         .delta = sim_chance(sim, 500) ? amount : -amount,
                         .minimum = -ACCOUNT_LIMIT,
@@ -153,7 +154,9 @@ static void on_answer(void *ctx, const struct router_reply *reply) {
     struct ledger_request *request = ctx;
     struct ledger *ledger = request->ledger;
     struct sim *sim = ledger->sim;
-    if (reply->code == ROUTER_INVALID)
+    /* A new cluster refuses journals until it has heard from all its nodes. */
+    bool is_early = txn_command_feature(&request->command) == FEATURE_LEDGERS;
+    if (reply->code == ROUTER_INVALID && !is_early)
         sim_broken(sim, "what clients ask is valid", "%.*s", (int)reply->text.len,
                    (const char *)reply->text.data);
     if (reply->code != ROUTER_OK) {
@@ -214,6 +217,7 @@ static void act(struct sim *sim, struct sim_timer *timer) {
 
 void ledger_start(struct ledger *ledger, struct sim *sim) {
     ledger->sim = sim;
+    ledger->journals = sim->config.programs == SIM_PROGRAMS_BACKUP && sim->options.seed % 4 == 2;
     ledger->timer.fire = act;
     sim_timer_start(sim, &ledger->timer, sim->now_us);
 }

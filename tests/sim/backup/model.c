@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "txn/journal/entry.h"
+
 #define NUMBER_BYTES 24u
 
 struct commit {
@@ -48,6 +50,22 @@ static void write_version(struct model *model, struct model_version version) {
     newest->next_ts = UINT64_MAX;
 }
 
+/* Before the counter's version. A request has at most two adds. */
+static void write_entry(struct model *model, const struct txn_op *add, uint64_t ts, int64_t sum) {
+    const struct model_version *newest = find(model, add->key, UINT64_MAX);
+    const struct txn_journal_entry entry = {.name = {ts, newest && newest->ts == ts},
+                                            .delta = add->delta,
+                                            .sum = sum,
+                                            .previous = newest ? newest->ts : 0};
+    struct buf value = {0};
+    txn_journal_value_encode(&value, &entry);
+    write_version(
+        model, (struct model_version){.key = txn_journal_key(&model->arena, add->key, entry.name),
+                                      .value = arena_copy(&model->arena, slice_from_buf(&value)),
+                                      .ts = ts});
+    buf_done(&value);
+}
+
 static bool guard_holds(const struct model *model, const struct txn_command *command) {
     if (command->guard_count == 0 || command->guards[0].kind == TXN_GUARD_ANCHOR) return true;
     return exists(model, command->guards[0].key) == (command->guards[0].kind == TXN_GUARD_EXISTS);
@@ -70,6 +88,7 @@ static bool run(struct model *model, const struct commit *commit) {
             if (sum < op->minimum || sum > op->maximum) return false;
             if (!op->escrow && commit->answer->sums[sums++] != sum) return false;
             version.value = number_text(model, sum);
+            if (op->journal) write_entry(model, op, version.ts, sum);
         }
         write_version(model, version);
     }
@@ -95,7 +114,7 @@ void model_init(struct model *model, const struct ledger *ledger, const char *ru
     qsort(commits, count, sizeof(commits[0]), compare_commits);
     *model = (struct model){0};
     model->versions =
-        arena_alloc(&model->arena, (count * LEDGER_OPS_MAX + 1) * sizeof(*model->versions));
+        arena_alloc(&model->arena, (count * 2 * LEDGER_OPS_MAX + 1) * sizeof(*model->versions));
     for (size_t i = 0; i < count; i++) {
         struct slice id = commits[i].command->request_id;
         if (!run(model, &commits[i]))

@@ -264,6 +264,11 @@ struct moment moments_judge(const struct agents *agents, const struct ledger *le
             drawn = (struct moment){judge.target, draw_moment(&judge),
                                     judge.windows.items[judge.windows.count - 1].last_ts};
     }
+    /* A sharer that was left behind may report a gap, so their rule is checked here. */
+    if (agents->has_sharers && agents->config.keeps_history && !agents->has_rival &&
+        judge.windows.count > 1)
+        sim_broken(judge.sim, "a backup holds the history that it needs", "a gap after %" PRIu64,
+                   judge.windows.items[0].last_ts);
     memory_free(judge.windows.items);
     ASSERT(drawn.target);
     const struct backup_archive_config config = agents->main.job.site->archive_config;

@@ -10,18 +10,25 @@
 #define AIM_US 30000u
 #define HURT_US_MAX (6 * SIM_SECOND_US)
 
-struct recovery {
-    struct site site;
+#define PROCESSES_MAX 3U
+
+struct process {
     struct site_job job;
+    struct recovery *recovery;
     struct backup_restore *restore;
-    struct backup_restore_config config;
     struct backup_scratch scratch;
     struct buf scratch_bytes;
+    uint64_t progress; /* when faults were last aimed at it */
+};
+
+struct recovery {
+    struct site site;
+    struct process processes[PROCESSES_MAX];
+    struct backup_restore_config config;
     struct ledger *ledger;
     uint64_t at_ts;
     uint64_t lost_ts;       /* the last timestamp of the old cluster */
     uint64_t hurt_until_us; /* unless the restore is complete before */
-    uint64_t progress;      /* of the restore, when faults were last aimed at it */
     struct sim_timer crash;
     bool impatient; /* clients retry as soon as the restore has closed the cluster */
     bool complete;
@@ -31,13 +38,13 @@ struct recovery {
 
 static enum status append_scratch(struct backup_scratch *self, struct slice bytes,
                                   struct buf *error) {
-    buf_append(&CONTAINER_OF(self, struct recovery, scratch)->scratch_bytes, bytes);
+    buf_append(&CONTAINER_OF(self, struct process, scratch)->scratch_bytes, bytes);
     return STATUS_OK;
 }
 
 static enum status read_scratch(struct backup_scratch *self, struct backup_extent extent,
                                 struct buf *out, struct buf *error) {
-    const struct buf *bytes = &CONTAINER_OF(self, struct recovery, scratch)->scratch_bytes;
+    const struct buf *bytes = &CONTAINER_OF(self, struct process, scratch)->scratch_bytes;
     ASSERT_CMP(extent.offset + extent.len, <=, bytes->len);
     buf_append(out, slice_make(bytes->data + extent.offset, extent.len));
     return STATUS_OK;
@@ -46,52 +53,70 @@ static enum status read_scratch(struct backup_scratch *self, struct backup_exten
 static void choose_config(struct recovery *recovery) {
     struct backup_restore_config *config = &recovery->config;
     struct site *site = &recovery->site;
-    recovery->scratch = (struct backup_scratch){append_scratch, read_scratch};
-    config->scratch = &recovery->scratch;
+    config->shares = sim_chance(site->sim, 500);
     config->at = (struct backup_window){recovery->at_ts, recovery->at_ts};
     /* A request leaves some 70 bytes, so there are a few ranges at most. */
     config->split_bytes = (uint64_t)site_some_size(site, 15, 60) * recovery->ledger->count;
     config->check_bytes = site_some_size(site, 200, 4000);
     config->batch_bytes = site_some_size(site, 100, 2000);
     config->fan_in = site_some_size(site, 2, 6);
+    /* Or waiting for the ranges to spread would take most of the time that has faults. */
+    if (sim_chance(site->sim, 700)) config->retry_us = 10000;
 }
 
 static void start_restore(struct site_job *job) {
-    struct recovery *recovery = CONTAINER_OF(job, struct recovery, job);
-    struct backup_restore_config config = recovery->config;
+    struct process *process = CONTAINER_OF(job, struct process, job);
+    struct backup_restore_config config = process->recovery->config;
+    process->scratch = (struct backup_scratch){append_scratch, read_scratch};
+    config.scratch = &process->scratch;
     config.router = job->router;
     config.control = job->control;
     config.archive = job->archive;
     for (size_t i = 0; i < sizeof(config.entropy) / sizeof(config.entropy[0]); i++)
         config.entropy[i] = prng_next(&job->site->sim->prng);
-    recovery->restore = backup_restore_new(&config);
+    process->restore = backup_restore_new(&config);
 }
 
 /* A restore mostly waits for heartbeats. Its work takes milliseconds, and faults would miss it. */
-static void aim_faults(struct recovery *recovery, uint64_t progress) {
+static void aim_faults(struct process *process, uint64_t progress) {
+    struct recovery *recovery = process->recovery;
     struct sim *sim = recovery->site.sim;
-    if (!sim->hurting || progress <= recovery->progress) return;
-    recovery->progress = progress;
+    if (!sim->hurting || progress == process->progress) return;
+    process->progress = progress;
     if (sim_chance(sim, 600))
         sim_timer_start(sim, &sim->nemesis, sim->now_us + prng_below(&sim->prng, AIM_US));
     if (sim_chance(sim, 300))
-        sim_timer_start(sim, &recovery->job.timer, sim->now_us + prng_below(&sim->prng, AIM_US));
+        sim_timer_start(sim, &process->job.timer, sim->now_us + prng_below(&sim->prng, AIM_US));
     if (sim_chance(sim, 300))
         sim_timer_start(sim, &recovery->crash, sim->now_us + prng_below(&sim->prng, AIM_US));
 }
 
-static void crash_a_leader(struct sim *sim, struct sim_timer *timer) {
-    struct sim_node *leader = sim_rules_leader(sim, sim_some_range(sim));
-    if (!leader || !sim->hurting) return;
-    sim_host_stop(&leader->host, SIM_END_CRASH);
-    sim_timer_start(sim, &leader->host.restart, sim->now_us + sim_around(sim, 200000));
+/* A leader, or a node in the middle of an installation. */
+static void crash_a_node(struct sim *sim, struct sim_timer *timer) {
+    struct sim_node *node = sim_rules_leader(sim, sim_some_range(sim));
+    for (uint32_t i = 0; i < sim->config.nodes; i++)
+        if (sim->nodes[i].host.up && memory_engine_kept_tables(sim->nodes[i].host.engine) > 0 &&
+            sim_chance(sim, 400))
+            node = &sim->nodes[i];
+    if (!node || !sim->hurting) return;
+    sim_host_stop(&node->host, SIM_END_CRASH);
+    sim_timer_start(sim, &node->host.restart, sim->now_us + sim_around(sim, 200000));
+}
+
+static uint64_t kept_tables(struct sim *sim) {
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < sim->config.nodes; i++)
+        if (sim->nodes[i].host.up) count += memory_engine_kept_tables(sim->nodes[i].host.engine);
+    return count;
 }
 
 static uint64_t tick_restore(struct site_job *job, uint64_t host_us) {
-    struct recovery *recovery = CONTAINER_OF(job, struct recovery, job);
-    uint64_t due_us = backup_restore_tick(recovery->restore, host_us);
-    const struct backup_restore_report report = backup_restore_report(recovery->restore);
-    aim_faults(recovery, job->home->control.restore_begun + report.row_bytes);
+    struct process *process = CONTAINER_OF(job, struct process, job);
+    struct recovery *recovery = process->recovery;
+    uint64_t due_us = backup_restore_tick(process->restore, host_us);
+    const struct backup_restore_report report = backup_restore_report(process->restore);
+    aim_faults(process,
+               job->home->control.restore_begun + report.row_bytes + kept_tables(job->site->sim));
     site_note_trouble(job, report.trouble);
     if (recovery->impatient && job->home->control.restore_begun && !recovery->ledger->repeating)
         ledger_repeat(recovery->ledger);
@@ -104,9 +129,9 @@ static uint64_t tick_restore(struct site_job *job, uint64_t host_us) {
 }
 
 static void stop_restore(struct site_job *job) {
-    struct recovery *recovery = CONTAINER_OF(job, struct recovery, job);
-    backup_restore_free(recovery->restore);
-    buf_done(&recovery->scratch_bytes);
+    struct process *process = CONTAINER_OF(job, struct process, job);
+    backup_restore_free(process->restore);
+    buf_done(&process->scratch_bytes);
 }
 
 static bool has_suffered(void *ctx) {
@@ -123,12 +148,17 @@ static void restore(struct recovery *recovery) {
     struct site *site = &recovery->site;
     struct sim *sim = site->sim;
     choose_config(recovery);
-    recovery->crash.fire = crash_a_leader;
+    recovery->crash.fire = crash_a_node;
     recovery->impatient = sim_chance(sim, 300);
     recovery->hurt_until_us = sim->now_us + prng_below(&sim->prng, HURT_US_MAX);
-    recovery->job = (struct site_job){&kind, .life_us = 100000u << prng_below(&sim->prng, 6),
-                                      .pause_us = 30000};
-    site_add(site, &recovery->job);
+    uint64_t count = recovery->config.shares ? prng_between(&sim->prng, 1, PROCESSES_MAX) : 1;
+    for (uint64_t i = 0; i < count; i++) {
+        struct process *process = &recovery->processes[i];
+        process->recovery = recovery;
+        process->job = (struct site_job){&kind, .life_us = 100000u << prng_below(&sim->prng, 6),
+                                         .pause_us = 30000};
+        site_add(site, &process->job);
+    }
     sim->config.fault_pause_us /= 3; /* a restore is short */
     sim_nemesis_start(sim);
     sim_operator_start(sim);
@@ -222,5 +252,8 @@ void recovery_run(struct ledger *ledger, const struct model *model, struct momen
     }
     judge_retries(&recovery);
     judge_safe_points(&recovery);
+    if (kept_tables(sim) > 0)
+        sim_broken(sim, "a restore leaves no staged table behind", "%" PRIu64 " are left",
+                   kept_tables(sim));
     site_close(&recovery.site);
 }

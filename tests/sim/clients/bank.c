@@ -92,7 +92,7 @@ static bool may_be_refused(const struct bank_event *write, const struct txn_outc
     if (outcome->result != TXN_REFUSED_BOUND) return outcome->result == TXN_REFUSED_WORK;
     if (outcome->index / 2 >= write->leg_count) return false;
     const struct bank_leg *leg = &write->legs[outcome->index / 2];
-    return llabs(outcome->number + leg->delta) > leg->limit;
+    return llabs((int64_t)outcome->number + leg->delta) > leg->limit;
 }
 
 static void told_transfer(struct banker *banker, const struct txn_outcome *outcome) {

@@ -18,6 +18,7 @@
 #define WARM_UP_US 500000U
 #define MEASURE_US SIM_SECOND_US
 #define RETRY_US 50000U
+#define WAVE_US 400000U /* for large groups, all clients send together so often */
 #define NAME_BYTES 16U
 
 #define RULE_RATE "overload does not lower the rate"
@@ -87,6 +88,7 @@ static void go_on(struct client *client, uint64_t pause_us) {
         return;
     }
     choose_transfer(client);
+    if (run->sim->config.large_groups) pause_us = WAVE_US - run->sim->now_us % WAVE_US;
     sim_timer_start(run->sim, &client->timer, run->sim->now_us + pause_us);
 }
 
@@ -231,6 +233,7 @@ uint64_t sim_overload_run(struct sim *sim) {
     struct run *run = current = MEMORY_NEW(struct run);
     run->sim = sim;
     run->guarded_per_mille = (uint32_t)prng_between(&sim->prng, 500, 1000);
+    if (sim->config.large_groups) run->guarded_per_mille /= 50;
     run->patience_us = prng_between(&sim->prng, SIM_SECOND_US, UINT64_C(5) * SIM_SECOND_US);
     sim_run_until(sim, sim_rules_led, "ranges get leaders");
     sim_orphans_start(sim);

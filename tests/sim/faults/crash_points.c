@@ -8,6 +8,7 @@
  *
  * In the end each seed plays one transaction of which a range stalls, and one that is handed over
  * while its anchor hears nothing. */
+#include "range/apply/apply.h"
 #include "router/core/core.h"
 #include "router/record_gc.h"
 #include "tests/sim/clients/programs.h"
@@ -469,6 +470,13 @@ static void require_released_early(const struct sim_node *node, const struct sim
     if (parts.count != 2) sim_broken(program->sim, rule, "%u of 2 parts", parts.count);
 }
 
+/* The rules read the engine of one node, whose followers must not gather meanwhile. */
+static void keep_up(struct sim_node *node) {
+    for (uint32_t i = 0; i < node->host.sim->config.workers; i++)
+        LIST_FOR_EACH (at, &range_store_worker(node->store, i)->all)
+            (void)range_apply_keep_up(CONTAINER_OF(at, struct range_replica, in_all));
+}
+
 /* The anchor's range has no write, so no lock holds the collection of records back. */
 static void play_hand_over(struct sim *sim) {
     struct sim_host *coordinator = &sim->routers[COORDINATOR].host;
@@ -485,6 +493,7 @@ static void play_hand_over(struct sim *sim) {
     list_init(&gate.held);
     sim->gate = &gate;
     sim_run_until(sim, holds_or_is_over, "a coordinator goes on");
+    keep_up(sim->nodes);
     run_stalled(sim, &stall, sim->now_us + SIM_SECOND_US / 4);
     sim_host_stop(coordinator, SIM_END_KILL);
     sim->gate = NULL;

@@ -56,6 +56,7 @@ void sim_router_start(struct sim_router *router) {
     config.lone_writes_max = config.seed % 4 > 0; /* a few clients must make a crowd */
     config.window_min = config.seed % 3 == 0;     /* and fill a window */
     if (router->host.sim->config.command_us > 0) config.window_min = SLOW_NODES_WINDOW_MIN;
+    if (router->host.sim->config.large_groups) config.window_min = 2 * TXN_GROUP_MEMBERS_MAX;
     struct router_io io = {.ctx = router, .send = send_requests, .refresh = refresh};
     router->book = (struct sim_book){0};
     router->map_asked = false;

@@ -21,6 +21,7 @@ static bool worker_rests(const struct range_worker *worker) {
     LIST_FOR_EACH (at, &worker->all) {
         const struct range_replica *replica = CONTAINER_OF(at, struct range_replica, in_all);
         if (replica->raft && !replica_rests(replica)) return false;
+        if (replica->applying->gathered_count > 0) return false;
     }
     /* Whoever watched is gone; the range finds out when the time is over. */
     return worker->clients->pending_count == worker->clients->watch_count &&

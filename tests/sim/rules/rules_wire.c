@@ -308,8 +308,10 @@ void sim_rules_requests(struct sim *sim, const struct sim_node *node, const stru
         if (range_id == UINT64_MAX) continue; /* a router's probe (nearby.c) */
         arena_reset(&arena);
         if (range_request_decode(call, &arena, &request) != STATUS_OK) break;
-        if (request.kind == RANGE_WRITE && txn_command_timestamps(request.command) > 1)
-            sim->life.group_prewrites++;
+        uint32_t members =
+            request.kind == RANGE_WRITE ? txn_command_timestamps(request.command) : 0;
+        sim->life.group_prewrites += members > 1;
+        sim->life.large_prewrites += members > TXN_PART_MEMBERS_MAX;
         sim->life.early_steps += request.kind == RANGE_WRITE && is_early(request.command, &arena);
         *call_slot(sim, node, router, call_id) = (struct call_rules){
             .call_id = call_id,
