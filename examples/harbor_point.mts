@@ -4,5 +4,5 @@ const db = new Client();
 const done = await db.write([ // throws Refused beyond the limit
   add("issuer/MUNI-77/exposure", 250_000, { minimum: 0, maximum: 5_000_000 }),
   insert("issuer/MUNI-77/reservation/R-88421", "250000"),
-], { idempotencyKey: "R-88421" }).finally(() => db.close());
+], { idempotencyKey: "R-88421", fingerprint: "MUNI-77 250000" }).finally(() => db.close());
 console.log(`reserved; the exposure became ${done.numbers[0]}`);

@@ -4,7 +4,7 @@ with Client() as db:
     try:
         done = db.write(add("issuer/MUNI-77/exposure", 250_000, minimum=0, maximum=5_000_000),
                         insert("issuer/MUNI-77/reservation/R-88421", "250000"),
-                        idempotency_key="R-88421")
+                        idempotency_key="R-88421", fingerprint="MUNI-77 250000")
         print("reserved; the exposure became", done.numbers[0])
     except Refused as refusal:
         print("refused:", refusal)

@@ -3,6 +3,7 @@
 
 #define TIMEOUT_MS_DEFAULT 10000u
 #define SIZED_BYTES_MAX 4096u
+#define VERSION_COUNTER_BITS 18U /* below its milliseconds, as kv.proto promises */
 
 /* A later member must not come to lie in the padding of today's programs, which may hold anything.
  */
@@ -10,14 +11,27 @@
     _Static_assert(offsetof(type, member) + sizeof(((type *)0)->member) == sizeof(type), \
                    #type " has no padding at its end")
 ENDS_WITH(struct flotilla_config, spread);
-ENDS_WITH(struct flotilla_read_options, follower);
-ENDS_WITH(struct flotilla_write_options, result);
+ENDS_WITH(struct flotilla_read_options, after);
+ENDS_WITH(struct flotilla_write_options, same_steps);
 ENDS_WITH(struct flotilla_watch_options, ordered);
 ENDS_WITH(struct flotilla_span_options, as_of);
-ENDS_WITH(struct flotilla_txn_options, idempotency_key);
+ENDS_WITH(struct flotilla_txn_options, same_steps);
+ENDS_WITH(struct flotilla_add_options, note);
+ENDS_WITH(struct flotilla_statement_options, cursor);
+ENDS_WITH(struct flotilla_hold_options, give_back_ignores_bounds);
 
 struct flotilla_bytes flotilla_text(const char *text) {
     return library_bytes(slice_from_text(text));
+}
+
+/* Neither 0 nor FLOTILLA_AT_NOW, which would both stand for the present. */
+uint64_t flotilla_version_of_time(uint64_t unix_ms) {
+    const uint64_t last_ms = flotilla_time_of_version(UINT64_MAX);
+    return unix_ms == 0 ? 1 : (unix_ms < last_ms ? unix_ms : last_ms) << VERSION_COUNTER_BITS;
+}
+
+uint64_t flotilla_time_of_version(uint64_t version) {
+    return version >> VERSION_COUNTER_BITS;
 }
 
 const char *library_copy_sized(void *own, size_t own_size, const void *given) {
@@ -52,4 +66,39 @@ struct txn_op library_add_op(struct flotilla_bytes key, int64_t delta,
                            .delta = delta,
                            .minimum = bounds ? bounds->minimum : INT64_MIN,
                            .maximum = bounds ? bounds->maximum : INT64_MAX};
+}
+
+static const char *parse_amount(const char *text, txn_amount *ret_amount) {
+    if (text && txn_amount_parse(slice_from_text(text), ret_amount)) return NULL;
+    return "an amount is decimal text of up to 128 bits, such as \"-17\", without blanks, \"+\" or "
+           "leading zeros";
+}
+
+const char *library_add_op_with(struct flotilla_bytes key, const char *delta,
+                                const struct flotilla_add_options *options, struct txn_op *op) {
+    struct flotilla_add_options own = {0};
+    const char *problem = library_copy_sized(&own, sizeof(own), options);
+    *op = (struct txn_op){.kind = TXN_OP_ADD,
+                          .escrow = own.escrow,
+                          .must_exist = own.must_exist,
+                          .wide = own.wide,
+                          .journal = own.journal || own.note.len > 0,
+                          .key = library_slice(key),
+                          .value = library_slice(own.note)};
+    op->minimum = txn_add_least(op);
+    op->maximum = txn_add_most(op);
+    if (!problem) problem = parse_amount(delta, &op->delta);
+    if (!problem && own.minimum) problem = parse_amount(own.minimum, &op->minimum);
+    if (!problem && own.maximum) problem = parse_amount(own.maximum, &op->maximum);
+    if (problem) return problem;
+    if (txn_add_takes(op, op->delta) && txn_add_takes(op, op->minimum) &&
+        txn_add_takes(op, op->maximum))
+        return NULL;
+    return "an amount does not fit in 64 bits; set the option `wide`";
+}
+
+const char *library_confirmation(int64_t hold, const char *keep_amount,
+                                 struct router_hold_end *end) {
+    *end = (struct router_hold_end){.id = hold, .keeps_amount = keep_amount != NULL};
+    return keep_amount ? parse_amount(keep_amount, &end->keep_amount) : NULL;
 }

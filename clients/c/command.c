@@ -5,9 +5,11 @@
 #define ARENA_BLOCK_BYTES 1024u
 
 struct flotilla_command {
-    struct arena arena; /* of keys and values */
-    struct buf guards;  /* an array of struct txn_guard */
-    struct buf ops;     /* an array of struct txn_op */
+    struct arena arena;            /* of keys and values */
+    struct buf guards;             /* an array of struct txn_guard */
+    struct buf ops;                /* an array of struct txn_op */
+    struct router_hold_ends *ends; /* NULL: none */
+    const char *problem;           /* of a part that it could not take; NULL: none */
 };
 
 struct flotilla_command *flotilla_command_new(void) {
@@ -24,12 +26,24 @@ void flotilla_command_free(struct flotilla_command *command) {
     memory_free(command);
 }
 
-struct txn_command library_command_view(const struct flotilla_command *command) {
-    return (struct txn_command){.guard_count =
-                                    (uint32_t)(command->guards.len / sizeof(struct txn_guard)),
-                                .op_count = (uint32_t)(command->ops.len / sizeof(struct txn_op)),
-                                .guards = (void *)command->guards.data,
-                                .ops = (void *)command->ops.data};
+bool library_command_view(struct flotilla *db, const struct flotilla_command *command,
+                          struct txn_command *ret_view, const struct router_hold_ends **ret_ends) {
+    static const struct flotilla_command empty;
+    if (!command) command = &empty;
+    const char *problem = command->problem;
+    if (command->ends && !ret_ends)
+        problem = "only flotilla_write takes a command that confirms or releases holds";
+    if (problem) {
+        library_report_invalid(db, problem);
+        return false;
+    }
+    if (ret_ends) *ret_ends = command->ends;
+    *ret_view = (struct txn_command){
+        .guard_count = (uint32_t)(command->guards.len / sizeof(struct txn_guard)),
+        .op_count = (uint32_t)(command->ops.len / sizeof(struct txn_op)),
+        .guards = (void *)command->guards.data,
+        .ops = (void *)command->ops.data};
+    return true;
 }
 
 /* ---- guards ---- */
@@ -102,6 +116,13 @@ void flotilla_command_add_escrow(struct flotilla_command *command, struct flotil
     add_op(command, key, op);
 }
 
+void flotilla_command_add_with(struct flotilla_command *command, struct flotilla_bytes key,
+                               const char *delta, const struct flotilla_add_options *options) {
+    struct txn_op op;
+    if (!command->problem) command->problem = library_add_op_with(key, delta, options, &op);
+    if (!command->problem) add_op(command, key, op);
+}
+
 void flotilla_command_max(struct flotilla_command *command, struct flotilla_bytes key,
                           int64_t number) {
     add_op(command, key, (struct txn_op){.kind = TXN_OP_MAX, .number = number});
@@ -110,4 +131,28 @@ void flotilla_command_max(struct flotilla_command *command, struct flotilla_byte
 void flotilla_command_min(struct flotilla_command *command, struct flotilla_bytes key,
                           int64_t number) {
     add_op(command, key, (struct txn_op){.kind = TXN_OP_MIN, .number = number});
+}
+
+/* ---- holds ---- */
+
+static void end_hold(struct flotilla_command *command, struct router_hold_end end) {
+    if (!command->ends) {
+        command->ends = arena_alloc(&command->arena, sizeof(*command->ends));
+        *command->ends = (struct router_hold_ends){0};
+    }
+    if (command->ends->count == ROUTER_HOLD_ENDS_MAX)
+        command->problem = "a write can end at most 16 holds";
+    else
+        command->ends->items[command->ends->count++] = end;
+}
+
+void flotilla_command_confirm(struct flotilla_command *command, int64_t hold,
+                              const char *keep_amount) {
+    struct router_hold_end end;
+    if (!command->problem) command->problem = library_confirmation(hold, keep_amount, &end);
+    if (!command->problem) end_hold(command, end);
+}
+
+void flotilla_command_release(struct flotilla_command *command, int64_t hold) {
+    end_hold(command, (struct router_hold_end){.id = hold, .release = true});
 }

@@ -11,7 +11,7 @@ struct question {
 static void on_answer(void *ctx, const struct router_reply *reply) {
     struct question *question = ctx;
     const struct library_earlier_runs *runs = question->runs;
-    bool keyed = runs->idempotency_key.len > 0;
+    bool keyed = runs->once.key.len > 0;
     struct router_txn_view view = {0};
     if (!keyed) view.request_id = view.anchor = runs->request_id;
     struct buf text = {0};
@@ -21,20 +21,29 @@ static void on_answer(void *ctx, const struct router_reply *reply) {
         buf_append(&text, reply->text);
         view.outcome =
             (struct router_txn_outcome){.state = ROUTER_TXN_UNKNOWN, .text = slice_from_buf(&text)};
+    } else if (runs->once.same_steps) {
+        if (!reply->outcome || reply->outcome->result != TXN_DONE) return;
+        view.outcome = (struct router_txn_outcome){
+            .state = ROUTER_TXN_UNKNOWN,
+            .text =
+                SLICE_LITERAL("a run under this idempotency key has committed, but this one gave "
+                              "up, so their steps cannot be compared. Look the key up, and "
+                              "prefer a fingerprint to same_steps")};
     } else if (reply->outcome->result == TXN_DONE) {
         view.outcome = (struct router_txn_outcome){.state = ROUTER_TXN_COMMITTED,
                                                    .commit_ts = reply->outcome->commit_ts,
                                                    .replayed = true};
-    } else if (runs->readable_key.len == 0 || (keyed && reply->outcome->replayed)) {
+    } else if (runs->readable_key.len == 0 || (keyed && reply->outcome->replayed) ||
+               reply->outcome->result == TXN_REFUSED_MISMATCH) {
         view.outcome = (struct router_txn_outcome){
             .state = ROUTER_TXN_REFUSED,
-            .replayed = keyed,
+            .replayed = keyed && reply->outcome->result != TXN_REFUSED_MISMATCH,
             .refusal = reply->outcome->result,
             .text = slice_from_text(txn_result_text(reply->outcome->result))};
     } else {
         return;
     }
-    if (reply->once) {
+    if (reply->once && !runs->once.same_steps) {
         view.outcome.result = reply->once->result;
         view.outcome.steps_differed = reply->once->steps_differed;
     }
@@ -52,12 +61,16 @@ bool library_ask_earlier_runs(struct flotilla *db, const struct library_earlier_
                                         .guard_count = runs->readable_key.len > 0 ? 3 : 1,
                                         .guards = guards};
     struct question question = {.db = db, .runs = runs};
-    const struct router_once once = {.key = runs->idempotency_key};
     const struct library_write write = {.command = &command,
-                                        .once = once.key.len > 0 ? &once : NULL,
+                                        .once = runs->once.key.len > 0 ? &runs->once : NULL,
                                         .timeout_us = runs->timeout_us,
                                         .done = on_answer,
                                         .ctx = &question};
-    library_write(db->client, &write);
+    const struct router_once key = {.key = runs->once.key};
+    const struct router_request look_up = {.op = ROUTER_GET, .once = &key};
+    if (runs->once.same_steps)
+        library_read(db->client, &look_up, runs->timeout_us, on_answer, &question);
+    else
+        library_write(db->client, &write);
     return question.reported;
 }

@@ -127,6 +127,11 @@ enum flotilla_refusal {
     FLOTILLA_REFUSAL_REQUEST_ID_REUSED, /* for something else */
     FLOTILLA_REFUSAL_OTHER,             /* see the text */
     FLOTILLA_REFUSAL_ENDED,             /* the lease or the hold has ended, or never existed */
+    FLOTILLA_REFUSAL_MISSING,           /* the key of an add with `must_exist` */
+    FLOTILLA_REFUSAL_JOURNAL_KEYS,      /* other keys lie between a key and its journal */
+    FLOTILLA_REFUSAL_JOURNAL_BOUND,     /* a range begins there */
+    FLOTILLA_REFUSAL_MISMATCH,          /* the idempotency key belongs to another request */
+    FLOTILLA_REFUSAL_HOLD_ENDED,        /* a hold that a write or transaction was to end */
 };
 
 enum flotilla_hold_state {
@@ -152,7 +157,7 @@ struct flotilla_report {
     uint32_t attempts;                        /* of flotilla_run */
     bool replayed; /* the outcome is an earlier attempt's; this one has changed nothing */
     /* Of flotilla_write. OK: the result of each add, max and min, but not of escrows. Beyond a
-     * bound: what the key holds. */
+     * bound: what the key holds. There are none if one of them needs more than 64 bits. */
     const int64_t *numbers;
     size_t number_count;
     enum flotilla_hold_state
@@ -163,6 +168,11 @@ struct flotilla_report {
     /* A watch is COMPACTED because of a restore or an unsafe recovery: the cluster may have lost
      * events that were already told. */
     bool history_broken;
+    /* RELEASED, LAPSED: a step of that end was refused, so the amounts have returned without any.
+     */
+    bool steps_skipped;
+    const char *const *wide_numbers; /* as `numbers`, but as decimal text, and of any width */
+    size_t wide_number_count;
 };
 
 const struct flotilla_report *flotilla_last(const struct flotilla *db);
@@ -170,6 +180,11 @@ const struct flotilla_report *flotilla_last(const struct flotilla *db);
 /* ---- reads ---- */
 
 #define FLOTILLA_AT_NOW UINT64_MAX
+
+/* Versions are timestamps, so a time can stand wherever one is asked for. The first function gives
+ * the version at which a millisecond of Unix time begins. */
+uint64_t flotilla_version_of_time(uint64_t unix_ms);
+uint64_t flotilla_time_of_version(uint64_t version);
 
 /* By default a read is linearizable, and a scan is of one moment. */
 struct flotilla_read_options {
@@ -183,6 +198,7 @@ struct flotilla_read_options {
     /* Not 0: the nearest replica answers, with the leader's promise. Without `at` it implies
      * `per_range`. */
     uint64_t follower;
+    struct flotilla_bytes after; /* a scan goes on behind this key, in its own direction */
 };
 
 /* A key without a value is OK, and not `found`. The row is valid as long as the report. */
@@ -209,6 +225,10 @@ struct flotilla_write_options {
     struct flotilla_bytes idempotency_key;
     struct flotilla_bytes
         result; /* up to 1,024 bytes, stored under that key if the write is done */
+    /* Give one of these two with that key. Another request under it is then REFUSED as a MISMATCH,
+     * instead of getting the first one's outcome. They need cluster version 7. */
+    struct flotilla_bytes fingerprint; /* up to 1,024 bytes that say what is asked for */
+    uint64_t same_steps; /* if true, a repeat must have the same guards and operations */
 };
 
 enum flotilla_code flotilla_put(struct flotilla *db, struct flotilla_bytes key,
@@ -225,6 +245,13 @@ enum flotilla_code flotilla_write(struct flotilla *db, const struct flotilla_com
  * anchor is that of a transaction. */
 enum flotilla_code flotilla_status(struct flotilla *db, struct flotilla_bytes request_id,
                                    struct flotilla_bytes anchor, uint32_t timeout_ms);
+
+enum flotilla_outcome { FLOTILLA_OUTCOME_NONE, FLOTILLA_OUTCOME_DONE, FLOTILLA_OUTCOME_REFUSED };
+
+/* What has become of an idempotency key, which this does not use up. The report has the version and
+ * the result, or the refusal. After NONE, a run that is under way may still be done. */
+enum flotilla_code flotilla_look_up(struct flotilla *db, struct flotilla_bytes idempotency_key,
+                                    uint32_t timeout_ms, enum flotilla_outcome *ret_outcome);
 
 struct flotilla_span_options {
     size_t size;
@@ -275,6 +302,70 @@ void flotilla_command_max(struct flotilla_command *command, struct flotilla_byte
                           int64_t number);
 void flotilla_command_min(struct flotilla_command *command, struct flotilla_bytes key,
                           int64_t number);
+
+/* ---- ledgers (docs/ledgers.md), since cluster version 7. Amounts are decimal text as the store
+ * writes it: "-17", without blanks, "+" or leading zeros. ---- */
+
+struct flotilla_add_options {
+    size_t size;
+    const char *minimum, *maximum; /* inclusive; NULL: none */
+    bool escrow;                   /* as flotilla_command_add_escrow */
+    bool journal;                  /* it leaves an entry in the key's journal */
+    bool wide;                     /* the amounts, and the key's number, may have 128 bits */
+    bool must_exist;               /* an absent key is REFUSED as MISSING */
+    struct flotilla_bytes note;    /* of that entry, up to 1,024 bytes; it implies `journal` */
+};
+
+/* As flotilla_command_add. If an argument is wrong, every call with the command is INVALID. */
+void flotilla_command_add_with(struct flotilla_command *command, struct flotilla_bytes key,
+                               const char *delta, const struct flotilla_add_options *options);
+/* Up to 16 holds end atomically with the command, which only flotilla_write takes then. Only a
+ * repeat settles UNKNOWN. `keep_amount` is as for flotilla_hold_confirm_amount; NULL: all. */
+void flotilla_command_confirm(struct flotilla_command *command, int64_t hold,
+                              const char *keep_amount);
+void flotilla_command_release(struct flotilla_command *command, int64_t hold);
+
+struct flotilla_entry {
+    uint64_t version;
+    uint32_t position;       /* among the counter's entries of that version, from 0 */
+    const char *delta, *sum; /* the sum is what the counter held after this add */
+    struct flotilla_bytes note;
+    bool gap;       /* since the next older entry, the counter was changed or entries are deleted */
+    bool rewritten; /* somebody has put or imported this row */
+};
+
+struct flotilla_balance {
+    const char *sum; /* unless it is `exact`, that of the newest entry up to `at`, or 0 */
+    bool gap;        /* as for an entry, between that entry and the next one, or now */
+    bool exact;      /* the counter is known to have held `sum`; always true without a gap */
+    uint64_t at;     /* the moment, which is no later than now */
+};
+
+struct flotilla_statement_options {
+    size_t size;
+    uint32_t timeout_ms;   /* of each read; default: 10 s */
+    uint32_t limit;        /* entries of the page; default: 100; at most 1,000 */
+    uint64_t after, until; /* the versions above `after`, and up to `until`; default: all */
+    uint64_t newest_first; /* if true */
+    const char *cursor;    /* that of the page before, under the same options */
+};
+
+struct flotilla_statement {
+    const struct flotilla_entry *entries;
+    size_t count;
+    const char *cursor; /* it never expires. NULL: this is the last page */
+    /* As of `until`, on the first page of `newest_first`, or else on the last. NULL on the others.
+     */
+    const struct flotilla_balance *closing;
+};
+
+/* A page of a counter's journal. What these two hand out is valid as long as the report. */
+enum flotilla_code flotilla_statement(struct flotilla *db, struct flotilla_bytes key,
+                                      const struct flotilla_statement_options *options,
+                                      struct flotilla_statement *ret_page);
+/* What a counter held at a version of any age, by its journal. 0: now. */
+enum flotilla_code flotilla_balance(struct flotilla *db, struct flotilla_bytes key, uint64_t at,
+                                    uint32_t timeout_ms, struct flotilla_balance *ret_balance);
 
 /* ---- leases, holds and locks (docs/leases.md). A `timeout_ms` of 0 is 10 s. ----
  * To settle a write of this section that was UNKNOWN, repeat the call with its request id. */
@@ -349,6 +440,28 @@ struct flotilla_hold_info {
 enum flotilla_code flotilla_hold_get(struct flotilla *db, int64_t hold, uint32_t timeout_ms,
                                      struct flotilla_hold_info *ret_info);
 
+/* The next two need cluster version 7. */
+
+struct flotilla_hold_options {
+    size_t size;
+    /* Steps without guards, which are atomic with that end; NULL: none. If a step of a release or a
+     * lapse is refused, the amounts return without the steps: see the report's `steps_skipped`. */
+    const struct flotilla_command *on_confirm, *on_release, *on_lapse;
+    uint64_t give_back_ignores_bounds; /* if true, no bound keeps the amounts from returning */
+};
+
+enum flotilla_code flotilla_hold_reserve_with(struct flotilla *db, uint64_t ttl_ms,
+                                              const struct flotilla_command *command,
+                                              const struct flotilla_hold_options *hold_options,
+                                              const struct flotilla_write_options *options,
+                                              int64_t *ret_hold);
+/* Confirms a part, which balances: all adds of the reservation and of `on_confirm` must be of one
+ * amount, up or down. `keep_amount` is decimal text from 0 to that; NULL: all. */
+enum flotilla_code flotilla_hold_confirm_amount(struct flotilla *db, int64_t hold,
+                                                const char *keep_amount,
+                                                const struct flotilla_command *command,
+                                                const struct flotilla_write_options *options);
+
 /* As text, a hold's id is 16 hexadecimal digits, in the shell and in every client. */
 #define FLOTILLA_HOLD_ID_BYTES 17
 void flotilla_hold_id_format(int64_t hold, char ret_text[FLOTILLA_HOLD_ID_BYTES]);
@@ -409,6 +522,8 @@ struct flotilla_txn_options {
     uint64_t at; /* read-only, as of this version; default: as of the first read */
     /* In place of the request id, as for a write. A commit without writes is recorded too. */
     struct flotilla_bytes idempotency_key;
+    struct flotilla_bytes fingerprint; /* this and the next as for a write */
+    uint64_t same_steps;
 };
 
 /* Runs `body` in a transaction and commits, unless it returns an error. Does so again, after a
@@ -421,7 +536,8 @@ struct flotilla_txn_options {
  * `replayed`. If nobody can tell, it is UNKNOWN. Otherwise it is the body's.
  *
  * The same holds under an idempotency key. A body's error is not recorded there: to decline for
- * good, set a result that says so and return OK. */
+ * good, set a result that says so and return OK. Under `same_steps`, a body that gives up has no
+ * steps to compare, so an earlier run that has committed makes the code UNKNOWN. */
 enum flotilla_code flotilla_run(struct flotilla *db, const struct flotilla_txn_options *options,
                                 enum flotilla_code (*body)(struct flotilla_txn *txn, void *ctx),
                                 void *ctx);
@@ -446,6 +562,12 @@ enum flotilla_code flotilla_txn_scan(struct flotilla_txn *txn,
                                      const struct flotilla_interval *interval,
                                      flotilla_row_fn *each, void *ctx);
 
+/* As with the option `after` of flotilla_scan. */
+enum flotilla_code flotilla_txn_scan_after(struct flotilla_txn *txn,
+                                           const struct flotilla_interval *interval,
+                                           struct flotilla_bytes after, flotilla_row_fn *each,
+                                           void *ctx);
+
 /* Writes are buffered. One that fails ends the transaction, so the commit tells of it, too. Inserts
  * and bounds are judged at the commit. */
 enum flotilla_code flotilla_txn_put(struct flotilla_txn *txn, struct flotilla_bytes key,
@@ -459,11 +581,59 @@ enum flotilla_code flotilla_txn_max(struct flotilla_txn *txn, struct flotilla_by
                                     int64_t number);
 enum flotilla_code flotilla_txn_min(struct flotilla_txn *txn, struct flotilla_bytes key,
                                     int64_t number);
+enum flotilla_code flotilla_txn_add_with(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                         const char *delta,
+                                         const struct flotilla_add_options *options);
+/* As flotilla_command_confirm and flotilla_command_release. Reads do not show what they write. */
+enum flotilla_code flotilla_txn_confirm(struct flotilla_txn *txn, int64_t hold,
+                                        const char *keep_amount);
+enum flotilla_code flotilla_txn_release(struct flotilla_txn *txn, int64_t hold);
 /* Up to 1,024 bytes for the commit to store under the idempotency key, in place of any before. */
 enum flotilla_code flotilla_txn_set_result(struct flotilla_txn *txn, struct flotilla_bytes result);
 uint64_t flotilla_txn_savepoint(const struct flotilla_txn *txn);
 /* Drops the writes made since. */
 enum flotilla_code flotilla_txn_roll_back_to(struct flotilla_txn *txn, uint64_t savepoint);
+
+/* ---- tuples: keys that sort as their elements do, in the encoding of FoundationDB ---- */
+
+enum flotilla_element_type {
+    FLOTILLA_ELEMENT_NULL,
+    FLOTILLA_ELEMENT_BYTES,
+    FLOTILLA_ELEMENT_TEXT, /* `bytes` in UTF-8 */
+    FLOTILLA_ELEMENT_OPEN, /* the elements up to the matching CLOSE are a nested tuple */
+    FLOTILLA_ELEMENT_CLOSE,
+    FLOTILLA_ELEMENT_INTEGER,
+    /* Integers whose magnitude is `bytes`: big-endian, up to 255. Those that fit unpack as INTEGER.
+     */
+    FLOTILLA_ELEMENT_BIG_POSITIVE,
+    FLOTILLA_ELEMENT_BIG_NEGATIVE,
+    FLOTILLA_ELEMENT_FLOAT,
+    FLOTILLA_ELEMENT_DOUBLE,
+    FLOTILLA_ELEMENT_BOOL,
+    FLOTILLA_ELEMENT_UUID, /* 16 `bytes` */
+};
+
+struct flotilla_element {
+    enum flotilla_element_type type;
+    struct flotilla_bytes bytes; /* a zero byte follows those that the library hands out */
+    int64_t integer;
+    double float64;
+    float float32;
+    bool boolean;
+};
+
+/* It holds copies, and belongs to no connection. */
+struct flotilla_tuple {
+    struct flotilla_bytes key;
+    const struct flotilla_element *elements;
+    size_t count;
+    struct flotilla_interval prefix; /* the longer tuples that begin with these elements */
+};
+
+/* NULL: an element is not as described above, or an OPEN or CLOSE lacks its match. */
+struct flotilla_tuple *flotilla_tuple_pack(const struct flotilla_element *elements, size_t count);
+struct flotilla_tuple *flotilla_tuple_unpack(struct flotilla_bytes key); /* NULL: it is no tuple */
+void flotilla_tuple_free(struct flotilla_tuple *tuple);                  /* NULL is fine */
 
 #ifdef __cplusplus
 }

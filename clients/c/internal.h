@@ -47,6 +47,11 @@ struct router_interval library_interval(const struct flotilla_interval *interval
                                         struct buf *storage);
 struct txn_op library_add_op(struct flotilla_bytes key, int64_t delta,
                              const struct flotilla_bounds *bounds);
+/* These two fill in their last argument, which borrows. They return what is wrong, or NULL. */
+const char *library_add_op_with(struct flotilla_bytes key, const char *delta,
+                                const struct flotilla_add_options *options, struct txn_op *op);
+const char *library_confirmation(int64_t hold, const char *keep_amount,
+                                 struct router_hold_end *end);
 
 /* ---- report.c: each of the first three replaces the last report, and returns its code ---- */
 enum flotilla_code library_report(struct flotilla *db, const struct router_txn_view *view);
@@ -58,8 +63,10 @@ enum flotilla_code library_report_invalid(struct flotilla *db, const char *text)
 enum flotilla_code library_report_given_up(struct flotilla *db, enum flotilla_code code);
 /* What the code of a plain request means. */
 enum flotilla_code library_code(enum router_code code);
+enum flotilla_refusal library_refusal(enum txn_result result);
 struct arena *library_report_arena(struct flotilla *db); /* of the last report */
 struct flotilla_bytes library_copy_terminated(struct arena *arena, struct slice bytes);
+const char *library_amount_text(struct arena *arena, txn_amount amount);
 
 /* ---- read.c ---- */
 /* Hands the rows of a page to a program. False: it wants no more. */
@@ -81,7 +88,9 @@ enum flotilla_code library_report_lease(struct flotilla *db, const struct lease_
                                         enum router_code code);
 
 /* ---- command.c ---- */
-/* Borrows from the command, until that changes. */
-struct txn_command library_command_view(const struct flotilla_command *command);
+/* Borrows from the command, until that changes. NULL is an empty command. `ret_ends` gets the holds
+ * that it ends, or NULL; without `ret_ends` it must end none. False: it is wrong, as reported. */
+bool library_command_view(struct flotilla *db, const struct flotilla_command *command,
+                          struct txn_command *ret_view, const struct router_hold_ends **ret_ends);
 
 #endif

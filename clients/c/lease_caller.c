@@ -113,7 +113,7 @@ static void keep_outcome(struct kv_lease_answer *answer, const struct txn_outcom
     struct txn_outcome *kept = ARENA_NEW_ARRAY(arena, struct txn_outcome, 1);
     *kept = *outcome;
     kept->detail = SLICE_EMPTY;
-    kept->numbers = ARENA_NEW_ARRAY(arena, int64_t, outcome->number_count);
+    kept->numbers = ARENA_NEW_ARRAY(arena, txn_amount, outcome->number_count);
     for (uint32_t i = 0; i < outcome->number_count; i++)
         kept->numbers[i] = outcome->numbers[i];
     answer->outcome = kept;
@@ -138,6 +138,7 @@ static void on_reply(void *ctx, const struct lease_reply *reply) {
         .result = reply->result,
         .lease = {reply->lease.id, reply->lease.ttl_ms, reply->lease.left_ms, ""},
         .state = reply->state,
+        .steps_skipped = reply->steps_skipped,
         .refused_key = arena_copy(&caller->arena, reply->refused_key)};
     if (reply->outcome) keep_outcome(answer, reply->outcome, &caller->arena);
     answer->once =

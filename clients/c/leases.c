@@ -59,6 +59,7 @@ static enum flotilla_code ask(struct flotilla *db, struct lease_request request,
     if (code != ROUTER_OK) return db->reports.code;
     const struct kv_lease_answer *answer = db->leases.answer;
     db->reports.last.hold_state = (enum flotilla_hold_state)answer->state;
+    db->reports.last.steps_skipped = answer->steps_skipped;
     if (answer->refused_key.len > 0)
         db->reports.last.key =
             library_copy_terminated(library_report_arena(db), answer->refused_key);
@@ -66,8 +67,10 @@ static enum flotilla_code ask(struct flotilla *db, struct lease_request request,
 }
 
 static enum flotilla_code ask_to_write(struct flotilla *db, struct lease_request request,
-                                       struct txn_command command,
+                                       const struct flotilla_command *given,
                                        const struct flotilla_write_options *options) {
+    struct txn_command command;
+    if (!library_command_view(db, given, &command, NULL)) return db->reports.code;
     struct flotilla_write_options own = {0};
     const char *problem = library_copy_sized(&own, sizeof(own), options);
     if (!problem && own.priority != FLOTILLA_PRIORITY_NORMAL)
@@ -119,8 +122,8 @@ enum flotilla_code flotilla_lease_time_to_live(struct flotilla *db, int64_t leas
 enum flotilla_code flotilla_write_with_lease(struct flotilla *db, int64_t lease,
                                              const struct flotilla_command *command,
                                              const struct flotilla_write_options *options) {
-    return ask_to_write(db, (struct lease_request){.op = LEASE_WRITE, .id = lease},
-                        library_command_view(command), options);
+    return ask_to_write(db, (struct lease_request){.op = LEASE_WRITE, .id = lease}, command,
+                        options);
 }
 
 /* ---- holds ---- */
@@ -137,14 +140,42 @@ enum flotilla_code flotilla_hold_reserve_with_steps(struct flotilla *db, uint64_
                                                     const struct flotilla_command *steps,
                                                     const struct flotilla_write_options *options,
                                                     int64_t *ret_hold) {
-    const struct txn_command later = steps ? library_command_view(steps) : (struct txn_command){0};
-    if (later.guard_count > 0)
-        return library_report_invalid(db, "steps have no guards; pass those to the confirmation");
-    const struct lease_request request = {.op = LEASE_HOLD_RESERVE,
-                                          .ttl_ms = ttl_ms,
-                                          .step_count = later.op_count,
-                                          .steps = later.ops};
-    enum flotilla_code code = ask_to_write(db, request, library_command_view(command), options);
+    const struct flotilla_hold_options later = {.size = sizeof(later), .on_confirm = steps};
+    return flotilla_hold_reserve_with(db, ttl_ms, command, &later, options, ret_hold);
+}
+
+/* False: they are wrong, as reported. */
+static bool view_steps(struct flotilla *db, const struct flotilla_command *command,
+                       struct lease_steps *ret_steps) {
+    struct txn_command view;
+    if (!library_command_view(db, command, &view, NULL)) return false;
+    if (view.guard_count > 0) {
+        library_report_invalid(db, "steps have no guards; pass those to the confirmation");
+        return false;
+    }
+    *ret_steps = (struct lease_steps){view.op_count, view.ops};
+    return true;
+}
+
+enum flotilla_code flotilla_hold_reserve_with(struct flotilla *db, uint64_t ttl_ms,
+                                              const struct flotilla_command *command,
+                                              const struct flotilla_hold_options *hold_options,
+                                              const struct flotilla_write_options *options,
+                                              int64_t *ret_hold) {
+    struct flotilla_hold_options own = {0};
+    const char *problem = library_copy_sized(&own, sizeof(own), hold_options);
+    if (problem) return library_report_invalid(db, problem);
+    struct lease_steps on_confirm;
+    struct lease_request request = {.op = LEASE_HOLD_RESERVE,
+                                    .ttl_ms = ttl_ms,
+                                    .give_back_ignores_bounds = own.give_back_ignores_bounds != 0};
+    if (!view_steps(db, own.on_confirm, &on_confirm) ||
+        !view_steps(db, own.on_release, &request.on_release) ||
+        !view_steps(db, own.on_lapse, &request.on_lapse))
+        return db->reports.code;
+    request.step_count = on_confirm.count;
+    request.steps = on_confirm.ops;
+    enum flotilla_code code = ask_to_write(db, request, command, options);
     if (code == FLOTILLA_OK) *ret_hold = db->leases.answer->lease.id;
     return code;
 }
@@ -152,8 +183,21 @@ enum flotilla_code flotilla_hold_reserve_with_steps(struct flotilla *db, uint64_
 enum flotilla_code flotilla_hold_confirm(struct flotilla *db, int64_t hold,
                                          const struct flotilla_command *command,
                                          const struct flotilla_write_options *options) {
-    return ask_to_write(db, (struct lease_request){.op = LEASE_HOLD_CONFIRM, .id = hold},
-                        command ? library_command_view(command) : (struct txn_command){0}, options);
+    return flotilla_hold_confirm_amount(db, hold, NULL, command, options);
+}
+
+enum flotilla_code flotilla_hold_confirm_amount(struct flotilla *db, int64_t hold,
+                                                const char *keep_amount,
+                                                const struct flotilla_command *command,
+                                                const struct flotilla_write_options *options) {
+    struct router_hold_end end;
+    const char *problem = library_confirmation(hold, keep_amount, &end);
+    if (problem) return library_report_invalid(db, problem);
+    const struct lease_request request = {.op = LEASE_HOLD_CONFIRM,
+                                          .id = hold,
+                                          .keeps_amount = end.keeps_amount,
+                                          .keep_amount = end.keep_amount};
+    return ask_to_write(db, request, command, options);
 }
 
 static struct lease_amounts amounts_of(const struct flotilla_amount *from, size_t count,
@@ -178,8 +222,7 @@ enum flotilla_code flotilla_hold_confirm_part(struct flotilla *db, int64_t hold,
                                           .keep = amounts_of(part->keep, part->keep_count, keep),
                                           .step_amounts =
                                               amounts_of(part->steps, part->step_count, steps)};
-    return ask_to_write(db, request,
-                        command ? library_command_view(command) : (struct txn_command){0}, options);
+    return ask_to_write(db, request, command, options);
 }
 
 enum flotilla_code flotilla_hold_release(struct flotilla *db, int64_t hold, uint32_t timeout_ms) {

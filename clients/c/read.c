@@ -110,10 +110,51 @@ enum flotilla_code flotilla_scan(struct flotilla *db, const struct flotilla_inte
     pages.request.reverse = interval->reverse;
     pages.request.keys_only = own.keys_only;
     pages.request.per_range = own.per_range;
-    library_scan(db->client, &pages);
+    struct buf resumed = {0};
+    if (library_scan_after(&pages.request, library_slice(own.after), &resumed))
+        library_scan(db->client, &pages);
+    else
+        scan.as_of = 0; /* nothing was read */
+    buf_done(&resumed);
     if (library_report_text(db, library_code(scan.code), slice_from_buf(&scan.text)) == FLOTILLA_OK)
         db->reports.last.version = scan.as_of;
     buf_done(&scan.text);
     buf_done(&end);
+    return db->reports.code;
+}
+
+/* ---- look-up ---- */
+
+struct look_up {
+    struct flotilla *db;
+    enum flotilla_outcome *outcome;
+};
+
+static void on_looked_up(void *ctx, const struct router_reply *reply) {
+    const struct look_up *look_up = ctx;
+    struct flotilla *db = look_up->db;
+    struct slice text = reply->code == ROUTER_OK ? SLICE_EMPTY : reply->text;
+    if (library_report_text(db, library_code(reply->code), text) != FLOTILLA_OK) return;
+    if (!reply->outcome) {
+        *look_up->outcome = FLOTILLA_OUTCOME_NONE;
+    } else if (reply->outcome->result != TXN_DONE) {
+        *look_up->outcome = FLOTILLA_OUTCOME_REFUSED;
+        db->reports.last.refusal = library_refusal(reply->outcome->result);
+        db->reports.last.text = txn_result_text(reply->outcome->result);
+    } else {
+        *look_up->outcome = FLOTILLA_OUTCOME_DONE;
+        db->reports.last.version = reply->outcome->commit_ts;
+        if (reply->once)
+            db->reports.last.result =
+                library_copy_terminated(library_report_arena(db), reply->once->result);
+    }
+}
+
+enum flotilla_code flotilla_look_up(struct flotilla *db, struct flotilla_bytes idempotency_key,
+                                    uint32_t timeout_ms, enum flotilla_outcome *ret_outcome) {
+    const struct router_once once = {.key = library_slice(idempotency_key)};
+    const struct router_request request = {.op = ROUTER_GET, .once = &once};
+    library_read(db->client, &request, library_timeout_us(timeout_ms), on_looked_up,
+                 &(struct look_up){db, ret_outcome});
     return db->reports.code;
 }

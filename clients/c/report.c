@@ -17,7 +17,7 @@ static const enum flotilla_code codes[] = {
     [ROUTER_TXN_DENIED] = FLOTILLA_DENIED,
 };
 
-static enum flotilla_refusal refusal_of(enum txn_result result) {
+enum flotilla_refusal library_refusal(enum txn_result result) {
     switch (result) {
     case TXN_REFUSED_GUARD:
         return FLOTILLA_REFUSAL_GUARD;
@@ -31,6 +31,16 @@ static enum flotilla_refusal refusal_of(enum txn_result result) {
         return FLOTILLA_REFUSAL_BOUND;
     case TXN_REFUSED_REQUEST_ID_REUSED:
         return FLOTILLA_REFUSAL_REQUEST_ID_REUSED;
+    case TXN_REFUSED_MISSING:
+        return FLOTILLA_REFUSAL_MISSING;
+    case TXN_REFUSED_JOURNAL_KEYS:
+        return FLOTILLA_REFUSAL_JOURNAL_KEYS;
+    case TXN_REFUSED_JOURNAL_BOUND:
+        return FLOTILLA_REFUSAL_JOURNAL_BOUND;
+    case TXN_REFUSED_MISMATCH:
+        return FLOTILLA_REFUSAL_MISMATCH;
+    case TXN_REFUSED_HOLD_ENDED:
+        return FLOTILLA_REFUSAL_HOLD_ENDED;
     default:
         return FLOTILLA_REFUSAL_OTHER;
     }
@@ -46,6 +56,11 @@ struct arena *library_report_arena(struct flotilla *db) {
 
 struct flotilla_bytes library_copy_terminated(struct arena *arena, struct slice bytes) {
     return (struct flotilla_bytes){arena_copy_text(arena, bytes), bytes.len};
+}
+
+const char *library_amount_text(struct arena *arena, txn_amount amount) {
+    uint8_t text[TXN_AMOUNT_TEXT_BYTES_MAX];
+    return arena_copy_text(arena, slice_make(text, txn_amount_format(amount, text)));
 }
 
 enum flotilla_code library_code(enum router_code code) {
@@ -66,8 +81,8 @@ static enum flotilla_code report(struct flotilla *db, enum flotilla_code code,
     reports->last = (struct flotilla_report){
         .text = library_copy_terminated(arena, view.outcome.text).data,
         .key = library_copy_terminated(arena, view.outcome.key),
-        .refusal =
-            code == FLOTILLA_REFUSED ? refusal_of(view.outcome.refusal) : FLOTILLA_REFUSAL_NONE,
+        .refusal = code == FLOTILLA_REFUSED ? library_refusal(view.outcome.refusal)
+                                            : FLOTILLA_REFUSAL_NONE,
         .version = view.outcome.commit_ts,
         .replayed = view.outcome.replayed,
         .request_id = library_copy_terminated(arena, view.request_id),

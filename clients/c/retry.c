@@ -142,7 +142,50 @@ void library_scan(struct library_client *client, const struct library_scan *scan
     buf_done(&pages.resume);
 }
 
+bool library_scan_after(struct router_request *scan, struct slice after, struct buf *storage) {
+    if (after.len == 0) return true;
+    buf_assign(storage, after);
+    if (!scan->reverse) buf_append_byte(storage, 0);
+    struct slice bound = slice_from_buf(storage);
+    if (!scan->reverse && slice_compare(bound, scan->start) > 0) scan->start = bound;
+    if (scan->reverse && (scan->end.len == 0 || slice_compare(bound, scan->end) < 0))
+        scan->end = bound;
+    return scan->end.len == 0 || slice_compare(scan->start, scan->end) < 0;
+}
+
+/* ---- statements ---- */
+
+struct statement_reads {
+    struct router_statement *statement;
+    enum router_code code;
+    struct buf *error;
+};
+
+static void on_statement_read(void *ctx, const struct router_reply *reply) {
+    struct statement_reads *reads = ctx;
+    reads->code = reply->code;
+    if (reply->code == ROUTER_OK)
+        router_statement_take(reads->statement, reply);
+    else
+        buf_append(reads->error, reply->text);
+}
+
+enum router_code library_statement(struct library_client *client,
+                                   struct router_statement *statement, uint64_t timeout_us,
+                                   struct buf *error) {
+    struct statement_reads reads = {.statement = statement, .code = ROUTER_OK, .error = error};
+    while (reads.code == ROUTER_OK && !statement->finished) {
+        const struct router_request request = router_statement_next(statement);
+        library_read(client, &request, timeout_us, on_statement_read, &reads);
+    }
+    return reads.code;
+}
+
 /* ---- writes ---- */
+
+bool library_once_is_given(const struct router_once *once) {
+    return once->key.len + once->result.len + once->fingerprint.len > 0 || once->same_steps;
+}
 
 struct library_request_id library_request_id_new(void) {
     struct library_request_id id;
@@ -156,7 +199,7 @@ struct attempts {
     const struct library_write *write;
     uint64_t deadline_us;
     uint64_t pause_us;
-    bool answered;
+    bool answered, over;
     bool unknown;           /* one of them may have been done */
     struct buf text;        /* of the last that may, if any: the others have changed nothing */
     uint32_t advice_offset; /* in that text */
@@ -180,7 +223,7 @@ static void on_written(void *ctx, const struct router_reply *reply) {
     attempts->advice_offset = reply->advice_offset;
 }
 
-static void attempt(struct attempts *attempts) {
+static void submit_attempt(struct attempts *attempts) {
     const struct library_write *write = attempts->write;
     uint64_t part_us = write->timeout_us / WRITE_ATTEMPTS_PLANNED;
     if (part_us < WRITE_ATTEMPT_US_MIN) part_us = WRITE_ATTEMPT_US_MIN;
@@ -189,9 +232,12 @@ static void attempt(struct attempts *attempts) {
         .op = ROUTER_WRITE,
         .command = write->command,
         .once = write->once,
+        .hold_ends = write->hold_ends,
         .priority = write->priority,
         .deadline_us = end_us < attempts->deadline_us ? end_us : attempts->deadline_us};
-    ask(attempts->client, &request, on_written, attempts, &attempts->answered);
+    const struct router_port port = library_client_port(attempts->client);
+    attempts->answered = false;
+    port.submit(port.ctx, &request, on_written, attempts);
 }
 
 /* May another attempt bring a decision? A router that nobody answers at is a wrong address, unless
@@ -236,23 +282,44 @@ static void give_up(const struct attempts *attempts) {
     attempts->write->done(attempts->write->ctx, &reply);
 }
 
-void library_write(struct library_client *client, const struct library_write *write) {
-    ASSERT(write->once || write->command->request_id.len > 0);
-    struct attempts attempts = {.client = client,
-                                .write = write,
-                                .deadline_us = library_client_now_us(client) + write->timeout_us,
-                                .pause_us = PAUSE_US_MIN};
-    do {
-        attempt(&attempts);
-    } while (is_worth_repeating(&attempts) && back_off(&attempts));
-    if (attempts.code != ROUTER_OK) give_up(&attempts);
-    buf_done(&attempts.text);
+void library_write_all(struct library_client *client, const struct library_write *writes,
+                       uint32_t count) {
+    struct attempts all[LIBRARY_WRITES_MAX];
+    ASSERT_CMP(count, <=, LIBRARY_WRITES_MAX);
+    for (uint32_t i = 0; i < count; i++) {
+        ASSERT(writes[i].once || writes[i].command->request_id.len > 0);
+        all[i] =
+            (struct attempts){.client = client,
+                              .write = &writes[i],
+                              .deadline_us = library_client_now_us(client) + writes[i].timeout_us,
+                              .pause_us = PAUSE_US_MIN};
+        submit_attempt(&all[i]);
+    }
+    for (bool again = true; again;) {
+        again = false;
+        for (struct attempts *attempts = all; attempts < all + count; attempts++) {
+            library_client_await(client, &attempts->answered);
+            attempts->over = attempts->over || !is_worth_repeating(attempts) || !back_off(attempts);
+            if (!attempts->over) submit_attempt(attempts);
+            again |= !attempts->over;
+        }
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        if (all[i].code != ROUTER_OK) give_up(&all[i]);
+        buf_done(&all[i].text);
+    }
     library_client_drain(client);
+}
+
+void library_write(struct library_client *client, const struct library_write *write) {
+    library_write_all(client, write, 1);
 }
 
 struct slice library_refused_key(const struct txn_command *command,
                                  const struct txn_outcome *outcome) {
-    if (outcome->result == TXN_REFUSED_REQUEST_ID_REUSED) return SLICE_EMPTY;
+    if (outcome->result == TXN_REFUSED_REQUEST_ID_REUSED ||
+        outcome->result == TXN_REFUSED_MISMATCH || outcome->result == TXN_REFUSED_HOLD_ENDED)
+        return SLICE_EMPTY;
     if (outcome->result == TXN_REFUSED_GUARD || outcome->result == TXN_REFUSED_TOO_OLD)
         return outcome->index < command->guard_count ? command->guards[outcome->index].key
                                                      : SLICE_EMPTY;

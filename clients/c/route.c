@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/prng.h"
+#include "leases/write.h"
 #include "rpc/kv/leaders.h"
 #include "rpc/router/router_runtime.h"
 
@@ -56,9 +57,12 @@ static uint64_t now_us(void *ctx) {
 static void submit(void *ctx, const struct router_request *request, router_done_fn *done,
                    void *done_ctx) {
     struct library_route *route = ctx;
-    if (route->own)
-        router_submit_narrowed(router_runtime_router(route->own), request, now_us(route), done,
-                               done_ctx);
+    const struct lease_env env = {
+        .router = library_route_router(route), .ctx = route, .now_us = now_us};
+    if (route->own && request->hold_ends)
+        lease_end_holds(&env, request, done, done_ctx);
+    else if (route->own)
+        router_submit_narrowed(env.router, request, now_us(route), done, done_ctx);
     else
         kv_leaders_submit(route->leaders, route->routers, request, done, done_ctx);
     want_turn(route);

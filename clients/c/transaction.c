@@ -12,11 +12,12 @@
 struct flotilla_txn {
     struct flotilla *db;
     struct router_txn *txn;
-    const char *problem; /* of its options; NULL: none */
+    const char *problem; /* of its options, or of a write's arguments; NULL: none */
     struct library_renewal renewal;
     uint64_t step_timeout_us;
     bool may_repeat; /* it has a given id or key, so an earlier run may have committed */
-    struct buf idempotency_key;
+    struct buf idempotency_key, fingerprint;
+    bool same_steps;
     struct buf read_key; /* the first key that it has read; empty: none */
     struct arena values; /* of the last get */
 };
@@ -70,6 +71,8 @@ static struct flotilla_txn *begin(struct flotilla *db, const struct flotilla_txn
                                                         : ROUTER_TXN_CALL_TIMEOUT_US_DEFAULT;
     bool fresh_id = options->request_id.len == 0;
     buf_assign(&txn->idempotency_key, library_slice(options->idempotency_key));
+    buf_assign(&txn->fingerprint, library_slice(options->fingerprint));
+    txn->same_steps = options->same_steps != 0;
     txn->may_repeat =
         (!fresh_id || txn->idempotency_key.len > 0) && !options->read_only && options->at == 0;
     const struct router_txn_options own = {
@@ -77,6 +80,8 @@ static struct flotilla_txn *begin(struct flotilla *db, const struct flotilla_txn
         .age = age,
         .fresh_id = fresh_id,
         .idempotency_key = slice_from_buf(&txn->idempotency_key),
+        .fingerprint = slice_from_buf(&txn->fingerprint),
+        .same_steps = txn->same_steps,
         .timeout_us = options->timeout_ms * UINT64_C(1000),
         .call_timeout_us = txn->step_timeout_us,
         .snapshot_isolation = options->snapshot_isolation,
@@ -107,6 +112,7 @@ void flotilla_txn_free(struct flotilla_txn *txn) {
     tend_locks(txn);
     arena_done(&txn->values);
     buf_done(&txn->idempotency_key);
+    buf_done(&txn->fingerprint);
     buf_done(&txn->read_key);
     memory_free(txn);
 }
@@ -144,10 +150,13 @@ static bool ask_earlier_runs(struct flotilla_txn *txn, struct slice readable_key
     struct slice key = slice_from_buf(&txn->idempotency_key);
     struct slice id =
         key.len > 0 ? slice_from_text(fresh.text) : router_txn_view(txn->txn).request_id;
-    const struct library_earlier_runs runs = {.request_id = id,
-                                              .idempotency_key = key,
-                                              .readable_key = readable_key,
-                                              .timeout_us = SETTLE_STEPS * txn->step_timeout_us};
+    const struct library_earlier_runs runs = {
+        .request_id = id,
+        .once = {.key = key,
+                 .fingerprint = slice_from_buf(&txn->fingerprint),
+                 .same_steps = txn->same_steps},
+        .readable_key = readable_key,
+        .timeout_us = SETTLE_STEPS * txn->step_timeout_us};
     return library_ask_earlier_runs(txn->db, &runs);
 }
 
@@ -211,6 +220,9 @@ enum flotilla_code flotilla_run(struct flotilla *db, const struct flotilla_txn_o
     char key[ROUTER_ONCE_KEY_BYTES_MAX];
     if (own.idempotency_key.len > 0 && own.idempotency_key.len <= sizeof(key)) /* likewise */
         own.idempotency_key.data = memcpy(key, own.idempotency_key.data, own.idempotency_key.len);
+    char fingerprint[ROUTER_ONCE_FINGERPRINT_BYTES_MAX];
+    if (own.fingerprint.len > 0 && own.fingerprint.len <= sizeof(fingerprint)) /* likewise */
+        own.fingerprint.data = memcpy(fingerprint, own.fingerprint.data, own.fingerprint.len);
     if (own.timeout_ms == 0) own.timeout_ms = ROUTER_TXN_TIMEOUT_US_MAX / 1000;
     uint64_t begun_us = now_us(db); /* all attempts are about as old, so none starves */
     uint64_t deadline_us = begun_us + own.timeout_ms * UINT64_C(1000);
@@ -327,6 +339,13 @@ enum flotilla_code flotilla_txn_get_for_update(struct flotilla_txn *txn, struct 
 enum flotilla_code flotilla_txn_scan(struct flotilla_txn *txn,
                                      const struct flotilla_interval *interval,
                                      flotilla_row_fn *each, void *ctx) {
+    return flotilla_txn_scan_after(txn, interval, flotilla_text(""), each, ctx);
+}
+
+enum flotilla_code flotilla_txn_scan_after(struct flotilla_txn *txn,
+                                           const struct flotilla_interval *interval,
+                                           struct flotilla_bytes after, flotilla_row_fn *each,
+                                           void *ctx) {
     struct buf end = {0};
     const struct router_interval keys = library_interval(interval, &end);
     struct reading reading = {.txn = txn,
@@ -336,7 +355,8 @@ enum flotilla_code flotilla_txn_scan(struct flotilla_txn *txn,
                               .ctx = ctx};
     reading.request.start = arena_copy(&reading.arena, keys.start);
     reading.request.end = arena_copy(&reading.arena, keys.end);
-    enum flotilla_code code = read_all(&reading, false);
+    bool has_keys = library_scan_after(&reading.request, library_slice(after), &reading.resume);
+    enum flotilla_code code = has_keys ? read_all(&reading, false) : report_step(txn, NULL);
     buf_done(&reading.resume);
     arena_done(&reading.arena);
     buf_done(&end);
@@ -384,6 +404,37 @@ enum flotilla_code flotilla_txn_min(struct flotilla_txn *txn, struct flotilla_by
                                     int64_t number) {
     return write_op(
         txn, (struct txn_op){.kind = TXN_OP_MIN, .key = library_slice(key), .number = number});
+}
+
+/* The transaction can no longer commit, which it would do without that write. */
+static enum flotilla_code refuse_write(struct flotilla_txn *txn, const char *problem) {
+    if (router_txn_view(txn->txn).outcome.state == ROUTER_TXN_OPEN) txn->problem = problem;
+    return report_step(txn, NULL);
+}
+
+enum flotilla_code flotilla_txn_add_with(struct flotilla_txn *txn, struct flotilla_bytes key,
+                                         const char *delta,
+                                         const struct flotilla_add_options *options) {
+    struct txn_op op;
+    const char *problem = library_add_op_with(key, delta, options, &op);
+    return problem ? refuse_write(txn, problem) : write_op(txn, op);
+}
+
+static enum flotilla_code end_hold(struct flotilla_txn *txn, struct router_hold_end end) {
+    router_txn_end_hold(txn->txn, &end);
+    tend_locks(txn);
+    return report_step(txn, NULL);
+}
+
+enum flotilla_code flotilla_txn_confirm(struct flotilla_txn *txn, int64_t hold,
+                                        const char *keep_amount) {
+    struct router_hold_end end;
+    const char *problem = library_confirmation(hold, keep_amount, &end);
+    return problem ? refuse_write(txn, problem) : end_hold(txn, end);
+}
+
+enum flotilla_code flotilla_txn_release(struct flotilla_txn *txn, int64_t hold) {
+    return end_hold(txn, (struct router_hold_end){.id = hold, .release = true});
 }
 
 enum flotilla_code flotilla_txn_set_result(struct flotilla_txn *txn, struct flotilla_bytes result) {

@@ -12,6 +12,7 @@ SAME_PRIORITY(HIGH);
 struct write {
     struct flotilla *db;
     struct txn_command command;
+    const struct router_hold_ends *ends; /* NULL: none */
 };
 
 static struct router_txn_outcome outcome_of(const struct write *write,
@@ -40,16 +41,27 @@ static struct router_txn_outcome outcome_of(const struct write *write,
                                        .text = slice_from_text(txn_result_text(decided->result))};
 }
 
-static void report_numbers(struct flotilla *db, const int64_t *numbers, size_t count) {
-    const struct slice bytes = slice_make(numbers, count * sizeof(*numbers));
-    db->reports.last.numbers = library_copy_terminated(library_report_arena(db), bytes).data;
-    db->reports.last.number_count = count;
+static void report_numbers(struct flotilla *db, const txn_amount *amounts, size_t count) {
+    struct arena *arena = library_report_arena(db);
+    int64_t *numbers = ARENA_NEW_ARRAY(arena, int64_t, count + 1);
+    const char **texts = ARENA_NEW_ARRAY(arena, const char *, count + 1);
+    bool wide = false;
+    for (size_t i = 0; i < count; i++) {
+        wide |= txn_amount_is_wide(amounts[i]);
+        numbers[i] = wide ? 0 : (int64_t)amounts[i];
+        texts[i] = library_amount_text(arena, amounts[i]);
+    }
+    db->reports.last.numbers = numbers;
+    db->reports.last.number_count = wide ? 0 : count;
+    db->reports.last.wide_numbers = texts;
+    db->reports.last.wide_number_count = count;
 }
 
 /* A hold is confirmed or released without a command of the program's. Status knows nothing of a
- * write under an idempotency key. */
-static struct slice anchor_of(const struct txn_command *command) {
-    if (command->request_id.len == 0) return SLICE_EMPTY;
+ * write under an idempotency key, and the holds that a write ends may move its anchor. */
+static struct slice anchor_of(const struct write *write) {
+    const struct txn_command *command = &write->command;
+    if (command->request_id.len == 0 || write->ends) return SLICE_EMPTY;
     return command->guard_count + command->op_count > 0 ? txn_command_anchor(command) : SLICE_EMPTY;
 }
 
@@ -57,7 +69,7 @@ static void on_written(void *ctx, const struct router_reply *reply) {
     const struct write *write = ctx;
     const struct router_txn_view view = {.outcome = outcome_of(write, reply),
                                          .request_id = write->command.request_id,
-                                         .anchor = anchor_of(&write->command)};
+                                         .anchor = anchor_of(write)};
     if (library_report(write->db, &view) == FLOTILLA_OK)
         report_numbers(write->db, reply->outcome->numbers, reply->outcome->number_count);
     else if (view.outcome.refusal == TXN_REFUSED_BOUND)
@@ -89,14 +101,17 @@ bool library_identify_write(struct flotilla *db, const struct flotilla_write_opt
                             const char *fresh, struct txn_command *command,
                             struct router_once *ret_once) {
     *ret_once = (struct router_once){.key = library_slice(options->idempotency_key),
-                                     .result = library_slice(options->result)};
+                                     .result = library_slice(options->result),
+                                     .fingerprint = library_slice(options->fingerprint),
+                                     .same_steps = options->same_steps != 0};
     command->request_id = library_slice(options->request_id);
-    if (ret_once->key.len + ret_once->result.len > 0) return check(db, ret_once, command);
+    if (library_once_is_given(ret_once)) return check(db, ret_once, command);
     if (command->request_id.len == 0) command->request_id = slice_from_text(fresh);
     return true;
 }
 
 static enum flotilla_code decide(struct flotilla *db, struct txn_command command,
+                                 const struct router_hold_ends *ends,
                                  const struct flotilla_write_options *options) {
     struct flotilla_write_options own = {0};
     const char *problem = library_copy_sized(&own, sizeof(own), options);
@@ -106,20 +121,26 @@ static enum flotilla_code decide(struct flotilla *db, struct txn_command command
     const struct library_request_id fresh = library_request_id_new();
     struct router_once once;
     if (!library_identify_write(db, &own, fresh.text, &command, &once)) return db->reports.code;
-    struct write write = {.db = db, .command = command};
+    struct write write = {.db = db, .command = command, .ends = ends};
     const struct library_write attempts = {.command = &write.command,
                                            .once = once.key.len > 0 ? &once : NULL,
+                                           .hold_ends = ends,
                                            .priority = (enum txn_priority)own.priority,
                                            .timeout_us = library_timeout_us(own.timeout_ms),
                                            .done = on_written,
                                            .ctx = &write};
-    if (attempts.once || library_check_command(db, &command)) library_write(db->client, &attempts);
+    bool only_ends = ends && command.guard_count + command.op_count == 0;
+    if (attempts.once || only_ends || library_check_command(db, &command))
+        library_write(db->client, &attempts);
     return db->reports.code;
 }
 
 enum flotilla_code flotilla_write(struct flotilla *db, const struct flotilla_command *command,
                                   const struct flotilla_write_options *options) {
-    return decide(db, library_command_view(command), options);
+    struct txn_command view;
+    const struct router_hold_ends *ends = NULL;
+    if (!library_command_view(db, command, &view, &ends)) return db->reports.code;
+    return decide(db, view, ends, options);
 }
 
 enum flotilla_code flotilla_put(struct flotilla *db, struct flotilla_bytes key,
@@ -127,11 +148,11 @@ enum flotilla_code flotilla_put(struct flotilla *db, struct flotilla_bytes key,
                                 const struct flotilla_write_options *options) {
     struct txn_op op = {
         .kind = TXN_OP_PUT, .key = library_slice(key), .value = library_slice(value)};
-    return decide(db, (struct txn_command){.op_count = 1, .ops = &op}, options);
+    return decide(db, (struct txn_command){.op_count = 1, .ops = &op}, NULL, options);
 }
 
 enum flotilla_code flotilla_delete(struct flotilla *db, struct flotilla_bytes key,
                                    const struct flotilla_write_options *options) {
     struct txn_op op = {.kind = TXN_OP_DELETE, .key = library_slice(key)};
-    return decide(db, (struct txn_command){.op_count = 1, .ops = &op}, options);
+    return decide(db, (struct txn_command){.op_count = 1, .ops = &op}, NULL, options);
 }

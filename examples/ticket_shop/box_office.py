@@ -22,6 +22,10 @@ class SoldOut(Exception):
     """Too few seats were on sale. That is final for this order's id."""
 
 
+class OtherOrder(Exception):
+    """This order's id was used with another buyer or number of seats. That order stands."""
+
+
 @dataclasses.dataclass(frozen=True)
 class Order:
     id: str
@@ -48,22 +52,24 @@ class BoxOffice:
 
     def reserve(self, order_id: str, buyer: str, seats: int) -> None:
         """Takes seats off sale. They come back by themselves unless the buyer pays in time."""
-        key = f"shop/order/{order_id}"
+        key, details = f"shop/order/{order_id}", {"buyer": buyer, "seats": seats}
         try:
             hold = self.db.hold(
                 if_absent(key),  # for a repeat so late that the idempotency key is forgotten
                 add(FREE, -seats, minimum=0),
                 on_confirm=[insert(f"shop/ticket/{order_id}", "paid")], ttl=self.hold_s,
-                idempotency_key=key, result=json.dumps({"buyer": buyer, "seats": seats}))
+                idempotency_key=key, fingerprint=json.dumps(details))
         except flotilla.Refused as refusal:
             if refusal.reason == "bound":
                 raise SoldOut from refusal
+            if refusal.reason == "mismatch":
+                raise OtherOrder from refusal
             if refusal.reason != "guard":
                 raise
         else:
-            # A repeat gets the first call's hold and result, even if the form was changed since.
-            # So it writes the same row, also after a crash between these two calls.
-            self.db.put(key, json.dumps({**json.loads(hold.result), "hold": hold.name}))
+            # A repeat gets the first call's hold. So it writes the same row, also after a crash
+            # between these two calls.
+            self.db.put(key, json.dumps({**details, "hold": hold.name}))
 
     def find(self, order_id: str) -> Order | None:
         row = self.db.get(f"shop/order/{order_id}")
@@ -72,7 +78,7 @@ class BoxOffice:
     def pay(self, order: Order) -> None:
         """Keeps the seats and issues the ticket, atomically. An ended hold stays as it is."""
         try:
-            self.db.confirm(order.hold, idempotency_key=f"shop/pay/{order.hold}")
+            self.db.confirm(order.hold, idempotency_key=f"shop/pay/{order.hold}", same_steps=True)
         except flotilla.Refused as refusal:
             if refusal.reason != "ended":
                 raise

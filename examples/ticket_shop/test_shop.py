@@ -106,7 +106,8 @@ class ShopTest(unittest.TestCase):
         order = self.new_order()
         with self.losing_the_answer("hold"):
             self.visit("POST", order, buyer="Ada", seats=2)
-        page = self.visit("POST", order, buyer="Bob", seats=5)
+        self.expect(self.visit("POST", order, buyer="Bob", seats=5), "Already sent", 8)
+        page = self.visit("POST", order, buyer="Ada", seats=2)
         self.expect(page, "Reserved", 8)
         self.assertIn("Name: Ada<br>Seats: 2", page)
 

@@ -17,7 +17,7 @@ from wsgiref.types import StartResponse, WSGIEnvironment
 import flotilla
 
 import pages
-from box_office import BoxOffice, SoldOut
+from box_office import BoxOffice, OtherOrder, SoldOut
 
 FORM_BYTES_MAX = 4096
 
@@ -30,6 +30,8 @@ class Response(NamedTuple):
 
 NOT_FOUND = Response(HTTPStatus.NOT_FOUND, pages.notice("Not found", "Please check the address."))
 SOLD_OUT = Response(HTTPStatus.CONFLICT, pages.notice("Sold out", "Too few seats were left."))
+OTHER_ORDER = Response(HTTPStatus.CONFLICT, pages.notice(
+    "Already sent", "This form was sent with other details before. Please start a new order."))
 BUSY = Response(HTTPStatus.SERVICE_UNAVAILABLE, pages.notice("One moment", "Please reload."))
 BAD_FORM = Response(HTTPStatus.BAD_REQUEST, pages.notice(
     "Please check the form", f"We need your name, and from 1 to {pages.SEATS_MAX} seats."))
@@ -77,6 +79,8 @@ class Shop:
             self.office.reserve(order_id, buyer, seats)
         except SoldOut:
             return SOLD_OUT
+        except OtherOrder:
+            return OTHER_ORDER
         return see_order(order_id)
 
     def follow_up(self, method: str, order_id: str, action: list[str]) -> Response:

@@ -6,19 +6,23 @@ import { deleteSpan, type DeleteSpanOptions } from "./deletion";
 import { Invalid, type Unknown } from "./errors";
 import { putExpiring } from "./expiring";
 import * as holds from "./holds";
+import * as journals from "./journals";
 import { withJson } from "./json";
 import { KeyedRuns } from "./keyed";
 import { Leaders } from "./leaders";
 import { Lease, withLock, writeWithLease, type Lock } from "./leases";
-import { askOutcome, toQuestion, type Outcome } from "./outcome";
-import { getAll, rowOf, Scan, toKeys, type ScanOptions } from "./reads";
+import {
+  askOutcome, keyOutcomeOf, lookUp, toQuestion, type KeyOutcome, type Outcome,
+} from "./outcome";
+import { getAll, rowOf, Scan, toKeys, toScanSpan, type ScanOptions } from "./reads";
 import { Runs, type Committed, type TransactOptions } from "./runs";
 import { readTls, Server, type Identity } from "./server";
 import { Session } from "./session";
 import type { Transaction } from "./transaction";
 import {
-  checkOptions, toBytes, toMs, toSpan, toVersion, toWaitMs, type Abortable, type CallOptions,
-  type Data, type Hold, type HoldStatus, type Row, type Span, type Written,
+  checkOptions, toBytes, toIdempotencyKey, toMoment, toMs, toWaitMs, type Abortable,
+  type CallOptions, type Data, type Hold, type HoldStatus, type Moment, type OpenHold, type Row,
+  type Span, type Written,
 } from "./values";
 import { Watch, type WatchOptions } from "./watch";
 import { KEY_VALUE, promised, type PipeCall, type PipeReply } from "./wire";
@@ -30,7 +34,8 @@ const MODES = {
 } as const;
 
 const CALL_OPTIONS = ["timeoutMs", "signal"] as const;
-const WRITE_OPTIONS = ["idempotencyKey", "result", "requestId", ...CALL_OPTIONS] as const;
+const ONCE_OPTIONS = ["idempotencyKey", "fingerprint", "sameSteps", "requestId"] as const;
+const WRITE_OPTIONS = [...ONCE_OPTIONS, "result", ...CALL_OPTIONS] as const;
 
 export type ReadMode = keyof typeof MODES;
 
@@ -49,8 +54,8 @@ export interface ClientOptions {
 }
 
 export interface ReadOptions extends CallOptions {
-  /** Reads as of this version. */
-  at?: bigint;
+  /** Reads as of this moment, within the retained history. */
+  at?: Moment;
   mode?: ReadMode;
 }
 
@@ -63,10 +68,8 @@ export interface PutOptions extends WriteOptions {
   ttlMs?: number;
 }
 
-export interface HoldOptions extends WriteOptions {
+export interface HoldOptions extends WriteOptions, holds.Ends {
   ttlMs: number;
-  /** Operations that only the confirmation does, such as crediting a payee. */
-  onConfirm?: readonly Step[];
 }
 
 export interface ConfirmOptions extends WriteOptions, holds.Part {}
@@ -150,7 +153,7 @@ export class Client {
   async get(key: Data, options: ReadOptions = {}): Promise<Row | undefined> {
     checkOptions(options, "at", "mode", ...CALL_OPTIONS);
     const { at = 0n, mode = "linearizable" } = options;
-    const get = { key: toBytes(key), at: toVersion(at), mode: toMode(mode) };
+    const get = { key: toBytes(key), at: toMoment(at), mode: toMode(mode) };
     return rowOf(get.key, promised((await this.read({ get }, options)).get));
   }
 
@@ -159,7 +162,7 @@ export class Client {
     keys: readonly Data[], options: Omit<ReadOptions, "mode"> = {},
   ): Promise<(Row | undefined)[]> {
     checkOptions(options, "at", ...CALL_OPTIONS);
-    return getAll(toKeys(keys), (rest, at = toVersion(options.at ?? 0n)) =>
+    return getAll(toKeys(keys), (rest, at = toMoment(options.at ?? 0n)) =>
       this.read({ batchGet: { keys: rest, at } }, options));
   }
 
@@ -167,15 +170,29 @@ export class Client {
   scan(
     span: Span, options: ScanOptions & Omit<ReadOptions, "mode"> & { keysOnly?: boolean } = {},
   ): Scan {
-    checkOptions(options, "limit", "reverse", "keysOnly", "at", ...CALL_OPTIONS);
+    checkOptions(options, "limit", "reverse", "after", "keysOnly", "at", ...CALL_OPTIONS);
     const { reverse, keysOnly, at = 0n } = options;
-    const request = { ...toSpan(span), reverse, keysOnly, at: toVersion(at), mode: MODES.snapshot };
-    return new Scan(request, (scan) => this.read({ scan }, options), options.limit);
+    const request = {
+      ...toScanSpan(span, options), reverse, keysOnly, at: toMoment(at), mode: MODES.snapshot,
+    };
+    return new Scan(request, (scan) => this.read({ scan }, options), options);
   }
 
   /** The changes of a prefix or an interval. It has begun when the promise is fulfilled. */
   watch(span: Span, options: WatchOptions = {}): Promise<Watch> {
     return Watch.begin(this.session, span, options);
+  }
+
+  /** A page of the entries that journaled adds to this key have left, the oldest first. */
+  async statement(key: Data, options: journals.StatementOptions = {}): Promise<journals.Statement> {
+    checkOptions(options, "after", "until", "newestFirst", "limit", "cursor", ...CALL_OPTIONS);
+    return journals.statement(this.session, key, options);
+  }
+
+  /** What the key held at a moment of any age, by its journal; by default now. */
+  async balance(key: Data, options: CallOptions & { at?: Moment } = {}): Promise<journals.Balance> {
+    checkOptions(options, "at", ...CALL_OPTIONS);
+    return journals.balance(this.session, key, options);
   }
 
   private read(call: PipeCall, options: CallOptions): Promise<PipeReply> {
@@ -186,14 +203,16 @@ export class Client {
 
   /**
    * Checks all guards and applies all operations in order, atomically and once. The keys of its
-   * puts end with `lease`. Throws Refused, NotDone or Unknown.
+   * puts end with `lease`, and up to 16 `holdEnds` are part of it. Throws Refused, NotDone or
+   * Unknown.
    */
   async write(
-    steps: readonly Step[], options: WriteOptions & { lease?: bigint } = {},
+    steps: readonly Step[],
+    options: WriteOptions & { lease?: bigint; holdEnds?: readonly holds.HoldEnd[] } = {},
   ): Promise<Written> {
-    checkOptions(options, ...WRITE_OPTIONS, "lease");
+    checkOptions(options, ...WRITE_OPTIONS, "lease", "holdEnds");
     const { lease } = options;
-    const write = writeRequest(steps, options);
+    const write = { ...writeRequest(steps, options), holdEnds: holds.toHoldEnds(options.holdEnds) };
     if (lease !== undefined) return writeWithLease(this.session, lease, write, options);
     const attempts = this.session.writing(options, write);
     return written(write, promised((await this.session.piped({ write }, attempts)).write));
@@ -237,6 +256,17 @@ export class Client {
   }
 
   /**
+   * What became of an idempotency key, which it does not use up. Undefined: no run is decided so
+   * far, but one that is under way may still be done.
+   */
+  async lookUp(idempotencyKey: Data, options: CallOptions = {}): Promise<KeyOutcome | undefined> {
+    checkOptions(options, ...CALL_OPTIONS);
+    const key = toIdempotencyKey(idempotencyKey);
+    const answer = await lookUp(this.session, key, this.session.reading(options));
+    return answer && keyOutcomeOf(answer);
+  }
+
+  /**
    * Runs the function in a strictly serializable transaction, and commits once.
    *
    * It runs again after a conflict or a failure, so it should have no other effects. Its error
@@ -247,7 +277,7 @@ export class Client {
     body: (txn: Transaction) => T | Promise<T>, options: TransactOptions = {},
   ): Promise<Committed<T>> {
     if (typeof body !== "function") throw new TypeError("the first argument must be a function");
-    checkOptions(options, "idempotencyKey", "requestId", "readOnly", ...CALL_OPTIONS);
+    checkOptions(options, ...ONCE_OPTIONS, "readOnly", "at", ...CALL_OPTIONS);
     const { session } = this;
     const [key, attempts] = [options.idempotencyKey, session.reading(options)];
     const done = session.places.run(attempts, (place) => key === undefined
@@ -277,7 +307,8 @@ export class Client {
 
   /** A write whose adds are undone after `ttlMs`, unless it is confirmed first. */
   async hold(steps: readonly Step[], options: HoldOptions): Promise<Hold> {
-    checkOptions(options, "ttlMs", "onConfirm", ...WRITE_OPTIONS);
+    checkOptions(options, "ttlMs", "onConfirm", "onRelease", "onLapse", "giveBackIgnoresBounds",
+      ...WRITE_OPTIONS);
     return holds.reserve(this.session, writeRequest(steps, options), options);
   }
 
@@ -288,11 +319,14 @@ export class Client {
   async confirm(
     hold: bigint | string, steps: readonly Step[] = [], options: ConfirmOptions = {},
   ): Promise<Written> {
-    checkOptions(options, "keep", "stepAmounts", ...WRITE_OPTIONS);
+    checkOptions(options, "keepAmount", "keep", "stepAmounts", ...WRITE_OPTIONS);
     return holds.confirm(this.session, hold, writeRequest(steps, options), options);
   }
 
-  /** Undoes the adds of the hold now. Throws Refused if it has ended. */
+  /**
+   * Undoes the adds of the hold now. Throws Refused if it has ended. `holdStatus` tells whether its
+   * `onRelease` was skipped.
+   */
   async release(hold: bigint | string, options: CallOptions = {}): Promise<void> {
     checkOptions(options, ...CALL_OPTIONS);
     return holds.release(this.session, hold, options);
@@ -311,5 +345,11 @@ export class Client {
   async holdStatus(hold: bigint | string, options: CallOptions = {}): Promise<HoldStatus> {
     checkOptions(options, ...CALL_OPTIONS);
     return holds.status(this.session, hold, options);
+  }
+
+  /** The open holds, and those whose give-back was refused. `timeoutMs` applies to each page. */
+  holds(options: CallOptions = {}): AsyncIterable<OpenHold> {
+    checkOptions(options, ...CALL_OPTIONS);
+    return holds.list(this.session, options);
   }
 }

@@ -1,7 +1,7 @@
 // The writes of a transaction, with its savepoints, and the steps that send them.
 import { Invalid } from "./errors";
 import type { TransactRequest, TransactResponse } from "./wire";
-import type { OperationStep } from "./writes";
+import type { HoldEndRequest, OperationStep } from "./writes";
 
 interface Savepoint {
   /** Of its entry. */
@@ -12,6 +12,7 @@ interface Savepoint {
 
 export type Entry =
   | { operation: OperationStep["operation"]; lease?: string }
+  | { holdEnd: HoldEndRequest }
   | { begins: Savepoint }
   | { backTo: Savepoint };
 
@@ -65,6 +66,8 @@ export async function sendEntries(
       entry.begins.name = last.savepoint;
     } else if ("backTo" in entry) {
       last = await exchange({ rollBackTo: entry.backTo.name });
+    } else if ("holdEnd" in entry) {
+      last = await exchange({ write: { holdEnds: [entry.holdEnd] } });
     } else {
       operations.push(entry.operation);
       const next = entries.at(at + 1);

@@ -10,10 +10,11 @@ export class FlotillaError extends Error {
   }
 }
 
-/** "ended" is about a lease or a hold. */
+/** "ended" is about the lease or hold of a call, and "hold_ended" about one that a write ends. */
 export type Reason =
   | "guard" | "exists" | "bound" | "not_a_number" | "overflow" | "request_id_reused" | "work"
-  | "too_old" | "ended" | "other";
+  | "too_old" | "ended" | "missing" | "journal_keys" | "journal_bound" | "mismatch" | "hold_ended"
+  | "other";
 
 export type HoldState =
   | "open" | "confirmed" | "released" | "lapsed" | "give_back_refused" | "unknown";
@@ -22,6 +23,8 @@ export type HoldState =
 export class Refused extends FlotillaError {
   /** After a call on a hold: what became of it, if that is known. */
   state?: HoldState;
+  /** After "hold_ended" of a write: the id of that hold. */
+  declare hold?: bigint;
   /** These two are as in Written. If the steps differed, there is no `key`. */
   replayed = false;
   stepsDiffered = false;

@@ -3,11 +3,13 @@ import { Invalid, Refused, Unknown, type HoldState } from "./errors";
 import { withJson } from "./json";
 import type { Attempts, Session } from "./session";
 import {
-  isRecord, kindOf, toBytes, toInt64, toTtlMs, type CallOptions, type Data, type Hold,
-  type HoldStatus, type Written,
+  checkOptions, fits, isRecord, kindOf, toBytes, toInt128, toInt64, toTtlMs, toWhole,
+  type CallOptions, type Data, type Hold, type HoldStatus, type OpenHold, type Written,
 } from "./values";
-import { KEY_VALUE, promised, type LeaseRequest, type LeaseResponse } from "./wire";
-import { withId, writeRequest, written, type Step, type WriteRequest } from "./writes";
+import { KEY_VALUE, promised, type Lease, type LeaseRequest, type LeaseResponse } from "./wire";
+import {
+  withId, writeRequest, written, type HoldEndRequest, type Step, type WriteRequest,
+} from "./writes";
 
 /** A delta for each key. Give pairs where a key is bytes, or has several adds. */
 export type Amounts =
@@ -16,13 +18,33 @@ export type Amounts =
 
 /** To confirm a part, and give back the rest. */
 export interface Part {
-  /** A smaller delta for each add of the hold. */
+  /** From 0 to the hold's amount. All its adds, with those of `onConfirm`, must be of that one. */
+  keepAmount?: bigint | number;
+  /** In its place, where the adds differ: a smaller delta for each add of the hold. */
   keep?: Amounts;
   /** The same for each add of its `onConfirm`. */
   stepAmounts?: Amounts;
 }
 
-type HoldMethod = `${"Reserve" | "Confirm" | "Release" | "Extend" | "Get"}Hold`;
+/** What a hold does at its ends. Each list takes only operations. */
+export interface Ends {
+  /** What only the confirmation does, such as crediting a payee. */
+  onConfirm?: readonly Step[];
+  /** Atomic with the give-back. If one is refused, the amounts return without any of them. */
+  onRelease?: readonly Step[];
+  onLapse?: readonly Step[];
+  /** No bound refuses the give-back. Set it wherever an add has a cap. */
+  giveBackIgnoresBounds?: boolean;
+}
+
+/** An open hold that a write confirms, or with `release` releases. */
+export interface HoldEnd extends Pick<Part, "keepAmount"> {
+  /** Its id or name. */
+  hold: bigint | string;
+  release?: boolean;
+}
+
+type HoldMethod = `${"Reserve" | "Confirm" | "Release" | "Extend" | "Get"}Hold` | "ListHolds";
 
 const ENDS: Partial<Record<HoldState, string>> = {
   confirmed: "has ended: it was confirmed",
@@ -38,12 +60,49 @@ function toHoldId(hold: bigint | string): string {
     + "its name, or its id as a bigint: BigInt(id) for an id from JSON");
 }
 
-function toAmounts(amounts: Amounts = []): { key: Buffer; delta: string }[] {
+function nameOf(id: bigint): string {
+  return BigInt.asUintN(64, id).toString(16).padStart(16, "0");
+}
+
+/** One that is named but undefined must not mean "all of it". */
+function toKeepAmount(part: Part): string | undefined {
+  return "keepAmount" in part ? toInt128(part.keepAmount as bigint) : undefined;
+}
+
+export function toHoldEnd(end: HoldEnd): HoldEndRequest {
+  checkOptions(end, "hold", "release", "keepAmount");
+  return { id: toHoldId(end.hold), release: Boolean(end.release), keepAmount: toKeepAmount(end) };
+}
+
+export function toHoldEnds(ends: readonly HoldEnd[] = []): HoldEndRequest[] {
+  if (!Array.isArray(ends)) throw new TypeError("holdEnds is an array, such as [{ hold: id }]");
+  return Array.from(ends, (end: HoldEnd) => toHoldEnd(end));
+}
+
+function toOperations(
+  ends: Ends, name: "onConfirm" | "onRelease" | "onLapse",
+): WriteRequest["operations"] {
+  const { guards, operations } = writeRequest(ends[name] ?? []);
+  if (guards.length > 0) throw new TypeError(`${name} takes only operations, such as add()`);
+  return operations;
+}
+
+function toAmounts(amounts: Amounts = []): NonNullable<LeaseRequest["keep"]> {
   if (!isRecord(amounts) && !(Symbol.iterator in Object(amounts) && typeof amounts === "object")) {
     throw new TypeError(`expected amounts such as { key: -2 }, not ${kindOf(amounts)}`);
   }
   const pairs = Symbol.iterator in amounts ? [...amounts] : Object.entries(amounts);
-  return pairs.map(([key, delta]) => ({ key: toBytes(key), delta: toInt64(delta) }));
+  return pairs.map(([key, delta]) => ({
+    key: toBytes(key), [fits(64, toWhole(delta)) ? "delta" : "wideDelta"]: toInt128(delta),
+  }));
+}
+
+function remainsOf({ leftMs, giveBack }: Lease): Pick<HoldStatus, "leftMs" | "giveBack"> {
+  return {
+    leftMs: Number(leftMs),
+    giveBack: giveBack.map(({ key, delta, wideDelta }) => (
+      { key, delta: BigInt(wideDelta || delta) })),
+  };
 }
 
 function stateOf({ state }: LeaseResponse): HoldState | undefined {
@@ -54,8 +113,7 @@ function stateOf({ state }: LeaseResponse): HoldState | undefined {
 function call(
   session: Session, method: HoldMethod, request: LeaseRequest, attempts: Attempts,
 ): Promise<LeaseResponse> {
-  return session.retry(
-    attempts, (link) => link.call(KEY_VALUE[method], request, attempts.shareMs()));
+  return session.unary(KEY_VALUE[method], request, attempts);
 }
 
 function checkFound(answer: LeaseResponse): void {
@@ -79,18 +137,21 @@ function settled(write: WriteRequest, answer: LeaseResponse): Written {
 }
 
 export async function reserve(
-  session: Session, write: WriteRequest,
-  options: CallOptions & { ttlMs: number; onConfirm?: readonly Step[] },
+  session: Session, write: WriteRequest, options: CallOptions & Ends & { ttlMs: number },
 ): Promise<Hold> {
-  const { guards, operations } = writeRequest(options.onConfirm ?? []);
-  if (guards.length > 0) throw new TypeError("onConfirm takes only operations, such as add()");
-  const request = { ttlMs: toTtlMs(options.ttlMs), write, onConfirm: operations };
+  const request = {
+    onConfirm: toOperations(options, "onConfirm"),
+    onRelease: toOperations(options, "onRelease"),
+    onLapse: toOperations(options, "onLapse"),
+    ...options.giveBackIgnoresBounds && { giveBackIgnoresBounds: true }, // unknown to 0.3.0
+    ttlMs: toTtlMs(options.ttlMs),
+    write,
+  };
   const attempts = session.writing(options, write, false);
   const answer = await call(session, "ReserveHold", request, attempts);
   const done = settled(write, answer);
   const id = BigInt(promised(answer.lease).id);
-  const name = BigInt.asUintN(64, id).toString(16).padStart(16, "0");
-  return withJson({ ...done, id, name, state: stateOf(answer) });
+  return withJson({ ...done, id, name: nameOf(id), state: stateOf(answer) });
 }
 
 export async function confirm(
@@ -101,7 +162,10 @@ export async function confirm(
   if ("keep" in options && keep.length === 0) { // the server would keep everything
     throw new Invalid("keep needs an amount for each add of the hold; to keep nothing, release it");
   }
-  const request = { id: toHoldId(hold), write, keep, stepAmounts: toAmounts(options.stepAmounts) };
+  const request = {
+    id: toHoldId(hold), write, keep, stepAmounts: toAmounts(options.stepAmounts),
+    keepAmount: toKeepAmount(options),
+  };
   const attempts = session.writing(options, write, false);
   return withId(settled(write, await call(session, "ConfirmHold", request, attempts)), request.id);
 }
@@ -132,10 +196,21 @@ export async function status(
   session: Session, hold: bigint | string, options: CallOptions,
 ): Promise<HoldStatus> {
   const answer = await call(session, "GetHold", { id: toHoldId(hold) }, session.reading(options));
-  const { leftMs, giveBack } = promised(answer.lease);
   return withJson({
     state: stateOf(answer) ?? "unknown",
-    leftMs: Number(leftMs),
-    giveBack: giveBack.map(({ key, delta }) => ({ key, delta: BigInt(delta) })),
+    ...remainsOf(promised(answer.lease)),
+    ...answer.stepsSkipped && { stepsSkipped: true },
   });
+}
+
+export async function* list(session: Session, options: CallOptions): AsyncIterable<OpenHold> {
+  for (let id = 0n, more = true; more;) {
+    const page = await call(session, "ListHolds", { id: String(id) }, session.reading(options));
+    for (const hold of page.list) {
+      id = BigInt(hold.id);
+      const refusal = hold.refusal || undefined;
+      yield withJson({ id, name: nameOf(id), ...remainsOf(hold), refusal });
+    }
+    more = page.more;
+  }
 }

@@ -10,15 +10,19 @@ export {
   Unavailable, Unknown,
 } from "./errors";
 export type { HoldState, Reason } from "./errors";
-export type { Amounts } from "./holds";
+export type { Amounts, HoldEnd } from "./holds";
+export type { Balance, Entry, Statement, StatementOptions } from "./journals";
 export type { Lease, Lock } from "./leases";
-export type { Outcome } from "./outcome";
+export type { KeyOutcome, Outcome } from "./outcome";
 export type { Scan, ScanOptions } from "./reads";
 export type { Committed, TransactOptions } from "./runs";
 export type { Transaction } from "./transaction";
-export type { CallOptions, Data, Event, Hold, HoldStatus, Row, Span, Written } from "./values";
+export * as tuples from "./tuples";
+export type {
+  CallOptions, Data, Event, Hold, HoldStatus, Moment, OpenHold, Row, Span, Written,
+} from "./values";
 export type { Watch, WatchOptions } from "./watch";
 export {
   add, ifAbsent, ifEquals, ifExists, ifUnchanged, ifVersion, insert, max, min, put, remove,
 } from "./writes";
-export type { Bounds, Step } from "./writes";
+export type { AddOptions, Bounds, Step } from "./writes";

@@ -2,7 +2,8 @@
 //
 // The key's record overrules whatever a later run reads or writes, so a lost commit is settled by
 // running the function again. Until a run gets an outcome, that commit may still be done.
-import { Aborted, Denied, Invalid, NotDone, Unknown, unknown } from "./errors";
+import { Aborted, Denied, Invalid, NotDone, Refused, Unknown, unknown } from "./errors";
+import { lookUp } from "./outcome";
 import type { Place } from "./places";
 import { isPassing, question, type Committed, type TransactOptions } from "./runs";
 import type { Attempts, Session } from "./session";
@@ -11,7 +12,12 @@ import {
   isBytes, toBytes, toIdempotencyKey, toRequestId, type CallOptions, type Data,
 } from "./values";
 import { promised, type WriteResponse } from "./wire";
-import { refused } from "./writes";
+import { refused, toRepeat } from "./writes";
+
+const NOT_COMPARABLE = "an earlier run has used the idempotency key, and this one has thrown, so "
+  + "their steps cannot be compared; lookUp() tells that run's outcome";
+const PERHAPS_OURS = "the outcome is unknown: the run that has used the idempotency key may be "
+  + "this call's own, whose answer was lost; ask lookUp()";
 
 function toResult(value: unknown): Buffer {
   if (typeof value === "string" || isBytes(value)) return toBytes(value);
@@ -29,8 +35,11 @@ export class KeyedRuns<T> {
     private readonly session: Session, key: Data, options: TransactOptions,
     private attempts: Attempts, private readonly place: Place,
   ) {
-    if (options.readOnly) throw new Invalid("a read-only transaction takes no idempotencyKey");
-    this.begin = { idempotencyKey: toIdempotencyKey(key, options.requestId), readOnly: false };
+    if (options.readOnly || options.at !== undefined) {
+      throw new Invalid("a read-only transaction takes no idempotencyKey");
+    }
+    const idempotencyKey = toIdempotencyKey(key, options.requestId);
+    this.begin = { idempotencyKey, ...toRepeat(options), readOnly: false };
     this.options = { timeoutMs: options.timeoutMs, signal: options.signal };
   }
 
@@ -42,10 +51,18 @@ export class KeyedRuns<T> {
         .then(
           ({ value, result }) => this.returned(attempt, value, result),
           (error: unknown) => this.threw(attempt, error),
-        );
+        )
+        .catch((error: unknown) => this.rethrow(error));
       if (!(end instanceof Error)) return end;
       await this.pauseOrThrow(end);
     }
+  }
+
+  /** After a lost commit, the steps may differ only because this run has read what that wrote. */
+  private rethrow(error: unknown): never {
+    const isMismatch = error instanceof Refused && error.reason === "mismatch";
+    if (!isMismatch || !this.inDoubt || !this.begin.sameSteps) throw error;
+    throw new Unknown(PERHAPS_OURS, undefined, this.begin.idempotencyKey);
   }
 
   private async returned(attempt: Attempt, value: T, own: Buffer): Promise<Committed<T> | Error> {
@@ -67,6 +84,10 @@ export class KeyedRuns<T> {
     if (isPassing(failed) || failed instanceof Aborted) return failed;
     const first = await this.firstOutcome(attempt);
     if (!first) throw this.inDoubt ? unknown(String(error), this.begin) : error;
+    if (this.begin.sameSteps) {
+      throw Object.assign(new Refused(NOT_COMPARABLE, "mismatch"), { cause: error });
+    }
+    if (first.refusal === "REFUSAL_MISMATCH") throw refused(first);
     const stepsDiffered = true; // that run did not throw
     if (first.refusal !== "REFUSAL_NONE") throw refused({ ...first, stepsDiffered });
     const { version, result } = first;
@@ -74,11 +95,13 @@ export class KeyedRuns<T> {
   }
 
   private async firstOutcome(attempt: Attempt): Promise<WriteResponse | undefined> {
-    const { idempotencyKey } = this.begin;
-    const write = { ...question(attempt, toRequestId(undefined), idempotencyKey), idempotencyKey };
+    const { idempotencyKey, fingerprint, sameSteps } = this.begin;
+    const attempts = this.session.reading(this.options);
     try {
-      const reply = await this.session.piped({ write }, this.session.reading(this.options));
-      const answer = promised(reply.write);
+      if (sameSteps) return await lookUp(this.session, idempotencyKey, attempts);
+      const asked = question(attempt, toRequestId(undefined), idempotencyKey);
+      const write = { ...asked, idempotencyKey, fingerprint };
+      const answer = promised((await this.session.piped({ write }, attempts)).write);
       return answer.refusal === "REFUSAL_GUARD" && !answer.replayed ? undefined : answer;
     } catch (error) {
       // It cannot ask, and no earlier write can have misled the function.

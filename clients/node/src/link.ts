@@ -91,7 +91,7 @@ function connect(address: string, tls?: SecureContext): grpc.Client {
 
 export class Link {
   rejected = false;
-  takesKeys = false; // its server has answered a write with an idempotency key
+  provenVersion = 0; // its server has answered a write that needs this cluster version
   readonly openedAt = performance.now();
   private closed = false;
   private onDrained?: () => void;

@@ -1,15 +1,21 @@
 // Asking what became of a write or a transaction.
-import { Denied, Invalid, Unavailable, Unknown } from "./errors";
+import { Denied, Invalid, Unavailable, Unknown, type Reason } from "./errors";
 import { withJson } from "./json";
 import { Code, Failure } from "./link";
 import type { Attempts, Session } from "./session";
 import { toBytes, toRequestId, type Data } from "./values";
-import { KEY_VALUE } from "./wire";
+import { KEY_VALUE, promised, type WriteResponse } from "./wire";
+import { refused } from "./writes";
 
 /** One that has not committed never will. That speaks only for a request with this anchor. */
 export type Outcome =
   | { committed: true; version: bigint; anchor: Buffer }
   | { committed: false; version: 0n; anchor: Buffer };
+
+/** What became of the first run under an idempotency key, whatever that run asked for. */
+export type KeyOutcome =
+  | { done: true; version: bigint; result: Buffer }
+  | { done: false; reason: Reason; message: string };
 
 interface Question {
   requestId: Buffer;
@@ -30,6 +36,21 @@ export function toQuestion(request: Data | Unknown, key: Data | undefined): Ques
     throw new Invalid("this call's outcome cannot be asked for; repeat the call");
   }
   return { requestId: request.requestId, anchor: request.anchor };
+}
+
+export async function lookUp(
+  session: Session, idempotencyKey: Buffer, attempts: Attempts,
+): Promise<WriteResponse | undefined> {
+  const { found, outcome } = await session.unary(KEY_VALUE.LookUp, { idempotencyKey }, attempts);
+  return found ? promised(outcome) : undefined;
+}
+
+export function keyOutcomeOf(answer: WriteResponse): KeyOutcome {
+  if (answer.refusal === "REFUSAL_NONE") {
+    return withJson({ done: true, version: BigInt(answer.version), result: answer.result });
+  }
+  const { reason, message } = refused(answer);
+  return withJson({ done: false, reason, message });
 }
 
 export async function askOutcome(

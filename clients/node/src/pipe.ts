@@ -58,7 +58,8 @@ export class Pipe {
   private readonly unsent = new Map<number, Buffer>();
 
   constructor(readonly link: Link, hints: Hints) {
-    this.stream = link.open(KEY_VALUE.Pipe, { "flotilla-hints": hints });
+    const headers = { "flotilla-hints": hints, "flotilla-program": String(process.pid) };
+    this.stream = link.open(KEY_VALUE.Pipe, headers);
     this.taken = new Promise((resolve) => {
       this.stream.onHeaders(({ "flotilla-cluster": cluster, "flotilla-node": node }) => {
         if (typeof cluster !== "string" || typeof node !== "string") return;

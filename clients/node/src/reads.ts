@@ -1,6 +1,6 @@
 // Reads that may take several requests, for clients and transactions alike.
 import { Invalid } from "./errors";
-import { Row, toBytes, type Data } from "./values";
+import { Row, toBytes, toSpan, type Data, type Span } from "./values";
 import { promised, type GetResponse, type PipeReply, type ScanRequest } from "./wire";
 
 const PAGE_ROWS = 1000;
@@ -10,6 +10,21 @@ export interface ScanOptions {
   limit?: number;
   /** The last key comes first. */
   reverse?: boolean;
+  /** Goes on behind this key, such as the last of an earlier scan. It never expires. */
+  after?: Data;
+}
+
+/** What is left of the span. It includes `after`, since the server refuses an empty span. */
+export function toScanSpan(
+  span: Span, { after = "", reverse }: ScanOptions,
+): { start: Buffer; end: Buffer } {
+  const { start, end } = toSpan(span);
+  const key = toBytes(after);
+  if (key.length === 0) return { start, end };
+  if (key.compare(start) < 0 || (end.length > 0 && key.compare(end) >= 0)) {
+    throw new Invalid("after lies outside of the scan; give the last key of the same scan");
+  }
+  return reverse ? { start, end: Buffer.concat([key, Buffer.of(0)]) } : { start: key, end };
 }
 
 export function rowOf(key: Buffer, answer: GetResponse): Row | undefined {
@@ -38,13 +53,16 @@ export async function getAll(
 export class Scan implements AsyncIterable<Row> {
   private asOf = 0n;
   private rows: Row[] = []; // the next one is last
+  private left: number;
+  private readonly after: Buffer;
 
   /** @internal */
   constructor(
     private readonly request: ScanRequest,
     private readonly ask: (request: ScanRequest) => Promise<PipeReply>,
-    private left = Infinity,
+    { limit: left = Infinity, after = "" }: ScanOptions,
   ) {
+    [this.left, this.after] = [left, toBytes(after)];
     if (left < 0 || Math.floor(left) !== left) {
       throw new Invalid(`a limit cannot be ${left}; leave it out to get all rows`);
     }
@@ -75,9 +93,10 @@ export class Scan implements AsyncIterable<Row> {
   private async readPage(): Promise<void> {
     this.request.rowLimit = Math.min(this.left, PAGE_ROWS);
     const page = promised((await this.ask(this.request)).scan);
-    this.rows = page.rows.map((row) => new Row(row.key, row.value, BigInt(row.version))).reverse();
+    const rows = page.rows.filter((row) => !row.key.equals(this.after));
+    this.rows = rows.map((row) => new Row(row.key, row.value, BigInt(row.version))).reverse();
     this.request.pageToken = page.nextPageToken;
-    this.left = page.more ? this.left - page.rows.length : 0;
+    this.left = page.more ? this.left - rows.length : 0;
     this.asOf = BigInt(page.asOf);
   }
 }

@@ -9,19 +9,25 @@ import { Aborted, Conflict, Denied, Invalid, NotDone, Unavailable, Unknown } fro
 import type { Place } from "./places";
 import type { Attempts, Session } from "./session";
 import { Attempt, lost, type Begin, type Transaction } from "./transaction";
-import { toRequestId, type Abortable, type CallOptions, type Data, type Recorded } from "./values";
+import {
+  toMoment, toRequestId, type Abortable, type CallOptions, type Data, type Moment, type Recorded,
+} from "./values";
 import { promised } from "./wire";
-import { ifAbsent, ifExists, writeRequest, type WriteRequest } from "./writes";
+import {
+  ifAbsent, ifExists, toRepeat, writeRequest, type RepeatOptions, type WriteRequest,
+} from "./writes";
 
 const NEWEST_SNAPSHOT = (2n ** 64n - 1n).toString();
 
-export interface TransactOptions extends Abortable {
-  /** Such as an order number, if you may repeat the call yourself. */
+export interface TransactOptions extends Abortable, RepeatOptions {
+  /** Such as an order number, if you may repeat the call yourself. Give a `fingerprint` too. */
   idempotencyKey?: Data;
   /** Cheaper than a key, but a repeat does not learn what the first run returned. */
   requestId?: Data;
   /** It writes nothing, never conflicts, and may read any amount. */
   readOnly?: boolean;
+  /** It is read-only, and reads as of this moment. */
+  at?: Moment;
   /** Of all runs. Settling a lost commit can take as long again. */
   timeoutMs?: number;
 }
@@ -57,8 +63,10 @@ export class Runs<T> {
     private readonly session: Session, options: TransactOptions, private attempts: Attempts,
     private readonly place: Place,
   ) {
-    const { requestId, readOnly = false } = options;
-    this.begin = { requestId: toRequestId(requestId), readOnly };
+    const { requestId, at } = options;
+    const readOnly = at !== undefined || (options.readOnly ?? false);
+    this.begin = { requestId: toRequestId(requestId), ...toRepeat(options), readOnly };
+    if (at !== undefined) this.begin.at = toMoment(at);
     this.mayRepeat = requestId !== undefined && !readOnly;
     this.options = { timeoutMs: options.timeoutMs, signal: options.signal };
   }

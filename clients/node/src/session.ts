@@ -10,8 +10,8 @@ import { asFailure, Code, Failure, type Link } from "./link";
 import { Places } from "./places";
 import type { Server } from "./server";
 import { toMs, type CallOptions } from "./values";
-import { KEY_VALUE, type PipeCall, type PipeReply } from "./wire";
-import { anchorOf, type WriteRequest } from "./writes";
+import { KEY_VALUE, promised, type Method, type PipeCall, type PipeReply } from "./wire";
+import { anchorOf, versionNeeded, type WriteRequest } from "./writes";
 
 const CALLS_MAX = 2048;
 const ATTEMPT_MS = 4000; // it doubles whenever an attempt runs out of time
@@ -111,7 +111,7 @@ type Try<T> = (link: Link, server: Server) => Promise<T>;
 
 export class Session {
   private closed = false;
-  private hasKeys = false; // the cluster has taken an idempotency key, so all nodes know them
+  private provenVersion = 0; // the cluster has taken a write that needs it, so all nodes have it
   private readonly line = new Line(CALLS_MAX);
   readonly places = new Places();
 
@@ -162,6 +162,12 @@ export class Session {
   /** A call keeps its place through all its attempts. An urgent one does not wait for it. */
   retry<T>(attempts: Attempts, attempt: Try<T>, urgent = false): Promise<T> {
     return attempts.abortable(this.inLine(attempts, attempt, urgent));
+  }
+
+  unary<Request, Answer>(
+    method: Method<Request, Answer>, request: Request, attempts: Attempts,
+  ): Promise<Answer> {
+    return this.retry(attempts, (link) => link.call(method, request, attempts.shareMs()));
   }
 
   piped(call: PipeCall, attempts: Attempts): Promise<PipeReply> {
@@ -223,12 +229,13 @@ export class Session {
   private async pipedInLine(call: PipeCall, attempts: Attempts): Promise<PipeReply> {
     if (!this.line.tryEnter(false)) await attempts.waitIn(this.line);
     try {
-      const keyed = call.write?.idempotencyKey ? call.write : undefined;
-      const direct = keyed && !this.hasKeys ? undefined : await this.atLeader(call, attempts);
+      const needed = call.write ? versionNeeded(call.write) : 0;
+      const direct = needed > this.provenVersion ? undefined : await this.atLeader(call, attempts);
       return direct ?? await this.atHome(attempts, async (link, server) => {
-        if (keyed && !link.takesKeys) { // an older server would end the pipe of all calls
-          const write = await link.call(KEY_VALUE.Write, keyed, attempts.shareMs());
-          link.takesKeys = this.hasKeys = true;
+        if (needed > link.provenVersion) { // an older server would end the pipe of all calls
+          const write = await link.call(KEY_VALUE.Write, promised(call.write), attempts.shareMs());
+          link.provenVersion = Math.max(link.provenVersion, needed);
+          this.provenVersion = Math.max(this.provenVersion, needed);
           return { write } as PipeReply;
         }
         const pipe = server.pipe(link);

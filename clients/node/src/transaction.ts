@@ -5,20 +5,20 @@ import { Draft, sendEntries, type Entry } from "./drafts";
 import {
   Conflict, Denied, Invalid, Refused, Unavailable, unknown, type NotDone, type Once, type Unknown,
 } from "./errors";
+import { toHoldEnd, type HoldEnd } from "./holds";
 import { asFailure, encode, within, type Stream } from "./link";
 import { failureOf, GRACE_MS } from "./pipe";
 import type { Place } from "./places";
-import { getAll, Scan, toKeys, type ScanOptions } from "./reads";
+import { getAll, Scan, toKeys, toScanSpan, type ScanOptions } from "./reads";
 import { checkGuard } from "./required";
 import type { Attempts, Session } from "./session";
-import {
-  checkCount, checkOptions, toLeaseId, toSpan, type Data, type Row, type Span,
-} from "./values";
+import { checkCount, checkOptions, toLeaseId, type Data, type Row, type Span } from "./values";
 import {
   KEY_VALUE, promised, type Outcome, type PipeReply, type TransactRequest, type TransactResponse,
 } from "./wire";
 import {
-  add, insert, isGuard, max, min, put, refused, remove, type Bounds, type OperationStep, type Step,
+  add, insert, isGuard, max, min, put, refused, remove, type AddOptions, type OperationStep,
+  type Repeat, type Step,
 } from "./writes";
 
 const TIMEOUT_MS_MAX = 300_000;
@@ -28,8 +28,9 @@ const NOT_DONE: Partial<Record<Outcome["state"], typeof NotDone>> = {
   TOO_LARGE: Invalid, INVALID: Invalid, DENIED: Denied,
 };
 
-export interface Begin extends Once {
+export interface Begin extends Once, Repeat {
   readOnly: boolean;
+  at?: string;
 }
 
 /** A transaction's anchor is its request id. */
@@ -76,6 +77,12 @@ export class Attempt {
     const lease = options.lease === undefined ? undefined : toLeaseId(options.lease);
     this.checkOpen();
     this.draft.entries.push({ operation, lease });
+  }
+
+  endHold(end: HoldEnd): void {
+    const holdEnd = toHoldEnd(end);
+    this.checkOpen();
+    this.draft.entries.push({ holdEnd });
   }
 
   async require(txn: Transaction, guard: Step): Promise<void> {
@@ -249,9 +256,9 @@ export class Transaction {
   /** The rows of a prefix or an interval. */
   scan(span: Span, options: ScanOptions = {}): Scan {
     checkCount("txn.scan", arguments, 2);
-    checkOptions(options, "limit", "reverse");
-    const request = { ...toSpan(span), reverse: options.reverse };
-    return new Scan(request, (scan) => this.attempt.read({ scan }, request.start), options.limit);
+    checkOptions(options, "limit", "reverse", "after");
+    const request = { ...toScanSpan(span, options), reverse: options.reverse };
+    return new Scan(request, (scan) => this.attempt.read({ scan }, request.start), options);
   }
 
   /**
@@ -289,9 +296,9 @@ export class Transaction {
   }
 
   /** Adds to a number. The commit is refused if the sum is out of bounds. */
-  add(key: Data, delta: bigint | number, bounds: Bounds = {}): void {
+  add(key: Data, delta: bigint | number, options: AddOptions = {}): void {
     checkCount("txn.add", arguments, 3);
-    this.attempt.write(add(key, delta, bounds));
+    this.attempt.write(add(key, delta, options));
   }
 
   /** Keeps the greater of the key's number and this one, which a missing key takes. */
@@ -304,5 +311,18 @@ export class Transaction {
   min(key: Data, number: bigint | number): void {
     checkCount("txn.min", arguments, 2);
     this.attempt.write(min(key, number));
+  }
+
+  /** Confirms the hold, or a part of it, at the commit. That is refused unless the hold is open. */
+  confirm(hold: bigint | string, options: Pick<HoldEnd, "keepAmount"> = {}): void {
+    checkCount("txn.confirm", arguments, 2);
+    checkOptions(options, "keepAmount");
+    this.attempt.endHold({ ...options, hold });
+  }
+
+  /** Releases the hold at the commit. That is refused unless the hold is open. */
+  release(hold: bigint | string): void {
+    checkCount("txn.release", arguments, 1);
+    this.attempt.endHold({ hold, release: true });
   }
 }

@@ -11,6 +11,9 @@ export type Data = string | Uint8Array;
 /** A prefix, or the keys from `start` up to but not including `end`. */
 export type Span = Data | { start?: Data; end?: Data };
 
+/** A version, or a time, which includes all versions of its millisecond. */
+export type Moment = bigint | Date;
+
 export interface Abortable {
   /** Ends the call with Aborted, or with Unknown if it may have written. */
   signal?: AbortSignal;
@@ -23,13 +26,16 @@ export interface CallOptions extends Abortable {
 
 // `insecure` needs no check, since nothing but `true` turns it on.
 const FLAGS = new Set([
-  "escrow", "everything", "forUpdate", "keepAlive", "keysOnly", "ordered", "previousValues",
-  "readOnly", "reverse", "spread",
+  "escrow", "everything", "forUpdate", "giveBackIgnoresBounds", "journal", "keepAlive", "keysOnly",
+  "mustExist", "newestFirst", "ordered", "previousValues", "readOnly", "release", "reverse",
+  "sameSteps", "spread", "wide",
 ]);
 const FLAG_VALUES = new Set<unknown>([true, false, 0, 1, undefined, null]);
 const YES = /^(1|t|true|y|yes|on|enabled?)$/i;
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const TIMER_MS_MAX = 2 ** 30;
+const LOGICAL_BITS = 18n; // of a version, below its milliseconds
+const VERSION_MAX = 2n ** 63n - 1n;
 
 /** A key, its value, and the version of the write that set it. */
 export class Row {
@@ -89,6 +95,16 @@ export interface HoldStatus {
   leftMs: number;
   /** Until its amounts are kept or back: what a lapse adds. */
   giveBack: { key: Buffer; delta: bigint }[];
+  /** A step of its release or lapse was refused, so its amounts have returned without the steps. */
+  stepsSkipped?: true;
+}
+
+/** A hold whose amounts are neither kept nor back. */
+export interface OpenHold extends Pick<HoldStatus, "leftMs" | "giveBack"> {
+  id: bigint;
+  name: string;
+  /** Why its give-back was refused, if it was. */
+  refusal?: string;
 }
 
 export function isBytes(value: unknown): value is Uint8Array {
@@ -132,20 +148,49 @@ export function toBytes(data: Data): Buffer {
   return Buffer.from(data);
 }
 
-/** Protobuf's encoder takes 64 bits without loss only as decimal text. */
-export function toInt64(number: bigint | number): string {
+export function toWhole(number: bigint | number): bigint {
   if (typeof number !== "bigint" && !Number.isSafeInteger(number)) {
     throw new TypeError(
       `expected a bigint or a whole number below 2^53, not ${described(number)}${wayOut(number)}`);
   }
-  const whole = BigInt(number);
-  if (BigInt.asIntN(64, whole) !== whole) throw new Invalid(`${whole} does not fit into 64 bits`);
+  return BigInt(number);
+}
+
+export function fits(bits: number, whole: bigint): boolean {
+  return BigInt.asIntN(bits, whole) === whole;
+}
+
+/** Protobuf's encoder takes 64 bits without loss only as decimal text. */
+export function toInt64(number: bigint | number, advice = ""): string {
+  const whole = toWhole(number);
+  if (!fits(64, whole)) throw new Invalid(`${whole} does not fit into 64 bits${advice}`);
+  return whole.toString();
+}
+
+export function toInt128(number: bigint | number): string {
+  const whole = toWhole(number);
+  if (!fits(128, whole)) throw new Invalid(`${whole} does not fit into 128 bits`);
   return whole.toString();
 }
 
 export function toVersion(version: bigint): string {
   if (version < 0n) throw new Invalid(`${version} is not a version`);
   return toInt64(version);
+}
+
+export function toMoment(moment: Moment): string {
+  if (Number.isSafeInteger(moment) && Number(moment) > 0) {
+    throw new Invalid(`the number ${moment} is no moment; give a Date, or a version as a bigint`);
+  }
+  if (!types.isDate(moment)) return toVersion(moment);
+  if (Number.isNaN(moment.getTime())) throw new Invalid("the Date is invalid");
+  const version = (BigInt(moment.getTime() + 1) << LOGICAL_BITS) - 1n;
+  if (version < 1n) return "1"; // 0 would mean now
+  return String(version < VERSION_MAX ? version : VERSION_MAX);
+}
+
+export function timeOf(version: bigint): Date {
+  return new Date(Number(version >> LOGICAL_BITS));
 }
 
 export function toLeaseId(lease: bigint): string {
@@ -186,7 +231,7 @@ export function toRequestId(given: Data | undefined): Buffer {
   return id;
 }
 
-export function toIdempotencyKey(given: Data, requestId: Data | undefined): Buffer {
+export function toIdempotencyKey(given: Data, requestId?: Data): Buffer {
   if (requestId !== undefined) throw new Invalid("give either a requestId or an idempotencyKey");
   const key = toBytes(given);
   if (key.length < 1 || key.length > 256) {

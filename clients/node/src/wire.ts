@@ -5,9 +5,14 @@ import type { AuthDefinition } from "./generated/flotilla/v1/Auth";
 import type { KeyValueDefinition } from "./generated/flotilla/v1/KeyValue";
 import { SCHEMA } from "./generated/schema";
 
+export type {
+  BalanceResponse__Output as BalanceResponse,
+} from "./generated/flotilla/v1/BalanceResponse";
 export type { GetResponse__Output as GetResponse } from "./generated/flotilla/v1/GetResponse";
 export type { Guard } from "./generated/flotilla/v1/Guard";
 export type { Hint__Output as Hint } from "./generated/flotilla/v1/Hint";
+export type { JournalEntry__Output as JournalEntry } from "./generated/flotilla/v1/JournalEntry";
+export type { Lease__Output as Lease } from "./generated/flotilla/v1/Lease";
 export type { LeaseRequest } from "./generated/flotilla/v1/LeaseRequest";
 export type { LeaseResponse__Output as LeaseResponse } from "./generated/flotilla/v1/LeaseResponse";
 export type { Operation } from "./generated/flotilla/v1/Operation";

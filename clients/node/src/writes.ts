@@ -3,10 +3,10 @@
 import { Invalid, quoted, Refused, type Once, type Reason } from "./errors";
 import { withJson } from "./json";
 import {
-  checkCount, checkOptions, isBytes, toBytes, toIdempotencyKey, toInt64, toRequestId, toVersion,
-  type Data, type Written,
+  checkCount, checkOptions, isBytes, toBytes, toIdempotencyKey, toInt128, toInt64, toRequestId,
+  toVersion, type Data, type Written,
 } from "./values";
-import type { Guard, Operation, Outcome, WriteResponse } from "./wire";
+import type { Guard, Operation, Outcome, PipeCall, WriteResponse } from "./wire";
 
 export interface GuardStep { readonly guard: Guard & { key: Buffer } }
 export interface OperationStep { readonly operation: Operation & { key: Buffer } }
@@ -20,10 +20,36 @@ export interface Bounds {
   maximum?: bigint | number;
 }
 
-export interface OnceOptions {
+export interface AddOptions extends Bounds {
+  /** It returns no sum, and writes over several ranges can share the key. */
+  escrow?: boolean;
+  /** Leaves an entry in the key's journal, which `statement` and `balance` read. */
+  journal?: boolean;
+  /** Up to 1,024 bytes for that entry. It implies `journal`. */
+  note?: Data;
+  /** The delta, the bounds and the key's number may have 128 bits instead of 64. */
+  wide?: boolean;
+  /** Refuses the write if the key has no value. */
+  mustExist?: boolean;
+}
+
+/** With either, another request under the same `idempotencyKey` is refused as a "mismatch". */
+export interface RepeatOptions {
+  /** Up to 1,024 bytes that say what is asked for, such as the payer, the payee and the amount. */
+  fingerprint?: Data;
+  /** In its place: a repeat must have the same steps. */
+  sameSteps?: boolean;
+}
+
+export interface Repeat {
+  fingerprint?: Buffer;
+  sameSteps?: true;
+}
+
+export interface OnceOptions extends RepeatOptions {
   /**
-   * Such as an order number, if you may repeat the call yourself. Whatever its steps, a repeat then
-   * gets the first outcome and `result`.
+   * Such as an order number, if you may repeat the call yourself. A repeat gets the first outcome
+   * and `result`. Give a `fingerprint` too, or any request counts as a repeat.
    */
   idempotencyKey?: Data;
   /** Up to 1,024 bytes that are stored under `idempotencyKey` if the write is done. */
@@ -32,14 +58,27 @@ export interface OnceOptions {
   requestId?: Data;
 }
 
-export interface WriteRequest extends Once {
+export interface WriteRequest extends Once, Repeat {
   result?: Buffer;
   guards: GuardStep["guard"][];
   operations: OperationStep["operation"][];
+  holdEnds?: HoldEndRequest[];
+}
+
+export interface HoldEndRequest {
+  id: string;
+  release: boolean;
+  keepAmount?: string;
 }
 
 const LIFETIME = "; a step has no options: give { lease } to write(), or { ttlMs } to db.put()";
-const ID_USED_UP = "; asking for its outcome also uses an id up, so take a new one";
+const WIDE = "; give the add { wide: true } for 128";
+const WAYS_OUT: Partial<Record<Reason, string>> = {
+  request_id_reused: "; asking for its outcome also uses an id up, so take a new one",
+  missing: "; check its spelling, or create it first",
+  mismatch: "; lookUp() tells what became of the other, and a new request needs a new key",
+  hold_ended: "; holdStatus() tells what became of it",
+};
 
 /** Sets the key. */
 export function put(key: Data, value: Data): OperationStep {
@@ -59,19 +98,22 @@ export function remove(key: Data): OperationStep {
   return { operation: { key: toBytes(key), remove: {} } };
 }
 
-/**
- * Adds to a number, and refuses the write if the sum is out of bounds. A missing key counts as 0.
- * With `escrow` it returns no sum, and writes over several ranges can share the key.
- */
-export function add(
-  key: Data, delta: bigint | number, options: Bounds & { escrow?: boolean } = {},
-): OperationStep {
+/** Adds to a number, and refuses the write if the sum is out of bounds. No value counts as 0. */
+export function add(key: Data, delta: bigint | number, options: AddOptions = {}): OperationStep {
   checkCount("add", arguments, 3);
-  checkOptions(options, "minimum", "maximum", "escrow");
+  checkOptions(options, "minimum", "maximum", "escrow", "journal", "note", "wide", "mustExist");
+  const { escrow, journal, note, wide, mustExist } = options;
+  const toBound = (bound: bigint): { value: string } | { wideValue: string } => (
+    wide ? { wideValue: toInt128(bound) } : { value: toInt64(bound, WIDE) });
   // A bound that is named but undefined, such as a missing limit, must not mean "no limit".
   const [minimum, maximum] = (["minimum", "maximum"] as const)
-    .map((name) => (name in options ? { value: toInt64(options[name] as bigint) } : null));
-  const action = { delta: toInt64(delta), minimum, maximum, escrow: options.escrow };
+    .map((name) => (name in options ? toBound(options[name] as bigint) : null));
+  const action = { // an older server refuses a field that it does not know, even if that is false
+    ...wide ? { wideDelta: toInt128(delta) } : { delta: toInt64(delta, WIDE) },
+    minimum, maximum, escrow,
+    ...(journal || note !== undefined) && { journal: true, note: toBytes(note ?? "") },
+    ...mustExist && { mustExist: true },
+  };
   return { operation: { key: toBytes(key), add: action } };
 }
 
@@ -118,6 +160,20 @@ export function ifUnchanged(key: Data, since: bigint, end: Data = ""): Step {
   return { guard: { key: toBytes(key), unchanged } };
 }
 
+export function toRepeat({ idempotencyKey, fingerprint, sameSteps }: OnceOptions): Repeat {
+  if (fingerprint === undefined && !sameSteps) return {};
+  if (idempotencyKey === undefined) {
+    throw new Invalid("a fingerprint or sameSteps needs an idempotencyKey");
+  }
+  if (fingerprint === undefined) return { sameSteps: true };
+  if (sameSteps) throw new Invalid("give either a fingerprint or sameSteps");
+  const bytes = toBytes(fingerprint);
+  if (bytes.length < 1 || bytes.length > 1024) { // the server would take an empty one for none
+    throw new Invalid(`a fingerprint has 1 to 1,024 bytes, not ${bytes.length}`);
+  }
+  return { fingerprint: bytes };
+}
+
 function toOnce({ requestId, idempotencyKey, result }: OnceOptions): Once & { result?: Buffer } {
   if (idempotencyKey !== undefined) {
     const key = toIdempotencyKey(idempotencyKey, requestId);
@@ -135,14 +191,25 @@ function isOperation(step: unknown): step is OperationStep {
   return isBytes((step as Partial<OperationStep> | undefined)?.operation?.key);
 }
 
-/** The key at which the write's outcome is kept. */
-export function anchorOf({ guards, operations }: WriteRequest): Buffer | undefined {
+/** The cluster version that has all of the write's fields, or 0 if every release has them. */
+export function versionNeeded(write: NonNullable<PipeCall["write"]>): number {
+  const hasLedgerAdd = write.operations?.some(
+    ({ add }) => add?.wideDelta || add?.journal || add?.mustExist);
+  if (hasLedgerAdd || write.fingerprint || write.sameSteps || write.holdEnds?.length) return 7;
+  return write.idempotencyKey ? 6 : 0;
+}
+
+/** The key at which the write's outcome is kept. The API names none for one that ends holds. */
+export function anchorOf({ guards, operations, holdEnds }: WriteRequest): Buffer | undefined {
+  if (holdEnds?.length) return undefined;
   const inserted = operations.find((operation) => operation.insert !== undefined);
   return (inserted ?? operations.at(0) ?? guards.at(0))?.key;
 }
 
 export function writeRequest(steps: readonly Step[], options: OnceOptions = {}): WriteRequest {
-  const request: WriteRequest = { guards: [], operations: [], ...toOnce(options) };
+  const request: WriteRequest = {
+    guards: [], operations: [], ...toOnce(options), ...toRepeat(options),
+  };
   const mistake = "expected an array of steps, such as [put(key, value)]";
   if (!Array.isArray(steps)) throw new TypeError(mistake);
   for (const step of steps) {
@@ -155,8 +222,8 @@ export function writeRequest(steps: readonly Step[], options: OnceOptions = {}):
 
 export function refused(answer: WriteResponse | Outcome, key?: Buffer, number?: bigint): Refused {
   const { refusal, replayed, stepsDiffered } = answer;
-  const text = answer.text + (refusal === "REFUSAL_REQUEST_ID_REUSED" ? ID_USED_UP : "");
   const reason = (/^REFUSAL_(.*)/.exec(refusal)?.[1].toLowerCase() ?? "other") as Reason;
+  const text = answer.text + (WAYS_OUT[reason] ?? "");
   const error = key?.length
     ? new Refused(`${quoted(key)}: ${text}`, reason, key, number)
     : new Refused(text, reason, undefined, number);
@@ -173,13 +240,24 @@ export function withId(done: Written, id: string): Written {
 export function written(request: WriteRequest, answer: WriteResponse, otherKey?: Buffer): Written {
   const { refusal, replayed, result, stepsDiffered } = answer;
   if (refusal === "REFUSAL_NONE") {
-    const done = { version: BigInt(answer.version), numbers: answer.numbers.map(BigInt), replayed };
+    const numbers = answer.wideNumbers.length > 0 ? answer.wideNumbers : answer.numbers;
+    const done = { version: BigInt(answer.version), numbers: numbers.map(BigInt), replayed };
     return withJson(request.idempotencyKey ? { ...done, result, stepsDiffered } : done);
+  }
+  if (refusal === "REFUSAL_MISMATCH") throw refused(answer);
+  if (refusal === "REFUSAL_HOLD_ENDED") {
+    const end = stepsDiffered ? undefined : request.holdEnds?.at(answer.index);
+    throw Object.assign(refused(answer), end && { hold: BigInt(end.id) });
   }
   const counted = [
     ...["REFUSAL_GUARD", "REFUSAL_TOO_OLD", "REFUSAL_WORK"].includes(refusal) ? request.guards : [],
     ...refusal === "REFUSAL_REQUEST_ID_REUSED" ? [] : request.operations,
   ];
   const key = stepsDiffered ? undefined : counted.at(answer.index)?.key ?? otherKey;
-  throw refused(answer, key, refusal === "REFUSAL_BOUND" ? BigInt(answer.number) : undefined);
+  const number = BigInt(answer.wideNumber || answer.number);
+  if (request.holdEnds?.length && !key && !stepsDiffered &&
+      refusal !== "REFUSAL_REQUEST_ID_REUSED") {
+    answer.text = `a step or give-back of a hold: ${answer.text}`;
+  }
+  throw refused(answer, key, refusal === "REFUSAL_BOUND" ? number : undefined);
 }

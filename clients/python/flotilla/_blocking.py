@@ -14,7 +14,7 @@ from ._reads import AsyncScan
 from ._runs import Runs, check_function, finished, runs_of
 from ._threads import call_in
 from ._transaction import AsyncTransaction, Attempt, BufferedWrites
-from ._values import Committed, Data, Event, Row, T
+from ._values import Committed, Data, Event, Moment, Row, T
 from ._watch import AsyncWatch
 from ._writes import Step
 
@@ -236,18 +236,22 @@ class Client:
     get = blocking(AsyncClient.get)
     get_many = blocking(AsyncClient.get_many)
     scan = wrapping(AsyncClient.scan, Scan)
+    statement = blocking(AsyncClient.statement)
+    balance = blocking(AsyncClient.balance)
     watch = wrapping(AsyncClient.watch, Watch)
     write = blocking(AsyncClient.write)
     put = blocking(AsyncClient.put)
     delete = blocking(AsyncClient.delete)
     delete_span = blocking(AsyncClient.delete_span)
     outcome = blocking(AsyncClient.outcome)
+    look_up = blocking(AsyncClient.look_up)
     lock = wrapping(AsyncClient.lock, Lock)
     hold = blocking(AsyncClient.hold)
     confirm = blocking(AsyncClient.confirm)
     release = blocking(AsyncClient.release)
     extend = blocking(AsyncClient.extend)
     hold_status = blocking(AsyncClient.hold_status)
+    holds = blocking(AsyncClient.holds)
 
     def lease(self, ttl: float, *, keep_alive: bool = True) -> Lease:
         """Grants a lease that ends `ttl` seconds after its last renewal; at least 1."""
@@ -260,12 +264,14 @@ class Client:
         return run(grant(), revoke)
 
     def transact(self, function: Callable[[Transaction], T], *, request_id: Data | None = None,
-                 idempotency_key: Data | None = None, read_only: bool = False,
+                 idempotency_key: Data | None = None, fingerprint: Data | None = None,
+                 same_steps: bool = False, read_only: bool = False, at: Moment = 0,
                  timeout: float | None = None) -> Committed[T]:
         """As AsyncClient.transact. The function runs on the calling thread."""
         check_function(function)
         session = self._twin._session
-        runs: Runs[T] = runs_of(session, request_id, idempotency_key, timeout, read_only)
+        runs: Runs[T] = runs_of(session, request_id, idempotency_key, fingerprint, same_steps,
+                                timeout, read_only, at)
         outer, attempt = turns.current.get(), runs.begin()
 
         def end() -> None:

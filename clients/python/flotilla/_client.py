@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Iterable
 
 from . import _errands as errands
 from . import _holds as holds
+from . import _journals as journals
 from . import _leases as leases
 from . import _turns as turns
 from . import _writes as writes
@@ -17,8 +18,8 @@ from ._runs import Runs, check_function, finished, runs_of
 from ._server import Identity, Server
 from ._session import Local, Session
 from ._transaction import AsyncTransaction
-from ._values import (Committed, Data, Hold, HoldStatus, Outcome, Row, T, Written, to_bytes,
-                      to_flag, to_int64, to_span, to_version)
+from ._values import (Committed, Data, Hold, HoldStatus, KeyOutcome, Moment, OpenHold, Outcome, Row,
+                      T, Written, to_bytes, to_flag, to_int64, to_moment, to_span, to_version)
 from ._watch import AsyncWatch
 from .v1 import kv_pb2 as kv
 
@@ -82,28 +83,44 @@ class AsyncClient:
     def _read(self, call: kv.PipeCall, timeout: float | None) -> Awaitable[kv.PipeReply]:
         return self._session.piped(call, self._session.reading(timeout))
 
-    async def get(self, key: Data, *, at: int = 0, mode: Mode = "linearizable",
+    async def get(self, key: Data, *, at: Moment = 0, mode: Mode = "linearizable",
                   timeout: float | None = None) -> Row | None:
-        """The key's row, or None: now, or as of the version `at`."""
-        request = kv.GetRequest(key=to_bytes(key), at=to_version(at), mode=to_mode(mode))
+        """The key's row, or None: now, or as of the version or time `at`."""
+        request = kv.GetRequest(key=to_bytes(key), at=to_moment(at), mode=to_mode(mode))
         return row_of(request.key, (await self._read(kv.PipeCall(get=request), timeout)).get)
 
-    async def get_many(self, keys: Iterable[Data], *, at: int = 0,
+    async def get_many(self, keys: Iterable[Data], *, at: Moment = 0,
                        timeout: float | None = None) -> list[Row | None]:
         """The row or None for each of up to 10,000 keys, all as of one moment."""
         return await get_all(keys, lambda rest, as_of: self._read(kv.PipeCall(
-            batch_get=kv.BatchGetRequest(keys=rest, at=as_of or to_version(at))), timeout))
+            batch_get=kv.BatchGetRequest(keys=rest, at=as_of or to_moment(at))), timeout))
 
     def scan(self, prefix: Data | None = None, *, start: Data | None = None,
-             end: Data | None = None, limit: int | None = None, reverse: bool = False,
-             keys_only: bool = False, at: int = 0, timeout: float | None = None) -> AsyncScan:
+             end: Data | None = None, after: Data | None = None, limit: int | None = None,
+             reverse: bool = False, keys_only: bool = False, at: Moment = 0,
+             timeout: float | None = None) -> AsyncScan:
         """The rows with a prefix, or from `start` up to but not including `end`, as of one moment.
-        `timeout` applies to each page."""
+        It goes on `after` a key, in its direction. `timeout` applies to each page."""
         first, last = to_span(prefix, start, end)
         request = kv.ScanRequest(start=first, end=last, reverse=to_flag(reverse),
-                                 keys_only=to_flag(keys_only), at=to_version(at),
+                                 keys_only=to_flag(keys_only), at=to_moment(at),
                                  mode=kv.READ_MODE_SNAPSHOT)
-        return AsyncScan(request, limit, lambda page: self._read(kv.PipeCall(scan=page), timeout))
+        return AsyncScan(request, after, limit,
+                         lambda page: self._read(kv.PipeCall(scan=page), timeout))
+
+    async def statement(self, key: Data, *, after: Moment | None = None,
+                        until: Moment | None = None, newest_first: bool = False, limit: int = 100,
+                        cursor: str | None = None,
+                        timeout: float | None = None) -> journals.Statement:
+        """A page of the counter's journaled adds `after` one version or time, and up to `until`.
+        For the next page, repeat the call with this one's `cursor`, which never expires."""
+        request = journals.statement_request(key, after, until, newest_first, limit, cursor)
+        return await journals.statement(self._session, request, timeout)
+
+    async def balance(self, key: Data, at: Moment | None = None, *,
+                      timeout: float | None = None) -> journals.Balance:
+        """What the counter holds, or by its journal held at a version or time of any age."""
+        return await journals.balance(self._session, key, at, timeout)
 
     def watch(self, prefix: Data | None = None, *, start: Data | None = None,
               end: Data | None = None, after: int = 0, ordered: bool = False,
@@ -117,15 +134,21 @@ class AsyncClient:
     # ---- writes ----
 
     async def write(self, *steps: writes.Step, request_id: Data | None = None,
-                    idempotency_key: Data | None = None, result: Data | None = None,
-                    lease: int | None = None, timeout: float | None = None) -> Written:
+                    idempotency_key: Data | None = None, fingerprint: Data | None = None,
+                    same_steps: bool = False, result: Data | None = None,
+                    hold_ends: Iterable[writes.HoldEnd] = (), lease: int | None = None,
+                    timeout: float | None = None) -> Written:
         """Checks all guards and applies all operations in order, atomically and once.
 
-        Give an `idempotency_key`, such as an order number, if you may repeat the call yourself.
-        Whatever its steps, a repeat then gets the first outcome and `result`. A `request_id` is
-        cheaper, but covers only a repeat of the same steps. The keys of its puts end with `lease`.
-        Raises Refused, NotDone or Unknown."""
-        request = writes.write_request(steps, request_id, idempotency_key, result)
+        Give an `idempotency_key`, such as an order number, if you may repeat the call yourself. A
+        repeat then gets the first outcome and `result`. Give a `fingerprint` of what was asked for
+        too, or ask for the `same_steps`, so that another request under that key is refused as a
+        "mismatch". A `request_id` is cheaper, but covers only a repeat of the same steps.
+
+        `hold_ends` are made by flotilla.confirm and flotilla.release. The keys of its puts end with
+        `lease`. Raises Refused, NotDone or Unknown."""
+        request = writes.write_request(steps, request_id, idempotency_key, result, fingerprint,
+                                       same_steps, hold_ends)
         if lease is not None:
             return await leases.write(self._session, to_int64(lease), request, timeout)
         reply = await self._session.piped(kv.PipeCall(write=request),
@@ -133,22 +156,27 @@ class AsyncClient:
         return writes.written(request, reply.write)
 
     async def put(self, key: Data, value: Data, *, request_id: Data | None = None,
-                  idempotency_key: Data | None = None, lease: int | None = None,
-                  ttl: float | None = None, timeout: float | None = None) -> Written:
+                  idempotency_key: Data | None = None, fingerprint: Data | None = None,
+                  same_steps: bool = False, lease: int | None = None, ttl: float | None = None,
+                  timeout: float | None = None) -> Written:
         """A write that sets one key. The key ends with `lease`, or after `ttl` seconds."""
         if ttl is not None:
             if lease is not None:
                 raise Invalid("give either a ttl or a lease")
-            request = writes.write_request([writes.put(key, value)], request_id, idempotency_key)
+            request = writes.write_request([writes.put(key, value)], request_id, idempotency_key,
+                                           None, fingerprint, same_steps)
             return await leases.write_with_ttl(self._session, ttl, request, timeout)
         return await self.write(writes.put(key, value), request_id=request_id,
-                                idempotency_key=idempotency_key, lease=lease, timeout=timeout)
+                                idempotency_key=idempotency_key, fingerprint=fingerprint,
+                                same_steps=same_steps, lease=lease, timeout=timeout)
 
     async def delete(self, key: Data, *, request_id: Data | None = None,
-                     idempotency_key: Data | None = None, timeout: float | None = None) -> Written:
+                     idempotency_key: Data | None = None, fingerprint: Data | None = None,
+                     same_steps: bool = False, timeout: float | None = None) -> Written:
         """A write that removes one key."""
         return await self.write(writes.delete(key), request_id=request_id,
-                                idempotency_key=idempotency_key, timeout=timeout)
+                                idempotency_key=idempotency_key, fingerprint=fingerprint,
+                                same_steps=same_steps, timeout=timeout)
 
     async def delete_span(self, prefix: Data | None = None, *, start: Data | None = None,
                           end: Data | None = None, everything: bool = False,
@@ -168,17 +196,27 @@ class AsyncClient:
         key, it raises Invalid unless a transaction has committed."""
         return await errands.outcome(self._session, errands.question_of(request_id, key), timeout)
 
+    async def look_up(self, idempotency_key: Data, *,
+                      timeout: float | None = None) -> KeyOutcome | None:
+        """The outcome of the key's first run. It does not use the key up, so after None a run that
+        is under way may still be done."""
+        return await errands.look_up(self._session, idempotency_key, timeout)
+
     async def transact(self, function: Callable[[AsyncTransaction], Awaitable[T]], *,
                        request_id: Data | None = None, idempotency_key: Data | None = None,
-                       read_only: bool = False, timeout: float | None = None) -> Committed[T]:
+                       fingerprint: Data | None = None, same_steps: bool = False,
+                       read_only: bool = False, at: Moment = 0,
+                       timeout: float | None = None) -> Committed[T]:
         """Runs the function in a strictly serializable transaction, and commits once.
 
         It runs again after a conflict or a failure, so it should have no other effects. Its
         exception rolls back and is passed on, unless an earlier call with `request_id` or
         `idempotency_key` has committed. Under a key, it returns str, bytes or None, which is stored
-        as the result. Settling a lost commit can take another `timeout`."""
+        as the result. Settling a lost commit can take another `timeout`. `fingerprint` and
+        `same_steps` are as in `write`. With `at`, it only reads, as of that version or time."""
         check_function(function)
-        runs: Runs[T] = runs_of(self._session, request_id, idempotency_key, timeout, read_only)
+        runs: Runs[T] = runs_of(self._session, request_id, idempotency_key, fingerprint, same_steps,
+                                timeout, read_only, at)
         outer = turns.current.get()
         try:
             turns.current.set(runs.turn)
@@ -211,28 +249,39 @@ class AsyncClient:
         return leases.AsyncLock(self._session, to_bytes(key), to_bytes(value), ttl, wait)
 
     async def hold(self, *steps: writes.Step, ttl: float, on_confirm: Iterable[writes.Step] = (),
-                   request_id: Data | None = None, idempotency_key: Data | None = None,
-                   result: Data | None = None, timeout: float | None = None) -> Hold:
+                   on_release: Iterable[writes.Step] = (), on_lapse: Iterable[writes.Step] = (),
+                   give_back_ignores_bounds: bool = False, request_id: Data | None = None,
+                   idempotency_key: Data | None = None, fingerprint: Data | None = None,
+                   same_steps: bool = False, result: Data | None = None,
+                   timeout: float | None = None) -> Hold:
         """A write whose adds are undone after `ttl` seconds, unless it is confirmed first. Only the
-        confirmation does the operations `on_confirm`, such as crediting a payee."""
-        write = writes.write_request(steps, request_id, idempotency_key, result)
-        return await holds.reserve(self._session, write, ttl, on_confirm, timeout)
+        confirmation does the operations `on_confirm`, such as crediting a payee. Those `on_release`
+        and `on_lapse` are atomic with the give-back; if one is refused, all are skipped. Where an
+        add has a cap, set `give_back_ignores_bounds`, or a top-up can block the give-back."""
+        write = writes.write_request(steps, request_id, idempotency_key, result, fingerprint,
+                                     same_steps)
+        return await holds.reserve(self._session, write, ttl, on_confirm, on_release, on_lapse,
+                                   give_back_ignores_bounds, timeout)
 
-    async def confirm(self, hold: int | str, *steps: writes.Step, keep: holds.Amounts | None = None,
-                      step_amounts: holds.Amounts | None = None, request_id: Data | None = None,
-                      idempotency_key: Data | None = None, result: Data | None = None,
-                      timeout: float | None = None) -> Written:
+    async def confirm(self, hold: int | str, *steps: writes.Step, keep_amount: int | None = None,
+                      keep: holds.Amounts | None = None, step_amounts: holds.Amounts | None = None,
+                      request_id: Data | None = None, idempotency_key: Data | None = None,
+                      fingerprint: Data | None = None, same_steps: bool = False,
+                      result: Data | None = None, timeout: float | None = None) -> Written:
         """Keeps the adds of the hold with this id or name, atomically with the steps. Raises
         Refused if it has lapsed, or was released, or was confirmed by another request.
 
-        To confirm a part and give back the rest, `keep` has a smaller delta for each add of the
-        hold, and `step_amounts` for each add of its `on_confirm`."""
-        write = writes.write_request(steps, request_id, idempotency_key, result)
-        return await holds.confirm(self._session, hold, write, keep, step_amounts, timeout)
+        `keep_amount` confirms a part and gives back the rest, if all adds of the hold and of its
+        `on_confirm` are of one amount, up or down. Otherwise `keep` has a smaller delta for each
+        add of the hold, and `step_amounts` for each add of its `on_confirm`."""
+        write = writes.write_request(steps, request_id, idempotency_key, result, fingerprint,
+                                     same_steps)
+        return await holds.confirm(self._session, hold, write, keep, step_amounts, keep_amount,
+                                   timeout)
 
-    async def release(self, hold: int | str, *, timeout: float | None = None) -> None:
+    async def release(self, hold: int | str, *, timeout: float | None = None) -> HoldStatus:
         """Undoes the adds of the hold now. Raises Refused if it has ended."""
-        await holds.release(self._session, hold, timeout)
+        return await holds.release(self._session, hold, timeout)
 
     async def extend(self, hold: int | str, ttl: float, *, timeout: float | None = None) -> float:
         """Makes the hold last for at least `ttl` seconds from now, and returns those that are left.
@@ -242,3 +291,8 @@ class AsyncClient:
     async def hold_status(self, hold: int | str, *, timeout: float | None = None) -> HoldStatus:
         """What became of the hold. Its end is kept for as long as a request id."""
         return await holds.status(self._session, hold, timeout)
+
+    async def holds(self, *, timeout: float | None = None) -> list[OpenHold]:
+        """The holds that have not ended. It reads them in pages, each at its own moment and with
+        its own `timeout`."""
+        return await holds.list_open(self._session, timeout)

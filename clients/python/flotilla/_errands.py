@@ -1,4 +1,4 @@
-"""Calls that a pipe does not carry: deleting a span, asking for an outcome, and the ping."""
+"""Calls that a pipe does not carry: deleting a span, asking for outcomes, and the ping."""
 
 import os
 import time
@@ -7,7 +7,9 @@ from ._errors import Invalid, NotDone, Unknown, quoted
 from ._link import KEY_VALUE, Code, Link
 from ._server import Server
 from ._session import Session
-from ._values import Data, Outcome, to_bytes, to_request_id, to_span
+from ._values import (Data, KeyOutcome, Outcome, to_bytes, to_idempotency_key, to_request_id,
+                      to_span)
+from ._writes import reason_of
 from .v1 import kv_pb2 as kv
 
 
@@ -86,6 +88,17 @@ async def outcome(session: Session, request: kv.OutcomeRequest, timeout: float |
                       "Give the key: of a write, the first that it inserts, or else its first; of "
                       "a transaction, its request id")
     return Outcome(False, 0, anchor)
+
+
+async def look_up(session: Session, key: Data, timeout: float | None) -> KeyOutcome | None:
+    request = kv.LookUpRequest(idempotency_key=to_idempotency_key(key, None))
+    answer = kv.LookUpResponse.FromString(await session.unary(
+        "LookUp", request.SerializeToString(), session.reading(timeout), False))
+    if not answer.found:
+        return None
+    first = answer.outcome
+    done = first.refusal == kv.REFUSAL_NONE
+    return KeyOutcome(done, first.version, first.result, None if done else reason_of(first.refusal))
 
 
 async def ping(session: Session, timeout: float | None) -> float:

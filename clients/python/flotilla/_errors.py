@@ -13,16 +13,18 @@ class Refused(Error):
     """The write was not applied, and never will be under its request id or idempotency key.
 
     `reason` is "guard", "exists", "bound", "not_a_number", "overflow", "request_id_reused", "work",
-    "too_old", or "ended" for a lease or a hold. After "bound", `number` is what the key of a write
-    holds. A call on a hold tells its `state`, if that is known. `replayed` and `steps_differed` are
-    as in Written; if the steps differed, there is no `key`."""
+    "too_old", "missing", "journal_keys", "journal_bound", "mismatch", "hold_ended" for a hold that
+    a write or a transaction was to end, or "ended" for a lease or a call on a hold. After "bound",
+    `number` is what the key of a write holds. A call on a hold tells its `state`, if that is known,
+    and `steps_skipped` as in HoldStatus. `replayed` and `steps_differed` are as in Written; if the
+    steps differed, there is no `key`."""
 
     def __init__(self, text: str, reason: str = "", key: bytes | None = None,
                  number: int | None = None) -> None:
         super().__init__(text)
         self.reason, self.key, self.number = reason, key, number
         self.state: HoldState | None = None
-        self.replayed = self.steps_differed = False
+        self.replayed = self.steps_differed = self.steps_skipped = False
 
 
 class Unknown(Error):

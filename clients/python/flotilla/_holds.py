@@ -1,15 +1,15 @@
 """The calls on holds."""
 
 import dataclasses
-import re
 from collections.abc import Iterable, Mapping
 from typing import cast
 
 from ._errors import HoldState, Invalid, Refused, Unknown
 from ._leases import call, to_ttl_ms
 from ._session import Session
-from ._values import Data, Hold, HoldStatus, Written, to_bytes, to_int64
-from ._writes import Step, written
+from ._values import (Data, Hold, HoldStatus, HoldStatusWithStepsSkipped, OpenHold, Written,
+                      is_int64, to_bytes, to_flag, to_hold_id, to_wide)
+from ._writes import Step, to_keep_amount, written
 from .v1 import kv_pb2 as kv
 
 Amounts = Mapping[str, int] | Mapping[bytes, int] | Iterable[tuple[Data, int]]
@@ -21,20 +21,25 @@ ENDS: dict[HoldState | None, str] = {
     "give_back_refused": "has ended, but its give-back was refused"}
 
 
-def to_hold_id(hold: int | str) -> int:
-    if not isinstance(hold, str):
-        return to_int64(hold)
-    if not re.fullmatch("[0-9a-fA-F]{16}", hold):
-        raise Invalid(f"a hold's name has 16 hexadecimal digits, unlike {hold!r}; give its id as "
-                      "an int (int(text) for decimal text), or its name")
-    return int.from_bytes(bytes.fromhex(hold), "big", signed=True)
-
-
 def to_amounts(amounts: Amounts | None) -> list[kv.Amount]:
     pairs = amounts.items() if isinstance(amounts, Mapping) else amounts or ()
     if isinstance(pairs, (str, bytes)):
         raise TypeError("expected a delta for each key, as a dict or as pairs")
-    return [kv.Amount(key=to_bytes(key), delta=to_int64(delta)) for key, delta in pairs]
+    return [kv.Amount(key=to_bytes(key), delta=delta) if is_int64(delta)
+            else kv.Amount(key=to_bytes(key), wide_delta=to_wide(delta)) for key, delta in pairs]
+
+
+def to_operations(name: str, steps: Iterable[Step]) -> list[kv.Operation]:
+    operations = []
+    for step in steps:
+        if not isinstance(step, kv.Operation):
+            raise TypeError(f"{name} takes only operations, such as flotilla.add()")
+        operations.append(step)
+    return operations
+
+
+def give_back_of(hold: kv.Lease) -> tuple[tuple[bytes, int], ...]:
+    return tuple((add.key, int(add.wide_delta or add.delta)) for add in hold.give_back)
 
 
 def state_of(answer: kv.LeaseResponse) -> HoldState | None:
@@ -42,6 +47,11 @@ def state_of(answer: kv.LeaseResponse) -> HoldState | None:
     if not known or answer.state == kv.HOLD_STATE_UNTOLD:
         return None
     return cast(HoldState, known.name.removeprefix("HOLD_STATE_").lower())
+
+
+def status_of(answer: kv.LeaseResponse, untold: HoldState) -> HoldStatus:
+    kind = HoldStatusWithStepsSkipped if answer.steps_skipped else HoldStatus
+    return kind(state_of(answer) or untold, answer.lease.left_ms / 1000, give_back_of(answer.lease))
 
 
 def settled(request: kv.LeaseRequest, answer: kv.LeaseResponse) -> Written:
@@ -53,39 +63,43 @@ def settled(request: kv.LeaseRequest, answer: kv.LeaseResponse) -> Written:
             raise Refused("another hold has this request id; choose a new one", "request_id_reused")
         return written(request.write, answer.write, answer.refused_key)
     except Refused as error:
-        error.state = state
+        error.state, error.steps_skipped = state, answer.steps_skipped
         raise
 
 
 async def reserve(session: Session, write: kv.WriteRequest, ttl: float, on_confirm: Iterable[Step],
-                  timeout: float | None) -> Hold:
-    request = kv.LeaseRequest(ttl_ms=to_ttl_ms(ttl), write=write)
-    for step in on_confirm:
-        if not isinstance(step, kv.Operation):
-            raise TypeError("on_confirm takes only operations, such as flotilla.add()")
-        request.on_confirm.append(step)
+                  on_release: Iterable[Step], on_lapse: Iterable[Step],
+                  give_back_ignores_bounds: bool, timeout: float | None) -> Hold:
+    request = kv.LeaseRequest(ttl_ms=to_ttl_ms(ttl), write=write,
+                              on_confirm=to_operations("on_confirm", on_confirm),
+                              on_release=to_operations("on_release", on_release),
+                              on_lapse=to_operations("on_lapse", on_lapse),
+                              give_back_ignores_bounds=to_flag(give_back_ignores_bounds))
     answer = await call(session, "ReserveHold", request, session.writing(timeout, write))
     done = settled(request, answer)
     return Hold(**dataclasses.asdict(done), id=answer.lease.id, state=state_of(answer))
 
 
 async def confirm(session: Session, hold: int | str, write: kv.WriteRequest, keep: Amounts | None,
-                  step_amounts: Amounts | None, timeout: float | None) -> Written:
+                  step_amounts: Amounts | None, keep_amount: int | None,
+                  timeout: float | None) -> Written:
     request = kv.LeaseRequest(id=to_hold_id(hold), write=write, keep=to_amounts(keep),
-                              step_amounts=to_amounts(step_amounts))
+                              step_amounts=to_amounts(step_amounts),
+                              keep_amount=to_keep_amount(keep_amount))
     if keep is not None and not request.keep:  # the server would keep everything
         raise Invalid("keep needs an amount for each add of the hold; to keep nothing, release it")
     return settled(request,
                    await call(session, "ConfirmHold", request, session.writing(timeout, write)))
 
 
-async def release(session: Session, hold: int | str, timeout: float | None) -> None:
+async def release(session: Session, hold: int | str, timeout: float | None) -> HoldStatus:
     request, attempts = kv.LeaseRequest(id=to_hold_id(hold)), session.writing(timeout)
     answer = await call(session, "ReleaseHold", request, attempts)
     if (attempts.in_doubt and answer.result == kv.LeaseResponse.NOT_FOUND
             and state_of(answer) not in ("confirmed", "lapsed")):
         raise Unknown("the hold has ended, perhaps by this call")
     settled(request, answer)
+    return status_of(answer, "released")
 
 
 async def extend(session: Session, hold: int | str, ttl: float, timeout: float | None) -> float:
@@ -98,5 +112,15 @@ async def extend(session: Session, hold: int | str, ttl: float, timeout: float |
 async def status(session: Session, hold: int | str, timeout: float | None) -> HoldStatus:
     request = kv.LeaseRequest(id=to_hold_id(hold))
     answer = await call(session, "GetHold", request, session.reading(timeout))
-    return HoldStatus(state_of(answer) or "unknown", answer.lease.left_ms / 1000,
-                      tuple((add.key, add.delta) for add in answer.lease.give_back))
+    return status_of(answer, "unknown")
+
+
+async def list_open(session: Session, timeout: float | None) -> list[OpenHold]:
+    found: list[OpenHold] = []
+    while True:
+        request = kv.LeaseRequest(id=found[-1].id if found else 0)
+        page = await call(session, "ListHolds", request, session.reading(timeout))
+        found += (OpenHold(hold.id, hold.left_ms / 1000, give_back_of(hold), hold.refusal or None)
+                  for hold in page.list)
+        if not page.more:
+            return found

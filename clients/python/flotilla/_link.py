@@ -60,7 +60,7 @@ class Link:
     def __init__(self, address: str, token: str, on_leaving: Callable[[], None]) -> None:
         self.address, self.token = address, token
         self.rejected = False
-        self.takes_keys = False  # its server has answered a write with an idempotency key
+        self.cluster_version = 0  # its server has answered a write that needs this one
         self.opened_at = time.monotonic()
         self.on_retired: Callable[[], None] | None = None
         self.connection = Connection(self.leave)

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import itertools
+import os
 from collections.abc import Callable
 
 from ._link import CODES, KEY_VALUE, Code, Failure, Link, Stream, check_size
@@ -45,7 +46,8 @@ class Pipe:
         self.on_serving: Callable[[], None] | None = None  # the server does other calls meanwhile
         self._has_headers = asyncio.Event()
         self._loop = asyncio.get_running_loop()
-        self._stream = Stream(link, KEY_VALUE + "Pipe", headers=(("flotilla-hints", hints),))
+        headers = (("flotilla-hints", hints), ("flotilla-program", str(os.getpid())))
+        self._stream = Stream(link, KEY_VALUE + "Pipe", headers=headers)
         self._ids = itertools.count(1)
         self._waiting: dict[int, asyncio.Future[kv.PipeReply]] = {}
         self._unsent: dict[int, bytes] = {}

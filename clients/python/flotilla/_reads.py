@@ -39,15 +39,27 @@ async def get_all(keys: Iterable[Data],
     return rows
 
 
+def skip_past(request: kv.ScanRequest, key: bytes) -> bool:
+    """False: nothing is left. It only ever narrows the span, so a cursor from outside cannot lead
+    out of a prefix."""
+    if request.reverse:
+        request.end = min(key, request.end or key)
+    else:
+        request.start = max(key + b"\0", request.start)
+    return not request.end or request.start < request.end
+
+
 class AsyncScan:
     """The rows of a scan, in order. After an error, iterating again goes on where it stopped."""
 
-    def __init__(self, request: kv.ScanRequest, limit: int | None,
+    def __init__(self, request: kv.ScanRequest, after: Data | None, limit: int | None,
                  ask: Callable[[kv.ScanRequest], Awaitable[kv.PipeReply]]) -> None:
         if limit is not None and not hasattr(limit, "__float__"):
             raise TypeError(f"expected a number of rows as the limit, not {type(limit).__name__}")
         if limit is not None and not limit >= 0:
             raise Invalid(f"a limit cannot be {limit}; leave it out to get all rows")
+        if after is not None and (key := to_bytes(after)) and not skip_past(request, key):
+            limit = 0
         self._version = 0
         self._request, self._left, self._ask = request, limit, ask
         self._rows: collections.deque[Row] = collections.deque()

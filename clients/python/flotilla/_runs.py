@@ -8,12 +8,14 @@
 import inspect
 from typing import Generic, Protocol
 
+from ._errands import look_up
 from ._errors import (Conflict, Denied, Error, Invalid, NotDone, Refused, Unavailable, Unknown,
                       unknown)
 from ._session import Session
 from ._transaction import Attempt
 from ._turns import Turn
-from ._values import Committed, Data, T, to_bytes, to_flag, to_idempotency_key, to_request_id
+from ._values import (Committed, Data, Moment, T, to_bytes, to_fingerprint, to_flag,
+                      to_idempotency_key, to_moment, to_request_id)
 from ._writes import if_absent, if_exists, refused, write_request
 from .v1 import kv_pb2 as kv
 
@@ -33,7 +35,8 @@ def finished(value: T) -> T:
 
 def question(attempt: Attempt, request_id: bytes, any_key: bytes) -> kv.WriteRequest:
     """Asks for an earlier outcome: an attempt whose guards contradict each other."""
-    key = attempt.read_key or (attempt.operations[0].key if attempt.operations else any_key)
+    written = (each.key for each in attempt.operations if isinstance(each, kv.Operation))
+    key = attempt.read_key or next(written, any_key)
     guards = kv.Guard(key=request_id, anchor=2**64 - 1), if_exists(key), if_absent(key)
     return write_request(guards, request_id)
 
@@ -59,21 +62,25 @@ class Runs(Protocol[T]):
 
 
 def runs_of(session: Session, request_id: Data | None, idempotency_key: Data | None,
-            timeout: float | None, read_only: bool) -> Runs[T]:
-    read_only = to_flag(read_only)
+            fingerprint: Data | None, same_steps: bool, timeout: float | None, read_only: bool,
+            at: Moment) -> Runs[T]:
+    version, fingerprint = to_moment(at), to_fingerprint(fingerprint, same_steps, idempotency_key)
+    read_only = to_flag(read_only) or version > 0
     if idempotency_key is None:
-        return RunsUnderId(session, request_id, timeout, read_only)
+        begin = kv.Begin(request_id=to_request_id(request_id), read_only=read_only, at=version)
+        return RunsUnderId(session, begin, timeout, request_id is not None and not read_only)
     if read_only:
         raise Invalid("a read-only transaction takes no idempotency_key")
-    return RunsUnderKey(session, to_idempotency_key(idempotency_key, request_id), timeout)
+    begin = kv.Begin(idempotency_key=to_idempotency_key(idempotency_key, request_id),
+                     fingerprint=fingerprint, same_steps=to_flag(same_steps))
+    return RunsUnderKey(session, begin, timeout)
 
 
 class RunsUnderId(Generic[T]):
-    def __init__(self, session: Session, request_id: Data | None, timeout: float | None,
-                 read_only: bool) -> None:
+    def __init__(self, session: Session, begin: kv.Begin, timeout: float | None,
+                 may_repeat: bool) -> None:
         self._session, self._timeout = session, timeout
-        self._begin = kv.Begin(request_id=to_request_id(request_id), read_only=read_only)
-        self._may_repeat = request_id is not None and not read_only
+        self._begin, self._may_repeat = begin, may_repeat
         self._attempts = session.reading(timeout)
         self.turn = Turn(session, timeout)
 
@@ -160,11 +167,14 @@ class RunsUnderId(Generic[T]):
 
 class RunsUnderKey(Generic[T]):
     """The key's record overrules whatever a later run reads or writes, so a lost commit is settled
-    by running the function again. Until a run gets an outcome, that commit may still be done."""
+    by running the function again. Until a run gets an outcome, that commit may still be done.
 
-    def __init__(self, session: Session, key: bytes, timeout: float | None) -> None:
-        self._session, self._key, self._timeout = session, key, timeout
-        self._begin = kv.Begin(idempotency_key=key)
+    Under `same_steps`, a run that has read the writes of that commit may differ from it. Then a
+    mismatch does not show that this call is not done."""
+
+    def __init__(self, session: Session, begin: kv.Begin, timeout: float | None) -> None:
+        self._session, self._key, self._timeout = session, begin.idempotency_key, timeout
+        self._begin = begin
         self._attempts = session.reading(timeout)
         self.turn = Turn(session, timeout)
         self._in_doubt = False
@@ -181,6 +191,8 @@ class RunsUnderKey(Generic[T]):
         try:
             outcome = await attempt.commit(to_bytes(result))
         except Refused as error:
+            if error.reason == "mismatch":
+                raise self._mismatch(error) from None
             if error.reason != "ended":
                 raise
             return await self.raised(attempt, error)  # that is not on the key's record
@@ -198,24 +210,43 @@ class RunsUnderKey(Generic[T]):
         first = await self._first_outcome(attempt)
         if not first:
             raise self._unknown(error) if self._in_doubt else error
+        if first.refusal == kv.REFUSAL_MISMATCH:
+            raise self._mismatch(refused(first, None)) from error
         first.steps_differed = True  # that run did not raise
         if first.refusal != kv.REFUSAL_NONE:
             raise refused(first, None) from error
         return Committed(None, first.version, True, result=first.result, steps_differed=True)
 
     async def _first_outcome(self, attempt: Attempt) -> kv.WriteResponse | None:
-        write = question(attempt, to_request_id(None), self._key)
-        write.idempotency_key = self._key
         try:
             with self.turn.busy():
-                reply = await self._session.piped(kv.PipeCall(write=write),
-                                                  self._session.reading(self._timeout))
+                return await (self._look_up() if self._begin.same_steps else self._ask(attempt))
         except NotDone as error:
             if isinstance(error, (Denied, Invalid)) and not attempt.read_key:
                 return None  # it cannot ask, and no earlier write can have misled the function
             raise self._unknown(error) from None
+
+    async def _ask(self, attempt: Attempt) -> kv.WriteResponse | None:
+        write = question(attempt, to_request_id(None), self._key)
+        write.idempotency_key, write.fingerprint = self._key, self._begin.fingerprint
+        reply = await self._session.piped(kv.PipeCall(write=write),
+                                          self._session.reading(self._timeout))
         is_conflict = reply.write.refusal == kv.REFUSAL_GUARD and not reply.write.replayed
         return None if is_conflict else reply.write
+
+    async def _look_up(self) -> kv.WriteResponse | None:
+        """A run that gave up has no steps that could be the same."""
+        if not (first := await look_up(self._session, self._key, self._timeout)):
+            return None
+        return kv.WriteResponse(refusal=kv.REFUSAL_MISMATCH, text=(
+            f"an earlier run under the idempotency key was {'done' if first.done else 'refused'}, "
+            "and this one gave up, so their steps cannot be compared"))
+
+    def _mismatch(self, refusal: Refused) -> Error:
+        if not (self._in_doubt and self._begin.same_steps):
+            return refusal
+        return Unknown("the outcome is unknown: the run that has used the idempotency key may be "
+                       "this call's own, whose answer was lost; ask look_up", None, self._key)
 
     async def _pause_or_raise(self, error: Unknown | NotDone) -> None:
         if isinstance(error, Unknown) and not self._in_doubt:

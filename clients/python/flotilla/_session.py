@@ -17,6 +17,7 @@ from ._server import Server
 from ._spans import anchor_of
 from ._threads import call_in, cancel
 from ._values import T, to_seconds
+from ._writes import cluster_version_for
 from .v1 import kv_pb2 as kv
 
 ATTEMPT_S = 4.0  # it doubles whenever an attempt runs out of time
@@ -107,7 +108,7 @@ class Session:
         self._locals: dict[asyncio.AbstractEventLoop, Local] = {}
         SESSIONS.add(self)
         weakref.finalize(self, end_all, self._locals).atexit = False
-        self._has_keys = False  # the cluster has taken an idempotency key, so all nodes know them
+        self._cluster_version = 0  # a write that needs it was taken, so all nodes know its fields
         self.closed = False
 
     def here(self) -> Local:
@@ -232,14 +233,15 @@ class Session:
         raise Unavailable("the call was not sent: its time ran out behind other calls")
 
     async def piped(self, call: kv.PipeCall, attempts: Attempts) -> kv.PipeReply:
-        local, has_key = self.here(), bool(call.write.idempotency_key)
+        local, needed = self.here(), cluster_version_for(call.write)
         attempts.is_piped = True
 
         async def ask(server: Server, link: Link) -> kv.PipeReply:
-            if has_key and not link.takes_keys:  # an older server would end the pipe of all calls
+            if needed > link.cluster_version:  # an older server would end the pipe of all calls
                 answer = await link.call(KEY_VALUE + "Write", call.write.SerializeToString(),
                                          attempts.share_s())
-                link.takes_keys = self._has_keys = True
+                link.cluster_version = max(link.cluster_version, needed)
+                self._cluster_version = max(self._cluster_version, needed)
                 return kv.PipeReply(write=kv.WriteResponse.FromString(answer))
             pipe = server.pipe(link)
             reply = await pipe.call(call, attempts.share_s())
@@ -249,7 +251,7 @@ class Session:
         if not local.line.try_enter(False):
             await self._wait_in_line(local.line, attempts)
         try:
-            may_go_direct = self._has_keys or not has_key
+            may_go_direct = needed <= self._cluster_version
             reply = await self._at_leader(local, call, attempts) if may_go_direct else None
             return await self.at_home(attempts, ask) if reply is None else reply
         finally:

@@ -26,10 +26,11 @@ def key_of(call: kv.PipeCall) -> bytes | None:
 
 
 def anchor_of(write: kv.WriteRequest) -> bytes | None:
-    """A step of a transaction has none: it stays with the server of the other steps."""
+    """A step of a transaction has none: it stays with the server of the other steps. That of a
+    write that ends holds depends on their steps, so only the server knows it."""
     guards: Sequence[kv.Guard] = write.guards
     operations: Sequence[kv.Operation] = write.operations
-    if guards and guards[0].HasField("anchor"):
+    if write.hold_ends or (guards and guards[0].HasField("anchor")):
         return None
     for operation in operations:
         if operation.HasField("insert"):

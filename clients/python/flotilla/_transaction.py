@@ -30,7 +30,7 @@ class Attempt:
 
     def __init__(self, session: Session, begin: kv.Begin, attempts: Attempts, turn: Turn) -> None:
         self.error: Error | None = None
-        self.operations: list[kv.Operation] = []
+        self.operations: list[kv.Operation | kv.HoldEnd] = []
         self.leases: list[int] = []  # of each operation, or 0
         self.unchecked = 0  # guards that the function has required
         self.read_key = b""  # one that it has read
@@ -42,7 +42,7 @@ class Attempt:
         self._stream: Stream | None = None
         self._turn, self._stepping = turn, asyncio.Lock()
 
-    def write(self, operation: kv.Operation, lease: int | None = None) -> None:
+    def write(self, operation: kv.Operation | kv.HoldEnd, lease: int | None = None) -> None:
         self._check_open()
         if lease is not None and not to_int64(lease):
             raise Invalid("no lease has the id 0; leave `lease` out to write without one")
@@ -128,7 +128,10 @@ class Attempt:
             first, lease = self._kept, self.leases[self._kept]
             _, alike = next(itertools.groupby(self.leases[first:]))
             self._kept = sent = first + len(list(alike))
-            write = kv.WriteRequest(operations=self.operations[first:sent])
+            batch = self.operations[first:sent]
+            write = kv.WriteRequest(
+                operations=[each for each in batch if isinstance(each, kv.Operation)],
+                hold_ends=[each for each in batch if isinstance(each, kv.HoldEnd)])
             try:
                 answer = await self._exchange(kv.TransactRequest(write=write, lease=lease))
             except Invalid as error:
@@ -226,10 +229,12 @@ class BufferedWrites:
         """Removes the key, if it exists."""
         self._attempt.write(writes.delete(key))
 
-    def add(self, key: Data, delta: int, *, minimum: int | None = None,
-            maximum: int | None = None) -> None:
-        """Adds to a number. The commit is refused if the sum is out of bounds."""
-        self._attempt.write(writes.add(key, delta, minimum=minimum, maximum=maximum))
+    def add(self, key: Data, delta: int, minimum: int | None = None, maximum: int | None = None,
+            escrow: bool = False, *, journal: bool = False, note: Data | None = None,
+            wide: bool = False, must_exist: bool = False) -> None:
+        """As flotilla.add. The commit is refused if the sum is out of bounds."""
+        self._attempt.write(writes.add(key, delta, minimum, maximum, escrow, journal=journal,
+                                       note=note, wide=wide, must_exist=must_exist))
 
     def max(self, key: Data, number: int) -> None:
         """Keeps the greater of the key's number and this one, which a missing key takes."""
@@ -238,6 +243,15 @@ class BufferedWrites:
     def min(self, key: Data, number: int) -> None:
         """Keeps the smaller of the key's number and this one, which a missing key takes."""
         self._attempt.write(writes.min(key, number))
+
+    def confirm(self, hold: int | str, keep_amount: int | None = None) -> None:
+        """Confirms the hold at the commit, or only `keep_amount` of it. The commit is refused if
+        the hold is not open. Reads do not show its steps."""
+        self._attempt.write(writes.confirm(hold, keep_amount))
+
+    def release(self, hold: int | str) -> None:
+        """As `confirm`, but undoes the adds of the hold."""
+        self._attempt.write(writes.release(hold))
 
 
 class AsyncTransaction(BufferedWrites):
@@ -287,8 +301,11 @@ class AsyncTransaction(BufferedWrites):
         return await self._attempt.holds_now(guard)
 
     def scan(self, prefix: Data | None = None, *, start: Data | None = None,
-             end: Data | None = None, limit: int | None = None, reverse: bool = False) -> AsyncScan:
-        """The rows with a prefix, or from `start` up to but not including `end`."""
+             end: Data | None = None, after: Data | None = None, limit: int | None = None,
+             reverse: bool = False) -> AsyncScan:
+        """The rows with a prefix, or from `start` up to but not including `end`. It goes on `after`
+        a key, in its direction."""
         first, last = to_span(prefix, start, end)
-        return AsyncScan(kv.ScanRequest(start=first, end=last, reverse=to_flag(reverse)), limit,
+        request = kv.ScanRequest(start=first, end=last, reverse=to_flag(reverse))
+        return AsyncScan(request, after, limit,
                          lambda page: self._attempt.read(kv.TransactRequest(scan=page), first))

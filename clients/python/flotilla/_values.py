@@ -1,10 +1,12 @@
 """What calls take and return."""
 
 import dataclasses
+import datetime
 import inspect
 import math
 import os
-from typing import Generic, TypeVar
+import re
+from typing import ClassVar, Generic, TypeVar
 
 from ._errors import HoldState, Invalid, quoted
 from ._shapes import Result, keyed, plain
@@ -12,6 +14,11 @@ from ._shapes import Result, keyed, plain
 T = TypeVar("T")
 Data = str | bytes
 """A key, a value, a request id or a result. Text is stored as UTF-8."""
+Moment = int | datetime.datetime
+"""A version, or a time with its zone. A time includes all versions of its millisecond."""
+EPOCH = datetime.datetime.fromtimestamp(0, datetime.UTC)
+MILLISECOND = datetime.timedelta(milliseconds=1)
+COUNTER_BITS = 18  # of a version, below its milliseconds
 YES = "1", "t", "true", "y", "yes", "on", "enable", "enabled"
 
 
@@ -80,7 +87,7 @@ class Hold(Written):
     @property
     def name(self) -> str:
         """The id as text, which all clients and the command line take."""
-        return f"{self.id % 2**64:016x}"
+        return hold_name(self.id)
 
 
 delattr(Hold, "state")  # its default would hide the slot
@@ -89,11 +96,34 @@ delattr(Hold, "state")  # its default would hide the slot
 @dataclasses.dataclass(frozen=True, slots=True)
 class HoldStatus:
     """What became of a hold. Until its amounts are kept or back, `time_left` has its seconds, and
-    `give_back` the keys and deltas that a lapse adds."""
+    `give_back` the keys and deltas that a lapse adds. With `steps_skipped`, a step on release or on
+    lapse was refused, so the amounts have returned without the steps."""
 
     state: HoldState
     time_left: float
     give_back: tuple[tuple[bytes, int], ...]
+    steps_skipped: ClassVar[bool] = False  # a released dataclass gains no field
+
+
+class HoldStatusWithStepsSkipped(HoldStatus):
+    __slots__ = ()
+    steps_skipped = True
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class OpenHold:
+    """A hold whose amounts are neither kept nor back, with `time_left` and `give_back` as in
+    HoldStatus. If its give-back was refused, `refusal` says why."""
+
+    id: int
+    time_left: float
+    give_back: tuple[tuple[bytes, int], ...]
+    refusal: str | None
+
+    @property
+    def name(self) -> str:
+        """The id as text, which all clients and the command line take."""
+        return hold_name(self.id)
 
 
 @dataclasses.dataclass(frozen=True, eq=False)
@@ -142,6 +172,21 @@ class Outcome:
     anchor: bytes
 
 
+@dataclasses.dataclass(frozen=True, slots=True)
+class KeyOutcome:
+    """What became of an idempotency key. Its first run was `done` at `version` and has stored
+    `result`, or was refused for a `reason` as in Refused."""
+
+    done: bool
+    version: int
+    result: bytes
+    reason: str | None
+
+
+class TuplePrefix(bytes):
+    """A packed tuple. A key that goes on with 0xff has a longer last element, not another one."""
+
+
 def to_bytes(data: Data) -> bytes:
     if isinstance(data, str):
         return data.encode()
@@ -150,21 +195,66 @@ def to_bytes(data: Data) -> bytes:
     raise TypeError(f"expected str or bytes, not {type(data).__name__}; encode it first")
 
 
-def to_int64(number: int) -> int:
+def to_int(number: int) -> int:
     if isinstance(number, bool) or not isinstance(number, int):
         if hasattr(number, "id"):
             raise TypeError(f"expected an int, not a {type(number).__name__}; give its .id")
         advice = "; turn decimal text into int(text)" if isinstance(number, str) else ""
         raise TypeError(f"expected a whole number as an int, not {number!r}{advice}")
-    if not -2**63 <= number < 2**63:
-        raise Invalid(f"{number} does not fit into 64 bits")
     return number
+
+
+def is_int64(number: int) -> bool:
+    return -2**63 <= to_int(number) < 2**63
+
+
+def to_int64(number: int, advice: str = "") -> int:
+    if not is_int64(number):
+        raise Invalid(f"{number} does not fit into 64 bits{advice}")
+    return number
+
+
+def to_wide(number: int) -> str:
+    if not -2**127 <= to_int(number) < 2**127:
+        raise Invalid(f"{number} does not fit into 128 bits")
+    return f"{number:d}"
+
+
+def to_hold_id(hold: int | str) -> int:
+    if not isinstance(hold, str):
+        return to_int64(hold)
+    if not re.fullmatch("[0-9a-fA-F]{16}", hold):
+        raise Invalid(f"a hold's name has 16 hexadecimal digits, unlike {hold!r}; give its id as "
+                      "an int (int(text) for decimal text), or its name")
+    return int.from_bytes(bytes.fromhex(hold), "big", signed=True)
+
+
+def hold_name(hold: int) -> str:
+    return f"{hold % 2**64:016x}"
 
 
 def to_version(version: int) -> int:
     if to_int64(version) < 0:
         raise Invalid(f"a version cannot be {version}")
     return version
+
+
+def to_moment(moment: Moment) -> int:
+    """Its version."""
+    if isinstance(moment, str):
+        raise TypeError(f"expected a version as int, or a datetime with a zone, not {moment!r}")
+    if not isinstance(moment, datetime.datetime):
+        return to_version(moment)
+    if moment.utcoffset() is None:
+        raise Invalid(f"the time {moment} has no zone; give it a tzinfo, or call its astimezone()")
+    next_ms = (moment - EPOCH) // MILLISECOND + 1
+    if not 0 < next_ms <= 2**(63 - COUNTER_BITS):
+        raise Invalid(f"a time must lie between the years 1970 and 3084, unlike {moment}")
+    return (next_ms << COUNTER_BITS) - 1
+
+
+def time_of(version: int) -> datetime.datetime:
+    return EPOCH + (version >> COUNTER_BITS) * MILLISECOND
 
 
 def to_flag(flag: object) -> bool:
@@ -215,6 +305,20 @@ def to_idempotency_key(given: Data, request_id: Data | None) -> bytes:
     return key
 
 
+def to_fingerprint(given: Data | None, same_steps: bool, idempotency_key: Data | None) -> bytes:
+    """Empty if there is none."""
+    if idempotency_key is None and (given is not None or to_flag(same_steps)):
+        raise Invalid("a fingerprint or same_steps needs an idempotency_key")
+    if given is None:
+        return b""
+    if to_flag(same_steps):
+        raise Invalid("give either a fingerprint or same_steps")
+    fingerprint = to_bytes(given)
+    if not 1 <= len(fingerprint) <= 1024:
+        raise Invalid(f"a fingerprint has 1 to 1024 bytes, not {len(fingerprint)}")
+    return fingerprint
+
+
 def to_span(prefix: Data | None, start: Data | None, end: Data | None) -> tuple[bytes, bytes]:
     """An empty end lies behind the last key."""
     if prefix is None:
@@ -222,5 +326,7 @@ def to_span(prefix: Data | None, start: Data | None, end: Data | None) -> tuple[
     if start is not None or end is not None:
         raise Invalid("give either a prefix, or a start and an end")
     first = to_bytes(prefix)
+    if first and isinstance(prefix, TuplePrefix):
+        return first, first + b"\xff"
     stem = first.rstrip(b"\xff")
     return first, stem and stem[:-1] + bytes([stem[-1] + 1])

@@ -3,11 +3,20 @@
 from collections.abc import Iterable
 
 from ._errors import Invalid, Refused, quoted
-from ._values import (Data, Written, to_bytes, to_flag, to_idempotency_key, to_int64, to_request_id,
-                      to_version)
+from ._values import (Data, Written, hold_name, is_int64, to_bytes, to_fingerprint, to_flag,
+                      to_hold_id, to_idempotency_key, to_int64, to_request_id, to_version, to_wide)
 from .v1 import kv_pb2 as kv
 
 Step = kv.Guard | kv.Operation
+HoldEnd = kv.HoldEnd
+
+WIDE_ADVICE = "; give the add wide=True for 128"
+# The server's texts for the journal's refusals have their way out already.
+ADVICE = {
+    "request_id_reused": "; asking for its outcome also uses an id up, so take a new one",
+    "missing": "; check its name, or create it first",
+    "mismatch": "; look_up tells the key's outcome, and a new request needs a new key",
+    "hold_ended": "; hold_status tells what became of it"}
 
 
 def put(key: Data, value: Data) -> kv.Operation:
@@ -25,14 +34,30 @@ def delete(key: Data) -> kv.Operation:
     return kv.Operation(key=to_bytes(key), remove=kv.Remove())
 
 
-def add(key: Data, delta: int, *, minimum: int | None = None, maximum: int | None = None,
-        escrow: bool = False) -> kv.Operation:
+def add(key: Data, delta: int, minimum: int | None = None, maximum: int | None = None,
+        escrow: bool = False, *, journal: bool = False, note: Data | None = None,
+        wide: bool = False, must_exist: bool = False) -> kv.Operation:
     """Adds to a number, and refuses the write if the sum is out of bounds. A missing key counts as
-    0. With `escrow` it returns no sum, and writes over several ranges can share the key."""
-    low, high = (None if bound is None else kv.Bound(value=to_int64(bound))
-                 for bound in (minimum, maximum))
-    return kv.Operation(key=to_bytes(key), add=kv.Add(delta=to_int64(delta), minimum=low,
-                                                      maximum=high, escrow=to_flag(escrow)))
+    0, unless it `must_exist`. With `escrow` it returns no sum, and writes over several ranges can
+    share the key. With `journal` or a `note`, it leaves an entry for `statement`. With `wide`, all
+    numbers may have 128 bits instead of 64."""
+    wide = to_flag(wide)
+    action = kv.Add(minimum=to_bound(minimum, wide), maximum=to_bound(maximum, wide),
+                    escrow=to_flag(escrow), journal=to_flag(journal) or note is not None,
+                    note=b"" if note is None else to_bytes(note), must_exist=to_flag(must_exist))
+    if wide:
+        action.wide_delta = to_wide(delta)
+    else:
+        action.delta = to_int64(delta, WIDE_ADVICE)
+    return kv.Operation(key=to_bytes(key), add=action)
+
+
+def to_bound(bound: int | None, wide: bool) -> kv.Bound | None:
+    if bound is None:
+        return None
+    if wide and not is_int64(bound):
+        return kv.Bound(wide_value=to_wide(bound))
+    return kv.Bound(value=to_int64(bound, WIDE_ADVICE))
 
 
 def max(key: Data, number: int) -> kv.Operation:
@@ -71,12 +96,29 @@ def if_unchanged(key: Data, since: int, *, end: Data = b"") -> kv.Guard:
                     unchanged=kv.Unchanged(version=to_version(since), end=to_bytes(end)))
 
 
+def confirm(hold: int | str, keep_amount: int | None = None) -> HoldEnd:
+    """For `hold_ends`: confirms the hold, or only `keep_amount` of it."""
+    return HoldEnd(id=to_hold_id(hold), keep_amount=to_keep_amount(keep_amount))
+
+
+def release(hold: int | str) -> HoldEnd:
+    """For `hold_ends`: undoes the adds of the hold."""
+    return HoldEnd(id=to_hold_id(hold), release=True)
+
+
+def to_keep_amount(amount: int | None) -> str:
+    return "" if amount is None else to_wide(amount)
+
+
 def write_request(steps: Iterable[Step], request_id: Data | None,
-                  idempotency_key: Data | None = None,
-                  result: Data | None = None) -> kv.WriteRequest:
+                  idempotency_key: Data | None = None, result: Data | None = None,
+                  fingerprint: Data | None = None, same_steps: bool = False,
+                  hold_ends: Iterable[HoldEnd] = ()) -> kv.WriteRequest:
+    fingerprint = to_fingerprint(fingerprint, same_steps, idempotency_key)
     if idempotency_key is not None:
         request = kv.WriteRequest(idempotency_key=to_idempotency_key(idempotency_key, request_id),
-                                  result=b"" if result is None else to_bytes(result))
+                                  result=b"" if result is None else to_bytes(result),
+                                  fingerprint=fingerprint, same_steps=to_flag(same_steps))
     elif result is not None:
         raise Invalid("a result is stored only under an idempotency_key")
     else:
@@ -88,16 +130,34 @@ def write_request(steps: Iterable[Step], request_id: Data | None,
             request.guards.append(step)
         else:
             raise TypeError(f"expected steps such as flotilla.put(), not {type(step).__name__}")
+    for end in hold_ends:
+        if not isinstance(end, HoldEnd):
+            raise TypeError("hold_ends takes only flotilla.confirm() and flotilla.release()")
+        request.hold_ends.append(end)
     return request
+
+
+def cluster_version_for(write: kv.WriteRequest) -> int:
+    """The first whose servers know all its fields, or 0 if every server does."""
+    if write.fingerprint or write.same_steps or write.hold_ends:
+        return 7
+    for operation in write.operations:
+        action = operation.WhichOneof("action")
+        if action in ("max", "min") or (action == "add" and (
+                operation.add.wide_delta or operation.add.journal or operation.add.must_exist)):
+            return 7
+    return 6 if write.idempotency_key else 0
+
+
+def reason_of(refusal: int) -> str:
+    known = kv.DESCRIPTOR.enum_types_by_name["Refusal"].values_by_number.get(refusal)
+    return str(known.name).removeprefix("REFUSAL_").lower() if known else "other"
 
 
 def refused(answer: kv.WriteResponse | kv.Outcome, key: bytes | None,
             number: int | None = None) -> Refused:
-    known = kv.DESCRIPTOR.enum_types_by_name["Refusal"].values_by_number.get(answer.refusal)
-    reason = known.name.removeprefix("REFUSAL_").lower() if known else "other"
-    text = f"{quoted(key)}: {answer.text}" if key else answer.text
-    if answer.refusal == kv.REFUSAL_REQUEST_ID_REUSED:
-        text += "; asking for its outcome also uses an id up, so take a new one"
+    reason = reason_of(answer.refusal)
+    text = (f"{quoted(key)}: {answer.text}" if key else answer.text) + ADVICE.get(reason, "")
     error = Refused(text, reason, key or None, number)
     error.replayed, error.steps_differed = answer.replayed, answer.steps_differed
     return error
@@ -106,15 +166,26 @@ def refused(answer: kv.WriteResponse | kv.Outcome, key: bytes | None,
 def written(request: kv.WriteRequest, answer: kv.WriteResponse, other_key: bytes = b"") -> Written:
     """`other_key` is that of a refused step which the server has added."""
     if answer.refusal == kv.REFUSAL_NONE:
+        numbers = tuple(map(int, answer.wide_numbers)) or tuple(answer.numbers)
         if not request.idempotency_key:
-            return Written(answer.version, tuple(answer.numbers), answer.replayed)
-        return Written(answer.version, tuple(answer.numbers), answer.replayed, result=answer.result,
+            return Written(answer.version, numbers, answer.replayed)
+        return Written(answer.version, numbers, answer.replayed, result=answer.result,
                        steps_differed=answer.steps_differed)
+    if answer.refusal == kv.REFUSAL_HOLD_ENDED:
+        if answer.index < len(request.hold_ends) and not answer.steps_differed:
+            answer.text = f"{hold_name(request.hold_ends[answer.index].id)}: {answer.text}"
+        raise refused(answer, None)
+    if answer.refusal == kv.REFUSAL_MISMATCH:
+        raise refused(answer, None)
     keys = []
     if answer.refusal in (kv.REFUSAL_GUARD, kv.REFUSAL_TOO_OLD, kv.REFUSAL_WORK):
         keys += [guard.key for guard in request.guards]
     if answer.refusal != kv.REFUSAL_REQUEST_ID_REUSED:
         keys += [operation.key for operation in request.operations]
     key = keys[answer.index] if answer.index < len(keys) else other_key
+    if (request.hold_ends and not key and not answer.steps_differed
+            and answer.refusal != kv.REFUSAL_REQUEST_ID_REUSED):
+        answer.text = f"a step or give-back of a hold: {answer.text}"
+    number = int(answer.wide_number or answer.number)
     raise refused(answer, None if answer.steps_differed else key,
-                  answer.number if answer.refusal == kv.REFUSAL_BOUND else None)
+                  number if answer.refusal == kv.REFUSAL_BOUND else None)

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #define LINE_BYTES 512
-#define WORDS_MAX 3
+#define WORDS_MAX 4
 #define LOCK_TTL_MS 10000
 #define GAVE_UP FLOTILLA_COMPACTED /* no transaction ends with this code by itself */
 
@@ -36,6 +36,10 @@ static const struct flotilla_write_options *writing(const char *id) {
 
 static void set_result(int64_t value) {
     (void)snprintf(result, sizeof(result), "%" PRId64, value); /* it fits */
+}
+
+static void set_text(const char *text) {
+    (void)snprintf(result, sizeof(result), "%s", text); /* the scenarios' texts fit */
 }
 
 static bool await_line(void) {
@@ -201,6 +205,112 @@ static enum flotilla_code release(struct flotilla_command *command) {
     return flotilla_hold_release(db, number(0), timeout_ms);
 }
 
+/* ---- ledgers ---- */
+
+struct payment {
+    char debit[LINE_BYTES], fingerprint[LINE_BYTES];
+    struct flotilla_add_options from, to;
+};
+
+static struct payment payment_of_words(void) {
+    struct payment payment = {
+        .from = {sizeof(payment.from), .minimum = "0", .wide = true, .must_exist = true,
+                 .note = word(3)},
+        .to = {sizeof(payment.to), .escrow = true, .wide = true, .note = word(3)}};
+    /* They are shorter than their line. */
+    (void)snprintf(payment.debit, LINE_BYTES, "%s%s", strcmp(words[2], "0") == 0 ? "" : "-",
+                   words[2]);
+    (void)snprintf(payment.fingerprint, LINE_BYTES, "%s %s %s", words[0], words[1], words[2]);
+    return payment;
+}
+
+static enum flotilla_code pay(struct flotilla_command *command) {
+    const struct payment payment = payment_of_words();
+    struct flotilla_write_options options = *writing("-");
+    options.idempotency_key = word(3);
+    options.fingerprint = flotilla_text(payment.fingerprint);
+    flotilla_command_add_with(command, word(0), payment.debit, &payment.from);
+    flotilla_command_add_with(command, word(1), words[2], &payment.to);
+    enum flotilla_code code = flotilla_write(db, command, &options);
+    set_text(flotilla_last(db)->replayed ? "replayed" : "");
+    return code;
+}
+
+static enum flotilla_code add_both(struct flotilla_txn *txn, void *ctx) {
+    const struct payment *payment = ctx;
+    enum flotilla_code code = flotilla_txn_add_with(txn, word(0), payment->debit, &payment->from);
+    return code == FLOTILLA_OK ? flotilla_txn_add_with(txn, word(1), words[2], &payment->to) : code;
+}
+
+static enum flotilla_code pay_in_txn(struct flotilla_command *command) {
+    struct payment payment = payment_of_words();
+    const struct flotilla_txn_options options = {.size = sizeof(options),
+                                                 .timeout_ms = timeout_ms,
+                                                 .step_timeout_ms = timeout_ms / 4,
+                                                 .idempotency_key = word(3),
+                                                 .fingerprint = flotilla_text(payment.fingerprint)};
+    return flotilla_run(db, &options, add_both, &payment);
+}
+
+static enum flotilla_code look_up(struct flotilla_command *command) {
+    static const char *const names[] = {"none", "done", "refused"};
+    enum flotilla_outcome outcome = FLOTILLA_OUTCOME_NONE;
+    enum flotilla_code code = flotilla_look_up(db, word(0), timeout_ms, &outcome);
+    set_text(names[outcome]);
+    return code;
+}
+
+static enum flotilla_code statement(struct flotilla_command *command) {
+    struct flotilla_statement_options options = {sizeof(options), .timeout_ms = timeout_ms,
+                                                 .limit = 2};
+    struct flotilla_statement page;
+    do {
+        enum flotilla_code code = flotilla_statement(db, word(0), &options, &page);
+        if (code != FLOTILLA_OK) return code;
+        for (size_t i = 0; i < page.count; i++)
+            printf("%s %s %s%s\n", page.entries[i].delta, page.entries[i].sum,
+                   (const char *)page.entries[i].note.data, page.entries[i].gap ? " gap" : "");
+        options.cursor = page.cursor;
+    } while (page.cursor);
+    set_text(page.closing->sum);
+    return FLOTILLA_OK;
+}
+
+static enum flotilla_code balance(struct flotilla_command *command) {
+    struct flotilla_balance told;
+    enum flotilla_code code = flotilla_balance(db, word(0), (uint64_t)number(1), timeout_ms, &told);
+    if (code == FLOTILLA_OK) set_text(told.sum);
+    return code;
+}
+
+/* Of any size that fits in a line. */
+static struct flotilla_element integer_of(const char *text) {
+    static uint8_t magnitude[255];
+    bool negative = text[0] == '-';
+    memset(magnitude, 0, sizeof(magnitude));
+    for (const char *digit = text + negative; *digit; digit++) {
+        unsigned carry = (unsigned)(*digit - '0');
+        for (size_t i = sizeof(magnitude); i-- > 0; carry >>= 8) {
+            carry += magnitude[i] * 10U;
+            magnitude[i] = (uint8_t)carry;
+        }
+    }
+    return (struct flotilla_element){negative ? FLOTILLA_ELEMENT_BIG_NEGATIVE
+                                              : FLOTILLA_ELEMENT_BIG_POSITIVE,
+                                     {magnitude, sizeof(magnitude)}};
+}
+
+static enum flotilla_code tuple(struct flotilla_command *command) {
+    const struct flotilla_element pair[] = {{FLOTILLA_ELEMENT_TEXT, word(0)}, integer_of(words[1])};
+    struct flotilla_tuple *packed = flotilla_tuple_pack(pair, 2);
+    if (!packed) return FLOTILLA_INVALID;
+    for (size_t i = 0; i < packed->key.len && 2 * i + 3 <= sizeof(result); i++)
+        (void)snprintf(result + 2 * i, 3, "%02x",
+                       ((const uint8_t *)packed->key.data)[i]); /* it fits */
+    flotilla_tuple_free(packed);
+    return FLOTILLA_OK;
+}
+
 /* ---- lines ---- */
 
 static const struct {
@@ -220,12 +330,29 @@ static const struct {
                 {"confirm", confirm},
                 {"release", release},
                 {"clamp", clamp},
-                {"clamp_in_txn", clamp_in_txn}};
+                {"clamp_in_txn", clamp_in_txn},
+                {"pay", pay},
+                {"pay_in_txn", pay_in_txn},
+                {"look_up", look_up},
+                {"statement", statement},
+                {"balance", balance},
+                {"tuple", tuple}};
 
 static void print_outcome(enum flotilla_code code) {
-    static const char *const reasons[] = {
-        "none",  "guard", "exists", "not_a_number", "overflow", "bound", "request_id_reused",
-        "other", "ended"};
+    static const char *const reasons[] = {"none",
+                                          "guard",
+                                          "exists",
+                                          "not_a_number",
+                                          "overflow",
+                                          "bound",
+                                          "request_id_reused",
+                                          "other",
+                                          "ended",
+                                          "missing",
+                                          "journal_keys",
+                                          "journal_bound",
+                                          "mismatch",
+                                          "hold_ended"};
     const struct flotilla_report *report = flotilla_last(db);
     if (code == FLOTILLA_OK)
         printf("ok %s\n", result);

@@ -13,7 +13,7 @@ import unittest
 
 HEADER = pathlib.Path(__file__).resolve().parents[3] / "clients/c/flotilla.h"
 # A server defines these in the place of the C library and of OpenSSL (rpc/replaced_functions/).
-OVERRIDES = {"accept4", "recvmsg", "SSL_read", "d2i_X509"}
+OVERRIDES = {"accept4", "connect", "recvmsg", "SSL_read", "d2i_X509"}
 # Of RocksDB, jemalloc, a static gRPC, and our own servers.
 FOREIGN = re.compile(r"rocksdb|^je_|^mallctl|^malloc$|^grpc_|^raft_|^rpc_server_|^range_store_|"
                      r"^range_worker_|^placement_driver_")

@@ -2,13 +2,20 @@
 import { createInterface } from "node:readline";
 
 import {
-  add, Client, Denied, HistoryBroken, max, min, NotDone, Refused, Unknown,
+  add, Client, Denied, HistoryBroken, max, min, NotDone, Refused, tuples, Unknown,
 } from "../../../clients/node/dist/index.js";
 
 const [addresses, timeoutMs, certsDir, user, password] = process.argv.slice(2);
 const db = new Client(addresses, { timeoutMs: Number(timeoutMs), certsDir, user, password });
 const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 const own = (id) => ({ requestId: id === "-" ? undefined : id });
+
+const once = (from, to, amount, key) => (
+  { idempotencyKey: key, fingerprint: `${from} ${to} ${amount}` });
+const payment = (from, to, amount, note) => [
+  [from, -BigInt(amount), { wide: true, note, mustExist: true, minimum: 0 }],
+  [to, BigInt(amount), { wide: true, note, escrow: true }],
+];
 
 class GaveUp extends Error {}
 
@@ -79,6 +86,35 @@ const commands = {
   },
   async release(hold) {
     await db.release(BigInt(hold));
+  },
+  async pay(...words) {
+    const done = await db.write(payment(...words).map((each) => add(...each)), once(...words));
+    return done.replayed ? "replayed" : "";
+  },
+  async pay_in_txn(...words) {
+    await db.transact((txn) => {
+      for (const each of payment(...words)) txn.add(...each);
+    }, once(...words));
+  },
+  async look_up(key) {
+    const outcome = await db.lookUp(key);
+    if (!outcome) return "none";
+    return outcome.done ? "done" : "refused";
+  },
+  async statement(counter) {
+    for (let page; ;) {
+      page = await db.statement(counter, { limit: 2, cursor: page?.cursor });
+      for (const { delta, sum, note, gap } of page.entries) {
+        console.log(`${delta} ${sum} ${note}${gap ? " gap" : ""}`);
+      }
+      if (!page.cursor) return page.closing.sum;
+    }
+  },
+  async balance(counter, at) {
+    return (await db.balance(counter, { at: BigInt(at) })).sum;
+  },
+  async tuple(text, integer) {
+    return tuples.pack([text, BigInt(integer)]).toString("hex");
   },
 };
 

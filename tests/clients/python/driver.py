@@ -13,6 +13,13 @@ def own(request_id):
     return None if request_id == "-" else request_id
 
 
+def legs(payer, payee, amount, key):
+    """The arguments of a payment's two adds."""
+    shared = {"wide": True, "note": key}
+    return ({"key": payer, "delta": -int(amount), "minimum": 0, "must_exist": True, **shared},
+            {"key": payee, "delta": int(amount), "escrow": True, **shared})
+
+
 class Commands:
     def __init__(self, addresses, timeout_ms, certs_dir=None, user=None, password=None):
         self.db = flotilla.Client(addresses, timeout=int(timeout_ms) / 1000, certs_dir=certs_dir,
@@ -86,6 +93,36 @@ class Commands:
 
     def release(self, hold):
         self.db.release(int(hold))
+
+    def pay(self, payer, payee, amount, key):
+        done = self.db.write(*(flotilla.add(**leg) for leg in legs(payer, payee, amount, key)),
+                             idempotency_key=key, fingerprint=f"{payer} {payee} {amount}")
+        return done.replayed and "replayed"
+
+    def pay_in_txn(self, payer, payee, amount, key):
+        def pay(txn):
+            for leg in legs(payer, payee, amount, key):
+                txn.add(**leg)
+        self.db.transact(pay, idempotency_key=key, fingerprint=f"{payer} {payee} {amount}")
+
+    def look_up(self, key):
+        first = self.db.look_up(key)
+        return "none" if first is None else "done" if first.done else "refused"
+
+    def statement(self, counter):
+        cursor = None
+        while True:
+            page = self.db.statement(counter, limit=2, cursor=cursor)
+            for entry in page.entries:
+                print(entry.delta, entry.sum, entry.note.decode() + " gap" * entry.gap)
+            if not (cursor := page.cursor):
+                return str(page.closing.sum)
+
+    def balance(self, counter, at):
+        return str(self.db.balance(counter, int(at)).sum)
+
+    def tuple(self, text, integer):
+        return flotilla.tuples.pack((text, int(integer))).hex()
 
 
 def main():

@@ -31,6 +31,11 @@ REASON_WRONG_PORT: Reason
 REFUSAL_BOUND: Refusal
 REFUSAL_EXISTS: Refusal
 REFUSAL_GUARD: Refusal
+REFUSAL_HOLD_ENDED: Refusal
+REFUSAL_JOURNAL_BOUND: Refusal
+REFUSAL_JOURNAL_KEYS: Refusal
+REFUSAL_MISMATCH: Refusal
+REFUSAL_MISSING: Refusal
 REFUSAL_NONE: Refusal
 REFUSAL_NOT_A_NUMBER: Refusal
 REFUSAL_OVERFLOW: Refusal
@@ -39,24 +44,54 @@ REFUSAL_TOO_OLD: Refusal
 REFUSAL_WORK: Refusal
 
 class Add(_message.Message):
-    __slots__ = ["delta", "escrow", "maximum", "minimum"]
+    __slots__ = ["delta", "escrow", "journal", "maximum", "minimum", "must_exist", "note", "wide_delta"]
     DELTA_FIELD_NUMBER: _ClassVar[int]
     ESCROW_FIELD_NUMBER: _ClassVar[int]
+    JOURNAL_FIELD_NUMBER: _ClassVar[int]
     MAXIMUM_FIELD_NUMBER: _ClassVar[int]
     MINIMUM_FIELD_NUMBER: _ClassVar[int]
+    MUST_EXIST_FIELD_NUMBER: _ClassVar[int]
+    NOTE_FIELD_NUMBER: _ClassVar[int]
+    WIDE_DELTA_FIELD_NUMBER: _ClassVar[int]
     delta: int
     escrow: bool
+    journal: bool
     maximum: Bound
     minimum: Bound
-    def __init__(self, delta: _Optional[int] = ..., minimum: _Optional[_Union[Bound, _Mapping]] = ..., maximum: _Optional[_Union[Bound, _Mapping]] = ..., escrow: bool = ...) -> None: ...
+    must_exist: bool
+    note: bytes
+    wide_delta: str
+    def __init__(self, delta: _Optional[int] = ..., minimum: _Optional[_Union[Bound, _Mapping]] = ..., maximum: _Optional[_Union[Bound, _Mapping]] = ..., escrow: bool = ..., wide_delta: _Optional[str] = ..., journal: bool = ..., note: _Optional[bytes] = ..., must_exist: bool = ...) -> None: ...
 
 class Amount(_message.Message):
-    __slots__ = ["delta", "key"]
+    __slots__ = ["delta", "key", "wide_delta"]
     DELTA_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
+    WIDE_DELTA_FIELD_NUMBER: _ClassVar[int]
     delta: int
     key: bytes
-    def __init__(self, key: _Optional[bytes] = ..., delta: _Optional[int] = ...) -> None: ...
+    wide_delta: str
+    def __init__(self, key: _Optional[bytes] = ..., delta: _Optional[int] = ..., wide_delta: _Optional[str] = ...) -> None: ...
+
+class BalanceRequest(_message.Message):
+    __slots__ = ["at", "key"]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    at: int
+    key: bytes
+    def __init__(self, key: _Optional[bytes] = ..., at: _Optional[int] = ...) -> None: ...
+
+class BalanceResponse(_message.Message):
+    __slots__ = ["at", "exact", "gap", "sum"]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    EXACT_FIELD_NUMBER: _ClassVar[int]
+    GAP_FIELD_NUMBER: _ClassVar[int]
+    SUM_FIELD_NUMBER: _ClassVar[int]
+    at: int
+    exact: bool
+    gap: bool
+    sum: str
+    def __init__(self, sum: _Optional[str] = ..., gap: bool = ..., exact: bool = ..., at: _Optional[int] = ...) -> None: ...
 
 class BatchGetRequest(_message.Message):
     __slots__ = ["at", "claim", "keys", "max_age_ms", "mode", "per_range"]
@@ -83,30 +118,36 @@ class BatchGetResponse(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[GetResponse, _Mapping]]] = ..., as_of: _Optional[int] = ...) -> None: ...
 
 class Begin(_message.Message):
-    __slots__ = ["at", "idempotency_key", "priority", "read_only", "request_id", "snapshot_isolation", "step_timeout_us", "timeout_us"]
+    __slots__ = ["at", "fingerprint", "idempotency_key", "priority", "read_only", "request_id", "same_steps", "snapshot_isolation", "step_timeout_us", "timeout_us"]
     AT_FIELD_NUMBER: _ClassVar[int]
+    FINGERPRINT_FIELD_NUMBER: _ClassVar[int]
     IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
     PRIORITY_FIELD_NUMBER: _ClassVar[int]
     READ_ONLY_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    SAME_STEPS_FIELD_NUMBER: _ClassVar[int]
     SNAPSHOT_ISOLATION_FIELD_NUMBER: _ClassVar[int]
     STEP_TIMEOUT_US_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_US_FIELD_NUMBER: _ClassVar[int]
     at: int
+    fingerprint: bytes
     idempotency_key: bytes
     priority: Priority
     read_only: bool
     request_id: bytes
+    same_steps: bool
     snapshot_isolation: bool
     step_timeout_us: int
     timeout_us: int
-    def __init__(self, request_id: _Optional[bytes] = ..., timeout_us: _Optional[int] = ..., step_timeout_us: _Optional[int] = ..., snapshot_isolation: bool = ..., read_only: bool = ..., at: _Optional[int] = ..., priority: _Optional[_Union[Priority, str]] = ..., idempotency_key: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, request_id: _Optional[bytes] = ..., timeout_us: _Optional[int] = ..., step_timeout_us: _Optional[int] = ..., snapshot_isolation: bool = ..., read_only: bool = ..., at: _Optional[int] = ..., priority: _Optional[_Union[Priority, str]] = ..., idempotency_key: _Optional[bytes] = ..., fingerprint: _Optional[bytes] = ..., same_steps: bool = ...) -> None: ...
 
 class Bound(_message.Message):
-    __slots__ = ["value"]
+    __slots__ = ["value", "wide_value"]
     VALUE_FIELD_NUMBER: _ClassVar[int]
+    WIDE_VALUE_FIELD_NUMBER: _ClassVar[int]
     value: int
-    def __init__(self, value: _Optional[int] = ...) -> None: ...
+    wide_value: str
+    def __init__(self, value: _Optional[int] = ..., wide_value: _Optional[str] = ...) -> None: ...
 
 class Claim(_message.Message):
     __slots__ = ["action", "age", "holds_others", "priority", "request_id"]
@@ -219,12 +260,14 @@ class GetResponse(_message.Message):
     def __init__(self, found: bool = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., as_of: _Optional[int] = ...) -> None: ...
 
 class GiveBack(_message.Message):
-    __slots__ = ["delta", "key"]
+    __slots__ = ["delta", "key", "wide_delta"]
     DELTA_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
+    WIDE_DELTA_FIELD_NUMBER: _ClassVar[int]
     delta: int
     key: bytes
-    def __init__(self, key: _Optional[bytes] = ..., delta: _Optional[int] = ...) -> None: ...
+    wide_delta: str
+    def __init__(self, key: _Optional[bytes] = ..., delta: _Optional[int] = ..., wide_delta: _Optional[str] = ...) -> None: ...
 
 class Guard(_message.Message):
     __slots__ = ["anchor", "equals", "exists", "key", "unchanged", "version"]
@@ -256,6 +299,16 @@ class Hint(_message.Message):
     start: bytes
     def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., cluster_id: _Optional[int] = ..., node_id: _Optional[int] = ..., address: _Optional[str] = ...) -> None: ...
 
+class HoldEnd(_message.Message):
+    __slots__ = ["id", "keep_amount", "release"]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    KEEP_AMOUNT_FIELD_NUMBER: _ClassVar[int]
+    RELEASE_FIELD_NUMBER: _ClassVar[int]
+    id: int
+    keep_amount: str
+    release: bool
+    def __init__(self, id: _Optional[int] = ..., release: bool = ..., keep_amount: _Optional[str] = ...) -> None: ...
+
 class Interval(_message.Message):
     __slots__ = ["end", "start"]
     END_FIELD_NUMBER: _ClassVar[int]
@@ -264,42 +317,72 @@ class Interval(_message.Message):
     start: bytes
     def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ...) -> None: ...
 
+class JournalEntry(_message.Message):
+    __slots__ = ["delta", "gap", "note", "position", "rewritten", "sum", "version"]
+    DELTA_FIELD_NUMBER: _ClassVar[int]
+    GAP_FIELD_NUMBER: _ClassVar[int]
+    NOTE_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    REWRITTEN_FIELD_NUMBER: _ClassVar[int]
+    SUM_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    delta: str
+    gap: bool
+    note: bytes
+    position: int
+    rewritten: bool
+    sum: str
+    version: int
+    def __init__(self, version: _Optional[int] = ..., position: _Optional[int] = ..., delta: _Optional[str] = ..., sum: _Optional[str] = ..., note: _Optional[bytes] = ..., gap: bool = ..., rewritten: bool = ...) -> None: ...
+
 class Lease(_message.Message):
-    __slots__ = ["give_back", "id", "left_ms", "on_confirm", "refusal", "ttl_ms"]
+    __slots__ = ["give_back", "id", "left_ms", "on_confirm", "on_lapse", "on_release", "refusal", "ttl_ms"]
     GIVE_BACK_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     LEFT_MS_FIELD_NUMBER: _ClassVar[int]
     ON_CONFIRM_FIELD_NUMBER: _ClassVar[int]
+    ON_LAPSE_FIELD_NUMBER: _ClassVar[int]
+    ON_RELEASE_FIELD_NUMBER: _ClassVar[int]
     REFUSAL_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
     give_back: _containers.RepeatedCompositeFieldContainer[GiveBack]
     id: int
     left_ms: int
     on_confirm: _containers.RepeatedCompositeFieldContainer[Operation]
+    on_lapse: _containers.RepeatedCompositeFieldContainer[Operation]
+    on_release: _containers.RepeatedCompositeFieldContainer[Operation]
     refusal: str
     ttl_ms: int
-    def __init__(self, id: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., left_ms: _Optional[int] = ..., give_back: _Optional[_Iterable[_Union[GiveBack, _Mapping]]] = ..., refusal: _Optional[str] = ..., on_confirm: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., left_ms: _Optional[int] = ..., give_back: _Optional[_Iterable[_Union[GiveBack, _Mapping]]] = ..., refusal: _Optional[str] = ..., on_confirm: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., on_release: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., on_lapse: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ...) -> None: ...
 
 class LeaseRequest(_message.Message):
-    __slots__ = ["id", "keep", "on_confirm", "step_amounts", "ttl_ms", "with_keys", "write"]
+    __slots__ = ["give_back_ignores_bounds", "id", "keep", "keep_amount", "on_confirm", "on_lapse", "on_release", "step_amounts", "ttl_ms", "with_keys", "write"]
+    GIVE_BACK_IGNORES_BOUNDS_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
+    KEEP_AMOUNT_FIELD_NUMBER: _ClassVar[int]
     KEEP_FIELD_NUMBER: _ClassVar[int]
     ON_CONFIRM_FIELD_NUMBER: _ClassVar[int]
+    ON_LAPSE_FIELD_NUMBER: _ClassVar[int]
+    ON_RELEASE_FIELD_NUMBER: _ClassVar[int]
     STEP_AMOUNTS_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
     WITH_KEYS_FIELD_NUMBER: _ClassVar[int]
     WRITE_FIELD_NUMBER: _ClassVar[int]
+    give_back_ignores_bounds: bool
     id: int
     keep: _containers.RepeatedCompositeFieldContainer[Amount]
+    keep_amount: str
     on_confirm: _containers.RepeatedCompositeFieldContainer[Operation]
+    on_lapse: _containers.RepeatedCompositeFieldContainer[Operation]
+    on_release: _containers.RepeatedCompositeFieldContainer[Operation]
     step_amounts: _containers.RepeatedCompositeFieldContainer[Amount]
     ttl_ms: int
     with_keys: bool
     write: WriteRequest
-    def __init__(self, id: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., with_keys: bool = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ..., on_confirm: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., keep: _Optional[_Iterable[_Union[Amount, _Mapping]]] = ..., step_amounts: _Optional[_Iterable[_Union[Amount, _Mapping]]] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., with_keys: bool = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ..., on_confirm: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., keep: _Optional[_Iterable[_Union[Amount, _Mapping]]] = ..., step_amounts: _Optional[_Iterable[_Union[Amount, _Mapping]]] = ..., on_release: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., on_lapse: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., give_back_ignores_bounds: bool = ..., keep_amount: _Optional[str] = ...) -> None: ...
 
 class LeaseResponse(_message.Message):
-    __slots__ = ["keys", "lease", "list", "more", "refused_key", "result", "state", "write"]
+    __slots__ = ["keys", "lease", "list", "more", "refused_key", "result", "state", "steps_skipped", "write"]
     class Result(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = []
     DONE: LeaseResponse.Result
@@ -313,6 +396,7 @@ class LeaseResponse(_message.Message):
     REFUSED_KEY_FIELD_NUMBER: _ClassVar[int]
     RESULT_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
+    STEPS_SKIPPED_FIELD_NUMBER: _ClassVar[int]
     WRITE_FIELD_NUMBER: _ClassVar[int]
     keys: _containers.RepeatedScalarFieldContainer[bytes]
     lease: Lease
@@ -321,8 +405,9 @@ class LeaseResponse(_message.Message):
     refused_key: bytes
     result: LeaseResponse.Result
     state: HoldState
+    steps_skipped: bool
     write: WriteResponse
-    def __init__(self, result: _Optional[_Union[LeaseResponse.Result, str]] = ..., lease: _Optional[_Union[Lease, _Mapping]] = ..., write: _Optional[_Union[WriteResponse, _Mapping]] = ..., keys: _Optional[_Iterable[bytes]] = ..., list: _Optional[_Iterable[_Union[Lease, _Mapping]]] = ..., more: bool = ..., state: _Optional[_Union[HoldState, str]] = ..., refused_key: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, result: _Optional[_Union[LeaseResponse.Result, str]] = ..., lease: _Optional[_Union[Lease, _Mapping]] = ..., write: _Optional[_Union[WriteResponse, _Mapping]] = ..., keys: _Optional[_Iterable[bytes]] = ..., list: _Optional[_Iterable[_Union[Lease, _Mapping]]] = ..., more: bool = ..., state: _Optional[_Union[HoldState, str]] = ..., refused_key: _Optional[bytes] = ..., steps_skipped: bool = ...) -> None: ...
 
 class LockRequest(_message.Message):
     __slots__ = ["keep_place", "key", "lease", "value", "wait_ms", "waiter"]
@@ -339,6 +424,20 @@ class LockRequest(_message.Message):
     wait_ms: int
     waiter: bytes
     def __init__(self, lease: _Optional[int] = ..., key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., waiter: _Optional[bytes] = ..., wait_ms: _Optional[int] = ..., keep_place: bool = ...) -> None: ...
+
+class LookUpRequest(_message.Message):
+    __slots__ = ["idempotency_key"]
+    IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
+    idempotency_key: bytes
+    def __init__(self, idempotency_key: _Optional[bytes] = ...) -> None: ...
+
+class LookUpResponse(_message.Message):
+    __slots__ = ["found", "outcome"]
+    FOUND_FIELD_NUMBER: _ClassVar[int]
+    OUTCOME_FIELD_NUMBER: _ClassVar[int]
+    found: bool
+    outcome: WriteResponse
+    def __init__(self, found: bool = ..., outcome: _Optional[_Union[WriteResponse, _Mapping]] = ...) -> None: ...
 
 class Operation(_message.Message):
     __slots__ = ["add", "insert", "key", "max", "min", "put", "remove"]
@@ -534,18 +633,46 @@ class ScanRequest(_message.Message):
     def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., reverse: bool = ..., keys_only: bool = ..., row_limit: _Optional[int] = ..., byte_limit: _Optional[int] = ..., mode: _Optional[_Union[ReadMode, str]] = ..., at: _Optional[int] = ..., max_age_ms: _Optional[int] = ..., per_range: bool = ..., page_token: _Optional[bytes] = ...) -> None: ...
 
 class ScanResponse(_message.Message):
-    __slots__ = ["as_of", "more", "next_page_token", "resume", "rows"]
+    __slots__ = ["as_of", "more", "next_page_token", "ranges_left", "resume", "rows"]
     AS_OF_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
     NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    RANGES_LEFT_FIELD_NUMBER: _ClassVar[int]
     RESUME_FIELD_NUMBER: _ClassVar[int]
     ROWS_FIELD_NUMBER: _ClassVar[int]
     as_of: int
     more: bool
     next_page_token: bytes
+    ranges_left: int
     resume: bytes
     rows: _containers.RepeatedCompositeFieldContainer[Row]
-    def __init__(self, rows: _Optional[_Iterable[_Union[Row, _Mapping]]] = ..., more: bool = ..., as_of: _Optional[int] = ..., resume: _Optional[bytes] = ..., next_page_token: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, rows: _Optional[_Iterable[_Union[Row, _Mapping]]] = ..., more: bool = ..., as_of: _Optional[int] = ..., resume: _Optional[bytes] = ..., next_page_token: _Optional[bytes] = ..., ranges_left: _Optional[int] = ...) -> None: ...
+
+class StatementRequest(_message.Message):
+    __slots__ = ["after", "cursor", "key", "limit", "newest_first", "until"]
+    AFTER_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    NEWEST_FIRST_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_FIELD_NUMBER: _ClassVar[int]
+    after: int
+    cursor: str
+    key: bytes
+    limit: int
+    newest_first: bool
+    until: int
+    def __init__(self, key: _Optional[bytes] = ..., after: _Optional[int] = ..., until: _Optional[int] = ..., newest_first: bool = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ...) -> None: ...
+
+class StatementResponse(_message.Message):
+    __slots__ = ["closing", "cursor", "entries"]
+    CLOSING_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    ENTRIES_FIELD_NUMBER: _ClassVar[int]
+    closing: BalanceResponse
+    cursor: str
+    entries: _containers.RepeatedCompositeFieldContainer[JournalEntry]
+    def __init__(self, entries: _Optional[_Iterable[_Union[JournalEntry, _Mapping]]] = ..., cursor: _Optional[str] = ..., closing: _Optional[_Union[BalanceResponse, _Mapping]] = ...) -> None: ...
 
 class TransactRequest(_message.Message):
     __slots__ = ["batch_get", "begin", "commit", "for_update", "get", "lease", "roll_back_to", "scan", "write"]
@@ -616,25 +743,31 @@ class WatchResponse(_message.Message):
     def __init__(self, events: _Optional[_Iterable[_Union[Event, _Mapping]]] = ..., progress: _Optional[int] = ..., compacted: _Optional[int] = ..., history_broken: bool = ...) -> None: ...
 
 class WriteRequest(_message.Message):
-    __slots__ = ["claim_age", "guards", "idempotency_key", "operations", "priority", "request_id", "result"]
+    __slots__ = ["claim_age", "fingerprint", "guards", "hold_ends", "idempotency_key", "operations", "priority", "request_id", "result", "same_steps"]
     CLAIM_AGE_FIELD_NUMBER: _ClassVar[int]
+    FINGERPRINT_FIELD_NUMBER: _ClassVar[int]
     GUARDS_FIELD_NUMBER: _ClassVar[int]
+    HOLD_ENDS_FIELD_NUMBER: _ClassVar[int]
     IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
     OPERATIONS_FIELD_NUMBER: _ClassVar[int]
     PRIORITY_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     RESULT_FIELD_NUMBER: _ClassVar[int]
+    SAME_STEPS_FIELD_NUMBER: _ClassVar[int]
     claim_age: int
+    fingerprint: bytes
     guards: _containers.RepeatedCompositeFieldContainer[Guard]
+    hold_ends: _containers.RepeatedCompositeFieldContainer[HoldEnd]
     idempotency_key: bytes
     operations: _containers.RepeatedCompositeFieldContainer[Operation]
     priority: Priority
     request_id: bytes
     result: bytes
-    def __init__(self, request_id: _Optional[bytes] = ..., guards: _Optional[_Iterable[_Union[Guard, _Mapping]]] = ..., operations: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., priority: _Optional[_Union[Priority, str]] = ..., claim_age: _Optional[int] = ..., idempotency_key: _Optional[bytes] = ..., result: _Optional[bytes] = ...) -> None: ...
+    same_steps: bool
+    def __init__(self, request_id: _Optional[bytes] = ..., guards: _Optional[_Iterable[_Union[Guard, _Mapping]]] = ..., operations: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., priority: _Optional[_Union[Priority, str]] = ..., claim_age: _Optional[int] = ..., idempotency_key: _Optional[bytes] = ..., result: _Optional[bytes] = ..., fingerprint: _Optional[bytes] = ..., same_steps: bool = ..., hold_ends: _Optional[_Iterable[_Union[HoldEnd, _Mapping]]] = ...) -> None: ...
 
 class WriteResponse(_message.Message):
-    __slots__ = ["anchor", "index", "number", "numbers", "other_attempt", "refusal", "released", "replayed", "result", "steps_differed", "text", "version"]
+    __slots__ = ["anchor", "index", "number", "numbers", "other_attempt", "refusal", "released", "replayed", "result", "steps_differed", "text", "version", "wide_number", "wide_numbers"]
     ANCHOR_FIELD_NUMBER: _ClassVar[int]
     INDEX_FIELD_NUMBER: _ClassVar[int]
     NUMBERS_FIELD_NUMBER: _ClassVar[int]
@@ -647,6 +780,8 @@ class WriteResponse(_message.Message):
     STEPS_DIFFERED_FIELD_NUMBER: _ClassVar[int]
     TEXT_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    WIDE_NUMBERS_FIELD_NUMBER: _ClassVar[int]
+    WIDE_NUMBER_FIELD_NUMBER: _ClassVar[int]
     anchor: bytes
     index: int
     number: int
@@ -659,7 +794,9 @@ class WriteResponse(_message.Message):
     steps_differed: bool
     text: str
     version: int
-    def __init__(self, refusal: _Optional[_Union[Refusal, str]] = ..., text: _Optional[str] = ..., replayed: bool = ..., version: _Optional[int] = ..., index: _Optional[int] = ..., number: _Optional[int] = ..., numbers: _Optional[_Iterable[int]] = ..., other_attempt: bool = ..., anchor: _Optional[bytes] = ..., released: bool = ..., result: _Optional[bytes] = ..., steps_differed: bool = ...) -> None: ...
+    wide_number: str
+    wide_numbers: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, refusal: _Optional[_Union[Refusal, str]] = ..., text: _Optional[str] = ..., replayed: bool = ..., version: _Optional[int] = ..., index: _Optional[int] = ..., number: _Optional[int] = ..., numbers: _Optional[_Iterable[int]] = ..., other_attempt: bool = ..., anchor: _Optional[bytes] = ..., released: bool = ..., result: _Optional[bytes] = ..., steps_differed: bool = ..., wide_number: _Optional[str] = ..., wide_numbers: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ReadMode(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []

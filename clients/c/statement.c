@@ -1,0 +1,70 @@
+/* Statements and past balances of counters. */
+#include "clients/c/internal.h"
+#include "clients/c/retry.h"
+
+static struct flotilla_statement copy_page(struct arena *arena,
+                                           const struct router_statement *from) {
+    struct flotilla_entry *entries = ARENA_NEW_ARRAY(arena, struct flotilla_entry, from->count + 1);
+    for (uint32_t i = 0; i < from->count; i++) {
+        const struct txn_journal_entry *entry = &from->entries[i].entry;
+        entries[i] = (struct flotilla_entry){.version = entry->name.version,
+                                             .position = entry->name.position,
+                                             .delta = library_amount_text(arena, entry->delta),
+                                             .sum = library_amount_text(arena, entry->sum),
+                                             .note = library_copy_terminated(arena, entry->note),
+                                             .gap = from->entries[i].gap,
+                                             .rewritten = from->entries[i].rewritten};
+    }
+    struct flotilla_balance *closing = arena_alloc(arena, sizeof(*closing));
+    *closing = (struct flotilla_balance){.sum = library_amount_text(arena, from->closing.sum),
+                                         .gap = from->closing.gap,
+                                         .exact = from->closing.exact,
+                                         .at = from->closing.at};
+    return (struct flotilla_statement){
+        .entries = entries,
+        .count = from->count,
+        .cursor = from->cursor.len > 0 ? arena_copy_text(arena, from->cursor) : NULL,
+        .closing = from->has_closing ? closing : NULL};
+}
+
+/* False: it has failed, as reported. */
+static bool read_page(struct flotilla *db, const struct router_statement_request *request,
+                      uint32_t timeout_ms, struct flotilla_statement *ret_page) {
+    struct router_statement statement;
+    struct buf error = {0};
+    enum router_code code = ROUTER_INVALID;
+    if (router_statement_init(&statement, request, &error) == STATUS_OK)
+        code = library_statement(db->client, &statement, library_timeout_us(timeout_ms), &error);
+    library_report_text(db, library_code(code), slice_from_buf(&error));
+    if (code == ROUTER_OK) *ret_page = copy_page(library_report_arena(db), &statement);
+    router_statement_done(&statement);
+    buf_done(&error);
+    return code == ROUTER_OK;
+}
+
+enum flotilla_code flotilla_statement(struct flotilla *db, struct flotilla_bytes key,
+                                      const struct flotilla_statement_options *options,
+                                      struct flotilla_statement *ret_page) {
+    struct flotilla_statement_options own = {0};
+    const char *problem = library_copy_sized(&own, sizeof(own), options);
+    if (problem) return library_report_invalid(db, problem);
+    const struct router_statement_request request = {
+        .key = library_slice(key),
+        .after = own.after,
+        .until = own.until,
+        .newest_first = own.newest_first != 0,
+        .limit = own.limit,
+        .cursor = own.cursor ? slice_from_text(own.cursor) : SLICE_EMPTY};
+    return read_page(db, &request, own.timeout_ms, ret_page) ? FLOTILLA_OK : db->reports.code;
+}
+
+enum flotilla_code flotilla_balance(struct flotilla *db, struct flotilla_bytes key, uint64_t at,
+                                    uint32_t timeout_ms, struct flotilla_balance *ret_balance) {
+    const struct router_statement_request request = {
+        .key = library_slice(key), .until = at, .balance_only = true};
+    struct flotilla_statement page;
+    if (!read_page(db, &request, timeout_ms, &page)) return db->reports.code;
+    ASSERT(page.closing);
+    *ret_balance = *page.closing;
+    return FLOTILLA_OK;
+}

@@ -1,0 +1,94 @@
+// Reading a counter's journal: its statement, and its balance at any moment.
+import { Invalid } from "./errors";
+import { withJson } from "./json";
+import type { Session } from "./session";
+import { timeOf, toBytes, toMoment, type CallOptions, type Data, type Moment } from "./values";
+import { KEY_VALUE, type BalanceResponse, type JournalEntry } from "./wire";
+
+const PAGE_ENTRIES_MAX = 1000;
+
+export interface StatementOptions extends CallOptions {
+  /** The entries after this moment, and up to `until`; by default all. */
+  after?: Moment;
+  until?: Moment;
+  newestFirst?: boolean;
+  /** Entries of the page; by default 100, and at most 1,000. */
+  limit?: number;
+  /** That of the page before, in a call that is otherwise the same. It never expires. */
+  cursor?: string;
+}
+
+/** What one journaled add has left. */
+export interface Entry {
+  version: bigint;
+  /** Of the commit. */
+  time: Date;
+  /** Among the counter's entries of that version, from 0. */
+  position: number;
+  delta: bigint;
+  /** What the counter held after this add. */
+  sum: bigint;
+  note: Buffer;
+  /** The counter was changed otherwise since the next older entry, or entries are deleted there. */
+  gap: boolean;
+  /** Somebody has put or imported this row, so it is not the one that the add has left. */
+  rewritten: boolean;
+}
+
+/** What a counter held at the version `at`. */
+export interface Balance {
+  /** Unless it is `exact`, it is the sum of the newest entry up to that moment, or 0. */
+  sum: bigint;
+  /** The counter was changed otherwise after that entry, or entries are deleted there. */
+  gap: boolean;
+  /** Always true without a gap. */
+  exact: boolean;
+  at: bigint;
+}
+
+/** A page of a counter's journal. */
+export interface Statement {
+  entries: Entry[];
+  /** For the next page; undefined on the last. */
+  cursor?: string;
+  /** As of `until`, on the page that reaches there: the first of `newestFirst`, else the last. */
+  closing?: Balance;
+}
+
+function entryOf({ version, position, delta, sum, note, gap, rewritten }: JournalEntry): Entry {
+  return withJson({
+    version: BigInt(version), time: timeOf(BigInt(version)), position, delta: BigInt(delta),
+    sum: BigInt(sum), note, gap, rewritten,
+  });
+}
+
+function balanceOf({ sum, gap, exact, at }: BalanceResponse): Balance {
+  return withJson({ sum: BigInt(sum), gap, exact, at: BigInt(at) });
+}
+
+export async function statement(
+  session: Session, key: Data, options: StatementOptions,
+): Promise<Statement> {
+  const { after = 0n, until = 0n, newestFirst, limit = 100, cursor = "" } = options;
+  if (!Number.isInteger(limit) || limit < 1 || limit > PAGE_ENTRIES_MAX) {
+    throw new Invalid(`a page has 1 to 1,000 entries, not ${limit}; go on with its cursor`);
+  }
+  if (typeof cursor !== "string") throw new TypeError("cursor is the string of the page before");
+  const request = {
+    key: toBytes(key), after: toMoment(after), until: toMoment(until), newestFirst, limit, cursor,
+  };
+  const page = await session.unary(KEY_VALUE.Statement, request, session.reading(options));
+  return withJson({
+    entries: page.entries.map(entryOf),
+    cursor: page.cursor || undefined,
+    closing: page.closing ? balanceOf(page.closing) : undefined,
+  });
+}
+
+export async function balance(
+  session: Session, key: Data, options: CallOptions & { at?: Moment },
+): Promise<Balance> {
+  const { at = 0n } = options;
+  const request = { key: toBytes(key), at: toMoment(at) };
+  return balanceOf(await session.unary(KEY_VALUE.Balance, request, session.reading(options)));
+}

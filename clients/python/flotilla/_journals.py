@@ -1,0 +1,90 @@
+"""Reading the journal of a counter."""
+
+import dataclasses
+import datetime
+
+from ._errors import Invalid
+from ._session import Session
+from ._values import Data, Moment, time_of, to_bytes, to_flag, to_int64, to_moment
+from .v1 import kv_pb2 as kv
+
+PAGE_ENTRIES_MAX = 1000
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Entry:
+    """One journaled add, and the `sum` after it. `position` orders the entries of one version.
+
+    With `gap`, the counter was changed otherwise since the entry before, or entries are deleted
+    there. With `rewritten`, somebody has put or imported this entry's row."""
+
+    version: int
+    position: int
+    delta: int
+    sum: int
+    note: bytes
+    gap: bool
+    rewritten: bool
+
+    @property
+    def time(self) -> datetime.datetime:
+        """Of the commit, in UTC, to the millisecond."""
+        return time_of(self.version)
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Balance:
+    """What a counter held at the version `at`. With `gap`, the journal misses a change near that
+    moment. Unless it is `exact` all the same, `sum` is that of the entry before, or 0."""
+
+    sum: int
+    gap: bool
+    exact: bool
+    at: int
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Statement:
+    """A page of entries. `cursor` leads to the next, and is None on the last. `closing` is the
+    balance as of `until`, on the page that reaches there: the last, or the first of
+    `newest_first`."""
+
+    entries: tuple[Entry, ...]
+    cursor: str | None
+    closing: Balance | None
+
+
+def to_moment_or_zero(moment: Moment | None) -> int:
+    return 0 if moment is None else to_moment(moment)
+
+
+def balance_of(answer: kv.BalanceResponse) -> Balance:
+    return Balance(int(answer.sum), answer.gap, answer.exact, answer.at)
+
+
+def statement_request(key: Data, after: Moment | None, until: Moment | None, newest_first: bool,
+                      limit: int, cursor: str | None) -> kv.StatementRequest:
+    if not 1 <= to_int64(limit) <= PAGE_ENTRIES_MAX:
+        raise Invalid(f"a page has 1 to {PAGE_ENTRIES_MAX} entries, not {limit}; get more with its "
+                      "cursor")
+    if not isinstance(cursor, (str, type(None))):
+        raise TypeError(f"expected a statement's cursor as str, not {type(cursor).__name__}")
+    return kv.StatementRequest(key=to_bytes(key), after=to_moment_or_zero(after),
+                               until=to_moment_or_zero(until), newest_first=to_flag(newest_first),
+                               limit=limit, cursor=cursor)
+
+
+async def statement(session: Session, request: kv.StatementRequest,
+                    timeout: float | None) -> Statement:
+    page = kv.StatementResponse.FromString(await session.unary(
+        "Statement", request.SerializeToString(), session.reading(timeout), False))
+    entries = tuple(Entry(entry.version, entry.position, int(entry.delta), int(entry.sum),
+                          entry.note, entry.gap, entry.rewritten) for entry in page.entries)
+    return Statement(entries, page.cursor or None,
+                     balance_of(page.closing) if page.HasField("closing") else None)
+
+
+async def balance(session: Session, key: Data, at: Moment | None, timeout: float | None) -> Balance:
+    request = kv.BalanceRequest(key=to_bytes(key), at=to_moment_or_zero(at))
+    return balance_of(kv.BalanceResponse.FromString(await session.unary(
+        "Balance", request.SerializeToString(), session.reading(timeout), False)))
