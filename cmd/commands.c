@@ -21,13 +21,17 @@ static const struct command command_admin_range = {
     .name = "range", .help = "show, split, merge or move one range", .parts = range_parts};
 
 static const struct command *const admin_parts[] = {
-    &command_admin_status,    &command_admin_nodes,          &command_admin_ranges,
-    &command_admin_hot,       &command_admin_contention,     &command_admin_metrics,
-    &command_admin_node,      &command_admin_range,          &command_admin_members,
-    &command_admin_settings,  &command_admin_rules,          &command_admin_schedulers,
-    &command_admin_operators, &command_admin_holds,          &command_admin_user,
-    &command_admin_role,      &command_admin_join_token,     &command_admin_upgrade,
-    &command_admin_check,     &command_admin_unsafe_recover, NULL};
+    &command_admin_status,         &command_admin_nodes,
+    &command_admin_ranges,         &command_admin_hot,
+    &command_admin_contention,     &command_admin_metrics,
+    &command_admin_node,           &command_admin_range,
+    &command_admin_members,        &command_admin_settings,
+    &command_admin_rules,          &command_admin_schedulers,
+    &command_admin_operators,      &command_admin_holds,
+    &command_admin_user,           &command_admin_role,
+    &command_admin_audit,          &command_admin_join_token,
+    &command_admin_upgrade,        &command_admin_check,
+    &command_admin_unsafe_recover, NULL};
 
 /* The old names of the parts of `admin range`. */
 static const struct command *const admin_aliases[] = {
@@ -92,24 +96,36 @@ static const struct command command_version = {
 static const struct command command_help = {
     .name = "help", .help = "explain a command; `help --all` lists every one", .run = run_help};
 
-static const struct command *const top_parts[] = {
-    &command_dev_cluster,  &command_demo,       &command_get,
-    &command_put,          &command_delete,     &command_delete_span,
-    &command_scan,         &command_watch,      &command_write,
-    &command_txn,          &command_lease,      &command_hold,
-    &command_lock,         &command_elect,      &command_export,
-    &command_import,       &command_shell,      &command_placement,
-    &command_node,         &command_router,     &command_admin,
-    &command_backup,       &command_restore,    &command_feed,
-    &command_new_identity, &command_top,        &command_cert,
-    &command_bench,        &command_completion, &command_manual,
-    &command_version,      &command_help,       NULL};
+static const struct command *const ledger_parts[] = {&command_statement, &command_balance,
+                                                     &command_look_up, NULL};
+
+static const struct command command_ledger = {
+    .name = "ledger",
+    .help = "print statements, past balances and the outcomes of payments",
+    .parts = ledger_parts};
+
+static const struct command *const top_parts[] = {&command_dev_cluster, &command_demo,
+                                                  &command_help,        &command_manual,
+                                                  &command_completion,  &command_version,
+                                                  &command_get,         &command_put,
+                                                  &command_delete,      &command_delete_span,
+                                                  &command_scan,        &command_watch,
+                                                  &command_write,       &command_txn,
+                                                  &command_ledger,      &command_lease,
+                                                  &command_hold,        &command_lock,
+                                                  &command_elect,       &command_export,
+                                                  &command_import,      &command_shell,
+                                                  &command_placement,   &command_node,
+                                                  &command_router,      &command_admin,
+                                                  &command_backup,      &command_restore,
+                                                  &command_feed,        &command_new_identity,
+                                                  &command_top,         &command_cert,
+                                                  &command_bench,       NULL};
 
 static const struct command_heading top_headings[] = {
-    {&command_dev_cluster, "Try it on this machine"},
+    {&command_dev_cluster, "Get started"},
     {&command_get, "Read and write keys"},
     {&command_placement, "Run and operate a cluster"},
-    {&command_completion, "Other"},
     {0}};
 
 const struct command command_flotilla = {.name = "flotilla",

@@ -50,6 +50,7 @@ struct command {
 extern const struct command command_dev_cluster, command_get, command_put, command_delete,
     command_delete_span, command_scan, command_watch, command_write, command_demo,
     command_placement, command_node, command_router;
+extern const struct command command_statement, command_balance, command_look_up;
 extern const struct command command_txn, command_cert, command_top, command_new_identity;
 extern const struct command command_completion, command_manual, command_shell, command_export,
     command_import;
@@ -70,6 +71,7 @@ extern const struct command command_admin_transfer, command_admin_replicas,
     command_admin_unsafe_recover;
 
 extern const struct command command_admin_user, command_admin_role, command_admin_upgrade;
+extern const struct command command_admin_audit;
 extern const struct command command_admin_holds;
 extern const struct command command_admin_hot, command_admin_rules_check, command_range_show,
     command_range_scatter, command_range_transfer_leader, command_admin_join_token,

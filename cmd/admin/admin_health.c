@@ -13,12 +13,14 @@
 #include "cmd/admin/removal.h"
 #include "cmd/admin/way_out/way_out.h"
 #include "placement/plan/plan.h"
+#include "placement/state/policy.h"
 #include "rpc/link/other_protocol.h"
 
 /* What placement notices so soon after an election may be older than its leader: nodes count as
  * alive at first, for three seconds by default, and rounds are up to two seconds apart. */
 #define INHERITED_MS 5000u
 #define USUAL_REPLICAS 3u
+#define FULL_POLICY_PERCENT 80u
 
 struct verdict {
     cJSON *findings;
@@ -297,6 +299,17 @@ static void note_few_members(const cJSON *status, cJSON *notes, struct buf *line
     buf_done(&advice);
 }
 
+static void note_full_policy(const cJSON *status, cJSON *notes, struct buf *lines) {
+    uint64_t bytes_max = admin_number(status, "policy_bytes_max");
+    uint64_t percent = bytes_max ? admin_number(status, "policy_bytes") * 100 / bytes_max : 0;
+    if (percent < FULL_POLICY_PERCENT) return;
+    struct buf what = {0};
+    buf_printf(&what, "users and roles take %" PRIu64 "%% of their limit of %" PRIu64 " KiB",
+               percent, bytes_max >> 10);
+    note(NULL, buf_text(&what), placement_policy_way_out(bytes_max), notes, lines);
+    buf_done(&what);
+}
+
 void admin_count_members(cJSON *status, const struct placement_member_list *list) {
     uint32_t silent = list && list->serves ? 0 : 1; /* else the leading one is */
     uint32_t voting = 0, behind = 0;
@@ -353,6 +366,7 @@ void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *
                            : "start or replace it: `flotilla admin members list`");
     cJSON *notes = json_add_array(status, "notes");
     note_few_members(status, notes, lines);
+    note_full_policy(status, notes, lines);
     cJSON_ArrayForEach(node, admin_item(status, "nodes")) {
         note_drained(node, notes, lines);
         note_stalls(node, notes, lines);

@@ -4,6 +4,7 @@
 #include "cmd/admin/admin_ask.h"
 #include "cmd/commands.h"
 #include "cmd/common.h"
+#include "cmd/kv/kv.h"
 
 #define REQUEST_US 2000000u
 #define PAUSE_US 50000u
@@ -12,6 +13,7 @@ struct split_options {
     struct common_options common;
     char *placement, *key;
     uint64_t timeout_s;
+    bool hex;
     bool json; /* taken as by every command: the answer is JSON anyway */
 };
 
@@ -20,6 +22,7 @@ struct split_options {
 static const struct config_option split_options[] = {
     OPTION("key", CONFIG_TEXT, key, NULL, "", 0, 0,
            "the first key of the new range; the existing range keeps the keys before it"),
+    OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0, "--key is hexadecimal: 6100 for a\\x00"),
     OPTION("timeout-s", CONFIG_U64, timeout_s, "10", "s", 1, 86400, "give up after this long"),
     ADMIN_JSON(struct split_options),
     ADMIN_PLACEMENT(struct split_options),
@@ -38,6 +41,7 @@ static const struct config_table split_table = {
 static const struct config_option merge_options[] = {
     OPTION("key", CONFIG_TEXT, key, NULL, "", 0, 0,
            "the first key of the range to merge into the one before it"),
+    OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0, "--key is hexadecimal: 6100 for a\\x00"),
     OPTION("timeout-s", CONFIG_U64, timeout_s, "30", "s", 1, 86400, "give up after this long"),
     ADMIN_JSON(struct split_options),
     ADMIN_PLACEMENT(struct split_options),
@@ -64,6 +68,7 @@ struct split {
     bool reading, answered; /* of the last request */
     enum router_code code;
     uint64_t range_id, span_version;
+    struct buf key;
     struct buf start; /* of the range that has the key now */
     struct buf text;  /* what the last request that failed was told */
 };
@@ -85,7 +90,7 @@ static void submit(void *ctx) {
     struct split *split = ctx;
     uint64_t now_us = rpc_loop_now_us(split->loop);
     uint64_t deadline_us = now_us + REQUEST_US;
-    const struct slice key = slice_from_text(split->options.key);
+    const struct slice key = slice_make(buf_text(&split->key), split->key.len);
     /* A scan without values needs no permission to read. It ends behind the zero of the text. */
     struct router_request request = {
         .op = split->reading ? ROUTER_SCAN : split->op,
@@ -129,6 +134,14 @@ static int ask_until_done(struct split *split) {
     return CMD_OK;
 }
 
+static bool read_key(struct split *split, struct buf *error) {
+    const struct slice text = slice_from_text(split->options.key);
+    if (!split->options.hex) buf_assign(&split->key, text);
+    if (!split->options.hex || kv_parse_hex(text, &split->key)) return true;
+    buf_printf(error, "with --hex, --key must be pairs of 0-9 and a-f");
+    return false;
+}
+
 static int run(const struct command_args *args) {
     const struct config_table *table = args->table;
     struct split split = {.table = table,
@@ -139,7 +152,9 @@ static int run(const struct command_args *args) {
     if (loaded != COMMON_GO_ON) return loaded;
     split.loop = admin_loop_new();
     split.deadline_us = rpc_loop_now_us(split.loop) + split.options.timeout_s * 1000000;
-    if (refused_by_placement(split.options.placement, &error))
+    if (!read_key(&split, &error))
+        exit_code = CMD_USAGE;
+    else if (refused_by_placement(split.options.placement, &error))
         exit_code = CMD_FAILED;
     else if (admin_router_new(split.loop, split.options.placement, NULL, REQUEST_US, &error,
                               &split.runtime) == STATUS_OK)
@@ -148,6 +163,7 @@ static int run(const struct command_args *args) {
     router_runtime_free(split.runtime);
     rpc_loop_free(split.loop);
     buf_done(&error);
+    buf_done(&split.key);
     buf_done(&split.text);
     buf_done(&split.start);
     config_free_values(table, &split.options);

@@ -1,8 +1,9 @@
-/* `flotilla admin user … | role …`. Placement checks the changes and makes the answers. A new
- * password is hashed here, and only its verifier is sent. */
+/* `flotilla admin user … | role … | audit …`. Placement checks the changes and makes the answers. A
+ * new password is hashed here, and only its verifier is sent. */
 #include <stdio.h>
 
 #include "base/access/access_limits.h"
+#include "base/assert.h"
 #include "cmd/admin/admin.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/cli/password.h"
@@ -60,7 +61,7 @@ static const char *operand(const struct session *session, size_t idx) {
 static uint32_t parse_permissions(const char *list) {
     for (uint32_t permissions = 0;;) {
         struct slice name = slice_make(list, strcspn(list, ","));
-        uint32_t bit = ACCESS_MONITOR;
+        uint32_t bit = ACCESS_APPEND;
         while (bit && !slice_equal(name, slice_from_text(access_permission_name(bit))))
             bit >>= 1;
         if (!bit) return 0;
@@ -71,17 +72,23 @@ static uint32_t parse_permissions(const char *list) {
 }
 
 /* These leave what is wrong in `session->error`. */
+static void read_prefix(struct session *session, size_t idx) {
+    struct access_change *change = &session->request.access;
+    change->prefix = slice_from_text(operand(session, idx));
+    if (!session->options.hex) return;
+    if (!kv_parse_hex(change->prefix, &session->prefix))
+        buf_printf(&session->error, "with --hex, PREFIX must be pairs of hexadecimal digits");
+    change->prefix = slice_from_buf(&session->prefix);
+}
+
 static void read_grant(struct session *session) {
     struct access_change *change = &session->request.access;
     change->permissions = parse_permissions(operand(session, 1));
-    change->prefix = slice_from_text(operand(session, 2));
     if (!change->permissions)
-        buf_printf(
-            &session->error,
-            "PERMISSIONS is a list of read, write, admin, backup and monitor, such as read,write");
-    else if (session->options.hex && !kv_parse_hex(change->prefix, &session->prefix))
-        buf_printf(&session->error, "with --hex, PREFIX must be pairs of hexadecimal digits");
-    if (session->options.hex) change->prefix = slice_from_buf(&session->prefix);
+        buf_printf(&session->error, "PERMISSIONS is a list of read, write, append, admin, backup "
+                                    "and monitor, such as read,write");
+    else
+        read_prefix(session, 2);
 }
 
 static void read_new_password(struct session *session) {
@@ -117,6 +124,9 @@ static void read_operands(struct session *session) {
     struct slice name = slice_from_text(operand(session, 0));
     if (!change->kind) {
         session->request.key = name;
+        if (!name.len) session->request.start = SLICE_LITERAL(" "); /* before every name */
+    } else if (access_change_is_of_audit(change)) {
+        read_prefix(session, 0);
     } else if (change->kind < ACCESS_ROLE_ADD || change->kind == ACCESS_USER_LIMIT) {
         change->user = name;
         change->role = slice_from_text(operand(session, 1));
@@ -129,13 +139,36 @@ static void read_operands(struct session *session) {
     if (change->kind == ACCESS_USER_PASSWORD && !session->options.none) read_new_password(session);
 }
 
+/* Leaves all pages of a list in the asker, as one answer. */
+static bool ask_all_pages(struct admin_asker *asker, struct placement_admin_request request) {
+    const char *noun = request.what == PLACEMENT_ADMIN_USERS ? "users" : "roles";
+    struct buf lines = {0};
+    bool answered = admin_ask(asker, &request);
+    while (answered && admin_item(asker->json, "next")) {
+        cJSON *before = asker->json;
+        asker->json = NULL;
+        buf_append(&lines, slice_from_buf(&asker->text));
+        request.start = slice_from_text(admin_text(before, "next"));
+        answered = admin_ask(asker, &request);
+        cJSON *list = cJSON_DetachItemFromObject(before, noun);
+        for (cJSON *item; (item = cJSON_DetachItemFromArray(admin_item(asker->json, noun), 0));)
+            ASSERT(cJSON_AddItemToArray(list, item));
+        if (!cJSON_ReplaceItemInObject(asker->json, noun, list)) cJSON_Delete(list);
+        cJSON_Delete(before);
+    }
+    buf_append(&lines, slice_from_buf(&asker->text));
+    if (answered) buf_assign(&asker->text, slice_from_buf(&lines));
+    buf_done(&lines);
+    return answered;
+}
+
 static int ask(const char *command, const struct session *session) {
     const struct user_options *options = &session->options;
     struct admin_asker asker;
     int exit_code = CMD_OK;
     if (!admin_asker_init(&asker, command, options->placement, options->timeout_ms)) {
         exit_code = CMD_USAGE;
-    } else if (!admin_ask(&asker, &session->request)) {
+    } else if (!ask_all_pages(&asker, session->request)) {
         common_complain(command, &asker.text);
         exit_code = CMD_FAILED;
     } else {
@@ -216,12 +249,27 @@ COMMAND(role, remove, CHANGE(ACCESS_ROLE_REMOVE), plain_options, OPERANDS("ROLE"
         "remove a role", "Removes a role, and revokes it from its users.", "shop");
 COMMAND(role, grant, CHANGE(ACCESS_ROLE_GRANT), grant_options,
         OPERANDS("ROLE PERMISSIONS PREFIX", 3, 3), "grant a role permissions on a key prefix",
-        "Grants a role permissions on the keys that begin with PREFIX: read, write, admin, backup, "
+        "Grants a role permissions on the keys that begin with PREFIX: read, write, append, admin, "
+        "backup, "
         "monitor. The empty prefix, '', means every key and the cluster itself.",
         "shop read,write shop/");
 COMMAND(role, revoke, CHANGE(ACCESS_ROLE_REVOKE), grant_options,
         OPERANDS("ROLE PERMISSIONS PREFIX", 3, 3), "revoke permissions from a role",
         "Revokes permissions that a role was granted on exactly this prefix.", "shop write shop/");
+
+COMMAND(audit, list, LIST(PLACEMENT_ADMIN_AUDIT_RULES), plain_options, OPERANDS(NULL, 0, 0),
+        "list the audit rules", "Prints the prefixes that have an audit rule.", "--json");
+COMMAND(audit, add, CHANGE(ACCESS_AUDIT_ADD), grant_options, OPERANDS("PREFIX", 1, 1),
+        "audit a key prefix",
+        "Makes the servers that have an --audit-log record who overwrites, deletes or exports keys "
+        "that begin with PREFIX. Inserts and journaled adds are not recorded.",
+        "wallet/");
+COMMAND(audit, remove, CHANGE(ACCESS_AUDIT_REMOVE), grant_options, OPERANDS("PREFIX", 1, 1),
+        "remove an audit rule", "Removes the audit rule of exactly this prefix.", "wallet/");
+
+static const struct command *const audit_parts[] = {&audit_list, &audit_add, &audit_remove, NULL};
+const struct command command_admin_audit = {
+    .name = "audit", .help = "manage the key prefixes that are audited", .parts = audit_parts};
 
 static const struct command *const user_parts[] = {&user_list,     &user_add,   &user_remove,
                                                    &user_password, &user_grant, &user_revoke,

@@ -127,6 +127,7 @@ cJSON *maintenance_ask_placement(struct maintenance *session,
     do {
         placement_client_admin(session->placement, request, json_came, &question);
     } while (wait_for_retry(&question));
+    session->refusal = question.status;
     return question.json;
 }
 

@@ -17,7 +17,8 @@ struct maintenance {
     struct rpc_loop *loop;
     struct placement_client *placement;
     struct buf error;
-    struct buf reply; /* to the last question to a node, or for a control */
+    enum status refusal; /* of the last maintenance_ask_placement */
+    struct buf reply;    /* to the last question to a node, or for a control */
     /* As of the last maintenance_load_map. */
     uint64_t cluster_id;
     size_t node_count, range_count;

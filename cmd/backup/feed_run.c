@@ -12,6 +12,7 @@
 #include "base/telemetry/log_output.h"
 #include "cmd/backup/feed.h"
 #include "cmd/backup/moment.h"
+#include "cmd/cli/progress.h"
 #include "cmd/kv/kv.h"
 
 #define COMMAND "feed run"
@@ -84,6 +85,7 @@ struct run {
     struct buf prefix, sink_name, sink_id;
     struct backup_feed_config config;
     struct backup_feed *feed;
+    struct progress progress; /* of the scan */
     bool announced, told_of_wait;
     uint64_t signalled_us; /* 0: no signal has come */
 };
@@ -226,6 +228,10 @@ static uint64_t tick(void *ctx, uint64_t now_us) {
                              report.resumed ? "continues" : "begins", report.start_ts,
                              moment_format(report.start_ts).text);
     run->announced = report.started;
+    run->progress.rows = report.event_count;
+    run->progress.bytes = report.event_bytes;
+    progress_note_left(&run->progress, report.ranges_left);
+    if (report.scanning) progress_show(&run->progress);
     if (report.ended || run->job->signals > 1 || gives_up(run, now_us)) return JOB_DONE;
     job_warn_of_retry(run->job, report.text);
     return due_us;
@@ -254,6 +260,7 @@ static int deliver(struct run *run) {
     run->config.definition.sink = name_sink(&run->url, &run->sink_name);
     run->config.sink_id = slice_from_buf(&run->sink_id);
     run->feed = backup_feed_new(&run->config);
+    progress_init(&run->progress, "scanned");
     job_run(run->job, tick, run);
     const int exit_code = conclude(run);
     backup_feed_free(run->feed);

@@ -13,7 +13,7 @@ static bool may_lose(const struct range_unsafe_step *step, struct slice prefix) 
 static bool is_concerned(const struct history_hold *hold, const struct range_unsafe_step *steps,
                          size_t step_count) {
     struct backup_feed_definition feed;
-    if (history_hold_is_dropped_feed(hold)) return false;
+    if (history_hold_is_dropped_feed(hold) || history_hold_is_of_scan(hold)) return false;
     bool has_prefix =
         hold->kind == HISTORY_HOLD_FEED && backup_feed_definition_decode(hold->note, &feed);
     for (size_t i = 0; i < step_count; i++)

@@ -11,7 +11,8 @@
 #define READ_KEYS_MAX 100U
 
 struct give_back {
-    int64_t hold, delta;
+    int64_t hold;
+    txn_amount delta;
     struct slice key;
     bool missing;
 };
@@ -112,11 +113,14 @@ static void name_holds(const struct search *search) {
     for (size_t i = 0; i < search->count; i++) {
         const struct give_back *each = &search->found[i];
         if ((search->missing_count > 0 && !each->missing) || ++count > NAMED_MAX) continue;
-        struct buf key = {0};
+        struct buf key = {0}, delta = {0};
+        if (each->delta >= 0) buf_append_byte(&delta, '+');
+        txn_amount_append(&delta, each->delta);
         printable_append(&key, each->key);
         common_complain_text(search->job->command,
-                             "hold %016" PRIx64 " is open, and gives %+" PRId64 " back to %s",
-                             (uint64_t)each->hold, each->delta, buf_text(&key));
+                             "hold %016" PRIx64 " is open, and gives %s back to %s",
+                             (uint64_t)each->hold, buf_text(&delta), buf_text(&key));
+        buf_done(&delta);
         buf_done(&key);
     }
     if (count > NAMED_MAX)

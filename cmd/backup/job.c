@@ -116,6 +116,7 @@ int job_connect(struct job *job) {
                    .outstanding_max = 1u << 20, /* one for each range that is followed */
                    .outstanding_bytes_max = 256u << 20,
                    .seed = prng_seed_from_system()},
+        .has_own_hold = true,
         .unmapped = map_changed,
         .ctx = running,
     };

@@ -7,7 +7,7 @@
 #include "base/table.h"
 #include "cmd/backup/moment.h"
 #include "cmd/backup/upkeep.h"
-#include "cmd/cli/terminal.h"
+#include "cmd/cli/progress.h"
 
 struct list_options {
     struct job_options job;

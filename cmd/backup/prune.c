@@ -6,12 +6,17 @@
 #include "base/numbers.h"
 #include "cmd/backup/moment.h"
 #include "cmd/backup/upkeep.h"
-#include "cmd/cli/terminal.h"
+#include "cmd/cli/progress.h"
 
 struct prune_options {
     struct job_options job;
     char *keep;
     bool dry_run, json;
+};
+
+struct prune_progress {
+    const struct backup_prune *prune;
+    struct progress checking, removing;
 };
 
 static const struct config_option option_table[] = {
@@ -74,6 +79,18 @@ static void print_text(const struct backup_prune *prune) {
                moment_format(prune->oldest_ts).text);
 }
 
+static void show_progress(void *ctx) {
+    struct prune_progress *progress = ctx;
+    const struct backup_prune *prune = progress->prune;
+    progress->checking.rows = prune->checked.rows;
+    progress->checking.bytes = prune->checked.bytes;
+    progress->checking.total_bytes = prune->checked.total_bytes;
+    progress->removing.rows = prune->pieces;
+    progress->removing.bytes = prune->bytes;
+    progress->removing.total_bytes = prune->total_bytes;
+    progress_show(prune->pieces > 0 && !prune->dry_run ? &progress->removing : &progress->checking);
+}
+
 static int run_prune(struct job *job, void *values) {
     const struct prune_options *options = values;
     struct backup_prune prune = {.dry_run = options->dry_run};
@@ -85,7 +102,11 @@ static int run_prune(struct job *job, void *values) {
             options->keep);
         return CMD_USAGE;
     }
-    struct upkeep upkeep = {job};
+    struct prune_progress progress = {&prune};
+    progress_init(&progress.checking, "verified");
+    progress_init(&progress.removing, "removed");
+    progress.removing.noun = "piece";
+    struct upkeep upkeep = {job, .each_turn = show_progress, .ctx = &progress};
     int exit_code = upkeep_open(&upkeep);
     if (exit_code == CMD_OK) {
         /* A cluster's timestamps may also be ahead of the clock. Count from the earlier one. */
@@ -93,6 +114,7 @@ static int run_prune(struct job *job, void *values) {
         if (newest_ts < now_ts) prune.keep_ts -= min_u64(prune.keep_ts, now_ts - newest_ts);
         backup_archive_prune(upkeep.archive, &prune, upkeep_answer, &upkeep);
         exit_code = upkeep_wait(&upkeep);
+        progress_erase(&progress.checking);
         if (upkeep.status == STATUS_NO_SPACE)
             buf_printf(&job->error, "; free a little space first: a prune stores one manifest "
                                     "before it removes anything");

@@ -12,13 +12,13 @@
 #include "cmd/backup/moment.h"
 #include "cmd/backup/scratch.h"
 #include "cmd/backup/uncovered.h"
-#include "cmd/cli/terminal.h"
+#include "cmd/cli/progress.h"
 #include "cmd/kv/kv.h"
 
 struct restore_options {
     struct job_options job;
     char *at, *prefix, *into, *temp_dir;
-    bool hex, overwrite, missing_only, json;
+    bool hex, overwrite, missing_only, share, json;
     uint64_t retry_for_s;
 };
 
@@ -38,6 +38,9 @@ static const struct config_option restore_options[] = {
         "missing-only", CONFIG_BOOL, missing_only, "false", "", 0, 0,
         "with --prefix: write only the keys that do not exist, and leave the others as they are"),
     OPTION("hex", CONFIG_BOOL, hex, "false", "", 0, 0, "read --prefix and --into as hexadecimal"),
+    OPTION("share", CONFIG_BOOL, share, "false", "", 0, 0,
+           "divide the work with the same command on other machines, and skip the ranges that are "
+           "complete; the backup is not checked before the cluster closes"),
     OPTION("temp-dir", CONFIG_PATH, temp_dir, "", "", 0, 0,
            "merge a long chain of increments here instead of in TMPDIR or /var/tmp"),
     OPTION("retry-for", CONFIG_U64, retry_for_s, "300", "s", 1, 86400,
@@ -69,6 +72,7 @@ struct run {
     struct buf prefix, into;
     struct backup_restore *restore;
     struct progress checking, progress;
+    bool told_of_spread;
     uint64_t well_us; /* when the cluster last took rows, or gave no trouble */
 };
 
@@ -91,6 +95,11 @@ static bool parse_options(struct run *run) {
     const struct restore_options *options = run->options;
     if (!options->prefix[0] && (options->into[0] || options->overwrite || options->missing_only)) {
         buf_printf(&run->job->error, "--into, --overwrite and --missing-only need --prefix");
+        return false;
+    }
+    if (options->share && options->prefix[0]) {
+        buf_printf(&run->job->error, "--share is for a whole cluster; with --prefix, start one "
+                                     "command for each of several longer prefixes");
         return false;
     }
     if (options->overwrite && options->missing_only) {
@@ -135,6 +144,7 @@ static void print_text(const struct run *run, const struct backup_restore_report
         printf(" and %" PRIu64 " request record%s", report->records,
                report->records == 1 ? "" : "s");
     printf(" as of %s (version %" PRIu64 ")\n", moment_format(report->at_ts).text, report->at_ts);
+    if (run->options->share) printf("that is this process's share; the cluster is open\n");
     if (run->options->missing_only)
         printf("left %" PRIu64 " existing key%s unchanged\n", report->existing_keys,
                report->existing_keys == 1 ? "" : "s");
@@ -190,7 +200,7 @@ static int conclude(struct run *run, struct backup_archive *archive) {
         return report.denied ? CMD_DENIED : CMD_FAILED;
     }
     /* Clients may have written since, so success would be an untrue promise. */
-    if (report.finished_before) {
+    if (report.finished_before && !(run->options->share && report.begun)) {
         buf_printf(&run->job->error, "the cluster is not empty: this restore has finished "
                                      "already, and the cluster is open. Nothing was changed");
         return CMD_FAILED;
@@ -215,11 +225,20 @@ static uint64_t tick(void *ctx, uint64_t now_us) {
     if (!report.trouble || report.row_bytes > run->progress.bytes) run->well_us = now_us;
     run->progress.rows = report.keys + report.records;
     run->progress.bytes = report.row_bytes;
+    run->progress.parts = report.ranges_passed;
+    run->progress.total_parts = report.range_count;
+    /* How many bytes the other processes take is not known. */
+    if (!run->options->share && run->prefix.len == 0)
+        run->progress.total_bytes = report.expected_bytes;
     if (report.over) return JOB_DONE;
     run->checking.rows = report.checked->rows;
     run->checking.bytes = report.checked->bytes;
-    progress_show(report.row_bytes == 0 && run->checking.rows > 0 ? &run->checking
-                                                                  : &run->progress);
+    run->checking.total_bytes = report.checked->total_bytes;
+    if (report.spreading && !run->told_of_spread)
+        common_complain_text("restore", "waiting while the empty ranges spread over the nodes");
+    run->told_of_spread |= report.spreading;
+    bool checks = report.range_count == 0 && report.row_bytes == 0 && run->checking.rows > 0;
+    if (!report.spreading) progress_show(checks ? &run->checking : &run->progress);
     job_warn_of_retry(job, report.trouble);
     if (job->signals > 0)
         buf_printf(&job->error, "interrupted");
@@ -236,6 +255,7 @@ static int run_restore(struct run *run) {
                                            .archive = job_archive_new(run->job),
                                            .scratch = &scratch.port,
                                            .at = {run->at.first_ts, run->at.last_ts},
+                                           .shares = run->options->share,
                                            .prefix = slice_from_buf(&run->prefix),
                                            .into = slice_from_buf(&run->into),
                                            .existing = existing_of(run->options)};

@@ -7,13 +7,13 @@
 #include "base/telemetry/log_output.h"
 #include "cmd/backup/job.h"
 #include "cmd/backup/moment.h"
-#include "cmd/cli/terminal.h"
+#include "cmd/cli/progress.h"
 
 #define STOP_US 20000000u
 
 struct run_options {
     struct job_options job;
-    bool continuous, full, keep_history, json;
+    bool continuous, full, share, keep_history, json;
     uint64_t interval_ms, base_every_s, rate_limit, retry_for_s;
 };
 
@@ -26,6 +26,8 @@ static const struct config_option run_options[] = {
     OPTION(
         "full", CONFIG_BOOL, full, "false", "", 0, 0,
         "copy all keys again, after storing the changes that the cluster has kept for this backup"),
+    OPTION("share", CONFIG_BOOL, share, "false", "", 0, 0,
+           "take one full copy together with all processes that run this command at the same time"),
     OPTION("keep-history", CONFIG_BOOL, keep_history, "false", "", 0, 0,
            "have the cluster keep its history for up to 36 hours after this run, so that the next "
            "one can be incremental"),
@@ -54,6 +56,7 @@ static const struct config_table run_table = {
     .examples =
         "  flotilla backup run --to /mnt/backups/ledger\n"
         "  flotilla backup run --to /mnt/backups/ledger --keep-history --rate-limit 20MiB\n"
+        "  flotilla backup run --to s3://backups/ledger --share\n"
         "  flotilla backup run --to s3://backups/ledger --continuous --key-file backup.key\n",
     TABLE_OPTIONS(run_options),
 };
@@ -65,14 +68,14 @@ struct run {
     struct backup_agent *agent;
     struct progress progress;
     uint64_t told_ts; /* the last moment that was printed */
-    bool told_new, told_gap;
+    bool told_new, told_gap, told_continues, told_of_others;
     uint64_t well_us;    /* when the cluster last gave no trouble */
     uint64_t stop_by_us; /* 0: no signal has come */
 };
 
 static const char *kind_of(const struct run *run, const struct backup_agent_report *report) {
     if (run->options->continuous) return "continuous";
-    return report->took_base ? "full" : "incremental";
+    return report->took_base || run->options->share ? "full" : "incremental";
 }
 
 static void print_moment(struct run *run, const struct backup_agent_report *report) {
@@ -98,7 +101,15 @@ static void print_moment(struct run *run, const struct backup_agent_report *repo
 }
 
 static void tell_news(struct run *run, const struct backup_agent_report *report) {
-    if (backup_archive_is_new(run->archive) && !run->told_new)
+    if (report->continues && !run->told_continues)
+        common_complain_text(run_table.command, "continuing the full copy that another run began");
+    if (report->awaits_others && !run->told_of_others)
+        common_complain_text(run_table.command,
+                             "waiting for the other processes; it takes over their ranges if they "
+                             "store nothing for three intervals");
+    run->told_continues = report->continues;
+    run->told_of_others |= report->awaits_others;
+    if (backup_archive_is_new(run->archive) && !run->told_new && !report->continues)
         common_complain_text(run_table.command, "beginning a new backup, because %s holds none",
                              run->options->job.url);
     run->told_new = backup_archive_is_new(run->archive);
@@ -106,7 +117,7 @@ static void tell_news(struct run *run, const struct backup_agent_report *report)
         common_complain_text(run_table.command,
                              "an unsafe recovery has broken the cluster's history, so all keys are "
                              "copied again; the moments that were restorable stay so");
-    else if (report->gap_ts && !run->told_gap)
+    else if (report->gap_ts && !run->told_gap && !report->continues)
         common_complain_text(run_table.command,
                              "the cluster no longer has the history after %s, so all keys are "
                              "copied again, and the moments in between cannot be restored%s",
@@ -118,7 +129,9 @@ static void tell_news(struct run *run, const struct backup_agent_report *report)
     job_warn_of_retry(run->job, report->trouble);
     run->progress.rows = report->rows;
     run->progress.bytes = report->row_bytes;
-    if (!report->moment_ts) progress_show(&run->progress);
+    run->progress.parts = report->spans_done;
+    run->progress.total_parts = report->span_count;
+    if (!report->moment_ts && !report->awaits_others) progress_show(&run->progress);
     if (report->moment_ts == run->told_ts) return;
     if (!run->told_ts) progress_finish(&run->progress);
     if (!run->told_ts || run->options->json || report->over) print_moment(run, report);
@@ -167,7 +180,8 @@ static int copy_history(struct job *job, const struct run_options *options) {
                                                .control = job->control,
                                                .archive = job_archive_new(job),
                                                .continuous = options->continuous,
-                                               .full = options->full,
+                                               .full = options->full || options->share,
+                                               .shares = options->share,
                                                .keeps_history = options->keep_history,
                                                .bytes_per_s = options->rate_limit,
                                                .cut_us = options->interval_ms * 1000,
@@ -187,6 +201,11 @@ static int copy_history(struct job *job, const struct run_options *options) {
 
 static int back_up(struct job *job, void *values) {
     const struct run_options *options = values;
+    if (options->share && options->continuous) {
+        buf_printf(&job->error, "--share takes one full copy; leave out --continuous, and start a "
+                                "continuous backup afterwards");
+        return CMD_USAGE;
+    }
     job->patience_us = options->continuous ? UINT64_MAX : options->retry_for_s * 1000000;
     if (options->continuous && log_output_start(&job->error) != STATUS_OK) return CMD_FAILED;
     int exit_code = job_connect(job);

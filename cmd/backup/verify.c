@@ -5,7 +5,7 @@
 #include "base/printable.h"
 #include "cmd/backup/moment.h"
 #include "cmd/backup/upkeep.h"
-#include "cmd/cli/terminal.h"
+#include "cmd/cli/progress.h"
 
 struct verify_options {
     struct job_options job;
@@ -32,6 +32,7 @@ static void show_progress(void *ctx) {
     struct verify_run *run = ctx;
     run->progress.rows = run->found.rows;
     run->progress.bytes = run->found.bytes;
+    run->progress.total_bytes = run->found.total_bytes;
     progress_show(&run->progress);
 }
 

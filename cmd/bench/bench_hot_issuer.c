@@ -16,34 +16,50 @@ struct hot_issuer_options {
     struct load_options load;
     uint64_t issuers, amount_min, amount_max, limit;
     double zipf;
-    bool escrow, idempotency_keys;
-    char *ledger;
+    bool escrow, idempotency_keys, fingerprints, journal, wide, bare;
+    char *ledger, *payee;
 };
 
 #define HOT_OPTION(name, kind, field, fallback, minimum, maximum, help) \
     { name, kind, offsetof(struct hot_issuer_options, field), fallback, "", minimum, maximum, help }
 
 /* The commands differ in these only. */
-#define HOT_OPTIONS(issuers_min, default_issuers, default_zipf, default_limit, default_escrow)  \
-    {                                                                                           \
-        HOT_OPTION("issuers", CONFIG_U64, issuers, default_issuers, issuers_min,                \
-                   BENCH_ISSUERS_MAX, "number of issuers"),                                     \
-            HOT_OPTION("zipf", CONFIG_DOUBLE, zipf, default_zipf, 0, 0,                         \
-                       "skew of the issuers' popularity; 0: uniform"),                          \
-            HOT_OPTION("amount-min", CONFIG_U64, amount_min, "1", 1, UINT32_MAX,                \
-                       "smallest amount"),                                                      \
-            HOT_OPTION("amount-max", CONFIG_U64, amount_max, "100", 1, UINT32_MAX,              \
-                       "largest amount"),                                                       \
-            HOT_OPTION("limit", CONFIG_U64, limit, default_limit, 0, INT64_MAX,                 \
-                       "exposure limit of each issuer"),                                        \
-            HOT_OPTION("escrow", CONFIG_BOOL, escrow, default_escrow, 0, 0,                     \
-                       "use escrow adds, which return no result and do not wait for open "      \
-                       "transactions on their key"),                                            \
-            HOT_OPTION("idempotency-keys", CONFIG_BOOL, idempotency_keys, "false", 0, 0,        \
-                       "use idempotency keys in place of request ids"),                         \
-            HOT_OPTION("ledger", CONFIG_PATH, ledger, "", 0, 0,                                 \
-                       "save the ledger to this file, for a later `bench verify`"),             \
-            LOAD_OPTIONS(struct hot_issuer_options), COMMON_OPTIONS(struct hot_issuer_options), \
+#define HOT_OPTIONS(issuers_min, default_issuers, default_zipf, default_limit, default_escrow)    \
+    {                                                                                             \
+        HOT_OPTION("issuers", CONFIG_U64, issuers, default_issuers, issuers_min,                  \
+                   BENCH_ISSUERS_MAX, "number of issuers"),                                       \
+            HOT_OPTION("zipf", CONFIG_DOUBLE, zipf, default_zipf, 0, 0,                           \
+                       "skew of the issuers' popularity; 0: uniform"),                            \
+            HOT_OPTION("amount-min", CONFIG_U64, amount_min, "1", 1, UINT32_MAX,                  \
+                       "smallest amount"),                                                        \
+            HOT_OPTION("amount-max", CONFIG_U64, amount_max, "100", 1, UINT32_MAX,                \
+                       "largest amount"),                                                         \
+            HOT_OPTION("limit", CONFIG_U64, limit, default_limit, 0, INT64_MAX,                   \
+                       "exposure limit of each issuer"),                                          \
+            HOT_OPTION("escrow", CONFIG_BOOL, escrow, default_escrow, 0, 0,                       \
+                       "use escrow adds, which return no result and do not wait for open "        \
+                       "transactions on their key"),                                              \
+            HOT_OPTION("idempotency-keys", CONFIG_BOOL, idempotency_keys, "false", 0, 0,          \
+                       "use idempotency keys in place of request ids"),                           \
+            HOT_OPTION("fingerprints", CONFIG_BOOL, fingerprints, "false", 0, 0,                  \
+                       "give each idempotency key a fingerprint"),                                \
+            HOT_OPTION("journal", CONFIG_BOOL, journal, "false", 0, 0,                            \
+                       "leave a journal entry in place of each inserted row; use a new cluster"), \
+            HOT_OPTION("bare", CONFIG_BOOL, bare, "false", 0, 0,                                  \
+                       "only add, without a row or an entry; needs --no-verify"),                 \
+            HOT_OPTION("wide", CONFIG_BOOL, wide, "false", 0, 0,                                  \
+                       "use wide adds, with 18 decimal places; use a new cluster"),               \
+            {"payee",                                                                             \
+             CONFIG_CHOICE,                                                                       \
+             offsetof(struct hot_issuer_options, payee),                                          \
+             "any",                                                                               \
+             "any|first|last",                                                                    \
+             0,                                                                                   \
+             0,                                                                                   \
+             "the second issuer of each pair: any, or always the first or the last by name"},     \
+            HOT_OPTION("ledger", CONFIG_PATH, ledger, "", 0, 0,                                   \
+                       "save the ledger to this file, for a later `bench verify`"),               \
+            LOAD_OPTIONS(struct hot_issuer_options), COMMON_OPTIONS(struct hot_issuer_options),   \
     }
 
 static const struct config_option hot_issuer_options[] =
@@ -149,17 +165,33 @@ out:
     return exit_code;
 }
 
+/* Why the options do not go together; NULL: they do. */
+static const char *conflict_of(const struct hot_issuer_options *options) {
+    bool of_etcd = strcmp(options->load.target, "flotilla") != 0;
+    if (options->amount_min > options->amount_max)
+        return "--amount-min is greater than --amount-max";
+    if (options->idempotency_keys && of_etcd) return "--idempotency-keys needs --target flotilla";
+    if ((options->journal || options->wide) && of_etcd)
+        return "--journal and --wide need --target flotilla";
+    if (options->bare &&
+        (options->load.verify || options->ledger[0] || options->journal || of_etcd))
+        return "--bare needs --no-verify, and goes without --ledger, --journal and --target";
+    if (options->fingerprints && !options->idempotency_keys)
+        return "--fingerprints needs --idempotency-keys";
+    return options->wide && options->ledger[0] ? "a run with --wide cannot save its --ledger"
+                                               : NULL;
+}
+
 static int run_hot_issuer(const struct config_table *table, struct hot_issuer_options *options) {
     struct load_run run;
     struct buf error = {0};
-    if (options->amount_min > options->amount_max) {
-        common_complain_text(table->command, "--amount-min is greater than --amount-max");
+    const char *conflict = conflict_of(options);
+    if (conflict) {
+        common_complain_text(table->command, "%s", conflict);
         return CMD_USAGE;
     }
-    if (options->idempotency_keys && strcmp(options->load.target, "flotilla") != 0) {
-        common_complain_text(table->command, "--idempotency-keys needs --target flotilla");
-        return CMD_USAGE;
-    }
+    bool has_payee = strcmp(options->payee, "any") != 0 && table != &hot_issuer_table;
+    bool pays_last = strcmp(options->payee, "last") == 0;
     enum status status =
         load_run_open(&run, table->command, table == &bank_table ? "transfers" : "reservations",
                       &options->load, &error);
@@ -170,18 +202,26 @@ static int run_hot_issuer(const struct config_table *table, struct hot_issuer_op
         return common_exit_code(status);
     }
     struct hot_issuer workload;
-    hot_issuer_init(&workload,
-                    &(struct hot_issuer_config){.issuers = (uint32_t)options->issuers,
-                                                .zipf_exponent = options->zipf,
-                                                .counterparties = table != &hot_issuer_table,
-                                                .transfers = table == &bank_table,
-                                                .escrow = options->escrow,
-                                                .idempotency_keys = options->idempotency_keys,
-                                                .amount_min = (uint32_t)options->amount_min,
-                                                .amount_max = (uint32_t)options->amount_max,
-                                                .limit = (int64_t)options->limit,
-                                                .seed = options->load.seed,
-                                                .run = prng_seed_from_system()});
+    hot_issuer_init(
+        &workload,
+        &(struct hot_issuer_config){
+            .issuers = (uint32_t)options->issuers,
+            .zipf_exponent = options->zipf,
+            .counterparties = table != &hot_issuer_table,
+            .transfers = table == &bank_table,
+            .escrow = options->escrow,
+            .idempotency_keys = options->idempotency_keys,
+            .fingerprints = options->fingerprints,
+            .journal = options->journal,
+            .bare = options->bare,
+            .wide = options->wide,
+            .has_payee = has_payee,
+            .payee = has_payee ? issuer_at_end((uint32_t)options->issuers, pays_last) : 0,
+            .amount_min = (uint32_t)options->amount_min,
+            .amount_max = (uint32_t)options->amount_max,
+            .limit = (int64_t)options->limit,
+            .seed = options->load.seed,
+            .run = prng_seed_from_system()});
     struct bench_workload bench_workload = hot_issuer_workload(&workload);
     struct bench_load *load = load_run_measure(&run, &bench_workload, &error);
     int exit_code = finish_hot_issuer(&run, options, &workload, load);
@@ -223,9 +263,11 @@ static const struct config_option verify_options[] = {
 
 static const struct config_table verify_table = {
     .command = "bench verify",
-    .synopsis = "Verifies the data against the ledger that `bench hot-issuer --ledger FILE` saved, "
-                "for instance after the whole cluster was killed and restarted. Exits with 0 only "
-                "if nothing is lost, doubled or overbooked.",
+    .synopsis =
+        "Verifies the data against the ledger that `bench hot-issuer` or `bench bank` saved "
+        "with --ledger, for instance after the whole cluster was killed and restarted. It "
+        "counts rows, of which a transfer has two. Exits with 0 only if nothing is lost, "
+        "doubled or overbooked.",
     .examples = "  flotilla bench hot-issuer --ledger run.ledger\n"
                 "  flotilla bench verify --ledger run.ledger\n",
     TABLE_OPTIONS(verify_options),

@@ -64,11 +64,13 @@ static void add_hold(const struct rpc_viewer *viewer, const struct lease_survey_
     for (uint32_t i = 0; i < min_u64(item->hold.add_count, LEASE_SURVEY_AMOUNTS_MAX); i++) {
         const struct lease_survey_amount *amount = &item->hold.amounts[i];
         const struct slice key = lease_survey_slice(&amount->key);
-        char text[NUMBER_BYTES];
-        (void)snprintf(text, sizeof(text), "%+" PRId64, amount->give_back); /* it fits */
+        struct buf text = {0};
+        if (amount->give_back >= 0) buf_append_byte(&text, '+');
+        txn_amount_append(&text, amount->give_back);
         cJSON *add = json_add_object(list, NULL);
         json_add_escaped(add, "key", rpc_viewer_redact(viewer, key));
-        json_add_text(add, "amount", rpc_viewer_sees(viewer, key) ? text : NULL);
+        json_add_text(add, "amount", rpc_viewer_sees(viewer, key) ? buf_text(&text) : NULL);
+        buf_done(&text);
     }
 }
 

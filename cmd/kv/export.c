@@ -8,22 +8,26 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/resources/whole_file.h"
+#include "base/codec.h"
+#include "clients/c/retry.h"
 #include "cmd/backup/moment.h"
-#include "cmd/cli/terminal.h"
+#include "cmd/cli/progress.h"
 #include "cmd/commands.h"
 #include "cmd/kv/span.h"
-#include "cmd/rows/export_frame.h"
+#include "cmd/rows/export_file.h"
 #include "cmd/rows/json_row.h"
 
 struct export_options {
     struct kv_options kv;
     char *prefix, *to;
+    bool resume;
 };
 
 static const struct config_option export_option_table[] = {
     {"to", CONFIG_PATH, offsetof(struct export_options, to), "", "", 0, 0,
      "write to this file (- for standard output), with a header and a trailer that import checks"},
+    {"resume", CONFIG_BOOL, offsetof(struct export_options, resume), "false", "", 0, 0,
+     "continue the file of --to where the same command was stopped, if it was"},
     SPAN_PREFIX(struct export_options),
     KV_ENTRY(struct export_options, "at", CONFIG_TEXT, at, "now", "", 0, 0,
              "the moment to export: a version, a time (2026-12-26 14:05, local or with a zone), an "
@@ -59,15 +63,15 @@ struct export_run {
     bool cut_off;      /* nobody takes the rows */
     bool framed;       /* by a header and an end */
     struct export_tally tally;
-    struct whole_file file; /* not open: the rows go to standard output */
-    struct buf error;       /* of the file */
+    struct export_file file; /* not open: the rows go to standard output */
+    struct buf error;        /* of the file */
 };
 
 /* Frees the text. */
 static void emit_take(struct export_run *run, struct buf *text) {
-    if (text->len > 0 && run->file.stream)
+    if (text->len > 0 && run->file.whole.stream)
         run->cut_off =
-            whole_file_append(&run->file, slice_from_buf(text), &run->error) != STATUS_OK;
+            whole_file_append(&run->file.whole, slice_from_buf(text), &run->error) != STATUS_OK;
     else if (text->len > 0)
         run->cut_off = !kv_print_take(run->session, text);
     buf_done(text);
@@ -76,6 +80,9 @@ static void emit_take(struct export_run *run, struct buf *text) {
 static bool print_page(void *ctx, const struct router_reply *reply) {
     struct export_run *run = ctx;
     bool hex = kv_session_options(run->session)->hex;
+    if (run->file.whole.stream && run->as_of == 0)
+        run->cut_off = export_file_begin(&run->file, reply->as_of, &run->error) != STATUS_OK;
+    if (run->cut_off) return false;
     struct buf out = {0};
     for (uint32_t i = 0; i < reply->row_count; i++) {
         json_row_append(&out, reply->rows[i].key, reply->rows[i].value, hex);
@@ -83,6 +90,7 @@ static bool print_page(void *ctx, const struct router_reply *reply) {
     }
     run->progress.rows += reply->row_count;
     run->progress.bytes += out.len;
+    progress_note_left(&run->progress, reply->ranges_left);
     run->as_of = reply->as_of;
     if (reply->more) buf_assign(&run->resume, reply->resume);
     emit_take(run, &out);
@@ -120,7 +128,8 @@ static bool is_standard_output(const char *path) {
 }
 
 /* A symbolic link is followed, as it would be by the shell's `>`. */
-static enum status open_file(struct export_run *run, const char *path) {
+static enum status open_file(struct export_run *run, const struct export_options *options) {
+    const char *path = options->to;
     struct stat found;
     if (stat(path, &found) == 0 && !S_ISREG(found.st_mode)) {
         buf_printf(&run->error,
@@ -128,20 +137,49 @@ static enum status open_file(struct export_run *run, const char *path) {
         return STATUS_INVALID;
     }
     char *real = realpath(path, NULL);
-    enum status status =
-        whole_file_open(&run->file, real ? real : path, WHOLE_FILE_PRIVATE, &run->error);
+    uint64_t subject = checksum64_seeded(slice_from_text(options->kv.at), options->kv.hex);
+    subject = checksum64_seeded(slice_from_text(options->kv.router), subject); /* the cluster */
+    subject = checksum64_seeded(slice_from_buf(&run->span.start), subject);
+    subject = checksum64_seeded(slice_from_buf(&run->span.end), subject);
+    enum status status = export_file_open(&run->file, real ? real : path, subject, &run->error);
     free(real);
     return status;
 }
 
+static bool skip_page(void *ctx, const struct router_reply *reply) {
+    return false;
+}
+
+/* A large file takes longer to read than an idle scan keeps its history, so it asks for a page now
+ * and then. The exit code. */
+static int read_earlier_rows(struct export_run *run) {
+    int exit_code = CMD_OK;
+    while (exit_code == CMD_OK && export_file_read(&run->file)) {
+        struct router_request request = {.op = ROUTER_SCAN,
+                                         .at = run->file.as_of,
+                                         .start = slice_from_buf(&run->file.last_key),
+                                         .end = slice_from_buf(&run->span.end)};
+        exit_code = kv_scan(run->session, &request, 1, skip_page, NULL);
+    }
+    run->as_of = run->file.as_of;
+    run->tally = run->file.tally;
+    return exit_code;
+}
+
 /* The header goes out before the cluster is asked, so that an import behind a pipe never takes a
  * failed scan for an empty span. The exit code. */
-static int begin_frame(struct export_run *run, const char *path) {
+static int begin_frame(struct export_run *run, const struct export_options *options) {
     struct buf header = {0};
     run->framed = true;
-    if (!is_standard_output(path)) {
-        enum status status = open_file(run, path);
+    if (!is_standard_output(options->to)) {
+        enum status status = open_file(run, options);
         if (status != STATUS_OK) return common_exit_code(status);
+        int exit_code = options->resume ? read_earlier_rows(run) : CMD_OK;
+        if (exit_code != CMD_OK) return exit_code;
+        if (options->resume && run->as_of == 0)
+            common_complain_text("export",
+                                 "found nothing to resume for these options; beginning anew");
+        return export_file_cut(&run->file, &run->error) == STATUS_OK ? CMD_OK : CMD_FAILED;
     }
     export_frame_append_header(&header);
     emit_take(run, &header);
@@ -152,8 +190,8 @@ static void end_frame(struct export_run *run) {
     struct buf end = {0};
     export_frame_append_end(&end, run->tally, run->as_of);
     emit_take(run, &end);
-    if (!run->cut_off && run->file.stream)
-        run->cut_off = whole_file_commit(&run->file, &run->error) != STATUS_OK;
+    if (!run->cut_off && run->file.whole.stream)
+        run->cut_off = export_file_commit(&run->file, &run->error) != STATUS_OK;
 }
 
 static int export_span(struct export_run *run, uint64_t at) {
@@ -162,12 +200,23 @@ static int export_span(struct export_run *run, uint64_t at) {
                                      .start = slice_from_buf(&run->span.start),
                                      .end = slice_from_buf(&run->span.end)};
     progress_init(&run->progress, "exported");
-    int exit_code = kv_scan(run->session, &request, 0, print_page, run);
+    run->progress.rows = run->file.tally.rows;
+    run->progress.bytes = run->file.bytes;
+    if (run->as_of > 0) {
+        request.at = run->as_of;
+        common_complain_text("export", "resuming after %" PRIu64 " rows", run->progress.rows);
+    }
+    struct buf start = {0};
+    int exit_code = CMD_OK;
+    if (library_scan_after(&request, slice_from_buf(&run->file.last_key), &start))
+        exit_code = kv_scan(run->session, &request, 0, print_page, run);
+    buf_done(&start);
     if (exit_code == CMD_UNAVAILABLE && run->as_of > 0 && !run->framed) say_how_to_go_on(run);
     if (exit_code == CMD_UNAVAILABLE && run->framed)
-        common_complain_text("export", "incomplete, so %s; run it again",
-                             run->file.stream ? "the file was not written"
-                                              : "the output has no trailer");
+        common_complain_text("export", "incomplete, so %s",
+                             run->file.whole.stream
+                                 ? "the file was not written; run it again with --resume"
+                                 : "the output has no trailer; run it again");
     if (exit_code != CMD_OK) return exit_code;
     if (run->framed && !run->cut_off) end_frame(run);
     if (run->cut_off) return CMD_FAILED; /* kv_main tells of standard output */
@@ -203,11 +252,18 @@ static int run_export(struct kv_session *session, void *target) {
     uint64_t at;
     bool sound =
         span_choose(session, "export", options->prefix, &run.span) && parse_at(session, &at);
+    if (sound && options->resume && (!options->to[0] || is_standard_output(options->to))) {
+        common_complain_text("export", "--resume needs --to FILE");
+        sound = false;
+    }
     int exit_code = sound ? CMD_OK : CMD_USAGE;
-    if (sound && options->to[0]) exit_code = begin_frame(&run, options->to);
+    if (sound && options->to[0]) exit_code = begin_frame(&run, options);
     if (exit_code == CMD_OK) exit_code = export_span(&run, at);
     if (run.error.len > 0) common_complain("export", &run.error);
-    whole_file_done(&run.file);
+    if (exit_code == CMD_USAGE && run.file.as_of > 0)
+        common_complain_text("export", "cannot resume; to start over, leave out --resume");
+    /* A new file that cannot be written makes room again. */
+    export_file_done(&run.file, run.file.as_of > 0 || (run.tally.rows > 0 && !run.cut_off));
     buf_done(&run.error);
     span_done(&run.span);
     buf_done(&run.resume);

@@ -1,11 +1,14 @@
 /* What the commands that take --idempotency-key share. */
+#include "clients/c/retry.h"
 #include "cmd/kv/kv.h"
 
 /* A script's unset variable must not turn into a write that a repeat does again. */
 bool kv_check_key_flag(const struct command_args *args) {
-    if (!common_is_given_empty(args, "--idempotency-key")) return true;
-    common_complain_text(args->table->command,
-                         "--idempotency-key is empty; give it a value, or leave it out");
+    const char *flag =
+        common_is_given_empty(args, "--fingerprint") ? "--fingerprint" : "--idempotency-key";
+    if (!common_is_given_empty(args, flag)) return true;
+    common_complain_text(args->table->command, "%s is empty; give it a value, or leave it out",
+                         flag);
     return false;
 }
 
@@ -13,8 +16,10 @@ bool kv_once(const struct kv_session *session, struct router_once *ret_once) {
     const struct kv_options *options = kv_session_options(session);
     if (!options->idempotency_key) return false; /* the command has no such flag */
     *ret_once = (struct router_once){.key = slice_from_text(options->idempotency_key),
-                                     .result = slice_from_text(options->result)};
-    return ret_once->key.len + ret_once->result.len > 0;
+                                     .result = slice_from_text(options->result),
+                                     .fingerprint = slice_from_text(options->fingerprint),
+                                     .same_steps = options->same_steps};
+    return library_once_is_given(ret_once);
 }
 
 void kv_append_result(struct buf *out, const struct router_once_reply *told) {

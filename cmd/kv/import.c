@@ -1,7 +1,9 @@
 /* `flotilla import`: rows (rows/row_reader.h) become writes, a batch at a time.
  *
- * 1. Batches are written in order, the next when one is done. So wherever it ends, all lines before
- *    some line are imported, and none after the batch that begins there.
+ * 1. Batches are written in order, the next when one is done. Unsorted ones reach all nodes that
+ *    way. A stretch of a file whose keys ascend would reach one range at a time, but repeats no
+ * key. So it is cut into stripes, and a batch of each is written at once. Wherever the import ends,
+ *    all lines before some line are imported.
  * 2. Where a batch ends depends on its lines alone, and its request id is the import's with the
  *    number of its first line. So an import that goes on there with the same id sends the same
  *    write again, which is done once.
@@ -14,8 +16,9 @@
 
 #include "base/config/config_text.h"
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "clients/c/retry.h"
-#include "cmd/cli/terminal.h"
+#include "cmd/cli/progress.h"
 #include "cmd/commands.h"
 #include "cmd/kv/import_etcd.h"
 #include "cmd/rows/export_check.h"
@@ -30,12 +33,13 @@ _Static_assert(BATCH_BYTES + TXN_KEY_BYTES_MAX + TXN_VALUE_BYTES_MAX +
                        BATCH_ROWS * ROW_OVERHEAD_BYTES <=
                    TXN_COMMAND_BYTES_MAX,
                "the largest row fits into a batch that is almost full");
+#define STRETCH_BATCHES_MAX 65536U
 #define KEYS_REMEMBERED (1u << 22)
 #define IMPORT_ID_BYTES_MAX (TXN_REQUEST_ID_BYTES_MAX - (sizeof("-18446744073709551615") - 1))
 
 struct import_options {
     struct kv_options kv;
-    uint64_t from_line;
+    uint64_t from_line, stripes, stripe_bytes;
     char *format, *delimiter, *key_column, *value_column;
     bool header;
     struct import_etcd_options etcd;
@@ -90,6 +94,10 @@ static void warn_of_unused(const struct import_options *options, unsigned input)
 static const struct config_option import_option_table[] = {
     {"from-line", CONFIG_U64, offsetof(struct import_options, from_line), "1", "", 0, 0,
      "start at this line, to resume after a failure"},
+    {"stripes", CONFIG_U64, offsetof(struct import_options, stripes), "8", "", 1,
+     LIBRARY_WRITES_MAX, "write at up to this many places of a sorted file at once"},
+    {"stripe-bytes", CONFIG_U64, offsetof(struct import_options, stripe_bytes), "134217728",
+     "bytes", 1, UINT64_C(1) << 40, "the distance between those places; best the size of a range"},
     {"format", CONFIG_CHOICE, offsetof(struct import_options, format), "auto", "auto|jsonl|csv|tsv",
      0, 0, "jsonl, csv or tsv; auto detects it from the first line and the file name"},
     {"delimiter", CONFIG_TEXT, offsetof(struct import_options, delimiter), "", "", 0, 0,
@@ -132,7 +140,10 @@ static const struct config_table import_table = {
 };
 
 struct batch {
-    uint64_t first_line;
+    struct import *import;
+    uint64_t first_line, last_line;
+    char request_id[TXN_REQUEST_ID_BYTES_MAX + 1];
+    struct txn_command command;
     uint32_t count;
     size_t bytes;
     struct arena arena; /* of the keys and values */
@@ -147,10 +158,11 @@ struct import {
     const char *id;
     struct row_reader reader;
     struct export_check check;
-    struct batch batch;
+    struct batch batches[LIBRARY_WRITES_MAX]; /* one for each stripe */
     struct progress progress;
     struct key_repeats keys;
-    uint64_t next_line; /* all before it are imported, or in the batch */
+    uint64_t counted_line; /* the keys up to this line are in `keys` */
+    uint64_t next_line;    /* all before it are imported, or in the first batch */
     int batch_exit_code;
     bool refused; /* the last batch was, so its request id is used up */
 };
@@ -162,8 +174,7 @@ static bool follows_an_attempt(const struct import *import) {
 
 /* ---- writing ---- */
 
-static void batch_add(struct import *import) {
-    struct batch *batch = &import->batch;
+static void batch_add(struct import *import, struct batch *batch) {
     const struct json_row *row = &import->reader.row;
     if (batch->count == 0) batch->first_line = import->reader.first_line;
     batch->ops[batch->count++] =
@@ -171,13 +182,30 @@ static void batch_add(struct import *import) {
                         .key = arena_copy(&batch->arena, slice_from_buf(&row->key)),
                         .value = arena_copy(&batch->arena, slice_from_buf(&row->value))};
     batch->bytes += row->key.len + row->value.len;
+    batch->last_line = import->reader.next_line - 1;
+    if (batch->last_line <= import->counted_line) return;
+    import->counted_line = batch->last_line;
     key_repeats_add(&import->keys, slice_from_buf(&row->key));
 }
 
+static bool batch_is_full(const struct batch *batch) {
+    return batch->count == BATCH_ROWS || batch->bytes >= BATCH_BYTES;
+}
+
+static void batch_clear(struct batch *batch) {
+    arena_reset(&batch->arena);
+    batch->bytes = batch->count = 0;
+}
+
 static void batch_answered(void *ctx, const struct router_reply *reply) {
-    struct import *import = ctx;
+    const struct batch *batch = ctx;
+    struct import *import = batch->import;
     bool decided = reply->code == ROUTER_OK;
-    if (decided && reply->outcome->result == TXN_DONE) return;
+    if (decided && reply->outcome->result == TXN_DONE) {
+        import->progress.rows += batch->count;
+        return;
+    }
+    if (import->batch_exit_code == CMD_UNKNOWN) return; /* that batch needs the id again */
     bool unknown = reply->code == ROUTER_UNKNOWN || follows_an_attempt(import);
     import->refused = decided;
     import->batch_exit_code = decided   ? CMD_FAILED
@@ -189,29 +217,30 @@ static void batch_answered(void *ctx, const struct router_reply *reply) {
         unknown ? "unknown whether an earlier run imported them; this one did not" : "not done";
     if (reply->code == ROUTER_UNKNOWN) outcome = "unknown whether done";
     common_complain_text("import", "%s, lines %" PRIu64 " to %" PRIu64 ": %s: %.*s", import->name,
-                         import->batch.first_line, import->next_line - 1,
-                         decided ? "refused" : outcome, (int)why.len, (const char *)why.data);
+                         batch->first_line, batch->last_line, decided ? "refused" : outcome,
+                         (int)why.len, (const char *)why.data);
 }
 
-/* The exit code. After a failure `next_line` is the batch's first. */
-static int batch_write(struct import *import) {
-    struct batch *batch = &import->batch;
-    if (batch->count == 0) return CMD_OK;
-    char request_id[TXN_REQUEST_ID_BYTES_MAX + 1];
-    snprintf(request_id, sizeof(request_id), "%s-%" PRIu64, import->id, batch->first_line);
-    const struct txn_command command = {
-        .request_id = slice_from_text(request_id), .op_count = batch->count, .ops = batch->ops};
-    const struct library_write write = {.command = &command,
-                                        .timeout_us = import->options->kv.timeout_ms * 1000,
-                                        .done = batch_answered,
-                                        .ctx = import};
-    library_write(kv_library(import->session), &write);
-    if (import->batch_exit_code == CMD_OK)
-        import->progress.rows += batch->count;
-    else
-        import->next_line = batch->first_line;
-    arena_reset(&batch->arena);
-    batch->bytes = batch->count = 0;
+/* The exit code. After a failure `next_line` is the first batch's first. */
+static int write_batches(struct import *import, uint32_t count) {
+    struct library_write writes[LIBRARY_WRITES_MAX];
+    for (uint32_t i = 0; i < count; i++) {
+        struct batch *batch = &import->batches[i];
+        snprintf(batch->request_id, sizeof(batch->request_id), "%s-%" PRIu64, import->id,
+                 batch->first_line);
+        batch->import = import;
+        batch->command = (struct txn_command){.request_id = slice_from_text(batch->request_id),
+                                              .op_count = batch->count,
+                                              .ops = batch->ops};
+        writes[i] = (struct library_write){.command = &batch->command,
+                                           .timeout_us = import->options->kv.timeout_ms * 1000,
+                                           .done = batch_answered,
+                                           .ctx = batch};
+    }
+    library_write_all(kv_library(import->session), writes, count);
+    if (import->batch_exit_code != CMD_OK) import->next_line = import->batches[0].first_line;
+    for (uint32_t i = 0; i < count; i++)
+        batch_clear(&import->batches[i]);
     return import->batch_exit_code;
 }
 
@@ -224,7 +253,7 @@ static enum input input_of(const struct row_reader *reader) {
 
 /* OK: a line is taken, whatever it held. NOT_FOUND: the input has ended. SHUTDOWN: interrupted.
  * Else `error` says what is wrong with the reader's `first_line`. */
-static enum status take_line(struct import *import, struct buf *error) {
+static enum status take_line(struct import *import, struct batch *batch, struct buf *error) {
     struct row_reader *reader = &import->reader;
     bool was_undecided = reader->state == ROW_UNDECIDED;
     enum status status;
@@ -239,20 +268,107 @@ static enum status take_line(struct import *import, struct buf *error) {
     if (reader->table.notice)
         common_complain_text("import", "%s: %s", import->name, reader->table.notice);
     reader->table.notice = NULL;
-    if (reader->has_row) batch_add(import);
-    import->next_line = reader->next_line;
-    import->progress.bytes = reader->lines.taken_bytes;
+    if (reader->has_row) batch_add(import, batch);
     return STATUS_OK;
 }
 
+static enum status take_batch(struct import *import, struct batch *batch, struct buf *error) {
+    enum status status = STATUS_OK;
+    while (status == STATUS_OK && !batch_is_full(batch))
+        status = take_line(import, batch, error);
+    return status;
+}
+
+/* ---- sorted stretches ---- */
+
+/* Full batches whose keys ascend. */
+struct stretch {
+    struct row_place *places; /* before each, and behind the last */
+    size_t count, cap;
+    uint64_t bytes;
+};
+
+static bool ascends(const struct batch *batch, struct buf *last_key) {
+    for (uint32_t i = 0; i < batch->count; i++) {
+        if (slice_compare(batch->ops[i].key, slice_from_buf(last_key)) <= 0) return false;
+        buf_assign(last_key, batch->ops[i].key);
+    }
+    return true;
+}
+
+/* Reads ahead. Whatever ends the stretch is met again when the lines are imported. */
+static void find_stretch(struct import *import, struct stretch *stretch) {
+    const struct import_options *options = import->options;
+    struct batch *batch = &import->batches[0];
+    struct buf last_key = {0}, ignored = {0};
+    for (;; stretch->count++) {
+        MEMORY_RESERVE(stretch->places, stretch->cap, stretch->count + 1);
+        stretch->places[stretch->count] = row_reader_place(&import->reader);
+        stretch->bytes = import->reader.lines.taken_bytes - stretch->places[0].taken_bytes;
+        bool goes_on = stretch->count < STRETCH_BATCHES_MAX &&
+                       stretch->bytes < options->stripes * options->stripe_bytes &&
+                       take_batch(import, batch, &ignored) == STATUS_OK &&
+                       ascends(batch, &last_key);
+        batch_clear(batch);
+        if (!goes_on) break;
+    }
+    buf_done(&last_key);
+    buf_done(&ignored);
+}
+
+/* As take_line. A batch that fails sets `batch_exit_code`. */
+static enum status write_stretch(struct import *import, const struct stretch *stretch,
+                                 struct buf *error) {
+    const struct import_options *options = import->options;
+    const uint64_t stripes =
+        min_u64(max_u64(stretch->bytes / options->stripe_bytes, 1), options->stripes);
+    const size_t rounds = (stretch->count + stripes - 1) / stripes;
+    for (size_t round = 0; round < rounds; round++) {
+        uint32_t count = 0;
+        for (size_t i = round; i < stretch->count; i += rounds) {
+            enum status status = row_reader_go_to(&import->reader, &stretch->places[i], error);
+            if (status == STATUS_OK) status = take_batch(import, &import->batches[count++], error);
+            if (status == STATUS_NOT_FOUND) buf_printf(error, "the file has changed meanwhile");
+            if (status == STATUS_OK) continue;
+            batch_clear(&import->batches[0]);
+            return status == STATUS_NOT_FOUND ? STATUS_INVALID : status;
+        }
+        if (write_batches(import, count) != CMD_OK) return STATUS_OK;
+        import->next_line = stretch->places[round + 1].next_line;
+        import->progress.bytes =
+            stretch->places[0].taken_bytes + stretch->bytes * (round + 1) / rounds;
+        progress_show(&import->progress);
+    }
+    import->next_line = stretch->places[stretch->count].next_line;
+    return row_reader_go_to(&import->reader, &stretch->places[stretch->count], error);
+}
+
+/* Between two batches. */
+static enum status import_stretch(struct import *import, struct buf *error) {
+    const struct import_options *options = import->options;
+    struct stat file;
+    if (options->stripes == 1 || fstat(import->reader.lines.fd, &file) != 0 ||
+        !S_ISREG(file.st_mode) ||
+        (uint64_t)file.st_size < import->reader.lines.taken_bytes + 2 * options->stripe_bytes)
+        return STATUS_OK;
+    struct stretch stretch = {0};
+    find_stretch(import, &stretch);
+    enum status status = write_stretch(import, &stretch, error);
+    memory_free(stretch.places);
+    return status;
+}
+
+/* ---- the whole input ---- */
+
 /* The exit code of an input that has ended as take_line says. */
 static int finish(struct import *import, enum status status, const struct buf *error) {
+    const struct batch *batch = &import->batches[0];
     if (status == STATUS_SHUTDOWN || kv_input_is_cut_off(import->session)) {
-        if (import->batch.count > 0) import->next_line = import->batch.first_line;
+        if (batch->count > 0) import->next_line = batch->first_line;
         common_complain_text("import", "interrupted");
         return follows_an_attempt(import) ? CMD_UNKNOWN : CMD_UNAVAILABLE;
     }
-    int exit_code = batch_write(import);
+    int exit_code = batch->count > 0 ? write_batches(import, 1) : CMD_OK;
     if (exit_code != CMD_OK || status == STATUS_NOT_FOUND) return exit_code;
     common_complain_text("import", "%s, line %" PRIu64 ": %s", import->name,
                          import->reader.first_line, (const char *)error->data);
@@ -260,15 +376,18 @@ static int finish(struct import *import, enum status status, const struct buf *e
 }
 
 static int import_lines(struct import *import) {
-    const struct batch *batch = &import->batch;
+    struct batch *batch = &import->batches[0];
     struct buf error = {0};
-    enum status status;
-    int exit_code = CMD_OK;
-    while (exit_code == CMD_OK && (status = take_line(import, &error)) == STATUS_OK) {
-        if (batch->count == BATCH_ROWS || batch->bytes >= BATCH_BYTES)
-            exit_code = batch_write(import);
-        if (exit_code == CMD_OK) progress_show(&import->progress);
+    enum status status = STATUS_OK;
+    while (status == STATUS_OK && import->batch_exit_code == CMD_OK &&
+           (status = take_line(import, batch, &error)) == STATUS_OK) {
+        import->next_line = import->reader.next_line;
+        import->progress.bytes = import->reader.lines.taken_bytes;
+        if (batch_is_full(batch) && write_batches(import, 1) == CMD_OK)
+            status = import_stretch(import, &error);
+        if (import->batch_exit_code == CMD_OK) progress_show(&import->progress);
     }
+    int exit_code = import->batch_exit_code;
     if (exit_code == CMD_OK) exit_code = finish(import, status, &error);
     buf_done(&error);
     return exit_code;
@@ -333,7 +452,8 @@ static int import_from(struct import *import, int fd) {
     }
     row_reader_done(&import->reader);
     export_check_done(&import->check);
-    arena_done(&import->batch.arena);
+    for (uint32_t i = 0; i < LIBRARY_WRITES_MAX; i++)
+        arena_done(&import->batches[i].arena);
     return exit_code;
 }
 

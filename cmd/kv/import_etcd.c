@@ -12,7 +12,7 @@
 #include "base/prng.h"
 #include "clients/c/retry.h"
 #include "cmd/cli/password.h"
-#include "cmd/cli/terminal.h"
+#include "cmd/cli/progress.h"
 #include "etcd/import/source.h"
 #include "leases/leases.h"
 #include "rpc/router/router_runtime.h"
@@ -145,6 +145,7 @@ static void copy_page(struct copy *copy, const struct etcd_source_page *page) {
     struct txn_op ops[BATCH_KEYS];
     uint32_t count = 0;
     size_t bytes = 0;
+    progress_note_left(&copy->progress, (uint64_t)page->left);
     qsort(page->rows, page->count, sizeof(*page->rows), compare_rows);
     for (uint32_t i = 0; i < page->count && goes_on(copy); i++) {
         const struct etcd_source_row *row = &page->rows[i];

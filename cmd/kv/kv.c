@@ -10,10 +10,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "clients/c/retry.h"
+#include "cmd/backup/moment.h"
 #include "cmd/cli/output.h"
 #include "cmd/commands.h"
 #include "cmd/signals.h"
+#include "leases/ending.h"
 
 #define PROBE_US 1000000u
 #define SIGNAL_LOOK_US 1000u
@@ -283,6 +286,20 @@ void kv_print_json_take(struct kv_session *session, cJSON *object) {
     (void)kv_print_take(session, &line); /* kv_main tells */
 }
 
+void kv_add_amount_json(cJSON *parent, const char *name, txn_amount amount) {
+    uint8_t text[TXN_AMOUNT_TEXT_BYTES_MAX + 1] = {0};
+    (void)txn_amount_format(amount, text); /* a zero byte ends it */
+    if (txn_amount_is_wide(amount))
+        json_add_text(parent, name, (const char *)text);
+    else
+        json_add_i64(parent, name, (int64_t)amount);
+}
+
+void kv_append_delta(struct buf *out, txn_amount delta) {
+    if (delta >= 0) buf_append_byte(out, '+');
+    txn_amount_append(out, delta);
+}
+
 /* ---- reads ---- */
 
 struct read_ctx {
@@ -321,18 +338,31 @@ enum txn_priority kv_priority_named(const char *name) {
     return strcmp(name, "high") == 0 ? TXN_PRIORITY_HIGH : TXN_PRIORITY_NORMAL;
 }
 
+bool kv_parse_moment(const char *command, const char *flag, const char *text,
+                     uint64_t *ret_version) {
+    char *end = NULL;
+    *ret_version = strcmp(text, "now") == 0 ? RANGE_AT_NOW : 0;
+    if (text[0] == 0 || *ret_version == RANGE_AT_NOW) return true;
+    *ret_version = strtoull(text, &end, 10);
+    if (text[0] != '-' && *end == 0 && *ret_version > 0 && *ret_version < RANGE_AT_NOW) return true;
+    struct buf error = {0};
+    struct moment moment;
+    buf_printf(&error, "%s takes 'now', a version, a time or an age, but ", flag);
+    enum status status =
+        moment_parse(slice_from_text(text), clock_wall_ms(clock_system()), &error, &moment);
+    if (status == STATUS_OK)
+        *ret_version = moment.first_ts;
+    else
+        common_complain(command, &error);
+    buf_done(&error);
+    return status == STATUS_OK;
+}
+
 bool kv_parse_at(const struct kv_session *session, uint64_t *ret_at) {
-    const char *text = session->options->at, *end = text;
-    *ret_at = 0;
-    if (text[0] == 0) return true;
-    bool now = strcmp(text, "now") == 0;
-    *ret_at = now ? RANGE_AT_NOW : strtoull(text, (char **)&end, 10);
-    bool sound = now || (text[0] != '-' && *end == 0 && *ret_at > 0 && *ret_at < RANGE_AT_NOW);
-    if (sound && !session->options->stale) return true;
-    common_complain_text(
-        session->table->command,
-        sound ? "--at and --stale cannot be used together"
-              : "--at takes 'now', or a version or as_of that an earlier command printed");
+    if (!kv_parse_moment(session->table->command, "--at", session->options->at, ret_at))
+        return false;
+    if (*ret_at == 0 || !session->options->stale) return true;
+    common_complain_text(session->table->command, "--at and --stale cannot be used together");
     return false;
 }
 
@@ -414,7 +444,16 @@ static const char *const refusal_names[] = {
     [TXN_REFUSED_WRONG_RANGE] = "wrong-range",
     [TXN_REFUSED_WORK] = "work",
     [TXN_REFUSED_TOO_OLD] = "too-old",
+    [TXN_REFUSED_MISSING] = "missing",
+    [TXN_REFUSED_JOURNAL_KEYS] = "journal-keys",
+    [TXN_REFUSED_JOURNAL_BOUND] = "journal-bound",
+    [TXN_REFUSED_MISMATCH] = "mismatch",
+    [TXN_REFUSED_HOLD_ENDED] = "hold-ended",
 };
+
+const char *kv_refusal_name(enum txn_result result) {
+    return result <= TXN_RESULT_LAST && refusal_names[result] ? refusal_names[result] : "other";
+}
 
 static const char *id_noun(const struct write_ctx *write) {
     return write->keyed ? "idempotency key" : "request id";
@@ -433,10 +472,11 @@ static struct slice refused_key(const struct write_ctx *write, const struct txn_
     return has_own_steps(write) ? library_refused_key(write->command, outcome) : SLICE_EMPTY;
 }
 
-/* What `flotilla txn --status` asks for, or a repeat. */
+/* What `flotilla txn --status` asks for, or a repeat. Only a repeat settles a write that ends
+ * holds, since they may move its anchor. */
 static void add_identity(cJSON *object, const struct write_ctx *write) {
     json_add_text(object, write->keyed ? "idempotency_key" : "request_id", write->id);
-    if (write->keyed) return;
+    if (write->keyed || write->session->options->hold_ends) return;
     json_add_bytes(object, "anchor", txn_command_anchor(write->command),
                    write->session->options->hex);
 }
@@ -449,13 +489,14 @@ static void print_outcome_json(const struct write_ctx *write, const struct txn_o
         json_add_u64(object, "version", outcome->commit_ts);
         cJSON *numbers = json_add_array(object, "numbers");
         for (uint32_t i = 0; i < outcome->number_count; i++)
-            json_add_i64(numbers, NULL, outcome->numbers[i]);
+            kv_add_amount_json(numbers, NULL, outcome->numbers[i]);
     } else {
-        json_add_text(object, "refusal", refusal_names[outcome->result]);
+        json_add_text(object, "refusal", kv_refusal_name(outcome->result));
         json_add_text(object, "text", kv_refusal_text(write->session, outcome->result));
         json_add_u64(object, "index", outcome->index);
         json_add_bytes(object, "key", refused_key(write, outcome), write->session->options->hex);
-        if (outcome->result == TXN_REFUSED_BOUND) json_add_i64(object, "number", outcome->number);
+        if (outcome->result == TXN_REFUSED_BOUND)
+            kv_add_amount_json(object, "number", outcome->number);
     }
     json_add_bool(object, "replayed", outcome->replayed);
     if (write->keyed) kv_add_result_json(object, write->told);
@@ -471,7 +512,9 @@ static void append_numbers(struct buf *out, const struct write_ctx *write,
     for (uint32_t i = 0; i < command->op_count && at < outcome->number_count; i++) {
         if (!txn_op_has_result(&command->ops[i])) continue;
         kv_append_word(out, command->ops[i].key, write->session->options->hex);
-        buf_printf(out, "\t%" PRId64 "\n", outcome->numbers[at++]);
+        buf_append_byte(out, '\t');
+        txn_amount_append(out, outcome->numbers[at++]);
+        buf_append_byte(out, '\n');
     }
 }
 
@@ -490,16 +533,23 @@ static void print_outcome(const struct write_ctx *write, const struct txn_outcom
     }
     struct slice key = refused_key(write, outcome);
     /* The request that has used the id before may be done. */
-    bool reused = outcome->result == TXN_REFUSED_REQUEST_ID_REUSED;
+    bool reused =
+        outcome->result == TXN_REFUSED_REQUEST_ID_REUSED || outcome->result == TXN_REFUSED_MISMATCH;
     buf_printf(&out, "refused%s, %s: ", before,
                reused ? "this attempt changed nothing" : "nothing was changed");
     if (key.len > 0) {
         kv_append_word(&out, key, write->session->options->hex);
         buf_printf(&out, ": ");
+    } else if (write->session->options->hold_ends && lease_refusal_is_of_op(outcome->result) &&
+               has_own_steps(write)) {
+        buf_printf(&out, "a step or give-back of a hold (see `flotilla hold show`): ");
     }
     buf_printf(&out, "%s", kv_refusal_text(write->session, outcome->result));
-    if (outcome->result == TXN_REFUSED_BOUND)
-        buf_printf(&out, " (it holds %" PRId64 ")", outcome->number);
+    if (outcome->result == TXN_REFUSED_BOUND) {
+        buf_printf(&out, " (it holds ");
+        txn_amount_append(&out, outcome->number);
+        buf_printf(&out, ")");
+    }
     buf_printf(&out, "; %s %s", id_noun(write), write->id);
     complain(write->session, slice_from_buf(&out));
     buf_done(&out);
@@ -571,8 +621,11 @@ int kv_write(struct kv_session *session, struct txn_command *command) {
     command->request_id = slice_from_text(write.keyed ? given : write.id);
     if (write.keyed) write.id = session->options->idempotency_key;
     struct buf problem = {0};
-    enum status status = write.keyed ? router_once_check(&once, command, &problem)
-                                     : txn_command_check(command, &problem);
+    enum status status = STATUS_OK;
+    if (write.keyed)
+        status = router_once_check(&once, command, &problem);
+    else if (!session->options->hold_ends || command->guard_count + command->op_count > 0)
+        status = txn_command_check(command, &problem);
     if (status != STATUS_OK) {
         complain(session, slice_from_buf(&problem));
         buf_done(&problem);
@@ -580,6 +633,7 @@ int kv_write(struct kv_session *session, struct txn_command *command) {
     }
     const struct library_write attempts = {.command = command,
                                            .once = write.keyed ? &once : NULL,
+                                           .hold_ends = session->options->hold_ends,
                                            .priority = session->options->priority,
                                            .timeout_us = session->options->timeout_ms * 1000,
                                            .done = write_done,

@@ -12,11 +12,12 @@
 
 struct kv_options {
     struct common_options common;
-    char *router, *request_id, *idempotency_key, *result, *at, *max_age;
+    char *router, *request_id, *idempotency_key, *result, *fingerprint, *at, *max_age;
     uint64_t timeout_ms;
-    bool hex, json, stale, follower;
+    bool hex, json, stale, follower, same_steps;
     struct config_list operands;
-    enum txn_priority priority; /* of writes; set by the command */
+    enum txn_priority priority;               /* of writes; set by the command */
+    const struct router_hold_ends *hold_ends; /* likewise; NULL: none */
 };
 
 /* Entries for the option table of a struct with a member `kv`. */
@@ -42,18 +43,27 @@ struct kv_options {
 #define KV_FOLLOWER(type)                                                \
     KV_ENTRY(type, "follower", CONFIG_BOOL, follower, "false", "", 0, 0, \
              "read from the nearest replica; sees every acknowledged write all the same")
-#define KV_AT(type)                                     \
-    KV_ENTRY(type, "at", CONFIG_TEXT, at, "", "", 0, 0, \
-             "read a consistent snapshot of all ranges at this version, or at 'now'")
+#define KV_AT(type)                                                                             \
+    KV_ENTRY(                                                                                   \
+        type, "at", CONFIG_TEXT, at, "", "", 0, 0,                                              \
+        "read a consistent snapshot of all ranges at a version, a time (2026-12-26 14:05), an " \
+        "age (-5m) or 'now'")
 #define KV_REQUEST_ID(type)                                             \
     KV_ENTRY(type, "request-id", CONFIG_TEXT, request_id, "", "", 0, 0, \
              "names this write; a retry must repeat the write exactly; generated if empty")
+#define KV_FINGERPRINT_HELP \
+    "with --idempotency-key: a text that says what is asked for; a repeat with another is refused"
+#define KV_SAME_STEPS_HELP "in place of --fingerprint: a repeat with other steps is refused"
 #define KV_IDEMPOTENCY_KEY(type)                                                                   \
     KV_ENTRY(type, "idempotency-key", CONFIG_TEXT, idempotency_key, "", "", 0, 0,                  \
              "in place of --request-id: a repeat gets the first outcome, whatever its steps are"), \
         KV_ENTRY(type, "result", CONFIG_TEXT, result, "", "", 0, 0,                                \
                  "with --idempotency-key: a text that is stored if this run is done, and printed " \
-                 "by every run")
+                 "by every run"),                                                                  \
+        KV_ENTRY(type, "fingerprint", CONFIG_TEXT, fingerprint, "", "", 0, 0,                      \
+                 KV_FINGERPRINT_HELP),                                                             \
+        KV_ENTRY(type, "same-steps", CONFIG_BOOL, same_steps, "false", "", 0, 0,                   \
+                 KV_SAME_STEPS_HELP)
 
 #define KV_PRIORITY(type)                                                                       \
     {                                                                                           \
@@ -89,7 +99,15 @@ void kv_append_word(struct buf *out, struct slice bytes, bool hex);
 bool kv_print_take(struct kv_session *session, struct buf *text);
 void kv_print_json_take(struct kv_session *session, cJSON *object); /* on a line */
 
+/* Like json_add_i64, it is a string where a double would not be exact. */
+void kv_add_amount_json(cJSON *parent, const char *name, txn_amount amount);
+void kv_append_delta(struct buf *out, txn_amount delta); /* with its sign, also a + */
+
 /* ---- requests ---- */
+/* The value of a flag as a version, which it is or at which its time begins. Empty is 0, and "now"
+ * is RANGE_AT_NOW. False: said what is wrong. */
+bool kv_parse_moment(const char *command, const char *flag, const char *text,
+                     uint64_t *ret_version);
 /* --at as a timestamp, RANGE_AT_NOW, or 0: none. False: said what is wrong. */
 bool kv_parse_at(const struct kv_session *session, uint64_t *ret_at);
 /* Of a word that KV_PRIORITY has accepted. */
@@ -115,9 +133,9 @@ struct rpc_loop *kv_loop(struct kv_session *session);
 /* Runs until kv_answered was called, or the command interrupted. */
 void kv_wait(struct kv_session *session);
 void kv_answered(struct kv_session *session);
-/* False: --idempotency-key is given and empty, which was said. */
+/* False: --idempotency-key or --fingerprint is given and empty, which was said. */
 bool kv_check_key_flag(const struct command_args *args);
-/* --idempotency-key and --result, from which it borrows. False: neither is given. */
+/* The flags of KV_IDEMPOTENCY_KEY, from which it borrows. False: none is given. */
 bool kv_once(const struct kv_session *session, struct router_once *ret_once);
 /* What a run under an idempotency key tells beyond its outcome; `told` may be NULL. The first
  * appends a line with the result, if there is one. */
@@ -125,6 +143,7 @@ void kv_append_result(struct buf *out, const struct router_once_reply *told);
 void kv_add_result_json(cJSON *object, const struct router_once_reply *told);
 /* How an outcome is attributed: "", " by an earlier attempt", or that "with other steps". */
 const char *kv_decided_by(bool replayed, const struct router_once_reply *told);
+const char *kv_refusal_name(enum txn_result result); /* for JSON; static */
 const char *kv_refusal_text(const struct kv_session *session, enum txn_result result); /* static */
 /* Sends a command until it is decided and prints the outcome. Sets the command's request id, unless
  * it has an idempotency key. */

@@ -2,12 +2,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "clients/c/retry.h"
 #include "cmd/commands.h"
 #include "cmd/kv/span.h"
 
 struct scan_options {
     struct kv_options kv;
-    char *prefix;
+    char *prefix, *after_key;
     uint64_t limit;
     bool reverse, keys_only, count_only, per_range;
 };
@@ -16,6 +17,8 @@ struct scan_options {
 
 static const struct config_option scan_option_table[] = {
     SPAN_PREFIX(struct scan_options),
+    OPTION("after-key", CONFIG_TEXT, after_key, "", "", 0, 0,
+           "go on behind this key, the last one of an earlier scan"),
     OPTION("limit", CONFIG_U64, limit, "0", "rows", 0, UINT64_MAX,
            "print at most this many keys; 0: no limit"),
     OPTION("reverse", CONFIG_BOOL, reverse, "false", "", 0, 0, "scan in descending order"),
@@ -51,6 +54,7 @@ struct scan {
     struct kv_session *session;
     const struct scan_options *options;
     struct span span;
+    struct buf after_key;
     uint64_t rows;
     bool more;
     bool cut_off; /* nobody takes the rows */
@@ -108,19 +112,32 @@ static int read_pages(struct scan *scan) {
         .reverse = scan->options->reverse,
         .keys_only = scan->options->keys_only || scan->options->count_only,
     };
-    int exit_code = kv_scan(scan->session, &request, scan->options->limit, page_done, scan);
+    struct buf resumed = {0};
+    int exit_code = CMD_OK;
+    if (library_scan_after(&request, slice_from_buf(&scan->after_key), &resumed))
+        exit_code = kv_scan(scan->session, &request, scan->options->limit, page_done, scan);
+    buf_done(&resumed);
     if (exit_code == CMD_OK && scan->options->count_only) print_count(scan);
     if (exit_code == CMD_OK && scan->more && !scan->cut_off)
         fprintf(stderr, "%" PRIu64 " rows; there are more\n", scan->rows);
     return exit_code;
 }
 
+/* A scan prints other bytes than text as escapes, which would name another key here. */
+static bool take_after_key(struct scan *scan) {
+    const char *text = scan->options->after_key;
+    if (!strchr(text, '\\')) return kv_bytes(scan->session, "--after-key", text, &scan->after_key);
+    common_complain_text("scan", "--after-key takes no backslash; run both scans with --hex");
+    return false;
+}
+
 static int run(struct kv_session *session, void *target) {
     struct scan scan = {.session = session, .options = target};
     bool sound = span_choose(session, "scan", scan.options->prefix, &scan.span) &&
-                 kv_parse_at(session, &scan.at);
+                 take_after_key(&scan) && kv_parse_at(session, &scan.at);
     int exit_code = sound ? read_pages(&scan) : CMD_USAGE;
     span_done(&scan.span);
+    buf_done(&scan.after_key);
     return exit_code;
 }
 

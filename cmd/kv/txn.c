@@ -23,9 +23,9 @@
 
 struct txn_options {
     struct common_options common;
-    char *router, *priority, *request_id, *idempotency_key, *status;
-    uint64_t timeout_ms, deadline_ms, at;
-    bool hex, snapshot_isolation, read_only;
+    char *router, *priority, *request_id, *idempotency_key, *fingerprint, *status, *at;
+    uint64_t timeout_ms, deadline_ms;
+    bool hex, snapshot_isolation, read_only, same_steps;
 };
 
 #define OPTION(...) OPTION_OF(struct txn_options, __VA_ARGS__)
@@ -35,11 +35,14 @@ static const struct config_option txn_option_table[] = {
            "detect conflicts only on keys that are written or locked, not on all that were read"),
     OPTION("read-only", CONFIG_BOOL, read_only, "false", "", 0, 0,
            "allow no writes, and any number of reads"),
-    OPTION("at", CONFIG_U64, at, "0", "", 0, UINT64_MAX, "run read-only at this version"),
+    OPTION("at", CONFIG_TEXT, at, "0", "", 0, 0,
+           "run read-only at this version, time (2026-12-26 14:05) or age (-5m)"),
     OPTION("request-id", CONFIG_TEXT, request_id, "", "", 0, 0,
            "at most one run with this id commits; generated if empty"),
     OPTION("idempotency-key", CONFIG_TEXT, idempotency_key, "", "", 0, 0,
            "in place of --request-id: a repeat gets the first outcome and its result"),
+    OPTION("fingerprint", CONFIG_TEXT, fingerprint, "", "", 0, 0, KV_FINGERPRINT_HELP),
+    OPTION("same-steps", CONFIG_BOOL, same_steps, "false", "", 0, 0, KV_SAME_STEPS_HELP),
     OPTION("status", CONFIG_TEXT, status, "", "", 0, 0,
            "run nothing, but resolve the outcome of --request-id; the value is the write's "
            "anchor key, or for a transaction the id again"),
@@ -58,8 +61,8 @@ static const struct config_option txn_option_table[] = {
 
 #define STATEMENTS                                                                         \
     "get KEY..., lock KEY... (get for update), scan [START [END]], scan --prefix PREFIX, " \
-    "put KEY VALUE, insert KEY VALUE, delete KEY, add KEY DELTA [min N] [max N], "         \
-    "max KEY N, min KEY N, savepoint, "                                                    \
+    "put KEY VALUE, insert KEY VALUE, delete KEY, add " WRITE_PARTS_ADD ", "               \
+    "max KEY N, min KEY N, confirm ID [AMOUNT] and release ID (of a hold), savepoint, "    \
     "undo (roll back to the last savepoint and release it), result TEXT (stored under "    \
     "--idempotency-key), commit, rollback"
 
@@ -205,8 +208,33 @@ static int scan(struct shell *shell, char *text, struct write_parts *parts) {
     return check(shell, flotilla_txn_scan(shell->txn, &interval, print_row, shell));
 }
 
-static enum flotilla_code write_op(struct flotilla_txn *txn, const struct txn_op *op) {
-    const struct flotilla_bounds bounds = {op->minimum, op->maximum};
+static const char *text_of(struct write_parts *parts, txn_amount amount) {
+    const struct txn_value value = {.is_number = true, .number = amount};
+    return arena_copy_text(&parts->arena, txn_value_bytes(&value, &parts->arena));
+}
+
+static enum flotilla_code add(struct flotilla_txn *txn, struct write_parts *parts) {
+    const struct txn_op *op = parts->command.ops;
+    const struct flotilla_add_options options = {.size = sizeof(options),
+                                                 .minimum = text_of(parts, op->minimum),
+                                                 .maximum = text_of(parts, op->maximum),
+                                                 .journal = op->journal,
+                                                 .wide = op->wide,
+                                                 .must_exist = op->must_exist,
+                                                 .note = bytes_of(op->value)};
+    return flotilla_txn_add_with(txn, bytes_of(op->key), text_of(parts, op->delta), &options);
+}
+
+static enum flotilla_code end_hold(struct flotilla_txn *txn, struct write_parts *parts) {
+    const struct router_hold_end *end = parts->ends.items;
+    if (end->release) return flotilla_txn_release(txn, end->id);
+    return flotilla_txn_confirm(txn, end->id,
+                                end->keeps_amount ? text_of(parts, end->keep_amount) : NULL);
+}
+
+static enum flotilla_code write_op(struct flotilla_txn *txn, struct write_parts *parts) {
+    if (parts->ends.count > 0) return end_hold(txn, parts);
+    const struct txn_op *op = parts->command.ops;
     struct flotilla_bytes key = bytes_of(op->key), value = bytes_of(op->value);
     switch (op->kind) {
     case TXN_OP_PUT:
@@ -216,7 +244,7 @@ static enum flotilla_code write_op(struct flotilla_txn *txn, const struct txn_op
     case TXN_OP_DELETE:
         return flotilla_txn_delete(txn, key);
     case TXN_OP_ADD:
-        return flotilla_txn_add(txn, key, op->delta, &bounds);
+        return add(txn, parts);
     case TXN_OP_MAX:
         return flotilla_txn_max(txn, key, op->number);
     case TXN_OP_MIN:
@@ -272,11 +300,11 @@ static int run_statement(struct shell *shell, char *line, size_t len) {
     } else if (is(word, "get") || is(word, "lock")) {
         if (write_parts_parse_keys(&item, hex, &parts, &shell->error) == STATUS_OK)
             code = get(shell, &parts, is(word, "lock"));
-    } else if (!write_parts_kind(slice_from_text(word))) {
+    } else if (!write_parts_kind(slice_from_text(word)) && !write_parts_ends_hold(word)) {
         code = control(shell, word, rest);
     } else if (write_parts_parse_statement(&item, hex, &parts, &shell->error) == STATUS_OK) {
         if (parts.input) *parts.input = SLICE_LITERAL("-"); /* standard input is taken */
-        code = check(shell, write_op(shell->txn, parts.command.ops));
+        code = check(shell, write_op(shell->txn, &parts));
     }
     write_parts_done(&parts);
     return code;
@@ -324,18 +352,24 @@ static int run_lines(struct shell *shell, struct line_reader *reader) {
 static int run_transaction(struct shell *shell) {
     const struct txn_options *given = shell->options;
     enum txn_priority priority = kv_priority_named(given->priority);
+    uint64_t at = 0;
+    if (!is(given->at, "0") && !is(given->at, "now") &&
+        !kv_parse_moment("txn", "--at", given->at, &at))
+        return CMD_USAGE;
     int probed = kv_probe_router("txn", given->router);
     if (probed != CMD_OK) return probed;
-    const struct flotilla_txn_options options = {.size = sizeof(options),
-                                                 .request_id = flotilla_text(given->request_id),
-                                                 .timeout_ms = (uint32_t)given->deadline_ms,
-                                                 .step_timeout_ms = (uint32_t)given->timeout_ms,
-                                                 .snapshot_isolation = given->snapshot_isolation,
-                                                 .priority = (enum flotilla_priority)priority,
-                                                 .read_only = given->read_only,
-                                                 .at = given->at,
-                                                 .idempotency_key =
-                                                     flotilla_text(given->idempotency_key)};
+    const struct flotilla_txn_options options = {
+        .size = sizeof(options),
+        .request_id = flotilla_text(given->request_id),
+        .timeout_ms = (uint32_t)given->deadline_ms,
+        .step_timeout_ms = (uint32_t)given->timeout_ms,
+        .snapshot_isolation = given->snapshot_isolation,
+        .priority = (enum flotilla_priority)priority,
+        .read_only = given->read_only || is(given->at, "now"),
+        .at = at,
+        .idempotency_key = flotilla_text(given->idempotency_key),
+        .fingerprint = flotilla_text(given->fingerprint),
+        .same_steps = given->same_steps};
     struct line_reader reader = {.fd = STDIN_FILENO, .line_bytes_max = LINE_BYTES_MAX};
     shell->txn = flotilla_begin(shell->db, &options);
     int code = run_lines(shell, &reader);

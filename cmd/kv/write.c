@@ -18,6 +18,8 @@ static const struct config_option write_option_table[] = {
         "a condition that must hold: 'exists KEY', 'absent KEY', 'equals KEY VALUE', 'version KEY "
         "N', 'unchanged KEY N' or 'unchanged START END N' (no write since version N)"),
     WRITE_PARTS_FLAGS(WRITE_PART),
+    WRITE_PART("confirm", "'ID [AMOUNT]': confirm a hold with this write, or that much of it"),
+    WRITE_PART("release", "'ID': release a hold with this write"),
     KV_PRIORITY(struct write_options),
     KV_REQUEST_ID(struct write_options),
     KV_IDEMPOTENCY_KEY(struct write_options),
@@ -42,8 +44,8 @@ static const struct config_table write_table = {
         "  flotilla write --guard 'version page 461168601842738790' --put 'page -' <page.html\n"
         "  flotilla write --guard 'equals state open' --put 'state closed' --delete opened\n"
         "  flotilla write --add 'count -1 min 0' --request-id order-4711\n"
-        "  flotilla write --idempotency-key pay-17 --add 'count -1 min 0' --insert \"log/$$ "
-        "paid\"\n",
+        "  flotilla write --idempotency-key pay-17 --fingerprint 'ada bob 50' \\\n"
+        "      --add 'ada -50 min 0 must-exist note rent' --add 'bob +50 escrow note rent'\n",
     TABLE_OPTIONS(write_option_table),
 };
 
@@ -57,6 +59,7 @@ static int run(struct kv_session *session, void *target) {
         common_complain("write", &error);
     } else if (!parts.input || kv_read_value(session, "-", &input)) {
         if (parts.input) *parts.input = slice_from_buf(&input);
+        if (parts.ends.count > 0) options->kv.hold_ends = &parts.ends;
         exit_code = kv_write(session, &parts.command);
     }
     write_parts_done(&parts);

@@ -2,13 +2,14 @@
 
 #include <ctype.h>
 
+#include "clients/c/flotilla.h"
 #include "cmd/kv/kv.h"
 
 #define TEXT_SHOWN_BYTES 200
 
 static const char *const notations[] = {[TXN_OPERAND_NONE] = "KEY",
                                         [TXN_OPERAND_VALUE] = "KEY VALUE",
-                                        [TXN_OPERAND_DELTA] = "KEY DELTA [min N] [max N] [escrow]",
+                                        [TXN_OPERAND_DELTA] = WRITE_PARTS_ADD,
                                         [TXN_OPERAND_NUMBER] = "KEY N"};
 
 struct reader {
@@ -28,12 +29,18 @@ enum txn_op_kind write_parts_kind(struct slice name) {
     return 0;
 }
 
+bool write_parts_ends_hold(const char *name) {
+    return strcmp(name, "confirm") == 0 || strcmp(name, "release") == 0;
+}
+
 static bool refuse(const struct reader *in, const char *problem) {
     enum txn_op_kind kind = write_parts_kind(slice_from_text(in->option));
     const char *notation = kind ? notations[txn_op_traits(kind)->operand] : "KEY ...";
     if (strcmp(in->option, "guard") == 0)
         notation =
             "exists KEY | absent KEY | equals KEY VALUE | version KEY N | unchanged KEY [END] N";
+    if (write_parts_ends_hold(in->option))
+        notation = strcmp(in->option, "confirm") == 0 ? "ID [AMOUNT]" : "ID";
     if (in->is_statement)
         buf_printf(in->error, "%s %.*s: %s; write %s %s", in->option, TEXT_SHOWN_BYTES, in->text,
                    problem, in->option, notation);
@@ -139,16 +146,17 @@ static bool take_value(struct reader *in, struct slice *value) {
     return true;
 }
 
-/* Decimal with an optional sign, in 64 bits. */
-static bool parse_i64(struct slice word, int64_t *ret_number) {
+/* Decimal with an optional sign, in 128 bits. */
+static bool parse_amount(struct slice word, txn_amount *ret_number) {
     bool negative = word.len > 0 && word.data[0] == '-';
     size_t at = word.len > 0 && (negative || word.data[0] == '+') ? 1 : 0;
-    int64_t number = 0;
+    txn_amount number = 0;
     if (at == word.len) return false;
     for (; at < word.len; at++) {
         int digit = word.data[at] - '0';
-        if (digit < 0 || digit > 9 || __builtin_mul_overflow(number, 10, &number) ||
-            __builtin_add_overflow(number, negative ? -digit : digit, &number))
+        if (digit < 0 || digit > 9 || number > TXN_AMOUNT_MAX / 10 ||
+            number < TXN_AMOUNT_MIN / 10 ||
+            __builtin_add_overflow(number * 10, negative ? -digit : digit, &number))
             return false;
     }
     *ret_number = number;
@@ -156,8 +164,11 @@ static bool parse_i64(struct slice word, int64_t *ret_number) {
 }
 
 static bool take_i64(struct reader *in, int64_t *ret_number) {
-    return parse_i64(take_word(in), ret_number) ||
-           refuse(in, "not a whole number that fits in 64 bits");
+    txn_amount amount = 0;
+    if (!parse_amount(take_word(in), &amount) || txn_amount_is_wide(amount))
+        return refuse(in, "not a whole number that fits in 64 bits");
+    *ret_number = (int64_t)amount;
+    return true;
 }
 
 static bool take_version(struct reader *in, uint64_t *ret_version) {
@@ -204,21 +215,71 @@ static bool read_guard(struct reader *in, struct txn_guard *guard) {
     return guard->kind != TXN_GUARD_VERSION || take_version(in, &guard->version);
 }
 
+static bool take_amount(struct reader *in, txn_amount *ret_amount) {
+    return parse_amount(take_word(in), ret_amount) ||
+           refuse(in, "not a whole number that fits in 64 bits, or with `wide` in 128; count in "
+                      "the smallest unit, such as cents");
+}
+
+/* As a part of a note, these would protect nothing. */
+static bool note_has_condition(const struct reader *in) {
+    struct reader ahead = *in;
+    for (struct slice word = take_word(&ahead); word.len > 0;) {
+        struct slice next = take_word(&ahead);
+        txn_amount bound;
+        if (word_is(word, "must-exist") ||
+            ((word_is(word, "min") || word_is(word, "max")) && parse_amount(next, &bound)))
+            return true;
+        word = next;
+    }
+    return false;
+}
+
+static bool read_add_option(struct reader *in, struct slice word, struct txn_op *op) {
+    if (word_is(word, "min")) return take_amount(in, &op->minimum);
+    if (word_is(word, "max")) return take_amount(in, &op->maximum);
+    if (word_is(word, "escrow"))
+        op->escrow = true;
+    else if (word_is(word, "wide"))
+        op->wide = true;
+    else if (word_is(word, "must-exist"))
+        op->must_exist = true;
+    else if (word_is(word, "journal") || word_is(word, "note"))
+        op->journal = true;
+    else
+        return refuse(in, "expected min, max, escrow, wide, must-exist, journal or note");
+    if (!word_is(word, "note")) return true;
+    if (!note_has_condition(in)) return take_value(in, &op->value);
+    return refuse(in, "a note takes the rest, so put min, max and must-exist before it; if they "
+                      "are its text, give it with --hex");
+}
+
 static bool read_delta(struct reader *in, struct txn_op *op) {
-    op->minimum = INT64_MIN;
-    op->maximum = INT64_MAX;
-    if (!take_i64(in, &op->delta)) return false;
+    bool has_minimum = false;
+    bool has_maximum = false;
+    if (!take_amount(in, &op->delta)) return false;
     while (!at_end(in)) {
         struct slice word = take_word(in);
-        if (word_is(word, "escrow")) {
-            op->escrow = true;
-            continue;
-        }
-        bool is_minimum = word_is(word, "min");
-        if (!is_minimum && !word_is(word, "max")) return refuse(in, "expected min, max or escrow");
-        if (!take_i64(in, is_minimum ? &op->minimum : &op->maximum)) return false;
+        has_minimum |= word_is(word, "min");
+        has_maximum |= word_is(word, "max");
+        if (!read_add_option(in, word, op)) return false;
     }
-    return true;
+    if (!has_minimum) op->minimum = txn_add_least(op);
+    if (!has_maximum) op->maximum = txn_add_most(op);
+    return (txn_add_takes(op, op->delta) && txn_add_takes(op, op->minimum) &&
+            txn_add_takes(op, op->maximum)) ||
+           refuse(in, "not a whole number that fits in 64 bits; add `wide` for 128");
+}
+
+static bool read_hold_end(struct reader *in) {
+    struct router_hold_ends *ends = &in->parts->ends;
+    if (ends->count == ROUTER_HOLD_ENDS_MAX) return refuse(in, "a write can end at most 16 holds");
+    struct router_hold_end *end = &ends->items[ends->count++];
+    if (!flotilla_hold_id_parse(arena_copy_text(&in->parts->arena, take_word(in)), &end->id))
+        return refuse(in, "the id of a hold is 16 hexadecimal digits");
+    end->release = strcmp(in->option, "release") == 0;
+    end->keeps_amount = !end->release && !at_end(in);
+    return !end->keeps_amount || take_amount(in, &end->keep_amount);
 }
 
 static bool read_op(struct reader *in, struct txn_op *op) {
@@ -248,9 +309,13 @@ enum status write_parts_parse(const struct config_list *list, bool hex, struct w
     for (size_t i = 0; i < list->count; i++) {
         in.option = list->items[i].option;
         in.text = in.at = list->items[i].text;
-        bool right = strcmp(in.option, "guard") == 0
-                         ? read_guard(&in, &command->guards[command->guard_count++])
-                         : read_op(&in, &command->ops[command->op_count++]);
+        bool right = false;
+        if (strcmp(in.option, "guard") == 0)
+            right = read_guard(&in, &command->guards[command->guard_count++]);
+        else if (write_parts_ends_hold(in.option))
+            right = read_hold_end(&in);
+        else
+            right = read_op(&in, &command->ops[command->op_count++]);
         if (right && !at_end(&in)) right = refuse(&in, "unexpected text at the end");
         if (!right) return STATUS_INVALID;
     }
@@ -275,7 +340,8 @@ enum status write_parts_parse_statement(const struct config_list_item *item, boo
     struct txn_op *op = ARENA_NEW_ARRAY(&ret->arena, struct txn_op, 1);
     *op = (struct txn_op){0};
     ret->command = (struct txn_command){.op_count = 1, .ops = op};
-    bool right = read_op(&in, op) && (at_end(&in) || refuse(&in, "unexpected text at the end"));
+    bool right = write_parts_ends_hold(item->option) ? read_hold_end(&in) : read_op(&in, op);
+    if (right && !at_end(&in)) right = refuse(&in, "unexpected text at the end");
     return right ? STATUS_OK : STATUS_INVALID;
 }
 

@@ -11,30 +11,39 @@
 #define FLOTILLA_CMD_WRITE_PARTS_H
 
 #include "base/config/config.h"
+#include "router/router.h"
 #include "txn/command.h"
 
+#define WRITE_PARTS_ADD \
+    "KEY DELTA [min N] [max N] [escrow] [wide] [must-exist] [journal] [note TEXT]"
+
 /* The flags of the operations, which are named as in txn_op_traits. */
-#define WRITE_PARTS_FLAGS(FLAG)                                                              \
-    FLAG("put", "'KEY VALUE': set the value"),                                               \
-        FLAG("insert", "'KEY VALUE': set the value; refused if the key exists"),             \
-        FLAG("delete", "'KEY': delete the key"),                                             \
-        FLAG("add", "'KEY DELTA [min N] [max N] [escrow]': add to a number, within bounds"), \
-        FLAG("max", "'KEY N': keep the greater of the key's number and N"),                  \
+#define WRITE_PARTS_FLAGS(FLAG)                                                                    \
+    FLAG("put", "'KEY VALUE': set the value"),                                                     \
+        FLAG("insert", "'KEY VALUE': set the value; refused if the key exists"),                   \
+        FLAG("delete", "'KEY': delete the key"),                                                   \
+        FLAG("add",                                                                                \
+             "'" WRITE_PARTS_ADD "': add to a number, within bounds; `wide` allows 128 bits, and " \
+             "`journal` or a note leaves an entry for `flotilla ledger statement`"),               \
+        FLAG("max", "'KEY N': keep the greater of the key's number and N"),                        \
         FLAG("min", "'KEY N': keep the smaller of the key's number and N")
 
 struct write_parts {
     struct arena arena; /* of everything below */
     struct txn_command command;
+    struct router_hold_ends ends; /* its count may be 0 */
     /* Whose value is standard input; NULL: none is. It is the caller's to fill in. */
     struct slice *input;
 };
 
 enum txn_op_kind write_parts_kind(struct slice name); /* 0: no operation has the name */
-/* `list`: items named guard, or after an operation. INVALID: `error` quotes the part and says
- * what is wrong and what is right. To be freed in either case. */
+bool write_parts_ends_hold(const char *name);
+/* `list`: items named guard, confirm, release, or after an operation. INVALID: `error` quotes the
+ * part and says what is wrong and what is right. To be freed in either case. */
 enum status write_parts_parse(const struct config_list *list, bool hex, struct write_parts *ret,
                               struct buf *error) MUST_CHECK;
-/* The same for one operation that is a statement of `flotilla txn`: errors show no dashes. */
+/* The same for one operation or end of a hold that is a statement of `flotilla txn`: errors show no
+ * dashes. */
 enum status write_parts_parse_statement(const struct config_list_item *item, bool hex,
                                         struct write_parts *ret, struct buf *error) MUST_CHECK;
 /* The same for any number of KEYs: they become operations that have nothing but a key. */

@@ -73,16 +73,22 @@ static int say_failure(struct lease_asker *asker, const struct lease_question *q
 }
 
 int lease_ask(struct lease_asker *asker, struct lease_question question) {
-    struct library_lease_call call = {.request = {.op = question.op,
-                                                  .id = question.id,
-                                                  .ttl_ms = question.ttl_ms,
-                                                  .with_keys = question.with_keys,
-                                                  .step_count = question.step_count,
-                                                  .steps = question.steps,
-                                                  .keep = question.keep,
-                                                  .step_amounts = question.step_amounts},
-                                      .timeout_us = question.timeout_us,
-                                      .despite_interruption = question.despite_signal};
+    struct library_lease_call call = {
+        .request = {.op = question.op,
+                    .id = question.id,
+                    .ttl_ms = question.ttl_ms,
+                    .with_keys = question.with_keys,
+                    .step_count = question.step_count,
+                    .steps = question.steps,
+                    .keep = question.keep,
+                    .step_amounts = question.step_amounts,
+                    .on_release = question.on_release,
+                    .on_lapse = question.on_lapse,
+                    .give_back_ignores_bounds = question.give_back_ignores_bounds,
+                    .keeps_amount = question.keeps_amount,
+                    .keep_amount = question.keep_amount},
+        .timeout_us = question.timeout_us,
+        .despite_interruption = question.despite_signal};
     if (call.timeout_us == 0)
         call.timeout_us = kv_session_options(asker->session)->timeout_ms * 1000;
     struct txn_command command;

@@ -12,9 +12,12 @@ struct lease_question {
     uint64_t ttl_ms;
     bool with_keys;
     const struct txn_command *command; /* NULL: none. Without a request id it gets the asker's. */
-    uint32_t step_count;               /* these four as in lease_request */
+    uint32_t step_count;               /* these up to `keep_amount` as in lease_request */
     const struct txn_op *steps;
     struct lease_amounts keep, step_amounts;
+    struct lease_steps on_release, on_lapse;
+    bool give_back_ignores_bounds, keeps_amount;
+    txn_amount keep_amount;
     bool despite_signal; /* a clean-up */
     uint64_t timeout_us; /* 0: --timeout-ms */
 };

@@ -6,7 +6,8 @@
 struct hold_flags {
     struct arena arena;
     struct config_list write; /* those of `flotilla write` */
-    struct txn_op steps[LEASE_HOLD_STEPS_MAX];
+    struct txn_op steps[LEASE_HOLD_STEPS_MAX], on_release[LEASE_HOLD_STEPS_MAX],
+        on_lapse[LEASE_HOLD_STEPS_MAX];
     struct lease_amount keep[LEASE_HOLD_ADDS_MAX], step_amounts[LEASE_HOLD_ADDS_MAX];
     bool hex;
     struct buf error;
@@ -31,7 +32,9 @@ static bool parse_op(struct hold_flags *flags, struct config_list_item statement
     return sound;
 }
 
-static bool parse_step(struct hold_flags *flags, char *text, uint32_t *count) {
+static bool parse_step(struct hold_flags *flags, const struct config_list_item *item,
+                       struct txn_op *steps, uint32_t *count) {
+    char *text = item->text;
     struct slice verb = slice_make(text, strcspn(text, " \t"));
     if (*count == LEASE_HOLD_STEPS_MAX) {
         buf_printf(&flags->error, "a hold has up to %u steps", LEASE_HOLD_STEPS_MAX);
@@ -39,12 +42,13 @@ static bool parse_step(struct hold_flags *flags, char *text, uint32_t *count) {
     }
     const char *name = txn_op_traits(write_parts_kind(verb))->name;
     if (!name) {
-        buf_printf(&flags->error, "--on-confirm '%s': begin with add, put, insert or delete", text);
+        buf_printf(&flags->error, "--%s '%s': begin with add, put, insert or delete", item->option,
+                   text);
         return false;
     }
     char *rest = text + verb.len + strspn(text + verb.len, " \t");
     return parse_op(flags, (struct config_list_item){.option = name, .text = rest},
-                    &flags->steps[(*count)++]);
+                    &steps[(*count)++]);
 }
 
 static bool parse_amount(struct hold_flags *flags, const struct config_list_item *item,
@@ -55,13 +59,24 @@ static bool parse_amount(struct hold_flags *flags, const struct config_list_item
         return false;
     }
     if (parse_op(flags, (struct config_list_item){.option = "add", .text = item->text}, &add) &&
-        add.minimum == INT64_MIN && add.maximum == INT64_MAX && !add.escrow) {
+        add.minimum == txn_add_least(&add) && add.maximum == txn_add_most(&add) && !add.escrow &&
+        !add.journal && !add.must_exist) {
         items[(*count)++] = (struct lease_amount){add.key, add.delta};
         return true;
     }
     buf_clear(&flags->error);
-    buf_printf(&flags->error, "--%s '%s': write --%s 'KEY DELTA'", item->option, item->text,
-               item->option);
+    buf_printf(&flags->error, "--%s '%s': write --%s 'KEY DELTA', or 'KEY DELTA wide'",
+               item->option, item->text, item->option);
+    return false;
+}
+
+static bool parse_keep_amount(struct hold_flags *flags, const char *text,
+                              struct lease_question *question) {
+    bool first = !question->keeps_amount;
+    question->keeps_amount = true;
+    if (first && txn_amount_parse(slice_from_text(text), &question->keep_amount)) return true;
+    buf_printf(&flags->error, "--keep-amount '%s': give it once, with a whole number such as 60",
+               text);
     return false;
 }
 
@@ -70,12 +85,20 @@ static bool parse_flags(struct hold_flags *flags, const struct config_list *give
     bool sound = true;
     flags->write.items = ARENA_NEW_ARRAY(&flags->arena, struct config_list_item, given->count);
     question->steps = flags->steps;
+    question->on_release.ops = flags->on_release;
+    question->on_lapse.ops = flags->on_lapse;
     question->keep.items = flags->keep;
     question->step_amounts.items = flags->step_amounts;
     for (size_t i = 0; sound && i < given->count; i++) {
         const struct config_list_item *item = &given->items[i];
         if (strcmp(item->option, "on-confirm") == 0)
-            sound = parse_step(flags, item->text, &question->step_count);
+            sound = parse_step(flags, item, flags->steps, &question->step_count);
+        else if (strcmp(item->option, "on-release") == 0)
+            sound = parse_step(flags, item, flags->on_release, &question->on_release.count);
+        else if (strcmp(item->option, "on-lapse") == 0)
+            sound = parse_step(flags, item, flags->on_lapse, &question->on_lapse.count);
+        else if (strcmp(item->option, "keep-amount") == 0)
+            sound = parse_keep_amount(flags, item->text, question);
         else if (strcmp(item->option, "keep") == 0)
             sound = parse_amount(flags, item, flags->keep, &question->keep.count);
         else if (strcmp(item->option, "step-amount") == 0)
@@ -145,6 +168,7 @@ static int send_parts(struct lease_asker *asker, struct lease_question question,
 static int reserve(struct lease_asker *asker, struct lease_question question,
                    const struct lease_options *options) {
     question.op = LEASE_HOLD_RESERVE;
+    question.give_back_ignores_bounds = options->give_back_ignores_bounds;
     return send_parts(asker, question, options);
 }
 
@@ -194,10 +218,18 @@ static const struct config_option plain[] = {KV_OPTIONS(struct lease_options)};
 static const struct config_option reserving[] = {
     WRITE_PARTS,
     PART("on-confirm", "'add|put|insert|delete KEY ...': a step that only the confirmation does"),
-    KV_REQUEST_ID(struct lease_options), KV_IDEMPOTENCY_KEY(struct lease_options),
+    PART("on-release",
+         "likewise for a release; if one is refused, the amounts return without them"),
+    PART("on-lapse", "likewise for the end of its time"),
+    OPTION_OF(struct lease_options, "give-back-ignores-bounds", CONFIG_BOOL,
+              give_back_ignores_bounds, "false", "", 0, 0,
+              "let the amounts return even beyond a min or max, so that the hold always ends"),
+    KV_REQUEST_ID(struct lease_options),
+    KV_IDEMPOTENCY_KEY(struct lease_options),
     KV_OPTIONS(struct lease_options)};
 static const struct config_option confirming[] = {
     WRITE_PARTS,
+    PART("keep-amount", "keep only this much of a hold whose adds and steps all move one amount"),
     PART("keep", "'KEY DELTA': keep only this part of a reserved add; give one for each"),
     PART("step-amount", "'KEY DELTA': with --keep, the part of an add among the hold's steps"),
     KV_REQUEST_ID(struct lease_options),
@@ -212,15 +244,14 @@ LEASE_SUBCOMMAND(
     .examples = "  flotilla hold reserve 10m --add 'seats -2 min 0'\n"
                 "  flotilla hold reserve 1h --add 'ada -100 min 0' --on-confirm 'add bob +100'\n",
     TABLE_OPTIONS(reserving), LEASE_OPERAND("TTL"));
-LEASE_SUBCOMMAND(
-    confirm, "hold", "confirm", "keep the amount for good",
-    .synopsis = "Ends a hold and keeps its amount, or with --keep a part of it. The hold's steps, "
-                "and any guards and operations, are part of the same transaction. "
-                "Exits with 1 if the hold has ended or the write is refused.",
-    .examples =
-        "  flotilla hold confirm 1f6a03c2d94b7e85 --insert 'ticket/17 paid'\n"
-        "  flotilla hold confirm 1f6a03c2d94b7e85 --keep 'ada -60' --step-amount 'bob 60'\n",
-    TABLE_OPTIONS(confirming), LEASE_OPERAND("ID"));
+LEASE_SUBCOMMAND(confirm, "hold", "confirm", "keep the amount for good",
+                 .synopsis = "Ends a hold and keeps its amount, or with --keep-amount or --keep a "
+                             "part of it. The hold's steps, "
+                             "and any guards and operations, are part of the same transaction. "
+                             "Exits with 1 if the hold has ended or the write is refused.",
+                 .examples = "  flotilla hold confirm 1f6a03c2d94b7e85 --insert 'ticket/17 paid'\n"
+                             "  flotilla hold confirm 1f6a03c2d94b7e85 --keep-amount 60\n",
+                 TABLE_OPTIONS(confirming), LEASE_OPERAND("ID"));
 LEASE_SUBCOMMAND(
     release, "hold", "release", "give the amount back now",
     .synopsis = "Gives a hold's amount back now, or retries a give-back that was refused. Exits "

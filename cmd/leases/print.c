@@ -12,6 +12,18 @@ static cJSON *object_with_id(int64_t id) {
     return object;
 }
 
+static void add_state(cJSON *object, const struct kv_lease_answer *answer) {
+    json_add_text(object, "state", kv_hold_state_name(answer->state));
+    if (answer->steps_skipped) json_add_bool(object, "steps_skipped", true);
+}
+
+static void warn_of_skipped_steps(const struct lease_asker *asker) {
+    if (asker->answer->steps_skipped && !kv_session_options(asker->session)->json)
+        common_complain_text(
+            asker->name,
+            "steps skipped: one of them was refused, so the amounts have returned without any");
+}
+
 int lease_print_write(struct lease_asker *asker, bool id_alone) {
     const struct txn_outcome *write = asker->answer->outcome;
     const struct router_once_reply *told = &asker->answer->once;
@@ -23,8 +35,7 @@ int lease_print_write(struct lease_asker *asker, bool id_alone) {
         if (write) json_add_u64(object, "version", write->commit_ts);
         if (write) json_add_bool(object, "replayed", write->replayed);
         if (write && kv_once(asker->session, &once)) kv_add_result_json(object, told);
-        if (asker->answer->state != LEASE_HOLD_UNTOLD)
-            json_add_text(object, "state", kv_hold_state_name(asker->answer->state));
+        if (asker->answer->state != LEASE_HOLD_UNTOLD) add_state(object, asker->answer);
         json_print_take(&out, object);
         buf_append_byte(&out, '\n');
     } else if (id_alone) {
@@ -36,6 +47,7 @@ int lease_print_write(struct lease_asker *asker, bool id_alone) {
     } else {
         buf_printf(&out, "done\n");
     }
+    warn_of_skipped_steps(asker);
     if (kv_print_take(asker->session, &out)) return CMD_OK;
     common_complain_text(asker->name, "done for id %016" PRIx64 ", but that could not be printed",
                          (uint64_t)asker->answer->lease.id);
@@ -52,7 +64,7 @@ static cJSON *lease_json(struct lease_asker *asker, const struct kv_lease *lease
         cJSON *add = json_add_object(adds, NULL);
         json_add_bytes(add, "key", lease->give_back[i].key,
                        kv_session_options(asker->session)->hex);
-        json_add_i64(add, "delta", lease->give_back[i].delta);
+        kv_add_amount_json(add, "delta", lease->give_back[i].delta);
     }
     return object;
 }
@@ -72,7 +84,8 @@ void lease_print(struct lease_asker *asker, const struct kv_lease *lease) {
     for (size_t i = 0; i < lease->give_back_count; i++) {
         buf_printf(&out, "\t");
         kv_append_word(&out, lease->give_back[i].key, options->hex);
-        buf_printf(&out, " %+" PRId64, lease->give_back[i].delta);
+        buf_printf(&out, " ");
+        kv_append_delta(&out, lease->give_back[i].delta);
     }
     buf_printf(&out, "%s%s\n", lease->refusal[0] ? "\trefused: " : "", lease->refusal);
     (void)kv_print_take(asker->session, &out); /* kv_main tells */
@@ -84,30 +97,58 @@ static void add_step(cJSON *object, const struct txn_op *step, bool hex) {
     json_add_bytes(object, "key", step->key, hex);
     if (traits->operand == TXN_OPERAND_VALUE) json_add_bytes(object, "value", step->value, hex);
     if (traits->operand != TXN_OPERAND_DELTA) return;
-    json_add_i64(object, "delta", step->delta);
-    if (step->minimum != INT64_MIN) json_add_i64(object, "min", step->minimum);
-    if (step->maximum != INT64_MAX) json_add_i64(object, "max", step->maximum);
+    kv_add_amount_json(object, "delta", step->delta);
+    if (step->minimum != txn_add_least(step)) kv_add_amount_json(object, "min", step->minimum);
+    if (step->maximum != txn_add_most(step)) kv_add_amount_json(object, "max", step->maximum);
+    if (step->wide) json_add_bool(object, "wide", true);
+    if (step->must_exist) json_add_bool(object, "must_exist", true);
+    if (step->journal) json_add_bytes(object, "note", step->value, hex);
 }
 
-static void append_step(struct buf *out, const struct txn_op *step, bool hex) {
-    const struct txn_op_traits *traits = txn_op_traits(step->kind);
-    buf_printf(out, "on confirm: %s ", traits->name);
-    kv_append_word(out, step->key, hex);
-    if (traits->operand == TXN_OPERAND_VALUE) {
-        buf_printf(out, " ");
-        kv_append_word(out, step->value, hex);
-    } else if (traits->operand == TXN_OPERAND_DELTA) {
-        buf_printf(out, " %+" PRId64, step->delta);
-        if (step->minimum != INT64_MIN) buf_printf(out, " min %" PRId64, step->minimum);
-        if (step->maximum != INT64_MAX) buf_printf(out, " max %" PRId64, step->maximum);
+static void add_steps(cJSON *object, const char *name, struct lease_steps steps, bool hex) {
+    cJSON *array = steps.count > 0 ? json_add_array(object, name) : NULL;
+    for (uint32_t i = 0; i < steps.count; i++)
+        add_step(json_add_object(array, NULL), &steps.ops[i], hex);
+}
+
+static void append_bound(struct buf *out, const char *name, txn_amount bound, txn_amount none) {
+    if (bound == none) return;
+    buf_printf(out, " %s ", name);
+    txn_amount_append(out, bound);
+}
+
+static void append_add(struct buf *out, const struct txn_op *add, bool hex) {
+    kv_append_delta(out, add->delta);
+    append_bound(out, "min", add->minimum, txn_add_least(add));
+    append_bound(out, "max", add->maximum, txn_add_most(add));
+    buf_printf(out, "%s%s", add->wide ? " wide" : "", add->must_exist ? " must-exist" : "");
+    if (!add->journal) return;
+    buf_printf(out, "%s", add->value.len > 0 ? " note " : " journal");
+    kv_append_word(out, add->value, hex);
+}
+
+static void append_steps(struct buf *out, const char *end, struct lease_steps steps, bool hex) {
+    for (uint32_t i = 0; i < steps.count; i++) {
+        const struct txn_op *step = &steps.ops[i];
+        const struct txn_op_traits *traits = txn_op_traits(step->kind);
+        buf_printf(out, "on %s: %s ", end, traits->name);
+        kv_append_word(out, step->key, hex);
+        if (traits->operand == TXN_OPERAND_VALUE) {
+            buf_printf(out, " ");
+            kv_append_word(out, step->value, hex);
+        } else if (traits->operand == TXN_OPERAND_DELTA) {
+            buf_printf(out, " ");
+            append_add(out, step, hex);
+        }
+        buf_printf(out, "\n");
     }
-    buf_printf(out, "\n");
 }
 
 int lease_print_hold(struct lease_asker *asker) {
     const struct kv_options *options = kv_session_options(asker->session);
     const struct kv_lease *hold = &asker->answer->lease;
     const char *state = kv_hold_state_name(asker->answer->state);
+    const struct lease_steps on_confirm = {(uint32_t)hold->step_count, hold->steps};
     bool has_timer = hold->ttl_ms > 0;
     if (!state) {
         common_complain_text(asker->name,
@@ -116,10 +157,10 @@ int lease_print_hold(struct lease_asker *asker) {
     }
     if (options->json) {
         cJSON *object = has_timer ? lease_json(asker, hold) : object_with_id(hold->id);
-        json_add_text(object, "state", state);
-        cJSON *steps = hold->step_count > 0 ? json_add_array(object, "on_confirm") : NULL;
-        for (size_t i = 0; i < hold->step_count; i++)
-            add_step(json_add_object(steps, NULL), &hold->steps[i], options->hex);
+        add_state(object, asker->answer);
+        add_steps(object, "on_confirm", on_confirm, options->hex);
+        add_steps(object, "on_release", hold->on_release, options->hex);
+        add_steps(object, "on_lapse", hold->on_lapse, options->hex);
         kv_print_json_take(asker->session, object);
         return CMD_OK;
     }
@@ -128,9 +169,11 @@ int lease_print_hold(struct lease_asker *asker) {
     buf_printf(&head, "%s\n", state);
     (void)kv_print_take(asker->session, &head); /* kv_main tells */
     if (has_timer) lease_print(asker, hold);
-    for (size_t i = 0; i < hold->step_count; i++)
-        append_step(&steps, &hold->steps[i], options->hex);
-    if (hold->step_count > 0) (void)kv_print_take(asker->session, &steps); /* likewise */
+    append_steps(&steps, "confirm", on_confirm, options->hex);
+    append_steps(&steps, "release", hold->on_release, options->hex);
+    append_steps(&steps, "lapse", hold->on_lapse, options->hex);
+    if (steps.len > 0) (void)kv_print_take(asker->session, &steps); /* likewise */
+    warn_of_skipped_steps(asker);
     return CMD_OK;
 }
 

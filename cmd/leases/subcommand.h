@@ -7,7 +7,7 @@
 struct lease_options {
     struct kv_options kv;
     struct config_list parts;
-    bool once;
+    bool once, give_back_ignores_bounds;
     const struct config_table *table;
     /* The question has the operand, which is an ID or a TTL. */
     int (*act)(struct lease_asker *asker, struct lease_question question,

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cmd/cli/terminal.h"
+#include "cmd/cli/progress.h"
 
 static const char *temporary_directory(void) {
     const char *directory = getenv("TMPDIR");

@@ -18,7 +18,7 @@ void export_tally_add(struct export_tally *tally, struct slice key, struct slice
 }
 
 void export_frame_append_header(struct buf *out) {
-    buf_printf(out, "{\"" HEADER_NAME "\":%d}\n", FORMAT_VERSION);
+    buf_append(out, SLICE_LITERAL(EXPORT_FRAME_HEADER));
 }
 
 void export_frame_append_end(struct buf *out, struct export_tally tally, uint64_t as_of) {

@@ -12,6 +12,8 @@
 #include "base/slice.h"
 #include "base/status.h"
 
+#define EXPORT_FRAME_HEADER "{\"flotilla_export\":1}\n"
+
 struct export_tally {
     uint64_t rows, checksum;
 };

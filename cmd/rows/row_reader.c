@@ -2,7 +2,9 @@
 #include "cmd/rows/row_reader.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <inttypes.h>
+#include <unistd.h>
 
 #include "base/config/config_text.h"
 #include "base/json.h"
@@ -194,6 +196,33 @@ void row_reader_reread_export(struct row_reader *reader, int fd, uint64_t header
     reader->has_row = false;
     reader->state = ROW_IN_EXPORT;
     reader->tally = (struct export_tally){0};
+}
+
+struct row_place row_reader_place(const struct row_reader *reader) {
+    struct row_place place = {reader->lines.taken_bytes, reader->next_line, reader->state,
+                              reader->tally, reader->table};
+    place.table.record.text = place.table.record.ends = (struct buf){0};
+    return place;
+}
+
+enum status row_reader_go_to(struct row_reader *reader, const struct row_place *place,
+                             struct buf *error) {
+    const int fd = reader->lines.fd;
+    const uint64_t read_bytes = reader->lines.taken_bytes + line_reader_ahead(&reader->lines).len;
+    if (lseek(fd, (off_t)place->taken_bytes - (off_t)read_bytes, SEEK_CUR) < 0) {
+        buf_printf(error, "cannot be read a second time: %s", strerror(errno));
+        return STATUS_IO;
+    }
+    line_reader_done(&reader->lines);
+    csv_table_done(&reader->table);
+    reader->lines = lines_of(fd);
+    reader->lines.taken_bytes = place->taken_bytes;
+    reader->lines.number = place->next_line - 1;
+    reader->next_line = place->next_line;
+    reader->state = place->state;
+    reader->tally = place->tally;
+    reader->table = place->table;
+    return STATUS_OK;
 }
 
 void row_reader_done(struct row_reader *reader) {

@@ -52,6 +52,14 @@ struct row_reader {
     struct export_tally tally; /* since the last header */
 };
 
+/* Where a reader stands between two rows. */
+struct row_place {
+    uint64_t taken_bytes, next_line;
+    enum row_state state;
+    struct export_tally tally;
+    struct csv_table table; /* without its buffers */
+};
+
 /* Borrows `fd`, and the names in the options. */
 void row_reader_init(struct row_reader *reader, int fd, const struct row_reader_options *options);
 /* Takes one line. OK: see `has_row`. BUSY: call again. NOT_FOUND: the input has ended well. With a
@@ -59,6 +67,10 @@ void row_reader_init(struct row_reader *reader, int fd, const struct row_reader_
 enum status row_reader_next(struct row_reader *reader, struct buf *error) MUST_CHECK;
 /* Reads an export a second time. `fd` stands behind the header, which was line `header_line`. */
 void row_reader_reread_export(struct row_reader *reader, int fd, uint64_t header_line);
+struct row_place row_reader_place(const struct row_reader *reader); /* just after a row */
+/* Goes back or forth in a regular file, also after an error. IO with a sentence. */
+enum status row_reader_go_to(struct row_reader *reader, const struct row_place *place,
+                             struct buf *error) MUST_CHECK;
 void row_reader_done(struct row_reader *reader);
 
 #endif

@@ -18,7 +18,7 @@ static void render_ranges(const struct placement_status *status, struct buf *out
          "ranges with fewer voters on live nodes than the replication factor",
          status->ranges_under_replicated},
         {"flotilla_cluster_ranges_oversized",
-         "ranges that have twice --split-bytes and are not cut", status->ranges_oversized},
+         "ranges that have twice the range size and are not cut", status->ranges_oversized},
         {"flotilla_cluster_ranges_damaged",
          "ranges whose replicas differ, or that have an unreadable replica",
          status->damage.damaged},
@@ -55,7 +55,7 @@ static void render_backup_age(const struct placement_holds *holds, struct buf *o
 static void render_hold(const char *name, const struct history_hold *hold, double value,
                         struct buf *out) {
     buf_printf(out, "%s{name=\"%.*s\",kind=\"%s\"} %.3f\n", name, (int)hold->name.len,
-               (const char *)hold->name.data, placement_hold_kind_name(hold->kind), value);
+               (const char *)hold->name.data, placement_hold_kind_name(hold), value);
 }
 
 static void render_lags(const struct placement_holds *holds, struct buf *out) {

@@ -48,6 +48,7 @@
 
 #define LEAVE_TIMEOUT_MS 300u
 #define RECORD_LOOK_US 100000u
+#define RESERVE_WRITE_BUFFERS 32u
 /* Without an answer to its heartbeats for so long a node is not ready: longer than an election. */
 #define PLACEMENT_SILENCE_US 5000000u
 
@@ -232,6 +233,7 @@ static enum status open_store(struct node_process *process, struct buf *error) {
         .lease_reads = options->lease_reads,
         .log_entries_kept = options->log_entries_kept,
         .split_bytes = options->split_bytes,
+        .follows_range_size = !options->split_bytes_given,
         .split_operations_per_s = options->split_operations_per_s,
         .retention_ms = options->retention_s * 1000,
         .request_window_ms = options->request_window_s * 1000,
@@ -525,11 +527,22 @@ static void list_nodes(void *ctx, struct buf *out) {
     rpc_node_list_peers(((const struct node_process *)ctx)->node, out);
 }
 
+static void fit_to_data(struct node_options *options, struct budget *budget) {
+    struct buf path = {0};
+    buf_printf(&path, "%s/engine", options->data_dir);
+    budget_fit_data(budget, disk_space_of_files(buf_text(&path)));
+    buf_done(&path);
+    if (options->reserve_given) return;
+    options->reserve_free_bytes =
+        max_u64(options->reserve_free_bytes, RESERVE_WRITE_BUFFERS * budget->write_buffer_bytes);
+}
+
 /* An option that was given takes the place of its share, and leaves the others as they are. */
 static void choose_budget(struct node_process *process) {
-    const struct node_options *options = &process->options;
+    struct node_options *options = &process->options;
     struct budget *budget = &process->daemon.budget;
     daemon_divide_budget(&process->daemon, BUDGET_NODE);
+    if (!options->write_buffer_bytes) fit_to_data(options, budget);
     if (options->block_cache_bytes) budget->block_cache_bytes = options->block_cache_bytes;
     if (options->write_buffer_bytes) budget->write_buffer_bytes = options->write_buffer_bytes;
     if (options->workers) budget->workers = (uint32_t)options->workers;

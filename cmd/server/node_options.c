@@ -70,13 +70,17 @@ static const struct config_option node_option_table[] = {
     NODE_U64("log-bytes-kept", log_bytes_kept, "33554432", "bytes", 1024, UINT64_C(1) << 40,
              "bytes of applied log to keep for followers that are behind; the limit reached first "
              "applies"),
-    NODE_U64("snapshot-bytes-per-s", snapshot_bytes_per_s, "33554432", "bytes/s", 1024,
-             UINT64_C(1) << 40, "rate limit for the snapshots that this node sends"),
+    NODE_U64("snapshot-bytes-per-s", snapshot_bytes_per_s, CONFIG_AUTO, "bytes/s", 1024,
+             UINT64_C(1) << 40,
+             "rate limit for the snapshots that this node sends; auto: 32 MiB/s, and more while "
+             "the node has time to spare"),
     NODE_U64(
         "compare-period-s", compare_period_s, "86400", "s", 0, 365 * 86400ULL,
         "compare the replicas of every range that this node leads within this period; 0: never"),
-    NODE_U64("compare-bytes-per-s", compare_bytes_per_s, "8388608", "bytes/s", 1024,
-             UINT64_C(1) << 40, "rate limit for reading replicas to compare them"),
+    NODE_U64("compare-bytes-per-s", compare_bytes_per_s, CONFIG_AUTO, "bytes/s", 1024,
+             UINT64_C(1) << 40,
+             "rate limit for reading replicas to compare them; auto: enough for the node's data, "
+             "and at least 8 MiB/s"),
     NODE_U64("retention-s", retention_s, SETTING_RETENTION_S_DEFAULT, "s", 0,
              SETTING_RETENTION_MS_MAX / 1000,
              "how long to keep versions after they are replaced or deleted; 0: forever, otherwise "
@@ -90,7 +94,8 @@ static const struct config_option node_option_table[] = {
         "for tests of garbage collection: allow a short --retention-s and --request-window-s; "
         "longer transactions then fail, and later retries are applied again"),
     NODE_U64("split-bytes", split_bytes, "134217728", "bytes", 0, UINT64_C(1) << 40,
-             "split a range that this node leads when it grows beyond this size; 0: never"),
+             "split a range that this node leads when it grows beyond this size; 0: never. Without "
+             "this flag, the setting `range-size` applies"),
     NODE_U64("split-operations-per-s", split_operations_per_s, "20000", "/s", 0, 1000000000,
              "split a range by load when it exceeds this rate for ten seconds; 0: never"),
     NODE_U64(
@@ -98,12 +103,13 @@ static const struct config_option node_option_table[] = {
         "size of the storage engine's block cache; auto: what the other shares of --memory leave"),
     NODE_U64(
         "write-buffer-bytes", write_buffer_bytes, CONFIG_AUTO, "bytes", 1048576, UINT64_C(1) << 40,
-        "memory for writes not yet in table files; auto: a sixteenth of --memory, up to 32 MiB"),
+        "memory for writes not yet in table files; auto: a sixteenth of --memory, up to 32 MiB, "
+        "or up to 128 MiB on a node that starts with over 128 GiB of data"),
     NODE_U64("min-free-bytes", min_free_bytes, "67108864", "bytes", 0, UINT64_C(1) << 50,
              "refuse to start with less free disk space than this"),
     NODE_U64("reserve-free-bytes", reserve_free_bytes, "1073741824", "bytes", 0, UINT64_C(1) << 50,
              "refuse new data and hand over leaderships below this much free disk space, capped at "
-             "a quarter of the disk; 0: never"),
+             "a quarter of the disk; the default grows with automatic write buffers; 0: never"),
     DAEMON_OPTIONS(struct node_options),
     DAEMON_ETCD_OPTIONS(struct node_options),
     DAEMON_TRACE_OPTIONS(struct node_options),
@@ -113,8 +119,10 @@ static const struct config_option node_option_table[] = {
 
 static void note_given(void *target, const char *name, bool on_command_line) {
     struct node_options *options = target;
+    options->split_bytes_given |= strcmp(name, "split-bytes") == 0;
     options->retention_given |= strcmp(name, "retention-s") == 0;
     options->request_window_given |= strcmp(name, "request-window-s") == 0;
+    options->reserve_given |= strcmp(name, "reserve-free-bytes") == 0;
 }
 
 const struct config_table node_table = {

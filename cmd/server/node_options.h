@@ -12,7 +12,9 @@ struct node_options {
     uint64_t workers, slow_ms, tick_ms, heartbeat_ms, election_timeout_ms, quiesce_ms, drain_ms;
     uint64_t loop_threads;
     bool lease_reads, serve_clients, testing_short_retention;
+    bool split_bytes_given;
     bool retention_given, request_window_given; /* until the log has said that it is overridden */
+    bool reserve_given;
     uint64_t lease_drift_ppm, log_entries_kept, log_bytes_kept, snapshot_bytes_per_s, split_bytes,
         split_operations_per_s, retention_s, request_window_s;
     uint64_t compare_period_s, compare_bytes_per_s;

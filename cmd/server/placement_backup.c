@@ -31,6 +31,17 @@ static void tell(const struct placement_backup *backup, const char *what, bool j
     common_print_json_take(object);
 }
 
+/* For a backup that does not fit into a message in hexadecimal. */
+static bool fetch_large(struct maintenance *session, struct buf *bytes) {
+    struct history_hold holds[HISTORY_HOLDS_MAX];
+    struct control_reply reply;
+    if (maintenance_control(session, &(struct control_request){.op = CONTROL_BACKUP}) ||
+        control_reply_decode(slice_from_buf(&session->reply), holds, &reply))
+        return false;
+    buf_assign(bytes, reply.backup);
+    return true;
+}
+
 static enum status fetch(const char *addresses, struct buf *bytes, struct buf *error) {
     const struct placement_admin_request request = {.what = PLACEMENT_ADMIN_BACKUP};
     struct maintenance session = {0};
@@ -39,6 +50,7 @@ static enum status fetch(const char *addresses, struct buf *bytes, struct buf *e
         answer = maintenance_ask_placement(&session, &request);
     const char *hex = cJSON_GetStringValue(cJSON_GetObjectItem(answer, "backup"));
     bool ok = hex && kv_parse_hex(slice_from_text(hex), bytes);
+    if (session.refusal == STATUS_TOO_LARGE) ok = fetch_large(&session, bytes);
     if (!ok) {
         buf_printf(error, "no backup from %s: ", addresses);
         buf_append(error, answer ? SLICE_LITERAL("its answer is malformed")

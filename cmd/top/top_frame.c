@@ -1,10 +1,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/telemetry/key_counts.h"
 #include "cmd/admin/admin_ask.h"
 #include "cmd/top/top.h"
 
 #define KEYS_SHOWN 3
+#define OWN_ROWS "(idempotency keys, leases and holds)"
 #define UNAVAILABLE_SHOWN 3
 #define REPLICAS_COLUMNS 9
 
@@ -110,6 +112,23 @@ static size_t print_replicas(const struct frame *frame, const cJSON *range) {
     return used;
 }
 
+/* The heat map cuts long keys, so all reserved ones (txn/reserved.h) count as one run of 0xff. */
+static bool is_reserved(const char *escaped) {
+    static const char byte[] = "\\xff";
+    size_t count = 0;
+    for (; strncmp(escaped, byte, strlen(byte)) == 0; escaped += strlen(byte))
+        count++;
+    return count >= KEY_COUNT_BYTES_MAX;
+}
+
+/* A range may begin or end among the reserved keys. */
+static void print_key(const struct frame *frame, const cJSON *object, const char *name,
+                      const char *after) {
+    const char *key = admin_text(object, name);
+    top_append_text(frame->out, is_reserved(key) ? OWN_ROWS : key);
+    buf_printf(frame->out, "%s", after);
+}
+
 /* The keys come last, so that no column depends on their width. An older member tells no state. */
 static void print_state_and_keys(const struct frame *frame, const cJSON *range) {
     const char *state = admin_text(range, "availability");
@@ -118,8 +137,8 @@ static void print_state_and_keys(const struct frame *frame, const cJSON *range) 
         buf_printf(frame->out, " ");
     }
     buf_printf(frame->out, "[\"");
-    print_field(frame, range, "start", "\", \"");
-    print_field(frame, range, "end", "\")\n");
+    print_key(frame, range, "start", "\", \"");
+    print_key(frame, range, "end", "\")\n");
 }
 
 static void print_unavailable(const struct frame *frame, const cJSON *availability) {
@@ -228,7 +247,7 @@ static void print_keys(const struct frame *frame, const cJSON *heat_map) {
         const cJSON *key = cJSON_GetArrayItem(admin_item(heat_map, "hottest"), i);
         if (!key) break;
         buf_printf(frame->out, "%4.0f%% ", 100 * (double)admin_number(key, "operations") / total);
-        print_field(frame, key, "key", "\n");
+        print_key(frame, key, "key", "\n");
     }
 }
 

@@ -11,7 +11,7 @@ OPTION = re.compile(r"--(\[no-\])?([a-z0-9-]+)(?: ([A-Z][A-Z:,.]*))? +(.*)")
 FREE_DEFAULTS = re.compile(
     # They decide how fast a result comes, and not what it is.
     r".* --(batch-scheduling|tick-ms|heartbeat-ms|election-timeout-ms|workers|block-cache-bytes"
-    r"|write-buffer-bytes|snapshot-bytes-per-s)"
+    r"|write-buffer-bytes|snapshot-bytes-per-s|compare-bytes-per-s)"
     # 0 lets the command choose: one range, and a limit that suits the length of the demo.
     r"|placement --initial-ranges|demo --limit")
 

@@ -7,7 +7,7 @@ import { h, percentOf } from "./dom.js";
 import * as format from "./format.js";
 import { gradient, keyLabels, layOut, paint, rateOf } from "./heat_plot.js";
 import { linkTo, linkWith } from "./route.js";
-import { readable } from "./text.js";
+import { heatLabel, readable } from "./text.js";
 import { card, choices, empty, meter, periods } from "./widgets.js";
 
 const DRAG_MIN = 0.015;
@@ -131,15 +131,15 @@ function readout(plot, kind) {
   if (!column) return "Nothing is known of this time: this member did not lead placement then.";
   return [
     h("strong", `${format.rate(rateOf(column, row))} ${kind}/s`),
-    ` at ${format.clock(column.end_ms)} on `, h("code", readable(first)),
-    keys > 1 && [" to ", h("code", readable(last))],
+    ` at ${format.clock(column.end_ms)} on `, h("code", heatLabel(first)),
+    keys > 1 && [" to ", h("code", heatLabel(last))],
     column.nodes_missing > 0 && `, without ${format.counted(column.nodes_missing, "node")}`,
   ];
 }
 
 function picture(plot, kind, redraw) {
   const { map, layout } = plot;
-  const label = `Heat map of ${kind}. The hottest key is ${readable(map.hottest[0].key)}.`;
+  const label = `Heat map of ${kind}. The hottest key is ${heatLabel(map.hottest[0].key)}.`;
   const isRead = cursor && document.activeElement.matches(".heat-plot");
   return [
     h("div.heat",
@@ -158,7 +158,7 @@ const scale = ({ most }) => h("div.ramp", "0", h("span", { style: { background: 
 const hottest = (map) => h("ol.hottest", map.hottest.map(({ key, operations }) =>
   h("li",
     h("a", { href: linkTo("ranges", { search: readable(key) }), title: "Find its range" },
-      h("code.key", readable(key) || "first key")),
+      h("code.key", heatLabel(key) || "first key")),
     h("span", format.percent(operations / map.operations)),
     meter(operations / map.hottest[0].operations))));
 

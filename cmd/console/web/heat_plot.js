@@ -3,7 +3,7 @@
 
 import { timeScale } from "./chart.js";
 import { h, percentOf } from "./dom.js";
-import { readable } from "./text.js";
+import { heatLabel } from "./text.js";
 
 // From no load to the most. Each is brighter than the one before, so it reads without colour too.
 const RAMP = [[13, 16, 38], [62, 26, 112], [148, 40, 116], [226, 84, 66], [250, 166, 44],
@@ -70,7 +70,7 @@ export function keyLabels(map, { middleOf }) {
   map.rows.forEach((_, row) => name(row, PLAIN_LABEL_GAP));
   return h("div.heat-keys", named.sort((a, b) => a - b).map((row) => {
     const { hot } = map.rows[row];
-    const first = readable(map.rows[row].first);
+    const first = heatLabel(map.rows[row].first);
     const tone = hot && (row === map.hottest[0].row ? "hottest" : "hot");
     return h("code", { class: tone, title: first, style: { top: percentOf(middleOf(row)) } },
       first || "first key");

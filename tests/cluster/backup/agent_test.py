@@ -7,7 +7,7 @@ import pathlib
 import unittest
 
 import cluster
-from backups import Backup
+from backups import Backup, stored_rows
 from cluster import run, wait_until
 from dev_cluster import lines
 
@@ -69,6 +69,22 @@ class Agent(unittest.TestCase):
         self.put()
         change = self.result(self.launch("--json", *self.login))
         self.assertEqual((change["kind"], change["rows"]), ("incremental", 2))  # with its record
+
+    def test_processes_share_a_copy_and_finish_it_after_a_kill(self):
+        slow = self.launch("--share", "--rate-limit", "2KiB")
+        manifests = pathlib.Path(self.backup.url, "manifest")
+        wait_until("progress is stored", lambda: len(list(manifests.glob("0*"))) > 2)
+        version = self.put()
+        other = self.launch("--share", "--json")
+        wait_until("the other has copied its ranges", lambda: any(
+            piece.stat().st_size > 1000 for piece in pathlib.Path(self.backup.url).glob("piece/*")))
+        slow.kill()
+        self.assertLess(int(self.result(other)["version"]), version)
+        self.assertEqual(self.launch("--share", "--continuous").wait(60), 2)
+        rows = stored_rows(self.servers, self.backup.newest())
+        with cluster.Cluster(nodes=1, secure=True) as fresh:
+            self.backup.restore(fresh)
+            self.assertEqual(stored_rows(fresh), rows)
 
     def test_root_does_not_lock_the_owner_out(self):
         manifests = pathlib.Path(self.backup.url, "manifest")

@@ -2,6 +2,7 @@
 """History holds and the restoring state on real servers, across restarts, and who may use them."""
 
 import json
+import time
 import unittest
 
 import cluster
@@ -52,7 +53,7 @@ class Holds(unittest.TestCase):
         crash()
         put("newer")
         age_ms = c.admin("holds", "list")["backup_age_ms"]
-        c.wait_status("the retention passes again", lambda s: s["backup_age_ms"] > age_ms + 1000)
+        c.wait_status("the retention passes again", lambda s: s["backup_age_ms"] > age_ms + 2000)
         self.assertFalse(forgotten(held))
         self.assertIn("the newest restorable moment is", admin("status")[1])
 
@@ -63,6 +64,27 @@ class Holds(unittest.TestCase):
         self.assertEqual(c.admin("holds", "drop", hold["name"], "--yes")["holds"], [])
         wait_until("the history goes", lambda: forgotten(held), poll_s=0.1)
 
+    def test_1_a_reader_keeps_history_while_it_turns_pages(self):
+        kv, services = cluster.generated_client(c.directory)
+        store = services.KeyValueStub(cluster.grpc_channel(c.router_address, certs=c.certs("a@b")))
+        rows = "key,value\n" + "".join(f"paged/{i:02},v\n" for i in range(60))
+        with open(c.path("rows.csv"), "w", encoding="ascii") as file:
+            file.write(rows)
+        self.assertEqual(client("import", file.name)[0], 0)
+        self.assertEqual(client("scan", "--prefix", "paged/")[0], 0)
+        request = kv.ScanRequest(start=b"paged/", end=b"paged0", row_limit=1)
+        for _ in range(60):  # for longer than the retention
+            page = store.Scan(request, timeout=30)
+            request.page_token = page.next_page_token
+            time.sleep(0.05)
+        put("meanwhile")
+        self.assertEqual(page.rows[0].key, b"paged/59")
+        hold, = c.admin("holds", "list")["holds"]
+        self.assertEqual((hold["name"], hold["kind"]), (f"scan/{page.as_of}/a/b", "scan"))
+        self.assertFalse(forgotten(page.as_of))
+        c.admin("holds", "drop", hold["name"], "--yes")
+        wait_until("the history goes", lambda: forgotten(page.as_of), poll_s=0.1)
+
     def test_2_each_request_needs_its_permission(self):
         def allowed(user, op):
             try:
@@ -72,7 +94,9 @@ class Holds(unittest.TestCase):
                 return False
             return True
         every = list(range(1, ops.RESTORE_CANCEL + 1))
-        for user, wanted in ("tenant", []), ("monitor", [ops.LIST]), ("keeper", every[:ops.BACKUP]):
+        of_own_feeds = [ops.FACTS, ops.LIST, ops.MOVE, ops.RELEASE, ops.DROP]
+        for user, wanted in (("tenant", of_own_feeds), ("monitor", [ops.LIST]),
+                             ("keeper", every[:ops.BACKUP])):
             self.assertEqual([op for op in every if allowed(user, op)], wanted, user)
 
     def test_2_a_denied_command_exits_with_5_and_claims_no_rows(self):
@@ -101,13 +125,14 @@ class Holds(unittest.TestCase):
 
 if __name__ == "__main__":
     with Cluster(nodes=1, ranges=1, secure=True,
-                 node_options=["--retention-s", 1, "--testing-short-retention"]) as c:
+                 node_options=["--retention-s", 2, "--testing-short-retention"]) as c:
         c.issue("monitor", "user:monitor")
-        for name, prefix in ("keeper", ""), ("tenant", "tenant/"):
+        for name, permission, prefix in (("a@b", "read", "paged/"), ("tenant", "backup", "tenant/"),
+                                         ("keeper", "backup", "")):
             c.issue(name, f"user:{name}")
             c.admin("user", "add", name)
             c.admin("role", "add", name)
-            c.admin("role", "grant", name, "backup", prefix)
+            c.admin("role", "grant", name, permission, prefix)
             c.admin("user", "grant", name, name)
         wait_until("the node knows them",
                    lambda: client("scan", "--certs-dir", c.certs("keeper"))[0] == 0)

@@ -9,7 +9,7 @@ import time
 import unittest
 
 import cluster
-from backups import Backup, stored_rows
+from backups import PATIENCE_S, Backup, stored_rows
 from cluster import run
 from dev_cluster import lines
 
@@ -149,7 +149,7 @@ class Restore(unittest.TestCase):
         with cluster.Cluster(nodes=1, ranges=1) as c:
             for i in range(67):  # a restore reads 64 increments at a time
                 write(c, "--put", f"k/{i} v", "--add", "sum +1", "--delete", f"k/{i // 3 - 1}")
-                self.assertEqual(backup.agent(c, "--keep-history").launch().wait(), 0)
+                self.assertEqual(backup.agent(c, "--keep-history").launch().wait(PATIENCE_S), 0)
             rows = stored_rows(c)
         with cluster.Cluster(nodes=1, ranges=1) as c:
             with self.assertRaisesRegex(AssertionError, "choose another --temp-dir"):

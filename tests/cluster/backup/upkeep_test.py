@@ -60,7 +60,7 @@ def damage_is_named(backup):
 
 
 def damage_spares_a_moment(backup):
-    older, newer = sorted(pathlib.Path(backup.url, "piece").iterdir())
+    older, *_, newer = sorted(pathlib.Path(backup.url, "piece").iterdir())
     first, second = windows(backup)
     for piece, spared in (older, second), (newer, first):
         good = piece.read_bytes()

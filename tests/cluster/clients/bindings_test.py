@@ -156,6 +156,10 @@ await db.get("k").catch((error) => console.log(String(error))).finally(() => db.
         self.assertIn("100", self.run_quietly(*PYTHON, "-c", for_asyncio))
         self.assertIn("ada", self.run_typescript("".join(blocks("clients/node/README.md", "ts"))))
 
+    def test_the_page_on_ledgers_runs(self):
+        output = self.run_quietly(*PYTHON, "-c", "".join(blocks("docs/ledgers.md", "python")))
+        self.assertRegex(output, r" 100 100 b'opening balance'\n.* -30 70 b'order-17'\n0 70\n$")
+
     def test_the_package_has_the_present_protos_and_hides_no_generated_stubs(self):
         for name in "kv", "auth":
             messages, _ = cluster.generated_client(self.c.directory, name)

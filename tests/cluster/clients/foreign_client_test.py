@@ -301,15 +301,16 @@ class Abuse(unittest.TestCase):
         self.invalid(lambda: stub.Get(kv.GetRequest(key=b"k", mode=77), timeout=10), "77")
 
     def test_add_on_what_is_not_a_number(self):
-        for value in (b"abc", b"", b"1.5", b" 1", b"+1", b"99999999999999999999"):
+        for value in (b"abc", b"", b"1.5", b" 1", b"+1", b"9" * 40):
             stub.Put(kv.PutRequest(key=b"nan", value=value), timeout=10)
             refused = write(b"", [add(b"nan", 1)])
             self.assertEqual(refused.refusal, kv.REFUSAL_NOT_A_NUMBER, value)
             self.assertEqual(get(b"nan"), value)
 
     def test_overflow(self):
-        stub.Put(kv.PutRequest(key=b"big", value=b"9223372036854775807"), timeout=10)
-        self.assertEqual(write(b"", [add(b"big", 1)]).refusal, kv.REFUSAL_OVERFLOW)
+        for value in (b"99999999999999999999", b"9223372036854775807"):
+            stub.Put(kv.PutRequest(key=b"big", value=value), timeout=10)
+            self.assertEqual(write(b"", [add(b"big", 1)]).refusal, kv.REFUSAL_OVERFLOW, value)
         stub.Put(kv.PutRequest(key=b"big", value=b"-9223372036854775808"), timeout=10)
         self.assertEqual(write(b"", [add(b"big", -1)]).refusal, kv.REFUSAL_OVERFLOW)
         self.assertEqual(get(b"big"), b"-9223372036854775808")

@@ -7,6 +7,7 @@ import concurrent.futures
 import json
 import subprocess
 import unittest
+import uuid
 
 import grpc
 
@@ -34,8 +35,12 @@ class Keys(unittest.TestCase):
     def get(self, key):
         return self.store.Get(self.kv.GetRequest(key=key), timeout=30).value
 
-    def transact(self, key, *steps, result=b""):
-        steps = [{"begin": {"idempotency_key": key}}, *steps, {"commit": {"result": result}}]
+    def look_up(self, key):
+        return self.store.LookUp(self.kv.LookUpRequest(idempotency_key=key), timeout=30)
+
+    def transact(self, key, *steps, result=b"", **begin):
+        steps = [{"begin": {"idempotency_key": key, **begin}}, *steps,
+                 {"commit": {"result": result}}]
         requests = (self.kv.TransactRequest(**step) for step in steps)
         return list(self.store.Transact(requests, timeout=30))[-1].outcome
 
@@ -151,10 +156,74 @@ class Keys(unittest.TestCase):
         self.assertEqual(confirm(other, b"its own").result, first.DONE)
         self.assertEqual(self.get(b"rooms"), b"-2")
 
+    def test_another_request_under_a_key_is_a_mismatch(self):
+        kv = self.kv
+
+        def write(key, amount, **form):
+            return self.write(key, add(key, amount), result=b"paid", **form)
+
+        def attempt(key, amount, **form):
+            run_id = uuid.uuid4().bytes
+            return write(key, amount, request_id=run_id, **form,
+                         guards=[{"key": run_id, "anchor": 2**64 - 1}])
+
+        def transact(key, amount, **form):
+            return self.transact(key, {"write": {"operations": [add(key, amount)]}},
+                                 result=b"paid", **form)
+
+        def reserve(key, amount, **form):
+            return self.store.ReserveHold(kv.LeaseRequest(ttl_ms=600_000, write={
+                "idempotency_key": key, "operations": [add(key, amount)], "result": b"paid",
+                **form}), timeout=30).write
+
+        def confirm(key, amount, **form):
+            hold = self.store.ReserveHold(kv.LeaseRequest(ttl_ms=600_000, write={
+                "idempotency_key": b"for " + key, "operations": [add(b"held", 1)]}), timeout=30)
+            return self.store.ConfirmHold(kv.LeaseRequest(id=hold.lease.id, write={
+                "idempotency_key": key, "operations": [add(key, amount)], "result": b"paid",
+                **form}), timeout=30).write
+
+        fifty, same = {"fingerprint": b"50"}, {"same_steps": True}
+        repeat, mismatch = (kv.REFUSAL_NONE, True, b"paid"), (kv.REFUSAL_MISMATCH, False, b"")
+        cases = [(fifty, 500, {"fingerprint": b"500"}, mismatch), (fifty, 49, fifty, repeat),
+                 (same, 500, same, mismatch), (same, 50, same, repeat), (fifty, 50, same, mismatch),
+                 (fifty, 500, {}, mismatch), ({}, 500, fifty, mismatch)]
+        for pay in write, attempt, transact, reserve, confirm:
+            for number, (first, amount, second, wanted) in enumerate(cases):
+                with self.subTest(pay=pay.__name__, case=number):
+                    key = b"%s-%d" % (pay.__name__.encode(), number)
+                    self.assertEqual(pay(key, 50, **first).result, b"paid")
+                    told = pay(key, amount, **second)
+                    self.assertEqual((told.refusal, told.replayed, told.result), wanted)
+                    self.assertEqual(self.get(key), b"50")
+
+    def test_a_look_up_leaves_the_key_free(self):
+        self.assertFalse(self.look_up(b"asked").found)
+        done = self.write(b"asked", add(b"asked", 1), fingerprint=b"1", result=b"paid")
+        told = self.look_up(b"asked")
+        self.assertEqual((done.replayed, told.found, told.outcome.version, told.outcome.result),
+                         (False, True, done.version, b"paid"))
+        self.write(b"asked too much", add(b"asked", -2, minimum=0))
+        told = self.look_up(b"asked too much").outcome
+        self.assertEqual((told.refusal, told.number), (self.kv.REFUSAL_BOUND, 1))
+        with self.assertRaisesRegex(grpc.RpcError, "(?s)INVALID_ARGUMENT.*1 to 256 bytes"):
+            self.look_up(b"")
+
+    def test_top_names_the_rows_of_keys(self):
+        def shown():
+            self.write(uuid.uuid4().bytes)
+            return run(["top", "--once", "--placement", self.c.placement_address])[1]
+        for _ in range(100):
+            self.write(uuid.uuid4().bytes)
+        cluster.wait_until("top names them", lambda: "% (idempotency keys" in shown(), 30)
+
     def test_bad_requests_are_refused(self):
         for key, fields, text in (
                 (b"k" * 257, {}, "limit is 256"), (b"k", {"result": b"r" * 1025}, "limit is 1024"),
-                (b"k", {"request_id": b"r"}, "not both"), (b"", {"result": b"r"}, "give one")):
+                (b"k", {"request_id": b"r"}, "not both"), (b"", {"result": b"r"}, "give one"),
+                (b"", {"same_steps": True}, "give one"),
+                (b"k", {"fingerprint": b"f" * 1025}, "limit is 1024"),
+                (b"k", {"fingerprint": b"f", "same_steps": True}, "not both")):
             with self.assertRaisesRegex(grpc.RpcError, f"(?s)INVALID_ARGUMENT.*{text}"):
                 self.write(key, add(b"bad", 1), **fields)
         with self.assertRaisesRegex(grpc.RpcError, "takes no idempotency key"):
@@ -184,6 +253,12 @@ class MoveToTls(unittest.TestCase):
         told = json.loads(out)
         return told["refusal"] if code else (int(told["numbers"][0]), told["replayed"])
 
+    def finds(self, user, key):
+        kv, services = cluster.generated_client(self.c.directory)
+        with cluster.grpc_channel(self.c.router_address, certs=self.c.certs(user)) as channel:
+            request = kv.LookUpRequest(idempotency_key=key)
+            return services.KeyValueStub(channel).LookUp(request, timeout=30).found
+
     def restart_router(self, *options):
         self.c.router.stop()
         self.c.router.launch(options).wait_ready()
@@ -206,6 +281,9 @@ class MoveToTls(unittest.TestCase):
         self.assertEqual(self.pay("ada", "old"), (1, True))
         self.assertEqual(self.pay("ada", "new"), (2, True))
         self.assertEqual(self.pay("root", "private"), (4, False))
+        self.assertEqual([self.finds("ada", key) for key in (b"old", b"new", b"private")],
+                         [True, True, False])
+        self.assertFalse(self.finds("root", b"new"))
         self.assertEqual(self.pay("ada", "private"), (5, False))
 
 

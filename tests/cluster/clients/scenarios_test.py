@@ -111,6 +111,72 @@ class Plain(Scenarios):
             driver.expect(f"clamp {key} 1 2", "refused not_a_number")
             driver.expect(f"clamp_in_txn {key} 1 2", "refused not_a_number")
 
+    def test_a_key_pays_once_and_never_another_amount_whichever_client_repeats_it(self):
+        drivers, ways = self.drivers(self.router), ("pay", "pay_in_txn")
+        for first, way in itertools.product(drivers, ways):
+            payer, payee, key = fresh(), f"z/{fresh()}", fresh()
+            first.expect(f"put {payer} 1000")
+            first.expect(f"look_up {key}", "ok none")
+            self.assertEqual(first.ask(f"{way} {payer} {payee} 50 {key}"), "ok")
+            for driver in drivers:
+                driver.expect(f"pay {payer} {payee} 50 {key}", "ok replayed")
+                driver.expect(f"pay_in_txn {payer} {payee} 50 {key}")
+                for again in ways:
+                    driver.expect(f"{again} {payer} {payee} 500 {key}", "refused mismatch")
+                driver.expect(f"look_up {key}", "ok done")
+            first.expect(f"get {payer}", "ok 950")
+            first.expect(f"get {payee}", "ok 50")
+
+    def test_a_refused_payment_creates_no_account(self):
+        for driver, way in itertools.product(self.drivers(self.router), ("pay", "pay_in_txn")):
+            payer, payee, key = fresh(), f"z/{fresh()}", fresh()
+            driver.expect(f"{way} {payer} {payee} 0 {key}", "refused missing")
+            driver.expect(f"look_up {key}", "ok refused")
+            driver.expect(f"put {payer} {10**30}")
+            driver.expect(f"{way} {payer} {payee} {10**30 + 1} {fresh()}", "refused bound")
+            self.assertEqual(driver.ask(f"get {payee}"), "ok")
+
+    def test_a_statement_has_wide_sums_and_shows_a_gap(self):
+        drivers, wide = self.drivers(self.router), 10**30 + 1
+        for writer in drivers:
+            payer, payee, notes = fresh(), f"z/{fresh()}", [fresh() for _ in range(4)]
+            writer.expect(f"put {payer} {9 * wide}")
+            for way, note in zip(("pay", "pay_in_txn", "pay"), notes):
+                writer.expect(f"{way} {payer} {payee} {wide} {note}")
+            version = writer.expect(f"get {payee}", f"ok {3 * wide}")
+            writer.expect(f"put {payee} 7")
+            writer.expect(f"pay {payer} {payee} 1 {notes[3]}")
+            due = [*(f"{wide} {(i + 1) * wide} {notes[i]}" for i in range(3)),
+                   f"1 8 {notes[3]} gap", "ok 8"]
+            for reader in drivers:
+                reader.send(f"statement {payee}")
+                self.assertEqual([reader.read() for _ in due], due, reader.language)
+                reader.expect(f"balance {payee} {version}", f"ok {3 * wide}")
+                reader.expect(f"balance {payer} 0", f"ok {6 * wide - 1}")
+
+    def test_a_payment_whose_answer_is_lost_is_made_once(self):
+        def scenario(language, dropper):
+            with Driver(language, dropper.address) as driver:
+                for way in "pay", "pay_in_txn":
+                    for step in itertools.count(1):
+                        payer = fresh()
+                        driver.expect(f"put {payer} 3")
+                        dropper.drop("answer", step)
+                        driver.expect(f"{way} {payer} z/{payer} 1 {fresh()}")
+                        dropped = dropper.heal()
+                        driver.expect(f"get {payer}", "ok 2")
+                        if not dropped:
+                            break
+                    self.assertGreater(step, 1)
+        each(scenario, DRIVERS, [self.dropper() for _ in DRIVERS])
+
+    def test_tuple_keys_are_the_same_for_all(self):
+        for driver in self.drivers(self.router):
+            for number, packed in ((0, "14"), (7, "1507"), (-1, "13fe"), (-5551212, "11ab4b93"),
+                                   (2**63 - 1, "1c7fffffffffffffff"),
+                                   (-2**63, "0c7fffffffffffffff")):
+                driver.expect(f"tuple FÔO {number}", f"ok 0246c3944f00{packed}")
+
     def test_a_message_is_dropped_at_each_step(self):
         def scenario(language, dropper):
             with Driver(language, dropper.address) as driver:

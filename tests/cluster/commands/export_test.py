@@ -1,10 +1,13 @@
 #!/usr/bin/python3
 """`flotilla export` and `import`: what survives, what a failure says, and going on after one."""
 
+import fcntl
+import glob
 import json
 import os
 import re
 import signal
+import subprocess
 import unittest
 
 import cluster
@@ -68,6 +71,17 @@ class ExportAndImport(unittest.TestCase):
         self.assertIn("flotilla export --to FILE", err)
         self.assertNotIn("--to FILE", self.dev.run("export", "--prefix", "nothing/")[2])
 
+    def test_a_page_tells_in_how_many_ranges_the_rest_lies(self):
+        with cluster.Cluster(nodes=1, split_keys="b,c,d") as c:
+            kv, services = cluster.generated_client(c.directory)
+            store = services.KeyValueStub(cluster.grpc_channel(c.router_address))
+            for key in b"a1", b"a2", b"b1", b"b2", b"c1", b"c2", b"d1", b"d2":
+                store.Put(kv.PutRequest(key=key), timeout=10)
+            for span, left in (({}, 4), ({"start": b"b"}, 3), ({"end": b"c"}, 2),
+                               ({"end": b"c2"}, 3), ({"start": b"b", "reverse": True}, 3)):
+                page = store.Scan(kv.ScanRequest(row_limit=1, **span), timeout=10)
+                self.assertEqual(page.ranges_left, left, span)
+
     def test_an_export_is_one_cut(self):
         """Its first page fills the pipe, so the write comes between the pages."""
         self.good("import", stdin=lines("cut/", 1500, "old" * 50))
@@ -88,6 +102,77 @@ class ExportAndImport(unittest.TestCase):
         code, rest, err = cluster.run(err.decode().split("with: flotilla ")[1].split())
         self.assertEqual(code, OK, err)
         self.assertTrue(rows(first + out + rest.encode()) == rows(lines("rest/", 1500, "old" * 50)))
+
+    def test_an_export_to_a_file_continues_at_its_version(self):
+        self.good("import", stdin=lines("resume/", 3000, "old"))
+        path = os.path.join(self.dev.directory, "resumed")
+        command = ["export", "--prefix", "resume/", "--to", path, "--resume"]
+        # The limit kills it in the middle of a row.
+        killed = subprocess.run(["prlimit", "--fsize=50000", "--core=0", cluster.BIN, *command,
+                                 "--router", self.dev.router],
+                                env=cluster.environment(), check=False)
+        self.assertEqual(killed.returncode, -signal.SIGXFSZ)
+        partial, = glob.glob(path + "*")
+        self.good("write", "--put", "resume/00000 new", "--put", "resume/02999 new")
+        with open(partial) as locked:
+            fcntl.flock(locked, fcntl.LOCK_EX)
+            self.assertIn("belongs to another export", self.dev.run(*command)[2])
+        code, _, err = cluster.run([*command, "--router", f"127.0.0.1:{cluster.free_port()}"])
+        self.assertEqual(code, UNAVAILABLE)
+        self.assertNotIn("resuming", err, "that may be another cluster")
+        self.assertRegex(self.dev.run(*command)[2],
+                         r"resuming after 1\d{3} rows\n(.*\n)*exported 3000")
+        self.assertEqual(glob.glob(path + "*"), [path])
+        self.good("import", path)
+        self.assertTrue(self.good("export", "--prefix", "resume/") == lines("resume/", 3000, "old"))
+        self.assertEqual(self.dev.run("export", "--resume")[0], USAGE)
+
+    def test_a_large_export_asks_for_its_version_while_it_reads_its_file(self):
+        self.good("import", stdin=lines("large/", 40, "v" * 500000))
+        path = os.path.join(self.dev.directory, "large")
+        command = ["export", "--prefix", "large/", "--to", path, "--resume"]
+        subprocess.run(["prlimit", "--fsize=19000000", "--core=0", cluster.BIN, *command,
+                        "--router", self.dev.router], env=cluster.environment(), check=False)
+        thaw = self.freeze_node()
+        code, _, err = self.dev.run(*command, "--timeout-ms", "200")
+        thaw()
+        self.assertEqual((code, "resuming" in err), (UNAVAILABLE, False), err)
+        self.assertRegex(self.dev.run(*command)[2], r"resuming after 37 rows\n(.*\n)*exported 40")
+        self.good("import", path)
+
+    def import_in_stripes(self, text, *options, stripe_bytes=40000):
+        path = os.path.join(self.dev.directory, "stripes")
+        with open(path, "wb") as file:
+            file.write(text)
+        return self.dev.run("import", path, "--stripes", "3", "--stripe-bytes", str(stripe_bytes),
+                            *options)
+
+    def test_a_sorted_file_is_written_at_several_places_at_once(self):
+        text = lines("striped/", 9500) + lines("striped/", 3, "again")
+        code, _, err = self.import_in_stripes(text, stripe_bytes=70000)
+        self.assertEqual(code, OK, err)
+        self.assertRegex(err, "3 of 9503 rows had the key(.*\n)*imported 9500 rows")
+        found = [json.loads(line)
+                 for line in self.good("scan", "--prefix", "striped/", "--json").splitlines()]
+        self.assertEqual([row["value"] for row in found], ["again"] * 3 + ["v"] * 9497)
+        self.assertLess(int(found[5000]["version"]), int(found[2000]["version"]))
+
+    def test_stripes_end_before_a_wrong_line(self):
+        table = "key,value\n" + "".join(f'table/{i:05},"two\nlines"\n' for i in range(6500))
+        code, _, err = self.import_in_stripes(table.encode() + b'table/x,"open\n')
+        self.assertEqual(code, FAILED, err)
+        self.assertRegex(err, "line 13002: a quote opens.*\n.*--from-line 13002\n$")
+        self.assertEqual(self.count("table/"), 6500)
+
+    def test_a_stripe_that_fails_leaves_no_gap_before_the_line_to_resume_from(self):
+        self.good("import", "--request-id", "gap", "--from-line", "3001",
+                  stdin=lines("gap/", 3001, "other"))
+        text = lines("gap/", 9000)
+        code, _, err = self.import_in_stripes(text, "--request-id", "gap", stripe_bytes=60000)
+        self.assertEqual(code, FAILED, err)
+        self.assertRegex(err, "lines 3001 to 4000: refused.*\n.*--from-line 1001\n$")
+        self.assertEqual(self.import_in_stripes(text, "--from-line", "1001")[0], OK)
+        self.assertEqual(self.count("gap/"), 9000)
 
     def test_files_as_people_save_them(self):
         self.good("import", stdin=b'\xef\xbb\xbf{"key":"saved/a","value":"0"}\r\n\r\n \t\n'

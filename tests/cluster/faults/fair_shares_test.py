@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """A flood waits for a light client of another node, and a user's limit holds."""
-# Takes about 16 s.
+# Takes about 20 s.
 
 import json
 import signal
@@ -32,6 +32,30 @@ class FairShares(unittest.TestCase):
             self.assertEqual(c.status()["busiest_clients"][0]["name"], "host 127.0.0.1")
             for load in light, flood:
                 self.assertEqual(load.stop(number=signal.SIGINT), 0, load.tail())
+
+    def test_the_connections_of_one_program_do_not_hold_each_other_back(self):
+        with Cluster(nodes=1, ranges=2) as c:
+            kv, services = cluster.generated_client(c.directory)
+            held = Growth("router_requests_held_back_total", c.router)
+            flood = c.bench("put", "--clients", 1, "--in-flight", 3000, "--duration-s", 600,
+                            "--leaders", "off", "--timeout-ms", 30000, "--no-verify")
+            Growth("range_requests_total", c.nodes[0]).wait(10000)
+
+            def put_lightly_as(program):
+                """Returns whether the flood has been held back so far."""
+                call = kv.PipeCall(put=kv.PutRequest(key=b"light", value=b"1"))
+                with cluster.grpc_channel(f"127.0.0.1:{c.router.port}") as channel:
+                    for _ in range(20):
+                        (answer,) = services.KeyValueStub(channel).Pipe(
+                            iter([kv.PipeRequest(calls=[call])]), timeout=30,
+                            metadata=[("flotilla-program", str(program))])
+                        self.assertEqual(answer.replies[0].code, 0)
+                return held.so_far() > 0
+
+            self.assertFalse(put_lightly_as(flood.child.pid))
+            wait_until("another program holds the flood back",
+                       lambda: put_lightly_as(flood.child.pid + 1))
+            self.assertEqual(flood.stop(number=signal.SIGINT), 0, flood.tail())
 
     def test_a_user_is_held_to_its_limits(self):
         with Cluster(nodes=1, ranges=1, secure=True) as c:

@@ -46,14 +46,17 @@ class Disk:
             self.log = engine.logs()[-1]
             self.bytes = self.log.stat().st_size
 
-    def crash_and_put_back(self):
+    def crash_and_cut_log(self):
         engine = stopped(self.node, crash=True)
         for log in engine.logs():
             if log > self.log:
                 log.unlink()
         assert self.log.stat().st_size > self.bytes, "nothing was written behind it"
         os.truncate(self.log, self.bytes)
-        (engine.directory() / "SYNCED").write_bytes(self.synced)
+        return engine
+
+    def crash_and_put_back(self):
+        (self.crash_and_cut_log().directory() / "SYNCED").write_bytes(self.synced)
 
 
 def disk_amid_a_load(c, node):
@@ -124,9 +127,7 @@ class SetBack(unittest.TestCase):
     def test_a_log_that_ends_before_its_own_note_is_refused(self):
         """Only the log lost its tail: the engine misses it by itself, whatever placement knows."""
         with Cluster(nodes=3, ranges=2) as c:
-            expect_clean(load(c, "noted", 1))
-            log = max(stopped(c.nodes[2], crash=True).logs(), key=os.path.getsize)
-            os.truncate(log, os.path.getsize(log) * 3 // 4)
+            disk_amid_a_load(c, c.nodes[2]).crash_and_cut_log()
             c.nodes[2].launch()
             line = refusal(c.nodes[2])
             self.assertIn("were synced", line)

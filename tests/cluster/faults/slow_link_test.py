@@ -1,9 +1,11 @@
 #!/usr/bin/python3
 """A write that occupies its leader's link for three election time-outs deposes no leader, and goes
-to each follower once."""
+to each follower once. A lost packet is repeated before followers give their leader up."""
 
 import os
+import re
 import shutil
+import socket
 import subprocess
 
 import cluster
@@ -12,6 +14,7 @@ from cluster import Cluster
 
 MIB = 1 << 20
 WRITE_MIB = 4
+TCP_RTO_MIN_US = 45
 
 
 def elections(c):
@@ -27,7 +30,6 @@ def sent_bytes(places):
 def write_over_slow_links(c, places):
     kv, services = cluster.generated_client(c.directory)
     store = services.KeyValueStub(cluster.grpc_channel(c.router_address))
-    c.wait_led()
     store.Put(kv.PutRequest(key=b"large", value=b"the router knows the leader"), timeout=30)
     for place in places:
         subprocess.run([*place.wrapper, "tc", "qdisc", "add", "dev", "eth0", "root", "tbf", "rate",
@@ -42,6 +44,20 @@ def write_over_slow_links(c, places):
     assert store.Get(kv.GetRequest(key=b"large/3"), timeout=30).value == values[b"large/3"]
 
 
+def check_retransmissions(node, place):
+    """Of connections that it has accepted, and of those that it has dialled."""
+    with socket.socket() as probe:
+        try:
+            probe.getsockopt(socket.IPPROTO_TCP, TCP_RTO_MIN_US)
+        except OSError:
+            return  # before Linux 6.15
+    listed = subprocess.check_output([*place.wrapper, "ss", "-tin", "state", "established"],
+                                     text=True)
+    rows = re.findall(r"^\d+ +\d+ +(\S+) .*\n.* rto:(\d+) ", listed, re.MULTILINE)
+    quick = [address for address, rto in rows if int(rto) < 200]
+    assert {address.endswith(f":{node.port}") for address in quick} == {True, False}, listed
+
+
 def main():
     if not zones.enter() or not shutil.which("tc"):
         cluster.skip("links of a limited speed cannot be made here (iproute2, unshare)")
@@ -49,6 +65,8 @@ def main():
     places = [zones.Zone(number, c.directory) for number in (1, 2, 3)]
     zones.place(c, dict(zip(c.nodes, places)))
     with c:
+        c.wait_led()
+        check_retransmissions(c.nodes[0], places[0])
         write_over_slow_links(c, places)
 
 

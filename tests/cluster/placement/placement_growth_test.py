@@ -50,7 +50,9 @@ class Growth(unittest.TestCase):
     def check_removed_member_is_forgotten(self, c, directories, others):
         c.placement.start()
         c.leading_member()
-        c.admin("members", "remove", "--member", others[1], "--yes")
+        remove = ["admin", "members", "remove", "--member", others[1], "--yes",
+                  "--placement", c.placement_address]
+        wait_until("the first has caught up, so one may go", lambda: cluster.run(remove)[0] == 0)
         wait_until("both forget it", lambda: not any(others[1] in kept(d) for d in directories))
         for directory in directories:
             self.assertIn(others[0], kept(directory))

@@ -8,6 +8,7 @@ import time
 import unittest
 
 from cluster import Cluster, need_binary, run, wait_until
+from metrics import metric
 from spreading import shell
 
 FLAG_S = 1
@@ -45,6 +46,17 @@ class Settings(unittest.TestCase):
         read = ["get", "a", "--at", version, "--router", c.router_address]
         wait_until("the history is gone", lambda: "too old" in run(read)[2], poll_s=0.2)
         wait_until("the request id is forgotten", lambda: put_once() != version, poll_s=0.2)
+
+    def test_the_size_of_ranges_is_the_setting_unless_a_node_has_the_flag(self) -> None:
+        c = self.enterContext(Cluster(nodes=1, ranges=1, secure=False))
+        node, = c.nodes
+        c.admin("settings", "set", "range-size", "256MiB")
+        wait_until("the node hears it", lambda: metric(node, "range_split_bytes") == 256 << 20)
+        node.kill()
+        node.launch(["--split-bytes", 128 << 20]).wait_ready()
+        shell(c, "put", "a", "1")
+        wait_until("it has the settings", lambda: node.log().count("settings_in_force") == 2)
+        self.assertEqual(metric(node, "range_split_bytes"), 128 << 20)
 
 
 if __name__ == "__main__":

@@ -22,7 +22,7 @@ ROW = PREFIX + b"ol" + LEASE.to_bytes(8, "big")  # leases/rows.h
 SHORT_ROW = PREFIX + b"C"  # etcd's compaction; as a bound it is not too long
 WITHOUT_KEYS = set("""GrantLease RenewLease RevokeLease GetLease ListLeases ReleaseHold ListHolds
     LeaseGrant LeaseRevoke LeaseTimeToLive LeaseLeases LeaseKeepAlive Compact MemberList Alarm
-    Defragment Snapshot Authenticate GetHold ExtendHold""".split())
+    Defragment Snapshot Authenticate GetHold ExtendHold LookUp""".split())
 
 
 def writes(key):
@@ -48,6 +48,8 @@ def own_requests(key):
         "Delete": [{"key": key}],
         "DeleteSpan": [{"start": ROW, "to_last_key": True}],
         "Write": list(writes(key)),
+        "Statement": [{"key": key}],
+        "Balance": [{"key": key}],
         "Pipe": [{"calls": [{"id": 1, **call}]} for call in (
             *reads, {"put": {"key": key}}, {"delete": {"key": key}},
             *({"reserve_hold": reserve} for reserve in reserves),

@@ -54,7 +54,7 @@ ALLOWED = {
     "NodeConsole/Forward": {"placement"},
     "Placement/Admin": USERS,
     "Placement/Console": MONITORS,
-    "Placement/Control": MONITORS,
+    "Placement/Control": ROUTERS | MONITORS,
     "Placement/CreateJoinToken": ADMINS,
     "Placement/ForwardConsole": {"placement"},
     "Placement/ForwardLogin": ROUTERS,

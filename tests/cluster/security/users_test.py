@@ -25,7 +25,8 @@ TOKEN_LIFETIME_S = 5
 
 # Requests of Placement/Admin. One that the proto has and these lack fails the test.
 LOOKING = {"NODES", "OPERATORS", "RANGES", "RULES", "SCHEDULERS", "SETTINGS", "UPGRADE"}
-AUDITED_AS = {"ACCESS_CHANGE": "unknown", "BACKUP": "placement backup", "NODE_SET": "node set",
+AUDITED_AS = {"ACCESS_CHANGE": "unknown", "AUDIT_RULES": "audit list",
+              "BACKUP": "placement backup", "NODE_SET": "node set",
               "NONE": "unknown", "OPERATOR_ADD": "operators add",
               "OPERATOR_CANCEL": "operators cancel", "ROLES": "role list", "RULE_SET": "rules set",
               "SCHEDULER_SET": "schedulers set", "SETTING_SET": "settings set", "USERS": "user list",

@@ -1,0 +1,87 @@
+/* `flotilla ledger look-up`: what has become of an idempotency key. */
+#include <inttypes.h>
+
+#include "cmd/commands.h"
+#include "cmd/kv/kv.h"
+
+struct look_up_options {
+    struct kv_options kv;
+};
+
+static const struct config_option look_up_option_table[] = {
+    KV_ENTRY(struct look_up_options, "json", CONFIG_BOOL, json, "false", "", 0, 0,
+             "print a line of JSON"),
+    KV_CONNECTION(struct look_up_options),
+};
+
+static const struct config_table look_up_table = {
+    .command = "ledger look-up",
+    .synopsis =
+        "Prints the outcome under an idempotency key, without using the key up: done, "
+        "refused, or none. After none, a run that is under way may still be done. Exit "
+        "codes: 0 done, 1 refused or none, 2 usage error, 3 timed out, 5 permission denied.",
+    .examples = "  flotilla ledger look-up pay-17\n",
+    TABLE_OPTIONS(look_up_option_table),
+    .operands = "IDEMPOTENCY_KEY",
+    .operands_offset = offsetof(struct look_up_options, kv.operands),
+    .operands_min = 1,
+    .operands_max = 1,
+};
+
+struct look_up {
+    struct kv_session *session;
+    bool done;
+};
+
+static void print_json(const struct look_up *look_up, const struct router_reply *reply) {
+    cJSON *object = json_object();
+    if (look_up->done) {
+        json_add_text(object, "outcome", "done");
+        json_add_u64(object, "version", reply->outcome->commit_ts);
+        json_add_bytes(object, "result", reply->once ? reply->once->result : SLICE_EMPTY, false);
+    } else if (reply->outcome) {
+        json_add_text(object, "outcome", "refused");
+        json_add_text(object, "refusal", kv_refusal_name(reply->outcome->result));
+        json_add_text(object, "text", txn_result_text(reply->outcome->result));
+    } else {
+        json_add_text(object, "outcome", "none");
+    }
+    kv_print_json_take(look_up->session, object);
+}
+
+static void on_answer(void *ctx, const struct router_reply *reply) {
+    struct look_up *look_up = ctx;
+    struct buf out = {0};
+    look_up->done = reply->outcome && reply->outcome->result == TXN_DONE;
+    if (kv_session_options(look_up->session)->json) {
+        print_json(look_up, reply);
+        return;
+    }
+    kv_append_result(&out, reply->once);
+    if (look_up->done)
+        buf_printf(&out, "done: version %" PRIu64 "\n", reply->outcome->commit_ts);
+    else if (reply->outcome)
+        buf_printf(&out, "refused: %s\n", txn_result_text(reply->outcome->result));
+    else
+        buf_printf(&out, "none\n");
+    (void)kv_print_take(look_up->session, &out); /* kv_main tells */
+}
+
+static int run(struct kv_session *session, void *target) {
+    struct look_up look_up = {.session = session};
+    const struct router_once once = {
+        .key = slice_from_text(kv_session_options(session)->operands.items[0].text)};
+    struct router_request request = {.op = ROUTER_GET, .once = &once};
+    int exit_code = kv_read(session, &request, on_answer, &look_up);
+    return exit_code == CMD_OK && !look_up.done ? CMD_FAILED : exit_code;
+}
+
+static int cmd_look_up(const struct command_args *args) {
+    struct look_up_options options = {0};
+    return kv_main(args, &options, &options.kv, run);
+}
+
+const struct command command_look_up = {.name = "look-up",
+                                        .help = "print the outcome under an idempotency key",
+                                        .run = cmd_look_up,
+                                        .table = &look_up_table};
