@@ -6,6 +6,7 @@
 #include "bench/limits.h"
 
 #define HOTTEST 0u
+#define WIDE_UNIT INT64_C(1000000000000000000)
 
 void hot_issuer_init(struct hot_issuer *workload, const struct hot_issuer_config *config) {
     ASSERT_CMP(config->amount_min, <=, config->amount_max);
@@ -17,15 +18,18 @@ void hot_issuer_init(struct hot_issuer *workload, const struct hot_issuer_config
     ASSERT(!config->counterparties || config->issuers > 1);
     workload->ledger.pairs = config->counterparties;
     workload->ledger.transfers = config->transfers;
+    if (config->wide) workload->ledger.unit = WIDE_UNIT;
 }
 
 void hot_issuer_done(struct hot_issuer *workload) {
     ledger_done(&workload->ledger);
     buf_done(&workload->request_id);
+    buf_done(&workload->fingerprint);
     for (uint32_t i = 0; i < 2; i++) {
         buf_done(&workload->exposure_keys[i]);
         buf_done(&workload->reservation_keys[i]);
         buf_done(&workload->amounts[i]);
+        buf_done(&workload->notes[i]);
     }
 }
 
@@ -39,13 +43,15 @@ static bool next(void *ctx, struct bench_op *op) {
     struct ledger *ledger = &workload->ledger;
     if (ledger->count + parties(workload) > BENCH_LEDGER_ENTRIES_MAX) return false;
     uint32_t issuer = (uint32_t)zipf_next(&workload->zipf, &workload->prng);
+    while (config->has_payee && issuer == config->payee)
+        issuer = (uint32_t)zipf_next(&workload->zipf, &workload->prng);
     uint32_t amount =
         (uint32_t)prng_between(&workload->prng, config->amount_min, config->amount_max);
     op->subject = issuer;
     op->watched = issuer == HOTTEST;
     op->entry = ledger_add(ledger, issuer, amount);
     if (!config->counterparties) return true;
-    uint32_t other = issuer;
+    uint32_t other = config->has_payee ? config->payee : issuer;
     while (other == issuer)
         other = (uint32_t)zipf_next(&workload->zipf, &workload->prng);
     (void)ledger_add(ledger, other, amount); /* the next entry */
@@ -58,7 +64,8 @@ static void reserve(struct hot_issuer *workload, uint64_t entry, uint32_t party)
     uint32_t issuer = ledger->entries[entry].issuer;
     struct buf *exposure_key = &workload->exposure_keys[party];
     struct buf *reservation_key = &workload->reservation_keys[party];
-    struct txn_op *ops = &workload->ops[2 * party];
+    struct txn_op *ops = &workload->ops[workload->command.op_count];
+    txn_amount unit = workload->config.wide ? WIDE_UNIT : 1;
     struct buf *amount = &workload->amounts[party];
     int64_t limit = issuer == HOTTEST ? ledger->hottest_limit : ledger->limit;
     buf_clear(amount);
@@ -71,9 +78,18 @@ static void reserve(struct hot_issuer *workload, uint64_t entry, uint32_t party)
     ops[0] = (struct txn_op){.kind = TXN_OP_ADD,
                              .key = slice_from_buf(exposure_key),
                              .escrow = workload->config.escrow,
-                             .delta = ledger_delta(ledger, entry),
-                             .minimum = ledger->transfers ? -limit : 0,
-                             .maximum = limit};
+                             .wide = workload->config.wide,
+                             .journal = workload->config.journal,
+                             .delta = ledger_delta(ledger, entry) * unit,
+                             .minimum = ledger->transfers ? -limit * unit : 0,
+                             .maximum = limit * unit};
+    workload->command.op_count += workload->config.journal || workload->config.bare ? 1 : 2;
+    if (workload->config.journal) {
+        buf_clear(&workload->notes[party]);
+        bench_append_id(&workload->notes[party], workload->config.run, entry);
+        ops[0].value = slice_from_buf(&workload->notes[party]);
+        return;
+    }
     ops[1] = (struct txn_op){.kind = TXN_OP_INSERT,
                              .key = slice_from_buf(reservation_key),
                              .value = slice_from_buf(amount)};
@@ -83,17 +99,23 @@ static void request(void *ctx, const struct bench_op *op, struct router_request 
     struct hot_issuer *workload = ctx;
     buf_clear(&workload->request_id);
     bench_append_id(&workload->request_id, workload->config.run, op->entry);
+    workload->command = (struct txn_command){.request_id = slice_from_buf(&workload->request_id),
+                                             .ops = workload->ops};
     for (uint32_t party = 0; party < parties(workload); party++)
         reserve(workload, op->entry + party, party);
-    workload->command = (struct txn_command){.request_id = slice_from_buf(&workload->request_id),
-                                             .op_count = 2 * parties(workload),
-                                             .ops = workload->ops};
     ret_request->op = ROUTER_WRITE;
     ret_request->command = &workload->command;
     if (!workload->config.idempotency_keys) return;
     workload->once = (struct router_once){.key = workload->command.request_id};
     workload->command.request_id = SLICE_EMPTY;
     ret_request->once = &workload->once;
+    if (!workload->config.fingerprints) return;
+    buf_clear(&workload->fingerprint);
+    for (uint32_t party = 0; party < parties(workload); party++) {
+        buf_append(&workload->fingerprint, slice_from_buf(&workload->exposure_keys[party]));
+        buf_append(&workload->fingerprint, slice_from_buf(&workload->amounts[party]));
+    }
+    workload->once.fingerprint = slice_from_buf(&workload->fingerprint);
 }
 
 static bool judge(void *ctx, const struct bench_op *op, const struct router_reply *reply,

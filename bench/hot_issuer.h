@@ -9,6 +9,8 @@
  * different ranges. The second one is the next of the ledger. A transfer is such a pair whose first
  * amount is negative.
  *
+ * With `journal` the add leaves an entry, whose note is <run>-<n>, in place of the inserted row.
+ *
  * Everything that is issued is in the ledger before it is sent. */
 #ifndef FLOTILLA_BENCH_HOT_ISSUER_H
 #define FLOTILLA_BENCH_HOT_ISSUER_H
@@ -27,8 +29,14 @@ struct hot_issuer_config {
     bool transfers;        /* with counterparties */
     bool escrow;           /* of the adds */
     bool idempotency_keys; /* in place of request ids */
-    uint64_t seed;         /* of issuers and amounts */
-    uint64_t run;          /* see struct ledger */
+    bool fingerprints;     /* with those */
+    bool journal;
+    bool bare;      /* neither a row nor an entry, so nothing can be verified */
+    bool wide;      /* adds count in units of 10^-18 */
+    bool has_payee; /* of all transfers */
+    uint32_t payee;
+    uint64_t seed; /* of issuers and amounts */
+    uint64_t run;  /* see struct ledger */
 };
 
 struct hot_issuer {
@@ -37,7 +45,7 @@ struct hot_issuer {
     struct zipf zipf;
     struct ledger ledger;
     /* The attempt that is being described. */
-    struct buf request_id, exposure_keys[2], reservation_keys[2], amounts[2];
+    struct buf request_id, exposure_keys[2], reservation_keys[2], amounts[2], notes[2], fingerprint;
     struct txn_op ops[4];
     struct txn_command command;
     struct router_once once;

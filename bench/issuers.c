@@ -38,7 +38,7 @@ void issuer_append_exposure_key(struct buf *out, uint32_t issuer) {
 
 void issuer_append_reservation_key(struct buf *out, uint32_t issuer, uint64_t run, uint64_t n) {
     issuer_append_prefix(out, issuer);
-    buf_append(out, SLICE_LITERAL(OWN "reservation/R-"));
+    buf_append(out, SLICE_LITERAL(ISSUER_RESERVATIONS));
     bench_append_id(out, run, n);
 }
 
@@ -114,6 +114,21 @@ enum status issuer_parse_number(struct slice text, int64_t *ret_number) {
 
 static int compare_prefixes(const void *a, const void *b) {
     return slice_compare(slice_from_buf(a), slice_from_buf(b));
+}
+
+uint32_t issuer_at_end(uint32_t issuers, bool last) {
+    struct buf best = {0}, name = {0};
+    uint32_t found = 0;
+    for (uint32_t i = 0; i < issuers; i++) {
+        buf_clear(&name);
+        issuer_append_prefix(&name, i);
+        if (i > 0 && (compare_prefixes(&name, &best) > 0) != last) continue;
+        buf_assign(&best, slice_from_buf(&name));
+        found = i;
+    }
+    buf_done(&best);
+    buf_done(&name);
+    return found;
 }
 
 enum status issuer_append_split_keys(struct buf *out, uint32_t issuers, uint32_t ranges) {

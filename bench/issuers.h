@@ -16,6 +16,7 @@
 #include "base/status.h"
 
 #define ISSUER_PREFIX "issuer/"
+#define ISSUER_RESERVATIONS "bench/reservation/R-" /* behind the prefix of an issuer */
 
 /* Appends the name of issuer number `issuer`. Distinct for distinct numbers. */
 void issuer_append_name(struct buf *out, uint32_t issuer);
@@ -36,6 +37,9 @@ enum status issuer_parse_key(struct slice key, struct issuer_key *ret_key) MUST_
 
 /* Whole decimal text, as stored values are. INVALID. */
 enum status issuer_parse_number(struct slice text, int64_t *ret_number) MUST_CHECK;
+
+/* The one whose keys sort first, or last. */
+uint32_t issuer_at_end(uint32_t issuers, bool last);
 
 /* Appends ranges-1 cut keys, ascending and comma-separated, that spread `issuers` issuers evenly
  * by number over `ranges` ranges. INVALID when there are fewer issuers than ranges. */

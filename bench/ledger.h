@@ -30,6 +30,7 @@ struct ledger {
     int64_t hottest_limit; /* the same of issuer 0; it is not saved: only the demo has another */
     bool pairs;            /* entries 2n and 2n + 1 are both done or neither */
     bool transfers; /* pairs, and the amount of 2n is taken away: exposures reach down to -limit */
+    int64_t unit;   /* of amounts in adds; 0: 1. It is not saved. */
     size_t count, cap;
     struct ledger_entry *entries; /* index: the reservation's n */
     uint64_t state_counts[LEDGER_STATE_COUNT];

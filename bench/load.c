@@ -388,6 +388,10 @@ uint64_t bench_load_elapsed_us(const struct bench_load *load) {
     return end_us - load->started_us;
 }
 
+uint64_t bench_load_age_us(const struct bench_load *load) {
+    return load->started ? clock_monotonic_us(load->clock) - load->started_us : 0;
+}
+
 struct slice bench_load_failure(const struct bench_load *load) {
     return slice_from_buf(&load->failure);
 }

@@ -121,6 +121,7 @@ const struct histogram *bench_load_latency(const struct bench_load *load);
 void bench_load_take_interval(struct bench_load *load, struct histogram *ret_latency);
 /* From start to the last decided answer of an operation, or now while running. */
 uint64_t bench_load_elapsed_us(const struct bench_load *load);
+uint64_t bench_load_age_us(const struct bench_load *load); /* from start to now */
 /* An answer that no retry can mend (bad request, impossible outcome); empty: none came. The run
  * stops at the first. */
 struct slice bench_load_failure(const struct bench_load *load);

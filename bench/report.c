@@ -24,7 +24,7 @@ void bench_append_progress(struct buf *out, const struct bench_report *report,
     buf_printf(out,
                "%4" PRIu64 " s %8.0f %s/s   p50 %.2f ms   p99 %.2f ms   refused %" PRIu64
                "   errors %" PRIu64,
-               (bench_load_elapsed_us(report->load) + 500000) / 1000000,
+               (bench_load_age_us(report->load) + 500000) / 1000000,
                per_second(totals->done - before->done, interval_us), report->unit,
                ms(histogram_quantile(interval, 0.5)), ms(histogram_quantile(interval, 0.99)),
                totals->refused - before->refused,

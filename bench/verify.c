@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "bench/limits.h"
+#include "txn/journal/entry.h"
 
 void verify_begin(struct verifier *verifier, struct ledger *ledger) {
     *verifier = (struct verifier){.ledger = ledger};
@@ -102,6 +103,41 @@ static void check_own(struct verifier *verifier, const struct issuer_key *key, i
     if (entry->state == LEDGER_UNKNOWN || entry->state == LEDGER_PENDING) verdict->unknown_there++;
 }
 
+/* False: it is no whole number of the ledger's units. */
+static bool to_units(const struct verifier *verifier, txn_amount amount, int64_t *ret_number) {
+    int64_t unit = verifier->ledger->unit > 0 ? verifier->ledger->unit : 1;
+    if (amount % unit != 0 || txn_amount_is_wide(amount / unit)) return false;
+    *ret_number = (int64_t)(amount / unit);
+    return true;
+}
+
+/* Turns the row of an exposure's entry into the reservation that it stands for. */
+static bool read_entry(struct verifier *verifier, struct slice value, struct issuer_key *key,
+                       int64_t *ret_amount) {
+    struct txn_journal_entry entry;
+    int64_t sum;
+    if (!txn_journal_value_decode(value, &entry) || !to_units(verifier, entry.sum, &sum))
+        return false;
+    open_issuer(verifier, key->issuer_prefix);
+    if (sum != verifier->exposure - verifier->sum)
+        finding(verifier, &verifier->verdict.lost, "lost: the sum after %.*s does not follow",
+                (int)entry.note.len, (const char *)entry.note.data);
+    buf_assign(&verifier->entry_key, key->issuer_prefix);
+    buf_append(&verifier->entry_key, SLICE_LITERAL(ISSUER_RESERVATIONS));
+    buf_append(&verifier->entry_key, entry.note);
+    return issuer_parse_key(slice_from_buf(&verifier->entry_key), key) == STATUS_OK &&
+           key->reservation && to_units(verifier, entry.delta, ret_amount);
+}
+
+static bool read_value(struct verifier *verifier, bool is_entry, struct slice value,
+                       struct issuer_key *key, int64_t *ret_number) {
+    txn_amount exposure;
+    if (is_entry) return key->exposure && read_entry(verifier, value, key, ret_number);
+    if (!key->exposure || verifier->ledger->unit == 0)
+        return issuer_parse_number(value, ret_number) == STATUS_OK;
+    return txn_amount_parse(value, &exposure) && to_units(verifier, exposure, ret_number);
+}
+
 void verify_row(struct verifier *verifier, struct slice key, struct slice value) {
     struct verdict *verdict = &verifier->verdict;
     /* A scan that gives a row twice or out of order would hide or invent reservations. */
@@ -109,7 +145,8 @@ void verify_row(struct verifier *verifier, struct slice key, struct slice value)
     buf_assign(&verifier->last_key, key);
     struct issuer_key parsed = {0};
     int64_t number;
-    bool is_own = issuer_parse_key(key, &parsed) == STATUS_OK &&
+    const struct slice counter = txn_journal_counter_of(key);
+    bool is_own = issuer_parse_key(counter, &parsed) == STATUS_OK &&
                   (verifier->judges_bare ? parsed.bare : parsed.own);
     if (parsed.bare && parsed.reservation && parsed.run == verifier->ledger->run)
         verifier->saw_bare = true;
@@ -118,7 +155,7 @@ void verify_row(struct verifier *verifier, struct slice key, struct slice value)
         return;
     }
     if (!ascends || (!parsed.exposure && !parsed.reservation) ||
-        issuer_parse_number(value, &number) != STATUS_OK) {
+        !read_value(verifier, counter.len < key.len, value, &parsed, &number)) {
         finding(verifier, &verdict->malformed, "malformed: %.*s = %.*s%s", (int)key.len,
                 (const char *)key.data, (int)(value.len < 40 ? value.len : 40),
                 (const char *)value.data, ascends ? "" : " (out of order)");
@@ -169,6 +206,7 @@ void verify_done(struct verifier *verifier) {
     buf_done(&verifier->prefix);
     buf_done(&verifier->scratch);
     buf_done(&verifier->last_key);
+    buf_done(&verifier->entry_key);
     buf_done(&verifier->verdict.details);
 }
 

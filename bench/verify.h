@@ -15,6 +15,9 @@
  *   malformed   a row of the bench's own (bench/issuers.h) that no workload of this kind writes, or
  *               one out of order (one each)
  *
+ * A journal entry of an exposure stands for the reservation that its note names. One whose sum does
+ * not follow from the next newer one counts as lost.
+ *
  * Rows of somebody else under issuer/ are counted and otherwise ignored: none of them is part of a
  * sum, and an exposure of the bench is written by the bench alone.
  *
@@ -46,6 +49,7 @@ struct verifier {
     struct buf prefix; /* issuer/<NAME>/ of the issuer whose rows are passing */
     struct buf scratch;
     struct buf last_key;
+    struct buf entry_key; /* of the reservation that a journal entry stands for */
     int64_t exposure, sum;
     bool has_own;     /* this run has a reservation there */
     bool judges_bare; /* bare keys are the bench's own, and those below bench/ are not */

@@ -9,6 +9,7 @@ command_help() {
 ./dev demo --story [--nodes 5] [--rate 300]
 ./dev demo --disaster [--seconds 25] [--nodes 3] [--rate 500] [--interval-s 10] [--secure]
 ./dev demo --sale [--seconds 15] [--rate 400] [--seats N] [--secure]
+./dev demo --wallet [--seconds 20] [--rate 200] [--restores 3]
 ./dev demo --kubernetes [--kills 3]
 
 Builds Flotilla and starts a whole cluster on this machine, as separate processes with data on
@@ -21,9 +22,10 @@ nothing was lost, doubled or overbooked.
     ./dev demo --nodes 5 --story                  nodes come, go, fail and restart, with commentary
     ./dev demo --disaster                         all disks are lost; restore, and retry every write
     ./dev demo --sale                             buyers hold seats, and pay, leave or retry
+    ./dev demo --wallet                           statements add up through kills and restores
     ./dev demo --kubernetes                       Kubernetes runs on it while nodes are killed
 TEXT
-    [[ ! " $* " =~ \ --(disaster|sale|kubernetes)\  ]] || return 0
+    [[ ! " $* " =~ \ --(disaster|sale|wallet|kubernetes)\  ]] || return 0
     help_of_program "$flotilla" demo "$@"
 }
 
@@ -40,6 +42,10 @@ command_run() {
     if [[ " $* " == *" --sale "* ]]; then
         need "$packages_split"
         FLOTILLA_BIN=$root/$flotilla exec bench/sale/sale.py "$@"
+    fi
+    if [[ " $* " == *" --wallet "* ]]; then
+        need "$packages_split"
+        FLOTILLA_BIN=$root/$flotilla exec bench/wallet/wallet_demo.py "$@"
     fi
     if [[ " $* " == *" --kubernetes "* ]]; then
         need python3

@@ -53,7 +53,7 @@ def parse_arguments(words=None):
                         help="one round, two seconds per measurement, and less data")
     parser.add_argument("--rounds", type=int, help="default 3")
     parser.add_argument("--seconds", type=int, help="of each measurement, after the warm-up; default 10")
-    parser.add_argument("--rows", help="comma-separated tables or rows; default all but gateway. " + "; ".join(
+    parser.add_argument("--rows", help="comma-separated tables or rows; default all but gateway and transfers. " + "; ".join(
         f"{name}: {', '.join(row.name for row in table)}" for name, table in rows.TABLES.items()))
     parser.add_argument("--systems", help="comma-separated, of flotilla, postgresql and etcd; default all "
                         "(PostgreSQL if it is installed)")
@@ -127,8 +127,12 @@ def chosen_loads(arguments, groups):
     if arguments.rows or not arguments.workloads:
         known = rows.TABLES | {name: [row] for name, row in rows.ROWS.items()}
         for row in pick("row", arguments.rows or rows.DEFAULT_TABLES, known):
+            if "previous" in row.peers and not arguments.previous:
+                sys.exit(f"compare: {row.name} needs --previous with the flotilla of release 0.3.0, "
+                         "such as the one in its archive")
+            compared = row in rows.PREVIOUS_ROWS or "previous" in row.peers
             chosen |= {(system + row.disk, name) for system, names in row.loads.items() for name in names
-                       if system != "previous" or (arguments.previous and row in rows.PREVIOUS_ROWS)}
+                       if system != "previous" or (arguments.previous and compared)}
     return chosen
 
 
@@ -351,7 +355,7 @@ def write_results(out, pieces, settings):
 
 def publish(pieces, settings):
     command = shlex.join(["./dev", "bench", "compare", *sys.argv[1:]])
-    command = re.sub(r" --publish| --(like-release|release|previous) \S+", "", command)
+    command = re.sub(r" --publish| --(like-release|release|previous|work|out) \S+", "", command)
     for name, text in report.manual_tables(pieces.rounds(), dataclasses.asdict(settings)).items():
         manual.publish(f"compare {name}", command, text)
 

@@ -1,6 +1,6 @@
 """From the figures of the rounds to medians, ratios and the tables."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from statistics import median
 
 import background
@@ -11,8 +11,8 @@ from systems import TLS_SUFFIX
 
 SYSTEM_NAMES = {"flotilla": "Flotilla", "postgresql": "PostgreSQL", "etcd": "etcd", "baseline": "Baseline",
                 "previous": "Last release"}
-UNITS = {"per_s": "/s", "p50_ms": "ms", "gap_ms": "ms", "server_cpu_us": "µs", "leader_mib": "MiB", "ready_s": "s",
-         "cpu_ms": "ms"}
+UNITS = {"per_s": "/s", "p50_ms": "ms", "p99_ms": "ms", "gap_ms": "ms", "server_cpu_us": "µs",
+         "leader_mib": "MiB", "ready_s": "s", "cpu_ms": "ms"}
 # Beside other load a row must keep this share of its quiet ratio (where less is better: not more than its inverse).
 BESIDE_SHARE_MIN = 0.5
 TLS_SHARE_MIN = 0.8  # the same with TLS, of its plaintext ratio
@@ -60,7 +60,9 @@ def figures(row, rounds, system):
 
 def ratios(row, rounds, peer=None):
     """Flotilla's figure over a peer's, within each round; by default over the row's first peer."""
-    both = zip(figures(row, rounds, "flotilla"), figures(row, rounds, peer or next(iter(row.peers))))
+    others = (figures(replace(row, what=row.over), rounds, "flotilla") if row.over
+              else figures(row, rounds, peer or next(iter(row.peers))))
+    both = zip(figures(row, rounds, "flotilla"), others)
     return spread([ours / theirs for ours, theirs in both if ours is not None and theirs])
 
 

@@ -20,6 +20,7 @@ class Row:
     what: str = "per_s"  # the figure; of all others, less is better
     ours: Loads = ()
     disk: str = ""  # or SLOW
+    over: str = ""  # another figure of Flotilla's; the bounds are for the ratio to that instead
 
     @property
     def loads(self) -> dict[str, Loads]:
@@ -60,6 +61,16 @@ WIDE_RESERVE = wide("wide-reserve", "Reservations among 100,000 issuers")
 TABLES = {
     "wide": [WIDE_BANK, WIDE_RESERVE],
     "wide-slow": [with_slow_syncs(WIDE_BANK, 1.1, 2), with_slow_syncs(WIDE_RESERVE, 1.8, 3)],
+    "transfers": [
+        Row("transfer-cpu-64", "CPU time per transfer in 64 ranges, 64 clients, µs",
+            same("wide-bank-64", "previous"), 0.8, 0.5, "server_cpu_us", ("wide-bank-64",)),
+        Row("transfer-cpu-4096", "The same with 4,096 in flight, µs",
+            same("deep-bank", "previous"), 0.55, 0.3, "server_cpu_us", ("deep-bank",)),
+        Row("transfer-tail", "Their 99th percentile, ms; the ratio is to their median",
+            same("deep-bank", "previous"), 3, 1.5, "p99_ms", ("deep-bank",), over="p50_ms"),
+        Row("one-range-bank", "Transfers in one range, 4,096 in flight, per s",
+            same("one-range-bank", "previous"), 1.2, 2),
+    ],
     "main": [
         Row("bank-64", "Transfers among 256 accounts in 16 ranges, 64 clients, per s †",
             BEST_BANK, goal=2),
@@ -86,7 +97,7 @@ TABLES = {
         Row("snapshot-scan", "Snapshot scan of {large_keys:,} keys against the release, rows per s",
             same("snapshot-scan", "baseline"), goal=2),
         Row("many-ranges", "Puts over 1,024 ranges against one range, per s",
-            same("many-ranges", "baseline"), 0.5),
+            same("many-ranges", "baseline"), 0.55, 0.8),
         Row("cut-issuer", "A hot issuer cut in two against an uncut one, 64 clients, per s",
             same("cut-issuer", "baseline"), 0.5),
     ],
@@ -127,7 +138,8 @@ TABLES = {
     ],
 }
 TABLES["main-slow"] = [with_slow_syncs(row) for row in TABLES["main"]]
-DEFAULT_TABLES = "wide,wide-slow,main,main-slow,ycsb,own,etcd"  # gateway needs Go and Kubernetes
+# gateway needs Go and Kubernetes, and transfers the last release.
+DEFAULT_TABLES = "wide,wide-slow,main,main-slow,ycsb,own,etcd"
 PREVIOUS_TABLES = "main,ycsb,own,etcd"  # that the last release was published with
 PREVIOUS_ROWS = [row for name in PREVIOUS_TABLES.split(",") for row in TABLES[name]]
 ROWS = {row.name: row for table in TABLES.values() for row in table}

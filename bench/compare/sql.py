@@ -34,6 +34,18 @@ begin
     if not found then raise 'over the limit'; end if;
 end $$;
 
+-- Each entry has the sum after it. The hot row is locked last, and so as briefly as possible.
+create table entry (issuer bigint, id bigserial, amount bigint not null, sum bigint not null,
+                    primary key (issuer, id));
+create function pay(payer bigint, amount bigint) returns void language sql as $$
+    with paid as (update exposure set reserved = reserved - amount where issuer = payer
+                  returning issuer, reserved)
+    insert into entry (issuer, amount, sum) select issuer, -amount, reserved from paid;
+    with got as (update exposure set reserved = reserved + amount where issuer = 0
+                 returning issuer, reserved)
+    insert into entry (issuer, amount, sum) select issuer, amount, reserved from got;
+$$;
+
 -- Callers pass a < b, which rules out deadlocks.
 create function reserve_two(a bigint, to_a bigint, b bigint, to_b bigint) returns void
 language plpgsql as $$
@@ -141,6 +153,13 @@ def work_of(workload: str, options: Sequence[object]) -> Work:
         return Work(HOLD, "truncate exposure, hold; insert into exposure values (0, 0, 1e15)",
                     "select reserved = {done} and {done} = (select count(*) from hold "
                     "where confirmed) from exposure")
+    if workload == "pay":
+        last = int(option(options, "--issuers")) - 1
+        return Work(f"\\set payer random(1, {last})\n\\set amount random(1, 100)\n"
+                    "select pay(:payer, :amount);\n",
+                    "truncate exposure, entry; "
+                    f"insert into exposure select i, 0, 0 from generate_series(0, {last}) i",
+                    "select count(*) = 2 * {done} and sum(amount) = 0 from entry")
     if workload in ("put", "get", "mixed"):
         return key_value(workload, options)
     return reservations(workload, options)

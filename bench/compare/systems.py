@@ -15,6 +15,7 @@ import tempfile
 import urllib.request
 
 import cluster
+import fleet
 import slow_syncs
 from cluster import Cluster, Process, free_port, wait_until
 from rows import SLOW
@@ -136,20 +137,23 @@ class Flotilla:
     program = None  # by default that of the load generator
     tls = False
 
-    def __init__(self, directory, cuts="", node_options=(), gathers=False, program=None):
-        """With `gathers` the schedulers run, but for the one that would merge the ranges."""
+    def __init__(self, directory, cuts="", node_options=(), gathers=False, program=None, spreads=False):
+        """With `gathers` the schedulers run, but for the one that would merge the ranges. With
+        `spreads` each node leads as many ranges."""
         os.makedirs(directory)
         self.directory = directory
         self.cluster = Cluster(nodes=MEMBERS, split_keys=cuts, directory=directory, node_options=node_options,
                                secure=self.tls, placement_options=["--paused", "merge"] if gathers else [])
         self.members = self.cluster.nodes
-        self.gathers = gathers
+        self.gathers, self.spreads = gathers, spreads
         self.program = type(self).program or program or cluster.BIN
         for process in self.cluster.processes():
             process.program = self.program
 
     def start(self):
         self.cluster.start()
+        if self.spreads:
+            fleet.arrange(self.cluster)
         return self
 
     def wait_serving(self, timeout_s=60.0):

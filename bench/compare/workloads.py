@@ -246,11 +246,14 @@ def transaction_groups():
 
 def wide_groups():
     """Two groups, because a verification of transfers allows no other reservations."""
-    ranges = cut("hot-issuer", WIDE_RANGES, issuers=WIDE_ISSUERS)
-    return [Group(name, [Load(f"{name}-{n}", workload, roomy(WIDE_ISSUERS), n, systems=NO_ETCD)
-                         for n in (8, 16, 32, 64, 128, 256)],
-                  {"flotilla": {**ranges, "gathers": workload == "bank"}})
+    ranges = {"flotilla": {**cut("hot-issuer", WIDE_RANGES, issuers=WIDE_ISSUERS), "spreads": True}}
+    options = roomy(WIDE_ISSUERS)
+    wide = [Group(name, [Load(f"{name}-{n}", workload, options, n, systems=NO_ETCD, everywhere=True)
+                         for n in (8, 16, 32, 64, 128, 256)], ranges)
             for name, workload in (("wide-bank", "bank"), ("wide-reserve", "hot-issuer"))]
+    return wide + [Group(name, [Load(name, "bank", options, 8, 512, FLOTILLA, everywhere=True)], setups)
+                   for name, setups in (("deep-bank", ranges),
+                                        ("one-range-bank", {"flotilla": {"node_options": NO_SPLITS}}))]
 
 
 def read_group(settings):

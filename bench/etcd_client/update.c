@@ -78,7 +78,7 @@ void etcd_memory_done(struct etcd_client *client) {
 /* ---- endings ---- */
 
 static void finish_done(struct etcd_call *call, int64_t revision, bool replayed) {
-    int64_t numbers[ETCD_LEGS_MAX] = {call->counters[0].number, call->counters[1].number};
+    txn_amount numbers[ETCD_LEGS_MAX] = {call->counters[0].number, call->counters[1].number};
     struct txn_outcome outcome = {.result = TXN_DONE,
                                   .replayed = replayed,
                                   .commit_ts = (uint64_t)revision,

@@ -1,9 +1,10 @@
 #!/usr/bin/python3
 """What do backups cost?
 
-Measures puts and 10,000 idle ranges beside a continuous backup, and its lag; a full backup and a
-restore of 2 GiB beside pg_dump and pg_restore; and their time and memory beside those of 200 MiB.
-Needs about 25 GB of disk."""
+`puts` and `idle` run beside a continuous backup. `full` compares a backup of 2 GiB with pg_dump,
+and the memory of a backup and a restore with that for 200 MiB. `restore` compares a restore of
+2 GiB with 0.3.0's and pg_restore. `nodes` compares 9 nodes with 3 under equal processor quotas;
+its cgroups usually need root. Needs about 30 GB of disk."""
 
 import argparse
 import base64
@@ -18,29 +19,35 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
-from typing import Any, NamedTuple
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path[:0] = [os.path.join(ROOT, "bench", "harness"), os.path.join(ROOT, "bench", "compare")]
+# This folder comes last, or its queue.py would hide Python's module of that name.
+sys.path[:1] = [os.path.join(ROOT, "bench", "harness"), os.path.join(ROOT, "bench", "compare")]
+sys.path += [os.path.join(ROOT, "bench", "experiments")]
 
+import backup_nodes  # noqa: E402
+import backup_restore  # noqa: E402
 import cluster  # noqa: E402
+import control_groups  # noqa: E402
+import costs  # noqa: E402
 import experiment  # noqa: E402
-import postgresql  # noqa: E402
+import fleet  # noqa: E402
+import manual  # noqa: E402
 import quiet  # noqa: E402
+from backup_restore import KEY, keys_in, new_postgresql, send_lines  # noqa: E402
 from backups import Backup, seconds_of  # noqa: E402
+from costs import MIB, Cost  # noqa: E402
 from experiment import positive, say  # noqa: E402
-from floors import Bounds, Figure, at_least, at_most, report  # noqa: E402
+from floors import Bounds, Figure, at_least, at_most, report, results_table  # noqa: E402
 
-MIB = 1 << 20
-KEY = b"kv/%09d"
 VALUE_BYTES = 256
 PUT_KEYS = 100000
 PUT_RANGES = 16
 PUTS_RATIO_MIN = 0.9
 LAG_S_MAX = 15
-GROWTH_MAX = 1.25  # of the time for each byte, and of memory, from the small size to the large
-STEP_S_MAX = 3600
+GROWTH_MAX = 1.25  # of memory, from the small size to the large
 SCHEMA = "create table ledger (key text primary key, value text not null)"
 
 
@@ -132,33 +139,12 @@ def idle(options: argparse.Namespace) -> Iterator[Figure]:
 
 # ---- a full backup and its restore ----
 
-class Cost(NamedTuple):
-    seconds: float
-    memory_mib: float  # the peak of the command's own process
-
-
-def cost_of(command: list[str]) -> Cost:
-    os.sync()
-    began, peak_mib = time.monotonic(), 0
-    with tempfile.TemporaryDirectory() as directory:
-        process = cluster.Process("command", directory, command[1:], program=command[0]).launch()
-        while process.running() and time.monotonic() - began < STEP_S_MAX:
-            peak_mib = max(peak_mib, process.peak_mib())
-            time.sleep(0.02)
-        assert process.wait(0) == 0, f"{command} failed:\n{process.tail()}"
-    return Cost(time.monotonic() - began, peak_mib)
-
-
 def send_rows(command: list[str], line: bytes, count: int) -> None:
     """The same rows every time. Values are random text, which pg_dump need not escape."""
     chance = random.Random(1)
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL,
-                          env=cluster.environment(), bufsize=MIB) as child:
-        assert child.stdin
-        child.stdin.writelines(
-            line % (KEY % number, base64.b64encode(chance.randbytes(VALUE_BYTES * 3 // 4)))
-            for number in range(count))
-    assert child.returncode == 0, f"{command} failed"
+    send_lines(command, (
+        line % (KEY % number, base64.b64encode(chance.randbytes(VALUE_BYTES * 3 // 4)))
+        for number in range(count)))
 
 
 def digest(servers: Any) -> tuple[int, bytes]:
@@ -174,106 +160,100 @@ def digest(servers: Any) -> tuple[int, bytes]:
     return count, total.digest()
 
 
-def wait_rested(servers: Any) -> None:
-    def rested() -> bool:
-        before = sum(node.written_bytes() for node in servers.nodes)
-        time.sleep(2)
-        return bool(sum(node.written_bytes() for node in servers.nodes) - before < MIB)
-    cluster.wait_until("flushes, compactions and splits have ended", rested, STEP_S_MAX)
-
-
 def flotilla_costs(directory: str, rows: int) -> dict[str, Cost]:
     target = os.path.join(directory, "backup")
     with cluster.Cluster(ranges=1, schedulers=True) as servers:
         send_rows([cluster.BIN, "import", "--router", servers.router_address],
                   b'{"key":"%s","value":"%s"}\n', rows)
         expected = digest(servers)
-        wait_rested(servers)
-        backup = cost_of([cluster.BIN, "backup", "run", "--to", target,
-                          "--placement", servers.placement_address])
+        costs.wait_rested(servers)
+        backup = costs.of_tool(servers, "backup", "run", "--to", target)
     with cluster.Cluster(ranges=1, schedulers=True) as servers:
-        restore = cost_of([cluster.BIN, "restore", "--from", target,
-                           "--placement", servers.placement_address])
+        restore = costs.of_tool(servers, "restore", "--from", target)
         assert digest(servers) == expected and expected[0] == rows, "the restored rows differ"
     shutil.rmtree(target)
     return {"backup": backup, "restore": restore}
 
 
-def postgresql_costs(directory: str, rows: int) -> dict[str, Cost]:
-    dump = os.path.join(directory, "dump")
-
-    def tool(name: str, *arguments: str) -> list[str]:
-        return [os.path.join(postgresql.PROGRAMS, name), "-h", "127.0.0.1", "-d", "postgres",
-                "-p", str(server.ports[0]), "-U", postgresql.USER, *arguments]
-
-    def sql(text: str) -> str:
-        return subprocess.check_output(tool("psql", "-qAtc", text), text=True)
-
-    with contextlib.closing(postgresql.Postgresql(os.path.join(directory, "source"))) as server:
-        server.start()
-        sql(SCHEMA)
-        send_rows(tool("psql", "-c", "copy ledger from stdin"), b"%s\t%s\n", rows)
-        sql("vacuum ledger")
-        sql("checkpoint")
-        server.wait_serving(STEP_S_MAX)
-        pg_dump = tool("pg_dump", "-Fc", "-t", "ledger", "-f", dump)
-        costs = {"pg_dump -Z0": cost_of([*pg_dump, "-Z0"]), "pg_dump": cost_of(pg_dump)}
-    with contextlib.closing(postgresql.Postgresql(os.path.join(directory, "new"))) as server:
-        server.start()
-        costs["pg_restore"] = cost_of(tool("pg_restore", "--exit-on-error", dump))
-        assert int(sql("select count(*) from ledger")) == rows
-    return costs
-
-
-def costs_at(mib: int) -> dict[str, Cost]:
-    rows = mib * MIB // (len(KEY % 0) + VALUE_BYTES)
-    with tempfile.TemporaryDirectory(prefix="flotilla-backup-") as directory:
-        os.chmod(directory, 0o711)  # PostgreSQL may run as another user
-        costs = {**flotilla_costs(directory, rows), **postgresql_costs(directory, rows)}
-    say(f"{mib} MiB: " + ", ".join(f"{name} {cost.seconds:.1f} s" for name, cost in costs.items()))
-    return costs
-
-
-def against(name: str, peer: str, costs: dict[str, Cost], mib: int, judged: bool = True) -> Figure:
-    ours, theirs = costs[name].seconds, costs[peer].seconds
-    return Figure(name if judged else f"{name}_uncompressed_peer",
-                  f"time of a {name} of {mib:,} MiB, against `{peer}`", ours / theirs,
-                  at_most(1) if judged else Bounds(), f"{ours:.1f} s, {theirs:.1f} s",
-                  {"ratio": ours / theirs, "s": ours, "peer_s": theirs})
+def dump_costs(directory: str, rows: int) -> dict[str, Cost]:
+    with new_postgresql() as server:
+        server.sql(SCHEMA)
+        send_rows(server.tool("psql", "-c", "copy ledger from stdin"), b"%s\t%s\n", rows)
+        server.sql("vacuum ledger")
+        server.sql("checkpoint")
+        server.servers.wait_serving(costs.STEP_S_MAX)
+        pg_dump = server.tool("pg_dump", "-Fc", "-t", "ledger", "-f", f"{directory}/dump")
+        return {"pg_dump -Z0": costs.of_command([*pg_dump, "-Z0"]),
+                "pg_dump": costs.of_command(pg_dump)}
 
 
 def full(options: argparse.Namespace) -> Iterator[Figure]:
     small_mib, large_mib = options.mib
-    small, large = costs_at(small_mib), costs_at(large_mib)
-    yield against("backup", "pg_dump", large, large_mib)
-    yield against("backup", "pg_dump -Z0", large, large_mib, judged=False)
-    yield against("restore", "pg_restore", large, large_mib)
+    with tempfile.TemporaryDirectory(prefix="flotilla-backup-") as directory:
+        small, large = (flotilla_costs(directory, keys_in(mib)) for mib in options.mib)
+        dumps = dump_costs(directory, keys_in(large_mib))
+    for name, peer, bounds in (("backup", "pg_dump", at_most(1)),
+                               ("backup_uncompressed_peer", "pg_dump -Z0", Bounds())):
+        ours, theirs = large["backup"].seconds, dumps[peer].seconds
+        yield Figure(name, f"time of a backup of {large_mib:,} MiB, against `{peer}`",
+                     ours / theirs, bounds, f"{ours:.1f} s, {theirs:.1f} s",
+                     {"ratio": ours / theirs, "s": ours, "peer_s": theirs})
     for name in "backup", "restore":
-        for figure, unit, before, after in (
-                ("time", "s/GiB", small[name].seconds * 1024 / small_mib,
-                 large[name].seconds * 1024 / large_mib),
-                ("memory", "MiB", small[name].memory_mib, large[name].memory_mib)):
-            yield Figure(f"{name}_{figure}",
-                         f"{figure} of a {name}, {large_mib:,} MiB against {small_mib:,} MiB",
-                         after / before, at_most(GROWTH_MAX),
-                         f"{after:.1f} {unit}, {before:.1f} {unit}",
-                         {"ratio": after / before, "large": after, "small": before})
+        before, after = small[name].memory_mib, large[name].memory_mib
+        yield Figure(f"{name}_memory",
+                     f"memory of a {name}, {large_mib:,} MiB against {small_mib:,} MiB",
+                     after / before, at_most(GROWTH_MAX), f"{after:.1f} MiB, {before:.1f} MiB",
+                     {"ratio": after / before, "large": after, "small": before})
 
 
-GROUPS = {"puts": puts, "idle": idle, "full": full}
+GROUPS: dict[str, Callable[[argparse.Namespace], Iterable[Figure]]] = {
+    "puts": puts, "idle": idle, "full": full, "restore": backup_restore.measure,
+    "nodes": backup_nodes.measure}
+PUBLISHED = ("restore", "nodes")
+
+
+def measure(options: argparse.Namespace, failed: list[str]) -> Iterator[Figure]:
+    for name in options.groups:
+        try:
+            figures = list(GROUPS[name](options))
+        except (control_groups.Refused, fleet.Failed) as error:
+            say(f"backup: cannot measure the group {name}: {error}")
+            failed.append(name)
+            continue
+        yield from figures
+        if options.publish and name in PUBLISHED:
+            manual.publish(f"backup {name}", manual.this_command("backup"), results_table(figures))
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="./dev bench backup", description=__doc__)
+    add = parser.add_argument
+    add("--groups", nargs="+", choices=GROUPS, default=list(GROUPS))
+    add("--rounds", type=positive, default=3, help="of puts, restore and nodes; default 3")
+    add("--seconds", type=positive, default=20,
+        help="of each measurement of puts and idle ranges; default 20")
+    add("--ranges", type=positive, default=10000, help="idle ones; default 10000")
+    add("--mib", type=positive, nargs=2, default=[200, 2048], metavar=("SMALL", "LARGE"),
+        help="of the full backups; restore takes the large size; default 200 2048")
+    add("--previous", metavar="BINARY", help="of release 0.3.0, for restore")
+    add("--nodes-mib", type=positive, default=512, help="of the group nodes; default 512")
+    add("--quota", type=float, default=0.12,
+        help="processors for each process in the group nodes; default 0.12, which suits two cores")
+    add("--publish", action="store_true",
+        help="write the tables of restore and nodes into docs/performance.md")
+    options = parser.parse_args()
+    if not 0.05 <= options.quota <= 1:
+        parser.error("--quota must lie between 0.05 and 1")
+    if options.previous and not os.access(options.previous, os.X_OK):
+        parser.error(f"--previous: {options.previous} is not an executable")
+    if options.publish and "restore" in options.groups and not options.previous:
+        parser.error("--publish needs --previous for the group restore")
+    return options
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="./dev bench backup", description=__doc__)
-    parser.add_argument("--groups", nargs="+", choices=GROUPS, default=list(GROUPS))
-    parser.add_argument("--rounds", type=positive, default=3, help="of puts; default 3")
-    parser.add_argument("--seconds", type=positive, default=20,
-                        help="of each measurement of puts and idle ranges; default 20")
-    parser.add_argument("--ranges", type=positive, default=10000, help="idle ones; default 10000")
-    parser.add_argument("--mib", type=positive, nargs=2, default=[200, 2048],
-                        metavar=("SMALL", "LARGE"), help="of the full backups; default 200 2048")
-    options = parser.parse_args()
-    return report(row for name in options.groups for row in GROUPS[name](options))
+    failed: list[str] = []
+    return report(measure(parse_options(), failed), failed)
 
 
 if __name__ == "__main__":

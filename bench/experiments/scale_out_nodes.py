@@ -21,7 +21,7 @@ from floors import Figure, Findings, at_least, at_most, markdown_table, shown
 RANGES_PER_NODE = 16
 CALLS_PER_NODE = 64
 BOUNDS = {"get": (0.75, 0.95), "put": (0.75, 0.95), "reserve": (0.75, 0.95),
-          "transfer": (0.55, 0.8)}  # floor and goal of the rate against the control's
+          "transfer": (0.7, 0.95)}  # floor and goal of the rate against the control's
 MESSAGE_BOUNDS = {"get": (0.1, 0.02), "put": (1.5, 0.8)}
 QUOTA_USED_MIN = 0.8
 COLORS = ("#1f77b4", "#d95f02", "#1b9e77", "#7570b3")

@@ -23,6 +23,7 @@ LOST_PERCENT = 10
 ONE_SLOW_MS, ALL_SLOW_MS = 200, 400
 LONE_RATE = 50
 PILING_CLIENTS = 2048  # so that puts go on arriving while all disks are slow
+ALL_SLOW_FAILED_MAX = 1000  # the first slow sync may cause elections, which take seconds
 LINK_MBIT_PER_S = 100
 LINK_RATE_MAX = 3000  # puts that leave most of such a link free
 LARGE_WRITES = 3
@@ -147,7 +148,9 @@ def all_slow(trial: Trial) -> Outcome:
         gap_s, summary = lone.end().longest_gap_ms / 1000, load.end()
     return Outcome(f"longest pause {gap_s:.1f} s, {summary.failed_attempts:,} calls fail",
                    [Figure("all_slow", "All disks slow: longest time without a write, s", gap_s,
-                           at_most(5, goal=1))])
+                           at_most(5, goal=1)),
+                    Figure("all_slow_failed", "All disks slow: calls that fail",
+                           summary.failed_attempts, at_most(ALL_SLOW_FAILED_MAX, goal=0))])
 
 
 def large(trial: Trial) -> Outcome:

@@ -39,6 +39,7 @@ DEFAULT_CLOCK = ()
 BURSTS_PER_S = 5
 PATIENCE_MS = 30000  # the deadline of a call that must succeed
 FAR_DEADLINE_MS = 300000  # run() and wait() give up first, so what ends has not waited for it
+REPORT_S = 2  # until placement has heard of a new term
 PAUSE_S_MAX = 0.7  # between two looks of a wait, unless it asks for more
 
 _libc = ctypes.CDLL("libc.so.6", use_errno=True)
@@ -184,10 +185,20 @@ class Process:
         try:
             code = self.child.wait(timeout_s)
         except subprocess.TimeoutExpired:
+            waits = self.kernel_waits()
             self.kill()
-            raise AssertionError(f"{self.name} did not end within {timeout_s} s:\n{self.tail()}") from None
+            raise AssertionError(f"{self.name} did not end within {timeout_s} s; its threads wait "
+                                 f"in {waits}:\n{self.tail()}") from None
         self.child = None
         return code
+
+    def kernel_waits(self):
+        """They tell a disk that stalls from a program that sleeps."""
+        waits = set()
+        for path in pathlib.Path(f"/proc/{self.child.pid}/task").glob("*/wchan"):
+            with contextlib.suppress(OSError):
+                waits.add(path.read_text())
+        return sorted(waits)
 
     def pause(self):
         self.child.send_signal(signal.SIGSTOP)
@@ -198,6 +209,10 @@ class Process:
     def written_bytes(self):
         """To files, since it was started."""
         return int(re.search(r"wchar: (\d+)", pathlib.Path(f"/proc/{self.child.pid}/io").read_text())[1])
+
+    def processor_s(self):
+        """Linux derives the id of a process's clock from its pid; /proc only counts ticks."""
+        return time.clock_gettime(~self.child.pid << 3 | 2)
 
     def peak_mib(self):
         """Its greatest resident memory so far; 0 once it has ended."""
@@ -389,6 +404,23 @@ class Cluster:
             return bool(status and status["ranges"] and all(
                 r["leader_node"] not in (0, except_node) for r in status["ranges"])) and status
         return wait_until("every range is led", led, timeout_s)
+
+    def wait_voters(self, node_ids, timeout_s):
+        """Until exactly these nodes vote in every range."""
+        def done():
+            assert all(node.running() for node in self.nodes if node.child), "a node has ended"
+            status = self.status()
+            return status and all(set(r["nodes"]) == node_ids and set(r["roles"]) == {"voter"}
+                                  for r in status["ranges"])
+        wait_until(f"all ranges are on the nodes {node_ids}", done, timeout_s, poll_s=2)
+
+    def terms(self):
+        return {r["id"]: r["leader_term"] for r in self.wait_led()["ranges"]}
+
+    def elections_since(self, terms):
+        """In the ranges that existed then."""
+        time.sleep(REPORT_S)
+        return sum(term - terms.get(span, term) for span, term in self.terms().items())
 
     def node_id(self, index):
         """The id that placement gave to self.nodes[index]."""

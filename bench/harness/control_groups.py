@@ -54,6 +54,11 @@ def new_group(controller: str, name: str, settings: dict[str, object]) -> Iterat
         group.rmdir()
 
 
+def joining(members: pathlib.Path) -> list[str]:
+    """The words to put before a command, so that it starts inside that group."""
+    return ["sh", "-c", 'echo $$ >"$0" && exec "$@"', str(members)]
+
+
 def processor_quota(name: str, share: float) -> contextlib.AbstractContextManager[pathlib.Path]:
     """A group whose members get so much of one processor."""
     quota_us = round(share * PERIOD_US)

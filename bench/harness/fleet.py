@@ -6,7 +6,6 @@ import json
 import random
 import re
 import statistics
-import time
 import urllib.request
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -84,6 +83,27 @@ def even_leaders(replicas: Sequence[Sequence[int]]) -> list[int]:
     return leaders
 
 
+def arrange(servers: cluster.Cluster, scatter: bool = False) -> None:
+    """Gives each node as many leaders. `scatter` moves the followers to random nodes."""
+    rows = servers.wait_led()["ranges"]
+    everyone = sorted({node for row in rows for node in row["nodes"]})
+    leaders = even_leaders([row["nodes"] for row in rows])
+
+    def place(index: int) -> None:
+        row, leader = rows[index], leaders[index]
+        if row["leader_node"] != leader:
+            servers.admin("range", "transfer-leader", "--range", row["id"], "--to-node", leader)
+        if scatter:
+            others = [node for node in everyone if node != leader]
+            present, wanted = set(row["nodes"]), {leader, *random.sample(others, 2)}
+            for old, new in zip(present - wanted, wanted - present):
+                servers.admin("range", "move-replica", "--range", row["id"],
+                              "--from", old, "--to", new)
+
+    with ThreadPoolExecutor(16) as pool:
+        list(pool.map(place, range(len(rows))))
+
+
 class Fleet:
     """Placement and nodes. Its schedulers are paused, so the ranges stay where they are put."""
 
@@ -95,27 +115,6 @@ class Fleet:
             address = f"127.0.0.1:{cluster.free_port()}"
             process.arguments += ["--http-listen", address]
             self._pages.append(f"http://{address}/metrics")
-
-    def arrange(self, scatter: bool) -> None:
-        """Gives each node as many leaders. `scatter` moves the followers to random nodes."""
-        rows = self.servers.wait_led()["ranges"]
-        everyone = sorted({node for row in rows for node in row["nodes"]})
-        leaders = even_leaders([row["nodes"] for row in rows])
-
-        def place(index: int) -> None:
-            row, leader = rows[index], leaders[index]
-            if row["leader_node"] != leader:
-                self.servers.admin("range", "transfer-leader", "--range", row["id"],
-                                   "--to-node", leader)
-            if scatter:
-                others = [node for node in everyone if node != leader]
-                present, wanted = set(row["nodes"]), {leader, *random.sample(others, 2)}
-                for old, new in zip(present - wanted, wanted - present):
-                    self.servers.admin("range", "move-replica", "--range", row["id"],
-                                       "--from", old, "--to", new)
-
-        with ThreadPoolExecutor(16) as pool:
-            list(pool.map(place, range(len(rows))))
 
     def preload(self) -> None:
         self.run(KINDS["put"], "--preload", "--preload-batch", 64, "--count", 1)
@@ -141,24 +140,24 @@ class Fleet:
         return sums
 
     def nodes_cpu_s(self) -> float:
-        """Linux derives the id of a process's clock from its pid; /proc only counts ticks."""
-        return sum(time.clock_gettime(~node.child.pid << 3 | 2) for node in self.servers.nodes)
+        return sum(float(node.processor_s()) for node in self.servers.nodes)
 
 
 @contextlib.contextmanager
 def started(nodes: int, cuts: str, scatter: bool = False, preload: bool = False,
-            quota: float = 0) -> Iterator[Fleet]:
+            quota: float = 0, node_options: Sequence[object] = ()) -> Iterator[Fleet]:
     """With a `quota`, each node gets so much of a processor once the cluster is set up."""
     slowed: list[object] = ["--workers", 1, "--loop-threads", 1, "--compaction-threads", 1]
     slowed += [word for name, ms in CLOCK_MS.items() for word in (f"--{name}-ms", ms * STRETCH)]
-    servers = cluster.Cluster(nodes, split_keys=cuts, node_options=slowed if quota else ())
+    servers = cluster.Cluster(nodes, split_keys=cuts,
+                              node_options=[*(slowed if quota else ()), *node_options])
     fleet = Fleet(servers)
     with contextlib.ExitStack() as stack:
         groups = [stack.enter_context(control_groups.processor_quota(str(node.port), quota))
                   for node in servers.nodes if quota]
         stack.enter_context(servers)
         servers.router.stop()
-        fleet.arrange(scatter)
+        arrange(servers, scatter)
         if preload:
             fleet.preload()
         for members, node in zip(groups, servers.nodes):

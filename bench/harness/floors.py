@@ -2,6 +2,7 @@
 import dataclasses
 import json
 import pathlib
+import statistics
 from collections.abc import Iterable, Mapping, Sequence
 
 
@@ -38,6 +39,7 @@ class Bounds:
 
 
 BOUNDS_HEADER = ("Floor", "Goal", "Verdict")
+Rounds = dict[str, list[float]]  # what each side has measured, round by round
 
 
 def at_least(floor: float, goal: float | None = None) -> Bounds:
@@ -77,6 +79,15 @@ def shown(value: float | None) -> str:
     return f"{value:,.0f}" if value >= 100 else f"{value:.1f}" if value >= 10 else f"{value:.2f}"
 
 
+def ratio(name: str, what: str, ours: Sequence[float], theirs: Sequence[float], bounds: Bounds,
+          unit: str) -> Figure:
+    """The median of the rounds' ratios."""
+    value = statistics.median(one / other for one, other in zip(ours, theirs))
+    return Figure(name, what, value, bounds,
+                  f"{shown(statistics.median(ours))} against "
+                  f"{shown(statistics.median(theirs))}{unit}")
+
+
 def markdown_row(cells: Sequence[str]) -> str:
     return "| " + " | ".join(cell.replace("|", "\\|") for cell in cells) + " |"
 
@@ -85,6 +96,11 @@ def markdown_table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     """The first column is set to the left, the others to the right."""
     rule = "|---|" + "---:|" * (len(header) - 1)
     return "\n".join([markdown_row(header), rule, *map(markdown_row, rows)])
+
+
+def results_table(figures: Iterable[Figure]) -> str:
+    """For the manual, which leaves out the bounds."""
+    return markdown_table(["Figure", "Measured"], (figure.cells()[:2] for figure in figures))
 
 
 def missed(figures: Iterable[Figure]) -> list[str]:

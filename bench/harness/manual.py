@@ -2,6 +2,8 @@
 import os
 import pathlib
 import re
+import shlex
+import sys
 import textwrap
 
 import cluster
@@ -24,10 +26,17 @@ def with_section(page: str, name: str, text: str) -> str:
     head, begin, rest = page.partition(f"<!-- {name} -->\n")
     _, end, tail = rest.partition("<!-- end -->\n")
     if not (begin and end):
-        raise ValueError(f"{PAGE} has no section <!-- {name} -->; put its two marks back")
+        raise ValueError(f"the manual has no section <!-- {name} -->; put its two marks back")
     return f"{head}{begin}\n{text}\n\n{end}{tail}"
 
 
-def publish(name: str, command: str, text: str, simulated: bool = False) -> None:
+def publish(name: str, command: str, text: str, simulated: bool = False,
+            page: pathlib.Path = PAGE) -> None:
     section = f"{provenance(command, simulated)}\n\n{text}"
-    PAGE.write_text(with_section(PAGE.read_text(), name, section))
+    page.write_text(with_section(page.read_text(), name, section))
+
+
+def this_command(experiment: str) -> str:
+    """As it was typed, without --publish and the path of another release."""
+    words = shlex.join(["./dev", "bench", experiment, *sys.argv[1:]])
+    return re.sub(r"--previous[ =]\S+", "--previous BINARY", words.replace(" --publish", ""))

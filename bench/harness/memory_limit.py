@@ -10,7 +10,7 @@ import os
 import pathlib
 from collections.abc import Iterator
 
-from control_groups import new_group
+from control_groups import joining, new_group
 
 
 @contextlib.contextmanager
@@ -18,7 +18,7 @@ def limited(name: str, limit_bytes: int) -> Iterator[list[str]]:
     """Yields the words to put before a command, so that it starts inside the limit."""
     with new_group("memory", name, {"memory.limit_in_bytes": limit_bytes, "memory.swappiness": 0,
                                     "memory.max": limit_bytes, "memory.swap.max": 0}) as members:
-        yield ["sh", "-c", 'echo $$ >"$0" && exec "$@"', str(members)]
+        yield joining(members)
 
 
 def drop_cached(directory: str) -> None:

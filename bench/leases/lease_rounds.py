@@ -3,6 +3,7 @@ import argparse
 import asyncio
 import contextlib
 import functools
+import re
 import subprocess
 import sys
 import tempfile
@@ -13,6 +14,7 @@ import cluster
 import etcd_api
 import fleet
 import hold_rounds
+import lock_crowd
 import measure
 import systems
 from floors import Figure, at_most
@@ -21,6 +23,7 @@ RENEWED_LEASES, EXPIRING_LEASES = 20_000, 50_000
 GRANTS_PER_S = 1200  # with a put each; both systems make more
 FEW_WAITERS, MANY_WAITERS = 5, 500
 HAND_OVERS = 2 * MANY_WAITERS
+ETCD_HAND_OVERS = 200
 PATIENCE_S = 900
 
 
@@ -113,3 +116,28 @@ def lock(options: argparse.Namespace) -> list[Figure]:
         few, many = (commands_per_turn(nodes, count, turns) for count in (FEW_WAITERS, waiters))
     return [Figure("lock", f"Commands per hand-over of a lock: {many:.1f} with {waiters} waiters, "
                    f"{few:.1f} with {FEW_WAITERS}", many / few, at_most(1.5, goal=1))]
+
+
+def sent_bytes(system: Any) -> int:
+    """What all nodes have sent on streams: to each other, and as answers to calls of Lock."""
+    pages = "".join(fleet.flotilla("admin", "metrics", "--address", f"127.0.0.1:{node.port}")[0]
+                    for node in system.members)
+    return sum(map(int, re.findall(r"(?m)^rpc_stream_bytes_sent_total (\d+)$", pages)))
+
+
+def bytes_per_hand_over(waiters: int) -> float:
+    with started(etcd_api.Gateway) as system, contextlib.ExitStack() as stack:
+        channels = [stack.enter_context(cluster.grpc_channel(address))
+                    for address in etcd_api.endpoints(system)]
+        crowd = stack.enter_context(contextlib.closing(lock_crowd.Crowd(channels, b"m", waiters)))
+        before = sent_bytes(system)
+        crowd.hand_over(ETCD_HAND_OVERS)
+        sent = sent_bytes(system) - before
+    return sent / ETCD_HAND_OVERS
+
+
+def etcd_lock(options: argparse.Namespace) -> list[Figure]:
+    waiters = int(MANY_WAITERS * options.scale)
+    few, many = (bytes_per_hand_over(count) for count in (waiters // 10, waiters))
+    return [Figure("etcd_lock", f"Bytes per hand-over of etcd's `Lock`: {many:,.0f} with {waiters} "
+                   f"waiters, {few:,.0f} with {waiters // 10}", many / few, at_most(1.5, goal=1))]

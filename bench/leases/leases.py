@@ -29,6 +29,7 @@ GROUPS: dict[str, Callable[[argparse.Namespace], list[floors.Figure]]] = {
     "renew": lease_rounds.renew,
     "expire": lease_rounds.expire,
     "lock": lease_rounds.lock,
+    "etcd-lock": lease_rounds.etcd_lock,
     "keys": hold_rounds.keys,
 }
 

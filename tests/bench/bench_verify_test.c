@@ -3,7 +3,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "bench/digits.h"
 #include "bench/verify.h"
+#include "txn/journal/entry.h"
 
 #define RUN 0x1122334455667788u
 #define LIMIT 100
@@ -334,5 +336,36 @@ Test(bench_verify, judges_a_run_with_bare_keys) {
         setup(&rows);
         feed_bare_run(&rows, cases[i].sum, cases[i].with_second);
         expect(&rows, cases[i].lost, cases[i].doubled, cases[i].overbooked);
+    }
+}
+
+static void entry(struct rows *rows, uint64_t n, int64_t delta, int64_t sum) {
+    struct arena arena = {0};
+    struct buf key = {0}, note = {0}, value = {0};
+    issuer_append_exposure_key(&key, 1);
+    bench_append_id(&note, RUN, n);
+    txn_journal_value_encode(
+        &value,
+        &(struct txn_journal_entry){.delta = delta, .sum = sum, .note = slice_from_buf(&note)});
+    verify_row(&rows->verifier,
+               txn_journal_key(&arena, slice_from_buf(&key), (struct txn_journal_name){n + 1}),
+               slice_from_buf(&value));
+    buf_done(&key);
+    buf_done(&note);
+    buf_done(&value);
+    arena_done(&arena);
+}
+
+Test(bench_verify, entries_stand_for_reservations_and_their_sums_must_follow) {
+    for (int64_t first_sum = 10; first_sum <= 11; first_sum++) {
+        struct rows rows;
+        setup(&rows);
+        exposure(&rows, 30);
+        entry(&rows, 1, 20, 30);
+        entry(&rows, 0, 10, first_sum);
+        verify_finish(&rows.verifier);
+        cr_assert_eq(rows.verifier.verdict.reservations, 2);
+        cr_assert_eq(verdict_clean(&rows.verifier.verdict), first_sum == 10);
+        teardown(&rows);
     }
 }
