@@ -272,13 +272,14 @@ Test(rocksdb_faults, first_failure_stops_every_kind_of_write) {
     expect_rows("");
 }
 
+/* The engine's own thread syncs the record at any time, so only writing to it may fail here. */
 Test(rocksdb_faults, write_fails_if_its_sync_cannot_be_noted) {
-    int full = open("/dev/full", O_WRONLY);
-    cr_assert_geq(dup2(full, storage_rocksdb_of(harness.engine)->synced_record.fd), 0);
-    cr_assert_eq(close(full), 0);
+    int unwritable = open(harness.directory, O_RDONLY);
+    cr_assert_geq(dup2(unwritable, storage_rocksdb_of(harness.engine)->synced_record.fd), 0);
+    cr_assert_eq(close(unwritable), 0);
     storage_batch_put(harness.batch, STORAGE_DATA, TEXT("k"), TEXT("v"));
-    cr_assert_eq(storage_write(harness.engine, harness.batch, STORAGE_SYNCED), STATUS_NO_SPACE);
-    cr_assert_eq(storage_write(harness.engine, harness.batch, STORAGE_BUFFERED), STATUS_NO_SPACE);
+    cr_assert_eq(storage_write(harness.engine, harness.batch, STORAGE_SYNCED), STATUS_IO);
+    cr_assert_eq(storage_write(harness.engine, harness.batch, STORAGE_BUFFERED), STATUS_IO);
 }
 
 /* Writers of two threads report in any order. */
