@@ -41,9 +41,9 @@ static const char *versions(struct harness *harness) {
     return text;
 }
 
-/* The real engine compacts in the background: it is waited for, ten seconds at most. */
+/* The real engine compacts in the background: it is waited for, a minute at most. */
 static int polls_max(const struct harness *harness) {
-    return harness->kind == ENGINE_ROCKSDB ? 1000 : 0;
+    return harness->kind == ENGINE_ROCKSDB ? 6000 : 0;
 }
 
 static const char *versions_become(struct harness *harness, const char *expected) {

@@ -88,8 +88,10 @@ Test(rocksdb_synced_record, does_not_cover_buffered_writes_of_others, .timeout =
     remove_tree(directory);
 }
 
-/* /dev/null takes writes, but cannot be synced. */
+/* /dev/null takes writes, but cannot be synced. The first open leaves a record to sync, which could
+ * fail ahead of the write. A later one leaves none. */
 static int write_until_the_record_fails(void *directory) {
+    storage_close(child_open(directory));
     struct storage_engine *engine = child_open(directory);
     struct storage_rocksdb *rocksdb = storage_rocksdb_of(engine);
     CHILD_CHECK(dup2(open("/dev/null", O_WRONLY), rocksdb->synced_record.fd) >= 0);
