@@ -242,7 +242,8 @@ Test(rpc_link_backoff, what_is_thrown_out_is_dialled_ever_more_slowly) {
                                               .to_node = 2};
         resetting_link = rpc_link_new(loop, &link_config, throws ? &events : &resetting, &state);
         turn(2000000);
-        cr_assert(thrower.opened >= 4 && thrower.opened <= 20, "%lu dials", thrower.opened);
+        cr_assert_leq(thrower.opened, 20, "%lu dials", thrower.opened);
+        ECHO_WAIT(loop, thrower.opened >= 4);
         cr_assert_leq(state.ups - state.downs, 1);
         rpc_link_free(resetting_link);
         rpc_server_free(server);

@@ -178,13 +178,11 @@ static void *send_volume(void *ctx) {
 /* Volume from worker threads, both ways at once: complete and in order. */
 Test(rpc_node, keeps_order_at_volume_from_other_threads) {
     connect_both(&one, &two);
-    uint64_t at_one = atomic_load(&one.store.raft_frames);
-    uint64_t at_two = atomic_load(&two.store.raft_frames);
     struct volume volumes[2] = {{.from = &one, .to = 2}, {.from = &two, .to = 1}};
     for (int i = 0; i < 2; i++)
         cr_assert_eq(pthread_create(&volumes[i].thread, NULL, send_volume, &volumes[i]), 0);
-    ECHO_WAIT(loop, atomic_load(&one.store.raft_frames) == at_one + VOLUME &&
-                        atomic_load(&two.store.raft_frames) == at_two + VOLUME);
+    /* Only numbered frames count: greetings of connect_both may still be on their way. */
+    ECHO_WAIT(loop, one.store.next_number[2] == VOLUME && two.store.next_number[1] == VOLUME);
     for (int i = 0; i < 2; i++)
         cr_assert_eq(pthread_join(volumes[i].thread, NULL), 0);
     cr_assert_eq(atomic_load(&one.store.out_of_order), 0);
@@ -605,9 +603,7 @@ Test(rpc_node, node_client_ticks_the_router) {
     struct router router = {.next_us = rpc_loop_now_us(loop) + 20000};
     struct rpc_node_client *client = rpc_node_client_new(loop);
     rpc_node_client_set_router(client, &router);
-    turn(1000);
-    cr_assert_eq(router.ticks, 0);
-    ECHO_WAIT(loop, router.ticks == 1);
+    ECHO_WAIT(loop, router.ticks == 1); /* the stand-in asserts that it is not early */
     turn(30000);
     cr_assert_eq(router.ticks, 1);
     rpc_node_client_free(client);

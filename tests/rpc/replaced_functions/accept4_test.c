@@ -63,9 +63,9 @@ static void knock(const struct echo_server *echo, const int *sockets) {
 
 /* The server speaks first (HTTP/2 settings): who hears an end instead of that was refused. */
 static size_t count_refused(const int *sockets, size_t at_least) {
-    size_t refused = 0;
-    bool over[KNOCKING] = {false}; /* it was served or refused */
-    for (int round = 0; round < 1000 && refused < at_least; round++) {
+    size_t refused = 0, left = KNOCKING;
+    bool over[KNOCKING] = {false};           /* it was served or refused */
+    while (left > 0 && refused < at_least) { /* or until the suite's time-out */
         for (size_t i = 0; i < KNOCKING; i++) {
             struct pollfd wait = {.fd = sockets[i], .events = POLLIN};
             char bytes[64];
@@ -73,6 +73,7 @@ static size_t count_refused(const int *sockets, size_t at_least) {
             ssize_t got = recv(sockets[i], bytes, sizeof(bytes), MSG_DONTWAIT);
             bool ended = got == 0 || (got < 0 && errno == ECONNRESET);
             over[i] = ended || got > 0;
+            left -= over[i];
             refused += ended;
         }
         poll(NULL, 0, 5);

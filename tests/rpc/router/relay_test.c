@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "rpc/link/frame.h"
 #include "rpc/metrics.h"
+#include "rpc/node/node_internal.h"
 #include "rpc/router/node_client.h"
 #include "tests/rpc/harness/certified.h"
 #include "tests/rpc/harness/nodes.h"
@@ -22,6 +23,7 @@ static struct rpc_loop *loop;
 static struct node one, two, three;
 static struct router router;
 static struct rpc_node_client *client;
+static uint64_t lost_us; /* when lose_two took the node away */
 
 static void set_up(void) {
     log_set_level(LOG_NONE);
@@ -72,6 +74,7 @@ static void lose_two(void) {
     rpc_node_client_set_address(client, 1, one.address);
     rpc_node_client_set_address(client, 3, three.address);
     ECHO_WAIT(loop, router.node_ups[1] == 1 && router.node_ups[3] == 1);
+    lost_us = rpc_loop_now_us(loop);
     rpc_node_client_set_address(client, 2, NOBODY);
 }
 
@@ -81,7 +84,6 @@ static void lose_two(void) {
  * node that restarts is back before a relay would be. */
 Test(rpc_relay, a_node_is_served_through_another) {
     lose_two();
-    uint64_t lost_us = rpc_loop_now_us(loop);
     ECHO_WAIT(loop, sent_to_two(SLICE_LITERAL("ahoy")));
     cr_assert_geq(rpc_loop_now_us(loop) - lost_us, 250000);
     cr_assert_eq(router.node_ups[2], 1);
@@ -149,6 +151,11 @@ Test(rpc_relay, a_slow_way_is_better_than_none) {
     slow_port_free(port);
 }
 
+/* All streams but the router's two for requests. */
+static int64_t relays_asked(void) {
+    return atomic_load(&metric_rpc_server_streams_total.value) - 2;
+}
+
 Test(rpc_relay, nothing_is_up_when_nobody_reaches_the_node) {
     rpc_node_set_address(three.rpc, 2, NOBODY, 0);
     rpc_node_set_address(one.rpc, 2, NOBODY, 0);
@@ -156,15 +163,14 @@ Test(rpc_relay, nothing_is_up_when_nobody_reaches_the_node) {
     rpc_node_client_set_address(client, 2, NOBODY);
     rpc_node_client_set_address(client, 3, three.address);
     uint64_t until_us = rpc_loop_now_us(loop) + 2000000;
-    while (rpc_loop_now_us(loop) < until_us) {
+    while (rpc_loop_now_us(loop) < until_us || relays_asked() < 2) { /* or the suite's time-out */
         cr_assert(!sent_to_two(SLICE_LITERAL("lost")));
         node_turn(loop, 5000);
     }
     cr_assert_eq(router.node_ups[2], 0);
     cr_assert_eq(router.node_downs[2], 0);
     /* Both were asked about once a second, not at every attempt to send. */
-    int64_t asked = atomic_load(&metric_rpc_server_streams_total.value) - 2; /* and for requests */
-    cr_assert(asked >= 2 && asked <= 2 * 3, "%ld", asked);
+    cr_assert_leq(relays_asked(), 2 * 3, "%ld", relays_asked());
 }
 
 static void silent_message(void *ctx, struct rpc_stream *stream, struct slice message) {}
@@ -295,8 +301,8 @@ Test(rpc_relay, a_lost_relay_is_told_beside_a_link, .timeout = 30) {
     lose_two();
     ECHO_WAIT(loop, sent_to_two(SLICE_LITERAL("by relay")));
     rpc_node_client_set_address(client, 2, two.address);
-    ECHO_WAIT(loop, router.node_ups[2] == 2);
-    node_stop(&three); /* behind node 2, so the first that was asked */
+    ECHO_WAIT(loop, router.node_ups[2] == 2 && relays_open() == 1);
+    node_stop(three.rpc->relay_count == 1 ? &three : &one); /* 3 is passed over if it is slow */
     ECHO_WAIT(loop, router.node_downs[2] == 1);
     cr_assert_eq(router.node_ups[2], 3);
     cr_assert(sent_to_two(SLICE_LITERAL("direct")));
@@ -559,7 +565,10 @@ Test(rpc_relay, a_slow_target_slows_the_router_down) {
     struct slow_way way;
     open_slow_way(&way, 2 * CHUNK_BYTES);
     uint64_t sent = 0, busy_us = rpc_loop_now_us(loop);
-    while (rpc_loop_now_us(loop) - busy_us < 500000) { /* until nothing has moved for so long */
+    /* Until the node between holds its share, and then nothing has moved for half a second. */
+    while (sent * CHUNK_BYTES <= RPC_RELAY_QUEUE_BYTES_MAX / 4 ||
+           rpc_loop_now_us(loop) - busy_us < 500000) {
+        cr_assert_lt(rpc_loop_now_us(loop) - busy_us, ECHO_PATIENCE_US, "it takes too little");
         memcpy(chunk, &sent, 8);
         enum status status = rpc_frame_send(way.stream, slice_make(chunk, sizeof(chunk)));
         cr_assert(status == STATUS_OK || status == STATUS_BUSY, "%s", way.answer.text.data);
@@ -571,7 +580,6 @@ Test(rpc_relay, a_slow_target_slows_the_router_down) {
     }
     /* A quarter of the queue, what the windows of two connections take, and a message or two. */
     cr_assert_lt(sent * CHUNK_BYTES, RPC_RELAY_QUEUE_BYTES_MAX / 4 + 8 * RPC_WINDOW_BYTES);
-    cr_assert_gt(sent * CHUNK_BYTES, RPC_RELAY_QUEUE_BYTES_MAX / 4);
     cr_assert_eq(way.answer.closed, 0);
     rpc_stream_hold(way.target.stream, false);
     ECHO_WAIT(loop, way.target.received == sent);

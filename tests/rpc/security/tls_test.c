@@ -6,6 +6,7 @@
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/log.h"
@@ -28,6 +29,19 @@ static struct rpc_loop *server_loop, *loop;
 static struct rpc_server *server;
 static struct rpc_client *client;
 static pthread_t thread;
+
+/* ---- the date ---- */
+
+static _Atomic time_t skipped_s;
+
+/* OpenSSL asks it too. So a certificate ends when a test says so, however long its making took. */
+__attribute__((visibility("default"))) time_t time(time_t *timer) {
+    struct timespec now;
+    if (clock_gettime(CLOCK_REALTIME_COARSE, &now) != 0) return -1;
+    now.tv_sec += skipped_s;
+    if (timer) *timer = now.tv_sec;
+    return now.tv_sec;
+}
 
 /* ---- files ---- */
 
@@ -303,10 +317,11 @@ Test(rpc_tls, link_logs_why_it_refuses_its_peer) {
 }
 
 Test(rpc_tls, client_leaves_an_expired_server) {
-    issue_for(5, "ca", "router:", "server");
+    issue_for(HOUR_S, "ca", "router:", "server");
     serve("server");
     dial("client");
     ECHO_WAIT(loop, served());
+    skipped_s = HOUR_S + 1;
     ECHO_WAIT(loop, answers(ECHO_UNARY, RPC_UNAVAILABLE, "handshake failed"));
 }
 
@@ -586,9 +601,10 @@ Test(rpc_tls, bad_key_holds_back_no_revocation) {
 }
 
 Test(rpc_tls, expired_certificate_holds_back_no_revocation) {
-    issue_for(3, "ca", "router:", "server");
+    issue_for(HOUR_S, "ca", "router:", "server");
     loop = loop_with((struct rpc_tls_config){.directory = "server"});
-    ECHO_WAIT(loop, time(NULL) > rpc_tls_certificate(rpc_loop_tls(loop))->not_after_s);
+    skipped_s = HOUR_S + 1;
+    cr_assert_gt(time(NULL), rpc_tls_certificate(rpc_loop_tls(loop))->not_after_s);
     revoke_holder("client");
     copy("ca/ca.crl", "server/ca.crl", O_TRUNC);
     ECHO_WAIT(loop, rpc_tls_revocations(rpc_loop_tls(loop)));
