@@ -7,7 +7,7 @@ import pathlib
 import unittest
 
 import cluster
-from backups import Backup, seconds_of, stored_rows
+from backups import PATIENCE_S, Backup, seconds_of, stored_rows
 
 
 class DeletedPrefix(unittest.TestCase):
@@ -25,7 +25,8 @@ class DeletedPrefix(unittest.TestCase):
 
     def back_up(self, name, *options):
         backup = Backup(self.c.path(name))
-        self.assertEqual(backup.agent(self.c, "--keep-history", *options).launch().wait(), 0)
+        agent = backup.agent(self.c, "--keep-history", *options)
+        self.assertEqual(agent.launch().wait(PATIENCE_S), 0)
         return backup
 
     def restore(self, name, *options, code=0):
@@ -139,7 +140,7 @@ class DeletedPrefix(unittest.TestCase):
             self.restore("m", "--into", f"m{index}/", *at)
             value = values[max(version for version in values if version <= spared)]
             self.assertEqual(self.client("get", f"m{index}/1")[0].strip(), value)
-        self.assertEqual(backup.agent(self.c).launch().wait(), 1)
+        self.assertEqual(backup.agent(self.c).launch().wait(PATIENCE_S), 1)
         self.assertEqual(cluster.run(["backup", "prune", "--from", backup.url, "--keep=0s"])[0], 1)
         with cluster.Cluster(nodes=1, ranges=1) as new:
             backup.command("restore", "--placement", new.placement_address, *at)

@@ -65,6 +65,7 @@ class Holds(unittest.TestCase):
         wait_until("the history goes", lambda: forgotten(held), poll_s=0.1)
 
     def test_1_a_reader_keeps_history_while_it_turns_pages(self):
+        put("first")
         kv, services = cluster.generated_client(c.directory)
         store = services.KeyValueStub(cluster.grpc_channel(c.router_address, certs=c.certs("a@b")))
         rows = "key,value\n" + "".join(f"paged/{i:02},v\n" for i in range(60))
@@ -72,8 +73,14 @@ class Holds(unittest.TestCase):
             file.write(rows)
         self.assertEqual(client("import", file.name)[0], 0)
         self.assertEqual(client("scan", "--prefix", "paged/")[0], 0)
+        # The scan's own hold may take longer to arrive than so short a retention lasts.
+        self.assertTrue(control(c, ops.ACQUIRE, "bridge", ops.CONTINUOUS_BACKUP))
         request = kv.ScanRequest(start=b"paged/", end=b"paged0", row_limit=1)
-        for _ in range(60):  # for longer than the retention
+        request.page_token = store.Scan(request, timeout=30).next_page_token
+        wait_until("the scan has a hold", lambda: store.Scan(request, timeout=30) and any(
+            hold["kind"] == "scan" for hold in c.admin("holds", "list")["holds"]))
+        c.admin("holds", "drop", "bridge", "--yes")
+        for _ in range(59):  # for longer than the retention
             page = store.Scan(request, timeout=30)
             request.page_token = page.next_page_token
             time.sleep(0.05)

@@ -65,7 +65,7 @@ class Restore(unittest.TestCase):
             cls.inserted = write(c, *INSERT)
             cls.paid = {"declined": pay(c, "declined", -1), "early": pay(c, "early", 10)}
             cls.hold = hold(c, "reserve", "1h", "--add", "z/seats -1")["id"]
-            assert cls.backup.agent(c, "--keep-history").launch().wait() == 0
+            assert cls.backup.agent(c, "--keep-history").launch().wait(PATIENCE_S) == 0
             assert feed(c, *AUDIT)[0] == 0
             write(c, "--delete", "k/00007")
             cls.paid["late"] = pay(c, "late", 20)
@@ -74,7 +74,7 @@ class Restore(unittest.TestCase):
             cls.rows = stored_rows(c)
             pay(c, "lost", 40)
             cls.lost = write(c, *LOST)
-            assert cls.backup.agent(c).launch().wait() == 0
+            assert cls.backup.agent(c).launch().wait(PATIENCE_S) == 0
         cls.base = max(directory.glob("backup/piece/*"), key=lambda path: path.stat().st_size)
 
     def refused(self, servers, words, *options, code=1, key="key"):

@@ -33,7 +33,8 @@ class StagedRestore(unittest.TestCase):
                                 "--count", 1, "--clients", 2, "--no-verify", "--timeout-ms", 60_000,
                                 "--router", c.router_address], 300)
             assert code == 0, err
-            assert cls.backup.agent(c).launch().wait(120) == 0
+            # A piece also ends with the interval, and a restore splits between pieces.
+            assert cls.backup.agent(c, "--interval", "1h").launch().wait(120) == 0
 
     def launch(self, c, name, *options):
         process = cluster.Process(name, c.directory, [
@@ -88,7 +89,8 @@ class StagedRestore(unittest.TestCase):
             self.expect_complete(c)
 
     def test_two_processes_finish_the_share_of_a_third(self):
-        with cluster.Cluster(nodes=3, ranges=1) as c:
+        """On one node: a new leader knows no claims, so both would fill its range."""
+        with cluster.Cluster(nodes=1, ranges=1) as c:
             dying = self.launch(c, "dying", "--share")
             wait_until("it stages", lambda: staged(c, 0), 120, poll_s=0.005)
             dying.kill()

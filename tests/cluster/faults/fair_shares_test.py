@@ -43,7 +43,8 @@ class FairShares(unittest.TestCase):
 
             def put_lightly_as(program):
                 """Returns whether the flood has been held back so far."""
-                call = kv.PipeCall(put=kv.PutRequest(key=b"light", value=b"1"))
+                call = kv.PipeCall(put=kv.PutRequest(key=b"light", value=b"1"),
+                                   timeout_us=cluster.PATIENCE_MS * 1000)
                 with cluster.grpc_channel(f"127.0.0.1:{c.router.port}") as channel:
                     for _ in range(20):
                         (answer,) = services.KeyValueStub(channel).Pipe(
@@ -54,7 +55,7 @@ class FairShares(unittest.TestCase):
 
             self.assertFalse(put_lightly_as(flood.child.pid))
             wait_until("another program holds the flood back",
-                       lambda: put_lightly_as(flood.child.pid + 1))
+                       lambda: put_lightly_as(flood.child.pid + 1), 60)
             self.assertEqual(flood.stop(number=signal.SIGINT), 0, flood.tail())
 
     def test_a_user_is_held_to_its_limits(self):

@@ -6,7 +6,7 @@ import pathlib
 import subprocess
 
 import cluster
-from backups import Backup
+from backups import PATIENCE_S, Backup
 from dev_cluster import lines
 
 ROWS = 500
@@ -45,7 +45,7 @@ def main():
         expect_mended(c, c.nodes[1])
 
         backup = Backup(c.path("backup"), [])
-        assert backup.agent(c).launch().wait() == 0
+        assert backup.agent(c).launch().wait(PATIENCE_S) == 0
         restored = cluster.Cluster(nodes=1, ranges=1, secure=False)
         lose_next_table(restored, restored.nodes[0])
         with restored:

@@ -51,11 +51,15 @@ def check_retransmissions(node, place):
             probe.getsockopt(socket.IPPROTO_TCP, TCP_RTO_MIN_US)
         except OSError:
             return  # before Linux 6.15
-    listed = subprocess.check_output([*place.wrapper, "ss", "-tin", "state", "established"],
-                                     text=True)
-    rows = re.findall(r"^\d+ +\d+ +(\S+) .*\n.* rto:(\d+) ", listed, re.MULTILINE)
-    quick = [address for address, rto in rows if int(rto) < 200]
-    assert {address.endswith(f":{node.port}") for address in quick} == {True, False}, listed
+
+    def both_are_quick():
+        listed = subprocess.check_output([*place.wrapper, "ss", "-tin", "state", "established"],
+                                         text=True)
+        rows = re.findall(r"^\d+ +\d+ +(\S+) .*\n.* rto:(\d+) ", listed, re.MULTILINE)
+        quick = [address for address, rto in rows if int(rto) < 200]
+        return {address.endswith(f":{node.port}") for address in quick} == {True, False}
+    # The other two can elect leaders before this node has answered anybody.
+    cluster.wait_until("both kinds of connections retransmit early", both_are_quick)
 
 
 def main():

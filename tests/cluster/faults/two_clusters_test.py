@@ -7,7 +7,7 @@ import shutil
 import unittest
 
 import cluster
-from backups import Backup
+from backups import PATIENCE_S, Backup
 from cluster import Cluster, Process, run, wait_until
 
 FEED = ["feed", "run", "audit", "--to", "-", "--once", "--placement"]
@@ -81,7 +81,7 @@ class TwoClusters(unittest.TestCase):
         with Cluster(nodes=3, ranges=1) as c:
             put(c.router, "before")
             backup = Backup(c.path("backup"), [])
-            self.assertEqual(backup.agent(c, "--keep-history").launch().wait(), 0)
+            self.assertEqual(backup.agent(c, "--keep-history").launch().wait(PATIENCE_S), 0)
             self.assertEqual(run([*FEED, c.placement_address])[0], 0)
             members, nodes = self.copy_all(c)
             self.assertIn("add --yes", new_identity(c.path("node1"))[2])
@@ -89,12 +89,12 @@ class TwoClusters(unittest.TestCase):
             self.run_side_by_side(c, members, nodes)
             self.assertIn("in use", new_identity(c.path("node1"), "--yes")[2])
             agent = give(backup.agent(c), "--placement", address(*members))
-            self.assertNotEqual(agent.launch().wait(), 0)
+            self.assertNotEqual(agent.launch().wait(PATIENCE_S), 0)
             self.assertIn("cluster", agent.tail(1))
             self.assertIn("--new-sink", run([*FEED, address(*members)])[2])
             self.assertIn('"copy"', run([*FEED, address(*members), "--new-sink"])[1])
             self.assertIn('"original"', run([*FEED, c.placement_address])[1])
-            self.assertEqual(backup.agent(c).launch().wait(), 0)
+            self.assertEqual(backup.agent(c).launch().wait(PATIENCE_S), 0)
 
     def test_a_member_that_is_behind_applies_its_entries_under_the_new_identity(self):
         with Cluster(nodes=1, ranges=1, members=3, secure=True) as c:
@@ -131,7 +131,9 @@ class TwoClusters(unittest.TestCase):
             mixed = ["--placement", address(c.placement, other.placement)]
             for command in (["admin", "status"], ["admin", "split", "--key", "k"], FEED[:-1],
                             ["backup", "run", "--to", c.path("backup")]):
-                code, _, err = run([*command, *mixed])
+                # A member that answers 250 ms after the other is passed over as hung.
+                code, _, err = wait_until(f"{command} hears both members",
+                                          lambda: (ran := run([*command, *mixed]))[0] != 0 and ran)
                 self.assertEqual(code, 2, err)
                 self.assertIn("names different clusters", err)
             self.assertEqual(run(["admin", "status", "--node", address(c.nodes[0]), *mixed])[0], 0)

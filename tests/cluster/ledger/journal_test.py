@@ -16,12 +16,10 @@ WIDE = 10**30
 class Journals(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.servers = cls.enterClassContext(
-            cluster.Cluster(split_keys="h,p",
-                            node_options=["--retention-s", 1, "--testing-short-retention"]))
-        cls.kv, services = cluster.generated_client(cls.servers.directory)
+        cls.servers = cls.enterClassContext(cluster.Cluster(split_keys="h,p"))
+        cls.kv, cls.services = cluster.generated_client(cls.servers.directory)
         channel = cls.enterClassContext(cluster.grpc_channel(cls.servers.router_address))
-        cls.store = services.KeyValueStub(channel)
+        cls.store = cls.services.KeyValueStub(channel)
 
     def add(self, key, delta=0, journal=True, **options):
         return self.kv.Operation(key=key, add=self.kv.Add(delta=delta, journal=journal, **options))
@@ -87,13 +85,19 @@ class Journals(unittest.TestCase):
 
     def test_a_cursor_and_a_balance_outlive_the_retention(self):
         import grpc
+        own = self.enterContext(cluster.Cluster(nodes=1, ranges=1))
+        self.store = self.services.KeyValueStub(
+            self.enterContext(cluster.grpc_channel(own.router_address)))
         first = self.write(*[self.add(b"old", 1)] * 3).version
         page = self.page(b"old", limit=2)
+        last = self.write(self.add(b"old", 0)).version
+        own.nodes[0].kill()
+        own.nodes[0].launch(["--retention-s", 1, "--testing-short-retention"]).wait_ready()
 
         def is_forgotten():
-            self.write(self.add(b"old", 0))
+            """Up to the last write. The safe point then stays, and overtakes no statement."""
             try:
-                self.store.Get(self.kv.GetRequest(key=b"old", at=first), timeout=30)
+                self.store.Get(self.kv.GetRequest(key=b"old", at=last - 1), timeout=30)
             except grpc.RpcError as error:
                 return dict(error.trailing_metadata()).get("flotilla-reason") == "COMPACTED"
         cluster.wait_until("the history is gone", is_forgotten, 60, 0.2)

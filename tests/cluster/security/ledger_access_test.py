@@ -167,7 +167,10 @@ class Audit(unittest.TestCase):
         self.assertIn("'a/audited/'", run("root", "admin", "audit", "list").stdout)
         self.assertNotEqual(run("clerk", "admin", "audit", "remove", "a/audited/").returncode, 0)
         probe = {"key": b"a/audited/0", "put": b""}
-        wait_until("the rule holds", lambda: not write(root, probe) and audited("router"))
+        node = services.KeyValueStub(
+            example.connect(f"127.0.0.1:{c.nodes[0].port}", c.certs("root")))
+        wait_until("the router has the rule", lambda: not write(root, probe) and audited("router"))
+        wait_until("the node has it", lambda: not write(node, probe) and audited("node"))
         write(clerk, {"key": b"a/audited/1", "insert": b"1"}, add(b"a/audited/1", 1))
         write(root, {"key": b"a/other", "put": b""}, {"key": b"a/audited/2", "add": {"delta": 1}})
         clerk.Statement(kv.StatementRequest(key=b"a/audited/1"), timeout=30)
