@@ -10,6 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
 
 #define T flotilla_text
@@ -450,6 +452,25 @@ Test(calls, a_run_that_is_interrupted_between_attempts_says_so) {
 
 /* ---- connections ---- */
 
+#define NS_PER_S INT64_C(1000000000)
+#define GAP_NS_MAX (NS_PER_S * 3 / 10) /* a library that seeks a server wakes more often */
+
+static _Thread_local bool hides_pauses;
+
+/* After a pause the library forgets why its attempts have failed, as it does between two calls. So
+ * its clock can be made to go on by little between two readings. */
+__attribute__((visibility("default"))) int clock_gettime(clockid_t which, struct timespec *ret) {
+    static _Thread_local int64_t read_ns, hidden_ns;
+    int result = (int)syscall(SYS_clock_gettime, which, ret);
+    if (result != 0 || which != CLOCK_BOOTTIME || !hides_pauses) return result;
+    int64_t real_ns = ret->tv_sec * NS_PER_S + ret->tv_nsec;
+    if (read_ns > 0 && real_ns - read_ns > GAP_NS_MAX) hidden_ns += real_ns - read_ns - GAP_NS_MAX;
+    read_ns = real_ns;
+    ret->tv_sec = (real_ns - hidden_ns) / NS_PER_S;
+    ret->tv_nsec = (real_ns - hidden_ns) % NS_PER_S;
+    return 0;
+}
+
 static void expect_hint_at_tls(enum flotilla_code code, enum flotilla_code expected) {
     EXPECT(code, expected);
     const char *text = flotilla_last(db)->text;
@@ -459,9 +480,11 @@ static void expect_hint_at_tls(enum flotilla_code code, enum flotilla_code expec
 Test(calls, plaintext_to_a_cluster_that_wants_tls_is_told_so) {
     const struct flotilla_config config = config_of_cluster();
     if (!config.certs_dir) cr_skip_test("the cluster speaks plaintext");
-    const struct flotilla_read_options read = {.size = sizeof(read), .timeout_ms = 1000};
-    const struct flotilla_watch_options watch = {.size = sizeof(watch), .timeout_ms = 1000};
+    /* Both are told at their deadlines, by when the server must have hung up once. */
+    const struct flotilla_read_options read = {.size = sizeof(read), .timeout_ms = 5000};
+    const struct flotilla_watch_options watch = {.size = sizeof(watch), .timeout_ms = 5000};
     flotilla_close(db);
+    hides_pauses = true;
     db = flotilla_open(config.addresses ? config.addresses : config.placement);
     expect_hint_at_tls(flotilla_get(db, T("k"), &read, &(struct flotilla_row){0}),
                        FLOTILLA_UNAVAILABLE);

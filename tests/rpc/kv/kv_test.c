@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/pace.h"
 #include "flotilla/v1/kv.pb-c.h"
+#include "rpc/kv/client/internal.h"
 #include "rpc/kv/kv_client.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/kv_service.h"
@@ -14,8 +15,12 @@
 #include "tests/range/harness/router_fake.h"
 #include "tests/rpc/harness/certified.h"
 #include "tests/rpc/harness/slow_port.h"
+#include "tests/rpc/harness/unpaused_clock.h"
 #include "tests/rpc/kv/served.h"
 #include "tests/seeds.h"
+
+/* What a pause counts at most, where a test needs a short time not to be over. */
+#define GAP_US_MAX 10000U
 
 TestSuite(rpc_kv, .init = set_up, .fini = tear_down, .timeout = 60);
 
@@ -113,13 +118,24 @@ static void check_errors(void) {
     cr_assert_eq(waiting.answer.code, ROUTER_BUSY, "%s", waiting.answer.text);
     fake.busy_left = 0;
 
+    while (!router_drain(fake.router, rpc_loop_now_us(loop))) /* so that it has only the read */
+        rpc_loop_pause(loop, 1000);
     fake_range_of(&fake, slice_from_text("a"))->leader = 0;
     struct slice key = slice_from_text("a");
+    const uint64_t timeout_us = UINT64_C(3) * WAIT_US;
     struct router_request get = {.op = ROUTER_GET,
                                  .key_count = 1,
                                  .keys = &key,
-                                 .deadline_us = rpc_loop_now_us(loop) + 200000};
-    ask(&get, &waiting);
+                                 .deadline_us = rpc_loop_now_us(loop) + timeout_us};
+    submit(&get, &waiting);
+    run_until_outstanding(1);
+    /* Only the router's time passes. It keeps to the request's deadline, not to its default. */
+    struct router_view view;
+    fake_run(&fake, get.deadline_us - timeout_us / 2);
+    router_view(fake.router, &view);
+    cr_assert_eq(view.outstanding, 1);
+    fake_run(&fake, get.deadline_us + timeout_us / 2);
+    await(&waiting);
     cr_assert_eq(waiting.answer.code, ROUTER_UNAVAILABLE, "%s", waiting.answer.text);
     cr_assert(strstr(waiting.answer.text, "no leader elected"), "%s", waiting.answer.text);
 }
@@ -196,8 +212,7 @@ Test(rpc_kv, a_lost_pipe_comes_back_and_tells_what_it_may_have_lost) {
     fake_stopped = true;
     submit(&put, &write);
     submit(&get, &read);
-    bool never = false;
-    cr_assert(!rpc_loop_run_until(loop, &never, 100000)); /* they have left */
+    run_until_outstanding(2);
     uint16_t port = rpc_server_port(server);
     rpc_server_free(server);
     struct kv_service *old = service;
@@ -208,7 +223,7 @@ Test(rpc_kv, a_lost_pipe_comes_back_and_tells_what_it_may_have_lost) {
     cr_assert(!kv_client_connected(client));
     submit(&put, &later);
     fake_stopped = false;
-    cr_assert(!rpc_loop_run_until(loop, &never, 100000)); /* the router answers the old service */
+    run_until_outstanding(0); /* the router answers the old service */
     kv_service_free(old);
     serve(port);
     await(&later);
@@ -225,8 +240,11 @@ Test(rpc_kv, nothing_reaches_a_router_that_is_not_ready) {
     for (int unary = 0; unary < 2; unary++) {
         const struct kv_client_config config = {
             .address = address, .unary = unary, .fail_fast = true};
-        kv_service_set_ready(service, false);
+        kv_service_set_ready(service, unary);
         client = kv_client_new(suite_user_loop(loop), &config);
+        if (unary)
+            ask_keys(key, 1, &read); /* it connects: a write would not outlast a slow handshake */
+        kv_service_set_ready(service, false);
         router_view(fake.router, &before);
         if (unary)
             ask_put("a", "1", &early);
@@ -253,6 +271,7 @@ Test(rpc_kv, a_frozen_router_does_not_hang_its_clients) {
     struct txn_op op = put_op("a", "1");
     struct txn_command command = {.op_count = 1, .ops = &op};
     struct slice key = slice_from_text("a");
+    unpaused_clock_limit_gaps(GAP_US_MAX);
     uint64_t began_us = rpc_loop_now_us(loop);
     struct router_request put = {
         .op = ROUTER_WRITE, .command = &command, .deadline_us = began_us + 100000};
@@ -260,6 +279,7 @@ Test(rpc_kv, a_frozen_router_does_not_hang_its_clients) {
         .op = ROUTER_GET, .key_count = 1, .keys = &key, .deadline_us = began_us + 100000};
     submit(&put, &write);
     submit(&get, &read);
+    kv_client_flush(client); /* a turn would look at the deadlines first */
     for (uint32_t pauses = 0; !write.done || !read.done; pauses++) {
         cr_assert_lt(pauses, 200, "the client's timers are overdue");
         rpc_loop_pause(loop, 10000);
@@ -387,9 +407,13 @@ Test(rpc_kv, a_connection_that_carries_nothing_refuses_at_once) {
         put.deadline_us = rpc_loop_now_us(loop) + 60000000;
         submit(&put, &piled[i]);
     }
-    uint64_t until_us = rpc_loop_now_us(loop) + 2 * PACE_STALL_US;
-    while (rpc_loop_now_us(loop) < until_us)
+    unpaused_clock_limit_gaps(GAP_US_MAX);
+    uint64_t moved_us = rpc_loop_now_us(loop);
+    while (rpc_loop_now_us(loop) - moved_us < 2 * PACE_STALL_US) {
+        uint64_t queued = client->pace.queued;
         step(loop);
+        if (client->pace.queued != queued) moved_us = rpc_loop_now_us(loop);
+    }
     for (int i = 0; i < LATE; i++) {
         put.deadline_us = rpc_loop_now_us(loop) + PACE_STALL_US;
         submit(&put, &late);
@@ -398,6 +422,7 @@ Test(rpc_kv, a_connection_that_carries_nothing_refuses_at_once) {
         cr_assert_gt(late.answer.retry_after_us, 0);
         cr_assert(strstr(late.answer.text, "changed nothing"), "%s", late.answer.text);
     }
+    unpaused_clock_limit_gaps(0);
     put.deadline_us = rpc_loop_now_us(loop) + 60000000;
     submit(&put, &patient);
     cr_assert(!patient.done);
@@ -437,6 +462,7 @@ Test(rpc_kv, no_router_is_unavailable_and_nothing_changed) {
     struct waiting write;
     (void)snprintf(address, sizeof(address), "127.0.0.1:1");
     connect_client(false);
+    unpaused_clock_limit_gaps(GAP_US_MAX);
     struct txn_op op = put_op("a", "1");
     struct txn_command command = {.op_count = 1, .ops = &op};
     struct router_request put = {
@@ -486,8 +512,7 @@ Test(rpc_kv, freeing_the_client_answers_everybody) {
     struct txn_command command = {.op_count = 1, .ops = &op};
     struct router_request put = {.op = ROUTER_WRITE, .command = &command};
     submit(&put, &sent);
-    bool never = false;
-    (void)rpc_loop_run_until(loop, &never, 50000); /* it leaves */
+    run_until_outstanding(1);
     submit(&put, &unsent);
     kv_client_free(client);
     client = NULL;
@@ -530,6 +555,7 @@ Test(rpc_kv, a_pipe_is_neither_silent_nor_outdated_while_its_server_does_other_w
     struct router_request request = {
         .op = ROUTER_WRITE, .command = &command, .deadline_us = rpc_loop_now_us(loop) + WAIT_US};
     fake_freeze(&fake, 3);
+    unpaused_clock_limit_gaps(GAP_US_MAX); /* a server that is paused is silent indeed */
     kv_client_submit_via(client, via, &request, on_answer, &guest);
     for (uint64_t end_us = rpc_loop_now_us(loop) + 3 * KV_CLIENT_SILENCE_US;
          rpc_loop_now_us(loop) < end_us;)

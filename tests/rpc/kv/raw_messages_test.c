@@ -87,17 +87,6 @@ Test(rpc_kv_raw, put_and_delete_refuse_a_reused_id_by_status) {
     rpc_client_free(channel);
 }
 
-static void run_until_outstanding(size_t count) {
-    uint64_t until_us = rpc_loop_now_us(loop) + WAIT_US;
-    bool never = false;
-    struct router_view view;
-    for (router_view(fake.router, &view); view.outstanding != count;
-         router_view(fake.router, &view)) {
-        cr_assert_lt(rpc_loop_now_us(loop), until_us);
-        cr_assert(!rpc_loop_run_until(loop, &never, 1000));
-    }
-}
-
 Test(rpc_kv_raw, a_span_is_deleted_no_further_once_its_call_is_cut_off) {
     static const uint8_t put[] = {0x0a, 1, 'k', 0x12, 1, 'v'};
     static const uint8_t to_last_key[] = {0x18, 1};
@@ -131,6 +120,7 @@ Test(rpc_kv_raw, a_portion_of_a_span_is_charged_and_its_failure_names_no_request
     enum { KEYS = 50, KEY_BYTES = 4000 };
     static const uint8_t to_last_key[] = {0x18, 1};
     static char key[KEY_BYTES + 1];
+    const uint64_t timeout_us = UINT64_C(2) * WAIT_US;
     struct rpc_client *channel = rpc_client_new(suite_user_loop(loop), address);
     struct raw raw = {0};
     connect_client(true);
@@ -146,7 +136,10 @@ Test(rpc_kv_raw, a_portion_of_a_span_is_charged_and_its_failure_names_no_request
     fake.on_evaluated = note_share_and_lose_replies;
     rpc_client_call(channel, "/flotilla.v1.KeyValue/DeleteSpan",
                     slice_make(to_last_key, sizeof(to_last_key)),
-                    &(struct rpc_call_options){.timeout_us = WAIT_US / 2}, raw_response, &raw);
+                    &(struct rpc_call_options){.timeout_us = timeout_us}, raw_response, &raw);
+    while (share_at_write == 0 && !raw.done)
+        rpc_loop_pause(loop, 1000);
+    fake_run(&fake, rpc_loop_now_us(loop) + timeout_us); /* only the router's time is over */
     cr_assert(rpc_loop_run_until(loop, &raw.done, WAIT_US));
     /* The router's command has each key twice, and the portion has it once more. */
     cr_assert_geq(share_at_write, 3 * KEYS * KEY_BYTES);

@@ -66,6 +66,17 @@ void tear_down(void) {
     rpc_loop_free(loop);
 }
 
+void run_until_outstanding(size_t count) {
+    uint64_t until_us = rpc_loop_now_us(loop) + WAIT_US;
+    bool never = false;
+    struct router_view view;
+    for (router_view(fake.router, &view); view.outstanding != count;
+         router_view(fake.router, &view)) {
+        cr_assert_lt(rpc_loop_now_us(loop), until_us);
+        cr_assert(!rpc_loop_run_until(loop, &never, 1000));
+    }
+}
+
 /* ---- a client's requests, waited for ---- */
 
 void on_answer(void *ctx, const struct router_reply *reply) {

@@ -21,6 +21,7 @@ void serve(uint16_t port);
 void connect_client(bool unary);
 void set_up(void);
 void tear_down(void);
+void run_until_outstanding(size_t count); /* the router has so many requests */
 
 /* ---- a client's requests, waited for ---- */
 

@@ -1,14 +1,16 @@
 /* The rules of a round. Nobody is dialled: each test says how its attempts end. */
 #include <criterion/criterion.h>
-#include <unistd.h>
 
 #include "rpc/grpc/client_internal.h"
 #include "rpc/grpc/unreachable.h"
 #include "rpc/link/failover.h"
+#include "tests/rpc/harness/unpaused_clock.h"
 
 #define A "127.0.0.1:1"
 #define B "127.0.0.1:2"
 #define C "127.0.0.1:3"
+/* Above the pulse of a search, and far below what it takes for standing still. */
+#define GAP_US_MAX 300000U
 #define FAILS(status, verdict) cr_assert_eq(attempt_fails(status), RPC_FAILOVER_##verdict)
 
 struct ending {
@@ -29,6 +31,7 @@ static struct rpc_failover *failover;
 static struct rpc_client *asked; /* in the last attempt */
 
 static void set_up(void) {
+    unpaused_clock_limit_gaps(GAP_US_MAX);
     loop = rpc_loop_new();
     failover = rpc_failover_new(loop, A "," B "," C, "a router");
 }
@@ -145,7 +148,7 @@ Test(rpc_failover_round, a_loop_that_stands_still_excuses_a_server_once) {
     for (int i = 0; i < 2; i++) {
         begin();
         cr_assert_str_eq(rpc_client_address(asked), A);
-        usleep(1100 * 1000);
+        unpaused_clock_sleep(1100000);
         cr_assert_eq(end(silent), RPC_FAILOVER_NEXT);
     }
     begin();

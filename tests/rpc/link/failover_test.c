@@ -19,6 +19,7 @@
 #include "tests/rpc/harness/certified.h"
 #include "tests/rpc/harness/echo.h"
 #include "tests/rpc/harness/slow_port.h"
+#include "tests/rpc/harness/unpaused_clock.h"
 
 #define HOUR_S 3600
 #define DEAD "127.0.0.1:1"
@@ -27,6 +28,8 @@
 #define ALWAYS UINT32_MAX
 #define EVENT_VERSION 7
 #define NO_ROOM "there is no room"
+/* Above the pulse of a search, and far below its turn and what it takes for standing still. */
+#define GAP_US_MAX 300000U
 
 /* ---- servers, each on a thread of its own ---- */
 
@@ -38,7 +41,7 @@ struct script {
     const char *placement; /* it forwards logins there */
     uint32_t drops;        /* streams that it takes first, and ends at their first message */
     uint64_t progress;     /* that it tells them before; 0: none */
-    uint32_t answer_ms;    /* that a login takes, or the opening of a pipe */
+    uint32_t answer_ms;    /* that a login takes */
     bool brief_tokens;
     bool spares_pipes;   /* that a connection opens beside its watch */
     const char *listen;  /* NULL: any port */
@@ -115,7 +118,6 @@ static void open_stream(void *ctx, struct rpc_stream *stream) {
 
 static void open_pipe(void *ctx, struct rpc_stream *stream) {
     const struct script *script = ctx;
-    usleep(script->answer_ms * 1000);
     open_stream(script->spares_pipes ? &(struct script){0} : ctx, stream);
 }
 
@@ -137,7 +139,8 @@ static void *run(void *server_loop) {
     return NULL;
 }
 
-static const char *serve(struct script script) {
+/* It answers nothing until it is started. */
+static struct server *listen_with(struct script script) {
     static const struct rpc_method methods[] = {
         {RPC_METHOD(KV_PIPE, RPC_ROLE_USER), .open = open_pipe},
         {RPC_METHOD(KV_WATCH, RPC_ROLE_USER), .open = open_stream},
@@ -155,8 +158,16 @@ static const char *serve(struct script script) {
         rpc_server_add(new->server, methods, sizeof(methods) / sizeof(methods[0]), &new->script);
     cr_assert_eq(rpc_server_start(new->server, &text), STATUS_OK);
     snprintf(new->address, sizeof(new->address), "127.0.0.1:%u", rpc_server_port(new->server));
-    cr_assert_eq(pthread_create(&new->thread, NULL, run, new->loop), 0);
-    return new->address;
+    return new;
+}
+
+static const char *start(struct server *server) {
+    cr_assert_eq(pthread_create(&server->thread, NULL, run, server->loop), 0);
+    return server->address;
+}
+
+static const char *serve(struct script script) {
+    return start(listen_with(script));
 }
 
 static const char *delay(const char *address, uint32_t delay_ms) {
@@ -175,9 +186,11 @@ static const char *both(const char *first, const char *second) {
 
 static void set_up(void) {
     log_set_level(LOG_NONE);
+    unpaused_clock_limit_gaps(GAP_US_MAX);
 }
 
 static void tear_down(void) {
+    unpaused_clock_limit_gaps(0);
     rpc_loop_free(loop);
     while (port_count > 0)
         slow_port_free(ports[--port_count]);
@@ -309,7 +322,7 @@ Test(rpc_failover, a_refusal_does_not_end_the_wait_for_a_slow_server) {
 
 /* As a program does between two calls of the library. */
 static void stand_still(void) {
-    usleep(1100 * 1000);
+    unpaused_clock_sleep(1100000);
 }
 
 Test(rpc_failover, an_attempt_that_stood_still_does_not_count) {
@@ -347,9 +360,10 @@ Test(rpc_failover, a_failure_from_before_the_loop_stood_still_is_forgotten) {
     struct kv_client *client = pipe_failing_fast(address);
     ECHO_WAIT(loop, kv_client_failure(client, NULL) != ROUTER_OK);
     stand_still();
-    (void)serve((struct script){.listen = address, .answer_ms = SLOW_MS}); /* it is known */
+    struct server *server = listen_with((struct script){.listen = address});
     ECHO_WAIT(loop, kv_client_failure(client, NULL) == ROUTER_OK);
     cr_expect(!kv_client_connected(client));
+    (void)start(server); /* its address is known */
     kv_client_free(client);
 }
 
@@ -470,7 +484,8 @@ Test(rpc_failover, a_watch_goes_on_with_a_renewed_certificate) {
     loop = certified_loop_new("user:root", HOUR_S);
     certified_revoke(loop);
     certified_renew_last();
-    usleep(2 * RPC_TLS_RELOAD_US); /* until the server's reload is over, and this loop's is due */
+    /* Until the server's reload is over, and this loop's is due. */
+    unpaused_clock_sleep(UINT64_C(2) * RPC_TLS_RELOAD_US);
     struct watch_client *client = watch_client_new(loop, address, &(struct router_interval){0}, 1,
                                                    RANGE_WATCH_FROM_NOW, false, &events, &heard);
     ECHO_WAIT(loop, heard || text.len > 0);
@@ -554,7 +569,8 @@ static enum rpc_failover_verdict deny_token(bool meanwhile) {
     struct rpc_failover *failover = rpc_failover_new(loop, address, "a router");
     rpc_channel_unref(rpc_client_channel(rpc_failover_begin(failover), KV_PIPE)); /* as a call */
     uint64_t shown = rpc_login_generation(login);
-    ECHO_WAIT(loop, !meanwhile || rpc_login_generation(login) != shown);
+    ECHO_WAIT(loop,
+              !meanwhile || (rpc_login_generation(login) != shown && !rpc_login_overdue(login)));
     enum rpc_failover_verdict verdict =
         rpc_failover_end(failover, &(struct rpc_status){.code = RPC_UNAUTHENTICATED});
     rpc_failover_free(failover);

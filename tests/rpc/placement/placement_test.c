@@ -13,6 +13,7 @@
 #include "tests/rpc/harness/fake_store.h"
 
 #define PATIENCE_US (10u * 1000u * 1000u)
+#define CALL_TIMEOUT_MS 60000U /* no call fails for being late */
 
 /* ---- placement ---- */
 
@@ -114,7 +115,8 @@ static void on_left(void *ctx) {
 static uint64_t starts;
 
 static struct placement_client *client_new(struct rpc_loop *on) {
-    const struct placement_client_config config = {.loop = on, .addresses = address};
+    const struct placement_client_config config = {
+        .loop = on, .addresses = address, .timeout_ms = CALL_TIMEOUT_MS};
     struct placement_client *client = NULL;
     struct buf error = {0};
     cr_assert_eq(placement_client_new(&config, &error, &client), STATUS_OK);
@@ -163,6 +165,27 @@ static void run_for(uint64_t us) {
     (void)rpc_loop_run_until(loop, &never, us); /* only the time counts */
 }
 
+/* Turns the loop until the condition holds. */
+#define WAIT(condition)                                                                   \
+    do {                                                                                  \
+        uint64_t until_us_ = rpc_loop_now_us(loop) + PATIENCE_US;                         \
+        while (!(condition)) {                                                            \
+            run_for(1000);                                                                \
+            cr_assert_lt(rpc_loop_now_us(loop), until_us_, "waited for: %s", #condition); \
+        }                                                                                 \
+    } while (0)
+
+static struct placement_status status_now(void) {
+    struct placement_status status;
+    placement_driver_status(driver, clock_monotonic_us(clock_system()), &status);
+    return status;
+}
+
+static bool all_ranges_are_led(void) {
+    const struct placement_status status = status_now();
+    return status.range_count == 4 && !status.ranges_without_leader && !status.replicas_unconfirmed;
+}
+
 /* ---- registration and heartbeats ---- */
 
 /* The life of a node's start: id, replicas, address book, and the map that routers see. */
@@ -171,20 +194,12 @@ Test(rpc_placement, a_node_registers_makes_its_replicas_and_reports_them) {
     node_join(&node, 1, "127.0.0.1:7101");
     cr_assert_eq(node.identity.node_id, 1);
     cr_assert_neq(node.identity.cluster_id, 0);
-    for (uint32_t i = 0; i < 100 && node.store.range_count < 4; i++)
-        run_for(20000);
+    WAIT(node.store.range_count >= 4);
     cr_assert_eq(node.store.range_count, 4);
     cr_assert_eq(range_store_leader_count(&node.store), 4);
     cr_assert_eq(node.addresses, 1);
-    struct placement_status status;
-    for (uint32_t i = 0; i < 100; i++) {
-        run_for(20000);
-        placement_driver_status(driver, clock_monotonic_us(clock_system()), &status);
-        if (!status.ranges_without_leader && !status.replicas_unconfirmed) break;
-    }
-    cr_assert_eq(status.range_count, 4);
-    cr_assert_eq(status.ranges_without_leader, 0);
-    cr_assert_eq(status.replicas_unconfirmed, 0);
+    WAIT(all_ranges_are_led());
+    WAIT(node.store.id_count > 0);
     cr_assert_eq(node.store.id_count, 5, "ids for new ranges, as many as it wanted");
     cr_assert_gt(node.store.first_id, 4, "which no other range has");
     cr_assert_eq(node.store.version, CLUSTER_VERSION_NEWEST);
@@ -194,15 +209,16 @@ Test(rpc_placement, a_node_registers_makes_its_replicas_and_reports_them) {
 /* Changed leaders are told at once, not at the next beat. */
 Test(rpc_placement, changed_leaders_are_reported_soon) {
     struct node node;
-    struct placement_status status = {.ranges_without_leader = 99};
     node_join(&node, 1, "127.0.0.1:7101");
-    run_for(500000);
+    struct placement_heartbeats *beats = &node.client->heartbeats;
+    WAIT(all_ranges_are_led() && !beats->in_flight && !beats->again && !beats->backoff.next_ms);
+    beats->next_us = UINT64_MAX; /* the next regular one never comes */
     node.store.leads[2] = false;
-    for (uint32_t i = 0; i < 20 && status.ranges_without_leader != 1; i++) {
+    for (uint32_t pauses = 0; beats->leaders_told != 3; pauses++) {
+        cr_assert_lt(pauses, 20, "the heartbeat is overdue");
         run_for(20000);
-        placement_driver_status(driver, clock_monotonic_us(clock_system()), &status);
     }
-    cr_assert_eq(status.ranges_without_leader, 1);
+    WAIT(status_now().ranges_without_leader == 1);
     node_done(&node);
 }
 
@@ -238,9 +254,11 @@ Test(rpc_placement, a_node_of_another_cluster_is_refused_with_the_reason) {
 Test(rpc_placement, a_directory_that_was_set_back_is_refused) {
     struct node node, older, copy;
     node_join(&node, 1, "127.0.0.1:7101");
+    WAIT(!node.client->heartbeats.in_flight); /* so the next answer is to one that tells it */
+    uint64_t answered_us = placement_client_answered_us(node.client);
     node.store.synced_sequence = 500;
     placement_client_beat(node.client);
-    run_for(200000);
+    WAIT(placement_client_answered_us(node.client) > answered_us);
     node_init(&older, 1);
     older.store.synced_sequence = 499;
     node_begin(&older, "127.0.0.1:7101");
@@ -337,7 +355,7 @@ static void start_asker(struct asker *asker, struct node *node, uint32_t worker,
 }
 
 static bool finish_asker(struct asker *asker) {
-    for (uint32_t i = 0; i < 2000 && !__atomic_load_n(&asker->done, __ATOMIC_ACQUIRE); i++)
+    while (!__atomic_load_n(&asker->done, __ATOMIC_ACQUIRE)) /* or until the suite's time-out */
         run_for(10000);
     cr_assert_eq(pthread_join(asker->thread, NULL), 0);
     return asker->grew;
@@ -363,6 +381,7 @@ Test(rpc_placement, timestamps_go_on_above_after_placement_restarts) {
     struct asker asker;
     node_join(&node, 1, "127.0.0.1:7101");
     start_asker(&asker, &node, 0, UINT32_MAX);
+    WAIT(fake_store_answers(&node.store, 0) > 0);
     for (uint32_t i = 0; i < 3; i++) {
         run_for(30000);
         stop_placement();
@@ -370,8 +389,7 @@ Test(rpc_placement, timestamps_go_on_above_after_placement_restarts) {
         run_for(50000);
         uint64_t before = fake_store_answers(&node.store, 0);
         start_placement();
-        run_for(600000);
-        cr_assert_gt(fake_store_answers(&node.store, 0), before);
+        WAIT(fake_store_answers(&node.store, 0) > before + 1); /* one may be from before the stop */
     }
     __atomic_store_n(&asker.stop, true, __ATOMIC_RELEASE);
     cr_assert(finish_asker(&asker));
@@ -466,7 +484,7 @@ Test(rpc_placement, the_map_and_the_status_are_served) {
     struct node node;
     struct query map = {0}, status = {0};
     node_join(&node, 1, "127.0.0.1:7101");
-    run_for(500000);
+    WAIT(all_ranges_are_led());
     placement_client_all_ranges(node.client, on_map, &map);
     cr_assert(rpc_loop_run_until(loop, &map.done, PATIENCE_US));
     node_done(&node);

@@ -5,13 +5,18 @@
 
 #include "base/log.h"
 #include "flotilla/v1/placement.pb-c.h"
+#include "rpc/grpc/client_internal.h"
 #include "rpc/grpc/loop.h"
 #include "rpc/grpc/message.h"
 #include "rpc/placement/placement_client_internal.h"
 #include "tests/rpc/harness/certified.h"
 #include "tests/rpc/harness/fake_store.h"
+#include "tests/rpc/harness/unpaused_clock.h"
 
 #define PATIENCE_US (10u * 1000u * 1000u)
+#define CALL_TIMEOUT_MS 60000U /* a heartbeat fails only when the script says so */
+/* What a pause counts at most where there are several members: one is left after 300 ms. */
+#define GAP_US_MAX 10000U
 #define CLUSTER 77u
 #define NODE 3u
 
@@ -192,11 +197,19 @@ static void add_range(uint64_t range_id) {
     range_store_create(&store, &range, false);
 }
 
+/* A slow handshake would lead to the next member too. */
+static void be_patient_with_members(void) {
+    for (uint32_t i = 0; i < client->member_count; i++)
+        client->members[i]->connect_timeout_ms = RPC_CONNECT_TIMEOUT_MS_MAX;
+}
+
 static void start_client(const char *members) {
     struct buf error = {0};
     const struct placement_client_config config = {.loop = suite_client_loop(loop, CERTIFIED_NODE),
-                                                   .addresses = members};
+                                                   .addresses = members,
+                                                   .timeout_ms = CALL_TIMEOUT_MS};
     cr_assert_eq(placement_client_new(&config, &error, &client), STATUS_OK);
+    be_patient_with_members();
     struct placement_identity identity = {.uuid.bytes = {1}, .starts = 1};
     placement_client_register(client,
                               &(struct placement_registration){.identity = identity,
@@ -222,6 +235,7 @@ static void set_up(void) {
 }
 
 static void tear_down(void) {
+    unpaused_clock_limit_gaps(0);
     placement_client_free(client);
     rpc_server_free(server);
     guest_loop_free();
@@ -280,6 +294,7 @@ Test(rpc_scripted_placement, refusals_of_one_member_lead_to_the_next) {
     placement_client_free(client);
     WAIT(!grants);
     registered = false;
+    unpaused_clock_limit_gaps(GAP_US_MAX);
     start_client(members);
     uint32_t asked = client->oracle.cursor.at;
     for (uint32_t worker = 0; worker < 3; worker++)
@@ -296,7 +311,10 @@ Test(rpc_scripted_placement, the_member_that_a_refusal_names_is_asked_next) {
     (void)snprintf(other, sizeof(other), "[::ffff:127.0.0.1]:%u", rpc_server_port(server));
     ask(0, 4);
     WAIT(ask_count == 1);
+    unpaused_clock_limit_gaps(GAP_US_MAX);
     refuse_asks(ask_ids, 1, other);
+    WAIT(client->member_count > 1);
+    be_patient_with_members();
     WAIT(ask_count == 2);
     cr_assert_eq(client->member_count, 2);
     cr_assert_str_eq(rpc_client_address(client->members[client->oracle.cursor.at]), other);
@@ -311,6 +329,7 @@ static void restart_with_three_members(void) {
     placement_client_free(client);
     WAIT(!grants);
     registered = false;
+    unpaused_clock_limit_gaps(GAP_US_MAX);
     start_client(members);
     cr_assert_eq(client->oracle.cursor.at, 0);
 }
@@ -320,6 +339,7 @@ Test(rpc_scripted_placement, a_silent_member_is_left_before_any_write_asks) {
     hold_beats = true;
     placement_client_beat(client);
     WAIT(client->oracle.cursor.at == 1);
+    WAIT(held_beat);
     answer_beat(held_beat, NULL);
     held_beat = NULL;
     hold_beats = false;
@@ -340,10 +360,13 @@ Test(rpc_scripted_placement, a_member_that_does_not_answer_is_left) {
 /* Grants that fit no ask: for no worker, for one that did not ask, of another number of timestamps,
  * beyond the end of the numbers. The node lives, and asks again. */
 Test(rpc_scripted_placement, grants_that_make_no_sense_are_ignored) {
+    client->oracle.logged_us = 0;
     send_grant(0xffff, 1, 1);
     send_grant(1, 1, 1);
     send_grant(0, 0, 0);
-    turn(50000);
+    /* The last is a refusal: the client complains, pauses, and repeats all asks that it has then.
+     */
+    WAIT(client->oracle.logged_us > 0 && client->oracle.timer.node.slot == 0);
     ask(1, 4);
     WAIT(ask_count == 1);
     send_grant(ask_ids[0], 500, 400000);
