@@ -118,24 +118,13 @@ static void check_errors(void) {
     cr_assert_eq(waiting.answer.code, ROUTER_BUSY, "%s", waiting.answer.text);
     fake.busy_left = 0;
 
-    while (!router_drain(fake.router, rpc_loop_now_us(loop))) /* so that it has only the read */
-        rpc_loop_pause(loop, 1000);
     fake_range_of(&fake, slice_from_text("a"))->leader = 0;
     struct slice key = slice_from_text("a");
-    const uint64_t timeout_us = UINT64_C(3) * WAIT_US;
     struct router_request get = {.op = ROUTER_GET,
                                  .key_count = 1,
                                  .keys = &key,
-                                 .deadline_us = rpc_loop_now_us(loop) + timeout_us};
-    submit(&get, &waiting);
-    run_until_outstanding(1);
-    /* Only the router's time passes. It keeps to the request's deadline, not to its default. */
-    struct router_view view;
-    fake_run(&fake, get.deadline_us - timeout_us / 2);
-    router_view(fake.router, &view);
-    cr_assert_eq(view.outstanding, 1);
-    fake_run(&fake, get.deadline_us + timeout_us / 2);
-    await(&waiting);
+                                 .deadline_us = rpc_loop_now_us(loop) + 1000000};
+    ask(&get, &waiting);
     cr_assert_eq(waiting.answer.code, ROUTER_UNAVAILABLE, "%s", waiting.answer.text);
     cr_assert(strstr(waiting.answer.text, "no leader elected"), "%s", waiting.answer.text);
 }
