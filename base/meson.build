@@ -23,6 +23,7 @@ base_sources = files(
   'access/secret.c',
   'control/control.c',
   'control/features.c',
+  'control/role.c',
   'control/settings.c',
   'config/config.c',
   'config/config_names.c',

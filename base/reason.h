@@ -16,6 +16,7 @@ enum reason {
     REASON_WRONG_PORT = 5,   /* another kind of port serves the method */
     REASON_NO_PLACEMENT = 6, /* the refusal ends by itself once placement answers */
     REASON_WRONG_LOGIN = 7,  /* the name or the password is wrong */
+    REASON_STANDBY = 8,      /* the cluster is a standby, and this attempt changed nothing */
 };
 
 const char *reason_name(enum reason reason); /* "NOT_WRITTEN"; "OTHER" for NONE too */

@@ -54,6 +54,7 @@ void lease_call_fail(struct lease_call *call, enum router_code code, struct slic
     call->reply = (struct lease_reply){.code = code,
                                        .text = text,
                                        .retry_after_us = call->reply.retry_after_us,
+                                       .met_standby = call->reply.met_standby,
                                        .lease.id = call->name.id};
     if (call->has_closed) { /* the other codes promise that nothing has changed */
         call->reply.code = ROUTER_UNKNOWN;
@@ -76,6 +77,7 @@ void lease_call_fail_unreadable(struct lease_call *call) {
 static void replied(void *ctx, const struct router_reply *reply) {
     struct lease_call *call = ctx;
     if (!call->has_result) call->reply.retry_after_us = reply->retry_after_us;
+    call->reply.met_standby = reply->reason == REASON_STANDBY;
     reply = lease_hold_follow_key(call, reply);
     if (!reply)
         lease_call_fail_unreadable(call);

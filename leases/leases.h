@@ -126,6 +126,7 @@ struct lease_reply {
     enum router_code code;
     struct slice text;        /* any but OK */
     uint32_t retry_after_us;  /* BUSY */
+    bool met_standby;         /* INVALID: for REASON_STANDBY */
     enum lease_result result; /* OK */
     uint64_t ts;              /* OK: when the reply was true; of a hold's write, only if DONE */
     struct lease_info lease;  /* the id always; the times after GRANT, KEEP_ALIVE, TIME_TO_LIVE */

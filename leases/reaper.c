@@ -91,7 +91,7 @@ static void look(struct lease_reaper *reaper, struct range_store *store, uint64_
         span_of(link)->is_led = false;
         if (restored) end_span(reaper, span_of(link));
     }
-    if (range_store_has(store, FEATURE_LEASES) && !range_store_restoring(store))
+    if (range_store_has(store, FEATURE_LEASES) && range_store_takes_writes(store))
         range_store_status(store, note_range, reaper);
     LIST_FOR_EACH (link, &reaper->spans) {
         struct lease_span *span = span_of(link);

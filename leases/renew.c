@@ -72,6 +72,7 @@ static void fail(struct batch *batch, const struct router_reply *failure) {
     struct lease_reply reply = {.code = failure->code,
                                 .text = failure->text,
                                 .retry_after_us = failure->retry_after_us,
+                                .met_standby = failure->reason == REASON_STANDBY,
                                 .result = LEASE_REFUSED};
     if (batch->uncertain) { /* the other codes promise that nothing has changed */
         reply.code = ROUTER_UNKNOWN;

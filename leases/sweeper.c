@@ -199,7 +199,7 @@ uint64_t lease_sweeper_turn(struct lease_sweeper *sweeper, struct range_store *s
         if (range_store_has(store, FEATURE_HOLD_STATES))
             range_store_status(store, add_spans, sweeper);
     }
-    while (sweeper->span_count > 0 && range_store_restoring(store))
+    while (sweeper->span_count > 0 && !range_store_takes_writes(store))
         drop_span(sweeper);
     if (sweeper->span_count == 0) return min_u64(sweeper->pass_us, now + TURN_PAUSE_US_MAX);
     if (now < sweeper->page_us) return sweeper->page_us;

@@ -74,7 +74,8 @@ struct lease_reply lease_write_reply(const struct router_reply *written, uint32_
     if (written->code != ROUTER_OK)
         return (struct lease_reply){.code = written->code,
                                     .text = written->text,
-                                    .retry_after_us = written->retry_after_us};
+                                    .retry_after_us = written->retry_after_us,
+                                    .met_standby = written->reason == REASON_STANDBY};
     const struct txn_outcome *outcome = written->outcome;
     if (outcome->result == TXN_REFUSED_GUARD && outcome->index >= own_guard_count)
         return (struct lease_reply){.result = LEASE_NOT_FOUND};

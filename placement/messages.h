@@ -5,6 +5,7 @@
 #define FLOTILLA_PLACEMENT_MESSAGES_H
 
 #include "base/codec.h"
+#include "base/control/role.h"
 #include "base/control/stall.h"
 #include "base/status.h"
 #include "placement/limits.h"
@@ -130,7 +131,7 @@ struct placement_register_reply {
     uint32_t retry_after_ms; /* 0 on a refusal for good */
     bool wrong_certificate;  /* MISMATCH: it is another node's */
     uint64_t cluster_id, node_id;
-    uint64_t restore_phase; /* state/history.h */
+    struct cluster_phase phase;
 };
 
 /* ---- heartbeats ---- */
@@ -285,7 +286,7 @@ struct placement_heartbeat_reply {
     bool spreading;         /* the setting spread-leases, for nodes of 0.3.0 */
     struct slice settings;  /* those for nodes, as a list (base/control/settings.h) */
     uint64_t permitted_ts;  /* no safe point may pass it (state/history.h) */
-    uint64_t restore_phase;
+    struct cluster_phase phase;
     uint32_t wanted_count; /* ranges whose leader shall report the descriptor */
     const uint64_t *wanted;
     uint32_t order_count; /* for ranges that this node leads */
@@ -405,6 +406,8 @@ struct placement_status {
     struct placement_damage damage;
     uint64_t policy_bytes, policy_bytes_max; /* of users and roles */
     bool restoring;
+    struct role_record role;
+    uint64_t standby_lag_ms; /* of its moment behind the wall clock */
     uint32_t hold_count;
     const struct history_hold *holds; /* base/control/control.h */
     uint64_t now_ts;                  /* about what the oracle would say */

@@ -119,6 +119,8 @@ void placement_driver_heartbeat(struct placement_driver *driver,
 typedef void placement_timestamps_fn(void *ctx, enum status status, uint64_t first, uint32_t count);
 void placement_driver_timestamps(struct placement_driver *driver, uint32_t count, uint64_t now_us,
                                  placement_timestamps_fn *done, void *ctx);
+/* What a node must hear with every grant. */
+struct cluster_phase placement_driver_phase(const struct placement_driver *driver);
 
 /* ---- reports ---- */
 /* One page of the map. NOT_LEADER. INVALID: a released asker names a range that it cannot see. */

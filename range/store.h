@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/containers/mailbox.h"
 #include "base/control/features.h"
+#include "base/control/role.h"
 #include "base/control/settings.h"
 #include "raft/raft.h"
 #include "range/compared.h"
@@ -230,10 +231,13 @@ void range_store_create(struct range_store *store, const struct range_descriptor
  * permitted safe point whenever it hears one. */
 #define RANGE_HISTORY_ALL UINT64_C(1)
 void range_store_hold_history(struct range_store *store, uint64_t commit_ts);
-/* Placement counts the beginnings and ends of restores, and the store keeps the highest count.
- * While it is odd, the store refuses clients and forgets nothing. Always set from the same thread.
- */
-void range_store_set_restore_phase(struct range_store *store, uint64_t phase);
+/* The store keeps the phase with the highest number, and the highest moment. While that number is
+ * odd, it refuses clients and forgets nothing. Always set from the same thread, and before the
+ * timestamps that it came with. */
+void range_store_set_phase(struct range_store *store, struct cluster_phase phase);
+enum cluster_role range_store_role(const struct range_store *store);
+/* Whether the cluster is an open primary. Otherwise no lease or hold may end. */
+bool range_store_takes_writes(const struct range_store *store);
 uint64_t range_store_restore_phase(const struct range_store *store);
 bool range_store_restoring(const struct range_store *store);
 /* When a restore opened the cluster, which renewed every lease and hold. Without a restore at

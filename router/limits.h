@@ -30,8 +30,9 @@
 #define ROUTER_STALE_PAUSES_MAX 4u
 /* How long a search waits for one replica before it asks the next one as well. */
 #define ROUTER_SEARCH_PATIENCE_US 100000u
-/* Reads from followers (core/nearby.c): how often a node's round trip is measured; how much farther
- * than the nearest one is as good; and how long one that left a read unanswered is passed over. */
+/* Reads from followers (core/modes/nearby.c): how often a node's round trip is measured; how much
+ * farther than the nearest one is as good; and how long one that left a read unanswered is passed
+ * over. */
 #define ROUTER_NEARBY_PROBE_US 500000u
 #define ROUTER_NEARBY_SLACK_US 500u
 #define ROUTER_NEARBY_SHUN_US 2000000u

@@ -196,7 +196,7 @@ struct router_request {
 /* Valid during the callback. */
 struct router_reply {
     enum router_code code;
-    enum reason reason; /* INVALID: COMPACTED or FUTURE, if the timestamp is at fault */
+    enum reason reason; /* INVALID: COMPACTED or FUTURE, if the timestamp is at fault; STANDBY */
     union {
         struct slice text;   /* any but OK */
         struct slice resume; /* SCAN, OK, more: what remains begins at this key (reverse: ends

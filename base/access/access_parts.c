@@ -181,7 +181,18 @@ void access_parts_encode(struct buf *out, const struct access_policy *policy, ui
         access_part_encode(out, policy, i, true);
 }
 
-enum status access_parts_page(struct slice parts, uint32_t *part, struct buf *out) {
+static void append_if_changed(struct buf *out, uint32_t idx, struct slice part, uint64_t *sent) {
+    const uint64_t checksum = checksum64(part) | 1U;
+    if (sent[idx] == checksum) return;
+    sent[idx] = checksum;
+    buf_append(out, part);
+    if (part.len > 0) return;
+    encode_varint(out, idx);
+    encode_varint(out, 1);
+    encode_bytes(out, SLICE_EMPTY);
+}
+
+enum status access_parts_page(struct slice parts, uint32_t *part, uint64_t *sent, struct buf *out) {
     struct slice *latest = memory_zalloc(ACCESS_PARTS * sizeof(*latest));
     struct decoder in = decoder_make(parts);
     while (!in.failed && decoder_left(&in)) {
@@ -192,8 +203,12 @@ enum status access_parts_page(struct slice parts, uint32_t *part, struct buf *ou
         if (idx >= ACCESS_PARTS) in.failed = true;
         if (!in.failed) latest[idx] = slice_make(begin, (size_t)(in.at - begin));
     }
-    for (; *part < ACCESS_PARTS && out->len < ACCESS_PAGE_BYTES; ++*part)
-        buf_append(out, latest[*part]);
+    for (; *part < ACCESS_PARTS && out->len < ACCESS_PAGE_BYTES; ++*part) {
+        if (sent)
+            append_if_changed(out, *part, latest[*part], sent);
+        else
+            buf_append(out, latest[*part]);
+    }
     *part %= ACCESS_PARTS;
     memory_free(latest);
     return in.failed ? STATUS_CORRUPTION : STATUS_OK;
@@ -290,6 +305,13 @@ bool access_policy_put(struct access_policy **policy, const struct access_row *r
 
 void access_policy_delete(struct access_policy **policy, const struct access_row *row) {
     ASSERT(rewrite(policy, row, false));
+}
+
+void access_policy_copy_part(struct access_policy **policy, const struct access_policy *from,
+                             uint32_t part) {
+    const struct slice rows = slice_from_buf(&part_at(from, part)->bytes);
+    if (!slice_equal(rows, slice_from_buf(&part_at(*policy, part)->bytes)))
+        ASSERT(set_part(policy, part, rows, access_policy_summary(*policy).revision + 1));
 }
 
 void access_policy_delete_members(struct access_policy **policy, struct slice role) {

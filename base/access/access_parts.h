@@ -33,6 +33,9 @@ struct access_rows access_rows_in_part(const struct access_policy *policy, uint3
 /* Adds the row, or replaces its value. False: it is invalid, or one too many; nothing changed. */
 bool access_policy_put(struct access_policy **policy, const struct access_row *row) MUST_CHECK;
 void access_policy_delete(struct access_policy **policy, const struct access_row *row);
+/* Gives one part the rows that it has in `from`, unless they are the same. */
+void access_policy_copy_part(struct access_policy **policy, const struct access_policy *from,
+                             uint32_t part);
 /* Takes the role from all users. */
 void access_policy_delete_members(struct access_policy **policy, struct slice role);
 
@@ -44,8 +47,10 @@ void access_part_encode(struct buf *out, const struct access_policy *policy, uin
 void access_parts_encode(struct buf *out, const struct access_policy *policy, uint64_t since);
 /* Appends about ACCESS_PAGE_BYTES of `parts` from the index `*part` on, without reading their rows.
  * Of two with one index the later counts. `*part` becomes the next page's; 0: there is none.
- * CORRUPTION. */
-enum status access_parts_page(struct slice parts, uint32_t *part, struct buf *out) MUST_CHECK;
+ * `sent` is NULL, or has a checksum for each index, zero at first. The page then has only what has
+ * changed since, and also the parts that `parts` lacks, as empty ones. CORRUPTION. */
+enum status access_parts_page(struct slice parts, uint32_t *part, uint64_t *sent,
+                              struct buf *out) MUST_CHECK;
 /* They take the place of the policy's own. CORRUPTION: some of them may have. */
 enum status access_parts_decode(struct slice parts, struct access_policy **policy) MUST_CHECK;
 

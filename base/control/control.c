@@ -7,7 +7,9 @@
  *   reply    version u8 (1) ‖ negated status u8 ‖ text bytes ‖ facts ‖ count u8 ‖ hold* ‖
  *            digest varint ‖ backup bytes
  *   facts    now ts, cluster id, permitted ts, restore id: varints ‖ cluster version u32 ‖
- *            node count u32 ‖ restoring u8 */
+ *            node count u32 ‖ restoring u8
+ *
+ * From CONTROL_ROLE on, a request and its reply end with a role record (role.h). */
 #include "base/control/control.h"
 
 #define VERSION 1u
@@ -64,18 +66,20 @@ void control_request_encode(struct buf *out, const struct control_request *reque
     encode_varint(out, request->restore_id);
     encode_varint(out, request->above_ts);
     encode_bytes(out, request->backup);
+    if (control_op_is_of_role(request->op)) role_record_encode(out, &request->role);
 }
 
 enum status control_request_decode(struct slice bytes, struct control_request *ret_request) {
     struct decoder in = decoder_make(bytes);
     if (decode_u8(&in) != VERSION) return STATUS_CORRUPTION;
     struct control_request request = {0};
-    request.op = (enum control_op)decode_up_to(&in, CONTROL_RESTORE_CANCEL);
+    request.op = (enum control_op)decode_up_to(&in, CONTROL_REINSTATE);
     if (!request.op || !history_hold_decode(&in, &request.hold)) return STATUS_CORRUPTION;
     request.digest = decode_varint(&in);
     request.restore_id = decode_varint(&in);
     request.above_ts = decode_varint(&in);
     request.backup = decode_bytes(&in);
+    if (control_op_is_of_role(request.op)) role_record_decode(&in, &request.role);
     if (!decoder_finished(&in)) return STATUS_CORRUPTION;
     *ret_request = request;
     return STATUS_OK;
@@ -114,6 +118,7 @@ void control_reply_encode(struct buf *out, const struct control_reply *reply) {
     }
     encode_varint(out, reply->digest);
     encode_bytes(out, reply->backup);
+    if (reply->has_role) role_record_encode(out, &reply->role);
 }
 
 enum status control_reply_decode(struct slice bytes, struct history_hold holds[HISTORY_HOLDS_MAX],
@@ -130,6 +135,8 @@ enum status control_reply_decode(struct slice bytes, struct history_hold holds[H
             return STATUS_CORRUPTION;
     reply.digest = decode_varint(&in);
     reply.backup = decode_bytes(&in);
+    reply.has_role = decoder_left(&in) > 0;
+    if (reply.has_role) role_record_decode(&in, &reply.role);
     if (!decoder_finished(&in)) return STATUS_CORRUPTION;
     *ret_reply = reply;
     return STATUS_OK;

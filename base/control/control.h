@@ -6,7 +6,7 @@
 #ifndef FLOTILLA_BASE_CONTROL_CONTROL_H
 #define FLOTILLA_BASE_CONTROL_CONTROL_H
 
-#include "base/codec.h"
+#include "base/control/role.h"
 #include "base/status.h"
 
 #define HISTORY_HOLDS_MAX 128u
@@ -94,21 +94,43 @@ enum control_op {
     CONTROL_RESTORE_FINISH,
     /* Opens the cluster as it is. Only for a restore that has imported nothing. */
     CONTROL_RESTORE_CANCEL,
+    /* ---- since cluster version 7; their requests and replies have a `role` ---- */
+    /* Only asks for it. */
+    CONTROL_ROLE,
+    /* Records how far a standby is, and raises the oracle above that. Users, roles and the settings
+     * of nodes become those of `backup` (empty: they stay). With `restore_id`, it first ends that
+     * restore as a standby. LOCKED: a higher owner has taken over, or the promotion has begun.
+     * MISMATCH: the cluster is no standby of this backup. */
+    CONTROL_FOLLOW,
+    /* Closes a standby as RESTORE_BEGIN does, so that RESTORE_FINISH opens it as a primary.
+     * MISMATCH: it is no standby. */
+    CONTROL_PROMOTE,
+    /* Demotes a primary, for the switch `owner` through the backup `backup_id`. No write gets a
+     * timestamp after this. BUSY until every live node has heard. MISMATCH: it has another role,
+     * or has changed its role since `owner`. */
+    CONTROL_DEMOTE,
+    /* Undoes the demotion `owner`. BUSY and MISMATCH as above. */
+    CONTROL_REINSTATE,
 };
+
+static inline bool control_op_is_of_role(enum control_op op) {
+    return op >= CONTROL_ROLE;
+}
 
 struct control_request {
     enum control_op op;
     struct history_hold hold;
     union {
         uint64_t digest;     /* BACKUP; 0: none is known */
-        uint64_t more_parts; /* RESTORE_FINISH, only in placement's log: 1 if another follows */
+        uint64_t more_parts; /* RESTORE_FINISH, FOLLOW: 1 if another page of `backup` follows */
     };
     uint64_t restore_id; /* RESTORE_*: not 0, and the same for the same backup and moment */
     union {
-        uint64_t above_ts; /* RESTORE_BEGIN: the highest timestamp that the archive knows */
+        uint64_t above_ts; /* RESTORE_BEGIN, PROMOTE: the highest timestamp of the archive */
         uint64_t addition_bytes_max; /* BACKUP: the caller takes an addition up to this size */
     };
-    struct slice backup; /* RESTORE_BEGIN, RESTORE_FINISH */
+    struct slice backup; /* RESTORE_BEGIN, RESTORE_FINISH, FOLLOW; at most one page of parts */
+    struct role_record role;
 };
 
 struct control_facts {
@@ -133,6 +155,8 @@ struct control_reply {
     const struct history_hold *holds;
     uint64_t digest;     /* BACKUP; never 0 */
     struct slice backup; /* BACKUP; empty: the digest is the same */
+    bool has_role;
+    struct role_record role; /* after the request's effect */
 };
 
 typedef void control_done_fn(void *ctx, const struct control_reply *reply);

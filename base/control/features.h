@@ -69,6 +69,7 @@
     X(HOLD_ENDS, 7, "steps at a hold's release or lapse, and holds in transactions") \
     X(STAGED_TABLES, 7, "staged tables, and restores that processes share")          \
     X(LONG_SCANS, 7, "history holds of scans, and positions in the scans of feeds")  \
+    X(STANDBYS, 7, "standby clusters")                                               \
     X(LARGE_GROUPS, 7, "large groups of writes, and releases with their own fates")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,

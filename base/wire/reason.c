@@ -13,6 +13,7 @@ static const char *const names[] = {
     [REASON_WRONG_PORT] = "WRONG_PORT",
     [REASON_NO_PLACEMENT] = "NO_PLACEMENT",
     [REASON_WRONG_LOGIN] = "WRONG_LOGIN",
+    [REASON_STANDBY] = "STANDBY",
 };
 
 #define NAME_COUNT (sizeof(names) / sizeof(names[0]))

@@ -21,6 +21,7 @@
 #define INHERITED_MS 5000u
 #define USUAL_REPLICAS 3u
 #define FULL_POLICY_PERCENT 80u
+#define STANDBY_LAG_MS_MAX 60000U
 
 struct verdict {
     cJSON *findings;
@@ -310,6 +311,37 @@ static void note_full_policy(const cJSON *status, cJSON *notes, struct buf *line
     buf_done(&what);
 }
 
+static void judge_role(struct verdict *verdict, const cJSON *status) {
+    const cJSON *standby = admin_item(status, "standby");
+    const bool is_closed = cJSON_IsTrue(admin_item(status, "restoring"));
+    if (is_closed && cJSON_IsObject(standby))
+        find(verdict, NULL, "the cluster is being promoted and serves no clients", NULL,
+             "wait for `flotilla standby promote`; if it has stopped, run it again");
+    else if (is_closed)
+        find(verdict, NULL, "the cluster is being restored and serves no clients", NULL,
+             "wait for `flotilla restore` or `standby follow`; if it has stopped, run it again "
+             "without --at");
+    else if (strcmp(admin_text(status, "role"), cluster_role_name(CLUSTER_DEMOTED)) == 0)
+        find(verdict, NULL, "the cluster has switched over and serves no clients", NULL,
+             "promote its standby, or run `flotilla standby switch --cancel`");
+    else if (cJSON_IsString(admin_item(standby, "stopped")))
+        find(verdict, NULL, "the standby has stopped", NULL, admin_text(standby, "stopped"));
+    else if (admin_number(standby, "lag_ms") > STANDBY_LAG_MS_MAX)
+        find(verdict, NULL, "the standby is more than a minute behind", NULL,
+             "check `flotilla standby follow`, its backup, and the primary's `backup run`");
+}
+
+static void note_standby(const cJSON *status, cJSON *notes, struct buf *lines) {
+    const cJSON *standby = admin_item(status, "standby");
+    if (!cJSON_IsObject(standby)) return;
+    struct buf what = {0};
+    buf_printf(&what, "this is a standby, %.1f s behind",
+               (double)admin_number(standby, "lag_ms") / 1000);
+    note(NULL, buf_text(&what), "it serves reads; `flotilla standby promote` opens it for writes",
+         notes, lines);
+    buf_done(&what);
+}
+
 void admin_count_members(cJSON *status, const struct placement_member_list *list) {
     uint32_t silent = list && list->serves ? 0 : 1; /* else the leading one is */
     uint32_t voting = 0, behind = 0;
@@ -355,9 +387,7 @@ void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *
         judge_damage(&verdict, status);
         admin_find_ways_out(status, find_way_out, &verdict);
     }
-    if (cJSON_IsTrue(admin_item(status, "restoring")))
-        find(&verdict, NULL, "the cluster is being restored and serves no clients", NULL,
-             "wait for `flotilla restore`; if it has stopped, run it again without --at");
+    judge_role(&verdict, status);
     if (admin_number(status, "members_silent"))
         find(&verdict, NULL, "a member of placement is silent",
              leaderless_ms ? leaderless_ms : since(status, "members_silent"),
@@ -365,6 +395,7 @@ void admin_judge_health(cJSON *status, uint64_t now_ms, struct admin_last_look *
                              "is lost\" in docs/troubleshooting.md"
                            : "start or replace it: `flotilla admin members list`");
     cJSON *notes = json_add_array(status, "notes");
+    note_standby(status, notes, lines);
     note_few_members(status, notes, lines);
     note_full_policy(status, notes, lines);
     cJSON_ArrayForEach(node, admin_item(status, "nodes")) {

@@ -11,6 +11,10 @@ static void render_ranges(const struct placement_status *status, struct buf *out
         uint32_t value;
     } gauges[] = {
         {"flotilla_cluster_restoring", "1 while a restore keeps clients out", status->restoring},
+        {"flotilla_cluster_demoted", "1 while a switch to a standby keeps clients out",
+         status->role.role == CLUSTER_DEMOTED},
+        {"flotilla_cluster_standby_stopped", "1 if the backup does not let this standby go on",
+         status->role.trouble[0] != 0},
         {"flotilla_cluster_ranges", "ranges", status->range_count},
         {"flotilla_cluster_ranges_without_leader", "ranges without a known leader",
          status->ranges_without_leader},
@@ -51,6 +55,13 @@ static void render_backup_age(const struct placement_holds *holds, struct buf *o
     if (age_ms != UINT64_MAX) buf_printf(out, "%s %.3f\n", name, (double)age_ms / 1000);
 }
 
+static void render_standby_lag(const struct placement_status *status, struct buf *out) {
+    const char *name = "flotilla_cluster_standby_lag_seconds";
+    prometheus_describe(out, name, "gauge", "age of a standby's moment; absent on a primary");
+    if (status->role.role == CLUSTER_STANDBY)
+        buf_printf(out, "%s %.3f\n", name, (double)status->standby_lag_ms / 1000);
+}
+
 /* The name of a hold has no character that needs escaping. */
 static void render_hold(const char *name, const struct history_hold *hold, double value,
                         struct buf *out) {
@@ -87,6 +98,7 @@ void cluster_metrics_render(struct placement_driver *driver, uint64_t now_us, st
     placement_driver_summary(driver, now_us, &status);
     render_ranges(&status, out);
     render_nodes(&status, out);
+    render_standby_lag(&status, out);
     const struct placement_holds holds = placement_status_holds(&status);
     render_backup_age(&holds, out);
     render_lags(&holds, out);

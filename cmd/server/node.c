@@ -323,8 +323,7 @@ static void registered(void *ctx, enum status status, struct slice text,
     process->record_timer.fire = record_process;
     record_process(&process->record_timer);
     range_store_hold_history(process->store, RANGE_HISTORY_ALL);
-    range_store_set_restore_phase(process->store,
-                                  placement_client_restore_phase(process->placement));
+    range_store_set_phase(process->store, placement_client_phase(process->placement));
     process->daemon.state = DAEMON_SERVING;
     start_workers(process);
     struct rpc_identity rpc_identity = {

@@ -97,6 +97,14 @@ groups:
           summary: "{{ $labels.job }}: the newest backup is {{ $value | humanizeDuration }} old."
           description: "Run `flotilla backup run`, and check whatever should have started it."
 
+      - alert: FlotillaStandbyBehind
+        expr: max by (job) (flotilla_cluster_standby_lag_seconds) > 60
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: the standby is {{ $value | humanizeDuration }} behind."
+          description: "Check `flotilla standby follow`. If it has stopped, `admin status` says why."
+
       - alert: FlotillaFeedBehind
         expr: max by (job, name) (flotilla_cluster_hold_lag_seconds{kind="feed"}) > 300
         for: 5m

@@ -372,7 +372,11 @@ static void set_setting(const struct admin_call *call, struct slice key, struct 
 static void change_access(const struct admin_call *call) {
     const struct placement_command command = {.kind = PLACEMENT_ACCESS,
                                               .access = call->request->access};
-    if (access_change_check(&command.access, &call->driver->text) == STATUS_OK)
+    const bool is_standby = call->driver->state.history.role.role == CLUSTER_STANDBY;
+    if (is_standby)
+        buf_printf(&call->driver->text,
+                   "the cluster is a standby: change users and roles at its primary");
+    if (!is_standby && access_change_check(&command.access, &call->driver->text) == STATUS_OK)
         propose(call, &command);
     else
         refuse(call, STATUS_INVALID);

@@ -8,8 +8,8 @@
 #include "placement/driver/internal.h"
 #include "placement/service/service.h"
 #include "placement/state/backup.h"
+#include "placement/state/configuration.h"
 #include "placement/state/policy.h"
-#include "placement/state/restoring.h"
 
 /* By so much the lost oracle may have been ahead of both its last backup and this clock. The time
  * in timestamps stands still for as long, and dead routers' locks do not run out meanwhile. */
@@ -21,9 +21,6 @@ struct control_call {
     struct buf bytes; /* of the request, which borrows from them */
     struct placement_control control;
     struct buf text, backup;
-    struct placement_backup lost; /* of a restore; its policy's parts are in `parts` */
-    struct buf parts;
-    uint32_t next_part;                                   /* of the next page; 0 after the last */
     struct history_hold own[HISTORY_HOLDS_OF_TENANT_MAX]; /* of a tenant's list */
     struct control_reply reply;
     control_done_fn *done;
@@ -44,12 +41,12 @@ static void answer_take(struct control_call *call, enum status status) {
         .restore_id = state->history.restore_id,
         .restoring = placement_history_restoring(&state->history),
     };
+    call->reply.has_role = control_op_is_of_role(call->control.request.op);
+    call->reply.role = state->history.role;
     call->done(call->ctx, &call->reply);
     buf_done(&call->bytes);
     buf_done(&call->text);
     buf_done(&call->backup);
-    buf_done(&call->parts);
-    placement_state_done(&call->lost.state);
     memory_free(call);
 }
 
@@ -141,6 +138,11 @@ static void change_hold(struct control_call *call) {
     const struct control_request *asked = &call->control.request;
     enum status status = placement_history_check_request(&call->control, &call->text);
     const struct placement_driver *driver = call->driver;
+    if (status == STATUS_OK && driver->state.history.role.role == CLUSTER_STANDBY &&
+        asked->op == CONTROL_ACQUIRE && !history_hold_is_of_scan(&asked->hold)) {
+        buf_printf(&call->text, "the cluster is a standby: run backups and feeds at its primary");
+        status = STATUS_INVALID;
+    }
     if (status != STATUS_OK ||
         placement_history_can_skip(&driver->state.history, &call->control, driver->young_scan_ms))
         answer_take(call, status);
@@ -149,67 +151,76 @@ static void change_hold(struct control_call *call) {
                      hold_changed);
 }
 
+static bool closes(const struct control_request *request) {
+    return request->op == CONTROL_RESTORE_BEGIN || request->op == CONTROL_PROMOTE;
+}
+
 /* Whether the applied state, and the call's timestamp, are what the request asks for. */
 static bool is_in_phase(const struct control_call *call) {
     const struct placement_history *history = &call->driver->state.history;
     const struct control_request *asked = &call->control.request;
     bool restoring = placement_history_restoring(history);
     bool same = history->restore_id == asked->restore_id;
-    if (asked->op == CONTROL_RESTORE_BEGIN)
-        return restoring && same && call->control.now_ts > asked->above_ts;
-    return !restoring && same;
+    if (closes(asked)) return restoring && same && call->control.now_ts > asked->above_ts;
+    if (asked->op == CONTROL_DEMOTE || asked->op == CONTROL_REINSTATE)
+        return history->role.owner == asked->role.owner &&
+               history->role.role ==
+                   (asked->op == CONTROL_DEMOTE ? CLUSTER_DEMOTED : CLUSTER_PRIMARY);
+    return asked->op != CONTROL_FOLLOW && !restoring && same;
 }
 
 static enum status check_nodes_heard(struct control_call *call) {
     uint64_t node_id = placement_driver_node_behind_restore(call->driver);
     if (node_id == 0) return STATUS_OK;
-    buf_printf(&call->text, "node %" PRIu64 " has yet to hear of the restore's state", node_id);
+    buf_printf(&call->text, "node %" PRIu64 " has yet to hear of the cluster's new state", node_id);
     return STATUS_BUSY;
 }
 
-static void propose_phase(struct control_call *call);
-
 static void phase_changed(void *ctx, const struct placement_admin_reply *outcome) {
     struct control_call *call = ctx;
+    const struct control_request *asked = &call->control.request;
     enum status status = outcome->status;
     buf_assign(&call->text, outcome->text);
-    if (status == STATUS_OK && call->control.request.op == CONTROL_RESTORE_FINISH &&
-        call->next_part > 0) {
-        propose_phase(call);
-        return;
-    }
-    if (status == STATUS_OK) status = check_nodes_heard(call);
-    /* The call's timestamp is from before the oracle was raised. */
-    if (status == STATUS_OK && call->control.request.op == CONTROL_RESTORE_BEGIN)
-        status = STATUS_BUSY;
+    if (status == STATUS_OK && asked->op != CONTROL_FOLLOW) status = check_nodes_heard(call);
+    /* The call's timestamp is from before the oracle was raised, or before the demotion. */
+    if (status == STATUS_OK && (closes(asked) || asked->op == CONTROL_DEMOTE)) status = STATUS_BUSY;
     answer_take(call, status);
 }
 
-/* With one page of the policy, since a long stall or a long entry would cost the lead. */
+/* What the log gets in place of the request's backup. */
 static enum status encode_configuration(struct control_call *call) {
-    if (call->control.request.backup.len == 0) return STATUS_OK;
+    struct buf parts = {0};
     struct buf policy = {0};
-    enum status status = STATUS_OK;
-    if (call->parts.len > 0) {
+    struct placement_backup lost = {.parts = &parts};
+    enum status status = placement_backup_decode(call->control.request.backup, &lost, &call->text);
+    if (status == STATUS_OK && parts.len > 0) {
+        status =
+            feature_check(FEATURE_POLICY_PARTS, call->driver->state.range_version, &call->text);
         encode_u8(&policy, PLACEMENT_CONFIGURATION_OF_PARTS);
-        status = access_parts_page(slice_from_buf(&call->parts), &call->next_part, &policy);
-    } else if (call->lost.state.policy) {
-        access_policy_encode_whole(&policy, call->lost.state.policy);
+        buf_append(&policy, slice_from_buf(&parts));
+    } else if (lost.state.policy) {
+        access_policy_encode_whole(&policy, lost.state.policy);
     }
-    buf_clear(&call->backup);
-    placement_configuration_encode(&call->backup, &call->lost.state, slice_from_buf(&policy));
+    placement_configuration_encode(&call->backup, &lost.state, slice_from_buf(&policy));
+    placement_state_done(&lost.state);
+    buf_done(&parts);
     buf_done(&policy);
-    return call->backup.len > CONFIGURATION_BYTES_MAX ? STATUS_TOO_LARGE : status;
+    return !status && call->backup.len > CONFIGURATION_BYTES_MAX ? STATUS_TOO_LARGE : status;
 }
 
 static void propose_phase(struct control_call *call) {
     const struct control_request *asked = &call->control.request;
-    enum status status = encode_configuration(call);
-    struct control_request request = {
-        .op = asked->op, .restore_id = asked->restore_id, .backup = slice_from_buf(&call->backup)};
-    if (asked->op == CONTROL_RESTORE_BEGIN)
+    enum status status = asked->backup.len > 0 ? encode_configuration(call) : STATUS_OK;
+    struct control_request request = {.op = asked->op,
+                                      .restore_id = asked->restore_id,
+                                      .backup = slice_from_buf(&call->backup),
+                                      .role = asked->role};
+    if (closes(asked))
         request.above_ts = max_u64(asked->above_ts, call->control.now_ts) + RESTORE_MARGIN_TS;
-    request.more_parts = asked->op == CONTROL_RESTORE_FINISH && call->next_part > 0;
+    if (asked->op == CONTROL_FOLLOW)
+        request.above_ts = max_u64(asked->role.moment_ts, asked->role.begun_ts) + 1;
+    request.more_parts =
+        asked->more_parts && feature_is_on(FEATURE_POLICY_PARTS, call->driver->state.range_version);
     if (status != STATUS_OK)
         answer_take(call, status);
     else
@@ -218,35 +229,28 @@ static void propose_phase(struct control_call *call) {
 
 static void change_phase(struct control_call *call) {
     const struct control_request *asked = &call->control.request;
-    if (!asked->restore_id ||
-        asked->above_ts >> PLACEMENT_TIMESTAMP_COUNTER_BITS >= PLACEMENT_WALL_MS_MAX) {
-        buf_printf(&call->text, "the restore has no id, or an impossible timestamp");
+    const uint64_t highest_ts =
+        max_u64(asked->above_ts, max_u64(asked->role.moment_ts, asked->role.begun_ts));
+    if ((!asked->restore_id && asked->op <= CONTROL_RESTORE_CANCEL) ||
+        !placement_control_has_sound_role(&call->control) ||
+        highest_ts >> PLACEMENT_TIMESTAMP_COUNTER_BITS >= PLACEMENT_WALL_MS_MAX) {
+        buf_printf(&call->text, "the request has no id, or an impossible timestamp");
         answer_take(call, STATUS_INVALID);
-        return;
-    }
-    if (is_in_phase(call)) {
+    } else if (is_in_phase(call)) {
         answer_take(call, check_nodes_heard(call));
-        return;
-    }
-    enum status status = STATUS_OK;
-    call->lost.parts = &call->parts;
-    if (asked->backup.len > 0)
-        status = placement_backup_decode(asked->backup, &call->lost, &call->text);
-    if (status == STATUS_OK && call->parts.len > 0)
-        status =
-            feature_check(FEATURE_POLICY_PARTS, call->driver->state.range_version, &call->text);
-    if (status != STATUS_OK)
-        answer_take(call, status);
-    else
+    } else {
         propose_phase(call);
+    }
 }
 
 void placement_driver_follow_control(struct placement_driver *driver,
                                      const struct placement_control *control) {
-    if (!placement_control_is_of_restore(control)) return;
+    if (!placement_control_is_of_phase(control)) return;
     driver->timestamps.next = max_u64(driver->timestamps.next, control->request.above_ts);
-    log_info("placement_restore", "restore=%016" PRIx64 " restoring=%d",
-             control->request.restore_id, placement_history_restoring(&driver->state.history));
+    if (control->request.op == CONTROL_FOLLOW && !control->request.restore_id) return;
+    log_info("placement_restore", "restore=%016" PRIx64 " restoring=%d role=%s",
+             control->request.restore_id, placement_history_restoring(&driver->state.history),
+             cluster_role_name(driver->state.history.role.role));
 }
 
 /* ---- the entry point ---- */
@@ -263,7 +267,9 @@ static enum status check_cluster(struct control_call *call) {
                                 "`flotilla admin upgrade finalize`");
         return STATUS_UNSUPPORTED;
     }
-    return feature_check(FEATURE_BACKUPS, state->range_version, &call->text);
+    return feature_check(control_op_is_of_role(call->control.request.op) ? FEATURE_STANDBYS
+                                                                         : FEATURE_BACKUPS,
+                         state->range_version, &call->text);
 }
 
 static void stamped(void *ctx, enum status status, uint64_t first, uint32_t count) {
@@ -276,7 +282,7 @@ static void stamped(void *ctx, enum status status, uint64_t first, uint32_t coun
         answer_take(call, status);
     else if (placement_control_is_of_hold(&call->control))
         change_hold(call);
-    else if (placement_control_is_of_restore(&call->control))
+    else if (placement_control_is_of_phase(&call->control))
         change_phase(call);
     else
         answer_take(call, answer_question(call));

@@ -31,6 +31,7 @@ static void skip_history(struct placement_state *state, uint64_t skipped) {
     if (history->permitted_ts == 0) return;
     history->last_generation += skipped;
     history->restore_phase += 2 * skipped;
+    if (history->role.role == CLUSTER_STANDBY) history->role.begun_ts = state->timestamp_bound;
     for (uint32_t i = 0; i < history->hold_count; i++)
         history->holds[i].moved_ts = state->timestamp_bound;
 }

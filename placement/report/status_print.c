@@ -22,6 +22,7 @@
  *   damaged: [{range, unreadable_node (0: the replicas differ), since_ms_ago}]
  *   stalls.h has the field `stalls` of each node
  *   policy_bytes, policy_bytes_max (of users and roles)
+ *   role (primary, standby, demoted), standby: null or {moment_version, lag_ms, stopped (or null)}
  *   restoring, and the fields of holds.h and majority.h
  * Not the ranges: there may be any number of them, and placement tells them in pages.
  * Keys are text in which any byte but printable ASCII, and the backslash, is \xHH. Whole numbers
@@ -310,6 +311,21 @@ void placement_status_add_node(const struct placement_status *status,
     json_add_bool(object, "unreported", node->unreported);
 }
 
+static void add_role(const struct placement_status *status, cJSON *object) {
+    json_add_text(object, "role", cluster_role_name(status->role.role));
+    if (status->role.role != CLUSTER_STANDBY) {
+        json_add_null(object, "standby");
+        return;
+    }
+    cJSON *standby = json_add_object(object, "standby");
+    json_add_u64(standby, "moment_version", status->role.moment_ts);
+    json_add_u64(standby, "lag_ms", status->standby_lag_ms);
+    if (status->role.trouble[0])
+        json_add_text(standby, "stopped", status->role.trouble);
+    else
+        json_add_null(standby, "stopped");
+}
+
 static void add_alarms(const struct placement_status *status, cJSON *object) {
     static const char *const names[PLACEMENT_ALARMS] = {
         [PLACEMENT_ALARM_NO_LEADER] = "ranges_without_leader",
@@ -352,6 +368,7 @@ void placement_status_print_json(const struct placement_status *status, struct b
     json_add_u64(object, "policy_bytes", status->policy_bytes);
     json_add_u64(object, "policy_bytes_max", status->policy_bytes_max);
     json_add_bool(object, "restoring", status->restoring);
+    add_role(status, object);
     const struct placement_holds holds = placement_status_holds(status);
     placement_holds_add_json(&holds, object);
     placement_majority_add_json(status, 0, object);

@@ -7,6 +7,7 @@
 #define STEPS_AHEAD 2u
 #define YOUNG_SCAN_DIVISOR 16U /* of the retention; the rest is for slow pages */
 #define QUICK_HEARTBEAT_MS 100u
+#define STANDBY_HEARTBEAT_MS 250U /* a promotion waits for one */
 
 static void raise_permitted(struct placement_driver *driver, uint64_t retention_ms) {
     if (driver->permit_index > driver->applied.index) return;
@@ -16,7 +17,10 @@ static void raise_permitted(struct placement_driver *driver, uint64_t retention_
     struct placement_command command = {.kind = PLACEMENT_PERMIT};
     struct placement_permit *permit = &command.permit;
     permit->now_ts = now_ms << PLACEMENT_TIMESTAMP_COUNTER_BITS;
-    permit->wanted_ts = retention_ms ? (now_ms - kept_ms) << PLACEMENT_TIMESTAMP_COUNTER_BITS : 0;
+    const uint64_t moment_ts = placement_history_phase(&driver->state.history).moment_ts;
+    const uint64_t present_ms = moment_ts ? moment_ts >> PLACEMENT_TIMESTAMP_COUNTER_BITS : now_ms;
+    if (retention_ms && present_ms > kept_ms)
+        permit->wanted_ts = (present_ms - kept_ms) << PLACEMENT_TIMESTAMP_COUNTER_BITS;
     if (!placement_history_is_due(&driver->state.history, *permit,
                                   step_ms << PLACEMENT_TIMESTAMP_COUNTER_BITS))
         return;
@@ -34,8 +38,9 @@ static uint64_t pause_ms_max(const struct placement_history *history,
                              uint64_t retention_ms) {
     if (request->restore_phase < history->restore_phase) return PLACEMENT_EAGER_HEARTBEAT_MS;
     if (placement_history_restoring(history)) return QUICK_HEARTBEAT_MS;
-    if (retention_ms == 0) return UINT64_MAX;
-    return max_u64(retention_ms / STEPS_PER_RETENTION, QUICK_HEARTBEAT_MS);
+    uint64_t most_ms = history->role.role == CLUSTER_STANDBY ? STANDBY_HEARTBEAT_MS : UINT64_MAX;
+    if (retention_ms == 0) return most_ms;
+    return min_u64(max_u64(retention_ms / STEPS_PER_RETENTION, QUICK_HEARTBEAT_MS), most_ms);
 }
 
 void placement_driver_tell_history(struct placement_driver *driver,
@@ -55,7 +60,7 @@ void placement_driver_tell_history(struct placement_driver *driver,
         settings.retention_ms ? settings.retention_ms / YOUNG_SCAN_DIVISOR : UINT64_MAX;
     placement_view_node(&driver->view, request->node_id)->restore_phase = request->restore_phase;
     reply->permitted_ts = history->permitted_ts;
-    reply->restore_phase = history->restore_phase;
+    reply->phase = placement_history_phase(history);
     reply->next_heartbeat_ms = (uint32_t)min_u64(
         reply->next_heartbeat_ms, pause_ms_max(history, request, settings.retention_ms));
 }

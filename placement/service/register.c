@@ -300,7 +300,7 @@ void placement_driver_answer_waiter(struct placement_driver *driver, struct raft
         .text = slice_from_buf(outcome->text),
         .cluster_id = driver->state.cluster_id,
         .node_id = outcome->node_id,
-        .restore_phase = driver->state.history.restore_phase,
+        .phase = placement_history_phase(&driver->state.history),
     };
     end_waiter(driver, waiter, &reply);
 }

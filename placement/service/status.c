@@ -1,5 +1,6 @@
 #include <stdlib.h>
 
+#include "base/numbers.h"
 #include "placement/service/service.h"
 #include "placement/state/policy.h"
 #include "placement/view/damage.h"
@@ -15,6 +16,10 @@ uint64_t placement_driver_roster(const struct placement_driver *driver, struct b
     }
     *ret_current = placement_driver_may_answer(driver);
     return *ret_current || !placement_driver_has_moved(driver) ? driver->state.cluster_id : 0;
+}
+
+struct cluster_phase placement_driver_phase(const struct placement_driver *driver) {
+    return placement_history_phase(&driver->state.history);
 }
 
 uint64_t placement_driver_site(const struct placement_driver *driver) {
@@ -249,6 +254,9 @@ struct placement_node_status *placement_status_begin(struct placement_driver *dr
     }
     status.counted_ms = placement_driver_timestamp_ms(driver);
     status.restoring = placement_history_restoring(&state->history);
+    status.role = state->history.role;
+    const uint64_t moment_ms = status.role.moment_ts >> PLACEMENT_TIMESTAMP_COUNTER_BITS;
+    status.standby_lag_ms = max_u64(clock_wall_ms(driver->clock), moment_ms) - moment_ms;
     const struct placement_policy_size policy = placement_policy_size(state);
     status.policy_bytes = policy.bytes;
     status.policy_bytes_max = policy.bytes_max;

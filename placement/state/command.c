@@ -45,6 +45,8 @@ uint32_t placement_command_version(const struct placement_command *command) {
         return VERSION_COPIES;
     if (command->kind == PLACEMENT_FINALIZE)
         return PLACEMENT_COMMAND_VERSION_OF(command->cluster_version);
+    if (command->kind == PLACEMENT_CONTROL && control_op_is_of_role(command->control.request.op))
+        return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_STANDBYS));
     if (needs_ledgers(command))
         return PLACEMENT_COMMAND_VERSION_OF(feature_version(FEATURE_LEDGERS));
     if (command->kind == PLACEMENT_PERMIT || command->kind == PLACEMENT_CONTROL)
@@ -295,8 +297,8 @@ static void decode_permit(struct decoder *in, struct placement_permit *permit) {
 static void decode_control(struct decoder *in, struct placement_control *control) {
     control->now_ts = decode_u64(in);
     if (control_request_decode(decode_fixed(in, decoder_left(in)), &control->request) ||
-        !control->now_ts ||
-        !(placement_control_is_of_hold(control) || placement_control_is_of_restore(control)))
+        !control->now_ts || !placement_control_has_sound_role(control) ||
+        !(placement_control_is_of_hold(control) || placement_control_is_of_phase(control)))
         in->failed = true;
 }
 

@@ -38,7 +38,7 @@ static struct history_hold *insert(struct placement_history *history,
     return hold;
 }
 
-static void erase(struct placement_history *history, struct history_hold *hold) {
+void placement_history_erase(struct placement_history *history, struct history_hold *hold) {
     replace_bytes(&hold->name, SLICE_EMPTY);
     replace_bytes(&hold->note, SLICE_EMPTY);
     replace_bytes(&hold->tenant, SLICE_EMPTY);
@@ -48,7 +48,7 @@ static void erase(struct placement_history *history, struct history_hold *hold) 
 
 void placement_history_done(struct placement_history *history) {
     while (history->hold_count > 0)
-        erase(history, &history->holds[history->hold_count - 1]);
+        placement_history_erase(history, &history->holds[history->hold_count - 1]);
     memory_free(history->holds);
     *history = (struct placement_history){0};
 }
@@ -102,7 +102,8 @@ void placement_history_permit(struct placement_history *history, struct placemen
     for (uint32_t i = history->hold_count; i-- > 0;) {
         struct history_hold *hold = &history->holds[i];
         if (is_overdue(hold, permit.now_ts)) hold->state = HISTORY_HOLD_EXPIRED;
-        if (is_of_scan(hold) && hold->state != HISTORY_HOLD_ACTIVE) erase(history, hold);
+        if (is_of_scan(hold) && hold->state != HISTORY_HOLD_ACTIVE)
+            placement_history_erase(history, hold);
     }
     history->permitted_ts =
         max_u64(permitted_at(history, permit.now_ts), allowed_by_holds(history, permit.wanted_ts));
@@ -211,7 +212,7 @@ static bool make_room(struct placement_history *history, const struct history_ho
         if (!has_ended && (!is_of_scan(hold) || is_of_scan(asked))) continue;
         if (!oldest || hold->moved_ts < oldest->moved_ts) oldest = hold;
     }
-    if (oldest) erase(history, oldest);
+    if (oldest) placement_history_erase(history, oldest);
     return oldest != NULL;
 }
 
@@ -303,7 +304,7 @@ enum status placement_history_apply(struct placement_history *history,
     if (status != STATUS_OK) return status;
     if (request->op == CONTROL_RELEASE) hold->state = HISTORY_HOLD_RELEASED;
     if (request->op == CONTROL_DROP)
-        erase(history, hold);
+        placement_history_erase(history, hold);
     else
         move(hold, &request->hold, control->now_ts);
     return STATUS_OK;
@@ -319,6 +320,7 @@ void placement_history_encode(struct buf *out, const struct placement_history *h
     encode_varint(out, history->hold_count);
     for (uint32_t i = 0; i < history->hold_count; i++)
         history_hold_encode(out, &history->holds[i]);
+    if (history->role.backup_id) role_record_encode(out, &history->role);
 }
 
 void placement_history_decode(struct decoder *in, struct placement_history *history) {
@@ -333,6 +335,10 @@ void placement_history_decode(struct decoder *in, struct placement_history *hist
         const struct history_hold *kept = insert(history, &hold);
         if (kept != &history->holds[i]) in->failed = true; /* out of order */
     }
+    if (decoder_left(in) > 0) {
+        role_record_decode(in, &history->role);
+        if (!history->role.backup_id) in->failed = true;
+    }
     if (!placement_history_valid(history)) in->failed = true;
 }
 
@@ -343,5 +349,6 @@ bool placement_history_valid(const struct placement_history *history) {
             (i > 0 && slice_compare(history->holds[i - 1].name, hold->name) >= 0))
             return false;
     }
+    if (history->role.begun_ts < history->role.moment_ts) return false;
     return allowed_by_holds(history, UINT64_MAX) >= history->permitted_ts;
 }

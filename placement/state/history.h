@@ -1,8 +1,9 @@
 /* Which history the ranges may forget, as part of the replicated state: the permitted safe point,
- * the history holds (base/control/control.h), and whether a restore is under way.
+ * the history holds (base/control/control.h), whether a restore is under way, and the role.
  *
  * Invariants (placement_history_valid):
- * 1. The permitted point only grows, and no range passes what its node has heard of it.
+ * 1. The permitted point only grows, except when an empty cluster becomes a standby. No range
+ *    passes what its node has heard of it.
  * 2. No active hold is below the permitted point. So a hold is true as soon as it is granted.
  * 3. A generation is given out once. */
 #ifndef FLOTILLA_PLACEMENT_STATE_HISTORY_H
@@ -18,6 +19,7 @@ struct placement_history {
      * version 7, a restore that finishes raises it to the timestamp of that moment. */
     uint64_t restore_phase;
     uint64_t restore_id;
+    struct role_record role;    /* roles.h */
     struct history_hold *holds; /* ascending by name; it owns their names and notes */
     uint32_t hold_count, hold_cap;
 };
@@ -37,18 +39,34 @@ static inline bool placement_control_is_of_hold(const struct placement_control *
     return control->request.op >= CONTROL_ACQUIRE && control->request.op <= CONTROL_DROP;
 }
 
-static inline bool placement_control_is_of_restore(const struct placement_control *control) {
-    return control->request.op >= CONTROL_RESTORE_BEGIN;
+/* Of a restore, or of the cluster's role. */
+static inline bool placement_control_is_of_phase(const struct placement_control *control) {
+    return control->request.op >= CONTROL_RESTORE_BEGIN && control->request.op != CONTROL_ROLE;
+}
+
+/* Without these, the stored history could not be read again. */
+static inline bool placement_control_has_sound_role(const struct placement_control *control) {
+    const struct control_request *request = &control->request;
+    return !control_op_is_of_role(request->op) ||
+           (request->role.backup_id && (request->op != CONTROL_FOLLOW || request->role.moment_ts));
 }
 
 static inline bool placement_history_restoring(const struct placement_history *history) {
     return history->restore_phase % 2 == 1;
 }
 
+static inline struct cluster_phase
+placement_history_phase(const struct placement_history *history) {
+    const bool is_standby = history->role.role == CLUSTER_STANDBY;
+    return (struct cluster_phase){history->restore_phase, history->role.role,
+                                  is_standby ? history->role.moment_ts : 0};
+}
+
 void placement_history_done(struct placement_history *history);
 /* NULL: there is none. Valid until the next change. */
 struct history_hold *placement_history_find(const struct placement_history *history,
                                             struct slice name);
+void placement_history_erase(struct placement_history *history, struct history_hold *hold);
 /* Copies the note into a hold of a history. */
 void placement_history_set_note(struct history_hold *hold, struct slice note);
 /* Whether `permit` would end a hold, or raise the permitted point by `step_ts` at least. */
@@ -68,7 +86,8 @@ enum status placement_history_apply(struct placement_history *history,
                                     const struct placement_control *control,
                                     struct buf *why) MUST_CHECK;
 
-/* permitted ts, last generation, restore phase, restore id, count: varints ‖ hold* */
+/* permitted ts, last generation, restore phase, restore id, count: varints ‖ hold* ‖
+ * a role record, if it names a backup */
 void placement_history_encode(struct buf *out, const struct placement_history *history);
 /* Into an empty one. A failure sticks to the decoder. */
 void placement_history_decode(struct decoder *in, struct placement_history *history);

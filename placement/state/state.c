@@ -8,6 +8,7 @@
 #include "placement/state/birth.h"
 #include "placement/state/policy.h"
 #include "placement/state/restoring.h"
+#include "placement/state/roles.h"
 
 void placement_state_init(struct placement_state *state) {
     *state = (struct placement_state){.next_node_id = 1,
@@ -452,9 +453,12 @@ static void apply_control(struct placement_state *state, const struct placement_
     struct buf unwanted = {0};
     struct buf *why = outcome->text ? outcome->text : &unwanted;
     const uint64_t revision = access_policy_summary(state->policy).revision;
-    outcome->status = placement_control_is_of_hold(control)
-                          ? placement_history_apply(&state->history, control, why)
-                          : placement_apply_restore(state, control, why);
+    if (placement_control_is_of_hold(control))
+        outcome->status = placement_history_apply(&state->history, control, why);
+    else if (control_op_is_of_role(control->request.op))
+        outcome->status = placement_apply_role(state, control, why);
+    else
+        outcome->status = placement_apply_restore(state, control, why);
     buf_done(&unwanted);
     if (outcome->status != STATUS_OK) return;
     placement_put_history(state, batch);

@@ -67,7 +67,8 @@ struct range_store {
     _Atomic uint32_t version;           /* that every node of the cluster knows */
     _Atomic bool visit_waits;           /* one worker waits for another (neighbour.c) */
     _Atomic uint64_t history_held;      /* no safe point passes it; UINT64_MAX: nobody holds it */
-    _Atomic uint64_t restore_phase;     /* range_store_set_restore_phase */
+    _Atomic uint64_t phase;             /* its number, and the role in the top two bits */
+    _Atomic uint64_t moment_ts;         /* of a standby */
     _Atomic uint64_t signal, signal_us; /* packed, or 0; and when it came (requests/congestion.c) */
     _Atomic uint64_t data_bytes;        /* of all its replicas, roughly (size/size.c) */
     _Atomic uint64_t long_sync_us; /* of any worker's last sync, if it outlasted a tick; or 0 */
@@ -336,6 +337,11 @@ struct range_work {
 
 /* Whether a split that is proposed now may let a range begin at this key. */
 bool range_may_begin_at(const struct range_store *store, struct slice key);
+
+/* ---- history.c ---- */
+
+/* The newest timestamp that the worker has heard of; on a standby, the moment. 0: none yet. */
+uint64_t range_worker_present_ts(const struct range_worker *worker);
 
 /* ---- fatal.c ---- */
 

@@ -1,5 +1,8 @@
-/* What placement says about settings, forgetting and restoring (range/store.h). */
+/* What placement says about settings, forgetting and the cluster's phase (range/store.h). */
 #include "range/core/core.h"
+
+#define ROLE_SHIFT 62U
+#define PHASE_MASK ((UINT64_C(1) << ROLE_SHIFT) - 1)
 
 void range_store_hold_history(struct range_store *store, uint64_t commit_ts) {
     atomic_store(&store->history_held, commit_ts == 0 ? UINT64_MAX : commit_ts);
@@ -19,12 +22,30 @@ struct cluster_settings range_store_settings(const struct range_store *store) {
     return (struct cluster_settings){SETTINGS(LOAD)};
 }
 
-void range_store_set_restore_phase(struct range_store *store, uint64_t phase) {
-    if (phase > range_store_restore_phase(store)) atomic_store(&store->restore_phase, phase);
+void range_store_set_phase(struct range_store *store, struct cluster_phase phase) {
+    const uint64_t role = phase.role <= CLUSTER_DEMOTED ? phase.role : CLUSTER_DEMOTED;
+    if (phase.moment_ts > atomic_load(&store->moment_ts))
+        atomic_store(&store->moment_ts, phase.moment_ts);
+    if (phase.number > range_store_restore_phase(store))
+        atomic_store(&store->phase, (phase.number & PHASE_MASK) | role << ROLE_SHIFT);
 }
 
 uint64_t range_store_restore_phase(const struct range_store *store) {
-    return atomic_load(&store->restore_phase);
+    return atomic_load(&store->phase) & PHASE_MASK;
+}
+
+enum cluster_role range_store_role(const struct range_store *store) {
+    return (enum cluster_role)(atomic_load(&store->phase) >> ROLE_SHIFT);
+}
+
+bool range_store_takes_writes(const struct range_store *store) {
+    const uint64_t phase = atomic_load(&store->phase);
+    return phase >> ROLE_SHIFT == CLUSTER_PRIMARY && phase % 2 == 0;
+}
+
+uint64_t range_worker_present_ts(const struct range_worker *worker) {
+    if (range_store_role(worker->store) != CLUSTER_STANDBY) return worker->oracle.newest_ts;
+    return atomic_load(&worker->store->moment_ts);
 }
 
 bool range_store_restoring(const struct range_store *store) {

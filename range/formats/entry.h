@@ -34,6 +34,7 @@ enum range_entry_kind {
     RANGE_ENTRY_VERDICT = 11,     /* verdict.h */
     RANGE_ENTRY_EXPIRY = 12,      /* expiry.c */
     RANGE_ENTRY_IMPORT = 13,      /* import.c */
+    RANGE_ENTRY_INCREMENT = 14,   /* increment.c; from cluster version 7 on */
     RANGE_ENTRY_KIND_COUNT,
 };
 

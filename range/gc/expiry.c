@@ -93,7 +93,7 @@ static bool wants_entry(const struct range_replica *replica, uint64_t now_ts) {
 static bool propose_some(struct range_worker *worker) {
     const struct range_store_config *config = &worker->store->config;
     uint64_t window_ms = worker->store->settings.request_window_ms;
-    uint64_t now_ts = worker->oracle.newest_ts;
+    uint64_t now_ts = range_worker_present_ts(worker);
     uint64_t age_ms = (worker->now_us - worker->oracle.newest_us) / 1000;
     bool fresh = now_ts > 0 && age_ms <= config->attempt_life_ms / 2 + 2 * RETRY_US / 1000;
     if (!fresh) now_ts = now_ts > 0 ? now_ts + (age_ms << MVCC_TS_COUNTER_BITS) : MVCC_TS_MAX;

@@ -192,7 +192,7 @@ static bool propose(struct range_replica *replica, const struct range_safe_point
 /* The safe point that the range may have by now; 0: the time has to be asked for first. */
 static uint64_t target_of(const struct range_replica *replica) {
     struct range_worker *worker = replica->worker;
-    uint64_t retention = retention_ts(worker), now_ts = worker->oracle.newest_ts;
+    uint64_t retention = retention_ts(worker), now_ts = range_worker_present_ts(worker);
     uint64_t age_us = worker->now_us - worker->oracle.newest_us;
     /* An answer that was asked for here is still good when the range has its turn again. */
     if (now_ts == 0 || age_us > step_us(worker) + 2 * RETRY_US) {

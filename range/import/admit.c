@@ -16,9 +16,10 @@ static bool is_readable(struct slice rows) {
     struct slice value;
     bool readable = true;
     while (readable && range_export_row_decode(&in, &row))
-        readable = row.kind == RANGE_EXPORT_RECORD
-                       ? txn_request_record_decode(row.value, &arena, &record) == STATUS_OK
-                       : range_export_row_user_value(&row, &value);
+        readable =
+            row.kind == RANGE_EXPORT_RECORD
+                ? txn_request_record_decode(row.value, &arena, &record) == STATUS_OK
+                : row.kind == RANGE_EXPORT_DELETION || range_export_row_user_value(&row, &value);
     arena_done(&arena);
     return readable;
 }
@@ -30,8 +31,15 @@ static enum status open_import(const struct range_replica *replica, struct slice
     bool is_sound = (stages || range_import_decode(bytes, ret_import)) &&
                     (ret_import->table.number || range_import_fits(replica, ret_import));
     bool is_new = is_sound && (ret_import->claimant || ret_import->table.number);
-    if (!range_store_restoring(store) ||
-        !range_store_has(store, is_new ? FEATURE_STAGED_TABLES : FEATURE_BACKUPS)) {
+    bool is_increment = is_sound && ret_import->is_increment;
+    bool is_standby = range_store_role(store) == CLUSTER_STANDBY;
+    if (is_increment && !(is_standby && range_store_has(store, FEATURE_STANDBYS))) {
+        buf_printf(text, "this node does not know its cluster as a standby");
+        return STATUS_UNAVAILABLE;
+    }
+    if (!is_increment &&
+        (is_standby || !range_store_restoring(store) ||
+         !range_store_has(store, is_new ? FEATURE_STAGED_TABLES : FEATURE_BACKUPS))) {
         buf_printf(text, "this node knows of no restore that is under way");
         return STATUS_UNAVAILABLE;
     }
@@ -39,7 +47,7 @@ static enum status open_import(const struct range_replica *replica, struct slice
         buf_printf(text, "the imported rows are malformed, or lie outside of the range");
         return STATUS_INVALID;
     }
-    if (stages || is_readable(ret_import->rows)) return STATUS_OK;
+    if (stages || ret_import->removes || is_readable(ret_import->rows)) return STATUS_OK;
     buf_printf(text, "the backup has rows that this release cannot read; upgrade the nodes");
     return STATUS_INVALID;
 }
@@ -47,12 +55,14 @@ static enum status open_import(const struct range_replica *replica, struct slice
 static enum status propose(struct range_replica *replica, struct range_import import,
                            struct slice bytes, struct raft_log_id *ret_id) {
     struct buf seal = {0};
-    if (import.seals) {
+    if (import.seals && !import.is_increment) {
         import.begins_history = range_store_has(replica->worker->store, FEATURE_HISTORIES);
         range_import_encode(&seal, &import);
         bytes = slice_from_buf(&seal);
     }
-    enum status status = range_admin_propose(replica, RANGE_ENTRY_IMPORT, bytes, false, ret_id);
+    enum status status = range_admin_propose(
+        replica, import.is_increment ? RANGE_ENTRY_INCREMENT : RANGE_ENTRY_IMPORT, bytes, false,
+        ret_id);
     buf_done(&seal);
     if (status == STATUS_OK) range_propose_only_above(replica, import.newest_ts);
     return status;

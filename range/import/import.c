@@ -32,7 +32,7 @@ enum range_import_answer range_import_judge_table(const struct range_replica *re
 
 enum status range_import_check(struct slice body, struct buf *why) {
     struct range_import import;
-    if (range_import_decode(body, &import)) return STATUS_OK;
+    if (range_import_decode(body, &import) && !import.is_increment) return STATUS_OK;
     buf_printf(why, "its imported rows are malformed");
     return STATUS_CORRUPTION;
 }

@@ -1,5 +1,5 @@
 /* Rows of a backup, which enter a range with their old versions: in tables that are staged at each
- * replica, or through the log. */
+ * replica, or through the log. A standby gets its increments in the same way. */
 #ifndef FLOTILLA_RANGE_IMPORT_H
 #define FLOTILLA_RANGE_IMPORT_H
 
@@ -20,6 +20,13 @@ enum status range_import_check(struct slice body, struct buf *why) MUST_CHECK;
 bool range_import_alone(struct slice body);
 void range_import_apply(struct range_replica *replica, const struct raft_entry *entry,
                         struct slice body);
+
+/* ---- increment.c ---- */
+
+/* struct range_entry_type */
+enum status range_increment_check(struct slice body, struct buf *why) MUST_CHECK;
+void range_increment_apply(struct range_replica *replica, const struct raft_entry *entry,
+                           struct slice body);
 
 /* ---- stage.c ---- */
 

@@ -7,6 +7,8 @@
 #define BEGINS_HISTORY 2U
 #define CLAIMANT 4U
 #define TABLE 8U
+#define INCREMENT 16U
+#define REMOVES 32U
 
 static void encode_table(struct buf *out, const struct range_import_table *table) {
     encode_u32(out, table->number);
@@ -23,7 +25,8 @@ static void encode_table(struct buf *out, const struct range_import_table *table
 
 void range_import_encode(struct buf *out, const struct range_import *import) {
     encode_u8(out, (import->seals ? SEALS : 0) | (import->begins_history ? BEGINS_HISTORY : 0) |
-                       (import->claimant ? CLAIMANT : 0) | (import->table.number ? TABLE : 0));
+                       (import->claimant ? CLAIMANT : 0) | (import->table.number ? TABLE : 0) |
+                       (import->is_increment ? INCREMENT : 0) | (import->removes ? REMOVES : 0));
     encode_u64(out, import->begun_ts);
     if (import->claimant) encode_u64(out, import->claimant);
     if (import->table.number) encode_table(out, &import->table);
@@ -50,6 +53,8 @@ static struct range_import decode_head(struct decoder *in) {
     uint8_t flags = decode_u8(in);
     struct range_import import = {.seals = flags & SEALS,
                                   .begins_history = flags & BEGINS_HISTORY,
+                                  .is_increment = flags & INCREMENT,
+                                  .removes = flags & REMOVES,
                                   .begun_ts = decode_u64(in)};
     if (flags & CLAIMANT) import.claimant = decode_u64(in);
     if (flags & TABLE) decode_table(in, &import.table);
@@ -57,6 +62,7 @@ static struct range_import decode_head(struct decoder *in) {
     import.last_key = import.table.last_key;
     import.newest_ts = import.table.newest_ts;
     uint8_t allowed = CLAIMANT | (import.seals ? SEALS | BEGINS_HISTORY : TABLE);
+    if (import.is_increment) allowed = INCREMENT | SEALS | REMOVES;
     if (flags & ~allowed || (flags & CLAIMANT && import.claimant == 0)) in->failed = true;
     if (import.begun_ts == 0 || import.begun_ts == MVCC_TS_MAX) in->failed = true;
     if (!in->failed) import.rows = decode_fixed(in, decoder_left(in));
@@ -64,8 +70,9 @@ static struct range_import decode_head(struct decoder *in) {
 }
 
 /* Other tags in `meta` belong to transactions, which no backup has. */
-static bool is_importable(const struct range_export_row *row) {
-    if (row->key.len == 0 || row->kind == RANGE_EXPORT_DELETION) return false;
+static bool is_importable(const struct range_import *import, const struct range_export_row *row) {
+    if (row->key.len == 0 || (row->kind == RANGE_EXPORT_DELETION && !import->is_increment))
+        return false;
     return row->kind != RANGE_EXPORT_RECORD || row->id.data[0] == MVCC_TAG_INSERTING ||
            row->id.data[0] == MVCC_TAG_OTHERS;
 }
@@ -78,13 +85,14 @@ bool range_import_decode(struct slice bytes, struct range_import *ret_import) {
     struct decoder rows = decoder_make(import.rows);
     struct range_export_row row;
     while (range_export_row_decode(&rows, &row)) {
-        if (!is_importable(&row) || slice_compare(row.key, import.last_key) < 0) return false;
+        if (!is_importable(&import, &row) || slice_compare(row.key, import.last_key) < 0)
+            return false;
         if (import.first_key.len == 0) import.first_key = row.key;
         import.last_key = row.key;
         import.newest_ts = max_u64(import.newest_ts, row.ts);
     }
-    if (rows.failed || import.newest_ts >= import.begun_ts) return false;
-    if (import.seals) import.newest_ts = import.begun_ts;
+    if (rows.failed || import.newest_ts > import.begun_ts) return false;
+    if (import.seals || import.is_increment) import.newest_ts = import.begun_ts;
     *ret_import = import;
     return true;
 }

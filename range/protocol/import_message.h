@@ -1,11 +1,12 @@
 /* The body of an IMPORT request (request.h). It goes into the log, so it is a stored format.
  *
- *   import   flags u8 (bit 0 seals, bit 1 begins_history, bit 2 claimant, bit 3 table) ‖
- *            begun_ts u64 ‖ [claimant u64] ‖ [table] ‖ row* (export_message.h)
+ *   import   flags u8 (bit 0 seals, bit 1 begins_history, bit 2 claimant, bit 3 table,
+ *            bit 4 is_increment, bit 5 removes) ‖ begun_ts u64 ‖
+ *            [claimant u64] ‖ [table] ‖ row* (export_message.h)
  *   table    number u32 ‖ range id varint ‖ conf version varint ‖ bytes varint ‖ offset varint ‖
  *            hash u64 ‖ newest ts u64 ‖ first key bytes ‖ last key bytes ‖ plain u8
  *
- * Claimants and tables are of cluster version 7. */
+ * Claimants, tables and increments are of cluster version 7. */
 #ifndef FLOTILLA_RANGE_IMPORT_MESSAGE_H
 #define FLOTILLA_RANGE_IMPORT_MESSAGE_H
 
@@ -25,16 +26,17 @@ struct range_import_table {
     bool is_plain; /* its rows are not worth compressing */
 };
 
-/* The `as_of` of the reply to an import that has a claimant or a table. */
+/* The `as_of` of the reply to an import that has a claimant or a table, or is an increment. */
 enum range_import_answer {
     RANGE_IMPORT_DONE,
     RANGE_IMPORT_SEALED,  /* the range is complete */
-    RANGE_IMPORT_TAKEN,   /* another claimant fills the range, or its bounds have changed */
+    RANGE_IMPORT_TAKEN,   /* another claimant fills the range, or its bounds have changed; or
+                             a later increment has overtaken this one */
     RANGE_IMPORT_CHANGED, /* the table is lost, or not of this range and these replicas */
 };
 
 struct range_import {
-    uint64_t begun_ts; /* from the oracle, after the cluster was closed; above all rows */
+    uint64_t begun_ts; /* from the oracle, after the cluster was closed; no row is above it */
     bool seals;        /* raises the range's safe point to `begun_ts` */
     /* The seal also makes `begun_ts` the range's `history_ts`. The leader sets this, from
      * cluster version 7 on. */
@@ -42,11 +44,15 @@ struct range_import {
     /* Not 0: one of several processes that share the restore. Without rows, a table or a seal, it
      * claims the range. */
     uint64_t claimant;
+    /* Of a standby (range/import/increment.c). It may have deletions and several versions of a
+     * key, and its seal only begins a history. */
+    bool is_increment;
+    bool removes; /* an increment that takes its rows away again; their values do not matter */
     struct range_import_table table;
-    struct slice rows; /* by ascending key, without deletions; there may be none */
+    struct slice rows; /* by ascending key; there may be none */
     /* ---- set by decoding ---- */
     struct slice first_key, last_key; /* of the table, or else of the rows; empty: it has neither */
-    uint64_t newest_ts;               /* of those and the seal */
+    uint64_t newest_ts;               /* of those; of a seal or an increment, `begun_ts` */
 };
 
 /* The hash of a table after one more row. It is in logs, so it never changes. */

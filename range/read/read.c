@@ -316,11 +316,13 @@ bool range_read_try_lease(struct range_replica *replica, struct range_client *cl
     return true;
 }
 
-/* Timestamps grow along the log: what was committed up to there is applied here. */
+/* Timestamps grow along the log: what was committed up to there is applied here. A standby's rows
+ * come in no such order. */
 bool range_read_serve_at(struct range_replica *replica, struct range_client *client,
                          const struct range_request *request) {
     struct txn_lock lock;
     if (request->at > replica->applied.last_commit_ts || !may_serve_at_once(replica) ||
+        range_store_role(replica->worker->store) == CLUSTER_STANDBY ||
         meets_lock(replica, request, &lock))
         return false;
     serve(replica, client, request);

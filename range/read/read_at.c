@@ -10,7 +10,9 @@
  *   - those of another leader that this one does not know of: what comes next is a linearizable
  *     read, so there is none. One that is elected later asks the oracle later.
  *
- * A read at RANGE_AT_NOW takes its timestamp from such an answer.
+ * A read at RANGE_AT_NOW takes its timestamp from such an answer. On a standby, the answer brings
+ * the moment, which takes the place of the oracle's time: ranges may have half an increment above
+ * it.
  *
  * What was superseded below the safe point may be gone: a read from before it is refused (read.c).
  */
@@ -29,10 +31,16 @@ static void fence(struct range_pending *pending) {
     range_read_enqueue(pending);
 }
 
+/* The only exports of a standby look for that half, and ask for records. */
+static uint64_t newest_for(const struct range_pending *pending) {
+    const struct range_worker *worker = pending->replica->worker;
+    return pending->minds_read_locks ? worker->oracle.newest_ts : range_worker_present_ts(worker);
+}
+
 void range_read_at_enqueue(struct range_pending *pending, uint64_t at) {
     struct range_worker *worker = pending->replica->worker;
     pending->at = at;
-    if (at <= worker->oracle.newest_ts) {
+    if (at <= newest_for(pending)) {
         fence(pending);
         return;
     }
@@ -52,9 +60,9 @@ static void refuse_unknown(struct range_pending *pending, uint64_t newest_ts) {
 }
 
 void range_read_at_answered(struct range_worker *worker, bool has_timestamp) {
-    uint64_t newest_ts = worker->oracle.newest_ts;
     LIST_FOR_EACH_SAFE (node, &worker->reads->timed) {
         struct range_pending *pending = range_pending_of(node);
+        const uint64_t newest_ts = newest_for(pending);
         if (pending->answer > worker->oracle.answered) return; /* they came in order */
         list_remove(&pending->link);
         if (pending->at == RANGE_AT_NOW) pending->at = newest_ts;

@@ -258,13 +258,13 @@ static void refuse_covered(struct range_replica *replica, struct slice text) {
 }
 
 /* These were admitted before the cluster was closed. Their timestamps may be later than the
- * closing, so the restore would not see them, and they would hide what it imports. */
-static void refuse_for_restore(struct range_replica *replica) {
+ * closing, so a restore or a switch would not see them. */
+static void refuse_as_closed(struct range_replica *replica) {
     LIST_FOR_EACH_SAFE (link, &replica->commands->waiting) {
         struct range_pending *pending = range_pending_of(link);
         if (!pending->settles)
             range_pending_refuse_text(pending, RANGE_REPLY_UNAVAILABLE,
-                                      SLICE_LITERAL(RANGE_RESTORING_TEXT));
+                                      range_phase_closed_text(replica->worker->store));
     }
 }
 
@@ -272,7 +272,7 @@ static void refuse_for_restore(struct range_replica *replica) {
  * does no harm. */
 static uint32_t propose_covered(struct range_replica *replica, uint64_t first, uint32_t count) {
     uint32_t used = 0;
-    if (range_store_restoring(replica->worker->store)) refuse_for_restore(replica);
+    if (!range_store_takes_writes(replica->worker->store)) refuse_as_closed(replica);
     /* The answer may be older than this leadership, and then it is for none of its commands. */
     if (entry_share(replica, count) == 0) return 0;
     if (oracle_went_back(replica, first)) {

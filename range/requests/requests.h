@@ -7,9 +7,6 @@
 #include "range/formats/entry.h"
 #include "txn/locks/locks.h"
 
-#define RANGE_RESTORING_TEXT \
-    "the cluster is being restored; it opens when `flotilla restore` has finished"
-
 struct range_item;
 struct range_sleeper;
 
@@ -216,6 +213,14 @@ void range_overload_move(struct range_replica *replica, struct range_worker *to)
 /* BUSY, with a time to come back that follows from how many are refused. */
 void range_overload_refuse(struct range_replica *replica, struct range_client *client,
                            uint64_t call_id);
+
+/* ---- phase.c ---- */
+
+/* False: it has been refused. A write that passes may still be one that the phase forbids. */
+bool range_phase_admits(struct range_worker *worker, struct range_client *client,
+                        const struct range_request *request);
+/* Why a cluster that takes no writes does not. */
+struct slice range_phase_closed_text(const struct range_store *store);
 
 /* ---- propose.c ---- */
 

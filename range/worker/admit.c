@@ -111,22 +111,6 @@ static bool check_recovered(const struct admission *call) {
     return false;
 }
 
-static bool refuse_as_restoring(const struct admission *call) {
-    range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_UNAVAILABLE,
-                      SLICE_LITERAL(RANGE_RESTORING_TEXT));
-    return false;
-}
-
-/* No client may see a cluster that is half restored. Routers retry until their deadline. */
-static bool check_open(const struct admission *call) {
-    if (!range_store_restoring(call->worker->store)) return true;
-    enum range_request_kind kind = call->request.kind;
-    if (kind != RANGE_GET && kind != RANGE_SCAN && kind != RANGE_WATCH && kind != RANGE_MERGE &&
-        kind != RANGE_RENEW)
-        return true;
-    return refuse_as_restoring(call);
-}
-
 /* A restore waits for the locks that were taken before it closed the cluster, so the steps that end
  * them must pass. A refusal must not be recorded, since it could replace a restored record. */
 static bool only_settles(const struct txn_part *part) {
@@ -137,8 +121,11 @@ static bool only_settles(const struct txn_part *part) {
 }
 
 static bool check_open_for(const struct admission *call, const struct txn_command *command) {
-    return !range_store_restoring(call->worker->store) || only_settles(command->part) ||
-           refuse_as_restoring(call);
+    const struct range_store *store = call->worker->store;
+    if (range_store_takes_writes(store) || only_settles(command->part)) return true;
+    range_refuse_text(call->worker, call->client, call->request.call_id, RANGE_REPLY_UNAVAILABLE,
+                      range_phase_closed_text(store));
+    return false;
 }
 
 /* The steps of transactions still find room in a queue that a flood of writes has filled. Those
@@ -580,7 +567,7 @@ static void admit_call(struct admission *call) {
     }
     if (!range_authorize(call->worker, call->client, &call->request)) return;
     if (range_congestion_take(call->worker, call->client, &call->request)) return;
-    if (!check_open(call)) return;
+    if (!range_phase_admits(call->worker, call->client, &call->request)) return;
     if (call->request.kind == RANGE_CLOSE) {
         admit_close(call);
         return;

@@ -18,6 +18,8 @@ static const struct range_entry_type types[RANGE_ENTRY_KIND_COUNT] = {
                                 range_safe_point_apply},
     [RANGE_ENTRY_EXPIRY] = {"expiry", range_expiry_check, NULL, range_expiry_apply},
     [RANGE_ENTRY_IMPORT] = {"import", range_import_check, range_import_alone, range_import_apply},
+    [RANGE_ENTRY_INCREMENT] = {"increment", range_increment_check, range_import_alone,
+                               range_increment_apply},
     [RANGE_ENTRY_CHECKSUM] = {"checksum", range_checksum_check, range_checksum_alone,
                               range_compare_apply_checksum},
     [RANGE_ENTRY_VERDICT] = {"verdict", range_verdict_check, NULL, range_compare_apply_verdict},

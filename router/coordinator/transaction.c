@@ -573,6 +573,8 @@ static void on_prewritten(struct participant *participant, const struct router_r
         if (participant->untouched) participant->hold = HOLD_NEVER;
         if (transaction->failed == ROUTER_OK) buf_append(&transaction->why, reply->text);
         transaction->failed = reply->code;
+        if (transaction->client)
+            transaction->client->call->met_standby = reply->reason == REASON_STANDBY;
     } else if (outcome->result == TXN_LOCKED && transaction->group) {
         meet_lock_in_group(participant, outcome->detail);
     } else if (outcome->result == TXN_LOCKED) {

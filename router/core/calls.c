@@ -122,6 +122,7 @@ static const char *verdict_of(const struct router_call *call, enum router_code c
 
 void router_call_fail(struct router_call *call, enum router_code code, struct slice text) {
     struct router_reply reply = {.code = code, .text = text};
+    if (code == ROUTER_INVALID && call->met_standby) reply.reason = REASON_STANDBY;
     const char *verdict = verdict_of(call, code);
     struct buf told = {0};
     if (verdict) {

@@ -173,6 +173,7 @@ struct router_call *router_call_start(struct router *router, const struct router
     call->done = done;
     call->ctx = ctx;
     if (!call_begin(call, request) || !router_room_begin(call, request->account)) return NULL;
+    router_standby_adapt(call);
     if (!of_watch) router_call_charge(call);
     router_admit_begin(call, request);
     uint64_t deadline_us = request->deadline_us > 0

@@ -63,18 +63,26 @@ bool router_get_begin(struct router_call *call, const struct router_request *req
     call->with_meta = request->with_meta;
     call->max_age_ms = request->max_age_ms;
     if (request->claim) keep_claim(call, request->claim);
-    call->key_count = call->wanted = count;
+    call->key_count = count;
     call->keys = ARENA_NEW_ARRAY(&call->arena, struct slice, count);
     call->order = ARENA_NEW_ARRAY(&call->arena, uint32_t, count);
     call->rows = ARENA_NEW_ARRAY(&call->arena, struct range_row, count);
-    for (uint32_t i = 0; i < count; i++) {
+    for (uint32_t i = 0; i < count; i++)
         call->keys[i] = arena_copy(&call->arena, request->keys[i]);
+    router_get_start_over(call);
+    return true;
+}
+
+void router_get_start_over(struct router_call *call) {
+    const uint32_t count = call->wanted = call->key_count;
+    call->answered = 0;
+    call->row_bytes = 0;
+    for (uint32_t i = 0; i < count; i++) {
         call->order[i] = i;
         call->rows[i] = (struct range_row){0};
     }
     if (count > 1) qsort_r(call->order, count, sizeof(uint32_t), compare_keys, call->keys);
     router_call_part(call)->last = count;
-    return true;
 }
 
 bool router_get_trim(struct router_part *part) {

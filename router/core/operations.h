@@ -9,6 +9,7 @@
 #include "router/core/routes.h"
 
 bool router_get_begin(struct router_call *call, const struct router_request *request);
+void router_get_start_over(struct router_call *call); /* for its only part, with all keys */
 /* Leaves out the keys of the part that are not wanted any more. False: that was all of them, and
  * the part is gone. */
 bool router_get_trim(struct router_part *part);
@@ -92,6 +93,11 @@ void router_nearby_refused(struct router_part *part, const struct range_reply *r
 void router_nearby_unanswered(struct router_part *part);
 /* False: the call was no probe. */
 bool router_nearby_probe_answered(struct router *router, uint64_t node_id, uint64_t call_id);
+
+/* ---- standby.c ---- */
+void router_standby_adapt(struct router_call *call); /* before anything of it is sent */
+/* True: it is a read, which begins again as a snapshot. The part is gone then. */
+bool router_standby_refused(struct router_part *part);
 
 /* ---- stale.c: reads that any replica may answer ---- */
 void router_stale_dispatch(struct router_part *part, struct route *route);

@@ -220,6 +220,7 @@ static void on_invalid(struct router_part *part, const struct range_reply *reply
     enum reason reason = reply->reason ? reply->reason : reason_of_released_text(reply->text);
     const struct router_reply told = {
         .code = ROUTER_INVALID, .reason = reason, .text = reply->text};
+    part->call->met_standby = reason == REASON_STANDBY;
     if ((reason == REASON_COMPACTED || reason == REASON_FUTURE) && !router_call_changes(part->call))
         router_call_finish(part->call, &told);
     else
@@ -270,6 +271,7 @@ enum status router_on_reply(struct router *router, uint64_t node_id,
     if (part->node_id != node_id || part->state != PART_SENT) return STATUS_CORRUPTION;
     if (part->call->op == ROUTER_CLOSE) return router_close_reply(part, reply);
     if (router_call_is_direct(part->call)) return router_stage_reply(part, reply);
+    if (reply->reason == REASON_STANDBY && router_standby_refused(part)) return STATUS_OK;
     if (router_part_stale(part) && refuses_to_serve(reply->code)) {
         router_stale_refused(part, reply);
         return STATUS_OK;

@@ -231,6 +231,7 @@ struct router_call {
     struct router_room room;
     struct router_admittance admittance;
     uint32_t retry_after_us; /* last said by a node that was BUSY */
+    bool met_standby;        /* the reason, if it ends as INVALID */
     /* The transaction whose lock it met last. The coordinator keeps this for `router.blame`. */
     struct {
         struct txn_id id;
@@ -331,6 +332,7 @@ struct router {
     bool (*blame)(const struct router_call *call, struct buf *text);
     /* ---- the range map (refresh.c) ---- */
     struct router_timer refresh_timer; /* when it may be asked for again */
+    uint64_t standby_until_us;         /* reads are snapshots until then (standby.c) */
     uint64_t read_ahead_us;            /* a scan may then ask for more of it again */
     bool refresh_wanted;
     uint32_t refresh_attempts; /* since it last helped */

@@ -465,6 +465,7 @@ static void on_acquired(void *ctx, const struct router_reply *reply) {
         end_waiting(txn, ROUTER_TXN_CONFLICT,
                     has_key(txn) ? SLICE_LITERAL(DEADLOCK RUN_AGAIN_UNDER_KEY)
                                  : SLICE_LITERAL(DEADLOCK RUN_AGAIN));
+    txn->outcome.met_standby = reply->reason == REASON_STANDBY;
     acquire(txn);
 }
 
@@ -701,6 +702,7 @@ static void on_commit(void *ctx, const struct router_reply *reply) {
         send_commit(txn);
         return;
     }
+    txn->outcome.met_standby = reply->reason == REASON_STANDBY;
     if (is_all_released(txn, reply)) router_lock_set_clear(&txn->locks);
     if (code == ROUTER_OK && has_key(txn))
         end_under_key(txn, reply);

@@ -69,6 +69,7 @@ struct router_txn_outcome {
     struct slice result;
     bool steps_differed;
     bool lease_ended; /* ABORTED: a write named a lease that has ended, or never existed */
+    bool met_standby; /* INVALID: for REASON_STANDBY */
 };
 /* The outcome is valid during the call, and no longer than its transaction. */
 typedef void router_txn_done_fn(void *ctx, const struct router_txn_outcome *outcome);

@@ -80,6 +80,7 @@ static void answer(struct run *run, const struct txn_outcome *outcome) {
 static void fail(struct run *run, const struct router_reply *failure) {
     struct router_reply reply = {.code = run->has_written ? ROUTER_UNKNOWN : failure->code,
                                  .retry_after_us = failure->retry_after_us};
+    if (!run->has_written && failure->reason == REASON_STANDBY) reply.reason = REASON_STANDBY;
     struct buf text = {0};
     if (run->has_written) buf_printf(&text, "the idempotency key's outcome is not settled: ");
     buf_append(&text, failure->advice_offset > 0

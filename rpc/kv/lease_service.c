@@ -91,7 +91,9 @@ static Flotilla__V1__LeaseResponse *response_of(struct arena *arena,
 
 static void reply_to_proto(struct arena *arena, const struct lease_reply *reply,
                            Flotilla__V1__PipeReply *ret_reply) {
+    const bool met_standby = reply->code == ROUTER_INVALID && reply->met_standby;
     const struct router_reply plain = {.code = reply->code,
+                                       .reason = met_standby ? REASON_STANDBY : REASON_NONE,
                                        .text = reply->text,
                                        .retry_after_us = reply->retry_after_us,
                                        .outcome = reply->outcome,

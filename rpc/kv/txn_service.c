@@ -83,6 +83,7 @@ static Flotilla__V1__Outcome *write_outcome(struct arena *arena,
     message->result = rpc_bytes_from_slice(outcome->result);
     message->steps_differed = outcome->steps_differed;
     message->lease_ended = outcome->lease_ended;
+    message->standby = outcome->met_standby;
     return message;
 }
 

@@ -104,8 +104,8 @@ void placement_client_register(struct placement_client *client,
                                placement_registered_fn *done, void *ctx);
 /* Of this process, from then on. */
 uint64_t placement_client_incarnation(const struct placement_client *client);
-/* As the registration told it: for range_store_set_restore_phase, before the store serves. */
-uint64_t placement_client_restore_phase(const struct placement_client *client);
+/* As the registration told it: for range_store_set_phase, before the store serves. */
+struct cluster_phase placement_client_phase(const struct placement_client *client);
 
 /* ---- heartbeats (nodes, after registration) ---- */
 struct placement_client_node {

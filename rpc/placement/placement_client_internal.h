@@ -169,7 +169,7 @@ struct placement_client {
     void (*node_done)(struct placement_client *client);
     struct placement_identity identity;
     uint64_t incarnation;
-    uint64_t restore_phase; /* at the registration */
+    struct cluster_phase phase; /* at the registration */
     char *advertise, *version, *name, *labels;
     placement_registered_fn *registered;
     void *registered_ctx;

@@ -46,8 +46,8 @@ struct placement_uuid placement_uuid_new(void) {
     return uuid;
 }
 
-uint64_t placement_client_restore_phase(const struct placement_client *client) {
-    return client->restore_phase;
+struct cluster_phase placement_client_phase(const struct placement_client *client) {
+    return client->phase;
 }
 
 static void finish_registration(struct placement_client *client, enum status status,
@@ -99,7 +99,7 @@ static enum placement_verdict on_registered(void *ctx, enum status status, struc
         ASSERT(answer);
         client->identity.cluster_id = answer->cluster_id;
         client->identity.node_id = answer->node_id;
-        client->restore_phase = answer->restore_phase;
+        client->phase = (struct cluster_phase){answer->restore_phase, answer->role};
         placement_oracle_start(client);
         finish_registration(client, STATUS_OK, SLICE_EMPTY);
     } else if (last && placement_client_is_misdirected(client)) {

@@ -85,7 +85,8 @@ static void registered(void *ctx, const struct placement_register_reply *reply) 
                                             reply->text, reply->retry_after_ms);
     response.cluster_id = reply->cluster_id;
     response.node_id = reply->node_id;
-    response.restore_phase = reply->restore_phase;
+    response.restore_phase = reply->phase.number;
+    response.role = reply->phase.role;
     if (reply->wrong_certificate) audit_wrong_certificate(registration->call, reply->text);
     rpc_call_reply_message(registration->call, &response.base);
     arena_done(&arena);
@@ -192,7 +193,8 @@ static void reply_heartbeat(struct placement_service *service, struct rpc_call *
     response.next_heartbeat_ms = reply->next_heartbeat_ms;
     response.range_ids_first = reply->range_ids_first;
     response.permitted_ts = reply->permitted_ts;
-    response.restore_phase = reply->restore_phase;
+    response.restore_phase = reply->phase.number;
+    response.role = reply->phase.role;
     response.all_current = reply->all_current;
     response.spreading = reply->spreading;
     response.settings = rpc_bytes_from_slice(reply->settings);
@@ -551,7 +553,11 @@ static void send_grants(struct placement_service *service) {
         struct timestamp_stream *stream = CONTAINER_OF(node, struct timestamp_stream, in_granted);
         arena_reset(&service->arena);
         Flotilla__V1__TimestampResponse response = FLOTILLA__V1__TIMESTAMP_RESPONSE__INIT;
+        const struct cluster_phase phase = placement_driver_phase(service->driver);
         response.site = placement_driver_site(service->driver);
+        response.restore_phase = phase.number;
+        response.role = phase.role;
+        response.moment_ts = phase.moment_ts;
         response.n_grants = stream->grant_count;
         /* All are refused for that, or none is. */
         if (stream->grants[0].code == FLOTILLA__V1__PLACEMENT_OUTCOME__CODE__NOT_LEADER)

@@ -176,6 +176,11 @@ static const struct {
     [CONTROL_RESTORE_BEGIN] = {{"restore begin", ACCESS_ADMIN}, 0, true},
     [CONTROL_RESTORE_FINISH] = {{"restore finish", ACCESS_ADMIN}, 0, true},
     [CONTROL_RESTORE_CANCEL] = {{"restore cancel", ACCESS_ADMIN}, 0, true},
+    [CONTROL_ROLE] = {{"standby status", ACCESS_MONITOR}, ACCESS_BACKUP, false},
+    [CONTROL_FOLLOW] = {{"standby follow", ACCESS_ADMIN}, 0, true},
+    [CONTROL_PROMOTE] = {{"standby promote", ACCESS_ADMIN}, 0, true},
+    [CONTROL_DEMOTE] = {{"standby switch", ACCESS_ADMIN}, 0, true},
+    [CONTROL_REINSTATE] = {{"standby switch --cancel", ACCESS_ADMIN}, 0, true},
 };
 
 /* Whether the user may ask this as a tenant (base/control/control.h). Nodes decide what a feed
@@ -206,6 +211,7 @@ bool admin_guard_admit_control(const struct access_policy *policy, struct rpc_ca
     const struct principal *caller = rpc_call_principal(call);
     *ret_record = (struct admin_record){0};
     if (suits_scan(policy, caller, request)) return true;
+    if (request->op == CONTROL_ROLE && caller->kind != PRINCIPAL_USER) return true;
     struct admin_command command = controls[request->op].command;
     enum access_permission also = controls[request->op].also;
     bool is_admin = has(policy, caller, ACCESS_ADMIN);
@@ -218,7 +224,8 @@ bool admin_guard_admit_control(const struct access_policy *policy, struct rpc_ca
         return false;
     }
     *ret_record = (struct admin_record){.delegated = !is_admin};
-    if (!controls[request->op].audited) return true;
+    bool only_advances = request->op == CONTROL_FOLLOW && request->backup.len == 0;
+    if (!controls[request->op].audited || only_advances) return true;
     ret_record->action = command.name;
     add_text(&ret_record->detail, "name", request->hold.name);
     add_number(&ret_record->detail, "restore", request->restore_id);

@@ -30,7 +30,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (access_policy_decode(decode_bytes(&in), &policy)) policy = access_policy_new();
     if (access_parts_decode(slice_make(data, size), &policy) != STATUS_OK) ASSERT(policy);
     struct buf page = {0};
-    if (access_parts_page(slice_make(data, size), &(uint32_t){0}, &page) == STATUS_OK)
+    if (access_parts_page(slice_make(data, size), &(uint32_t){0}, NULL, &page) == STATUS_OK)
         ASSERT(page.len <= size);
     buf_done(&page);
     for (access_change_decode(&in, &change); !in.failed; access_change_decode(&in, &change)) {

@@ -225,7 +225,7 @@ Test(leases, a_restore_renews_them_on_every_node) {
     for (uint64_t phase = 1; phase <= 2; phase++) {
         rig_run_ms(phase * 15000);
         for (uint64_t node = 1; node <= RIG_NODES; node++)
-            range_store_set_restore_phase(cluster_store(rig.cluster, node), phase);
+            range_store_set_phase(cluster_store(rig.cluster, node), (struct cluster_phase){phase});
     }
     rig_run_ms(2000);
     cluster_crash(rig.cluster, cluster_leader(rig.cluster, RIG_LAST_RANGE));

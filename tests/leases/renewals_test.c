@@ -355,7 +355,7 @@ Test(renewals, a_restore_counts_as_a_renewal_for_reapers_readers_and_extensions)
     rig_run_ms(15000);
     for (uint64_t node = 1; node <= RIG_NODES; node++) {
         cluster_start(rig.cluster, node);
-        range_store_set_restore_phase(cluster_store(rig.cluster, node), phase);
+        range_store_set_phase(cluster_store(rig.cluster, node), (struct cluster_phase){phase});
     }
     const struct lease_info shown[] = {ASK(LIST)->first, ASK(TIME_TO_LIVE, .id = 7)->reply.lease,
                                        ASK(HOLD_LIST)->first, ASK(HOLD_GET, .id = 1)->reply.lease};

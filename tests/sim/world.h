@@ -128,7 +128,7 @@ struct sim_body {
     uint64_t range_ids_first;             /* HEARTBEAT_ANSWER */
     uint64_t retention_ms;                /* HEARTBEAT */
     uint64_t permitted_ts;                /* HEARTBEAT_ANSWER */
-    uint64_t restore_phase;               /* REGISTERED, HEARTBEAT, HEARTBEAT_ANSWER */
+    struct cluster_phase phase;           /* REGISTERED, HEARTBEAT and its answer, GRANT */
     uint32_t range_ids_count;
     bool all_current, want_complete;
     uint64_t beat; /* HEARTBEAT, HEARTBEAT_ANSWER: which of the process */

@@ -34,7 +34,7 @@ static bool is_stored(const char *key) {
 
 static void start(void) {
     solo_start();
-    range_store_set_restore_phase(solo.store, 1);
+    range_store_set_phase(solo.store, (struct cluster_phase){1});
 }
 
 Test(range_import, is_refused_by_an_open_cluster) {
@@ -48,7 +48,7 @@ Test(range_import, no_write_gets_a_timestamp_after_the_closing) {
     solo.oracle_held = true;
     const struct range_reply *queued = solo_ask(solo_put("h", "mine"));
     SOLO_EXPECT(queued, SOLO_WAITS);
-    range_store_set_restore_phase(solo.store, 1);
+    range_store_set_phase(solo.store, (struct cluster_phase){1});
     solo_resume();
     SOLO_EXPECT(queued, RANGE_REPLY_UNAVAILABLE);
     cr_assert_not(is_stored("h"));
@@ -57,7 +57,7 @@ Test(range_import, no_write_gets_a_timestamp_after_the_closing) {
 Test(range_import, a_lock_from_before_the_closing_can_end) {
     solo_start();
     solo_write(solo_lock("h"));
-    range_store_set_restore_phase(solo.store, 1);
+    range_store_set_phase(solo.store, (struct cluster_phase){1});
     SOLO_EXPECT(solo_ask(solo_lock("i")), RANGE_REPLY_UNAVAILABLE);
     SOLO_EXPECT(solo_ask(solo_put("i", "mine")), RANGE_REPLY_UNAVAILABLE);
     SOLO_EXPECT(solo_ask(solo_release("h", 0)), RANGE_REPLY_OK);
@@ -67,7 +67,7 @@ Test(range_import, is_void_behind_the_seal_also_after_a_restart) {
     start();
     SOLO_EXPECT(solo_ask(import_of(put("h"), true)), RANGE_REPLY_OK);
     cr_assert_eq(solo_open(), STATUS_OK);
-    range_store_set_restore_phase(solo.store, 1);
+    range_store_set_phase(solo.store, (struct cluster_phase){1});
     solo_depose(SOLO_MIDDLE);
     solo_elect(SOLO_MIDDLE);
     SOLO_EXPECT(solo_ask(import_of(put("i"), false)), RANGE_REPLY_INVALID);
@@ -77,7 +77,7 @@ Test(range_import, is_void_behind_the_seal_also_after_a_restart) {
 Test(range_import, refuses_what_the_range_could_not_read_or_does_not_hold) {
     start();
     struct range_export_row rows[] = {put("a"), put("p"), put("h"), put("h"), put("h"), put("h")};
-    rows[2].ts = BEGUN_TS;
+    rows[2].ts = BEGUN_TS + 1;
     rows[3].kind = RANGE_EXPORT_DELETION;
     rows[4].kind = 99;
     rows[5].kind = RANGE_EXPORT_RECORD;
@@ -96,7 +96,7 @@ Test(range_import, a_spoilt_table_is_installed_again) {
     SOLO_EXPECT(solo_ask(import_of(put("h"), false)), RANGE_REPLY_OK);
     memory_engine_spoil(solo.engine, MEMORY_ENGINE_CHANGES_LAST_VALUE, 3);
     SOLO_EXPECT(solo_ask(import_of(put("i"), false)), RANGE_REPLY_OK);
-    range_store_set_restore_phase(solo.store, 2);
+    range_store_set_phase(solo.store, (struct cluster_phase){2});
     cr_assert_str_eq(solo_value("h"), "v");
     cr_assert_str_eq(solo_value("i"), "v");
     cr_assert_eq(mismatches(), 4);
@@ -125,7 +125,7 @@ Test(range_import, is_applied_again_after_a_restart_before_its_check) {
 Test(range_import, a_version_that_a_compaction_may_drop_is_not_missed) {
     solo_start();
     solo_safe_point(SOLO_MIDDLE, 10);
-    range_store_set_restore_phase(solo.store, 1);
+    range_store_set_phase(solo.store, (struct cluster_phase){1});
     struct range_export_row row = put("h");
     SOLO_EXPECT(solo_ask(import_of(row, false)), RANGE_REPLY_OK);
     row.ts--;
@@ -250,7 +250,7 @@ static struct range_import_table stage_both(void) {
 
 static void restart(void) {
     cr_assert_eq(solo_open(), STATUS_OK);
-    range_store_set_restore_phase(solo.store, 1);
+    range_store_set_phase(solo.store, (struct cluster_phase){1});
     solo_resume();
     solo_depose(SOLO_MIDDLE);
     solo_elect(SOLO_MIDDLE);
@@ -328,7 +328,7 @@ Test(range_import, a_claimant_cannot_seal_keys_that_it_has_not_filled) {
 Test(range_import, a_safe_point_of_a_used_range_is_no_seal) {
     solo_start();
     solo_safe_point(SOLO_MIDDLE, solo_write(solo_put("h", "mine")));
-    range_store_set_restore_phase(solo.store, 1);
+    range_store_set_phase(solo.store, (struct cluster_phase){1});
     SOLO_EXPECT(solo_ask(request_of(&(struct range_import){.begun_ts = BEGUN_TS, .claimant = 1})),
                 RANGE_REPLY_INVALID);
 }

@@ -98,7 +98,7 @@ static void answer_control(void) {
     if (op != CONTROL_FACTS && !finished) {
         site.facts.restoring = op == CONTROL_RESTORE_BEGIN;
         site.facts.restore_id = op == CONTROL_RESTORE_CANCEL ? 0 : asked.request.restore_id;
-        range_store_set_restore_phase(solo.store, site.facts.restoring ? 1 : 2);
+        range_store_set_phase(solo.store, (struct cluster_phase){site.facts.restoring ? 1 : 2});
     }
     site.facts.now_ts = solo.next_ts++;
     control_done_fn *done = asked.done;

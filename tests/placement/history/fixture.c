@@ -45,7 +45,7 @@ uint64_t beat_for_ms(uint64_t ms) {
         group_run(&group, 100000);
         for (uint64_t id = 1; id <= 3; id++)
             heard = call_heartbeat((struct placement_heartbeat_request){
-                .node_id = id, .retention_ms = RETENTION_MS, .restore_phase = heard.restore_phase});
+                .node_id = id, .retention_ms = RETENTION_MS, .restore_phase = heard.phase.number});
         cr_assert_eq(heard.status, STATUS_OK);
     }
     return heard.permitted_ts;

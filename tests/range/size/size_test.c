@@ -80,11 +80,11 @@ Test(range_size, a_split_waits_for_the_end_of_a_restore) {
     lead(0);
     write_rows((struct rows){"d/1/", 0, 40, KIB});
     write_rows((struct rows){"e/1/", 0, 40, KIB});
-    range_store_set_restore_phase(solo.store, 1);
+    range_store_set_phase(solo.store, (struct cluster_phase){1});
     solo.store->config.split_bytes = solo.config.split_bytes = SPLIT_BYTES;
     script_pass(20 * SECOND_US);
     cr_assert_str_eq(end_soon(), "t");
-    range_store_set_restore_phase(solo.store, 2);
+    range_store_set_phase(solo.store, (struct cluster_phase){2});
     script_pass(20 * SECOND_US);
     cr_assert_str_eq(end_soon(), "e/1/");
 }

@@ -124,8 +124,8 @@ struct cluster_settings range_store_settings(const struct range_store *store) {
     return (struct cluster_settings){0}; /* it has no versions, and never splits */
 }
 
-void range_store_set_restore_phase(struct range_store *store, uint64_t phase) {
-    store->restore_phase = phase;
+void range_store_set_phase(struct range_store *store, struct cluster_phase phase) {
+    store->restore_phase = phase.number;
 }
 
 uint64_t range_store_restore_phase(const struct range_store *store) {

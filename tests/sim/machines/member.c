@@ -203,7 +203,7 @@ static void on_registered(void *ctx, const struct placement_register_reply *repl
     body->status = reply->status;
     body->cluster_id = reply->cluster_id;
     body->node_id = reply->node_id;
-    body->restore_phase = reply->restore_phase;
+    body->phase = reply->phase;
     answer(ctx, SIM_REGISTERED, body);
 }
 
@@ -215,8 +215,10 @@ static void on_timestamps(void *ctx, enum status status, uint64_t first, uint32_
     body->count = count;
     body->number = asker->number;
     body->worker = asker->worker;
-    if (status == STATUS_OK)
+    if (status == STATUS_OK) {
+        body->phase = placement_driver_phase(asker->member->driver);
         sim_rules_granted(asker->member->host.sim, asker->member, first, count);
+    }
     answer(asker, SIM_GRANT, body);
 }
 
@@ -312,7 +314,7 @@ static void receive_heartbeat(struct sim_member *member, const struct sim_messag
                                                   .address_book_version = asked->book_version,
                                                   .range_ids_wanted = asked->range_ids_wanted,
                                                   .retention_ms = asked->retention_ms,
-                                                  .restore_phase = asked->restore_phase,
+                                                  .restore_phase = asked->phase.number,
                                                   .complete = asked->complete,
                                                   .part = asked->part,
                                                   .more = asked->more,
@@ -343,7 +345,7 @@ static void receive_heartbeat(struct sim_member *member, const struct sim_messag
         body->range_ids_first = reply.range_ids_first;
         body->range_ids_count = reply.range_ids_count;
         body->permitted_ts = reply.permitted_ts;
-        body->restore_phase = reply.restore_phase;
+        body->phase = reply.phase;
         body->all_current = reply.all_current;
         body->unfit = reply.unfit;
         body->range_version = reply.range_version;

@@ -78,7 +78,7 @@ static void send_heartbeat(struct sim_node *node) {
     body->book_version = node->book.version;
     if (node->host.sim->config.history_holds)
         body->retention_ms = range_store_settings(node->store).retention_ms;
-    body->restore_phase = range_store_restore_phase(node->store);
+    body->phase.number = range_store_restore_phase(node->store);
     body->range_ids_wanted = range_store_ids_wanted(node->store);
     body->wall_ms = clock_wall_ms(&node->host.clock);
     body->number = storage_synced_sequence(node->host.engine);
@@ -164,7 +164,7 @@ void sim_node_placement_start(struct sim_node *node) {
 /* ---- answers ---- */
 
 static void follow_history(struct sim_node *node, const struct sim_body *body) {
-    range_store_set_restore_phase(node->store, body->restore_phase);
+    range_store_set_phase(node->store, body->phase);
     if (!node->host.sim->config.history_holds) return;
     range_store_hold_history(node->store,
                              body->permitted_ts ? body->permitted_ts : RANGE_HISTORY_ALL);
@@ -260,6 +260,7 @@ static void granted(struct sim_node *node, const struct sim_message *message) {
     struct sim_asks *asks = &node->asks[body->worker];
     if (!node->store || message->to_incarnation != node->host.incarnation) return;
     if (body->status != STATUS_OK) return; /* asked again by ask_again */
+    range_store_set_phase(node->store, body->phase);
     for (uint32_t i = 0; i < asks->count; i++)
         if (asks->items[i].number == body->number) asks->items[i].first = body->first;
     hand_over_grants(node, body->worker);

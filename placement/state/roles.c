@@ -1,0 +1,119 @@
+#include "placement/state/roles.h"
+
+#include "base/numbers.h"
+#include "placement/state/configuration.h"
+#include "placement/state/restoring.h"
+
+static enum status refuse(enum status status, const char *text, struct buf *why) {
+    buf_printf(why, "%s", text);
+    return status;
+}
+
+/* ---- a standby ---- */
+
+static bool is_first_copy(const struct placement_history *history,
+                          const struct control_request *request) {
+    return history->role.role == CLUSTER_PRIMARY && placement_history_restoring(history) &&
+           history->restore_id == request->restore_id;
+}
+
+static enum status check_follower(const struct placement_history *history,
+                                  const struct role_record *asked, struct buf *why) {
+    const struct role_record *own = &history->role;
+    if (own->role != CLUSTER_STANDBY || own->backup_id != asked->backup_id)
+        return refuse(STATUS_MISMATCH, "the cluster is not a standby of this backup", why);
+    if (placement_history_restoring(history) || asked->owner < own->owner)
+        return refuse(STATUS_LOCKED, "another process has taken over this standby", why);
+    return STATUS_OK;
+}
+
+/* No range has forgotten anything yet, so the permitted point may go back to the moment. */
+static void open_as_standby(struct placement_state *state,
+                            const struct placement_control *control) {
+    const struct role_record *asked = &control->request.role;
+    placement_restore_open(state, control->now_ts);
+    state->history.permitted_ts = asked->moment_ts;
+    state->history.role =
+        (struct role_record){.role = CLUSTER_STANDBY, .backup_id = asked->backup_id};
+}
+
+static void advance(struct role_record *own, const struct role_record *asked) {
+    if (asked->moment_ts >= own->moment_ts) {
+        own->moment_ts = asked->moment_ts;
+        own->manifest = asked->manifest;
+        role_record_set_trouble(own, slice_from_text(asked->trouble));
+    }
+    own->owner = asked->owner;
+    own->begun_ts = max_u64(own->begun_ts, max_u64(asked->begun_ts, asked->moment_ts));
+    own->is_planned |= asked->is_planned;
+}
+
+static enum status follow(struct placement_state *state, const struct placement_control *control,
+                          struct buf *why) {
+    const struct control_request *request = &control->request;
+    struct placement_configuration merged = {.follows = true};
+    const bool is_first = is_first_copy(&state->history, request);
+    enum status status =
+        is_first ? STATUS_OK : check_follower(&state->history, &request->role, why);
+    if (status == STATUS_OK)
+        status = placement_configuration_merge(&merged, state, request->backup, why);
+    if (status == STATUS_OK) {
+        if (is_first && !request->more_parts) open_as_standby(state, control);
+        if (request->backup.len > 0) placement_configuration_adopt(&merged, state);
+        if (state->history.role.role == CLUSTER_STANDBY)
+            advance(&state->history.role, &request->role);
+        state->timestamp_bound = max_u64(state->timestamp_bound, request->above_ts);
+    }
+    placement_configuration_done(&merged);
+    return status;
+}
+
+static enum status promote(struct placement_state *state, const struct placement_control *control,
+                           struct buf *why) {
+    if (state->history.role.role != CLUSTER_STANDBY)
+        return refuse(STATUS_MISMATCH, "the cluster is not a standby", why);
+    placement_restore_close(state, control);
+    return STATUS_OK;
+}
+
+/* ---- a primary ---- */
+
+/* A phase that is a timestamp gives every lease and hold its whole time again. */
+static void change_role(struct placement_history *history, enum cluster_role role,
+                        uint64_t now_ts) {
+    history->role.role = role;
+    history->restore_phase = max_u64(history->restore_phase + 2, now_ts / 2 * 2);
+    placement_history_permit(history, (struct placement_permit){.now_ts = now_ts});
+}
+
+static enum status demote(struct placement_history *history,
+                          const struct placement_control *control, struct buf *why) {
+    const struct role_record *asked = &control->request.role;
+    struct role_record *own = &history->role;
+    if (own->role == CLUSTER_DEMOTED && own->owner == asked->owner) return STATUS_OK;
+    if (own->role != CLUSTER_PRIMARY || placement_history_restoring(history) ||
+        asked->owner < history->restore_phase)
+        return refuse(STATUS_MISMATCH,
+                      "the cluster's role has changed meanwhile; see `flotilla admin status`", why);
+    own->backup_id = asked->backup_id;
+    own->owner = asked->owner;
+    change_role(history, CLUSTER_DEMOTED, control->now_ts);
+    return STATUS_OK;
+}
+
+static enum status reinstate(struct placement_history *history,
+                             const struct placement_control *control, struct buf *why) {
+    const struct role_record *own = &history->role;
+    if (own->role == CLUSTER_STANDBY || own->owner != control->request.role.owner)
+        return refuse(STATUS_MISMATCH, "another switch has begun meanwhile", why);
+    if (own->role == CLUSTER_DEMOTED) change_role(history, CLUSTER_PRIMARY, control->now_ts);
+    return STATUS_OK;
+}
+
+enum status placement_apply_role(struct placement_state *state,
+                                 const struct placement_control *control, struct buf *why) {
+    if (control->request.op == CONTROL_FOLLOW) return follow(state, control, why);
+    if (control->request.op == CONTROL_PROMOTE) return promote(state, control, why);
+    if (control->request.op == CONTROL_DEMOTE) return demote(&state->history, control, why);
+    return reinstate(&state->history, control, why);
+}
