@@ -59,7 +59,8 @@ extern const struct command command_completion, command_manual, command_shell, c
 extern const struct command command_lease, command_hold, command_lock, command_elect;
 
 /* cmd/backup/ */
-extern const struct command command_backup, command_backup_run, command_restore, command_feed;
+extern const struct command command_backup, command_backup_run, command_restore, command_feed,
+    command_standby, command_standby_switch;
 
 /* admin's */
 extern const struct command command_admin_status, command_admin_contention, command_admin_ranges,

@@ -22,7 +22,8 @@ allowed_for() {
     range) echo raft raft/host txn storage base ;;
     router) echo range txn storage base ;;
     rpc) echo range router leases placement placement/plan raft raft/host txn storage base ;;
-    backup | leases | etcd) echo router range txn storage base ;;
+    backup) echo placement router range txn storage base ;;
+    leases | etcd) echo router range txn storage base ;;
     backup/io) echo rpc backup "$(allowed_for rpc)" ;;
     etcd/kv | etcd/lock) echo etcd leases router range txn storage base ;;
     etcd/server | etcd/json) echo etcd etcd/kv etcd/lock etcd/server rpc "$(allowed_for rpc)" ;;
@@ -41,7 +42,7 @@ range_order="protocol formats lanes core apply node inbox disk requests stats sn
 range_orchestrators="replica worker"
 # Sub-folders of which only the order is checked. "." stands for the sources directly in the folder.
 declare -A orders=([router]="claims admission core coordinator once watching . interactive"
-    [backup]=". archive agent restore feed io"
+    [backup]=". archive agent restore standby feed io"
     [placement]="plan state oracle view service . report driver")
 SOURCES_PER_FOLDER_MAX=32
 

@@ -1,4 +1,4 @@
-/* Stores manifests: claims, additions and retirements.
+/* Stores manifests: claims, additions, and changes of the head alone.
  *
  * The target gives each number to one manifest, and the loser reads the winner's before it decides
  * again. A put that succeeds proves nothing yet, because pruning frees old numbers for a writer
@@ -98,11 +98,10 @@ static void put_next(struct backup_archive *archive, struct backup_manifest mani
     buf_done(&placement);
 }
 
-void backup_archive_retire(struct backup_archive *archive, uint64_t first, backup_step_fn *then) {
-    ASSERT(first > archive->head.first && first <= archive->head.number);
-    struct backup_manifest manifest = {.head = archive->head};
-    manifest.head.first = first;
-    put_next(archive, manifest, then);
+void backup_archive_amend(struct backup_archive *archive, const struct backup_head *head,
+                          backup_step_fn *then) {
+    ASSERT(head->first >= archive->head.first && head->first <= archive->head.number);
+    put_next(archive, (struct backup_manifest){.head = *head}, then);
 }
 
 static uint64_t random_id(struct backup_archive *archive) {
@@ -113,6 +112,12 @@ static uint64_t random_id(struct backup_archive *archive) {
 }
 
 static void fail_fenced(struct backup_archive *archive) {
+    if (archive->head.handover.closed_by) {
+        backup_archive_fail(archive, STATUS_LOCKED,
+                            "the promotion of a standby has closed this backup; back up the "
+                            "promoted cluster to a new location");
+        return;
+    }
     backup_archive_fail(archive, STATUS_LOCKED,
                         "another agent has taken over this backup (%s); run only one at a time",
                         backup_manifest_name(archive->head.writer).text);
@@ -127,7 +132,9 @@ static void try_claim(struct backup_archive *archive) {
     if (head.number == 0)
         head = (struct backup_head){
             .backup_id = random_id(archive), .cluster_id = asked->cluster_id, .first = 1};
-    if (head.cluster_id != asked->cluster_id) {
+    if (head.handover.closed_by) {
+        fail_fenced(archive);
+    } else if (head.cluster_id != asked->cluster_id) {
         backup_archive_fail(archive, STATUS_MISMATCH,
                             "this location holds a backup of another cluster (%016" PRIx64
                             ", not %016" PRIx64 "); back up to a new location",
@@ -183,6 +190,13 @@ bool backup_archive_is_new(const struct backup_archive *archive) {
     return archive->writer == 1;
 }
 
+static bool has_changes(const struct backup_manifest *manifest) {
+    for (size_t i = 0; i < manifest->piece_count; i++)
+        if (manifest->pieces[i].rows > 0 && !backup_is_base(&manifest->pieces[i].coverage))
+            return true;
+    return false;
+}
+
 static void try_append(struct backup_archive *archive) {
     const struct append *append = archive->operation.state;
     if (archive->head.claim_id != append->claim_id) {
@@ -200,6 +214,8 @@ static void try_append(struct backup_archive *archive) {
         if (append->cluster_version > manifest.head.cluster_version)
             manifest.head.cluster_version = append->cluster_version;
         manifest.head.history_ts = max_u64(manifest.head.history_ts, append->history_ts);
+        /* A switch was cancelled by force, while the target was away. */
+        if (has_changes(&manifest)) manifest.head.handover.last_ts = 0;
         put_next(archive, manifest, try_append);
     }
 }

@@ -36,6 +36,13 @@ struct backup_run {
     uint64_t pieces, bytes; /* of their objects */
 };
 
+/* How far the primary has handed over to a standby. */
+struct backup_handover {
+    uint64_t switch_id; /* of the last planned switch; a later one has a higher id */
+    uint64_t last_ts;   /* the primary has no write above this; 0: that switch was cancelled */
+    uint64_t closed_by; /* the id of the cluster whose promotion has closed the backup; 0: none */
+};
+
 struct backup_catalog {
     uint64_t backup_id; /* random; from the first claim on it never changes */
     uint64_t cluster_id;
@@ -48,6 +55,7 @@ struct backup_catalog {
     uint64_t history_ts;
     uint64_t full_ts;   /* not 0: the last claim is for a full copy, of bases from here on */
     uint64_t shared_ts; /* not 0: several writers take that copy, at this same timestamp */
+    struct backup_handover handover;
     struct backup_run *runs;
     size_t run_count, run_cap;
     struct arena keys;

@@ -7,6 +7,7 @@
 #define MAGIC SLICE_LITERAL("FLOTMANI")
 #define FORMAT 1
 #define FORMAT_OF_VERSION_7 2
+#define TAIL_FIELDS 6U
 
 void backup_manifest_done(struct backup_manifest *manifest) {
     memory_free(manifest->runs);
@@ -106,24 +107,36 @@ static bool decode_piece(struct decoder *in, const struct backup_head *head,
     return piece->index_offset < piece->bytes && piece->bytes <= UINT32_MAX;
 }
 
-static bool has_tail(const struct backup_head *head) {
-    return head->history_ts || head->full_ts;
+struct tail {
+    uint64_t fields[TAIL_FIELDS];
+    size_t count; /* up to the last one that is not 0 */
+};
+
+static struct tail tail_of(const struct backup_head *head) {
+    const struct backup_handover *handover = &head->handover;
+    struct tail tail = {{head->history_ts, head->full_ts, head->shared_ts, handover->switch_id,
+                         handover->last_ts, handover->closed_by},
+                        TAIL_FIELDS};
+    while (tail.count > 0 && tail.fields[tail.count - 1] == 0)
+        tail.count--;
+    return tail;
 }
 
 static void encode_tail(struct buf *out, const struct backup_head *head) {
-    if (has_tail(head)) encode_varint(out, head->history_ts);
-    if (head->full_ts) encode_varint(out, head->full_ts);
-    if (head->shared_ts) encode_varint(out, head->shared_ts);
+    const struct tail tail = tail_of(head);
+    for (size_t i = 0; i < tail.count; i++)
+        encode_varint(out, tail.fields[i]);
 }
 
 static bool decode_tail(struct decoder *in, struct backup_head *head) {
-    if (decoder_left(in) == 0) return true;
-    head->history_ts = decode_varint(in);
-    if (decoder_left(in) == 0) return head->history_ts > 0;
-    head->full_ts = decode_varint(in);
-    if (decoder_left(in) == 0) return head->full_ts > 0;
-    head->shared_ts = decode_varint(in);
-    return head->full_ts > 0 && head->shared_ts == head->full_ts;
+    struct backup_handover *handover = &head->handover;
+    uint64_t *const fields[TAIL_FIELDS] = {&head->history_ts,  &head->full_ts,
+                                           &head->shared_ts,   &handover->switch_id,
+                                           &handover->last_ts, &handover->closed_by};
+    size_t count = 0;
+    for (; count < TAIL_FIELDS && decoder_left(in) > 0; count++)
+        *fields[count] = decode_varint(in);
+    return tail_of(head).count == count && (!head->shared_ts || head->shared_ts == head->full_ts);
 }
 
 void backup_manifest_encode(const struct backup_manifest *manifest, struct buf *out) {
@@ -161,7 +174,8 @@ bool backup_manifest_seal(struct backup_sealer *sealer, const uint8_t *id,
     bool fits = body.len <= BACKUP_BLOCK_CONTENTS_BYTES_MAX;
     if (fits) {
         buf_assign(object, MAGIC);
-        bool is_new = has_tail(&manifest->head) || control_backup_is_addition(manifest->placement);
+        bool is_new =
+            tail_of(&manifest->head).count > 0 || control_backup_is_addition(manifest->placement);
         encode_u8(object, is_new ? FORMAT_OF_VERSION_7 : FORMAT);
         encode_u8(object, sealer->encrypts);
         buf_append(object, slice_make(id, BACKUP_ID_BYTES));

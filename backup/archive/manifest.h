@@ -5,7 +5,8 @@
  *   body     = number ‖ SHA-256 of the manifest before ‖ backup id u64 ‖ cluster id u64 ‖
  *              cluster version u32 ‖ writer ‖ claim id u64 ‖ first ‖ summary ‖ newest ts ‖
  *              placement bytes ‖ count ‖ run* ‖ count ‖ piece* ‖ tail
- *   tail     = history ts ‖ full ts ‖ shared ts, without those at its end that are 0
+ *   tail     = history ts ‖ full ts ‖ shared ts ‖ switch id ‖ last ts ‖ closed by,
+ *              without those at its end that are 0
  *   coverage = begin bytes ‖ end bytes ‖ after ts ‖ until ts
  *   run      = coverage ‖ first manifest ‖ last manifest ‖ pieces ‖ size
  *   piece    = coverage ‖ rows, and unless that is 0: size of rows ‖ size ‖ offset of the index ‖
@@ -33,6 +34,7 @@ struct backup_head {
     uint64_t summary;          /* the last manifest that is a summary; it may be this one */
     uint64_t newest_ts;
     uint64_t history_ts, full_ts, shared_ts; /* as in the catalog */
+    struct backup_handover handover;
 };
 
 struct backup_manifest {

@@ -1,8 +1,11 @@
 backup_sources += files(
   'append.c',
   'block.c',
+  'following/bookmark.c',
   'catalog.c',
+  'following/changes.c',
   'damage.c',
+  'following/handover.c',
   'inspection.c',
   'key.c',
   'load.c',

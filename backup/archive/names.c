@@ -52,3 +52,21 @@ uint64_t backup_piece_name_parse(const char *name, uint8_t *ret_id) {
         ret_id[i] = (uint8_t)((strchr(hex, digits[0]) - hex) * 16 + (strchr(hex, digits[1]) - hex));
     return writer;
 }
+
+struct backup_name backup_bookmark_name(struct backup_bookmark bookmark) {
+    struct backup_name name = {0};
+    snprintf(name.text, sizeof name.text, BACKUP_BOOKMARK_FOLDER "%016" PRIx64 "-%016" PRIx64,
+             bookmark.cluster_id, bookmark.ts);
+    return name;
+}
+
+struct backup_bookmark backup_bookmark_name_parse(const char *name) {
+    const size_t len = strlen(BACKUP_BOOKMARK_FOLDER);
+    struct backup_bookmark bookmark = {0};
+    char *rest = NULL;
+    if (strncmp(name, BACKUP_BOOKMARK_FOLDER, len) != 0) return bookmark;
+    bookmark.cluster_id = strtoull(name + len, &rest, 16);
+    if (*rest == '-') bookmark.ts = strtoull(rest + 1, NULL, 16);
+    bool is_exact = strcmp(name, backup_bookmark_name(bookmark).text) == 0;
+    return is_exact ? bookmark : (struct backup_bookmark){0};
+}

@@ -1,6 +1,6 @@
 /* Pruning, in steps that may be cut off anywhere:
  *
- * 1. Choose the oldest manifest that a promised moment needs.
+ * 1. Choose the oldest manifest that a promised moment or a standby needs.
  * 2. Check that the manifests from there on are intact and that their pieces exist. Read those up
  *    to that moment: if they are intact, no later moment can need the older part to get around
  *    damage.
@@ -24,6 +24,7 @@ struct listed_piece {
 
 struct pruning {
     struct backup_prune *prune;
+    uint64_t keep_ts;
     uint64_t first;  /* the oldest manifest to keep */
     uint64_t lowest; /* the oldest manifest at the target that is not yet being removed */
     uint64_t writer; /* as of the last manifest that `listed` includes */
@@ -196,8 +197,10 @@ static void on_manifests_listed(void *ctx, const struct backup_object_result *re
 
 static void retire(struct backup_archive *archive) {
     const struct pruning *pruning = archive->operation.state;
+    struct backup_head head = archive->head;
+    head.first = pruning->first;
     if (archive->head.first < pruning->first && !pruning->prune->dry_run)
-        backup_archive_retire(archive, pruning->first, retire);
+        backup_archive_amend(archive, &head, retire);
     else
         list(archive, BACKUP_MANIFEST_FOLDER, "", on_manifests_listed);
 }
@@ -296,15 +299,35 @@ static void choose(struct backup_archive *archive) {
         backup_archive_fail(archive, STATUS_NOT_FOUND, "there is no backup at this location");
         return;
     }
-    pruning->first = first_needed(&archive->catalog, pruning->prune->keep_ts);
+    pruning->first = first_needed(&archive->catalog, pruning->keep_ts);
     if (pruning->first > archive->head.first)
-        pruning->inspected_ts = moment_from(&archive->catalog, pruning->prune->keep_ts);
+        pruning->inspected_ts = moment_from(&archive->catalog, pruning->keep_ts);
     pruning->writer = archive->head.writer;
     for (size_t i = 0; i < archive->catalog.run_count; i++)
         if (archive->catalog.runs[i].first_manifest < pruning->first)
             pruning->prune->total_bytes += archive->catalog.runs[i].bytes;
     pruning->prune->oldest_ts = oldest_moment_left(&archive->catalog, pruning->first);
     backup_archive_walk(archive, pruning->first, archive->head.number, on_kept_arrived);
+}
+
+static void on_bookmarks_listed(void *ctx, const struct backup_object_result *result) {
+    struct backup_archive *archive = ctx;
+    struct pruning *pruning = archive->operation.state;
+    struct backup_prune *prune = pruning->prune;
+    if (ended_by(archive, result)) return;
+    for (size_t i = 0; i < result->name_count; i++) {
+        const uint64_t ts = backup_bookmark_name_parse(result->names[i]).ts;
+        if (ts == 0 || ts >= pruning->keep_ts) continue;
+        if (ts >= prune->standbys_from_ts)
+            pruning->keep_ts = prune->standby_ts = ts;
+        else
+            prune->overrun_ts = max_u64(prune->overrun_ts, ts);
+    }
+    if (result->more)
+        list(archive, BACKUP_BOOKMARK_FOLDER, result->names[result->name_count - 1],
+             on_bookmarks_listed);
+    else
+        backup_archive_load(archive, choose);
 }
 
 static void pruning_done(void *state) {
@@ -320,7 +343,8 @@ void backup_archive_prune(struct backup_archive *archive, struct backup_prune *p
                           backup_done_cb *cb, void *ctx) {
     struct pruning *pruning = MEMORY_NEW(struct pruning);
     pruning->prune = prune;
+    pruning->keep_ts = prune->keep_ts;
     pruning->inspection = (struct backup_inspection){archive, &pruning->prune->checked};
     backup_archive_begin(archive, (struct backup_operation){cb, ctx, pruning, pruning_done});
-    backup_archive_load(archive, choose);
+    list(archive, BACKUP_BOOKMARK_FOLDER, "", on_bookmarks_listed);
 }

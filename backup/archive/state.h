@@ -76,7 +76,9 @@ void backup_archive_load(struct backup_archive *archive, backup_step_fn *then);
 /* remains.c: completes a load whose walk has just met a damaged manifest. */
 void backup_archive_load_remains(struct backup_archive *archive);
 
-/* append.c: tries once to retire the manifests before `first`, and loads the catalog. */
-void backup_archive_retire(struct backup_archive *archive, uint64_t first, backup_step_fn *then);
+/* append.c: tries once to store a manifest without pieces, and loads the catalog. `head` is the
+ * last one with the caller's changes. */
+void backup_archive_amend(struct backup_archive *archive, const struct backup_head *head,
+                          backup_step_fn *then);
 
 #endif

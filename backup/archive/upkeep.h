@@ -25,9 +25,12 @@ void backup_archive_verify(struct backup_archive *archive, struct backup_verify 
 
 struct backup_prune {
     uint64_t keep_ts; /* every restorable moment from here on stays, and so does the newest */
-    bool dry_run;     /* only counts */
+    uint64_t standbys_from_ts; /* so do those from a standby's bookmark, unless it is below this */
+    bool dry_run;              /* only counts */
     /* Results; the caller zeroes them. */
-    uint64_t oldest_ts;                /* the oldest moment that stays restorable; 0: none */
+    uint64_t oldest_ts;  /* the oldest moment that stays restorable; 0: none */
+    uint64_t standby_ts; /* the oldest bookmark that has kept more than `keep_ts`; 0: none */
+    uint64_t overrun_ts; /* the newest one below `standbys_from_ts`; 0: none */
     uint64_t manifests, pieces, bytes; /* retired and removed */
     uint64_t orphans;                  /* removed pieces that earlier agents never listed */
     /* Progress, which the caller may read at any time. */

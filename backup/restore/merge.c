@@ -162,7 +162,8 @@ static bool use(struct backup_merge *merge, const struct range_export_row *row) 
                               "a piece of the backup has rows that are out of order");
         return false;
     }
-    if (range_export_row_same_slot(row, &last)) return false;
+    const bool is_history = merge->state->is_increment && row->id.len == 0 && row->ts != last.ts;
+    if (range_export_row_same_slot(row, &last) && !is_history) return false;
     buf_assign(&merge->last_key, row->key);
     buf_assign(&merge->last_id, row->id);
     merge->last_ts = row->ts;
@@ -212,7 +213,7 @@ struct backup_merge *backup_merge_new(struct backup_spill *spill,
         .spill = spill,
         .from = buf_from_slice(config->from),
         .start = buf_from_slice(config->from),
-        .partial = config->partial,
+        .partial = config->partial || spill->state->is_increment,
         .cursors = memory_alloc((config->count + 1) * sizeof(struct cursor)),
         .heap = (struct cursor **)memory_alloc((config->count + 1) * sizeof(struct cursor *))};
     for (size_t i = 0; i < config->count; i++) {

@@ -1,5 +1,6 @@
 /* Merges sorted sources into the newest row of each key and of each request record, as far as the
- * plan and the prefix want them. A source is open only while the merge is within its keys. */
+ * plan and the prefix want them. For an increment it keeps all versions. A source is open only
+ * while the merge is within its keys. */
 #ifndef FLOTILLA_BACKUP_RESTORE_MERGE_H
 #define FLOTILLA_BACKUP_RESTORE_MERGE_H
 

@@ -1,7 +1,9 @@
 backup_sources += files(
+  'call.c',
   'fill.c',
   'layers.c',
   'merge.c',
+  'pages.c',
   'prefix.c',
   'restore.c',
   'sender.c',

@@ -1,5 +1,6 @@
 #include "backup/restore/prefix.h"
 
+#include "backup/archive/runs.h"
 #include "base/memory.h"
 #include "storage/row_meta.h"
 #include "txn/reserved.h"
@@ -13,10 +14,21 @@ struct backup_prefix {
     struct backup_layers *layers;
     struct backup_sender *sender;
     struct backup_merge *merge; /* NULL: all is sent */
-    bool found;
     struct buf key, batch;
     uint32_t batch_keys;
 };
+
+/* An increment covers all keys, so it says little about the prefix. */
+static uint64_t bytes_of_bases(const struct backup_restoring *state) {
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < state->plan.piece_count; i++) {
+        const struct backup_coverage *coverage = &state->plan.pieces[i].coverage;
+        if (backup_is_base(coverage) && backup_is_before_end(state->config.prefix, coverage->end) &&
+            backup_is_before_end(coverage->begin, slice_from_buf(&state->prefix_end)))
+            bytes += state->plan.pieces[i].row_bytes;
+    }
+    return bytes;
+}
 
 struct backup_prefix *backup_prefix_new(struct backup_layers *layers,
                                         struct backup_sender *sender) {
@@ -26,6 +38,7 @@ struct backup_prefix *backup_prefix_new(struct backup_layers *layers,
                                      .layers = layers,
                                      .sender = sender,
                                      .merge = backup_layers_read(layers, config->prefix)};
+    sender->state->report.expected_bytes = bytes_of_bases(sender->state);
     struct backup_send scan = {.op = ROUTER_SCAN, .start = config->into};
     if (buf_assign_prefix_end(&prefix->key, config->into)) scan.end = slice_from_buf(&prefix->key);
     if (config->existing == BACKUP_EXISTING_REFUSE) backup_sender_add(sender, &scan);
@@ -50,7 +63,8 @@ static void send_batch(struct backup_prefix *prefix) {
 }
 
 static void rehearse(struct backup_prefix *prefix, const struct range_export_row *row) {
-    prefix->found = true;
+    prefix->state->report.rehearsed_keys++;
+    prefix->state->report.rehearsed_bytes += row->key.len + row->value.len;
     if (row->key.len > TXN_KEY_BYTES_MAX)
         backup_restoring_fail(prefix->state, STATUS_TOO_LARGE,
                               "a key would have %zu bytes, and the limit is %u; choose a shorter "
@@ -78,9 +92,10 @@ static void take_row(struct backup_prefix *prefix, struct range_export_row row) 
         rehearse(prefix, &row);
         return;
     }
-    if (has_lease(&row)) {
-        state->report.leased_keys++;
-        if (state->config.existing == BACKUP_EXISTING_KEEP) return;
+    state->report.leased_keys += has_lease(&row);
+    if (has_lease(&row) && state->config.existing == BACKUP_EXISTING_KEEP) {
+        state->report.expected_bytes -= row.key.len + row.value.len;
+        return;
     }
     range_export_row_encode(&prefix->batch, &row);
     state->report.keys++;
@@ -95,7 +110,8 @@ static void end_pass(struct backup_prefix *prefix) {
     prefix->merge = NULL;
     if (state->report.begun) {
         send_batch(prefix);
-    } else if (prefix->found) {
+    } else if (state->report.rehearsed_bytes > 0) {
+        state->report.expected_bytes = state->report.rehearsed_bytes;
         state->report.begun = true;
         prefix->merge = backup_layers_read(prefix->layers, state->config.prefix);
     } else {

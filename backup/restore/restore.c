@@ -15,16 +15,15 @@
 
 #include <inttypes.h>
 
+#include "backup/restore/call.h"
 #include "backup/restore/fill.h"
+#include "backup/restore/pages.h"
 #include "backup/restore/prefix.h"
 #include "backup/restore/splits.h"
 #include "backup/restore/spread.h"
-#include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
 
-/* Closing and opening wait for a heartbeat of each node, which is no trouble. */
-#define QUIET_RETRIES_US 15000000U
 #define RECHECK_US 500000U
 #define RANGES_PER_NODE 4U
 
@@ -46,18 +45,11 @@ enum step {
     OVER
 };
 
-enum call_state { CALL_NONE, CALL_UNDER_WAY, CALL_SUCCEEDED };
-
 struct backup_restore {
     struct backup_restoring state;
     enum step step;
-    uint64_t step_us; /* when it began */
-    /* ---- the step's one call ---- */
-    enum call_state call;
-    uint64_t retry_us;
-    struct buf why;
-
-    struct control_facts facts; /* of placement's last answer */
+    struct backup_call call;
+    struct backup_pages pages; /* of the plan's configuration */
     bool resumes;
     uint64_t recheck_us; /* of those facts; UINT64_MAX: the question is under way */
     struct router_export *look;
@@ -79,60 +71,23 @@ static const struct backup_catalog *catalog_of(const struct backup_restore *rest
 
 /* A restore's id is its moment XOR this, so the id of an unfinished one tells its moment. */
 static uint64_t id_mask(const struct backup_restore *restore) {
-    return catalog_of(restore)->backup_id | UINT64_C(1) << 63;
+    const uint64_t mask = catalog_of(restore)->backup_id | UINT64_C(1) << 63;
+    return restore->state.config.is_of_standby ? mask ^ UINT64_C(1) << 62 : mask;
 }
 
-/* ---- calls ---- */
-
-/* True: the caller makes the step's call now. */
-static bool begins_call(struct backup_restore *restore) {
-    if (restore->call != CALL_NONE) return false;
-    restore->call = CALL_UNDER_WAY;
-    return true;
-}
-
-static void archive_answered(void *ctx, enum status status, const char *error) {
-    struct backup_restore *restore = ctx;
-    restore->call = CALL_SUCCEEDED;
-    restore->state.report.damaged = restore->step == PLAN && backup_is_damage(status);
-    if (status) backup_restoring_fail_with(&restore->state, status, slice_from_text(error));
-}
-
-static void placement_answered(void *ctx, const struct control_reply *reply) {
-    struct backup_restore *restore = ctx;
-    struct backup_restoring *state = &restore->state;
-    if (reply->status == STATUS_OK) {
-        restore->call = CALL_SUCCEEDED;
-        restore->facts = reply->facts;
-    } else if (control_may_pass(reply->status)) {
-        restore->call = CALL_NONE;
-        restore->retry_us = state->now_us + state->config.retry_us;
-        if (reply->status != STATUS_BUSY || state->now_us > restore->step_us + QUIET_RETRIES_US)
-            buf_assign(&restore->why, reply->text);
-    } else if (restore->step == CLOSE && reply->status == STATUS_EXISTS &&
-               (restore->resumes || state->config.shares)) {
-        /* The last request of the killed run came late. FINISH refuses any other cause. */
-        restore->call = CALL_SUCCEEDED;
-        state->report.finished_before = true;
-    } else {
-        if (restore->step == CLOSE) state->report.begun = restore->resumes;
-        backup_restoring_fail_with(state, reply->status, reply->text);
-    }
-}
-
-/* True once it has succeeded. */
+/* True once it is answered. */
 static bool ask_placement(struct backup_restore *restore, enum control_op op) {
-    struct backup_restoring *state = &restore->state;
-    const struct control_request request = {.op = op,
-                                            .restore_id = state->report.at_ts ^ id_mask(restore),
-                                            .above_ts = catalog_of(restore)->newest_ts,
-                                            .backup = slice_from_buf(&state->plan.placement)};
-    if (restore->call == CALL_SUCCEEDED) return true;
-    if (restore->retry_us <= state->now_us && begins_call(restore))
-        state->config.control->call(state->config.control, &request, placement_answered, restore);
-    backup_restoring_wait(state, restore->call == CALL_NONE ? restore->retry_us : UINT64_MAX,
-                          slice_from_buf(&restore->why));
-    return false;
+    const struct control_request request = {
+        .op = op,
+        .restore_id = restore->state.report.at_ts ^ id_mask(restore),
+        .above_ts = catalog_of(restore)->newest_ts,
+        .more_parts = op == CONTROL_RESTORE_FINISH && restore->pages.next_part > 0,
+        .backup = slice_from_buf(&restore->pages.page)};
+    return backup_call_ask(&restore->call, &request);
+}
+
+static bool has_asked(struct backup_restore *restore, enum control_op op) {
+    return ask_placement(restore, op) && backup_call_succeeded(&restore->call);
 }
 
 /* ---- the moment ---- */
@@ -150,8 +105,9 @@ static uint64_t lowest_restorable(const struct backup_restore *restore, struct b
 
 static enum step step_open(struct backup_restore *restore) {
     struct backup_restoring *state = &restore->state;
-    if (begins_call(restore)) backup_archive_open(state->config.archive, archive_answered, restore);
-    if (restore->call != CALL_SUCCEEDED) return OPEN;
+    if (backup_call_begins(&restore->call))
+        backup_archive_open(state->config.archive, backup_call_answer, &restore->call);
+    if (!backup_call_succeeded(&restore->call)) return OPEN;
     uint64_t newest_ts = backup_catalog_newest_moment(catalog_of(restore));
     state->report.at_ts =
         state->config.at.last_ts ? lowest_restorable(restore, state->config.at) : newest_ts;
@@ -200,18 +156,19 @@ static void resume(struct backup_restore *restore, uint64_t at_ts) {
 
 static enum step step_ask(struct backup_restore *restore) {
     struct backup_restoring *state = &restore->state;
-    if (!ask_placement(restore, CONTROL_FACTS)) return ASK;
-    uint64_t at_ts = restore->facts.restore_id ^ id_mask(restore);
-    if (restore->facts.cluster_version < catalog_of(restore)->cluster_version)
+    if (!has_asked(restore, CONTROL_FACTS)) return ASK;
+    uint64_t at_ts = restore->call.facts.restore_id ^ id_mask(restore);
+    if (restore->call.facts.cluster_version < catalog_of(restore)->cluster_version)
         backup_restoring_fail(state, STATUS_UNSUPPORTED,
                               "the backup needs cluster version %u, and this cluster has %u; "
                               "upgrade it first",
-                              catalog_of(restore)->cluster_version, restore->facts.cluster_version);
+                              catalog_of(restore)->cluster_version,
+                              restore->call.facts.cluster_version);
     else if (state->config.shares &&
-             !feature_is_on(FEATURE_STAGED_TABLES, restore->facts.cluster_version))
+             !feature_is_on(FEATURE_STAGED_TABLES, restore->call.facts.cluster_version))
         backup_restoring_fail(state, STATUS_UNSUPPORTED,
                               "--share needs `flotilla admin upgrade finalize` first");
-    else if (restore->facts.restoring)
+    else if (restore->call.facts.restoring)
         resume(restore, at_ts);
     else
         state->report.finished_before = at_ts == state->report.at_ts;
@@ -221,11 +178,15 @@ static enum step step_ask(struct backup_restore *restore) {
 
 static enum step step_plan(struct backup_restore *restore) {
     struct backup_restoring *state = &restore->state;
-    if (begins_call(restore))
+    if (backup_call_begins(&restore->call))
         backup_archive_plan_intact(state->config.archive, state->report.at_ts,
                                    restore->checks_pieces ? &restore->check : NULL, &state->plan,
-                                   archive_answered, restore);
-    if (restore->call != CALL_SUCCEEDED) return PLAN;
+                                   backup_call_answer, &restore->call);
+    if (!backup_call_succeeded(&restore->call)) {
+        state->report.damaged = state->report.over && backup_is_damage(state->report.status);
+        return PLAN;
+    }
+    backup_pages_open(&restore->pages, slice_from_buf(&state->plan.placement));
     backup_layers_start(&restore->layers);
     uint64_t stored_bytes = 0;
     for (size_t i = 0; i < state->plan.piece_count; i++) {
@@ -259,7 +220,7 @@ static void plan_again_after_damage(struct backup_restore *restore) {
     state->due_us = state->now_us;
     restore->checks_pieces = true;
     restore->step = PLAN;
-    restore->call = CALL_NONE;
+    backup_call_reset(&restore->call);
 }
 
 static enum step step_reduce(struct backup_restore *restore) {
@@ -290,7 +251,7 @@ static bool may_be_imported(const struct backup_restore *restore, struct slice r
  * request record would answer a retry. Only a range that was written to has a safe point. */
 static enum step step_look(struct backup_restore *restore) {
     const struct router_export_config all = {
-        .until = restore->facts.now_ts, .records = true, .page_bytes = 1};
+        .until = restore->call.facts.now_ts, .records = true, .page_bytes = 1};
     if (!restore->look) restore->look = router_export_new(restore->state.config.router, &all);
     struct router_export_result page;
     enum router_export_state progress;
@@ -311,16 +272,26 @@ static enum step step_look(struct backup_restore *restore) {
 }
 
 static enum step step_close(struct backup_restore *restore) {
-    restore->state.report.begun = true;
+    struct backup_restoring *state = &restore->state;
+    const struct backup_call *call = &restore->call;
+    state->report.begun = true;
+    state->report.restore_id = state->report.at_ts ^ id_mask(restore);
     if (!ask_placement(restore, CONTROL_RESTORE_BEGIN)) return CLOSE;
-    if (restore->state.report.finished_before) return FINISH;
-    restore->state.begun_ts = restore->facts.now_ts;
-    restore->state.stages = feature_is_on(FEATURE_STAGED_TABLES, restore->facts.cluster_version);
+    /* The last request of the killed run came late. FINISH refuses any other cause. */
+    state->report.finished_before =
+        call->status == STATUS_EXISTS && (restore->resumes || state->config.shares);
+    if (state->report.finished_before) return FINISH;
+    if (!backup_call_succeeded(&restore->call)) {
+        state->report.begun = restore->resumes;
+        return CLOSE;
+    }
+    state->begun_ts = state->config.is_of_standby ? state->report.at_ts : call->facts.now_ts;
+    state->stages = feature_is_on(FEATURE_STAGED_TABLES, call->facts.cluster_version);
     return restore->resumes ? SPLIT : LOOK_AGAIN;
 }
 
 static enum step step_cancel(struct backup_restore *restore) {
-    return ask_placement(restore, CONTROL_RESTORE_CANCEL) ? refuse_used_cluster(restore) : CANCEL;
+    return has_asked(restore, CONTROL_RESTORE_CANCEL) ? refuse_used_cluster(restore) : CANCEL;
 }
 
 /* ---- the rows ---- */
@@ -329,7 +300,7 @@ static enum step step_cancel(struct backup_restore *restore) {
 static uint64_t split_bytes_of(const struct backup_restore *restore) {
     const uint64_t bytes = restore->state.report.expected_bytes;
     if (restore->state.config.split_bytes) return restore->state.config.split_bytes;
-    uint64_t shared = bytes / RANGES_PER_NODE / max_u64(restore->facts.node_count, 1);
+    uint64_t shared = bytes / RANGES_PER_NODE / max_u64(restore->call.facts.node_count, 1);
     uint64_t least = min_u64(max_u64(shared, 16U << 20), 48U << 20);
     return min_u64(max_u64(bytes / 4096, least), 256U << 20);
 }
@@ -349,7 +320,7 @@ static enum step step_split(struct backup_restore *restore) {
 static enum step step_spread(struct backup_restore *restore) {
     struct backup_restore_report *report = &restore->state.report;
     report->range_count = restore->splits.count + 1;
-    uint32_t nodes = max_u64(restore->facts.node_count, 1);
+    uint32_t nodes = max_u64(restore->call.facts.node_count, 1);
     report->spreading =
         restore->splits.count > 0 && !backup_spread_poll(&restore->spread, &restore->state, nodes);
     return report->spreading ? SPREAD : FILL;
@@ -364,12 +335,18 @@ static enum step step_fill(struct backup_restore *restore) {
 /* Watches, snapshots and guards from the lost cluster then hear that their history is gone. */
 static enum step step_seal(struct backup_restore *restore) {
     const struct backup_send seal = {.op = ROUTER_IMPORT, .seals = true};
-    if (begins_call(restore)) backup_sender_add(&restore->sender, &seal);
+    if (backup_call_begins(&restore->call)) backup_sender_add(&restore->sender, &seal);
     return restore->sender.count == 0 ? FINISH : SEAL;
 }
 
 static enum step step_finish(struct backup_restore *restore) {
-    return ask_placement(restore, CONTROL_RESTORE_FINISH) ? OVER : FINISH;
+    if (restore->state.config.is_of_standby) return OVER;
+    if (!has_asked(restore, CONTROL_RESTORE_FINISH)) return FINISH;
+    if (restore->pages.next_part == 0 || !restore->call.facts.restoring) return OVER;
+    backup_pages_turn(&restore->pages);
+    backup_call_reset(&restore->call);
+    backup_restoring_wait(&restore->state, restore->state.now_us, SLICE_EMPTY);
+    return FINISH;
 }
 
 static enum step step_write(struct backup_restore *restore) {
@@ -389,7 +366,7 @@ static void recheck_answered(void *ctx, const struct control_reply *reply) {
     if (reply->status != STATUS_OK || reply->facts.restoring || !is_importing(restore)) return;
     restore->state.report.finished_before = true;
     restore->step = FINISH;
-    restore->call = CALL_NONE;
+    backup_call_reset(&restore->call);
 }
 
 /* Another run, or a killed one's late request, may open the cluster. The nodes then refuse imports
@@ -413,17 +390,12 @@ static enum step (*const steps[OVER])(struct backup_restore *) = {
 
 uint64_t backup_restore_tick(struct backup_restore *restore, uint64_t now_us) {
     struct backup_restoring *state = &restore->state;
-    state->now_us = now_us;
-    state->due_us = UINT64_MAX;
-    state->merged_bytes = 0;
-    state->report.trouble = NULL;
+    backup_restoring_begin_tick(state, now_us);
     while (!state->report.over) {
         enum step next = steps[restore->step](restore);
         if (next == restore->step) break;
         restore->step = next;
-        restore->step_us = now_us;
-        restore->call = CALL_NONE;
-        buf_clear(&restore->why);
+        backup_call_reset(&restore->call);
         if (next == OVER) state->report.over = true;
     }
     plan_again_after_damage(restore);
@@ -436,21 +408,11 @@ struct backup_restore_report backup_restore_report(const struct backup_restore *
     return restore->state.report;
 }
 
-static struct backup_restore_config with_defaults(struct backup_restore_config config) {
-    if (!config.check_bytes) config.check_bytes = 25U << 20;
-    if (!config.batch_bytes) config.batch_bytes = config.prefix.len ? 256U << 10 : 2816U << 10;
-    if (!config.fan_in) config.fan_in = 64;
-    if (!config.retry_us) config.retry_us = 50000;
-    if (config.into.len == 0) config.into = config.prefix;
-    ASSERT(config.fan_in >= 2);
-    return config;
-}
-
 struct backup_restore *backup_restore_new(const struct backup_restore_config *config) {
     struct backup_restore *restore = MEMORY_NEW(struct backup_restore);
     struct backup_restoring *state = &restore->state;
-    state->config = with_defaults(*config);
-    state->report.error = "";
+    backup_restoring_init(state, config);
+    restore->call.state = state;
     if (!buf_assign_prefix_end(&state->prefix_end, config->prefix)) buf_clear(&state->prefix_end);
     state->report.checked = &restore->check.found;
     restore->checks_pieces = config->prefix.len == 0 && !config->shares;
@@ -471,12 +433,9 @@ void backup_restore_free(struct backup_restore *restore) {
     backup_prefix_free(restore->prefix);
     backup_layers_done(&restore->layers);
     memory_free(restore->splits.keys);
-    buf_done(&restore->why);
+    backup_call_done(&restore->call);
+    backup_pages_done(&restore->pages);
     buf_done(&restore->check.found.problems);
-    backup_plan_done(&state->plan);
-    buf_done(&state->prefix_end);
-    buf_done(&state->error);
-    buf_done(&state->trouble);
-    buf_done(&state->spare);
+    backup_restoring_done(state);
     memory_free(restore);
 }

@@ -18,6 +18,7 @@ struct backup_scratch {
     /* Appends `extent` of the file to `out`. */
     enum status (*read)(struct backup_scratch *self, struct backup_extent extent, struct buf *out,
                         struct buf *error);
+    void (*clear)(struct backup_scratch *self);
 };
 
 /* What the restore of a prefix does about keys that exist at its destination. */
@@ -40,6 +41,9 @@ struct backup_restore_config {
     /* Other processes may restore the same moment beside this one. It fills the ranges that none of
      * them has claimed or sealed, and checks only the pieces that it reads. */
     bool shares;
+    /* The ranges' history begins at the moment, and the cluster is left closed: CONTROL_FOLLOW
+     * opens it. */
+    bool is_of_standby;
 
     /* Not empty: only the keys with `prefix` are written, as ordinary writes, with `into` in the
      * prefix's place. Both are borrowed for the restore's life. */
@@ -56,10 +60,12 @@ struct backup_restore_config {
 
 /* Valid until the next turn. */
 struct backup_restore_report {
-    uint64_t at_ts;                      /* 0 until the moment is chosen */
-    uint64_t keys, records, row_bytes;   /* so far */
-    uint64_t expected_bytes;             /* of the plan's pieces, replaced rows included */
-    uint64_t ranges_passed, range_count; /* in the first walk, whoever fills them */
+    uint64_t at_ts;                           /* 0 until the moment is chosen */
+    uint64_t restore_id;                      /* once it has `begun` */
+    uint64_t keys, records, row_bytes;        /* so far */
+    uint64_t rehearsed_keys, rehearsed_bytes; /* of a prefix, in the first of its two readings */
+    uint64_t expected_bytes;                  /* at most; exact once a prefix has `begun` */
+    uint64_t ranges_passed, range_count;      /* in the first walk, whoever fills them */
     uint64_t kept_bytes;                 /* those of `row_bytes` that an earlier run had imported */
     uint64_t existing_keys;              /* left as they are, and not among `keys` */
     uint64_t leased_keys;                /* of a prefix: made permanent, or with KEEP left out */

@@ -56,12 +56,15 @@ void backup_sender_add(struct backup_sender *sender, const struct backup_send *s
                           .start = buf_from_slice(send->start),
                           .end = buf_from_slice(send->end),
                           .one_range = send->one_range,
-                          .has_answer = sender->state->claimant || send->table.number,
+                          .has_answer = sender->state->claimant || sender->state->is_increment ||
+                                        send->table.number,
                           .to_node = send->to_node,
                           .answers = send->answers};
     const struct range_import head = {.begun_ts = sender->state->begun_ts,
                                       .seals = send->seals,
                                       .claimant = sender->state->claimant,
+                                      .is_increment = sender->state->is_increment,
+                                      .removes = send->removes,
                                       .table = send->table};
     if (call->answers) call->answers->open++;
     if (send->op == ROUTER_IMPORT) range_import_encode(&call->bytes, &head);

@@ -32,7 +32,7 @@ struct backup_send {
     enum router_op op;
     struct slice start, end, rows; /* copied */
     /* ---- IMPORT ---- */
-    bool seals;
+    bool seals, removes;
     bool one_range; /* it ends with the first */
     struct range_import_table table;
     uint64_t to_node;               /* with a part of the table, which is repeated only if BUSY */

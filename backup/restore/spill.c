@@ -16,9 +16,12 @@ static struct block_id id_at(uint64_t offset) {
 void backup_spill_init(struct backup_spill *spill, struct backup_restoring *state) {
     *spill = (struct backup_spill){.state = state, .sealer.encrypts = true};
     memcpy(spill->sealer.key.bytes, &state->config.entropy[2], BACKUP_KEY_BYTES);
+    state->config.entropy[2]++; /* offsets begin anew, so the next spill needs another key */
 }
 
 void backup_spill_done(struct backup_spill *spill) {
+    struct backup_scratch *scratch = spill->state->config.scratch;
+    if (scratch) scratch->clear(scratch);
     backup_sealer_done(&spill->sealer);
     buf_done(&spill->rows);
     buf_done(&spill->block);

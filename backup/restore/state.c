@@ -3,7 +3,38 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "base/numbers.h"
+
+static struct backup_restore_config with_defaults(struct backup_restore_config config) {
+    if (!config.check_bytes) config.check_bytes = 25U << 20;
+    if (!config.batch_bytes) config.batch_bytes = config.prefix.len ? 256U << 10 : 2816U << 10;
+    if (!config.fan_in) config.fan_in = 64;
+    if (!config.retry_us) config.retry_us = 50000;
+    if (config.into.len == 0) config.into = config.prefix;
+    ASSERT(config.fan_in >= 2);
+    return config;
+}
+
+void backup_restoring_init(struct backup_restoring *state,
+                           const struct backup_restore_config *config) {
+    *state = (struct backup_restoring){.config = with_defaults(*config), .report.error = ""};
+}
+
+void backup_restoring_done(struct backup_restoring *state) {
+    backup_plan_done(&state->plan);
+    buf_done(&state->prefix_end);
+    buf_done(&state->error);
+    buf_done(&state->trouble);
+    buf_done(&state->spare);
+}
+
+void backup_restoring_begin_tick(struct backup_restoring *state, uint64_t now_us) {
+    state->now_us = now_us;
+    state->due_us = UINT64_MAX;
+    state->merged_bytes = 0;
+    state->report.trouble = NULL;
+}
 
 void backup_restoring_fail_with(struct backup_restoring *state, enum status status,
                                 struct slice text) {

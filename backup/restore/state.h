@@ -1,4 +1,5 @@
-/* What the parts of a restore share. Each part is polled, and says whether it has finished. */
+/* What the parts of a restore or of a standby share. Each part is polled, and says whether it has
+ * finished. */
 #ifndef FLOTILLA_BACKUP_RESTORE_STATE_H
 #define FLOTILLA_BACKUP_RESTORE_STATE_H
 
@@ -12,10 +13,11 @@ struct backup_restoring {
     struct buf prefix_end; /* empty: none */
     uint64_t begun_ts;     /* as in range_import, like the next */
     uint64_t claimant;
-    bool is_plain;    /* the pieces did not shrink, so tables will not either */
-    struct buf spare; /* the memory of the last span, for the next */
-    bool stages;      /* the cluster takes staged tables */
-    uint64_t tables;  /* that were begun */
+    bool is_increment; /* as in range_import: every version is merged and sent */
+    bool is_plain;     /* the pieces did not shrink, so tables will not either */
+    struct buf spare;  /* the memory of the last span, for the next */
+    bool stages;       /* the cluster takes staged tables */
+    uint64_t tables;   /* that were begun */
     uint64_t shunned_node, shunned_until_us; /* no table is staged there for a while */
     struct backup_restore_report report;
     struct buf error, trouble;
@@ -23,6 +25,11 @@ struct backup_restoring {
     uint64_t now_us, due_us;
     uint64_t merged_bytes;
 };
+
+void backup_restoring_init(struct backup_restoring *state,
+                           const struct backup_restore_config *config);
+void backup_restoring_done(struct backup_restoring *state);
+void backup_restoring_begin_tick(struct backup_restoring *state, uint64_t now_us);
 
 /* Ends the restore. Only the first failure counts. */
 void backup_restoring_fail(struct backup_restoring *state, enum status status, const char *format,

@@ -21,6 +21,19 @@ static bool is_concerned(const struct history_hold *hold, const struct range_uns
     return false;
 }
 
+/* It would go on without the rows that the recovery loses, and nobody would know. */
+static bool check_not_standby(struct maintenance *session) {
+    struct history_hold holds[HISTORY_HOLDS_MAX];
+    struct control_reply reply;
+    if (maintenance_control(session, &(struct control_request){.op = CONTROL_ROLE}) != STATUS_OK)
+        return false;
+    if (control_reply_decode(slice_from_buf(&session->reply), holds, &reply) == STATUS_OK &&
+        reply.role.role != CLUSTER_STANDBY)
+        return true;
+    return maintenance_fail(session, "the cluster is a standby, and its backup has all that it has "
+                                     "lost: follow or restore that with an emptied cluster");
+}
+
 bool followers_find(struct followers *followers, struct maintenance *session,
                     const struct range_unsafe_step *steps, size_t step_count) {
     struct control_reply list;
@@ -35,7 +48,8 @@ bool followers_find(struct followers *followers, struct maintenance *session,
     for (uint32_t i = 0; i < list.hold_count; i++)
         if (is_concerned(&list.holds[i], steps, step_count))
             followers->holds[followers->count++] = list.holds[i];
-    return true;
+    return !feature_is_on(FEATURE_STANDBYS, list.facts.cluster_version) ||
+           check_not_standby(session);
 }
 
 void followers_print(const struct followers *followers, FILE *text, cJSON *object) {

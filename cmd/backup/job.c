@@ -201,7 +201,8 @@ void job_close(struct job *job) {
 /* An unset shell variable must not select another moment, overwrite the live keys, turn
  * encryption off, or restore a whole cluster. A feed's empty prefix is just the shortest one. */
 static bool check_empty_flags(const struct command_args *args, struct buf *error) {
-    static const char *const flags[] = {"--at", "--after", "--into", "--key-file", "--prefix"};
+    static const char *const flags[] = {"--at",   "--after",    "--from",
+                                        "--into", "--key-file", "--prefix"};
     const bool restores = strcmp(args->table->command, "restore") == 0;
     for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++) {
         if (!common_is_given_empty(args, flags[i])) continue;

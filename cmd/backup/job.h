@@ -39,8 +39,10 @@ struct job_options {
                    "trust the certificate authority in this file for the S3 server")
 
 /* For a command that opens a backup. `flag`: "to" or "from". */
-#define JOB_TARGET_OPTIONS(type, flag)                                         \
-    JOB_OPTION(type, flag, CONFIG_TEXT, url, NULL,                             \
+#define JOB_TARGET_OPTIONS(type, flag) JOB_TARGET_OPTIONS_WITH(type, flag, NULL)
+#define JOB_OPTIONAL_TARGET_OPTIONS(type) JOB_TARGET_OPTIONS_WITH(type, "from", "")
+#define JOB_TARGET_OPTIONS_WITH(type, flag, fallback)                          \
+    JOB_OPTION(type, flag, CONFIG_TEXT, url, fallback,                         \
                "the backup's location: a directory, or s3://BUCKET/PATH"),     \
         JOB_OPTION(type, "key-file", CONFIG_PATH, key_file, "",                \
                    "the file with the key that the backup is encrypted with"), \

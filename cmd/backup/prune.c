@@ -10,7 +10,7 @@
 
 struct prune_options {
     struct job_options job;
-    char *keep;
+    char *keep, *keep_for_standby;
     bool dry_run, json;
 };
 
@@ -22,6 +22,8 @@ struct prune_progress {
 static const struct config_option option_table[] = {
     OPTION_OF(struct prune_options, "keep", CONFIG_TEXT, keep, NULL, "", 0, 0,
               "how far back moments must stay restorable, such as 7d or 36h"),
+    OPTION_OF(struct prune_options, "keep-for-standby", CONFIG_TEXT, keep_for_standby, "7d", "", 0,
+              0, "also keep what a standby has not read, unless it is further behind than this"),
     OPTION_OF(struct prune_options, "dry-run", CONFIG_BOOL, dry_run, "false", "", 0, 0,
               "show what would be removed, and change nothing"),
     UPKEEP_OPTIONS(struct prune_options),
@@ -60,6 +62,7 @@ static void print_json(const struct backup_prune *prune) {
     json_add_u64(object, "bytes", prune->bytes);
     json_add_u64(object, "orphans", prune->orphans);
     upkeep_add_moment(object, "oldest", prune->oldest_ts);
+    upkeep_add_moment(object, "standby", prune->standby_ts);
     common_print_json_take(object);
 }
 
@@ -77,6 +80,11 @@ static void print_text(const struct backup_prune *prune) {
     else
         printf("the oldest restorable moment %s %s\n", prune->dry_run ? "would be" : "is",
                moment_format(prune->oldest_ts).text);
+    if (prune->standby_ts)
+        printf("a standby needs the backup from %s on\n", moment_format(prune->standby_ts).text);
+    if (prune->overrun_ts)
+        printf("nothing is kept for a standby that has stood at %s; see --keep-for-standby\n",
+               moment_format(prune->overrun_ts).text);
 }
 
 static void show_progress(void *ctx) {
@@ -95,11 +103,13 @@ static int run_prune(struct job *job, void *values) {
     const struct prune_options *options = values;
     struct backup_prune prune = {.dry_run = options->dry_run};
     uint64_t now_ms = clock_wall_ms(clock_system()), now_ts;
-    if (!parse_ago("0s", now_ms, &now_ts) || !parse_ago(options->keep, now_ms, &prune.keep_ts)) {
-        buf_printf(
-            &job->error,
-            "--keep '%s' must be a duration in d, h, m or s, such as 7d, of at most 25 years",
-            options->keep);
+    const bool has_keep =
+        parse_ago("0s", now_ms, &now_ts) && parse_ago(options->keep, now_ms, &prune.keep_ts);
+    if (!has_keep || !parse_ago(options->keep_for_standby, now_ms, &prune.standbys_from_ts)) {
+        buf_printf(&job->error,
+                   "--%s '%s' must be a duration in d, h, m or s, such as 7d, of at most 25 years",
+                   has_keep ? "keep-for-standby" : "keep",
+                   has_keep ? options->keep_for_standby : options->keep);
         return CMD_USAGE;
     }
     struct prune_progress progress = {&prune};
@@ -111,7 +121,9 @@ static int run_prune(struct job *job, void *values) {
     if (exit_code == CMD_OK) {
         /* A cluster's timestamps may also be ahead of the clock. Count from the earlier one. */
         uint64_t newest_ts = backup_catalog_newest_moment(backup_archive_catalog(upkeep.archive));
-        if (newest_ts < now_ts) prune.keep_ts -= min_u64(prune.keep_ts, now_ts - newest_ts);
+        uint64_t age_ts = now_ts - min_u64(newest_ts, now_ts);
+        prune.keep_ts -= min_u64(prune.keep_ts, age_ts);
+        prune.standbys_from_ts -= min_u64(prune.standbys_from_ts, age_ts);
         backup_archive_prune(upkeep.archive, &prune, upkeep_answer, &upkeep);
         exit_code = upkeep_wait(&upkeep);
         progress_erase(&progress.checking);

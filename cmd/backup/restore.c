@@ -10,9 +10,9 @@
 #include "cmd/backup/give_backs.h"
 #include "cmd/backup/job.h"
 #include "cmd/backup/moment.h"
+#include "cmd/backup/restore_progress.h"
 #include "cmd/backup/scratch.h"
 #include "cmd/backup/uncovered.h"
-#include "cmd/cli/progress.h"
 #include "cmd/kv/kv.h"
 
 struct restore_options {
@@ -71,8 +71,7 @@ struct run {
     struct moment at;
     struct buf prefix, into;
     struct backup_restore *restore;
-    struct progress checking, progress;
-    bool told_of_spread;
+    struct restore_progress progress;
     uint64_t well_us; /* when the cluster last took rows, or gave no trouble */
 };
 
@@ -205,7 +204,7 @@ static int conclude(struct run *run, struct backup_archive *archive) {
                                      "already, and the cluster is open. Nothing was changed");
         return CMD_FAILED;
     }
-    if (report.keys + report.records > 0) progress_finish(&run->progress);
+    if (report.keys + report.records > 0) progress_finish(&run->progress.importing);
     warn_of_damage(report.checked);
     warn_of_leases(run, report.leased_keys);
     if (run->options->json)
@@ -222,23 +221,9 @@ static uint64_t tick(void *ctx, uint64_t now_us) {
     struct job *job = run->job;
     uint64_t due_us = backup_restore_tick(run->restore, now_us);
     struct backup_restore_report report = backup_restore_report(run->restore);
-    if (!report.trouble || report.row_bytes > run->progress.bytes) run->well_us = now_us;
-    run->progress.rows = report.keys + report.records;
-    run->progress.bytes = report.row_bytes;
-    run->progress.parts = report.ranges_passed;
-    run->progress.total_parts = report.range_count;
-    /* How many bytes the other processes take is not known. */
-    if (!run->options->share && run->prefix.len == 0)
-        run->progress.total_bytes = report.expected_bytes;
+    if (!report.trouble || report.row_bytes > run->progress.importing.bytes) run->well_us = now_us;
+    restore_progress_show(&run->progress, &report);
     if (report.over) return JOB_DONE;
-    run->checking.rows = report.checked->rows;
-    run->checking.bytes = report.checked->bytes;
-    run->checking.total_bytes = report.checked->total_bytes;
-    if (report.spreading && !run->told_of_spread)
-        common_complain_text("restore", "waiting while the empty ranges spread over the nodes");
-    run->told_of_spread |= report.spreading;
-    bool checks = report.range_count == 0 && report.row_bytes == 0 && run->checking.rows > 0;
-    if (!report.spreading) progress_show(checks ? &run->checking : &run->progress);
     job_warn_of_retry(job, report.trouble);
     if (job->signals > 0)
         buf_printf(&job->error, "interrupted");
@@ -262,13 +247,11 @@ static int run_restore(struct run *run) {
     for (size_t i = 0; i < sizeof config.entropy / sizeof config.entropy[0]; i++)
         config.entropy[i] = prng_seed_from_system();
     run->restore = backup_restore_new(&config);
-    progress_init(&run->checking, "verified");
-    progress_init(&run->progress, "imported");
+    restore_progress_init(&run->progress, restore_table.command, config.shares);
     job_run(run->job, tick, run);
     int exit_code = conclude(run, config.archive);
     backup_restore_free(run->restore);
     backup_archive_free(config.archive);
-    scratch_file_done(&scratch);
     return exit_code;
 }
 

@@ -46,12 +46,14 @@ static enum status read_extent(struct backup_scratch *port, struct backup_extent
     return STATUS_OK;
 }
 
+static void clear(struct backup_scratch *port) {
+    struct scratch_file *file = (struct scratch_file *)port;
+    if (file->fd >= 0) (void)close(file->fd); /* its contents are not needed any more */
+    file->fd = -1;
+}
+
 void scratch_file_init(struct scratch_file *file, const char *directory) {
     if (!directory[0]) directory = getenv("TMPDIR");
     if (!directory || !directory[0]) directory = "/var/tmp";
-    *file = (struct scratch_file){{append, read_extent}, directory, -1};
-}
-
-void scratch_file_done(struct scratch_file *file) {
-    if (file->fd >= 0) (void)close(file->fd); /* its contents are not needed any more */
+    *file = (struct scratch_file){{append, read_extent, clear}, directory, -1};
 }

@@ -1,5 +1,5 @@
 /* The scratch file of a restore. It is made at the first write and has no name, so a kill leaves
- * nothing behind. */
+ * nothing behind. Its user clears it in the end. */
 #ifndef FLOTILLA_CMD_BACKUP_SCRATCH_H
 #define FLOTILLA_CMD_BACKUP_SCRATCH_H
 
@@ -13,6 +13,5 @@ struct scratch_file {
 
 /* `directory` is borrowed. Empty: TMPDIR, or else /var/tmp, which unlike /tmp is seldom memory. */
 void scratch_file_init(struct scratch_file *file, const char *directory);
-void scratch_file_done(struct scratch_file *file);
 
 #endif

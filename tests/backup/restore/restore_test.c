@@ -280,7 +280,7 @@ Test(backup_restore, resumes_its_own_moment_though_the_backup_has_grown) {
 
 static void expect_end_once_opened(void) {
     site.facts.restoring = false;
-    range_store_set_restore_phase(solo.store, 2);
+    range_store_set_phase(solo.store, (struct cluster_phase){2});
     expect_end(STATUS_OK, "");
     cr_assert(site.report.finished_before);
 }
@@ -404,6 +404,18 @@ Test(backup_restore, a_prefix_does_not_replace_what_a_client_writes_meanwhile) {
     cr_assert_str_eq(solo_value("h"), "h1");
     cr_assert_str_eq(solo_value("i"), "");
     cr_assert_eq(stored_record_ts('h' - 'a'), 0);
+}
+
+Test(backup_restore, a_prefix_knows_its_size_before_it_is_written) {
+    back_up_letters();
+    site.config.prefix = SLICE_LITERAL("h");
+    site.config.into = SLICE_LITERAL("old/h");
+    site_begin();
+    while (!site.report.begun)
+        cr_assert(site_turn());
+    cr_assert_eq(site.report.expected_bytes, strlen("old/h") + strlen("h1"));
+    expect_end(STATUS_OK, "");
+    cr_assert_eq(site.report.row_bytes, site.report.expected_bytes);
 }
 
 Test(backup_restore, a_prefix_is_merged_again_after_damage) {

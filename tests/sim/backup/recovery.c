@@ -50,6 +50,10 @@ static enum status read_scratch(struct backup_scratch *self, struct backup_exten
     return STATUS_OK;
 }
 
+static void clear_scratch(struct backup_scratch *self) {
+    buf_clear(&CONTAINER_OF(self, struct process, scratch)->scratch_bytes);
+}
+
 static void choose_config(struct recovery *recovery) {
     struct backup_restore_config *config = &recovery->config;
     struct site *site = &recovery->site;
@@ -67,7 +71,7 @@ static void choose_config(struct recovery *recovery) {
 static void start_restore(struct site_job *job) {
     struct process *process = CONTAINER_OF(job, struct process, job);
     struct backup_restore_config config = process->recovery->config;
-    process->scratch = (struct backup_scratch){append_scratch, read_scratch};
+    process->scratch = (struct backup_scratch){append_scratch, read_scratch, clear_scratch};
     config.scratch = &process->scratch;
     config.router = job->router;
     config.control = job->control;

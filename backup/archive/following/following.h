@@ -1,0 +1,39 @@
+/* What a standby, and the switch to it, need of an open archive that is not empty. All of it works
+ * beside a running agent. */
+#ifndef FLOTILLA_BACKUP_ARCHIVE_FOLLOWING_H
+#define FLOTILLA_BACKUP_ARCHIVE_FOLLOWING_H
+
+#include "backup/archive/plan.h"
+
+/* OK if there is a manifest behind the last one that is known, else NOT_FOUND. It costs less than
+ * opening, but misses manifests behind a pruned or lost one. */
+void backup_archive_peek(struct backup_archive *archive, backup_done_cb *cb, void *ctx);
+
+struct backup_position {
+    uint64_t ts;
+    uint64_t manifest; /* earlier ones list no change after `ts`; 0 if that is not known */
+};
+
+/* Plans the changes after `*position`, and moves that to the moment where they end. The plan ends
+ * at the first moment after `pieces_max` pieces, or before a damaged manifest. It stays at the
+ * position if the backup has nothing newer. NOT_FOUND if it has, but not the changes up to there.
+ * `position` and `ret_plan` are borrowed, and set just before a callback with OK. */
+void backup_archive_plan_changes(struct backup_archive *archive, struct backup_position *position,
+                                 uint32_t pieces_max, struct backup_plan *ret_plan,
+                                 backup_done_cb *cb, void *ctx);
+
+/* Notes at the target that the standby with this cluster id needs the backup from `ts` on, which
+ * pruning respects. With 0 it needs nothing any more. */
+void backup_archive_set_bookmark(struct backup_archive *archive, uint64_t cluster_id, uint64_t ts,
+                                 backup_done_cb *cb, void *ctx);
+
+/* Stores one step of a handover, unless that is done. The chain of manifests orders them.
+ *   With `closed_by`, it closes the backup to all agents. With `last_ts` as well, only after the
+ *   end of a switch, or else NOT_FOUND.
+ *   Otherwise it ends the switch `switch_id` at `last_ts`, or cancels it if that is 0. MISMATCH: it
+ *   was cancelled, or a later one has ended.
+ * LOCKED: another cluster has closed the backup. */
+void backup_archive_hand_over(struct backup_archive *archive, const struct backup_handover *step,
+                              backup_done_cb *cb, void *ctx);
+
+#endif

@@ -1,0 +1,5 @@
+backup_sources += files(
+  'increment.c',
+  'standby.c',
+  'switch.c',
+)

@@ -1,0 +1,262 @@
+#!/usr/bin/python3
+"""A standby follows a continuous backup, serves whole moments, and takes over."""
+
+# Takes about 50 s.
+
+import itertools
+import json
+import os
+import pathlib
+import shutil
+import threading
+import unittest
+
+import cluster
+import grpc
+import standbys
+from backups import COUNTER_BITS, PATIENCE_S, Backup, stored_rows
+from cluster import Cluster, run, wait_until
+
+ACCOUNTS = [b"a", b"j", b"r", b"z"]  # in two ranges of the primary, and three of the standby
+
+
+class Sites(unittest.TestCase):
+    """A primary with a continuous backup, and a standby that has caught up."""
+    nodes = 1
+    secure = False
+
+    def setUp(self):
+        self.primary = self.enterContext(Cluster(nodes=1, split_keys="m", secure=self.secure))
+        self.second = self.enterContext(
+            Cluster(nodes=self.nodes, split_keys="e,t", secure=self.secure))
+        self.backup = Backup(self.primary.path("copy"))
+        self.standby = standbys.Standby(self.second, self.backup)
+        for account in ACCOUNTS:
+            self.must(self.primary, "put", account.decode(), "100")
+        self.agent = self.start(self.backup.agent(
+            self.primary, "--continuous", "--interval", "100ms", *self.access(self.primary)))
+        self.backup.wait_restorable(self.agent)
+        self.follower = self.start(self.standby.follower(*self.access(self.second)))
+        self.catch_up()
+
+    def access(self, servers):
+        return ["--certs-dir", servers.certs("root")] if self.secure else []
+
+    def start(self, process):
+        process.launch()
+        self.addCleanup(lambda: process.running() and process.kill())
+        return process
+
+    def call(self, servers, *arguments):
+        return run([*arguments, "--router", servers.router_address, *self.access(servers)])
+
+    def must(self, servers, *arguments):
+        code, out, err = self.call(servers, *arguments, "--timeout-ms", "30000")
+        self.assertEqual(code, 0, out + err)
+        return out
+
+    def transfer(self, servers, request_id):
+        return json.loads(self.must(servers, "write", "--json", "--request-id", request_id,
+                                    "--add", "a -1", "--add", "z +1"))
+
+    def catch_up(self):
+        version = int(json.loads(self.must(self.primary, "put", "mark", "", "--json"))["version"])
+        self.standby.wait_moment(self.follower, version)
+        return version
+
+    def refused(self, command, servers, *options):
+        code, out, err = run(["standby", command, "--placement", servers.placement_address, *options])
+        self.assertEqual(code, 1, out + err)
+        return err
+
+    def stub(self, servers):
+        self.kv, services = cluster.generated_client(servers.directory)
+        return services.KeyValueStub(self.enterContext(cluster.grpc_channel(servers.router_address)))
+
+
+class Following(Sites):
+    nodes = 3
+
+    def test_every_read_sees_a_whole_moment_through_restarts(self):
+        stub, done = self.stub(self.second), threading.Event()
+
+        def pay():
+            for number in itertools.count():
+                if done.is_set():
+                    return
+                self.transfer(self.primary, f"T-{number}")
+        payer = threading.Thread(target=pay)
+        payer.start()
+        self.addCleanup(payer.join)
+        self.addCleanup(done.set)
+        seen = [100]
+
+        def has_moved_on():
+            for mode in self.kv.ReadMode.values():
+                request = self.kv.BatchGetRequest(keys=ACCOUNTS, mode=mode)
+                rows = stub.BatchGet(request, PATIENCE_S).results
+                self.assertEqual(sum(int(row.value) for row in rows), 400)
+                self.assertLessEqual(int(rows[0].value), seen[-1])
+                seen.append(int(rows[0].value))
+            return len(set(seen)) > 4
+        for victim in [self.follower, self.second.nodes[0], self.second.placement, self.agent]:
+            victim.kill()
+            victim.launch()
+            seen[:] = seen[-1:]
+            wait_until("the standby moves on", has_moved_on, PATIENCE_S)
+        done.set()
+        payer.join()
+        self.must(self.primary, "delete", "j")
+        version = self.catch_up()
+        self.assertEqual(stored_rows(self.second), stored_rows(self.primary))
+        self.assertEqual(stored_rows(self.second, version - 1), stored_rows(self.primary, version - 1))
+
+
+class Refusals(Sites):
+    def test_writes_have_a_typed_reason(self):
+        stub = self.stub(self.second)
+        one = self.kv.WriteRequest(operations=[{"key": b"a", "put": b""}])
+        two = self.kv.WriteRequest(operations=[{"key": key, "put": b""} for key in ACCOUNTS])
+        keyed = self.kv.WriteRequest(operations=one.operations, idempotency_key=b"once")
+        lease = self.kv.LeaseRequest(ttl_ms=5000)
+        for call, request in [(stub.Write, one), (stub.Write, two), (stub.Write, keyed),
+                              (stub.GrantLease, lease)]:
+            with self.assertRaises(grpc.RpcError) as caught:
+                call(request, PATIENCE_S)
+            self.assertEqual(dict(caught.exception.trailing_metadata())["flotilla-reason"], "STANDBY")
+        self.assertIn("is a standby", self.call(self.second, "watch", "a")[2])
+        other = Backup(self.second.path("other")).agent(self.second).launch()
+        self.assertEqual(other.wait(PATIENCE_S), 1)
+        self.assertIn("at its primary", other.log())
+        self.assertIn("this is a standby", str(self.second.status()["notes"]))
+
+    def test_a_full_copy_a_prune_and_an_absent_target_are_survived(self):
+        self.follower.kill()
+        self.transfer(self.primary, "T-1")
+        self.agent.stop()
+        self.backup.agent(self.primary, "--full", "--keep-history").launch().wait(PATIENCE_S)
+        self.agent.launch()
+        self.assertIsNotNone(self.backup.command("backup", "prune", "--keep", "0s")["standby"])
+        self.follower.launch()
+        self.catch_up()
+        self.agent.stop()
+        os.rename(self.backup.url, self.backup.url + ".away")
+        wait_until("it misses the target", lambda: "trying again" in self.follower.log(), PATIENCE_S)
+        os.rename(self.backup.url + ".away", self.backup.url)
+        self.agent.launch()
+        self.catch_up()
+        self.assertEqual(stored_rows(self.second), stored_rows(self.primary))
+
+    def test_a_prune_past_its_bound_stops_it(self):
+        self.follower.kill()
+        self.transfer(self.primary, "T-1")
+        self.agent.stop()
+        self.backup.agent(self.primary, "--full").launch().wait(PATIENCE_S)
+        self.backup.command("backup", "prune", "--keep", "0s", "--keep-for-standby", "0s")
+        self.assertEqual(self.follower.launch().wait(PATIENCE_S), 1)
+        self.assertIn("pruned", self.standby.state()["stopped"])
+
+    def test_damage_stops_it_at_the_last_good_moment(self):
+        self.follower.kill()
+        pieces = pathlib.Path(self.backup.url, "piece")
+        good = int(self.transfer(self.primary, "T-1")["version"])
+        self.backup.wait_restorable(self.agent, good)
+        intact = set(pieces.iterdir())
+        self.backup.wait_restorable(self.agent, int(self.transfer(self.primary, "T-2")["version"]))
+        (damaged,) = set(pieces.iterdir()) - intact
+        damaged.chmod(0o600)
+        damaged.write_bytes(damaged.read_bytes()[:-20] + bytes(20))
+        self.assertEqual(self.follower.launch().wait(PATIENCE_S), 1)
+        self.assertIn(damaged.name, self.standby.state()["stopped"])
+        self.assertFalse(self.second.status()["healthy"])
+        self.assertEqual(self.must(self.second, "get", "a").strip(), "99")
+        self.assertIn("--force", self.refused("promote", self.second, "--from", self.backup.url))
+        self.assertFalse(self.standby.promote("--force")["planned"])
+        self.assertTrue(self.transfer(self.second, "T-1")["replayed"])
+        self.assertFalse(self.transfer(self.second, "T-2")["replayed"])
+        self.assertEqual(self.must(self.second, "get", "z").strip(), "102")
+
+
+class TakingOver(Sites):
+    def test_a_switch_can_be_cancelled_until_the_promotion(self):
+        self.assertIn("not finished a switch",
+                      self.refused("promote", self.second, "--from", self.backup.url, "--planned"))
+        standbys.switch(self.primary, self.backup)
+        for server in (self.primary.placement, self.primary.nodes[0]):
+            server.kill()
+            server.start()
+        wait_until("it refuses", lambda: "switched over" in self.call(
+            self.primary, "put", "a", "0", "--timeout-ms", "500")[2], PATIENCE_S)
+        standbys.switch(self.primary, self.backup, "--cancel")
+        self.assertIn("not finished a switch",
+                      self.refused("promote", self.second, "--from", self.backup.url, "--planned"))
+        self.transfer(self.primary, "T-1")
+        rows = stored_rows(self.primary)
+        standbys.switch(self.primary, self.backup)
+        self.assertTrue(self.standby.promote("--planned")["planned"])
+        self.assertIn("too late",
+                      self.refused("switch", self.primary, "--from", self.backup.url, "--cancel"))
+        self.assertEqual(self.follower.wait(PATIENCE_S), 0)
+        self.assertEqual(self.agent.wait(PATIENCE_S), 1)
+        self.assertEqual(stored_rows(self.second), rows)
+        self.assertTrue(self.transfer(self.second, "T-1")["replayed"])
+
+    def test_holds_end_only_after_the_promotion(self):
+        self.follower.kill()
+        self.must(self.primary, "hold", "reserve", "10s", "--add", "a -10")
+        standbys.switch(self.primary, self.backup)
+        held = self.backup.newest()
+        self.follower.launch()
+        self.standby.wait_moment(self.follower, held + (11000 << COUNTER_BITS))
+        before = self.must(self.second, "get", "a").strip()
+        self.standby.promote()
+        wait_until("it lapses", lambda: self.must(self.second, "get", "a").strip() == "100", PATIENCE_S)
+        self.assertEqual(before, "90")
+
+    def test_a_promotion_closes_the_backup_to_agents(self):
+        self.transfer(self.primary, "T-1")
+        self.catch_up()
+        self.assertFalse(self.standby.promote()["planned"])
+        for _ in range(2):
+            self.assertEqual(self.agent.wait(PATIENCE_S), 1)
+            self.assertIn("promotion of a standby has closed", self.agent.tail(1))
+            self.agent.launch()
+        self.assertEqual(os.listdir(self.backup.url + "/standby"), [])
+        self.backup.command("backup", "verify")
+
+    def test_a_forced_promotion_needs_no_backup(self):
+        self.transfer(self.primary, "T-1")
+        self.catch_up()
+        self.agent.kill()
+        shutil.rmtree(self.backup.url)
+        self.standby.promote("--force")
+        self.assertTrue(self.transfer(self.second, "T-1")["replayed"])
+        self.assertEqual(self.second.status()["role"], "primary")
+
+
+class Users(Sites):
+    secure = True
+
+    def test_users_follow_the_primarys(self):
+        def names():
+            return [user["name"] for user in self.admin(self.second, "user", "list")["users"]]
+        self.admin(self.primary, "user", "add", "ada")
+        self.admin(self.primary, "settings", "set", "request-window", "12h")
+        wait_until("ada comes", lambda: "ada" in names(), PATIENCE_S)
+        self.admin(self.primary, "user", "remove", "ada")
+        wait_until("ada goes", lambda: "ada" not in names(), PATIENCE_S)
+        self.assertIn("12h", str(self.admin(self.second, "settings", "get")))
+        code, _, err = run(["admin", "user", "add", "bob", "--placement",
+                            self.second.placement_address, *self.access(self.second)])
+        self.assertNotEqual(code, 0)
+        self.assertIn("at its primary", err)
+
+    def admin(self, servers, *arguments):
+        code, out, err = run(["admin", *arguments, "--json", "--placement",
+                              servers.placement_address, *self.access(servers)])
+        self.assertEqual(code, 0, out + err)
+        return json.loads(out)
+
+
+if __name__ == "__main__":
+    unittest.main()
