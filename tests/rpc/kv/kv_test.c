@@ -123,7 +123,7 @@ static void check_errors(void) {
     struct router_request get = {.op = ROUTER_GET,
                                  .key_count = 1,
                                  .keys = &key,
-                                 .deadline_us = rpc_loop_now_us(loop) + 1000000};
+                                 .deadline_us = rpc_loop_now_us(loop) + 200000};
     ask(&get, &waiting);
     cr_assert_eq(waiting.answer.code, ROUTER_UNAVAILABLE, "%s", waiting.answer.text);
     cr_assert(strstr(waiting.answer.text, "no leader elected"), "%s", waiting.answer.text);
