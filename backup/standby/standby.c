@@ -3,8 +3,8 @@
  *   a new cluster   ASK OPEN RESERVE COPY, and then as after a restart
  *   a restart       ASK OPEN, and then increments
  *   an increment    CONFIGURE PLAN BEGIN APPLY PUBLISH BOOKMARK, or with nothing new, WAIT
- *   a promotion     ASK OPEN CLOSE_BACKUP, increments, CONCLUDE RELEASE CLOSE SEAL FINISH
- *   a forced one    as far as the backup allows, then CLOSE FENCE UNDO SEAL FINISH
+ *   a promotion     ASK OPEN CLOSE_BACKUP, increments, CONCLUDE CLOSE SEAL FINISH
+ *   a forced one    ASK CLOSE, after half an increment FENCE UNDO, and then SEAL FINISH
  *
  * 1. Placement hears of an increment before any range does (BEGIN), and raises the moment only when
  *    all have applied it (PUBLISH). Both are refused once another process has taken over.
@@ -42,7 +42,6 @@ enum step {
     WAIT,
     STOP,
     CONCLUDE,
-    RELEASE,
     CLOSE,
     FENCE,
     UNDO,
@@ -55,7 +54,7 @@ struct backup_standby {
     struct backup_standby_config config;
     struct backup_restoring state; /* its failures are judged by after_failure */
     struct backup_standby_report report;
-    struct buf error, passed_over;
+    struct buf error;
     enum step step;
     struct backup_call call;
     uint64_t wake_us; /* of the step's next look */
@@ -125,18 +124,14 @@ static enum step step_ask(struct backup_standby *standby) {
         return refuse(standby, STATUS_EXISTS,
                       "this cluster is a primary that has switched over. To make it a standby, "
                       "start it again with empty data directories");
+    if (standby->config.needs_switch && !call->role.is_planned &&
+        (is_promoted(call) || call->facts.restoring))
+        return refuse(standby, STATUS_NOT_FOUND,
+                      "the cluster's promotion or first copy has begun without a finished switch; "
+                      "see `flotilla admin status`");
     if (archive_of(standby) && !(standby->config.promotes && is_promoted(call))) return OPEN;
     standby->report.was_promoted = is_promoted(call);
     return standby->report.was_promoted ? OVER : CLOSE;
-}
-
-static enum step begin_promotion(struct backup_standby *standby) {
-    const struct backup_call *call = &standby->call;
-    if (call->role.role != CLUSTER_STANDBY || call->facts.restoring) return CLOSE;
-    if (!call->role.trouble[0] || standby->config.is_forced) return CLOSE_BACKUP;
-    backup_restoring_fail(&standby->state, STATUS_INVALID, "the standby has stopped: %s",
-                          call->role.trouble);
-    return OPEN;
 }
 
 static enum step begin_copy(struct backup_standby *standby) {
@@ -160,7 +155,8 @@ static enum step step_open(struct backup_standby *standby) {
     if (call->role.role == CLUSTER_STANDBY && !is_followed)
         return refuse(standby, STATUS_MISMATCH,
                       "this standby follows another backup; check --from");
-    if (standby->config.promotes) return begin_promotion(standby);
+    if (standby->config.promotes)
+        return call->role.role == CLUSTER_STANDBY && !call->facts.restoring ? CLOSE_BACKUP : CLOSE;
     standby->report.was_promoted = is_followed && is_promoted(call);
     if (standby->report.was_promoted || is_being_promoted(call)) return OVER;
     return call->role.role == CLUSTER_STANDBY ? CONFIGURE : begin_copy(standby);
@@ -341,11 +337,7 @@ static enum step step_conclude(struct backup_standby *standby) {
         return refuse(standby, STATUS_CORRUPTION,
                       "the backup ends before the primary's last write");
     standby->own.is_planned = last_ts > 0;
-    return has_told(standby, (struct control_request){0}) ? RELEASE : CONCLUDE;
-}
-
-static enum step step_release(struct backup_standby *standby) {
-    return has_bookmarked(standby, 0) ? CLOSE : RELEASE;
+    return has_told(standby, (struct control_request){0}) ? CLOSE : CONCLUDE;
 }
 
 static uint64_t promotion_id(const struct backup_standby *standby) {
@@ -405,14 +397,6 @@ static enum step after_failure(struct backup_standby *standby) {
         return OVER;
     }
     if (goes_closer) return PLAN;
-    /* A mistyped location or key must cost no writes. */
-    standby->report.may_be_forced = step > ASK && step < CLOSE && !standby->config.needs_switch &&
-                                    failure->status != STATUS_MISMATCH && !failure->denied;
-    if (standby->config.is_forced && standby->report.may_be_forced) {
-        buf_assign(&standby->passed_over, slice_from_text(failure->error));
-        standby->report.passed_over = buf_text(&standby->passed_over);
-        return CLOSE;
-    }
     if (step == STOP) return OVER; /* the first failure says more */
     standby->report.status = failure->status;
     buf_assign(&standby->error, slice_from_text(failure->error));
@@ -437,7 +421,6 @@ static enum step (*const steps[OVER])(struct backup_standby *) = {
     [WAIT] = step_wait,
     [STOP] = step_stop,
     [CONCLUDE] = step_conclude,
-    [RELEASE] = step_release,
     [CLOSE] = step_close,
     [FENCE] = step_fence,
     [UNDO] = step_undo,
@@ -502,6 +485,5 @@ void backup_standby_free(struct backup_standby *standby) {
     backup_pages_done(&standby->pages);
     backup_restoring_done(&standby->state);
     buf_done(&standby->error);
-    buf_done(&standby->passed_over);
     memory_free(standby);
 }

@@ -9,12 +9,11 @@
 #include "backup/restore/restore.h"
 
 struct backup_standby_config {
-    /* The ports and sizes, without `at`, `shares` and `prefix`. A forced promotion may have no
-     * archive. */
+    /* The ports and sizes, without `at`, `shares` and `prefix`. A promotion without an
+     * archive is forced: it opens the cluster at its moment. */
     struct backup_restore_config restore;
     bool promotes;
     bool needs_switch; /* a promotion is refused unless the primary has finished a switch */
-    bool is_forced;    /* a promotion goes on without the backup, if that fails */
     /* 0 for the defaults. */
     uint32_t poll_us;    /* between looks at the target: 100 ms */
     uint32_t pieces_max; /* in an increment, where the backup has a moment after them: 16 */
@@ -28,17 +27,15 @@ struct backup_standby_report {
     uint64_t moment_ts;       /* 0 until the cluster is known as a standby */
     uint64_t rows, row_bytes; /* that this process has sent in increments */
     const char *trouble;      /* why a request is being repeated, or NULL */
-    const char *passed_over;  /* what a forced promotion has gone on after, or NULL */
     bool is_undoing;          /* a forced promotion removes half an increment */
     bool over;
     /* ---- when it is over ---- */
     enum status status; /* OK: the cluster is promoted, or for a follower, is being promoted */
     const char *error;
     bool denied;
-    bool has_stopped;   /* the standby cannot go on, and its status says why */
-    bool may_be_forced; /* a promotion has failed for the backup, and not for lack of a switch */
-    bool is_planned;    /* the promoted cluster has every write of its primary */
-    bool was_promoted;  /* before this process began */
+    bool has_stopped;  /* the standby cannot go on, and its status says why */
+    bool is_planned;   /* the promoted cluster has every write of its primary */
+    bool was_promoted; /* before this process began */
 };
 
 struct backup_standby *backup_standby_new(const struct backup_standby_config *config);

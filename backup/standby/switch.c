@@ -48,8 +48,8 @@ static enum step step_ask(struct backup_switch *switching) {
     switching->own = call->role;
     switching->is_demoted = call->role.role == CLUSTER_DEMOTED;
     if (!switching->is_demoted) switching->own.owner = call->facts.now_ts;
-    if (switching->config.cancels && !switching->is_demoted) return OVER;
-    return switching->config.archive ? OPEN : REINSTATE;
+    if (switching->config.archive) return OPEN;
+    return switching->is_demoted ? REINSTATE : OVER;
 }
 
 static bool has_opened(struct backup_switch *switching) {
@@ -69,8 +69,10 @@ static enum step step_open(struct backup_switch *switching) {
     if (switching->is_demoted && catalog->backup_id != switching->own.backup_id)
         return refuse(switching, "the switch has begun through another backup; check --from");
     switching->own.backup_id = catalog->backup_id;
-    if (switching->config.cancels) return MARK;
-    return switching->is_demoted ? DEMOTE : PROVE;
+    if (!switching->config.cancels) return switching->is_demoted ? DEMOTE : PROVE;
+    if (switching->is_demoted) return MARK;
+    switching->own.owner = catalog->handover.switch_id; /* it may have been cancelled by force */
+    return catalog->handover.last_ts ? MARK : OVER;
 }
 
 /* Until the backup has the timestamp of placement's last answer, or this switch has ended in it. */
@@ -102,7 +104,7 @@ static enum step step_mark(struct backup_switch *switching) {
     if (backup_call_begins(call))
         backup_archive_hand_over(switching->config.archive, &step, backup_call_answer, call);
     if (!backup_call_succeeded(call)) return MARK;
-    return switching->config.cancels ? REINSTATE : OVER;
+    return switching->config.cancels && switching->is_demoted ? REINSTATE : OVER;
 }
 
 static enum step step_reinstate(struct backup_switch *switching) {

@@ -97,13 +97,13 @@ enum control_op {
     /* ---- since cluster version 7; their requests and replies have a `role` ---- */
     /* Only asks for it. */
     CONTROL_ROLE,
-    /* Records how far a standby is, and raises the oracle above that. Users, roles and the settings
-     * of nodes become those of `backup` (empty: they stay). With `restore_id`, it first ends that
+    /* Records how far a standby is, and raises the oracle above that. Users, roles and some
+     * settings become those of `backup` (empty: they stay). With `restore_id`, it first ends that
      * restore as a standby. LOCKED: a higher owner has taken over, or the promotion has begun.
      * MISMATCH: the cluster is no standby of this backup. */
     CONTROL_FOLLOW,
     /* Closes a standby as RESTORE_BEGIN does, so that RESTORE_FINISH opens it as a primary.
-     * MISMATCH: it is no standby. */
+     * LOCKED: as above. MISMATCH: it is no standby. */
     CONTROL_PROMOTE,
     /* Demotes a primary, for the switch `owner` through the backup `backup_id`. No write gets a
      * timestamp after this. BUSY until every live node has heard. MISMATCH: it has another role,

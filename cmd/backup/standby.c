@@ -13,7 +13,9 @@
 #include "cmd/backup/scratch.h"
 #include "cmd/backup/upkeep.h"
 
-#define FORCED_PATIENCE_US 5000000U
+#define FORCE_ADVICE                                                                               \
+    "If the backup is lost or damaged for good, let `standby follow` apply what it can, and then " \
+    "promote with --force instead of --from"
 
 struct standby_options {
     struct job_options job;
@@ -51,8 +53,7 @@ static const struct config_option promote_options[] = {
     OPTION("planned", CONFIG_BOOL, planned, "false", "", 0, 0,
            "change nothing unless the primary has finished `standby switch`"),
     OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,
-           "open at the standby's last whole moment if the backup is lost or damaged; --from may "
-           "then be left out"),
+           "in place of --from, if the backup is lost or damaged: open at the last whole moment"),
     TEMP_DIR_OPTION,
     OPTION("retry-for", CONFIG_U64, retry_for_s, "300", "s", 1, 86400,
            "give up when the backup's location or the cluster fails for this long"),
@@ -146,16 +147,14 @@ static int conclude_following(const struct run *run, const struct backup_standby
 
 static int conclude_promotion(const struct run *run, const struct backup_standby_report *report) {
     struct job *job = run->job;
-    if (report->passed_over)
-        common_complain_text(job->command, "going on without the backup: %s", report->passed_over);
     if (!report->over) {
         buf_printf(&job->error, "%s; run the command again to go on",
                    job->signals > 0 ? "interrupted" : report->trouble);
     } else if (report->status != STATUS_OK) {
         buf_printf(&job->error, "%s", report->error);
-        if (report->may_be_forced)
-            buf_printf(&job->error, ". With --force, the cluster opens as of %s",
-                       moment_format(report->moment_ts).text);
+        if (report->moment_ts && !run->options->planned && !run->options->force &&
+            report->status != STATUS_LOCKED && report->status != STATUS_MISMATCH)
+            buf_printf(&job->error, ". %s", FORCE_ADVICE);
     } else {
         if (report->was_promoted) common_complain_text(job->command, "it was promoted before");
         print_moment(run, report);
@@ -176,8 +175,7 @@ static int run_standby(struct job *job, const struct standby_options *options) {
                     .archive = job->objects ? job_archive_new(job) : NULL,
                     .scratch = &scratch.port},
         .promotes = options->promotes,
-        .needs_switch = options->planned,
-        .is_forced = options->force};
+        .needs_switch = options->planned};
     for (size_t i = 0; i < sizeof config.restore.entropy / sizeof config.restore.entropy[0]; i++)
         config.restore.entropy[i] = prng_seed_from_system();
     struct run run = {job, options, backup_standby_new(&config)};
@@ -203,21 +201,15 @@ static int follow(struct job *job, void *values) {
 static int promote(struct job *job, void *values) {
     struct standby_options *options = values;
     options->promotes = job->passes_damage = true;
-    job->patience_us = options->force ? FORCED_PATIENCE_US : options->retry_for_s * 1000000;
-    if (options->force ? options->planned : !options->job.url[0]) {
-        buf_printf(&job->error, options->force ? "--force may lose writes, which --planned rules "
-                                                 "out; choose one"
-                                               : "give the backup's location with --from, or if it "
-                                                 "is lost, use --force");
+    job->patience_us = options->retry_for_s * 1000000;
+    if (options->force ? options->planned || options->job.url[0] : !options->job.url[0]) {
+        buf_printf(&job->error,
+                   "give either the backup's location with --from, or --force alone. %s",
+                   FORCE_ADVICE);
         return CMD_USAGE;
     }
-    int exit_code = options->job.url[0] ? job_open_target(job, false) : CMD_OK;
-    if (exit_code != CMD_OK && options->force) {
-        common_complain_text(job->command, "going on without the backup: %s",
-                             buf_text(&job->error));
-        buf_clear(&job->error);
-        exit_code = CMD_OK;
-    }
+    int exit_code = options->force ? CMD_OK : job_open_target(job, false);
+    if (exit_code != CMD_OK) buf_printf(&job->error, ". %s", FORCE_ADVICE);
     if (exit_code == CMD_OK) exit_code = job_connect(job);
     return exit_code == CMD_OK ? run_standby(job, options) : exit_code;
 }

@@ -75,6 +75,7 @@ static void print_result(const struct switch_options *options,
         puts(report->was_needless
                  ? "no switch is under way"
                  : "the switch is cancelled, and the cluster serves clients again");
+        if (options->force) puts("run --cancel again with --from as soon as the backup is back");
     } else {
         printf("the cluster refuses clients, and the backup has its last write, as of %s (version "
                "%" PRIu64 ")\nnow run `flotilla standby promote --planned` at the standby\n",
@@ -90,16 +91,13 @@ static int run_switch(struct job *job, const struct switch_options *options) {
     struct run run = {job, backup_switch_new(&config), rpc_loop_now_us(job->loop)};
     job_run(job, tick, &run);
     const struct backup_switch_report report = backup_switch_report(run.switching);
+    const char *stopped = job->signals > 0 ? "interrupted" : run.trouble;
     if (report.over && report.status == STATUS_OK)
         print_result(options, &report);
-    else if (report.over)
-        buf_printf(&job->error, "%s", report.error);
     else
-        buf_printf(&job->error, "%s; %s", job->signals > 0 ? "interrupted" : run.trouble,
-                   report.is_demoted
-                       ? "the cluster refuses clients until you finish the switch, or "
-                         "run the command with --cancel"
-                       : "the cluster still serves clients");
+        buf_printf(&job->error, "%s%s", report.over ? report.error : stopped,
+                   report.is_demoted ? ". The cluster refuses clients until its switch is cancelled"
+                                     : "");
     backup_switch_free(run.switching);
     if (config.archive) backup_archive_free(config.archive);
     return job->error.len > 0 ? CMD_FAILED : CMD_OK;

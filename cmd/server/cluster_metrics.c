@@ -11,10 +11,6 @@ static void render_ranges(const struct placement_status *status, struct buf *out
         uint32_t value;
     } gauges[] = {
         {"flotilla_cluster_restoring", "1 while a restore keeps clients out", status->restoring},
-        {"flotilla_cluster_demoted", "1 while a switch to a standby keeps clients out",
-         status->role.role == CLUSTER_DEMOTED},
-        {"flotilla_cluster_standby_stopped", "1 if the backup does not let this standby go on",
-         status->role.trouble[0] != 0},
         {"flotilla_cluster_ranges", "ranges", status->range_count},
         {"flotilla_cluster_ranges_without_leader", "ranges without a known leader",
          status->ranges_without_leader},

@@ -161,6 +161,7 @@ static bool is_in_phase(const struct control_call *call) {
     const struct control_request *asked = &call->control.request;
     bool restoring = placement_history_restoring(history);
     bool same = history->restore_id == asked->restore_id;
+    if (asked->op == CONTROL_PROMOTE && history->role.owner != asked->role.owner) return false;
     if (closes(asked)) return restoring && same && call->control.now_ts > asked->above_ts;
     if (asked->op == CONTROL_DEMOTE || asked->op == CONTROL_REINSTATE)
         return history->role.owner == asked->role.owner &&

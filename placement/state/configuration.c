@@ -90,13 +90,11 @@ static enum status add_options(struct placement_option_set *into,
 /* With a shorter window, for one, a standby would forget requests that clients may still retry. */
 static enum status follow_settings(struct placement_option_set *into,
                                    const struct placement_option_set *from) {
-    for (uint32_t i = 0; i < from->setting_count; i++) {
-        const struct slice key = slice_from_buf(&from->settings[i].key);
-        const struct setting_row *setting = setting_named(key);
-        bool concerns_data = (setting && setting->for_nodes) ||
-                             slice_equal(key, SLICE_LITERAL(SETTING_LARGE_POLICY));
-        if (concerns_data &&
-            placement_options_set(into, key, slice_from_buf(&from->settings[i].value)))
+    static const char *const names[] = {"request-window", "retention", SETTING_LARGE_POLICY,
+                                        SETTING_SPREAD_LEASES};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        const struct slice key = slice_from_text(names[i]);
+        if (placement_options_set(into, key, placement_options_get(from, key)))
             return STATUS_TOO_LARGE;
     }
     return STATUS_OK;

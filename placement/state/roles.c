@@ -72,6 +72,9 @@ static enum status promote(struct placement_state *state, const struct placement
                            struct buf *why) {
     if (state->history.role.role != CLUSTER_STANDBY)
         return refuse(STATUS_MISMATCH, "the cluster is not a standby", why);
+    if (control->request.role.owner < state->history.role.owner)
+        return refuse(STATUS_LOCKED, "another process has taken over this promotion", why);
+    state->history.role.owner = control->request.role.owner;
     placement_restore_close(state, control);
     return STATUS_OK;
 }

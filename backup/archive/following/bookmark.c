@@ -15,7 +15,7 @@ static void on_listed(void *ctx, const struct backup_object_result *result) {
     }
     for (size_t i = 0; i < result->name_count; i++) {
         const struct backup_bookmark found = backup_bookmark_name_parse(result->names[i]);
-        if (found.cluster_id != own->cluster_id || (own->ts && found.ts >= own->ts)) continue;
+        if (found.cluster_id != own->cluster_id || found.ts >= own->ts) continue;
         archive->config.objects->remove(archive->config.objects, result->names[i], on_changed,
                                         archive);
         return;
@@ -44,9 +44,6 @@ void backup_archive_set_bookmark(struct backup_archive *archive, uint64_t cluste
     struct backup_bookmark *own = MEMORY_NEW(struct backup_bookmark);
     *own = (struct backup_bookmark){cluster_id, ts};
     backup_archive_begin(archive, (struct backup_operation){cb, ctx, own});
-    if (ts == 0)
-        list(archive);
-    else
-        archive->config.objects->put(archive->config.objects, backup_bookmark_name(*own).text,
-                                     SLICE_LITERAL("\n"), on_changed, archive);
+    archive->config.objects->put(archive->config.objects, backup_bookmark_name(*own).text,
+                                 SLICE_LITERAL("\n"), on_changed, archive);
 }

@@ -23,7 +23,7 @@ void backup_archive_plan_changes(struct backup_archive *archive, struct backup_p
                                  backup_done_cb *cb, void *ctx);
 
 /* Notes at the target that the standby with this cluster id needs the backup from `ts` on, which
- * pruning respects. With 0 it needs nothing any more. */
+ * pruning respects. */
 void backup_archive_set_bookmark(struct backup_archive *archive, uint64_t cluster_id, uint64_t ts,
                                  backup_done_cb *cb, void *ctx);
 

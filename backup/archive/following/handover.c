@@ -32,7 +32,7 @@ static void decide(struct backup_archive *archive) {
     const struct backup_handover *step = archive->operation.state;
     const struct backup_handover *now = &archive->head.handover;
     const bool is_same_switch = !step->closed_by && now->switch_id == step->switch_id;
-    if (is_same_switch && (now->last_ts > 0) == (step->last_ts > 0))
+    if (is_same_switch && (step->last_ts ? now->last_ts > 0 : !now->last_ts && !now->closed_by))
         backup_archive_succeed(archive);
     else if (archive->damage.len > 0)
         backup_archive_fail(archive, STATUS_CORRUPTION, "%s", backup_archive_damage(archive));

@@ -65,13 +65,20 @@ class Sites(unittest.TestCase):
         return version
 
     def refused(self, command, servers, *options):
-        code, out, err = run(["standby", command, "--placement", servers.placement_address, *options])
+        code, out, err = run(["standby", command, "--placement", servers.placement_address,
+                              *options], PATIENCE_S)
         self.assertEqual(code, 1, out + err)
         return err
 
+    def force(self):
+        code, _, err = run(["standby", "promote", "--force", "--placement",
+                            self.second.placement_address], PATIENCE_S)
+        self.assertEqual(code, 0, err)
+
     def stub(self, servers):
         self.kv, services = cluster.generated_client(servers.directory)
-        return services.KeyValueStub(self.enterContext(cluster.grpc_channel(servers.router_address)))
+        channel = self.enterContext(cluster.grpc_channel(servers.router_address))
+        return services.KeyValueStub(channel)
 
 
 class Following(Sites):
@@ -108,8 +115,8 @@ class Following(Sites):
         payer.join()
         self.must(self.primary, "delete", "j")
         version = self.catch_up()
-        self.assertEqual(stored_rows(self.second), stored_rows(self.primary))
-        self.assertEqual(stored_rows(self.second, version - 1), stored_rows(self.primary, version - 1))
+        for at in (0, version - 1):
+            self.assertEqual(stored_rows(self.second, at), stored_rows(self.primary, at))
 
 
 class Refusals(Sites):
@@ -123,7 +130,7 @@ class Refusals(Sites):
                               (stub.GrantLease, lease)]:
             with self.assertRaises(grpc.RpcError) as caught:
                 call(request, PATIENCE_S)
-            self.assertEqual(dict(caught.exception.trailing_metadata())["flotilla-reason"], "STANDBY")
+            self.assertIn(("flotilla-reason", "STANDBY"), caught.exception.trailing_metadata())
         self.assertIn("is a standby", self.call(self.second, "watch", "a")[2])
         other = Backup(self.second.path("other")).agent(self.second).launch()
         self.assertEqual(other.wait(PATIENCE_S), 1)
@@ -141,7 +148,7 @@ class Refusals(Sites):
         self.catch_up()
         self.agent.stop()
         os.rename(self.backup.url, self.backup.url + ".away")
-        wait_until("it misses the target", lambda: "trying again" in self.follower.log(), PATIENCE_S)
+        wait_until("it misses it", lambda: "trying again" in self.follower.log(), PATIENCE_S)
         os.rename(self.backup.url + ".away", self.backup.url)
         self.agent.launch()
         self.catch_up()
@@ -171,7 +178,7 @@ class Refusals(Sites):
         self.assertFalse(self.second.status()["healthy"])
         self.assertEqual(self.must(self.second, "get", "a").strip(), "99")
         self.assertIn("--force", self.refused("promote", self.second, "--from", self.backup.url))
-        self.assertFalse(self.standby.promote("--force")["planned"])
+        self.force()
         self.assertTrue(self.transfer(self.second, "T-1")["replayed"])
         self.assertFalse(self.transfer(self.second, "T-2")["replayed"])
         self.assertEqual(self.must(self.second, "get", "z").strip(), "102")
@@ -210,7 +217,7 @@ class TakingOver(Sites):
         self.standby.wait_moment(self.follower, held + (11000 << COUNTER_BITS))
         before = self.must(self.second, "get", "a").strip()
         self.standby.promote()
-        wait_until("it lapses", lambda: self.must(self.second, "get", "a").strip() == "100", PATIENCE_S)
+        wait_until("it lapses", lambda: "100" in self.must(self.second, "get", "a"), PATIENCE_S)
         self.assertEqual(before, "90")
 
     def test_a_promotion_closes_the_backup_to_agents(self):
@@ -221,7 +228,6 @@ class TakingOver(Sites):
             self.assertEqual(self.agent.wait(PATIENCE_S), 1)
             self.assertIn("promotion of a standby has closed", self.agent.tail(1))
             self.agent.launch()
-        self.assertEqual(os.listdir(self.backup.url + "/standby"), [])
         self.backup.command("backup", "verify")
 
     def test_a_forced_promotion_needs_no_backup(self):
@@ -229,7 +235,7 @@ class TakingOver(Sites):
         self.catch_up()
         self.agent.kill()
         shutil.rmtree(self.backup.url)
-        self.standby.promote("--force")
+        self.force()
         self.assertTrue(self.transfer(self.second, "T-1")["replayed"])
         self.assertEqual(self.second.status()["role"], "primary")
 
@@ -246,6 +252,9 @@ class Users(Sites):
         self.admin(self.primary, "user", "remove", "ada")
         wait_until("ada goes", lambda: "ada" not in names(), PATIENCE_S)
         self.assertIn("12h", str(self.admin(self.second, "settings", "get")))
+        self.admin(self.primary, "settings", "set", "request-window", "")
+        wait_until("the window is reset", lambda: "12h" not in str(
+            self.admin(self.second, "settings", "get")), PATIENCE_S)
         code, _, err = run(["admin", "user", "add", "bob", "--placement",
                             self.second.placement_address, *self.access(self.second)])
         self.assertNotEqual(code, 0)
