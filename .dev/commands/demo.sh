@@ -10,6 +10,7 @@ command_help() {
 ./dev demo --disaster [--seconds 25] [--nodes 3] [--rate 500] [--interval-s 10] [--secure]
 ./dev demo --sale [--seconds 15] [--rate 400] [--seats N] [--secure]
 ./dev demo --wallet [--seconds 20] [--rate 200] [--restores 3]
+./dev demo --standby [--payments 600] [--rate 200] [--nodes 3]
 ./dev demo --kubernetes [--kills 3]
 
 Builds Flotilla and starts a whole cluster on this machine, as separate processes with data on
@@ -23,9 +24,10 @@ nothing was lost, doubled or overbooked.
     ./dev demo --disaster                         all disks are lost; restore, and retry every write
     ./dev demo --sale                             buyers hold seats, and pay, leave or retry
     ./dev demo --wallet                           statements add up through kills and restores
+    ./dev demo --standby                          the wallet switches over and back, and loses a site
     ./dev demo --kubernetes                       Kubernetes runs on it while nodes are killed
 TEXT
-    [[ ! " $* " =~ \ --(disaster|sale|wallet|kubernetes)\  ]] || return 0
+    [[ ! " $* " =~ \ --(disaster|sale|wallet|standby|kubernetes)\  ]] || return 0
     help_of_program "$flotilla" demo "$@"
 }
 
@@ -46,6 +48,10 @@ command_run() {
     if [[ " $* " == *" --wallet "* ]]; then
         need "$packages_split"
         FLOTILLA_BIN=$root/$flotilla exec bench/wallet/wallet_demo.py "$@"
+    fi
+    if [[ " $* " == *" --standby "* ]]; then
+        need "$packages_split"
+        FLOTILLA_BIN=$root/$flotilla exec bench/wallet/standby_demo.py "$@"
     fi
     if [[ " $* " == *" --kubernetes "* ]]; then
         need python3

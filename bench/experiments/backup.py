@@ -4,7 +4,8 @@
 `puts` and `idle` run beside a continuous backup. `full` compares a backup of 2 GiB with pg_dump,
 and the memory of a backup and a restore with that for 200 MiB. `restore` compares a restore of
 2 GiB with 0.3.0's and pg_restore. `nodes` compares 9 nodes with 3 under equal processor quotas;
-its cgroups usually need root. Needs about 30 GB of disk."""
+its cgroups usually need root. `standby` measures the lag and cost of a standby, and its promotion
+at 4 GiB. Needs about 30 GB of disk."""
 
 import argparse
 import base64
@@ -29,6 +30,7 @@ sys.path += [os.path.join(ROOT, "bench", "experiments")]
 
 import backup_nodes  # noqa: E402
 import backup_restore  # noqa: E402
+import backup_standby  # noqa: E402
 import cluster  # noqa: E402
 import control_groups  # noqa: E402
 import costs  # noqa: E402
@@ -208,8 +210,8 @@ def full(options: argparse.Namespace) -> Iterator[Figure]:
 
 GROUPS: dict[str, Callable[[argparse.Namespace], Iterable[Figure]]] = {
     "puts": puts, "idle": idle, "full": full, "restore": backup_restore.measure,
-    "nodes": backup_nodes.measure}
-PUBLISHED = ("restore", "nodes")
+    "nodes": backup_nodes.measure, "standby": backup_standby.measure}
+PUBLISHED = ("restore", "nodes", "standby")
 
 
 def measure(options: argparse.Namespace, failed: list[str]) -> Iterator[Figure]:
@@ -229,18 +231,20 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev bench backup", description=__doc__)
     add = parser.add_argument
     add("--groups", nargs="+", choices=GROUPS, default=list(GROUPS))
-    add("--rounds", type=positive, default=3, help="of puts, restore and nodes; default 3")
+    add("--rounds", type=positive, default=3, help="of all but idle and full; default 3")
     add("--seconds", type=positive, default=20,
-        help="of each measurement of puts and idle ranges; default 20")
+        help="of each measurement of puts, idle and standby; default 20")
     add("--ranges", type=positive, default=10000, help="idle ones; default 10000")
     add("--mib", type=positive, nargs=2, default=[200, 2048], metavar=("SMALL", "LARGE"),
         help="of the full backups; restore takes the large size; default 200 2048")
     add("--previous", metavar="BINARY", help="of release 0.3.0, for restore")
     add("--nodes-mib", type=positive, default=512, help="of the group nodes; default 512")
+    add("--standby-mib", type=positive, nargs=2, default=[100, 4096], metavar=("SMALL", "LARGE"),
+        help="of the standbys that are promoted; default 100 4096")
     add("--quota", type=float, default=0.12,
         help="processors for each process in the group nodes; default 0.12, which suits two cores")
     add("--publish", action="store_true",
-        help="write the tables of restore and nodes into docs/performance.md")
+        help="write the tables of restore, nodes and standby into docs/performance.md")
     options = parser.parse_args()
     if not 0.05 <= options.quota <= 1:
         parser.error("--quota must lie between 0.05 and 1")

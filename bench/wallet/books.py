@@ -17,6 +17,8 @@ class Payment:
     id: str
     payer: str
     payee: str
+    amount: int
+    plan: str  # what its client does
     paid: int = 0  # what the payee must have got
     events: tuple[str, ...] = ()  # none if it was refused
 

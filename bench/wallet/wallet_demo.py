@@ -4,16 +4,13 @@ restores them to several moments, and checks them again. Commentary goes to stan
 of JSON to standard output."""
 
 import argparse
-import concurrent.futures
 import itertools
 import pathlib
 import random
 import sys
 import tempfile
-import threading
 import time
-from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT / path) for path in ("bench/harness", "clients/python", "examples/wallet")]
@@ -23,17 +20,10 @@ import cluster  # noqa: E402
 import demos  # noqa: E402
 import flotilla  # noqa: E402
 from backups import PATIENCE_S, Backup  # noqa: E402
-from books import Payment  # noqa: E402
-from wallet import BANK, Event, Wallet, available_key, held_key  # noqa: E402
+from payers import NAMES, PAYERS, SHOP, Payers  # noqa: E402
+from wallet import BANK, Wallet, available_key, held_key  # noqa: E402
 
-PAYERS = 8
-NAMES, SHOP = [f"user-{number}" for number in range(20)], "shop"
-COIN = 10**18
-TTL_S = 2
-PLANS = {"transfers": 6, "captures": 2, "voids": 1, "leaves": 1}
-ENDS = "paid", "captured", "voided", "expired", "refused"
 FINDINGS_SHOWN = 10
-T = TypeVar("T")
 
 
 def parse_arguments(words: list[str]) -> argparse.Namespace:
@@ -48,126 +38,68 @@ def parse_arguments(words: list[str]) -> argparse.Namespace:
     return arguments
 
 
-def insist(call: Callable[..., T], *arguments: Any) -> T:
-    """Until the call is done or refused. One time in ten it is then sent again, in vain."""
-    deadline = time.monotonic() + PATIENCE_S
-    while True:
-        try:
-            result = call(*arguments)
-        except (flotilla.Unknown, flotilla.NotDone):
-            if time.monotonic() > deadline:
-                raise
-            continue
-        if random.random() < 0.9:
-            return result
-
-
 class Demo:
     def __init__(self, arguments: argparse.Namespace, directory: str) -> None:
         self.arguments, self.backup = arguments, Backup(directory)
-        self.payments: list[Payment] = []
-        self.events: list[Event] = []
+        self.ends: dict[str, int] = {}
         self.findings: list[books.Finding] = []
         self.kills = self.splits = 0
-        self.over = threading.Event()
         self.began = time.monotonic()
 
     def say(self, text: str) -> None:
         print(f"{time.monotonic() - self.began:5.1f} s  {text}", file=sys.stderr, flush=True)
 
-    @staticmethod
-    def pay(wallet: Wallet, payment: Payment) -> None:
-        amount = random.randrange(COIN, 30 * COIN)
-        plan = random.choices(list(PLANS), list(PLANS.values()))[0]
-        request = payment.id, payment.payer, payment.payee, amount
-        if plan == "transfers" or payment.payer == BANK:
-            insist(wallet.transfer, *request)
-            payment.paid, payment.events = amount, ("paid",)
-            return
-        authorization = insist(wallet.authorize, *request, TTL_S)
-        payment.events = "authorized", "expired"
-        if plan == "captures":
-            part = random.choice((amount, amount // 3))
-            insist(wallet.capture, authorization, part)
-            payment.paid, payment.events = part, ("authorized", "captured")
-        elif plan == "voids":
-            insist(wallet.void, authorization)
-            if insist(wallet.db.hold_status, authorization).state == "released":
-                payment.events = "authorized", "voided"
-
-    def keep_paying(self, wallet: Wallet, payer: int) -> None:
-        due = time.monotonic()
-        for count in itertools.count():
-            if self.over.wait(max(0, due - time.monotonic())):
-                return
-            due = max(due + PAYERS / self.arguments.rate, time.monotonic())
-            one, other = random.sample(NAMES, 2)
-            payment = Payment(f"{payer}-{count}", *random.choice(
-                [(BANK, one), (one, other), (one, SHOP), (one, SHOP)]))
-            self.payments.append(payment)
-            try:
-                self.pay(wallet, payment)
-            except flotilla.Refused as refusal:
-                if refusal.reason not in ("bound", "ended"):
-                    raise
-
-    def split_a_journal(self, servers: Any, wallet: Wallet) -> None:
+    def split_a_journal(self, servers: Any, payers: Payers) -> None:
         key = available_key(random.choice((SHOP, BANK)))
-        rows = insist(lambda: list(wallet.db.scan(key + b"\0j", limit=100)))
+        rows = payers.insist(lambda: list(payers.wallet.db.scan(key + b"\0j", limit=100)))
         servers.admin("range", "split", "--hex", "--key", random.choice(rows).key.hex(),
                       "--timeout-s", PATIENCE_S // 2)
         self.splits += 1
 
-    def disturb(self, servers: Any, wallet: Wallet) -> None:
+    def disturb(self, servers: Any, payers: Payers) -> None:
+        """For its time, and until some payments have surely been captured and have expired."""
         end = time.monotonic() + self.arguments.seconds
         for node in itertools.cycle(servers.nodes):
             servers.wait_written(100_000)
-            self.split_a_journal(servers, wallet)
-            self.say(f"  {len(self.payments):,} payments. A journal is split, {node.name} killed.")
+            self.split_a_journal(servers, payers)
+            self.say(f"  {len(payers.payments):,} payments. A journal splits, {node.name} dies.")
             node.kill()
             self.kills += 1
-            insist(wallet.relay, self.events.append)
+            payers.relay()
             servers.wait_written(100_000)
             node.start()
-            if time.monotonic() >= end:
+            ends = payers.ends()
+            if time.monotonic() >= end and ends["captured"] and ends["expired"] > PAYERS:
                 return
 
-    def trade(self, servers: Any, wallet: Wallet) -> None:
+    def trade(self, servers: Any, payers: Payers) -> None:
         self.say(f"{PAYERS} clients transfer, authorize, capture, void or walk away.")
-        with concurrent.futures.ThreadPoolExecutor(PAYERS) as pool:
-            payers = [pool.submit(self.keep_paying, wallet, number) for number in range(PAYERS)]
-            try:
-                self.disturb(servers, wallet)
-                self.findings += books.add_up(wallet)
-            finally:
-                self.over.set()
-            for payer in payers:
-                payer.result()
+        with payers.paying():
+            self.disturb(servers, payers)
+            self.findings += books.add_up(payers.wallet)
         self.say("The last authorizations expire.")
-        cluster.wait_until("no hold is open", lambda: not list(wallet.db.holds()), PATIENCE_S, 0.2)
-        while insist(wallet.relay, self.events.append):
-            continue
+        payers.settle()
+        self.ends = payers.ends()
 
     def live(self) -> tuple[books.Statements, range]:
         """The final statements, and the versions that can be restored."""
         with (cluster.Cluster(split_keys="", schedulers=True) as servers,
               flotilla.Client(servers.router_address) as db):
             wallet = Wallet(db)
-            for name in BANK, SHOP, *NAMES:
-                wallet.open(name)
+            payers = Payers(wallet, self.arguments.rate)
             for key in available_key(SHOP), available_key(NAMES[5]), held_key(BANK):
                 servers.admin("range", "split", "--hex", "--key", key.hex())
             agent = self.backup.agent(servers, "--continuous", "--interval", "1s").launch()
             try:
                 first = self.backup.wait_restorable(agent)
-                self.trade(servers, wallet)
+                self.trade(servers, payers)
                 final = books.statements(wallet)
                 last = max(entries[-1].version for entries in final.values())
                 self.backup.wait_restorable(agent, last)
             finally:
                 agent.kill()
-            self.findings += [*books.add_up(wallet), *books.as_told(final, self.payments),
-                              *books.as_announced(self.events, self.payments)]
+            self.findings += [*books.add_up(wallet), *books.as_told(final, payers.payments),
+                              *books.as_announced(payers.events, payers.payments)]
         return final, range(first, last + 1)
 
     def restore(self, final: books.Statements, moment: int) -> None:
@@ -194,10 +126,8 @@ def main(words: list[str]) -> int:
         demo.say(f"  {kind}: {what}")
     demo.say("The books are WRONG." if demo.findings else
              "Every statement adds up to its balance, and all balances add up to zero.")
-    kinds = [kind for payment in demo.payments for kind in payment.events or ("refused",)]
     return demos.report({
-        **{kind: kinds.count(kind) for kind in ENDS},
-        "entries": len(versions), "kills": demo.kills, "splits": demo.splits,
+        **demo.ends, "entries": len(versions), "kills": demo.kills, "splits": demo.splits,
         "restores": arguments.restores,
         **{name: sum(kind == name for kind, _ in demo.findings) for name in books.FINDINGS}},
         books.FINDINGS)

@@ -1,0 +1,173 @@
+#!/usr/bin/python3
+"""Runs examples/wallet on a primary with a standby. It switches over and back, then destroys the
+primary, promotes the standby, and lets all clients retry. Commentary goes to standard error, one
+line of JSON to standard output."""
+
+import argparse
+import contextlib
+import pathlib
+import shutil
+import sys
+import tempfile
+import time
+from typing import Any
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path[:0] = [str(ROOT / path) for path in ("bench/harness", "clients/python", "examples/wallet")]
+
+import books  # noqa: E402
+import cluster  # noqa: E402
+import demos  # noqa: E402
+import flotilla  # noqa: E402
+import standbys  # noqa: E402
+from backups import PATIENCE_S, Backup, seconds_of  # noqa: E402
+from payers import PAYERS, SHOP, Payers  # noqa: E402
+from wallet import Wallet, available_key  # noqa: E402
+
+FINDINGS = "unbalanced", "lost", "doubled", "wrong_events"
+FINDINGS_SHOWN = 10
+
+
+def parse_arguments(words: list[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="./dev demo --standby", description=__doc__)
+    parser.add_argument("--standby", action="store_true", help=argparse.SUPPRESS)
+    parser.add_argument("--payments", type=int, default=600, help="before each step; default 600")
+    parser.add_argument("--rate", type=int, default=200, help="payments a second; default 200")
+    parser.add_argument("--nodes", type=int, default=3, help="of each cluster; default 3")
+    arguments = parser.parse_args(words)
+    if min(arguments.payments, arguments.rate, arguments.nodes) <= 0:
+        parser.error("--payments, --rate and --nodes must be above 0")
+    return arguments
+
+
+class Site:
+    """A cluster that keeps its addresses when it is emptied, and the job that runs beside it."""
+
+    def __init__(self, name: str, directory: pathlib.Path, nodes: int) -> None:
+        self.name, self.directory, self.nodes = name, directory / name, nodes
+        self.directory.mkdir()
+        self.servers: Any = None
+        self.job: Any = None
+
+    def destroy(self) -> None:
+        if self.job and self.job.running():
+            self.job.kill()
+        if self.servers:
+            self.servers.close()
+        for data in self.directory.iterdir():
+            if data.is_dir():
+                shutil.rmtree(data)
+
+    def start_empty(self) -> None:
+        self.destroy()
+        self.servers = cluster.Cluster(self.nodes, split_keys="", schedulers=True, secure=False,
+                                       directory=str(self.directory), kept=True)
+        self.servers.start()
+
+
+class Demo:
+    def __init__(self, arguments: argparse.Namespace, directory: pathlib.Path) -> None:
+        self.arguments, self.directory = arguments, directory
+        self.primary, self.second = (Site(name, directory, arguments.nodes)
+                                     for name in ("east", "west"))
+        self.findings: list[books.Finding] = []
+        self.figures: dict[str, Any] = {"switches": 0}
+        self.began = time.monotonic()
+
+    def say(self, text: str) -> None:
+        print(f"{time.monotonic() - self.began:5.1f} s  {text}", file=sys.stderr, flush=True)
+
+    def set_up_standby(self) -> standbys.Standby:
+        primary, second = self.primary, self.second
+        backup = Backup(str(self.directory / f"backup-{self.figures['switches']}"))
+        self.say(f"{primary.name} is backed up. {second.name} starts empty, and follows.")
+        primary.job = backup.agent(primary.servers, "--continuous", "--interval", "1s").launch()
+        second.start_empty()
+        standby = standbys.Standby(second.servers, backup)
+        version = backup.wait_restorable(primary.job)
+        second.job = standby.follower().launch()
+        standby.wait_moment(second.job, version)
+        return standby
+
+    def let_pay(self, payers: Payers) -> None:
+        count = len(payers.payments) + self.arguments.payments
+        cluster.wait_until("the clients pay", lambda: len(payers.payments) >= count,
+                           PATIENCE_S + 2 * self.arguments.payments / self.arguments.rate)
+
+    def promote(self, standby: standbys.Standby, *options: str) -> int:
+        """Returns the moment."""
+        self.say(f"  {self.second.name}$ flotilla standby promote {' '.join(options)}")
+        moment = int(standby.promote(*options)["moment_version"])
+        assert self.second.job.wait(PATIENCE_S) == 0, self.second.job.tail()
+        self.primary, self.second = self.second, self.primary
+        return moment
+
+    def switch(self, standby: standbys.Standby, payers: Payers) -> None:
+        self.let_pay(payers)
+        self.say(f"  {self.primary.name}$ flotilla standby switch")
+        standbys.switch(self.primary.servers, standby.backup)
+        self.promote(standby, "--planned")
+        self.figures["switches"] += 1
+        self.let_pay(payers)
+        self.say(f"The clients are at {self.primary.name}: {len(payers.payments):,} payments.")
+
+    def judge(self, payers: Payers) -> None:
+        payers.settle()
+        self.findings += [*books.add_up(payers.wallet),
+                          *books.as_told(books.statements(payers.wallet), payers.payments),
+                          *books.as_announced(payers.events, payers.payments)]
+
+    def lose_primary(self, standby: standbys.Standby, payers: Payers) -> None:
+        with payers.paying():
+            self.let_pay(payers)
+            self.say(f"{self.primary.name} is destroyed, with its disks.")
+            lost_s = time.time()
+            self.primary.destroy()
+            payers.is_abandoned = True
+            began = time.monotonic()
+            moment = self.promote(standby)
+            self.figures["promotion_s"] = round(time.monotonic() - began, 2)
+        self.figures["behind_s"] = round(max(0, lost_s - seconds_of(moment)), 2)
+        payers.is_abandoned = False
+
+    def play(self) -> None:
+        self.primary.start_empty()
+        standby = self.set_up_standby()
+        with flotilla.Client(self.primary.servers.router_address,
+                             standby=self.second.servers.router_address) as db:
+            payers = Payers(Wallet(db), self.arguments.rate)
+            cut = available_key(SHOP).hex()
+            self.primary.servers.admin("range", "split", "--hex", "--key", cut)
+            self.say(f"{PAYERS} clients that know both clusters transfer, authorize and capture.")
+            with payers.paying():
+                self.switch(standby, payers)
+                self.switch(self.set_up_standby(), payers)
+            self.judge(payers)
+            self.say("The books are checked against all that the clients were told.")
+            self.lose_primary(self.set_up_standby(), payers)
+        self.say(f"It lacks the last {self.figures['behind_s']} s. "
+                 f"All {len(payers.payments):,} payments are sent again.")
+        with flotilla.Client(self.primary.servers.router_address) as payers.wallet.db:
+            payers.pay_all_again()
+            self.judge(payers)
+        self.figures.update(payers.ends())
+
+
+def main(words: list[str]) -> int:
+    arguments = parse_arguments(words)
+    with (tempfile.TemporaryDirectory(prefix="flotilla-standby-") as directory,
+          contextlib.ExitStack() as stack):
+        demo = Demo(arguments, pathlib.Path(directory))
+        stack.callback(demo.primary.destroy)
+        stack.callback(demo.second.destroy)
+        demo.play()
+    for kind, what in demo.findings[:FINDINGS_SHOWN]:
+        demo.say(f"  {kind}: {what}")
+    demo.say("The books are WRONG." if demo.findings else
+             "Every statement adds up, and no payment is lost or doubled.")
+    counts = {name: sum(kind == name for kind, _ in demo.findings) for name in FINDINGS}
+    return demos.report({**demo.figures, **counts}, FINDINGS)
+
+
+if __name__ == "__main__":
+    demos.run(main)
