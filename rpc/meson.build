@@ -93,6 +93,7 @@ rpc_sources = files(
   'kv/lease_service.c',
   'kv/lock/client.c',
   'kv/lock/service.c',
+  'kv/role_service.c',
   'kv/span_service.c',
   'kv/ledger/amounts.c',
   'kv/ledger/look_up_service.c',

@@ -427,6 +427,7 @@ static enum status open_router(struct node_process *process, struct buf *error) 
         process->service = kv_service_new(process->daemon.loop, process->daemon.server,
                                           router_runtime_router(process->router));
         kv_service_give_hints(process->service, router_runtime_nodes(process->router));
+        kv_service_tell_role(process->service, router_runtime_placement(process->router));
         /* The port is open while placement is asked who this is; the router is not asked before
          * that is known, nor before the store is there. */
         kv_service_set_ready(process->service, false);
@@ -613,8 +614,8 @@ static void release(void *ctx) {
     struct node_process *process = ctx;
     router_runtime_free(process->router);
     console_leases_free(process->console);
-    if (process->service) kv_service_free(process->service);
     if (process->placement) placement_client_free(process->placement);
+    if (process->service) kv_service_free(process->service);
     roster_file_done(&process->roster);
     if (process->store) range_store_free(process->store);
     client_loops_done(&process->loops);

@@ -96,6 +96,8 @@
     X(login_response, SMALL_BYTES, 0, SLACK)                                                       \
     X(look_up_request, SMALL_BYTES, 0, SLACK)                                                      \
     X(look_up_response, SMALL_BYTES, 0, SLACK)                                                     \
+    X(role_request, SMALL_BYTES, 0, SLACK)                                                         \
+    X(role_response, SMALL_BYTES, 0, SLACK)                                                        \
     X(outcome_request, SMALL_BYTES, 0, SLACK)                                                      \
     X(outcome, SMALL_BYTES, 0, SLACK)                                                              \
     X(watch_request, RPC_MESSAGE_BYTES_MAX, ROUTER_WATCH_INTERVALS_MAX + SLACK,                    \

@@ -89,6 +89,7 @@ struct kv_service {
     struct txn_service *transactions;
     struct lease_service *leases;
     struct lock_service *locks;
+    struct role_service *role;
     struct list_node pipes;
     struct list_node dirty;
     struct kv_intake intake;
@@ -509,6 +510,10 @@ void kv_service_give_hints(struct kv_service *service, const struct rpc_node_cli
     service->nodes = nodes;
 }
 
+void kv_service_tell_role(struct kv_service *service, struct placement_client *placement) {
+    service->role = role_service_new(&service->backend, placement);
+}
+
 void kv_service_set_ready(struct kv_service *service, bool ready) {
     ASSERT(rpc_loop_on_thread(service->backend.loop));
     service->ready = ready;
@@ -531,6 +536,7 @@ void kv_service_free(struct kv_service *service) {
     txn_service_free(service->transactions);
     lease_service_free(service->leases);
     lock_service_free(service->locks);
+    role_service_free(service->role);
     watch_service_free(service->watches);
     while (service->spare) {
         struct pending *pending = service->spare;

@@ -98,6 +98,12 @@ void kv_serve_piped_hold(const struct kv_caller *caller, const struct Flotilla__
 struct lock_service *lock_service_new(const struct kv_backend *backend, const bool *ready);
 void lock_service_free(struct lock_service *service);
 
+/* role_service.c: KeyValue.Role. It is freed after the server and after `placement`. */
+struct placement_client;
+struct role_service *role_service_new(const struct kv_backend *backend,
+                                      struct placement_client *placement);
+void role_service_free(struct role_service *service); /* NULL is fine */
+
 /* span_service.c: answers a call of KeyValue.DeleteSpan, now or later. Threads: the loop thread. */
 void kv_delete_span(const struct kv_backend *backend, struct rpc_call *call, struct slice bytes);
 

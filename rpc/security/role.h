@@ -5,7 +5,7 @@
 #define FLOTILLA_RPC_SECURITY_ROLE_H
 
 enum rpc_role {
-    RPC_ROLE_ANYONE = 1,    /* also without a certificate: login and join. Unary and small */
+    RPC_ROLE_ANYONE = 1,    /* also without a certificate: login, join, Role. Unary and small */
     RPC_ROLE_AUTHENTICATED, /* every user and every server */
     RPC_ROLE_USER,          /* every user; the handler checks the permissions */
     RPC_ROLE_MONITOR,       /* users with the permission monitor or admin */

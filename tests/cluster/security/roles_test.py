@@ -37,6 +37,7 @@ ALLOWED = {
     "Auth/Login": EVERYONE,
     "Health": KNOWN,
     "KeyValue": USERS,
+    "KeyValue/Role": EVERYONE,
     "Member/Join": {"placement"},
     "Member/List": KNOWN,
     "Member/Raft": {"placement"},
@@ -81,7 +82,8 @@ def methods():
         package = re.search(r"^package (.*);", text, re.M).group(1)
         for service, body in re.findall(r"^service (\w+) {(.*?)^}", text, re.M | re.S):
             for name in re.findall(r"^ +rpc (\w+)", body, re.M):
-                yield f"/{package}.{service}/{name}", ALLOWED.get(service) or ALLOWED[f"{service}/{name}"]
+                allowed = ALLOWED.get(f"{service}/{name}") or ALLOWED[service]
+                yield f"/{package}.{service}/{name}", allowed
 
 
 def code_of(channel, path, requests=(b"\xff",), **options):

@@ -26,6 +26,7 @@ REASON_NONE: Reason
 REASON_NOT_WRITTEN: Reason
 REASON_NO_PLACEMENT: Reason
 REASON_OTHER: Reason
+REASON_STANDBY: Reason
 REASON_WRONG_LOGIN: Reason
 REASON_WRONG_PORT: Reason
 REFUSAL_BOUND: Refusal
@@ -458,7 +459,7 @@ class Operation(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., put: _Optional[bytes] = ..., insert: _Optional[bytes] = ..., remove: _Optional[_Union[Remove, _Mapping]] = ..., add: _Optional[_Union[Add, _Mapping]] = ..., max: _Optional[int] = ..., min: _Optional[int] = ...) -> None: ...
 
 class Outcome(_message.Message):
-    __slots__ = ["key", "lease_ended", "refusal", "replayed", "result", "state", "steps_differed", "text", "version"]
+    __slots__ = ["key", "lease_ended", "refusal", "replayed", "result", "standby", "state", "steps_differed", "text", "version"]
     class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = []
     ABORTED: Outcome.State
@@ -474,6 +475,7 @@ class Outcome(_message.Message):
     REFUSED: Outcome.State
     REPLAYED_FIELD_NUMBER: _ClassVar[int]
     RESULT_FIELD_NUMBER: _ClassVar[int]
+    STANDBY_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     STEPS_DIFFERED_FIELD_NUMBER: _ClassVar[int]
     TEXT_FIELD_NUMBER: _ClassVar[int]
@@ -486,11 +488,12 @@ class Outcome(_message.Message):
     refusal: Refusal
     replayed: bool
     result: bytes
+    standby: bool
     state: Outcome.State
     steps_differed: bool
     text: str
     version: int
-    def __init__(self, state: _Optional[_Union[Outcome.State, str]] = ..., version: _Optional[int] = ..., refusal: _Optional[_Union[Refusal, str]] = ..., key: _Optional[bytes] = ..., text: _Optional[str] = ..., replayed: bool = ..., result: _Optional[bytes] = ..., steps_differed: bool = ..., lease_ended: bool = ...) -> None: ...
+    def __init__(self, state: _Optional[_Union[Outcome.State, str]] = ..., version: _Optional[int] = ..., refusal: _Optional[_Union[Refusal, str]] = ..., key: _Optional[bytes] = ..., text: _Optional[str] = ..., replayed: bool = ..., result: _Optional[bytes] = ..., steps_differed: bool = ..., lease_ended: bool = ..., standby: bool = ...) -> None: ...
 
 class OutcomeRequest(_message.Message):
     __slots__ = ["anchor", "request_id"]
@@ -595,6 +598,18 @@ class PutResponse(_message.Message):
 class Remove(_message.Message):
     __slots__ = []
     def __init__(self) -> None: ...
+
+class RoleRequest(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class RoleResponse(_message.Message):
+    __slots__ = ["promoted_at", "switched"]
+    PROMOTED_AT_FIELD_NUMBER: _ClassVar[int]
+    SWITCHED_FIELD_NUMBER: _ClassVar[int]
+    promoted_at: int
+    switched: bool
+    def __init__(self, promoted_at: _Optional[int] = ..., switched: bool = ...) -> None: ...
 
 class Row(_message.Message):
     __slots__ = ["key", "value", "version"]
