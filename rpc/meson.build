@@ -78,6 +78,7 @@ rpc_sources = files(
   'grpc/server/silence.c',
   'kv/client/pending.c',
   'kv/client/pipe.c',
+  'kv/client/standby.c',
   'kv/hint.c',
   'kv/hint_map.c',
   'kv/hinter.c',

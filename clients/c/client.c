@@ -55,6 +55,12 @@ void library_client_free(struct library_client *client) {
     memory_free(client);
 }
 
+void library_client_move(struct library_client *client, const struct library_route_config *config) {
+    struct library_route *old = client->route;
+    if (old) ASSERT(library_route_new(client->loop, config, NULL, &client->route) == STATUS_OK);
+    library_route_free(old);
+}
+
 /* ---- requests ---- */
 
 uint64_t library_client_now_us(const struct library_client *client) {

@@ -15,6 +15,9 @@ struct library_client;
 enum status library_client_new(struct rpc_loop *loop, const struct library_route_config *config,
                                struct buf *error, struct library_client **ret_client) MUST_CHECK;
 void library_client_free(struct library_client *client); /* NULL is fine */
+/* Takes another route to routers. What is under way fails as with a lost connection. Not within a
+ * callback. */
+void library_client_move(struct library_client *client, const struct library_route_config *config);
 
 uint64_t library_client_now_us(const struct library_client *client);
 /* Follow a submission with library_client_await. */

@@ -8,6 +8,8 @@
 #include "base/memory.h"
 #include "clients/c/internal.h"
 #include "clients/c/renewer.h"
+#include "rpc/kv/client/standby.h"
+#include "rpc/kv/watch_client.h"
 #include "rpc/security/login/login.h"
 #include "rpc/security/tls/loopback.h"
 
@@ -25,9 +27,20 @@ static const char *addresses_of(const struct flotilla_config *config) {
 static const char *check_members(const struct flotilla_config *config) {
     if (is_set(config->addresses) == is_set(config->placement))
         return "set either addresses (of routers or nodes) or placement";
+    if (is_set(config->standby) && is_set(config->placement))
+        return "standby needs addresses (of routers or nodes) instead of placement";
     if (is_set(config->user) && !(is_set(config->certs_dir) && config->password))
         return "a login needs a password and TLS: set password and certs_dir";
     return NULL;
+}
+
+static enum status check_addresses(const struct flotilla_config *config, const char *addresses,
+                                   struct buf *error) {
+    const char *problem = address_list_problem(slice_from_text(addresses));
+    if (!problem && !is_set(config->certs_dir) && !config->insecure && !rpc_all_loopback(addresses))
+        problem = "is not a loopback address: set certs_dir for TLS, or insecure for plaintext";
+    if (problem) buf_printf(error, "'%s' %s", addresses, problem);
+    return problem ? STATUS_INVALID : STATUS_OK;
 }
 
 static enum status read_config(const struct flotilla_config *given, struct buf *error,
@@ -38,12 +51,9 @@ static enum status read_config(const struct flotilla_config *given, struct buf *
         buf_printf(error, "%s", problem);
         return STATUS_INVALID;
     }
-    const char *addresses = addresses_of(config);
-    problem = address_list_problem(slice_from_text(addresses));
-    if (!problem && !is_set(config->certs_dir) && !config->insecure && !rpc_all_loopback(addresses))
-        problem = "is not a loopback address: set certs_dir for TLS, or insecure for plaintext";
-    if (problem) buf_printf(error, "'%s' %s", addresses, problem);
-    return problem ? STATUS_INVALID : STATUS_OK;
+    enum status status = check_addresses(config, addresses_of(config), error);
+    if (status != STATUS_OK || !is_set(config->standby)) return status;
+    return check_addresses(config, config->standby, error);
 }
 
 /* The core starts threads, which inherit the signal mask. A program that waits for its signals on
@@ -56,21 +66,27 @@ static struct rpc_loop *loop_new_without_signals(void) {
     return loop;
 }
 
-/* The loop frees the certificates, and flotilla_close the login. */
+/* The loop frees the certificates. */
 static enum status secure(struct flotilla *db, const struct flotilla_config *config,
                           struct buf *error) {
     struct rpc_tls *tls = NULL;
-    struct rpc_login *login = NULL;
     if (!is_set(config->certs_dir)) return STATUS_OK;
     enum status status =
         rpc_tls_new(&(struct rpc_tls_config){.directory = config->certs_dir}, error, &tls);
     rpc_loop_take_tls(db->loop, tls);
-    if (status != STATUS_OK || !is_set(config->user)) return status;
+    return status;
+}
+
+/* flotilla_close frees the login. */
+static enum status log_in(struct flotilla *db, const struct flotilla_config *config,
+                          struct buf *error) {
+    struct rpc_tls *tls = rpc_loop_tls(db->loop);
+    struct rpc_login *login = NULL;
     const struct rpc_login_config login_config = {.tls = tls,
                                                   .addresses = db->route.addresses,
                                                   .user = config->user,
                                                   .password = slice_from_text(config->password)};
-    status = rpc_login_new(&login_config, error, &login);
+    enum status status = rpc_login_new(&login_config, error, &login);
     rpc_tls_set_login(tls, login);
     return status;
 }
@@ -95,20 +111,40 @@ static enum status await_map(struct flotilla *db, struct buf *error) {
 }
 
 /* All that dials begins at the head of this list, and goes round. */
-static void list_addresses(struct flotilla *db, const struct flotilla_config *config) {
-    const char *all = addresses_of(config);
+static void list_addresses(struct flotilla *db, const struct flotilla_config *config,
+                           const char *all, struct buf *list) {
     const char *first = all;
     uint64_t count = 1;
     for (const char *at = all; config->spread && is_set(config->addresses) && *at; at++)
         if (*at == ',' && prng_between(&db->prng, 1, ++count) == 1) first = at + 1;
-    buf_printf(&db->addresses, "%s", first);
-    if (first != all) buf_printf(&db->addresses, ",%.*s", (int)(first - all - 1), all);
+    buf_printf(list, "%s", first);
+    if (first != all) buf_printf(list, ",%.*s", (int)(first - all - 1), all);
+}
+
+/* It runs in the first turn of the loop after a switch, before the pipes send anything. */
+static void move(struct rpc_task *task) {
+    struct flotilla *db = CONTAINER_OF(task, struct flotilla, move);
+    if (!db->standby) return; /* the connection is being closed */
+    db->route.addresses = db->leases.addresses = kv_standby_current(db->standby);
+    rpc_login_move(rpc_loop_login(db->loop), db->route.addresses);
+    library_client_move(db->client, &db->route);
+    library_lease_caller_disconnect(&db->leases);
+    library_renewer_move(db->renewer);
+    if (db->watch) watch_client_move(db->watch, db->route.addresses);
+}
+
+static void follow_switches(struct flotilla *db, const struct flotilla_config *config) {
+    list_addresses(db, config, config->standby, &db->standby_addresses);
+    const char *const both[] = {db->route.addresses, buf_text(&db->standby_addresses)};
+    db->move.run = move;
+    db->standby = kv_standby_new(both, db->loop, &db->move);
+    db->route.addresses = kv_standby_current(db->standby);
 }
 
 static enum status open_with(struct flotilla *db, const struct flotilla_config *config,
                              struct buf *error) {
     prng_init(&db->prng, prng_seed_from_system());
-    list_addresses(db, config);
+    list_addresses(db, config, addresses_of(config), &db->addresses);
     db->route = (struct library_route_config){.addresses = (const char *)db->addresses.data,
                                               .own_router = is_set(config->placement),
                                               .fail_fast = config->fail_fast,
@@ -116,6 +152,8 @@ static enum status open_with(struct flotilla *db, const struct flotilla_config *
     db->reports.last.text = "";
     db->loop = loop_new_without_signals();
     enum status status = secure(db, config, error);
+    if (status == STATUS_OK && is_set(config->standby)) follow_switches(db, config);
+    if (status == STATUS_OK && is_set(config->user)) status = log_in(db, config, error);
     if (status == STATUS_OK) status = library_client_new(db->loop, &db->route, error, &db->client);
     if (status != STATUS_OK) return status;
     db->leases = (struct library_lease_caller){db->client, db->loop, db->route.addresses};
@@ -146,6 +184,8 @@ struct flotilla *flotilla_open(const char *addresses) {
 
 void flotilla_close(struct flotilla *db) {
     if (!db) return;
+    kv_standby_free(db->standby);
+    db->standby = NULL;
     library_renewer_free(db->renewer);
     library_lease_caller_done(&db->leases);
     library_client_free(db->client);
@@ -155,6 +195,7 @@ void flotilla_close(struct flotilla *db) {
     arena_done(&db->reports.arenas[0]);
     arena_done(&db->reports.arenas[1]);
     buf_done(&db->addresses);
+    buf_done(&db->standby_addresses);
     memory_free(db);
 }
 

@@ -97,6 +97,9 @@ struct flotilla_config {
     const char *user, *password;
     /* If true, it begins at a random one of `addresses`, so that programs spread over them. */
     uint64_t spread;
+    /* With `addresses`: those of the standby cluster, or NULL. The connection moves there after a
+     * planned switch, and back after the next. flotilla_connect asks it, for 1.5 s at most. */
+    const char *standby;
 };
 
 #define FLOTILLA_ERROR_BYTES 512
@@ -173,6 +176,7 @@ struct flotilla_report {
     bool steps_skipped;
     const char *const *wide_numbers; /* as `numbers`, but as decimal text, and of any width */
     size_t wide_number_count;
+    bool standby; /* INVALID: the cluster is a standby, which takes no writes */
 };
 
 const struct flotilla_report *flotilla_last(const struct flotilla *db);

@@ -18,7 +18,10 @@ struct library_reports {
 };
 
 struct flotilla {
-    struct buf addresses; /* with a zero byte */
+    struct buf addresses, standby_addresses; /* as configured, with a zero byte */
+    struct kv_standby *standby;              /* NULL: there is none */
+    struct rpc_task move;                    /* follows a switch */
+    struct watch_client *watch;              /* at a router; NULL: none is under way */
     struct library_route_config route;
     struct rpc_loop *loop;
     struct library_client *client;

@@ -48,6 +48,7 @@ static void on_answer(void *ctx, const struct rpc_status *status, struct slice b
     attempt->not_written = status->reason == REASON_NOT_WRITTEN;
     attempt->retry_after_us = status->retry_after_us;
     buf_assign(&caller->text, status->text);
+    caller->met_standby = status->reason == REASON_STANDBY;
     caller->is_too_old = status->code == RPC_UNIMPLEMENTED && status->reason != REASON_WRONG_PORT;
     if (caller->is_too_old) buf_printf(&caller->text, "; upgrade the cluster to use this call");
     if (status->code != RPC_OK) return;
@@ -71,8 +72,7 @@ static void connect_in_turn(struct library_lease_caller *caller) {
     rpc_client_expect(caller->connection, "a router or a node");
 }
 
-/* Ends a call that is under way. */
-static void disconnect(struct library_lease_caller *caller) {
+void library_lease_caller_disconnect(struct library_lease_caller *caller) {
     if (caller->connection) rpc_client_free(caller->connection);
     caller->connection = NULL;
     caller->turn++;
@@ -95,7 +95,8 @@ static void try_router(struct attempt *attempt, const struct library_lease_call 
         (void)rpc_loop_run_until(caller->loop, &attempt->ended, LOOK_US); /* `ended` tells */
     if (call->lock && caller->is_too_old && (call->resumes || caller->in_doubt))
         attempt->code = ROUTER_UNAVAILABLE;
-    if (!attempt->ended || attempt->code == ROUTER_UNAVAILABLE) disconnect(caller);
+    if (!attempt->ended || attempt->code == ROUTER_UNAVAILABLE)
+        library_lease_caller_disconnect(caller);
 }
 
 /* ---- with a router of its own, which only flotilla.h has; it asks for no lists ---- */
@@ -130,6 +131,7 @@ static void on_reply(void *ctx, const struct lease_reply *reply) {
     if (reply->code != ROUTER_OK) {
         attempt->not_written = reply->code != ROUTER_UNKNOWN;
         attempt->retry_after_us = reply->retry_after_us;
+        caller->met_standby = reply->met_standby;
         buf_assign(&caller->text, reply->text);
         return;
     }
@@ -206,7 +208,7 @@ static struct attempt try_once(struct library_lease_caller *caller,
     struct attempt attempt = {.caller = caller};
     struct library_route *route = library_client_route(caller->client);
     arena_reset(&caller->arena);
-    caller->is_too_old = false;
+    caller->is_too_old = caller->met_standby = false;
     if (route && library_route_router(route) && call->lock)
         lock_itself(&attempt, call->lock);
     else if (route && library_route_router(route))
@@ -250,7 +252,7 @@ enum router_code library_lease_call(struct library_lease_caller *caller,
 }
 
 void library_lease_caller_done(struct library_lease_caller *caller) {
-    disconnect(caller);
+    library_lease_caller_disconnect(caller);
     buf_done(&caller->text);
     arena_done(&caller->arena);
 }

@@ -20,6 +20,7 @@ struct library_lease_caller {
     struct buf text;                      /* if not: why */
     bool in_doubt;                        /* an attempt without an answer may have been done */
     bool is_too_old;                      /* INVALID: the server or the cluster lacks the call */
+    bool met_standby;                     /* INVALID: for REASON_STANDBY */
     /* ---- its own ---- */
     struct arena arena;
     struct rpc_client *connection;
@@ -39,6 +40,7 @@ struct library_lease_call {
 /* OK, INVALID, DENIED or UNAVAILABLE. */
 enum router_code library_lease_call(struct library_lease_caller *caller,
                                     const struct library_lease_call *call);
+void library_lease_caller_disconnect(struct library_lease_caller *caller); /* ends an attempt */
 void library_lease_caller_done(struct library_lease_caller *caller); /* before the loop is freed */
 
 #endif

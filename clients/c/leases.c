@@ -33,9 +33,12 @@ enum flotilla_code library_report_lease(struct flotilla *db, const struct lease_
                                         enum router_code code) {
     const struct library_lease_caller *caller = &db->leases;
     const struct txn_command none = {0};
-    if (code != ROUTER_OK)
-        return library_report_text(db, caller->in_doubt ? FLOTILLA_UNKNOWN : library_code(code),
-                                   slice_from_buf(&caller->text));
+    if (code != ROUTER_OK) {
+        library_report_text(db, caller->in_doubt ? FLOTILLA_UNKNOWN : library_code(code),
+                            slice_from_buf(&caller->text));
+        db->reports.last.standby = caller->met_standby && db->reports.code == FLOTILLA_INVALID;
+        return db->reports.code;
+    }
     const struct kv_lease_answer *answer = caller->answer;
     if (answer->outcome) {
         const struct txn_command *command = request->command ? request->command : &none;

@@ -1,7 +1,6 @@
 #include "clients/c/renewer.h"
 
 #include <pthread.h>
-#include <signal.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
@@ -13,7 +12,6 @@ struct library_renewer {
     struct rpc_loop *loop;                     /* NULL: the thread has not begun */
     struct library_route *route;
     struct rpc_timer timer;
-    pthread_t thread;
     pthread_mutex_t mutex; /* of the renewals */
     struct list_node renewals;
 };
@@ -34,24 +32,22 @@ static void on_timer(struct rpc_timer *timer) {
     rpc_timer_start(renewer->loop, timer, now_us + RANGE_CLAIM_RENEW_US);
 }
 
-static void *run(void *loop) {
-    rpc_loop_run(loop);
-    return NULL;
-}
-
-/* The program's signals are not for this thread. */
 static void start(struct library_renewer *renewer) {
     struct buf error = {0};
-    sigset_t all, before;
     renewer->loop = rpc_loop_new();
     rpc_loop_take_tls(renewer->loop, rpc_tls_copy(renewer->tls));
     /* The connection has taken the same configuration. */
     ASSERT(library_route_new(renewer->loop, renewer->config, &error, &renewer->route) == STATUS_OK);
     rpc_timer_start(renewer->loop, &renewer->timer,
                     rpc_loop_now_us(renewer->loop) + RANGE_CLAIM_RENEW_US);
-    ASSERT(sigfillset(&all) == 0 && pthread_sigmask(SIG_SETMASK, &all, &before) == 0);
-    ASSERT(pthread_create(&renewer->thread, NULL, run, renewer->loop) == 0);
-    ASSERT(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
+    rpc_loop_spawn_without_signals(renewer->loop);
+}
+
+static void stop(struct library_renewer *renewer) {
+    rpc_loop_join(renewer->loop);
+    rpc_timer_stop(renewer->loop, &renewer->timer);
+    library_route_free(renewer->route);
+    rpc_loop_free(renewer->loop);
 }
 
 struct library_renewer *library_renewer_new(const struct library_route_config *route,
@@ -67,15 +63,15 @@ struct library_renewer *library_renewer_new(const struct library_route_config *r
 
 void library_renewer_free(struct library_renewer *renewer) {
     if (!renewer) return;
-    if (renewer->loop) {
-        rpc_loop_stop(renewer->loop);
-        ASSERT(pthread_join(renewer->thread, NULL) == 0);
-        rpc_timer_stop(renewer->loop, &renewer->timer);
-        library_route_free(renewer->route);
-        rpc_loop_free(renewer->loop);
-    }
+    if (renewer->loop) stop(renewer);
     ASSERT(pthread_mutex_destroy(&renewer->mutex) == 0);
     memory_free(renewer);
+}
+
+void library_renewer_move(struct library_renewer *renewer) {
+    if (!renewer->loop) return;
+    stop(renewer);
+    start(renewer);
 }
 
 void library_renewer_set(struct library_renewer *renewer, struct library_renewal *renewal,

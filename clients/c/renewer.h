@@ -23,6 +23,7 @@ struct library_renewal {
 struct library_renewer *library_renewer_new(const struct library_route_config *route,
                                             const struct rpc_tls *tls);
 void library_renewer_free(struct library_renewer *renewer); /* NULL is fine */
+void library_renewer_move(struct library_renewer *renewer); /* `route` has other addresses now */
 /* From now on renews what the transaction holds now. NULL: nothing; say so before it is freed. */
 void library_renewer_set(struct library_renewer *renewer, struct library_renewal *renewal,
                          struct router_txn *txn);

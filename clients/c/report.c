@@ -88,7 +88,8 @@ static enum flotilla_code report(struct flotilla *db, enum flotilla_code code,
         .request_id = library_copy_terminated(arena, view.request_id),
         .anchor = library_copy_terminated(arena, view.anchor),
         .result = library_copy_terminated(arena, view.outcome.result),
-        .steps_differed = view.outcome.steps_differed};
+        .steps_differed = view.outcome.steps_differed,
+        .standby = code == FLOTILLA_INVALID && view.outcome.met_standby};
     reports->code = code;
     return code;
 }

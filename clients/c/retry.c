@@ -205,6 +205,7 @@ struct attempts {
     uint32_t advice_offset; /* in that text */
     /* ---- of the last one ---- */
     enum router_code code;
+    enum reason reason;
     uint32_t retry_after_us;
 };
 
@@ -212,6 +213,7 @@ static void on_written(void *ctx, const struct router_reply *reply) {
     struct attempts *attempts = ctx;
     attempts->answered = true;
     attempts->code = reply->code;
+    attempts->reason = reply->reason;
     if (reply->code == ROUTER_OK) {
         attempts->write->done(attempts->write->ctx, reply);
         return;
@@ -274,6 +276,7 @@ static bool back_off(struct attempts *attempts) {
 
 static void give_up(const struct attempts *attempts) {
     struct router_reply reply = {.code = attempts->unknown ? ROUTER_UNKNOWN : attempts->code,
+                                 .reason = attempts->unknown ? REASON_NONE : attempts->reason,
                                  .text = slice_from_buf(&attempts->text)};
     if (library_client_interrupted(attempts->client))
         reply.text = SLICE_LITERAL("interrupted");

@@ -101,11 +101,12 @@ static void watch_at_router(struct watch *watch) {
         .broken = on_broken,
         .denied = on_denied,
         .lost = on_lost};
-    struct watch_client *client =
+    watch->db->watch =
         watch_client_new(watch->db->loop, watch->db->route.addresses, &watch->interval, 1,
                          after_of(watch), watch->options.previous_values, &events, watch);
     await_end(watch);
-    watch_client_free(client);
+    watch_client_free(watch->db->watch);
+    watch->db->watch = NULL;
 }
 
 /* ---- with a router of its own ---- */

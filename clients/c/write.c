@@ -21,7 +21,8 @@ static struct router_txn_outcome outcome_of(const struct write *write,
         return (struct router_txn_outcome){.state = ROUTER_TXN_UNKNOWN, .text = reply->text};
     if (reply->code != ROUTER_OK)
         return (struct router_txn_outcome){.state = router_txn_state_of_failure(reply->code),
-                                           .text = reply->text};
+                                           .text = reply->text,
+                                           .met_standby = reply->reason == REASON_STANDBY};
     const struct txn_outcome *decided = reply->outcome;
     const struct router_once_reply told =
         reply->once ? *reply->once : (struct router_once_reply){0};

@@ -14,6 +14,7 @@
 #include <grpc/support/time.h>
 #include <pthread.h>
 #include <semaphore.h>
+#include <signal.h>
 
 #include "base/assert.h"
 #include "base/clock.h"
@@ -372,6 +373,13 @@ void rpc_loop_spawn(struct rpc_loop *loop, uint32_t number) {
         fatal("cannot start loop thread %u; raise the limit on threads (ulimit -u)", number);
     loop->has_spawned = true;
     await_task(&first);
+}
+
+void rpc_loop_spawn_without_signals(struct rpc_loop *loop) {
+    sigset_t all, before;
+    ASSERT(sigfillset(&all) == 0 && pthread_sigmask(SIG_SETMASK, &all, &before) == 0);
+    rpc_loop_spawn(loop, 0);
+    ASSERT(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
 }
 
 void rpc_loop_join(struct rpc_loop *loop) {

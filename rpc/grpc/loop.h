@@ -32,6 +32,7 @@ void rpc_loop_run(struct rpc_loop *loop);
 /* Calls rpc_loop_run on a new thread, which is named "loop-NUMBER", and is the loop thread when
  * this returns. rpc_loop_join stops that thread and waits for it; without one it does nothing. */
 void rpc_loop_spawn(struct rpc_loop *loop, uint32_t number);
+void rpc_loop_spawn_without_signals(struct rpc_loop *loop); /* they are the host program's */
 void rpc_loop_join(struct rpc_loop *loop);
 /* Any thread, also a callback. The present turn is finished first. A stop before run ends that run
  * after its first turn. Not safe in a signal handler: use signalfd or a thread in sigwait. */

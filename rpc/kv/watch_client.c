@@ -202,6 +202,14 @@ struct watch_client *watch_client_new(struct rpc_loop *loop, const char *address
     return client;
 }
 
+void watch_client_move(struct watch_client *client, const char *address) {
+    client->closing = true;
+    rpc_failover_free(client->routers);
+    client->closing = false;
+    client->routers = rpc_failover_new(client->loop, address, "a router or a node");
+    if (!client->over) rpc_timer_start(client->loop, &client->redial, 0);
+}
+
 void watch_client_free(struct watch_client *client) {
     if (!client) return;
     client->closing = true;

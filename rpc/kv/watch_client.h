@@ -31,6 +31,8 @@ struct watch_client *watch_client_new(struct rpc_loop *loop, const char *address
                                       const struct router_interval *intervals, uint32_t count,
                                       uint64_t after, bool previous_values,
                                       const struct watch_client_events *events, void *ctx);
+/* Goes on at other servers, as after a lost connection. Not within its events. */
+void watch_client_move(struct watch_client *client, const char *address);
 void watch_client_free(struct watch_client *client); /* not within its events */
 
 #endif

@@ -1,7 +1,6 @@
 #include "rpc/security/login/login.h"
 
 #include <pthread.h>
-#include <signal.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
@@ -14,6 +13,7 @@
 #include "rpc/security/login/login_service.h"
 
 #define FIRST_LOGIN_US (10u * 1000u * 1000u)
+#define MOVED_LOGIN_US 1000000u
 #define RETRY_US 250000u
 /* Rarely, or an outdated password would use up the attempts of its host. */
 #define RETRY_WRONG_US (60u * 1000u * 1000u)
@@ -98,19 +98,6 @@ static void hasten(struct rpc_task *task) {
         rpc_timer_start(login->loop, &login->timer, rpc_loop_now_us(login->loop));
 }
 
-static void *run(void *loop) {
-    rpc_loop_run(loop);
-    return NULL;
-}
-
-/* The program's signals are not for this thread. */
-static void start_thread(struct rpc_login *login) {
-    sigset_t all, before;
-    ASSERT(sigfillset(&all) == 0 && pthread_sigmask(SIG_SETMASK, &all, &before) == 0);
-    ASSERT(pthread_create(&login->thread, NULL, run, login->loop) == 0);
-    ASSERT(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
-}
-
 static void destroy(struct rpc_login *login) {
     login->closing = true;
     rpc_failover_free(login->servers);
@@ -143,14 +130,26 @@ enum status rpc_login_new(const struct rpc_login_config *config, struct buf *err
         destroy(login);
         return decided ? STATUS_MISMATCH : STATUS_UNAVAILABLE;
     }
-    start_thread(login);
+    rpc_loop_spawn_without_signals(login->loop);
     *ret_login = login;
     return STATUS_OK;
 }
 
+void rpc_login_move(struct rpc_login *login, const char *addresses) {
+    if (!login) return;
+    rpc_loop_join(login->loop);
+    login->closing = true;
+    rpc_failover_free(login->servers);
+    login->servers = rpc_failover_new(login->loop, addresses, "a Flotilla server");
+    login->closing = login->decided = false;
+    atomic_store(&login->renewal_us, 0);
+    rpc_timer_start(login->loop, &login->timer, 0);
+    (void)rpc_loop_run_until(login->loop, &login->decided, MOVED_LOGIN_US); /* it goes on */
+    rpc_loop_spawn_without_signals(login->loop);
+}
+
 void rpc_login_free(struct rpc_login *login) {
     if (!login) return;
-    rpc_loop_stop(login->loop);
-    ASSERT(pthread_join(login->thread, NULL) == 0);
+    rpc_loop_join(login->loop);
     destroy(login);
 }

@@ -2,7 +2,7 @@
  * lifetime has passed, also while the client's loops stand still. rpc_tls_set_login makes a loop's
  * calls carry the token.
  *
- * Threads: new and free on one; the others on any. */
+ * Threads: new, move and free on one; the others on any. */
 #ifndef FLOTILLA_RPC_SECURITY_LOGIN_H
 #define FLOTILLA_RPC_SECURITY_LOGIN_H
 
@@ -22,6 +22,8 @@ struct rpc_login_config {
  * or the password is wrong; UNAVAILABLE. */
 enum status rpc_login_new(const struct rpc_login_config *config, struct buf *error,
                           struct rpc_login **ret_login) MUST_CHECK;
+/* Logs in at another cluster from now on, and waits a second for its token. Nothing for NULL. */
+void rpc_login_move(struct rpc_login *login, const char *addresses);
 /* After the loops that use it. NULL is fine. */
 void rpc_login_free(struct rpc_login *login);
 

@@ -12,7 +12,6 @@ struct rpc_login {
     struct buf user; /* with a zero byte */
     struct secret password;
     struct rpc_loop *loop; /* of the thread, once that runs */
-    pthread_t thread;
     struct rpc_timer timer;
     struct rpc_failover *servers;
     bool decided; /* a server has checked the password */

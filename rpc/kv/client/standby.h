@@ -1,0 +1,15 @@
+/* Finds out which of two clusters a client should use (docs/clients.md, "A standby"). A thread of
+ * its own asks KeyValue.Role, also while the client's loop stands still. */
+#ifndef FLOTILLA_RPC_KV_CLIENT_STANDBY_H
+#define FLOTILLA_RPC_KV_CLIENT_STANDBY_H
+
+#include "rpc/grpc/loop.h"
+
+/* Borrows all, and waits a moment for the first answers. It begins with the first list of
+ * `addresses`. After each later switch it posts `moved` to `owner`, whose TLS it copies. */
+struct kv_standby *kv_standby_new(const char *const addresses[2], struct rpc_loop *owner,
+                                  struct rpc_task *moved);
+void kv_standby_free(struct kv_standby *standby);                 /* NULL is fine */
+const char *kv_standby_current(const struct kv_standby *standby); /* one of the two lists */
+
+#endif
