@@ -51,6 +51,8 @@ export interface ClientOptions {
   password?: Data;
   /** Allows plaintext beyond loopback. */
   insecure?: boolean;
+  /** The addresses of the standby cluster. The client follows planned switches there and back. */
+  standby?: string | readonly string[];
 }
 
 export interface ReadOptions extends CallOptions {
@@ -101,6 +103,12 @@ function identityOf(options: ClientOptions): Identity {
   return { certsDir, login: { user, password: toBytes(password) }, token: "" };
 }
 
+function toAddresses(addresses: string, spread?: boolean): string[] {
+  const given = addresses.split(",").map((address) => address.trim());
+  if (spread) given.push(...given.splice(0, Math.floor(Math.random() * given.length)));
+  return given;
+}
+
 /** One client serves a whole program. It connects when needed; close it to let Node exit. */
 export class Client {
   private readonly session: Session;
@@ -110,20 +118,26 @@ export class Client {
    * and writes go straight to their leaders among these and the advertised nodes.
    */
   constructor(addresses?: string | readonly string[], options: ClientOptions = {}) {
-    checkOptions(options, "certsDir", "user", "password", "insecure", "spread", "timeoutMs");
+    checkOptions(
+      options, "certsDir", "user", "password", "insecure", "spread", "standby", "timeoutMs");
     if (typeof addresses === "object" && !Array.isArray(addresses)) {
       throw new TypeError("the addresses come first: new Client(addresses or undefined, options)");
     }
     const identity = identityOf(options);
     readTls(identity);
-    const given = String(addresses ?? (process.env.FLOTILLA_ROUTER || "127.0.0.1:7000"))
-      .split(",").map((address) => address.trim());
-    if (options.spread) given.push(...given.splice(0, Math.floor(Math.random() * given.length)));
+    const lists = [String(addresses ?? (process.env.FLOTILLA_ROUTER || "127.0.0.1:7000"))];
+    if (options.standby?.length) lists.push(String(options.standby));
+    const clusters = lists.map((list) => toAddresses(list, options.spread));
     const insecure = options.insecure === true;
-    const hints = given.length > 1 ? "all" : "advertised";
-    const servers = given.map((address) => new Server(address, identity, insecure, hints));
-    const leaders = new Leaders(given, (address) => new Server(address, identity, insecure, "all"));
-    this.session = new Session(servers, leaders, toMs(options.timeoutMs ?? 15_000));
+    const serversOf = (cluster: number): [Server[], Leaders] => {
+      const [given, user] = [clusters[cluster], { ...identity }]; // each cluster has its own tokens
+      const hints = given.length > 1 ? "all" : "advertised";
+      return [given.map((address) => new Server(address, user, insecure, hints)),
+        new Leaders(given, (address) => new Server(address, user, insecure, "all"))];
+    };
+    const askers = clusters.length === 1 ? undefined : clusters.map((given) => given.map(
+      (address) => new Server(address, { ...identity, onlyAsks: true }, insecure, "all")));
+    this.session = new Session(serversOf, askers, toMs(options.timeoutMs ?? 15_000));
   }
 
   /** Ends all calls and renewals. Leases are left to expire. */

@@ -81,6 +81,11 @@ export class Invalid extends NotDone {
   declare private readonly invalid: never;
 }
 
+/** The cluster is a standby, which takes no writes. Its `name` is "Invalid" too. */
+export class Standby extends Invalid {
+  declare private readonly standby: never;
+}
+
 /** The history that a watch needs is gone. Scan the keys, and watch after the scan's version. */
 export class Compacted extends NotDone {
   declare private readonly compacted: never;

@@ -7,7 +7,7 @@ export type {
 export type { DeleteSpanOptions } from "./deletion";
 export {
   Aborted, Compacted, Conflict, Denied, FlotillaError, HistoryBroken, Invalid, NotDone, Refused,
-  Unavailable, Unknown,
+  Standby, Unavailable, Unknown,
 } from "./errors";
 export type { HoldState, Reason } from "./errors";
 export type { Amounts, HoldEnd } from "./holds";

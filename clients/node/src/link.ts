@@ -4,7 +4,7 @@ import { checkServerIdentity, type SecureContext } from "node:tls";
 
 import * as grpc from "@grpc/grpc-js";
 
-import { Denied, Invalid, Unavailable, type NotDone } from "./errors";
+import { Denied, Invalid, Standby, Unavailable, type NotDone } from "./errors";
 import { timerMs } from "./values";
 import { promised, type Method } from "./wire";
 
@@ -28,7 +28,10 @@ export class Failure extends Error {
   readonly isFinal: boolean;
   inDoubt: boolean;
 
-  constructor(readonly code: Code, text: string, inDoubt = false, readonly pauseMs = 0) {
+  constructor(
+    readonly code: Code, text: string, inDoubt = false, readonly pauseMs = 0,
+    private readonly standby = false,
+  ) {
     super(text);
     this.isFinal = FINAL.has(code);
     this.inDoubt = inDoubt && !this.isFinal;
@@ -40,7 +43,7 @@ export class Failure extends Error {
   }
 
   notDone(): NotDone {
-    return new (FINAL.get(this.code) ?? Unavailable)(this.message);
+    return new (this.standby ? Standby : FINAL.get(this.code) ?? Unavailable)(this.message);
   }
 }
 
@@ -122,7 +125,8 @@ export class Link {
     const reason = trailers?.get("flotilla-reason")[0] ?? reasonOfReleasedText(text);
     const pauseUs = String(trailers?.get("flotilla-retry-after-us")[0]);
     const pauseMs = /^\d+$/.test(pauseUs) ? Number(pauseUs) / 1000 : 0;
-    return new Failure(code, `${this.address}: ${text}`, reason !== "NOT_WRITTEN", pauseMs);
+    return new Failure(
+      code, `${this.address}: ${text}`, reason !== "NOT_WRITTEN", pauseMs, reason === "STANDBY");
   }
 
   call<Request, Answer>(

@@ -23,7 +23,8 @@ interface Waiter {
 
 export function failureOf({ code, text, reason, retryAfterUs }: PipeReply): Failure {
   const unchanged = reason === "REASON_NOT_WRITTEN" || CHANGED_NOTHING.includes(code);
-  return new Failure(code, text, !unchanged, Number(retryAfterUs) / 1000);
+  return new Failure(
+    code, text, !unchanged, Number(retryAfterUs) / 1000, reason === "REASON_STANDBY");
 }
 
 function encodeCall(call: PipeCall): Buffer {

@@ -18,8 +18,10 @@ const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/;
 export interface Identity {
   certsDir?: string;
   login?: { user: string; password: Buffer };
-  /** All servers accept it. */
+  /** All servers of a cluster accept it. */
   token: string;
+  /** It needs no login, since it only asks for the cluster's role. */
+  onlyAsks?: boolean;
 }
 
 /** Each connection reads the files again, so it has a renewed certificate. */
@@ -55,6 +57,7 @@ async function logIn(link: Link, login: NonNullable<Identity["login"]>): Promise
 }
 
 async function authenticate(link: Link, identity: Identity): Promise<void> {
+  if (identity.onlyAsks) return;
   if (identity.token || !identity.login) {
     try {
       return await greet(link);

@@ -6,14 +6,16 @@ import { aborted, onAbort } from "./abort";
 import { Unavailable, unknown, type Once } from "./errors";
 import type { Leaders } from "./leaders";
 import { Line } from "./line";
-import { asFailure, Code, Failure, type Link } from "./link";
+import { asFailure, Code, Failure, within, type Link } from "./link";
 import { Places } from "./places";
 import type { Server } from "./server";
+import { Switches } from "./standby";
 import { toMs, type CallOptions } from "./values";
 import { KEY_VALUE, promised, type Method, type PipeCall, type PipeReply } from "./wire";
 import { anchorOf, versionNeeded, type WriteRequest } from "./writes";
 
 const CALLS_MAX = 2048;
+const FIRST_ROUND_MS = 1500; // calls wait so long to hear whether the standby has taken over
 const ATTEMPT_MS = 4000; // it doubles whenever an attempt runs out of time
 const ATTEMPT_MS_MAX = 600_000;
 const ATTEMPT_MS_MIN = 50; // a shorter retry would only replace the real error with a time-out
@@ -114,11 +116,22 @@ export class Session {
   private provenVersion = 0; // the cluster has taken a write that needs it, so all nodes have it
   private readonly line = new Line(CALLS_MAX);
   readonly places = new Places();
+  private servers: Server[];
+  private leaders: Leaders;
+  private readonly switches?: Switches;
+  private hasAsked = false; // the standby, or has waited long enough for it
 
+  /** `serversOf` gets a cluster's index. With a standby, `askers` has servers of both. */
   constructor(
-    private readonly servers: Server[], private readonly leaders: Leaders,
+    serversOf: (cluster: number) => [Server[], Leaders], askers: Server[][] | undefined,
     readonly timeoutMs: number,
-  ) {}
+  ) {
+    [this.servers, this.leaders] = serversOf(0);
+    this.switches = askers && new Switches(askers, (cluster) => {
+      this.disconnect();
+      [this.servers, this.leaders] = serversOf(cluster);
+    });
+  }
 
   reading({ timeoutMs = this.timeoutMs, signal }: CallOptions = {}): Attempts {
     return new Attempts(toMs(timeoutMs), signal);
@@ -142,7 +155,15 @@ export class Session {
   link(attempts: Attempts): Link | Promise<Link> {
     if (this.closed) throw new Failure(Code.INVALID_ARGUMENT, "the client is closed");
     attempts.checkSignal();
+    if (this.switches && !this.hasAsked) return this.firstLink(this.switches, attempts);
     return this.servers[0].link(attempts.shareMs());
+  }
+
+  private async firstLink(switches: Switches, attempts: Attempts): Promise<Link> {
+    const waitMs = Math.min(FIRST_ROUND_MS, attempts.shareMs());
+    await within(waitMs, switches.start(), this.address()).catch(asFailure);
+    this.hasAsked = true;
+    return this.link(attempts);
   }
 
   /** With the link that has failed, it also gives up that connection. */
@@ -250,6 +271,11 @@ export class Session {
 
   close(): void {
     this.closed = true;
+    this.switches?.close();
+    this.disconnect();
+  }
+
+  private disconnect(): void {
     this.leaders.close();
     for (const server of this.servers) server.disconnect();
   }

@@ -3,7 +3,8 @@
 import { aborted, onAbort } from "./abort";
 import { Draft, sendEntries, type Entry } from "./drafts";
 import {
-  Conflict, Denied, Invalid, Refused, Unavailable, unknown, type NotDone, type Once, type Unknown,
+  Conflict, Denied, Invalid, Refused, Standby, Unavailable, unknown, type NotDone, type Once,
+  type Unknown,
 } from "./errors";
 import { toHoldEnd, type HoldEnd } from "./holds";
 import { asFailure, encode, within, type Stream } from "./link";
@@ -221,7 +222,7 @@ export class Attempt {
     const { state, text, key } = outcome;
     if (state === "REFUSED") return refused(outcome, key);
     if (outcome.leaseEnded) return new Refused("the lease has ended, or never existed", "ended");
-    const kind = NOT_DONE[state];
+    const kind = outcome.standby ? Standby : NOT_DONE[state];
     return kind ? new kind(text) : lost(text, this.begin);
   }
 }

@@ -6,7 +6,7 @@ from . import tuples
 from ._blocking import Client, Lease, Lock, Scan, Transaction, Watch
 from ._client import AsyncClient
 from ._errors import (Compacted, Conflict, Denied, Error, HistoryBroken, HoldState, Invalid,
-                      NotDone, Refused, Unavailable, Unknown)
+                      NotDone, Refused, Standby, Unavailable, Unknown)
 from ._journals import Balance, Entry, Statement
 from ._leases import AsyncLease, AsyncLock
 from ._reads import AsyncScan
@@ -26,8 +26,8 @@ __all__ = [
     "AsyncClient", "AsyncLease", "AsyncLock", "AsyncScan", "AsyncTransaction", "AsyncWatch",
     "Balance", "Client", "Committed", "Compacted", "Conflict", "Data", "Denied", "Entry", "Error",
     "Event", "HistoryBroken", "Hold", "HoldState", "HoldStatus", "Invalid", "KeyOutcome", "Lease",
-    "Lock", "Moment", "NotDone", "OpenHold", "Outcome", "Refused", "Row", "Scan", "Statement",
-    "Step", "Transaction", "Unavailable", "Unknown", "Watch", "Written", "add", "confirm", "delete",
-    "if_absent", "if_equals", "if_exists", "if_unchanged", "if_version", "insert", "put", "release",
-    "tuples",
+    "Lock", "Moment", "NotDone", "OpenHold", "Outcome", "Refused", "Row", "Scan", "Standby",
+    "Statement", "Step", "Transaction", "Unavailable", "Unknown", "Watch", "Written", "add",
+    "confirm", "delete", "if_absent", "if_equals", "if_exists", "if_unchanged", "if_version",
+    "insert", "put", "release", "tuples",
 ]

@@ -216,14 +216,14 @@ class Client:
     `addresses` of routers or nodes are tried in turn; the default is $FLOTILLA_ROUTER, or else
     127.0.0.1:7000. `certs_dir` or $FLOTILLA_CERTS_DIR turns on TLS, and `user` logs in by password.
     `insecure` allows plaintext beyond loopback. A call retries for `timeout` seconds. With
-    `spread`, it begins at a random address."""
+    `spread`, it begins at a random address. It follows planned switches to `standby` and back."""
 
     def __init__(self, addresses: str | Iterable[str] | None = None, *,
                  certs_dir: str | os.PathLike[str] | None = None, user: str | None = None,
                  password: Data | None = None, insecure: bool = False, timeout: float = 15,
-                 spread: bool = False) -> None:
+                 spread: bool = False, standby: str | Iterable[str] | None = None) -> None:
         self._twin = AsyncClient(addresses, certs_dir=certs_dir, user=user, password=password,
-                                 insecure=insecure, timeout=timeout, spread=spread)
+                                 insecure=insecure, timeout=timeout, spread=spread, standby=standby)
 
     def __enter__(self) -> "Client":
         return self

@@ -1,5 +1,6 @@
 """The calls of a client."""
 
+import dataclasses
 import os
 import pathlib
 import random
@@ -24,6 +25,12 @@ from ._watch import AsyncWatch
 from .v1 import kv_pb2 as kv
 
 
+def to_addresses(addresses: str | Iterable[str]) -> list[str]:
+    several = isinstance(addresses, Iterable) and not isinstance(addresses, str)
+    listed = ",".join(map(str, addresses)) if several else str(addresses)
+    return [address.strip() for address in listed.split(",")]
+
+
 class AsyncClient:
     """A client for asyncio, which all tasks can share. It connects when needed, anew in each event
     loop and in each forked process.
@@ -32,12 +39,12 @@ class AsyncClient:
     127.0.0.1:7000. Reads and writes go straight to their leaders among these and the advertised
     nodes. `certs_dir` or $FLOTILLA_CERTS_DIR turns on TLS, and `user` logs in by password.
     `insecure` allows plaintext beyond loopback. A call retries for `timeout` seconds. With
-    `spread`, it begins at a random address."""
+    `spread`, it begins at a random address. It follows planned switches to `standby` and back."""
 
     def __init__(self, addresses: str | Iterable[str] | None = None, *,
                  certs_dir: str | os.PathLike[str] | None = None, user: str | None = None,
                  password: Data | None = None, insecure: bool = False, timeout: float = 15,
-                 spread: bool = False) -> None:
+                 spread: bool = False, standby: str | Iterable[str] | None = None) -> None:
         insecure, spread = to_flag(insecure), to_flag(spread)
         if not isinstance(user, (str, bytes, type(None))):
             raise TypeError(f"expected the user's name as str, not {type(user).__name__}")
@@ -50,16 +57,20 @@ class AsyncClient:
         directory = pathlib.Path(certs_dir).expanduser().absolute() if certs_dir else None
         identity = Identity(directory, user, to_bytes(password or b""))
         identity.check_files()
-        several = isinstance(addresses, Iterable) and not isinstance(addresses, str)
-        listed = ",".join(map(str, addresses)) if several else str(addresses)
-        given = [address.strip() for address in listed.split(",")]
-        hints = "all" if len(given) > 1 else "advertised"
+        clusters = [to_addresses(each) for each in (addresses, standby or None) if each is not None]
+        identities = identity, dataclasses.replace(identity)  # each cluster has its own tokens
+        asker = dataclasses.replace(identity, logs_in=False)
+
+        def servers_of(cluster: int) -> tuple[list[Server], Leaders]:
+            given, user = clusters[cluster], identities[cluster]
+            hints = "all" if len(given) > 1 else "advertised"
+            first = random.SystemRandom().randrange(len(given)) if spread else 0
+            return ([Server(each, user, insecure, hints) for each in given[first:] + given[:first]],
+                    Leaders(given, lambda address: Server(address, user, insecure, "all")))
 
         def make_local() -> Local:
-            first = random.SystemRandom().randrange(len(given)) if spread else 0
-            return Local(
-                [Server(each, identity, insecure, hints) for each in given[first:] + given[:first]],
-                Leaders(given, lambda address: Server(address, identity, insecure, "all")))
+            return Local(servers_of, [[Server(each, asker, insecure, "") for each in given]
+                                      for given in clusters if len(clusters) > 1])
 
         make_local()  # it checks the addresses
         self._session = Session(make_local, timeout)

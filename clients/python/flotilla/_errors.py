@@ -59,6 +59,10 @@ class Invalid(NotDone, ValueError):
     """The call is malformed or exceeds a limit."""
 
 
+class Standby(Invalid):
+    """The cluster is a standby, which takes no writes."""
+
+
 class Compacted(NotDone):
     """The history that a watch needs is gone. Scan the keys, and watch after the scan's version."""
 

@@ -9,7 +9,7 @@ import time
 import urllib.parse
 from collections.abc import Callable
 
-from ._errors import Denied, Invalid, NotDone, Unavailable
+from ._errors import Denied, Invalid, NotDone, Standby, Unavailable
 from ._http2 import Connection, Headers
 
 Code = enum.Enum("Code", [
@@ -32,14 +32,15 @@ TIMEOUT_MS_MAX = 99_999_999
 class Failure(Exception):
     """One attempt has failed. With `in_doubt`, it may have written all the same."""
 
-    def __init__(self, code: Code, text: str, in_doubt: bool = False, pause_s: float = 0) -> None:
+    def __init__(self, code: Code, text: str, in_doubt: bool = False, pause_s: float = 0,
+                 standby: bool = False) -> None:
         super().__init__(text)
-        self.code, self.pause_s = code, pause_s
+        self.code, self.pause_s, self._standby = code, pause_s, standby
         self.is_final = code in FINAL
         self.in_doubt = in_doubt and not self.is_final
 
     def not_done(self) -> NotDone:
-        return FINAL.get(self.code, Unavailable)(str(self))
+        return Standby(str(self)) if self._standby else FINAL.get(self.code, Unavailable)(str(self))
 
 
 def check_size(message: bytes) -> bytes:
@@ -208,4 +209,4 @@ class Stream:
         reason = trailers.get("flotilla-reason") or reason_of_released_text(text)
         pause_us = trailers.get("flotilla-retry-after-us", "")
         return Failure(code, f"{link.address}: {text}", reason != "NOT_WRITTEN",
-                       float(pause_us) / 1e6 if pause_us.isdecimal() else 0)
+                       float(pause_us) / 1e6 if pause_us.isdecimal() else 0, reason == "STANDBY")

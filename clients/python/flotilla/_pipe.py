@@ -22,7 +22,8 @@ def check_reply(reply: kv.PipeReply) -> kv.PipeReply:
         return reply
     code = CODES.get(reply.code, Code.UNKNOWN)
     unchanged = reply.reason == kv.REASON_NOT_WRITTEN or code in CHANGED_NOTHING
-    raise Failure(code, reply.text, not unchanged, reply.retry_after_us / 1e6)
+    raise Failure(code, reply.text, not unchanged, reply.retry_after_us / 1e6,
+                  reply.reason == kv.REASON_STANDBY)
 
 
 def encode_call(call: kv.PipeCall) -> bytes:

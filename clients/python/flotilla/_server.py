@@ -26,7 +26,8 @@ class Identity:
     certs_dir: pathlib.Path | None
     user: str | None
     password: bytes
-    token: str = ""  # all servers accept it
+    token: str = ""  # all servers of a cluster accept it
+    logs_in: bool = True  # False: it only asks for the cluster's role
 
     def read_tls(self) -> ssl.SSLContext | None:
         """Each connection reads the files again, so it has a renewed certificate."""
@@ -138,7 +139,8 @@ class Server:
         except (OSError, ValueError) as error:
             return Failure(Code.UNAVAILABLE, f"{self.address}: {explained(error)}")
         try:
-            await self._authenticate(link)
+            if self._identity.logs_in:
+                await self._authenticate(link)
         except Failure as failure:
             hung_up = link.connection.broken and not link.connection.has_settings
             link.close()

@@ -15,6 +15,7 @@ from ._line import Line
 from ._link import KEY_VALUE, Code, Failure, Link
 from ._server import Server
 from ._spans import anchor_of
+from ._standby import follow
 from ._threads import call_in, cancel
 from ._values import T, to_seconds
 from ._writes import cluster_version_for
@@ -23,6 +24,7 @@ from .v1 import kv_pb2 as kv
 ATTEMPT_S = 4.0  # it doubles whenever an attempt runs out of time
 ATTEMPT_S_MAX = 600.0
 ATTEMPT_S_MIN = 0.05  # a shorter retry would only replace the real error with a time-out
+FIRST_ROUND_S = 1.5  # the first calls wait so long to hear whether the standby has taken over
 
 
 class Attempts:
@@ -72,14 +74,32 @@ class Attempts:
 class Local:
     """What a client has in one event loop. It ends with the client, or when asyncio.run does."""
 
-    def __init__(self, servers: list[Server], leaders: Leaders) -> None:
-        self.servers, self.leaders = servers, leaders
+    def __init__(self, servers_of: Callable[[int], tuple[list[Server], Leaders]],
+                 askers: list[list[Server]]) -> None:
+        """`servers_of` gets a cluster's index. With a standby, `askers` has servers of both."""
+        self._servers_of, self._askers = servers_of, askers
+        self.asked: asyncio.Future[None] | None = None  # calls wait until it is cancelled
         self.line = Line()
         self.transactions: dict[int, Line] = {}  # by how deeply they are nested
         self.tasks: set[asyncio.Task[Any]] = set()
         self.keeper: asyncio.Task[None] | None = None
-        for server in servers:
+        self._use(0)
+
+    def _use(self, cluster: int) -> None:
+        self.servers, self.leaders = self._servers_of(cluster)
+        for server in self.servers:
             server.on_leaving = self.move_on
+
+    def follow_switches(self, loop: asyncio.AbstractEventLoop) -> None:
+        if self._askers:
+            self.asked = loop.create_future()
+            loop.call_later(FIRST_ROUND_S, self.asked.cancel)
+            self.tasks.add(loop.create_task(follow(self._askers, self.asked, self._move)))
+
+    async def _move(self, cluster: int) -> None:
+        leaders, servers = self.leaders, self.servers
+        self._use(cluster)
+        await asyncio.gather(leaders.close(), *(server.close() for server in servers))
 
     def move_on(self, address: str) -> None:
         if self.servers[0].address == address:
@@ -125,6 +145,7 @@ class Session:
         locals_[loop] = local = self._make_local()
         if not self.closed:
             local.keeper = loop.create_task(local.keep())
+            local.follow_switches(loop)
             KEEPERS.add(local.keeper)
             local.keeper.add_done_callback(KEEPERS.discard)
             local.keeper.add_done_callback(lambda _: locals_.pop(loop, None))
@@ -147,10 +168,19 @@ class Session:
     def address(self) -> str:
         return self.here().servers[0].address
 
-    def link(self, attempts: Attempts) -> Awaitable[Link]:
+    async def home(self, attempts: Attempts) -> Server:
+        local = self.here()
+        if local.asked and not local.asked.done():
+            await asyncio.wait([local.asked], timeout=attempts.share_s())
+        return local.servers[0]
+
+    async def link(self, attempts: Attempts) -> Link:
+        return await self._link_to(await self.home(attempts), attempts)
+
+    def _link_to(self, server: Server, attempts: Attempts) -> Awaitable[Link]:
         if self.closed:
             raise Failure(Code.INVALID_ARGUMENT, "the client is closed")
-        return self.here().servers[0].link(attempts.share_s())
+        return server.link(attempts.share_s())
 
     def pass_over(self, address: str) -> None:
         local = self.here()
@@ -190,9 +220,9 @@ class Session:
                       attempt: Callable[[Server, Link], Awaitable[T]]) -> T:
         """It takes no place, so it is also for calls that wait at the server."""
         while True:
-            server = self.here().servers[0]
+            server = await self.home(attempts)
             try:
-                return await attempt(server, await self.link(attempts))
+                return await attempt(server, await self._link_to(server, attempts))
             except Failure as error:
                 failure = self.judge(error, server.address, attempts)
                 attempts.note(failure)

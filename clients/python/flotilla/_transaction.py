@@ -6,8 +6,8 @@ from collections.abc import Coroutine, Iterable
 from typing import Any
 
 from . import _writes as writes
-from ._errors import (Conflict, Denied, Error, Invalid, NotDone, Refused, Unavailable, quoted,
-                      unknown)
+from ._errors import (Conflict, Denied, Error, Invalid, NotDone, Refused, Standby, Unavailable,
+                      quoted, unknown)
 from ._link import KEY_VALUE, Failure, Stream, check_size
 from ._pipe import GRACE_S, check_reply
 from ._reads import AsyncScan, get_all
@@ -177,6 +177,8 @@ class Attempt:
             return Refused("the lease has ended, or never existed", "ended")
         if outcome.state == kv.Outcome.REFUSED:
             return writes.refused(outcome, outcome.key)
+        if outcome.standby:
+            return Standby(outcome.text)
         if outcome.state in NOT_DONE:
             return NOT_DONE[outcome.state](outcome.text)
         return self._unknown(outcome.text)
