@@ -358,6 +358,8 @@ static void print_outcome(enum flotilla_code code) {
         printf("ok %s\n", result);
     else if (code == FLOTILLA_COMPACTED && report->history_broken)
         printf("history-broken\n");
+    else if (code == FLOTILLA_INVALID && report->standby)
+        printf("standby\n");
     else if (code == GAVE_UP)
         printf("gave-up\n");
     else if (code == FLOTILLA_REFUSED)
@@ -395,6 +397,7 @@ int main(int argument_count, char **arguments) {
         config.user = arguments[4];
         config.password = arguments[5];
     }
+    config.standby = getenv("DRIVER_STANDBY");
     timeout_ms = (uint32_t)strtoul(arguments[2], NULL, 10);
     db = flotilla_connect(&config, error);
     if (!db) printf("not-done %s\n", error);

@@ -2,11 +2,13 @@
 import { createInterface } from "node:readline";
 
 import {
-  add, Client, Denied, HistoryBroken, max, min, NotDone, Refused, tuples, Unknown,
+  add, Client, Denied, HistoryBroken, max, min, NotDone, Refused, Standby, tuples, Unknown,
 } from "../../../clients/node/dist/index.js";
 
 const [addresses, timeoutMs, certsDir, user, password] = process.argv.slice(2);
-const db = new Client(addresses, { timeoutMs: Number(timeoutMs), certsDir, user, password });
+const db = new Client(addresses, {
+  timeoutMs: Number(timeoutMs), certsDir, user, password, standby: process.env.DRIVER_STANDBY,
+});
 const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 const own = (id) => ({ requestId: id === "-" ? undefined : id });
 
@@ -121,6 +123,7 @@ const commands = {
 function describe(error) {
   if (error instanceof GaveUp) return "gave-up";
   if (error instanceof HistoryBroken) return "history-broken";
+  if (error instanceof Standby) return "standby";
   if (error instanceof Refused) return `refused ${error.reason}`;
   if (error instanceof Denied) return `denied ${error.message}`;
   if (error instanceof NotDone) return `not-done ${error.message}`;

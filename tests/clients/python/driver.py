@@ -1,5 +1,6 @@
 """The Python client as tests/clients/README.md describes a driver."""
 
+import os
 import sys
 
 import flotilla
@@ -23,7 +24,7 @@ def legs(payer, payee, amount, key):
 class Commands:
     def __init__(self, addresses, timeout_ms, certs_dir=None, user=None, password=None):
         self.db = flotilla.Client(addresses, timeout=int(timeout_ms) / 1000, certs_dir=certs_dir,
-                                  user=user, password=password)
+                                  user=user, password=password, standby=os.getenv("DRIVER_STANDBY"))
 
     def put(self, key, value, lease=None):
         return self.db.put(key, value, lease=lease and int(lease)).version
@@ -136,6 +137,8 @@ def main():
                 print("gave-up")
             except flotilla.HistoryBroken:
                 print("history-broken")
+            except flotilla.Standby:
+                print("standby")
             except flotilla.Refused as error:
                 print("refused", error.reason)
             except flotilla.Denied as error:

@@ -1,0 +1,165 @@
+#!/usr/bin/python3
+"""The three clients follow planned switches between two clusters, and no other promotion."""
+
+# Takes about 20 s.
+
+import concurrent.futures
+import contextlib
+import itertools
+import os
+import pathlib
+import shutil
+import threading
+import unittest
+
+import cluster
+import standbys
+from backups import PATIENCE_S, Backup, stored_rows
+from cluster import Cluster, run, wait_until
+from drivers import DRIVERS, Driver
+
+TIMEOUT_MS = 80_000
+PASSWORD = "correct horse"
+ADDITIONS = ("reserve {} 1000000 -", "count {} -", "increment {}")  # a write, and two transactions
+
+
+class Site(Cluster):
+    """All sites have one CA."""
+
+    def __init__(self, first=None):
+        self.first = first or self
+        super().__init__(nodes=1, split_keys="m", secure=True)
+
+    def cert(self, *arguments, ca="ca"):
+        if self.first is self or arguments[0] != "create-ca":
+            Cluster.cert(self.first, *arguments, ca=ca)
+
+    def empty(self):
+        for process in self.processes():
+            process.kill()
+        for name in ("placement", "node1"):
+            shutil.rmtree(self.path(name))
+        self.start()
+
+    def role(self):
+        kv, services = cluster.generated_client(self.directory)
+        with cluster.grpc_channel(self.router_address) as channel:
+            return services.KeyValueStub(channel).Role(kv.RoleRequest(), PATIENCE_S)
+
+
+class Switches(unittest.TestCase):
+    def setUp(self):
+        self.east = self.enterContext(Site())
+        self.west = self.enterContext(Site(self.east))
+        self.backups = (Backup(self.east.path(f"copy{number}")) for number in itertools.count())
+        self.password = pathlib.Path(self.east.path("password"))
+        self.password.touch(0o600)
+        self.password.write_text(PASSWORD)
+        os.mkdir(self.east.certs("ada"))
+        shutil.copy(self.east.path("ca/ca.crt"), self.east.certs("ada"))
+        for words in ("user add ada", "role add all", "user grant ada all"):
+            self.east.admin(*words.split())
+        self.east.admin("role", "grant", "all", "read,write", "")
+        self.east.admin("user", "password", "ada", "--new-password-file", self.password)
+
+    def launch(self, process):
+        self.addCleanup(lambda: process.running() and process.kill())
+        return process.launch()
+
+    def follow(self, primary, second):
+        backup = next(self.backups)
+        backup.wait_restorable(
+            self.launch(backup.agent(primary, "--continuous", "--interval", "100ms")))
+        standby = standbys.Standby(second, backup)
+        standby.wait_moment(self.launch(standby.follower()))
+        for site in primary, second:
+            wait_until("ada may read", lambda site=site: run([
+                "scan", "--router", site.router_address, "--certs-dir", self.east.certs("ada"),
+                "--user", "ada", "--password-file", self.password])[0] == 0, PATIENCE_S, 0.2)
+        return standby
+
+    def clients(self, site, standby=None):
+        """One in each language, logged in by password."""
+        return [self.enterContext(Driver(
+            language, site.router_address, TIMEOUT_MS, (self.east.certs("ada"), "ada", PASSWORD),
+            standby.router_address if standby else "")) for language in DRIVERS]
+
+    @contextlib.contextmanager
+    def adding(self, adders, sums):
+        """Each adder counts before, during and after the block."""
+        done = threading.Event()
+
+        def add(counter):
+            client, command = adders[counter]
+            client.expect(command.format(counter))
+            sums[counter] += 1
+
+        def keep_adding(counter):
+            while not done.wait(0.05):
+                add(counter)
+            add(counter)
+
+        with concurrent.futures.ThreadPoolExecutor(len(adders)) as pool:
+            list(pool.map(add, adders))
+            ends = pool.map(keep_adding, adders)
+            try:
+                yield
+            finally:
+                done.set()
+            list(ends)
+
+    def switch(self, primary, standby, adders, sums):
+        with self.adding(adders, sums):
+            standbys.switch(primary, standby.backup)
+            standby.promote("--planned")
+        rows = stored_rows(standby.servers)
+        self.assertEqual({counter: int(rows[counter.encode()][0]) for counter in sums}, sums)
+
+    def check_refusals(self, standby):
+        for client in self.clients(standby):
+            for command in ("put a 1", "count a -", "increment a", "lease 5000", "hold a 5000"):
+                client.expect(command, "standby")
+            client.expect("get a")
+
+    def check_writes_reach(self, site, clients, mark):
+        for client in clients:
+            client.expect(f"put {mark}-{client.language} 1")
+        self.assertLessEqual({f"{mark}-{language}".encode() for language in DRIVERS},
+                             set(stored_rows(site)))
+
+    def test_there_and_back_and_no_further(self):
+        east, west = self.east, self.west
+        standby = self.follow(east, west)
+        self.check_refusals(west)
+        adders = {f"{command.split()[0]}-{client.language}": (client, command)
+                  for command in ADDITIONS for client in self.clients(east, west)}
+        sums = dict.fromkeys(adders, 0)
+        idlers, watchers = self.clients(east, west), self.clients(east, west)
+        held = [(client, client.expect("hold held 3600000"), client.expect("lease 3600000"))
+                for client in idlers]
+        for client in watchers:
+            version = int(client.expect(f"put watched-{client.language} 1"))
+            client.expect(f"watch watched-{client.language} {version - 1}",
+                          f"watched-{client.language} 1")
+
+        self.switch(east, standby, adders, sums)
+        self.assertEqual([client.read() for client in watchers], ["history-broken"] * len(DRIVERS))
+        for client, hold, lease in held:
+            client.expect(f"confirm {hold}")
+            client.expect(f"put leased 1 {lease}")
+        self.check_writes_reach(west, self.clients(east, west), "late")
+
+        east.empty()
+        self.switch(west, self.follow(west, east), adders, sums)
+        self.check_writes_reach(east, idlers + watchers, "back")
+
+        west.empty()
+        self.assertFalse(self.follow(east, west).promote()["planned"])
+        wait_until("west tells of its promotion",
+                   lambda: west.role().promoted_at > east.role().promoted_at, PATIENCE_S)
+        self.check_writes_reach(east, self.clients(east, west), "new")
+        self.check_writes_reach(east, idlers, "old")
+
+
+if __name__ == "__main__":
+    unittest.main()
