@@ -20,7 +20,7 @@ import cluster  # noqa: E402
 import demos  # noqa: E402
 import flotilla  # noqa: E402
 import standbys  # noqa: E402
-from backups import PATIENCE_S, Backup, seconds_of  # noqa: E402
+from backups import PATIENCE_S, Backup  # noqa: E402
 from payers import PAYERS, SHOP, Payers  # noqa: E402
 from wallet import Wallet, available_key  # noqa: E402
 
@@ -94,13 +94,13 @@ class Demo:
         cluster.wait_until("the clients pay", lambda: len(payers.payments) >= count,
                            PATIENCE_S + 2 * self.arguments.payments / self.arguments.rate)
 
-    def promote(self, standby: standbys.Standby, *options: str) -> int:
-        """Returns the moment."""
-        self.say(f"  {self.second.name}$ flotilla standby promote {' '.join(options)}")
-        moment = int(standby.promote(*options)["moment_version"])
+    def promote(self, standby: standbys.Standby, *options: str) -> None:
+        self.say(" ".join([f"  {self.second.name}$ flotilla standby promote", *options]))
+        began = time.monotonic()
+        standby.promote(*options)
+        self.figures["promotion_s"] = round(time.monotonic() - began, 2)
         assert self.second.job.wait(PATIENCE_S) == 0, self.second.job.tail()
         self.primary, self.second = self.second, self.primary
-        return moment
 
     def switch(self, standby: standbys.Standby, payers: Payers) -> None:
         self.let_pay(payers)
@@ -121,19 +121,24 @@ class Demo:
         with payers.paying():
             self.let_pay(payers)
             self.say(f"{self.primary.name} is destroyed, with its disks.")
-            lost_s = time.time()
             self.primary.destroy()
             payers.is_abandoned = True
-            began = time.monotonic()
-            moment = self.promote(standby)
-            self.figures["promotion_s"] = round(time.monotonic() - began, 2)
-        self.figures["behind_s"] = round(max(0, lost_s - seconds_of(moment)), 2)
+            self.promote(standby)
         payers.is_abandoned = False
+
+    def retry(self, payers: Payers) -> None:
+        kept = {entry.note.decode() for entries in books.statements(payers.wallet).values()
+                for entry in entries}
+        missing = sum(bool(each.events) and each.id not in kept for each in payers.payments)
+        self.figures["missing_before_retry"] = missing
+        self.say(f"It lacks {missing} acknowledged payments. "
+                 f"All {len(payers.payments):,} are sent again.")
+        payers.pay_all_again()
 
     def play(self) -> None:
         self.primary.start_empty()
         standby = self.set_up_standby()
-        with flotilla.Client(self.primary.servers.router_address,
+        with flotilla.Client(self.primary.servers.router_address, timeout=5,
                              standby=self.second.servers.router_address) as db:
             payers = Payers(Wallet(db), self.arguments.rate)
             cut = available_key(SHOP).hex()
@@ -145,10 +150,8 @@ class Demo:
             self.judge(payers)
             self.say("The books are checked against all that the clients were told.")
             self.lose_primary(self.set_up_standby(), payers)
-        self.say(f"It lacks the last {self.figures['behind_s']} s. "
-                 f"All {len(payers.payments):,} payments are sent again.")
         with flotilla.Client(self.primary.servers.router_address) as payers.wallet.db:
-            payers.pay_all_again()
+            self.retry(payers)
             self.judge(payers)
         self.figures.update(payers.ends())
 
