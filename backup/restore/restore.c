@@ -233,8 +233,10 @@ static enum step step_reduce(struct backup_restore *restore) {
 static enum step refuse_used_cluster(struct backup_restore *restore) {
     restore->state.report.begun = false;
     backup_restoring_fail(&restore->state, STATUS_EXISTS,
-                          "the cluster is not empty: it has been written to. Start a new cluster, "
-                          "or restore some keys into this one with --prefix");
+                          "the cluster is not empty: it has been written to. Start a new cluster%s",
+                          restore->state.config.is_of_standby
+                              ? ""
+                              : ", or restore some keys into this one with --prefix");
     return OVER;
 }
 

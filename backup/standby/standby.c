@@ -401,9 +401,9 @@ static enum step after_failure(struct backup_standby *standby) {
     standby->report.status = failure->status;
     buf_assign(&standby->error, slice_from_text(failure->error));
     standby->report.error = buf_text(&standby->error);
-    const bool is_following = !standby->config.promotes && call->role.role == CLUSTER_STANDBY &&
-                              call->role.owner == standby->own.owner;
-    return is_following ? STOP : OVER;
+    const bool is_owner = step < CLOSE && call->role.role == CLUSTER_STANDBY &&
+                          call->role.owner == standby->own.owner;
+    return is_owner ? STOP : OVER;
 }
 
 static enum step (*const steps[OVER])(struct backup_standby *) = {
@@ -449,6 +449,7 @@ struct backup_standby_report backup_standby_report(const struct backup_standby *
     struct backup_standby_report report = standby->report;
     const struct backup_restore_report *own = &standby->state.report;
     report.is_copying = standby->step == COPY;
+    report.is_following = standby->step >= PLAN && standby->step <= WAIT;
     report.is_undoing = standby->step == UNDO;
     report.over = standby->step == OVER;
     report.moment_ts = standby->call.role.moment_ts;

@@ -24,6 +24,7 @@ struct backup_standby_report {
     bool awaits_backup; /* which has no moment yet */
     bool is_copying;    /* the backup's first moment, as `copy` tells */
     struct backup_restore_report copy;
+    bool is_following;
     uint64_t moment_ts;       /* 0 until the cluster is known as a standby */
     uint64_t rows, row_bytes; /* that this process has sent in increments */
     const char *trouble;      /* why a request is being repeated, or NULL */

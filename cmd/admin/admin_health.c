@@ -323,9 +323,12 @@ static void judge_role(struct verdict *verdict, const cJSON *status) {
              "without --at");
     else if (strcmp(admin_text(status, "role"), cluster_role_name(CLUSTER_DEMOTED)) == 0)
         find(verdict, NULL, "the cluster has switched over and serves no clients", NULL,
-             "promote its standby, or run `flotilla standby switch --cancel`");
+             "if its standby is promoted, empty it and let it follow; else promote that, or run "
+             "`flotilla standby switch --cancel`");
     else if (cJSON_IsString(admin_item(standby, "stopped")))
-        find(verdict, NULL, "the standby has stopped", NULL, admin_text(standby, "stopped"));
+        find(verdict, NULL, admin_text(standby, "stopped"), NULL,
+             "the standby has stopped; mend that and run its last command again, or follow with an "
+             "emptied cluster");
     else if (admin_number(standby, "lag_ms") > STANDBY_LAG_MS_MAX)
         find(verdict, NULL, "the standby is more than a minute behind", NULL,
              "check `flotilla standby follow`, its backup, and the primary's `backup run`");

@@ -114,7 +114,8 @@ static void tell_news(struct run *run, const struct backup_standby_report *repor
         progress_finish(&run->progress.importing);
     run->is_copying = report->is_copying;
     job_warn_of_retry(run->job, report->trouble);
-    if (run->options->promotes || report->over || report->moment_ts == run->told_ts) return;
+    if (run->options->promotes || !report->is_following || report->moment_ts == run->told_ts)
+        return;
     if (!run->told_ts || run->options->json) print_moment(run, report);
     run->told_ts = report->moment_ts;
 }
@@ -133,8 +134,11 @@ static uint64_t tick(void *ctx, uint64_t now_us) {
 
 static int conclude_following(const struct run *run, const struct backup_standby_report *report) {
     if (report->over && report->status == STATUS_OK)
-        common_complain_text(run->job->command, "the cluster %s promoted, and follows no more",
-                             report->was_promoted ? "was" : "is being");
+        common_complain_text(
+            run->job->command, "the cluster %s",
+            report->was_promoted
+                ? "was promoted, and follows no more"
+                : "is being promoted; if `standby promote` has stopped, run that again");
     if (report->status == STATUS_OK) return CMD_OK;
     buf_printf(&run->job->error, "%s", report->error);
     if (report->has_stopped)
@@ -152,8 +156,13 @@ static int conclude_promotion(const struct run *run, const struct backup_standby
                    job->signals > 0 ? "interrupted" : report->trouble);
     } else if (report->status != STATUS_OK) {
         buf_printf(&job->error, "%s", report->error);
-        if (report->moment_ts && !run->options->planned && !run->options->force &&
-            report->status != STATUS_LOCKED && report->status != STATUS_MISMATCH)
+        if (report->has_stopped)
+            buf_printf(&job->error,
+                       ". The backup is closed, and the standby is at %s. Run the command again "
+                       "once that is mended, or open there with --force instead of --from",
+                       moment_format(report->moment_ts).text);
+        else if (report->moment_ts && !run->options->planned && !run->options->force &&
+                 report->status != STATUS_LOCKED && report->status != STATUS_MISMATCH)
             buf_printf(&job->error, ". %s", FORCE_ADVICE);
     } else {
         if (report->was_promoted) common_complain_text(job->command, "it was promoted before");
@@ -162,6 +171,9 @@ static int conclude_promotion(const struct run *run, const struct backup_standby
             puts(report->is_planned ? "it has every write that the old primary acknowledged"
                                     : "later writes of the old primary are lost; clients may send "
                                       "them again under the same ids");
+        if (run->options->force && !report->was_promoted)
+            common_complain_text(job->command, "the backup is not closed, so nothing keeps the old "
+                                               "primary from serving; keep it stopped");
     }
     return job->error.len > 0 ? CMD_FAILED : CMD_OK;
 }

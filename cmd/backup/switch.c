@@ -21,7 +21,7 @@ struct switch_options {
 static const struct config_option switch_options[] = {
     JOB_OPTIONAL_TARGET_OPTIONS(struct switch_options),
     OPTION("cancel", CONFIG_BOOL, cancel, "false", "", 0, 0,
-           "serve clients again, unless the standby has been promoted"),
+           "serve clients again, unless a promotion has closed the backup"),
     OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,
            "with --cancel and without --from: the backup is lost, and you know that no standby has "
            "been promoted"),
@@ -55,6 +55,8 @@ static uint64_t tick(void *ctx, uint64_t now_us) {
     const uint64_t due_us = backup_switch_tick(run->switching, now_us);
     const struct backup_switch_report report = backup_switch_report(run->switching);
     if (!report.trouble && !report.awaits_backup) run->well_us = now_us;
+    if (report.awaits_backup && !run->trouble)
+        common_complain_text(run->job->command, "waiting for the backup's next moment");
     run->trouble = report.awaits_backup ? "the backup stands still, as if no `flotilla backup run "
                                           "--continuous` were writing to it"
                                         : report.trouble;
@@ -83,6 +85,13 @@ static void print_result(const struct switch_options *options,
     }
 }
 
+static const char *remains_of(const struct switch_options *options,
+                              const struct backup_switch_report *report) {
+    if (report->status == STATUS_LOCKED) return ". Empty this cluster, and let it follow that one";
+    if (report->is_demoted) return ". The cluster refuses clients until its switch is cancelled";
+    return report->over || options->cancel ? "" : ". The cluster still serves clients";
+}
+
 static int run_switch(struct job *job, const struct switch_options *options) {
     const struct backup_switch_config config = {.control = job->control,
                                                 .archive =
@@ -96,8 +105,7 @@ static int run_switch(struct job *job, const struct switch_options *options) {
         print_result(options, &report);
     else
         buf_printf(&job->error, "%s%s", report.over ? report.error : stopped,
-                   report.is_demoted ? ". The cluster refuses clients until its switch is cancelled"
-                                     : "");
+                   remains_of(options, &report));
     backup_switch_free(run.switching);
     if (config.archive) backup_archive_free(config.archive);
     return job->error.len > 0 ? CMD_FAILED : CMD_OK;

@@ -18,8 +18,10 @@
 #include "cmd/local/demo_cluster.h"
 #include "cmd/signals.h"
 #include "rpc/kv/kv_client.h"
+#include "rpc/placement/placement_client.h"
 
 #define SERVE_TIMEOUT_US 30000000u
+#define ROLE_INTERVAL_US 1000000U
 #define HEALTH_INTERVAL_US 200000u
 #define PORT_DEFAULT 7000u
 
@@ -74,7 +76,7 @@ struct dev_cluster {
     struct demo_cluster cluster;
     struct rpc_loop *loop;
     struct signals *signals;
-    bool stopping, answered, serves;
+    bool stopping, answered, is_closed, serves;
     struct buf error;
 };
 
@@ -146,13 +148,26 @@ static void signal_caught(void *ctx, uint32_t number) {
 
 static void read_done(void *ctx, const struct router_reply *reply) {
     struct dev_cluster *dev = ctx;
+    if (dev->is_closed) return;
     dev->answered = true;
     dev->serves = reply->code == ROUTER_OK;
     if (!dev->serves) buf_assign(&dev->error, reply->text);
 }
 
-/* The first read that is answered: placement, the node and the router have found each other. */
+static void role_told(void *ctx, const struct control_reply *reply) {
+    struct dev_cluster *dev = ctx;
+    if (reply->status == STATUS_OK &&
+        (reply->facts.restoring || reply->role.role == CLUSTER_DEMOTED))
+        dev->answered = dev->serves = dev->is_closed = true;
+}
+
+/* The first read that is answered: placement, the node and the router have found each other. A
+ * closed cluster answers none, and must stay up so that it can be opened. */
 static bool wait_serves(struct dev_cluster *dev) {
+    const struct placement_client_config members = {
+        .loop = dev->loop, .addresses = (const char *)dev->cluster.placement_address.data};
+    struct placement_client *placement = NULL;
+    if (placement_client_new_for_queries(&members, &dev->error, &placement)) return false;
     const struct kv_client_config config = {.address =
                                                 (const char *)dev->cluster.router_address.data};
     struct kv_client *client = kv_client_new(dev->loop, &config);
@@ -162,7 +177,10 @@ static bool wait_serves(struct dev_cluster *dev) {
                                      .key_count = 1,
                                      .keys = &key};
     kv_client_submit(client, &request, read_done, dev);
-    (void)rpc_loop_run_until(dev->loop, &dev->answered, 2 * SERVE_TIMEOUT_US);
+    while (!rpc_loop_run_until(dev->loop, &dev->answered, ROLE_INTERVAL_US))
+        placement_client_control(placement, &(struct control_request){.op = CONTROL_ROLE},
+                                 role_told, dev);
+    placement_client_free(placement);
     kv_client_free(client);
     if (dev->stopping) buf_clear(&dev->error); /* the client's end is no mistake */
     return dev->serves && !dev->stopping;
@@ -179,6 +197,7 @@ static void print_welcome(const struct dev_cluster *dev) {
     }
     printf("ready: %" PRIu64 " node%s, router at %s, placement at %s\n", options->nodes,
            options->nodes > 1 ? "s" : "", router, placement);
+    if (dev->is_closed) printf("it refuses clients for now; `flotilla admin status` says why\n");
     if (options->etcd_listen[0]) printf("etcd gateway: %s\n", options->etcd_listen);
     if (options->etcd_http_listen[0]) printf("etcd's JSON API: %s\n", options->etcd_http_listen);
     printf("console: %s://127.0.0.1:%u/%s\n", options->secure ? "https" : "http",

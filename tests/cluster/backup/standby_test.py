@@ -178,6 +178,7 @@ class Refusals(Sites):
         self.assertFalse(self.second.status()["healthy"])
         self.assertEqual(self.must(self.second, "get", "a").strip(), "99")
         self.assertIn("--force", self.refused("promote", self.second, "--from", self.backup.url))
+        self.assertIn(damaged.name, self.standby.state()["stopped"])
         self.force()
         self.assertTrue(self.transfer(self.second, "T-1")["replayed"])
         self.assertFalse(self.transfer(self.second, "T-2")["replayed"])
