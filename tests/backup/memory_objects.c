@@ -109,6 +109,7 @@ static enum status do_put(struct memory_objects *store, const struct memory_call
     if (store->faults.full) return STATUS_NO_SPACE;
     if (memory_objects_find(store, call->name)) return STATUS_EXISTS;
     memory_objects_set(store, call->name, slice_from_buf(&call->bytes));
+    if (store->twin) memory_objects_set(store->twin, call->name, slice_from_buf(&call->bytes));
     return STATUS_OK;
 }
 
@@ -152,6 +153,7 @@ static void perform(struct memory_objects *store, struct memory_call *call) {
         answer(call, do_put(store, call));
     } else if (call->verb == REMOVE) {
         memory_objects_erase(store, call->name);
+        if (store->twin) memory_objects_erase(store->twin, call->name);
         answer(call, STATUS_OK);
     } else if (call->cb && call->verb == GET) {
         do_get(store, call);

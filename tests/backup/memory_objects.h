@@ -24,6 +24,8 @@ struct memory_faults {
 struct memory_objects {
     struct backup_objects objects;
     struct memory_faults faults;
+    struct memory_objects
+        *twin; /* gets every put and removal, and has faults of its own; or NULL */
     struct memory_object *items; /* by name */
     size_t count, cap;
     uint64_t calls_made, bytes_read;

@@ -43,7 +43,7 @@ static const char *const every_scenario[] = {
     "placement",    "oracle",    "elections",  "handovers",   "clocks",   "overdrawn", "members",
     "nights",       "backlogs",  "detours",    "splits",      "merges",   "retention", "life",
     "transactions", "workloads", "contention", "crashpoints", "commands", "backup",    "breaks",
-    "etcd",         "overload",  "bulk",       "fitness",     "spikes",   "journals"};
+    "etcd",         "overload",  "bulk",       "fitness",     "spikes",   "journals",  "standby"};
 
 struct arguments {
     uint64_t seeds, from, minutes, seconds, jobs;

@@ -179,6 +179,10 @@ static const struct scenario scenarios[] = {
      .what = "an unsafe recovery loses writes that a backup and a feed have; any fault around it",
      .faults = EVERYTHING,
      .programs = SIM_PROGRAMS_BREAKS},
+    {.name = "standby",
+     .what = "a second cluster follows the backup, is read, and is promoted; any fault in both",
+     .faults = EVERYTHING,
+     .programs = SIM_PROGRAMS_STANDBY},
     {.name = "etcd",
      .what = "etcd's API, leases and holds; ranges split, merge, move, forget; any fault",
      .faults = EVERYTHING,
@@ -569,6 +573,7 @@ void sim_config_make(struct sim *sim) {
     if (!speed) choose_expiry(sim);
     if (scenario->programs == SIM_PROGRAMS_BACKUP) choose_backup(sim);
     if (scenario->programs == SIM_PROGRAMS_BREAKS) choose_breaks(sim);
+    if (scenario->programs == SIM_PROGRAMS_STANDBY) choose_backup(sim);
     if (scenario->programs == SIM_PROGRAMS_ETCD) choose_etcd(sim);
     if (scenario->programs == SIM_PROGRAMS_OVERLOAD) choose_overload(sim);
     if (scenario->programs == SIM_PROGRAMS_JOURNALS) config->finalized_us = 0;

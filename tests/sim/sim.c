@@ -17,6 +17,7 @@
 #include "range/metrics.h"
 #include "tests/sim/backup/backup.h"
 #include "tests/sim/backup/breaks.h"
+#include "tests/sim/backup/standby/standby.h"
 #include "tests/sim/clients/bulk.h"
 #include "tests/sim/clients/overload.h"
 #include "tests/sim/clients/programs.h"
@@ -50,8 +51,9 @@ static uint64_t note_count;
 void sim_note(struct sim *sim, const char *format, ...) {
     char *line = notes[note_count++ % NOTES_KEPT];
     va_list arguments;
-    int len = snprintf(line, NOTE_BYTES, "%4" PRIu64 ".%06" PRIu64 "  ",
-                       sim->now_us / SIM_SECOND_US, sim->now_us % SIM_SECOND_US);
+    int len =
+        snprintf(line, NOTE_BYTES, "%4" PRIu64 ".%06" PRIu64 "  %s", sim->now_us / SIM_SECOND_US,
+                 sim->now_us % SIM_SECOND_US, sim->is_neighbour ? "(neighbour) " : "");
     va_start(arguments, format);
     (void)vsnprintf(line + len, NOTE_BYTES - (size_t)len, format, arguments); /* cut is fine */
     va_end(arguments);
@@ -79,7 +81,7 @@ static void report(const char *rule, const char *text) {
 void sim_broken(struct sim *sim, const char *rule, const char *format, ...) {
     char text[512];
     va_list arguments;
-    ASSERT(sim == current);
+    ASSERT(sim == current || sim->is_neighbour);
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof(text), format, arguments); /* cut is fine */
     va_end(arguments);
@@ -310,6 +312,29 @@ void sim_replace_cluster(struct sim *sim) {
     create(sim);
 }
 
+struct sim *sim_neighbour_new(struct sim *sim) {
+    struct sim *neighbour = MEMORY_NEW(struct sim);
+    neighbour->options = sim->options;
+    neighbour->options.trace = NULL;
+    neighbour->now_us = sim->now_us;
+    neighbour->is_neighbour = true;
+    prng_init(&neighbour->prng, prng_next(&sim->prng));
+    create(neighbour);
+    return neighbour;
+}
+
+void sim_neighbour_free(struct sim *sim, struct sim *neighbour) {
+    sim_note(neighbour, "the cluster is destroyed");
+    destroy(neighbour);
+    sim_trace(sim, neighbour->trace_hash, SLICE_EMPTY);
+    sim->events += neighbour->events;
+    neighbour->life.memory_mib = 0; /* both have measured the same heap */
+#define ADD(name, text) sim->life.name += neighbour->life.name;
+    SIM_LIFE(ADD)
+#undef ADD
+    memory_free(neighbour);
+}
+
 /* Of every node of this process; one run, mostly. */
 static uint64_t metric_of(const struct metric *metric) {
     return (uint64_t)atomic_load(&metric->value);
@@ -421,6 +446,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
         ret_result->operations = sim_backup_run(sim);
     else if (sim->config.programs == SIM_PROGRAMS_BREAKS)
         ret_result->operations = sim_breaks_run(sim);
+    else if (sim->config.programs == SIM_PROGRAMS_STANDBY)
+        ret_result->operations = sim_standby_run(sim);
     else if (sim->config.programs == SIM_PROGRAMS_ETCD)
         ret_result->operations = sim_etcd_run(sim);
     else if (sim->config.programs == SIM_PROGRAMS_OVERLOAD)

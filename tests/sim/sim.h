@@ -77,6 +77,14 @@ struct sim_options {
     X(restores, "restores completed")                            \
     X(requests_kept, "commits that a restore kept")              \
     X(requests_redone, "that were done anew after it")           \
+    X(standby_reads, "reads that standbys served")               \
+    X(standby_refusals, "writes that they refused")              \
+    X(standby_stops, "standbys that stopped at damage or a gap") \
+    X(late_increments, "entries of increments that came again")  \
+    X(promotions, "promotions")                                  \
+    X(promotions_undoing, "that removed half an increment")      \
+    X(promotions_planned, "that followed a switch")              \
+    X(switches_cancelled, "switches cancelled")                  \
     X(busy, "requests refused by a full queue")                  \
     X(memory_mib, "MiB at most, all processes, summed over seeds")
 

@@ -81,6 +81,16 @@ Test(sim, restores_some_requests_and_loses_others) {
     cr_assert_eq(run(seed, "backup").trace_hash, result.trace_hash);
 }
 
+/* A standby that nobody reads shows no half increment either. */
+Test(sim, reads_a_standby_and_promotes_it) {
+    struct sim_result result = {0};
+    uint64_t seed = 0;
+    while (seed < 20 && !result.life.promotions_undoing)
+        result = run(++seed, "standby");
+    cr_assert(result.life.promotions_undoing > 0 && result.life.standby_reads > 0);
+    cr_assert_eq(run(seed, "standby").trace_hash, result.trace_hash);
+}
+
 Test(sim, forms_groups) {
     uint64_t prewrites = 0;
     for (uint64_t seed = 1; seed <= 10 && prewrites == 0; seed++)

@@ -365,6 +365,7 @@ enum sim_programs_kind {
     SIM_PROGRAMS_CRASH_POINTS,
     SIM_PROGRAMS_BACKUP,   /* their keys only, for the clients of backup/ */
     SIM_PROGRAMS_BREAKS,   /* likewise */
+    SIM_PROGRAMS_STANDBY,  /* likewise */
     SIM_PROGRAMS_ETCD,     /* likewise, of etcd/ */
     SIM_PROGRAMS_JOURNALS, /* likewise, of journals/ */
     SIM_PROGRAMS_BULK,     /* likewise, of bulk.c */
@@ -460,6 +461,7 @@ struct sim {
     uint64_t night_ms; /* passed while everything was off: by wall clocks, and by no others */
     uint64_t events, trace_hash;
     struct sim_life life;
+    bool is_neighbour; /* sim_neighbour_new has made it */
 
     struct sim_node nodes[SIM_NODES_MAX];
     struct sim_member members[SIM_MEMBERS_MAX];
@@ -507,6 +509,10 @@ void sim_run_us(struct sim *sim, uint64_t us);
 void sim_run_until(struct sim *sim, bool (*condition)(struct sim *sim), const char *rule);
 /* Destroys every machine and timer, and starts an empty cluster of another shape. Time goes on. */
 void sim_replace_cluster(struct sim *sim);
+/* A second world with a cluster of another shape. Its owner lets its time pass. Freeing it adds its
+ * events, and what it has lived through, to those of `sim`. */
+struct sim *sim_neighbour_new(struct sim *sim);
+void sim_neighbour_free(struct sim *sim, struct sim *neighbour);
 void sim_timer_start(struct sim *sim, struct sim_timer *timer, uint64_t at_us); /* or moves it */
 void sim_timer_stop(struct sim *sim, struct sim_timer *timer);
 void sim_trace(struct sim *sim, uint64_t what, struct slice bytes); /* into the hash */

@@ -70,6 +70,7 @@ static uint64_t tick_agent(struct site_job *job, uint64_t host_us) {
     }
     /* An agent that was replaced may find that the hold has moved on without it. */
     bool lost = report.gap_ts > 0 || (report.over && report.status == STATUS_COMPACTED);
+    agents->has_gap |= lost;
     if ((report.broken || report.history_ts) && !sim->rules->history_broken)
         sim_broken(sim, "a backup sees no break where there is none", "%s", job->kind->name);
     if (lost && !sim->rules->history_broken && agents->config.keeps_history && !agents->has_rival &&

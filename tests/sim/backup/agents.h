@@ -30,6 +30,7 @@ struct agents {
     struct backup_agent_config config;
     uint32_t continuous_per_mille; /* of the runs */
     bool has_rival, has_sharers;
+    bool has_gap;                 /* an agent has found that history is gone which it needed */
     uint64_t claimed_ts, keep_ts; /* for the next copy */
     uint64_t goal_ts;             /* that must become restorable in the end */
     struct site_job pruner;

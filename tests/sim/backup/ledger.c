@@ -217,7 +217,9 @@ static void act(struct sim *sim, struct sim_timer *timer) {
 
 void ledger_start(struct ledger *ledger, struct sim *sim) {
     ledger->sim = sim;
-    ledger->journals = sim->config.programs == SIM_PROGRAMS_BACKUP && sim->options.seed % 4 == 2;
+    const enum sim_programs_kind kind = sim->config.programs;
+    ledger->journals =
+        (kind == SIM_PROGRAMS_BACKUP || kind == SIM_PROGRAMS_STANDBY) && sim->options.seed % 4 == 2;
     ledger->timer.fire = act;
     sim_timer_start(sim, &ledger->timer, sim->now_us);
 }

@@ -11,5 +11,9 @@ sim_backup_sources = files(
   'moments.c',
   'recovery.c',
   'site.c',
+  'standby/followers.c',
+  'standby/readers.c',
+  'standby/standby.c',
+  'standby/switches.c',
   'survey.c',
 )

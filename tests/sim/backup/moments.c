@@ -176,14 +176,6 @@ static void judge_copy(struct judge *judge, const struct agents_copy *copy,
 
 /* ---- damage ---- */
 
-static void damage(struct prng *prng, struct memory_objects *target, struct backup_name name) {
-    struct buf *bytes = memory_objects_find(target, name.text);
-    uint64_t offset = prng_below(prng, bytes->len), way = prng_below(prng, 3);
-    if (way == 0) bytes->data[offset] ^= 1;
-    if (way == 1) bytes->len = offset;
-    if (way == 2) memory_objects_erase(target, name.text);
-}
-
 /* A piece that the moment uses, and often a base. Its name is empty if there is none. */
 static struct backup_name draw_piece(struct judge *judge, uint64_t at_ts) {
     struct backup_plan plan = {0};
@@ -233,7 +225,7 @@ static struct backup_name judge_damage(struct judge *judge, struct moment moment
     config.entropy[0] = prng_next(&judge->sim->prng);
     judge->archive = backup_archive_new(&config);
     struct backup_name name = draw_piece(judge, moment.ts);
-    if (name.text[0]) damage(&judge->sim->prng, judge->target, name);
+    if (name.text[0]) site_damage(&judge->sim->prng, judge->target, name.text);
     bool survives = judge_remains(judge, moment.ts);
     backup_archive_free(judge->archive);
     memory_objects_free(judge->target);
@@ -278,7 +270,7 @@ struct moment moments_judge(const struct agents *agents, const struct ledger *le
     const struct backup_name spare = judge_damage(&judge, drawn, config);
     if (spare.text[0]) {
         sim_note(judge.sim, "%s is damaged before the restore", spare.text);
-        damage(&judge.sim->prng, drawn.target, spare);
+        site_damage(&judge.sim->prng, drawn.target, spare.text);
     }
     return drawn;
 }

@@ -16,8 +16,6 @@ struct process {
     struct site_job job;
     struct recovery *recovery;
     struct backup_restore *restore;
-    struct backup_scratch scratch;
-    struct buf scratch_bytes;
     uint64_t progress; /* when faults were last aimed at it */
 };
 
@@ -27,7 +25,6 @@ struct recovery {
     struct backup_restore_config config;
     struct ledger *ledger;
     uint64_t at_ts;
-    uint64_t lost_ts;       /* the last timestamp of the old cluster */
     uint64_t hurt_until_us; /* unless the restore is complete before */
     struct sim_timer crash;
     bool impatient; /* clients retry as soon as the restore has closed the cluster */
@@ -35,24 +32,6 @@ struct recovery {
 };
 
 /* ---- the restore ---- */
-
-static enum status append_scratch(struct backup_scratch *self, struct slice bytes,
-                                  struct buf *error) {
-    buf_append(&CONTAINER_OF(self, struct process, scratch)->scratch_bytes, bytes);
-    return STATUS_OK;
-}
-
-static enum status read_scratch(struct backup_scratch *self, struct backup_extent extent,
-                                struct buf *out, struct buf *error) {
-    const struct buf *bytes = &CONTAINER_OF(self, struct process, scratch)->scratch_bytes;
-    ASSERT_CMP(extent.offset + extent.len, <=, bytes->len);
-    buf_append(out, slice_make(bytes->data + extent.offset, extent.len));
-    return STATUS_OK;
-}
-
-static void clear_scratch(struct backup_scratch *self) {
-    buf_clear(&CONTAINER_OF(self, struct process, scratch)->scratch_bytes);
-}
 
 static void choose_config(struct recovery *recovery) {
     struct backup_restore_config *config = &recovery->config;
@@ -71,13 +50,7 @@ static void choose_config(struct recovery *recovery) {
 static void start_restore(struct site_job *job) {
     struct process *process = CONTAINER_OF(job, struct process, job);
     struct backup_restore_config config = process->recovery->config;
-    process->scratch = (struct backup_scratch){append_scratch, read_scratch, clear_scratch};
-    config.scratch = &process->scratch;
-    config.router = job->router;
-    config.control = job->control;
-    config.archive = job->archive;
-    for (size_t i = 0; i < sizeof(config.entropy) / sizeof(config.entropy[0]); i++)
-        config.entropy[i] = prng_next(&job->site->sim->prng);
+    site_equip(job, &config);
     process->restore = backup_restore_new(&config);
 }
 
@@ -89,8 +62,7 @@ static void aim_faults(struct process *process, uint64_t progress) {
     process->progress = progress;
     if (sim_chance(sim, 600))
         sim_timer_start(sim, &sim->nemesis, sim->now_us + prng_below(&sim->prng, AIM_US));
-    if (sim_chance(sim, 300))
-        sim_timer_start(sim, &process->job.timer, sim->now_us + prng_below(&sim->prng, AIM_US));
+    if (sim_chance(sim, 300)) site_hasten(&process->job, AIM_US);
     if (sim_chance(sim, 300))
         sim_timer_start(sim, &recovery->crash, sim->now_us + prng_below(&sim->prng, AIM_US));
 }
@@ -133,9 +105,7 @@ static uint64_t tick_restore(struct site_job *job, uint64_t host_us) {
 }
 
 static void stop_restore(struct site_job *job) {
-    struct process *process = CONTAINER_OF(job, struct process, job);
-    backup_restore_free(process->restore);
-    buf_done(&process->scratch_bytes);
+    backup_restore_free(CONTAINER_OF(job, struct process, job)->restore);
 }
 
 static bool has_suffered(void *ctx) {
@@ -191,31 +161,31 @@ static void judge_content(struct survey *survey) {
 }
 
 /* Else an old watcher would go on as if nothing had been lost. */
-static void judge_safe_points(const struct recovery *recovery) {
-    struct sim *sim = recovery->site.sim;
+static void judge_histories(struct sim *sim, uint64_t lost_ts) {
     SIM_EACH_RANGE(sim, slot, range_id) {
         const struct range_replica *leader =
             sim_replica_on(sim_rules_leader(sim, range_id), range_id);
-        if (leader->range_state.safe_point <= recovery->lost_ts)
+        const uint64_t oldest_ts = range_state_oldest_ts(&leader->range_state);
+        if (oldest_ts <= lost_ts)
             sim_broken(sim, "a restored cluster serves no moment of the old one",
-                       "range %" PRIu64 " has the safe point %" PRIu64 ", not above %" PRIu64,
-                       range_id, leader->range_state.safe_point, recovery->lost_ts);
+                       "range %" PRIu64 " has its history from %" PRIu64 ", not above %" PRIu64,
+                       range_id, oldest_ts, lost_ts);
     }
 }
 
-static void judge_answer(const struct recovery *recovery, const struct ledger_request *request) {
-    struct sim *sim = recovery->site.sim;
+static void judge_answer(const struct ledger_request *request, struct recovery_loss loss) {
+    struct sim *sim = request->ledger->sim;
     const struct ledger_answer *first = &request->first, *again = &request->again;
-    bool kept = model_record_at(request, recovery->at_ts) == MODEL_PRESENT;
+    bool kept = model_record_at(request, loss.at_ts) == MODEL_PRESENT;
     bool same =
         again->replayed && again->result == first->result && again->commit_ts == first->commit_ts;
     /* A fresh answer may be replayed as well, to a router that had to ask twice. */
-    bool fresh = again->result == TXN_DONE ? again->commit_ts > recovery->lost_ts
+    bool fresh = again->result == TXN_DONE ? again->commit_ts > loss.lost_ts
                                            : again->result != TXN_REFUSED_REQUEST_ID_REUSED;
     if (kept ? !same : !fresh)
         sim_broken(sim, RULE_ONCE,
                    "restored to %" PRIu64 ": %.*s heard %s at %" PRIu64 ", then %s at %" PRIu64,
-                   recovery->at_ts, (int)request->command.request_id.len,
+                   loss.at_ts, (int)request->command.request_id.len,
                    (const char *)request->command.request_id.data, txn_result_text(first->result),
                    first->commit_ts, txn_result_text(again->result), again->commit_ts);
     if (first->result != TXN_DONE || again->result != TXN_DONE) return;
@@ -226,38 +196,43 @@ static bool all_are_decided(void *ledger) {
     return ledger_is_idle(ledger);
 }
 
-static void judge_retries(struct recovery *recovery) {
-    struct ledger *ledger = recovery->ledger;
+static void judge_retries(struct site *site, struct ledger *ledger, struct recovery_loss loss) {
     struct model model;
-    site_await(&recovery->site, all_are_decided, ledger, "a restored cluster serves its clients");
+    site_await(site, all_are_decided, ledger, "a restored cluster serves its clients");
     for (uint32_t i = 0; i < ledger->count; i++)
-        judge_answer(recovery, ledger->requests[i]);
+        judge_answer(ledger->requests[i], loss);
     model_init(&model, ledger, RULE_ONCE);
     judge_content(&(struct survey){ledger, &model, UINT64_MAX - 1, RULE_ONCE});
     model_done(&model);
 }
 
+void recovery_judge(struct site *site, struct ledger *ledger, const struct model *model,
+                    struct recovery_loss loss) {
+    struct sim *sim = site->sim;
+    if (!ledger->repeating) {
+        judge_content(
+            &(struct survey){ledger, model, loss.at_ts, "a restored cluster equals the model"});
+        ledger_repeat(ledger);
+    }
+    judge_retries(site, ledger, loss);
+    judge_histories(sim, loss.lost_ts);
+    if (kept_tables(sim) > 0)
+        sim_broken(sim, "a restore leaves no staged table behind", "%" PRIu64 " are left",
+                   kept_tables(sim));
+}
+
 void recovery_run(struct ledger *ledger, const struct model *model, struct moment moment) {
     struct sim *sim = ledger->sim;
-    struct recovery recovery = {
-        .ledger = ledger, .at_ts = moment.ts, .lost_ts = sim->rules->last_timestamp};
+    struct recovery recovery = {.ledger = ledger, .at_ts = moment.ts};
+    struct recovery_loss loss = {.at_ts = moment.ts, .lost_ts = sim->rules->last_timestamp};
     /* A restore knows only the backup and the time of day. */
-    if (site_oracle_is_ahead(sim)) recovery.lost_ts = moment.newest_ts;
+    if (site_oracle_is_ahead(sim)) loss.lost_ts = moment.newest_ts;
     /* Request ids are remembered for a day. */
     if (sim_chance(sim, 200)) sim->night_ms = prng_below(&sim->prng, UINT64_C(20) * 3600000);
     sim_replace_cluster(sim);
     sim_note(sim, "%" PRIu64 " is to be restored", moment.ts);
     site_open(&recovery.site, sim, moment.target);
     restore(&recovery);
-    if (!ledger->repeating) {
-        judge_content(
-            &(struct survey){ledger, model, moment.ts, "a restored cluster equals the model"});
-        ledger_repeat(ledger);
-    }
-    judge_retries(&recovery);
-    judge_safe_points(&recovery);
-    if (kept_tables(sim) > 0)
-        sim_broken(sim, "a restore leaves no staged table behind", "%" PRIu64 " are left",
-                   kept_tables(sim));
+    recovery_judge(&recovery.site, ledger, model, loss);
     site_close(&recovery.site);
 }

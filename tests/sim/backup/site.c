@@ -30,7 +30,9 @@ static void serve_target(struct sim *sim, struct sim_timer *timer) {
 }
 
 static void change_weather(struct sim *sim, struct sim_timer *timer) {
-    struct memory_faults *faults = &CONTAINER_OF(timer, struct site, weather_timer)->target->faults;
+    const struct site *site = CONTAINER_OF(timer, struct site, weather_timer);
+    struct memory_faults *faults = &site->target->faults;
+    if (site->is_cut_off) return;
     *faults = (struct memory_faults){.delay_us_max = CALM_DELAY_US};
     sim_timer_start(sim, timer, sim->now_us + sim_around(sim, WEATHER_US));
     if (!sim->hurting || sim_chance(sim, 650)) return;
@@ -43,12 +45,57 @@ static void change_weather(struct sim *sim, struct sim_timer *timer) {
     faults->page_names = prng_below(&sim->prng, 8);
 }
 
+void site_cut_off(struct site *site) {
+    sim_note(site->sim, "the target is lost");
+    site->is_cut_off = true;
+    site->target->faults.refused = 1;
+}
+
+void site_damage(struct prng *prng, struct memory_objects *target, const char *name) {
+    struct buf *bytes = memory_objects_find(target, name);
+    uint64_t offset = prng_below(prng, bytes->len), way = prng_below(prng, 3);
+    if (way == 0) bytes->data[offset] ^= 1;
+    if (way == 1) bytes->len = offset;
+    if (way == 2) memory_objects_erase(target, name);
+}
+
+/* ---- what a restore needs ---- */
+
+static enum status append_scratch(struct backup_scratch *self, struct slice bytes,
+                                  struct buf *error) {
+    buf_append(&CONTAINER_OF(self, struct site_job, scratch)->scratch_bytes, bytes);
+    return STATUS_OK;
+}
+
+static enum status read_scratch(struct backup_scratch *self, struct backup_extent extent,
+                                struct buf *out, struct buf *error) {
+    const struct buf *bytes = &CONTAINER_OF(self, struct site_job, scratch)->scratch_bytes;
+    ASSERT_CMP(extent.offset + extent.len, <=, bytes->len);
+    buf_append(out, slice_make(bytes->data + extent.offset, extent.len));
+    return STATUS_OK;
+}
+
+static void clear_scratch(struct backup_scratch *self) {
+    buf_clear(&CONTAINER_OF(self, struct site_job, scratch)->scratch_bytes);
+}
+
+void site_equip(struct site_job *job, struct backup_restore_config *config) {
+    job->scratch = (struct backup_scratch){append_scratch, read_scratch, clear_scratch};
+    config->scratch = &job->scratch;
+    config->router = job->router;
+    config->control = job->control;
+    config->archive = job->archive;
+    for (size_t i = 0; i < sizeof(config->entropy) / sizeof(config->entropy[0]); i++)
+        config->entropy[i] = prng_next(&job->site->sim->prng);
+}
+
 /* ---- jobs ---- */
 
 static void start_job(struct site_job *job, struct site_home *home) {
     struct sim *sim = job->site->sim;
     struct backup_archive_config config = job->site->archive_config;
-    bool impatient = sim->hurting && sim_chance(sim, 200);
+    bool impatient =
+        !job->is_patient && (job->site->is_cut_off || (sim->hurting && sim_chance(sim, 200)));
     sim_note(sim, "%s: starts at router %u", job->kind->name, home->control.router->host.number);
     sim->life.jobs++;
     job->over = false;
@@ -71,6 +118,7 @@ static void stop_job(struct site_job *job) {
     if (job->kind->stop) job->kind->stop(job);
     backup_archive_free(job->archive);
     backup_retrying_free(job->retrying);
+    buf_done(&job->scratch_bytes);
     sim_host_look_at_clock(&job->home->control.router->host);
     job->home = NULL;
     sim_timer_start(sim, &job->timer, sim->now_us + sim_around(sim, job->pause_us));
@@ -103,6 +151,11 @@ void site_retire(struct site_job *job) {
     job->retired = true;
     if (job->home) stop_job(job);
     sim_timer_stop(job->site->sim, &job->timer);
+}
+
+void site_hasten(struct site_job *job, uint64_t within_us) {
+    struct sim *sim = job->site->sim;
+    sim_timer_start(sim, &job->timer, sim->now_us + prng_below(&sim->prng, within_us));
 }
 
 void site_note_trouble(struct site_job *job, const char *trouble) {

@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_TESTS_SIM_BACKUP_SITE_H
 #define FLOTILLA_TESTS_SIM_BACKUP_SITE_H
 
-#include "backup/archive/archive.h"
+#include "backup/restore/restore.h"
 #include "tests/backup/memory_objects.h"
 #include "tests/sim/backup/control.h"
 
@@ -23,6 +23,7 @@ struct site_job {
     uint64_t pause_us; /* before each start, about */
     bool over;         /* set by the kind: this run ends with the turn */
     bool retired;      /* it is not started again */
+    bool is_patient;   /* it never gives up on the target */
     /* ---- set by the site ---- */
     struct site *site;
     struct list_node in_jobs;
@@ -33,6 +34,8 @@ struct site_job {
     struct backup_control *control;
     struct backup_retrying *retrying;
     struct backup_archive *archive;
+    struct backup_scratch scratch;
+    struct buf scratch_bytes;
 };
 
 struct site_home {
@@ -49,6 +52,7 @@ struct site {
     struct sim_timer target_timer, weather_timer;
     struct site_home homes[SIM_ROUTERS];
     struct list_node jobs;
+    bool is_cut_off; /* the target refuses all its calls */
 };
 
 /* Waits for a new cluster to serve. The target is borrowed. All sites of a run use the same key. */
@@ -57,6 +61,13 @@ void site_open(struct site *site, struct sim *sim, struct memory_objects *target
 void site_close(struct site *site);
 void site_add(struct site *site, struct site_job *job);
 void site_retire(struct site_job *job); /* kills it for good */
+/* Kills it soon, or starts it soon if it does not run. */
+void site_hasten(struct site_job *job, uint64_t within_us);
+void site_cut_off(struct site *site); /* from the target, for good */
+/* Gives a restore the ports of a job that runs, and fresh entropy. */
+void site_equip(struct site_job *job, struct backup_restore_config *config);
+/* Flips a bit of the object, cuts it short, or erases it. */
+void site_damage(struct prng *prng, struct memory_objects *target, const char *name);
 /* For the report of a failure: why the job is waiting, or NULL. */
 void site_note_trouble(struct site_job *job, const char *trouble);
 /* Lets time pass until the condition holds. If it never does, the rule is broken. */
