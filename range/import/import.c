@@ -68,10 +68,13 @@ void range_import_apply(struct range_replica *replica, const struct raft_entry *
         reply.as_of = range_import_judge_table(replica, &import);
     else if (import.claimant && state->safe_point > 0)
         reply.as_of = RANGE_IMPORT_SEALED;
-    if (reply.as_of == RANGE_IMPORT_DONE && has_rows && state->safe_point >= import.begun_ts) {
+    /* All runs of a standby's first copy have one `begun_ts`, and go on behind each other's seal.
+     */
+    const bool is_sealed = has_rows && state->safe_point >= import.begun_ts;
+    if (reply.as_of == RANGE_IMPORT_DONE && is_sealed && state->safe_point > import.begun_ts) {
         reply.code = RANGE_REPLY_INVALID;
         reply.text = SLICE_LITERAL("another run of this restore has completed the range");
-    } else if (reply.as_of == RANGE_IMPORT_DONE) {
+    } else if (reply.as_of == RANGE_IMPORT_DONE && !is_sealed) {
         if (has_rows && !range_import_store_rows(replica, entry, &import)) return;
         take(replica, &import);
         if (!import.table.number && !import.claimant)
