@@ -162,12 +162,13 @@ static enum step step_open(struct backup_standby *standby) {
     return call->role.role == CLUSTER_STANDBY ? CONFIGURE : begin_copy(standby);
 }
 
+/* RESERVE removes no bookmark, since another process may have begun to follow meanwhile. */
 static bool has_bookmarked(struct backup_standby *standby, uint64_t ts) {
     struct backup_call *call = &standby->call;
     if (backup_call_begins(call)) {
         standby->bookmark_ts = ts;
         backup_archive_set_bookmark(archive_of(standby), call->facts.cluster_id, ts,
-                                    backup_call_answer, call);
+                                    standby->step != RESERVE, backup_call_answer, call);
     }
     return backup_call_succeeded(call);
 }

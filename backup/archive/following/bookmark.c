@@ -39,11 +39,18 @@ static void on_changed(void *ctx, const struct backup_object_result *result) {
                             result->error);
 }
 
+static void on_added(void *ctx, const struct backup_object_result *result) {
+    if (result->status == STATUS_OK || result->status == STATUS_EXISTS)
+        backup_archive_succeed(ctx);
+    else
+        on_changed(ctx, result);
+}
+
 void backup_archive_set_bookmark(struct backup_archive *archive, uint64_t cluster_id, uint64_t ts,
-                                 backup_done_cb *cb, void *ctx) {
+                                 bool replaces, backup_done_cb *cb, void *ctx) {
     struct backup_bookmark *own = MEMORY_NEW(struct backup_bookmark);
     *own = (struct backup_bookmark){cluster_id, ts};
     backup_archive_begin(archive, (struct backup_operation){cb, ctx, own});
     archive->config.objects->put(archive->config.objects, backup_bookmark_name(*own).text,
-                                 SLICE_LITERAL("\n"), on_changed, archive);
+                                 SLICE_LITERAL("\n"), replaces ? on_changed : on_added, archive);
 }

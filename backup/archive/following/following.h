@@ -23,9 +23,9 @@ void backup_archive_plan_changes(struct backup_archive *archive, struct backup_p
                                  backup_done_cb *cb, void *ctx);
 
 /* Notes at the target that the standby with this cluster id needs the backup from `ts` on, which
- * pruning respects. */
+ * pruning respects. With `replaces` it needs nothing older. */
 void backup_archive_set_bookmark(struct backup_archive *archive, uint64_t cluster_id, uint64_t ts,
-                                 backup_done_cb *cb, void *ctx);
+                                 bool replaces, backup_done_cb *cb, void *ctx);
 
 /* Stores one step of a handover, unless that is done. The chain of manifests orders them.
  *   With `closed_by`, it closes the backup to all agents. With `last_ts` as well, only after the
