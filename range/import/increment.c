@@ -20,12 +20,15 @@ enum status range_increment_check(struct slice body, struct buf *why) {
     return STATUS_CORRUPTION;
 }
 
-/* Returns how many of the rows are deletions. */
-static uint64_t write_rows(struct storage_batch *batch, const struct range_import *increment) {
+/* Returns how many of the rows are deletions. A row below the safe point is a late copy, and the
+ * deletion that once hid it may be gone. */
+static uint64_t write_rows(struct range_replica *replica, const struct range_import *increment) {
+    struct storage_batch *batch = replica->worker->apply.batch;
     struct range_import_rows rows = {.in = decoder_make(increment->rows)};
     uint64_t deletions = 0;
     while (range_import_rows_next(&rows)) {
         const struct slice key = slice_from_buf(&rows.key);
+        if (rows.row.ts <= replica->range_state.safe_point) continue;
         if (increment->removes)
             storage_batch_delete(batch, rows.family, key);
         else
@@ -38,7 +41,7 @@ static uint64_t write_rows(struct storage_batch *batch, const struct range_impor
 
 static void take(struct range_replica *replica, const struct range_import *increment) {
     replica->apply.state.last_commit_ts = increment->begun_ts;
-    const uint64_t deletions = write_rows(replica->worker->apply.batch, increment);
+    const uint64_t deletions = write_rows(replica, increment);
     txn_apply_forget(replica->worker->apply.txn);
     range_effects_forget(replica);
     range_size_written(replica, increment->rows.len);
