@@ -33,9 +33,10 @@ static enum status begin(struct placement_state *state, const struct placement_c
                          struct buf *why) {
     const struct placement_history *history = &state->history;
     bool restoring = placement_history_restoring(history);
-    if (history->role.role != CLUSTER_PRIMARY) {
-        buf_printf(why, "the cluster is not empty: it is %s. Start a new cluster",
-                   history->role.role == CLUSTER_STANDBY ? "a standby" : "a demoted primary");
+    if (history->role.role != CLUSTER_PRIMARY || history->role.promoted_ts) {
+        buf_printf(why, "the cluster is not empty: it %s. Start a new cluster",
+                   history->role.role == CLUSTER_DEMOTED ? "is a demoted primary"
+                                                         : "is or was a standby");
         return STATUS_INVALID;
     }
     if (restoring != (history->restore_id == control->request.restore_id)) {
