@@ -35,9 +35,9 @@ void backup_call_answer(void *call, enum status status, const char *error) {
 static void placement_answered(void *ctx, const struct control_reply *reply) {
     struct backup_call *call = ctx;
     const struct backup_restoring *state = call->state;
-    if (reply->status == STATUS_OK || reply->has_role) call->facts = reply->facts;
-    if (reply->has_role) call->role = reply->role;
-    if (!control_may_pass(reply->status)) {
+    if (!control_may_pass(reply->status)) { /* a member that does not lead may be far behind */
+        if (reply->status == STATUS_OK || reply->has_role) call->facts = reply->facts;
+        if (reply->has_role) call->role = reply->role;
         take_answer(call, reply->status, reply->text);
         return;
     }

@@ -13,7 +13,7 @@ struct backup_call {
     /* ---- when it is answered ---- */
     enum status status;
     struct buf text;
-    /* Of placement's last answer that had them. */
+    /* Of placement's last final answer that had them. */
     struct control_facts facts;
     struct role_record role;
 };
