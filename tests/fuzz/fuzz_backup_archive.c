@@ -16,6 +16,8 @@ static void try_texts(struct slice bytes) {
     uint64_t number = backup_manifest_name_parse(name), writer = backup_piece_name_parse(name, id);
     if (number) ASSERT(strcmp(backup_manifest_name(number).text, name) == 0);
     if (writer) ASSERT(strcmp(backup_piece_name(writer, id).text, name) == 0);
+    const struct backup_bookmark bookmark = backup_bookmark_name_parse(name);
+    if (bookmark.cluster_id) ASSERT(strcmp(backup_bookmark_name(bookmark).text, name) == 0);
     buf_done(&copy);
 }
 

@@ -15,12 +15,16 @@ static struct range_export_row put(const char *key) {
                                      .value = SLICE_LITERAL("v")};
 }
 
-static struct range_request import_of(struct range_export_row row, bool seals) {
+static struct range_request import_with(struct range_import head, struct range_export_row row) {
     struct buf bytes = {0};
-    range_import_encode(&bytes, &(struct range_import){.begun_ts = BEGUN_TS, .seals = seals});
+    range_import_encode(&bytes, &head);
     range_export_row_encode(&bytes, &row);
     return (struct range_request){
         .kind = RANGE_IMPORT, .range_id = SOLO_MIDDLE, .import = solo_keep(&bytes)};
+}
+
+static struct range_request import_of(struct range_export_row row, bool seals) {
+    return import_with((struct range_import){.begun_ts = BEGUN_TS, .seals = seals}, row);
 }
 
 static bool is_stored(const char *key) {
@@ -70,8 +74,23 @@ Test(range_import, is_void_behind_the_seal_also_after_a_restart) {
     range_store_set_phase(solo.store, (struct cluster_phase){1});
     solo_depose(SOLO_MIDDLE);
     solo_elect(SOLO_MIDDLE);
-    SOLO_EXPECT(solo_ask(import_of(put("i"), false)), RANGE_REPLY_INVALID);
+    SOLO_EXPECT(solo_ask(import_of(put("i"), false)), RANGE_REPLY_OK);
+    SOLO_EXPECT(solo_ask(import_with((struct range_import){.begun_ts = BEGUN_TS - 1}, put("i"))),
+                RANGE_REPLY_INVALID);
     cr_assert(is_stored("h") && !is_stored("i"));
+}
+
+/* The key's deletion came in another entry, and the range has forgotten both by now. */
+Test(range_import, a_late_increment_brings_back_nothing_below_the_safe_point) {
+    const struct range_import increment = {.begun_ts = 2 * BEGUN_TS, .is_increment = true};
+    struct range_export_row later = put("j");
+    later.ts = BEGUN_TS + 1;
+    start();
+    SOLO_EXPECT(solo_ask(import_of(put("h"), true)), RANGE_REPLY_OK);
+    range_store_set_phase(solo.store, (struct cluster_phase){2, CLUSTER_STANDBY, BEGUN_TS});
+    SOLO_EXPECT(solo_ask(import_with(increment, put("i"))), RANGE_REPLY_OK);
+    SOLO_EXPECT(solo_ask(import_with(increment, later)), RANGE_REPLY_OK);
+    cr_assert(!is_stored("i") && is_stored("j"));
 }
 
 Test(range_import, refuses_what_the_range_could_not_read_or_does_not_hold) {

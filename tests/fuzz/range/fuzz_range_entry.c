@@ -27,7 +27,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     enum range_entry_kind kind;
     struct slice body;
     if (range_entry_open(slice_make(data, size), &kind, &body) != STATUS_OK) return 0;
-    if (kind == RANGE_ENTRY_IMPORT) try_import(body);
+    if (kind == RANGE_ENTRY_IMPORT || kind == RANGE_ENTRY_INCREMENT) try_import(body);
     if (kind == RANGE_ENTRY_EXPIRY) {
         struct buf why = {0};
         ASSERT((range_expiry_check(body, &why) == STATUS_OK) == (body.len == 3 * sizeof(uint64_t)));

@@ -6,7 +6,20 @@
 #define SAME(field) ASSERT(a->field == b->field)
 #define SAME_BYTES(field) ASSERT(slice_equal(slice_from_buf(&a->field), slice_from_buf(&b->field)))
 
+static void same_role(const struct role_record *a, const struct role_record *b) {
+    SAME(role);
+    SAME(backup_id);
+    SAME(owner);
+    SAME(moment_ts);
+    SAME(begun_ts);
+    SAME(manifest);
+    SAME(promoted_ts);
+    SAME(is_planned);
+    ASSERT(strcmp(a->trouble, b->trouble) == 0);
+}
+
 static void same_history(const struct placement_history *a, const struct placement_history *b) {
+    same_role(&a->role, &b->role);
     SAME(permitted_ts);
     SAME(last_generation);
     SAME(restore_phase);

@@ -1,0 +1,122 @@
+/* What a standby and its switch keep at the target: the steps of a handover, and bookmarks. */
+#include "backup/archive/following/following.h"
+#include "tests/backup/archive/fixture.h"
+
+#define STANDBY_ID 5
+
+TestSuite(backup_following, .init = fixture_init, .fini = fixture_done);
+
+static const struct backup_handover mark = {.switch_id = 3, .last_ts = 10};
+static const struct backup_handover cancel = {.switch_id = 3};
+static const struct backup_handover planned = {.last_ts = 1, .closed_by = STANDBY_ID};
+
+static enum status hand_over(struct backup_handover step) {
+    struct backup_archive *archive = new_archive();
+    const enum status status = AWAIT(backup_archive_hand_over, archive, &step);
+    kill_archive(archive);
+    return status;
+}
+
+static struct backup_handover stored(void) {
+    struct backup_archive *archive = new_archive();
+    MUST(backup_archive_open, archive);
+    const struct backup_handover handover = backup_archive_catalog(archive)->handover;
+    kill_archive(archive);
+    return handover;
+}
+
+Test(backup_following, a_switch_is_either_cancelled_or_promoted) {
+    for (uint64_t seed = 0; seed < seeds_of(50); seed++) {
+        fixture_restart(seed);
+        add(new_writer(), 0, 10);
+        cr_assert_eq(hand_over(mark), STATUS_OK);
+        store->faults = (struct memory_faults){0.1, 0.1, 0.1, .delay_us_max = 200000};
+        struct answer cancelled = {0};
+        struct answer promoted = {0};
+        backup_archive_hand_over(new_archive(), &cancel, on_answer, &cancelled);
+        backup_archive_hand_over(new_archive(), &planned, on_answer, &promoted);
+        const bool is_cancelled = wait_for(&cancelled) == STATUS_OK;
+        cr_assert_eq(wait_for(&promoted), is_cancelled ? STATUS_NOT_FOUND : STATUS_OK);
+        cr_assert(is_cancelled || cancelled.status == STATUS_LOCKED);
+        cr_assert_eq(stored().closed_by, is_cancelled ? 0 : STANDBY_ID);
+    }
+}
+
+Test(backup_following, a_late_step_undoes_no_later_one) {
+    add(new_writer(), 0, 10);
+    cr_assert_eq(hand_over(cancel), STATUS_OK);
+    cr_assert_eq(hand_over(mark), STATUS_MISMATCH);
+    cr_assert_eq(hand_over((struct backup_handover){4, 10}), STATUS_OK);
+    cr_assert_eq(hand_over(cancel), STATUS_MISMATCH);
+    cr_assert_eq(stored().last_ts, 10);
+}
+
+/* Only a cancellation by force lets the primary write behind its mark. */
+Test(backup_following, new_changes_take_the_mark_back) {
+    struct backup_archive *writer = new_writer();
+    add(writer, 0, 10);
+    cr_assert_eq(hand_over(mark), STATUS_OK);
+    cr_assert_eq(list_piece(writer, (struct backup_piece){cover("", "", 10, 20)}), STATUS_OK);
+    add(writer, 0, 20);
+    cr_assert_eq(stored().last_ts, 10);
+    add(writer, 20, 30);
+    cr_assert_eq(hand_over(planned), STATUS_NOT_FOUND);
+}
+
+Test(backup_following, a_closed_backup_stays_closed_through_a_prune) {
+    struct backup_archive *writer = new_writer();
+    add(writer, 0, 5);
+    add(writer, 0, 10);
+    cr_assert_eq(hand_over(mark), STATUS_OK);
+    cr_assert_eq(hand_over(planned), STATUS_OK);
+    cr_assert_eq(list_piece(writer, (struct backup_piece){cover("", "", 10, 20)}), STATUS_LOCKED);
+    cr_assert_gt(prune(10).manifests, 0);
+    cr_assert_eq(AWAIT(backup_archive_claim, new_archive(), CLUSTER_ID), STATUS_LOCKED);
+    cr_assert_eq(hand_over((struct backup_handover){.closed_by = STANDBY_ID + 1}), STATUS_LOCKED);
+    const struct backup_handover kept = stored();
+    cr_assert(kept.switch_id == 3 && kept.last_ts == 10 && kept.closed_by == STANDBY_ID);
+}
+
+Test(backup_following, a_manifest_keeps_each_field_of_its_tail) {
+    for (unsigned set = 0; set < 8; set++) {
+        const struct backup_manifest manifest = {.head = {.number = 1,
+                                                          .writer = 1,
+                                                          .first = 1,
+                                                          .summary = 1,
+                                                          .handover = {set & 1, set & 2, set & 4}}};
+        struct backup_manifest decoded = {0};
+        struct buf body = {0};
+        backup_manifest_encode(&manifest, &body);
+        cr_assert(backup_manifest_decode(slice_from_buf(&body), &decoded));
+        cr_assert_arr_eq(&decoded.head.handover, &manifest.head.handover,
+                         sizeof(struct backup_handover));
+        backup_manifest_done(&decoded);
+        buf_done(&body);
+    }
+}
+
+static void set_bookmark(uint64_t ts, bool replaces) {
+    MUST(backup_archive_set_bookmark, new_archive(), STANDBY_ID, ts, replaces);
+}
+
+Test(backup_following, a_prune_keeps_what_the_oldest_bookmark_needs_up_to_its_bound) {
+    struct backup_archive *writer = new_writer();
+    for (uint64_t ts = 10; ts <= 40; ts += 10) {
+        if (ts > 10) add(writer, ts - 10, ts);
+        add(writer, 0, ts);
+    }
+    set_bookmark(10, true);
+    set_bookmark(30, false);
+    cr_assert_eq(prune(40).standby_ts, 10);
+    expect_windows("10-40");
+    set_bookmark(20, true);
+    prune(40);
+    expect_windows("20-40");
+    struct backup_prune bounded = {.keep_ts = 40, .standbys_from_ts = 25};
+    MUST(backup_archive_prune, new_archive(), &bounded);
+    cr_assert_eq(bounded.overrun_ts, 20);
+    expect_windows("30-40");
+    set_bookmark(40, true);
+    prune(40);
+    expect_windows("40-40");
+}

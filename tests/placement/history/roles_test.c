@@ -1,0 +1,165 @@
+/* The role of a cluster changes only for its newest owner, and a standby has its primary's users.
+ */
+#include <stdio.h>
+
+#include "backup/restore/pages.h"
+#include "base/access/access_parts.h"
+#include "tests/placement/harness/same_state.h"
+#include "tests/placement/history/fixture.h"
+
+#define BACKUP_ID 9U
+#define COPY_ID 7U
+#define PROMOTION_ID 8U
+
+static const struct role_record promoter = {.owner = ROLE_OWNER_PROMOTES | 1U};
+
+static void begin(void) {
+    fixture_begin();
+    commit_command((struct placement_command){.kind = PLACEMENT_FINALIZE, .cluster_version = 7});
+}
+
+TestSuite(placement_roles, .init = begin, .fini = fixture_end);
+
+/* Asks again until the nodes have heard. */
+static enum status ask(enum control_op op, struct control_request request) {
+    request.op = op;
+    request.role.backup_id = BACKUP_ID;
+    for (int i = 0; i < 3 && control(request) == STATUS_BUSY; i++)
+        beat_for_ms(200);
+    return reply.status;
+}
+
+static enum status tell(enum control_op op, struct role_record role) {
+    return ask(op, (struct control_request){.restore_id = op == CONTROL_PROMOTE ? PROMOTION_ID : 0,
+                                            .role = role});
+}
+
+static void become_standby(void) {
+    const struct control_request copy = {.restore_id = COPY_ID,
+                                         .role = {.owner = 1, .moment_ts = 10}};
+    cr_assert_eq(ask(CONTROL_RESTORE_BEGIN, copy), STATUS_OK);
+    cr_assert_eq(ask(CONTROL_FOLLOW, copy), STATUS_OK);
+    cr_assert_eq(reply.role.role, CLUSTER_STANDBY);
+}
+
+Test(placement_roles, only_the_newest_follower_moves_the_moment_and_never_back) {
+    become_standby();
+    cr_assert_eq(tell(CONTROL_FOLLOW, (struct role_record){.owner = 3, .moment_ts = 20}),
+                 STATUS_OK);
+    cr_assert_eq(tell(CONTROL_FOLLOW, (struct role_record){.owner = 2, .moment_ts = 30}),
+                 STATUS_LOCKED);
+    cr_assert_eq(tell(CONTROL_FOLLOW, (struct role_record){.owner = 3, .moment_ts = 10}),
+                 STATUS_OK);
+    cr_assert(reply.role.moment_ts == 20 && reply.role.begun_ts == 20);
+    cr_assert_eq(tell(CONTROL_PROMOTE, promoter), STATUS_OK);
+    cr_assert_eq(tell(CONTROL_FOLLOW, (struct role_record){.owner = 4, .moment_ts = 30}),
+                 STATUS_LOCKED);
+    cr_assert_eq(tell(CONTROL_PROMOTE, (struct role_record){.owner = ROLE_OWNER_PROMOTES}),
+                 STATUS_LOCKED);
+    cr_assert_eq(reply.role.moment_ts, 20);
+}
+
+Test(placement_roles, the_record_survives_a_restart_and_a_snapshot) {
+    const struct role_record told = {.owner = 2,
+                                     .moment_ts = 20,
+                                     .begun_ts = 30,
+                                     .manifest = 4,
+                                     .is_planned = true,
+                                     .trouble = "a piece is damaged"};
+    become_standby();
+    cr_assert_eq(tell(CONTROL_FOLLOW, told), STATUS_OK);
+    crash_all();
+    cr_assert_eq(tell(CONTROL_ROLE, (struct role_record){0}), STATUS_OK);
+    cr_assert(reply.role.begun_ts == 30 && reply.role.manifest == 4 && reply.role.is_planned);
+    cr_assert_str_eq(reply.role.trouble, told.trouble);
+    assert_state_is_stored(&driver->state, driver->engine);
+}
+
+Test(placement_roles, a_late_request_of_the_first_copy_closes_no_promoted_cluster) {
+    become_standby();
+    cr_assert_eq(tell(CONTROL_PROMOTE, promoter), STATUS_OK);
+    cr_assert_eq(ask(CONTROL_RESTORE_FINISH, (struct control_request){.restore_id = PROMOTION_ID}),
+                 STATUS_OK);
+    cr_assert_eq(ask(CONTROL_RESTORE_BEGIN, (struct control_request){.restore_id = COPY_ID}),
+                 STATUS_INVALID);
+    cr_assert_eq(tell(CONTROL_PROMOTE, promoter), STATUS_MISMATCH);
+    cr_assert_not(reply.facts.restoring);
+}
+
+Test(placement_roles, a_late_step_of_a_switch_undoes_no_later_one) {
+    const struct role_record first = {.owner = now_ts()};
+    cr_assert_eq(tell(CONTROL_DEMOTE, first), STATUS_OK);
+    cr_assert_eq(tell(CONTROL_REINSTATE, first), STATUS_OK);
+    cr_assert_eq(tell(CONTROL_DEMOTE, first), STATUS_MISMATCH);
+    cr_assert_eq(reply.role.role, CLUSTER_PRIMARY);
+    cr_assert_eq(tell(CONTROL_DEMOTE, (struct role_record){.owner = now_ts()}), STATUS_OK);
+    cr_assert_eq(tell(CONTROL_REINSTATE, first), STATUS_MISMATCH);
+    cr_assert_eq(reply.role.role, CLUSTER_DEMOTED);
+}
+
+/* ---- users and roles ---- */
+
+static void change(struct access_change access) {
+    commit_command((struct placement_command){.kind = PLACEMENT_ACCESS, .access = access});
+}
+
+/* Of more than a page. */
+static void add_roles(void) {
+    char role[16];
+    char prefix[ACCESS_PREFIX_BYTES_MAX + 1];
+    for (unsigned i = 0; i < ACCESS_PAGE_BYTES / ACCESS_PREFIX_BYTES_MAX * 5 / 4; i++) {
+        (void)snprintf(role, sizeof(role), "r%u", i / ACCESS_ROLE_GRANTS_MAX);
+        (void)snprintf(prefix, sizeof(prefix), "%0*u", (int)ACCESS_PREFIX_BYTES_MAX, i);
+        struct access_change access = {.kind = ACCESS_ROLE_ADD, .role = slice_from_text(role)};
+        if (i % ACCESS_ROLE_GRANTS_MAX == 0) change(access);
+        access.kind = ACCESS_ROLE_GRANT;
+        access.prefix = slice_from_text(prefix);
+        access.permissions = ACCESS_READ;
+        change(access);
+    }
+}
+
+static struct buf back_up(void) {
+    cr_assert_eq(control((struct control_request){.op = CONTROL_BACKUP}), STATUS_OK);
+    return buf_from_slice(reply.backup);
+}
+
+/* Returns how many pages it has taken. */
+static unsigned follow_pages(struct backup_pages *pages, const struct buf *backup) {
+    buf_clear(&pages->page);
+    backup_pages_open(pages, slice_from_buf(backup));
+    for (unsigned count = 1;; count++, backup_pages_turn(pages)) {
+        const struct control_request page = {.more_parts = pages->next_part > 0,
+                                             .backup = slice_from_buf(&pages->page),
+                                             .role = {.owner = 1, .moment_ts = 10}};
+        cr_assert_eq(ask(CONTROL_FOLLOW, page), STATUS_OK);
+        if (pages->next_part == 0) return count;
+    }
+}
+
+Test(placement_roles, a_standby_loses_the_users_that_its_primary_lacks) {
+    commit_command((struct placement_command){.kind = PLACEMENT_SETTING_SET,
+                                              .setting = {TEXT(SETTING_LARGE_POLICY), TEXT("on")}});
+    change((struct access_change){.kind = ACCESS_USER_ADD, .user = TEXT("gone")});
+    add_roles();
+    struct buf before = back_up();
+    change((struct access_change){.kind = ACCESS_USER_REMOVE, .user = TEXT("gone")});
+    struct buf after = back_up();
+    const uint64_t checksum = access_policy_summary(driver->state.policy).checksum;
+    fixture_end();
+    begin();
+    change((struct access_change){.kind = ACCESS_USER_ADD, .user = TEXT("local")});
+    become_standby();
+    struct backup_pages pages = {.are_changes = true};
+    cr_assert_gt(follow_pages(&pages, &before), 1);
+    cr_assert(access_has_user(driver->state.policy, TEXT("gone")));
+    cr_assert_not(access_has_user(driver->state.policy, TEXT("local")));
+    cr_assert_eq(follow_pages(&pages, &after), 1);
+    cr_assert_lt(pages.page.len, 1000, "only the part that has changed");
+    assert_state_is_stored(&driver->state, driver->engine);
+    crash_all();
+    cr_assert_eq(access_policy_summary(driver->state.policy).checksum, checksum);
+    backup_pages_done(&pages);
+    buf_done(&before);
+    buf_done(&after);
+}
