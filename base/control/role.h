@@ -18,7 +18,7 @@ enum cluster_role {
 struct cluster_phase {
     uint64_t number; /* rises with each change of the role; odd while the cluster is closed */
     enum cluster_role role;
-    uint64_t moment_ts; /* of a standby */
+    uint64_t moment_ts; /* of a standby; it stays after the promotion */
 };
 
 /* A promotion's owner has this bit, so that no follower takes over from it. */

@@ -17,8 +17,10 @@ static void raise_permitted(struct placement_driver *driver, uint64_t retention_
     struct placement_command command = {.kind = PLACEMENT_PERMIT};
     struct placement_permit *permit = &command.permit;
     permit->now_ts = now_ms << PLACEMENT_TIMESTAMP_COUNTER_BITS;
-    const uint64_t moment_ts = placement_history_phase(&driver->state.history).moment_ts;
-    const uint64_t present_ms = moment_ts ? moment_ts >> PLACEMENT_TIMESTAMP_COUNTER_BITS : now_ms;
+    const struct role_record *role = &driver->state.history.role;
+    const uint64_t present_ms = role->role == CLUSTER_STANDBY
+                                    ? role->moment_ts >> PLACEMENT_TIMESTAMP_COUNTER_BITS
+                                    : now_ms;
     if (retention_ms && present_ms > kept_ms)
         permit->wanted_ts = (present_ms - kept_ms) << PLACEMENT_TIMESTAMP_COUNTER_BITS;
     if (!placement_history_is_due(&driver->state.history, *permit,

@@ -57,9 +57,8 @@ static inline bool placement_history_restoring(const struct placement_history *h
 
 static inline struct cluster_phase
 placement_history_phase(const struct placement_history *history) {
-    const bool is_standby = history->role.role == CLUSTER_STANDBY;
     return (struct cluster_phase){history->restore_phase, history->role.role,
-                                  is_standby ? history->role.moment_ts : 0};
+                                  history->role.moment_ts};
 }
 
 void placement_history_done(struct placement_history *history);

@@ -342,6 +342,8 @@ bool range_may_begin_at(const struct range_store *store, struct slice key);
 
 /* The newest timestamp that the worker has heard of; on a standby, the moment. 0: none yet. */
 uint64_t range_worker_present_ts(const struct range_worker *worker);
+/* Whether it may have half an increment: it is a standby's, and has not applied a promotion. */
+bool range_replica_is_of_standby(const struct range_replica *replica);
 
 /* ---- fatal.c ---- */
 

@@ -48,6 +48,12 @@ uint64_t range_worker_present_ts(const struct range_worker *worker) {
     return atomic_load(&worker->store->moment_ts);
 }
 
+/* The first copy begins a history at its moment, and the promotion one above the last moment. */
+bool range_replica_is_of_standby(const struct range_replica *replica) {
+    const uint64_t moment_ts = atomic_load(&replica->worker->store->moment_ts);
+    return moment_ts > 0 && replica->range_state.history_ts <= moment_ts;
+}
+
 bool range_store_restoring(const struct range_store *store) {
     return range_store_restore_phase(store) % 2 == 1;
 }

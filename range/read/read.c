@@ -322,8 +322,7 @@ bool range_read_serve_at(struct range_replica *replica, struct range_client *cli
                          const struct range_request *request) {
     struct txn_lock lock;
     if (request->at > replica->applied.last_commit_ts || !may_serve_at_once(replica) ||
-        range_store_role(replica->worker->store) == CLUSTER_STANDBY ||
-        meets_lock(replica, request, &lock))
+        range_replica_is_of_standby(replica) || meets_lock(replica, request, &lock))
         return false;
     serve(replica, client, request);
     return true;

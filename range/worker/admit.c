@@ -358,6 +358,10 @@ static bool is_stale_read(const struct admission *call) {
 /* `is_behind`: it waits for the round that applies what its follower has gathered. */
 static void admit_stale_read(struct admission *call, bool is_behind) {
     call->request.max_age_ms = 0; /* that is settled */
+    if (range_replica_is_of_standby(call->replica)) {
+        range_refuse_not_leader(call->replica, call->client, call->request.call_id);
+        return;
+    }
     if (!check_span(call) || !check_read(call)) return;
     if (!is_behind && range_read_try_stale(call->replica, call->client, &call->request)) return;
     if (!check_room(call)) return;

@@ -384,7 +384,8 @@ static void follow_history(struct range_store *store,
                            const Flotilla__V1__HeartbeatResponse *response) {
     bool none_yet =
         !response->permitted_ts && feature_is_on(FEATURE_BACKUPS, response->range_version);
-    range_store_set_phase(store, (struct cluster_phase){response->restore_phase, response->role});
+    range_store_set_phase(store, (struct cluster_phase){response->restore_phase, response->role,
+                                                        response->moment_ts});
     range_store_hold_history(store, none_yet ? RANGE_HISTORY_ALL : response->permitted_ts);
 }
 

@@ -87,6 +87,7 @@ static void registered(void *ctx, const struct placement_register_reply *reply) 
     response.node_id = reply->node_id;
     response.restore_phase = reply->phase.number;
     response.role = reply->phase.role;
+    response.moment_ts = reply->phase.moment_ts;
     if (reply->wrong_certificate) audit_wrong_certificate(registration->call, reply->text);
     rpc_call_reply_message(registration->call, &response.base);
     arena_done(&arena);
@@ -195,6 +196,7 @@ static void reply_heartbeat(struct placement_service *service, struct rpc_call *
     response.permitted_ts = reply->permitted_ts;
     response.restore_phase = reply->phase.number;
     response.role = reply->phase.role;
+    response.moment_ts = reply->phase.moment_ts;
     response.all_current = reply->all_current;
     response.spreading = reply->spreading;
     response.settings = rpc_bytes_from_slice(reply->settings);

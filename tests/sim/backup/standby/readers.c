@@ -64,8 +64,6 @@ static void on_read(void *ctx, const struct router_reply *reply) {
     read->answered_us = sim->now_us;
     if (reply->code == ROUTER_INVALID) judge_refusal(read, reply);
     if (reply->code != ROUTER_OK || (reply->more && reply->as_of == 0)) return;
-    /* A replica of an open cluster answers these from whatever it has applied. */
-    if (read->is_late && read->request.read_mode == RANGE_READ_STALE) return;
     keep_rows(read, reply);
     if (read->is_late) return;
     sim->life.standby_reads++;
