@@ -16,6 +16,7 @@ import grpc
 import standbys
 from backups import COUNTER_BITS, PATIENCE_S, Backup, stored_rows
 from cluster import Cluster, run, wait_until
+from http_port import LISTEN, scrape
 
 ACCOUNTS = [b"a", b"j", b"r", b"z"]  # in two ranges of the primary, and three of the standby
 
@@ -28,7 +29,8 @@ class Sites(unittest.TestCase):
     def setUp(self):
         self.primary = self.enterContext(Cluster(nodes=1, split_keys="m", secure=self.secure))
         self.second = self.enterContext(
-            Cluster(nodes=self.nodes, split_keys="e,t", secure=self.secure))
+            Cluster(nodes=self.nodes, split_keys="e,t", secure=self.secure,
+                    placement_options=LISTEN))
         self.backup = Backup(self.primary.path("copy"))
         self.standby = standbys.Standby(self.second, self.backup)
         for account in ACCOUNTS:
@@ -120,6 +122,13 @@ class Following(Sites):
 
 
 class Refusals(Sites):
+    def test_the_lag_grows_without_an_agent(self):
+        def lag_s():
+            return scrape(self.second.placement)["flotilla_cluster_standby_lag_seconds"]
+        wait_until("the lag is small", lambda: lag_s() < 1, PATIENCE_S)
+        self.agent.kill()
+        wait_until("the lag has grown", lambda: lag_s() > 1.5, PATIENCE_S)
+
     def test_writes_have_a_typed_reason(self):
         stub = self.stub(self.second)
         one = self.kv.WriteRequest(operations=[{"key": b"a", "put": b""}])

@@ -27,6 +27,7 @@ DOCS = pathlib.Path(cluster.ROOT, "docs", "monitoring")
 RULES = (DOCS / "alerts.yml").read_text()
 BOARD = json.loads((DOCS / "grafana.json").read_text())
 MINUTES = 30
+STANDBY_LAG = "flotilla_cluster_standby_lag_seconds"  # a primary has none; standby_test.py reads it
 FIRING = 'group by (alertname) (ALERTS{alertstate="firing", alertname=~"%s"})'
 
 
@@ -110,7 +111,7 @@ class Formats(unittest.TestCase):
     def test_every_metric_that_is_named_exists(self):
         served = {name_of(s) for process in c.processes() for s in scrape(process, c.certs("monitor"))}
         self.assertEqual(metrics_in(json.dumps(BOARD)) - served, set())
-        self.assertEqual(metrics_in(RULES) - served, set())
+        self.assertEqual(metrics_in(RULES) - served, {STANDBY_LAG})
 
     def test_the_queries_of_the_board_parse(self):
         rules = [{"record": f"panel{panel['id']}:{target['refId']}", "expr": target["expr"].replace("$__rate_interval", "1m")}
@@ -153,6 +154,12 @@ class Incidents(unittest.TestCase):
             later = {series: value if re.search(part, series) else now for series, now in self.before.items()}
             self.provoked.add(f"Flotilla{alert}")
             expect_firing(self.before, later, [f"Flotilla{alert}"], "Flotilla(Backup|Feed|History).*")
+
+    def test_1_a_standby_is_behind(self):
+        self.provoked.add("FlotillaStandbyBehind")
+        for lag_s, alerts in [(2, []), (90, ["FlotillaStandbyBehind"])]:
+            later = {**self.before, f'{STANDBY_LAG}{{job="flotilla"}}': lag_s}
+            expect_firing(self.before, later, alerts, "FlotillaStandby.*")
 
     def test_1_a_give_back_is_refused(self):
         later = {series: 1 if "lease_refused_holds" in series else now for series, now in self.before.items()}
