@@ -21,6 +21,14 @@ signs_of() { # package
     python3-*) echo "module:${1#python3-}" ;;
     golang-etcd-server-dev) echo file:share/gocode/src/go.etcd.io/etcd ;;
     golang-google-grpc-dev) echo file:share/gocode/src/google.golang.org/grpc ;;
+    libgrpc-java) echo file:share/java/grpc-api.jar ;;
+    libnetty-java) echo file:share/java/netty-codec-http2.jar ;;
+    libperfmark-java) echo file:share/java/perfmark-api.jar ;;
+    libgeronimo-annotation-1.3-spec-java | libguava-java | libprotobuf-java)
+        [[ $1 =~ lib(.+)-java ]] && echo "file:share/java/${BASH_REMATCH[1]}.jar"
+        ;;
+    default-jdk-headless) echo program:javac ;;
+    protobuf-compiler-grpc-java-plugin) echo program:grpc_java_plugin ;;
     postgresql) echo postgresql:initdb ;;
     # Only Debian's own libraries are fetched as source, and patched.
     dpkg-dev) ! command -v dpkg-query >/dev/null || echo program:dpkg-source ;;
