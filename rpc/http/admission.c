@@ -46,6 +46,27 @@ static void audit_refusal(const struct http_admission *admission, const struct h
     buf_done(&action);
 }
 
+/* The page holds nothing that the caller has sent: a certificate's problem is a text of ours. */
+static void answer_with_login_page(struct http_request *request) {
+    struct buf page = {0};
+    buf_printf(
+        &page,
+        "<!doctype html>\n<html lang=en>\n<meta name=viewport content='width=device-width'>\n"
+        "<meta name=color-scheme content='light dark'>\n<title>Log in to Flotilla</title>\n"
+        "<h1>Log in with a certificate</h1>\n<p>Your browser's certificate %s.\n<ol>\n"
+        "<li>Find <code>operator/root/browser.p12</code> in the folder that <code>flotilla "
+        "setup</code> wrote. Its password is <code>flotilla</code>. Or make such a file in the "
+        "certificate directory of a user who has the permission <code>monitor</code>:\n"
+        "<pre>openssl pkcs12 -export -in tls.crt -inkey tls.key -out browser.p12</pre>\n"
+        "<li>In the browser's settings, search for <i>certificates</i>. Import that file as your "
+        "own certificate, and <code>ca.crt</code> as an authority. Use a separate profile, because "
+        "the browser then trusts that authority for every site.\n"
+        "<li>Restart the browser, open this page again, and choose the certificate.\n</ol>\n",
+        request->peer.problem ? request->peer.problem : "is missing");
+    http_answer(request, 401, "text/html; charset=utf-8", slice_from_buf(&page));
+    buf_done(&page);
+}
+
 bool http_admit(const struct http_admission *admission, const struct http_route *route,
                 struct http_request *request) {
     struct rpc_credentials credentials = {.certificate = request->peer.certificate};
@@ -58,8 +79,11 @@ bool http_admit(const struct http_admission *admission, const struct http_route 
         http_answer_text(request, 503, "%s", (const char *)error.data);
     } else if (code != RPC_OK) {
         audit_refusal(admission, route, &request->peer, &credentials, slice_from_buf(&error));
-        http_answer_text(request, code == RPC_UNAUTHENTICATED ? 401 : 403, "%s",
-                         (const char *)error.data);
+        if (code == RPC_UNAUTHENTICATED && request->shown_as_page)
+            answer_with_login_page(request);
+        else
+            http_answer_text(request, code == RPC_UNAUTHENTICATED ? 401 : 403, "%s",
+                             (const char *)error.data);
     }
     buf_done(&error);
     if (code == RPC_OK) request->principal = *rpc_credentials_principal(&credentials);

@@ -64,6 +64,7 @@ void http_message_read(struct MHD_Connection *mhd, const char *path, struct http
     read_header(mhd, MHD_HTTP_HEADER_HOST, &request->host);
     read_header(mhd, MHD_HTTP_HEADER_AUTHORIZATION, &request->authorization);
     request->embedded_elsewhere = is_embedded_elsewhere(mhd);
+    request->shown_as_page = header_is(mhd, "Sec-Fetch-Dest", "document");
 }
 
 /* ---- responses ---- */

@@ -20,6 +20,7 @@ struct http_request {
     struct buf parameters;          /* name, NUL, value, NUL, and so on */
     struct buf host, authorization; /* headers; empty: not sent */
     bool embedded_elsewhere;        /* a browser sends it for a page of another origin */
+    bool shown_as_page;             /* a browser will show the answer to its user */
     struct principal principal;     /* by its token or its certificate; admission sets it */
     /* ---- the answer ---- */
     bool admitted; /* else the connection ends with the answer */

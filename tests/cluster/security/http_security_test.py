@@ -44,6 +44,14 @@ class Strangers(unittest.TestCase):
             record = wait_audited(process, kind="refusal", principal="anonymous", action="GET /metrics")
             self.assertRegex(record["address"], r"^ipv4:127\.0\.0\.1:\d+$")
 
+    def test_a_browser_is_told_how_to_log_in(self):
+        nobody = trusting(c, "anonymous")
+        page = get(c.router, "/", nobody, **{"Sec-Fetch-Dest": "document"})
+        self.assertEqual((page.status, page.headers.get_content_type()), (401, "text/html"))
+        self.assertIn("browser.p12", page.text)
+        program = get(c.router, "/", nobody, Accept="text/html, */*")  # as Java sends it
+        self.assertEqual((program.status, program.headers.get_content_type()), (401, "text/plain"))
+
     def test_plaintext_achieves_a_log_line_and_a_metric(self):
         def unused():
             return scrape(c.router, c.certs("root"))["flotilla_http_connections_unused_total"]
