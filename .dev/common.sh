@@ -11,7 +11,7 @@ packages_build="gcc g++ dpkg-dev patch libc6-dev meson ninja-build pkg-config li
 packages_clang="clang libclang-rt-dev"
 packages_test="git $packages_clang lld llvm valgrind python3 python3-grpcio python3-protobuf
     protobuf-compiler-grpc iproute2 spin zsh fish mandoc man-db chromium chromium-driver kcat curl
-    etcd-client esbuild gnuplot-nox ccache python3-h2 python3-gevent gunicorn"
+    etcd-client esbuild gnuplot-nox ccache python3-h2 python3-gevent gunicorn systemd"
 packages_model="spin gcc libc6-dev python3"
 packages_libraries="cmake liblz4-dev libprotobuf-dev libprotoc-dev"
 packages_compare="etcd-server etcd-client gnuplot-nox python3"

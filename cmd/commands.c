@@ -5,6 +5,7 @@
 #include "base/printable.h"
 #include "cmd/cli/cli.h"
 #include "cmd/common.h"
+#include "cmd/setup/setup.h"
 #include "cmd/signals.h"
 
 static int run_version(const struct command_args *args);
@@ -104,47 +105,21 @@ static const struct command command_ledger = {
     .help = "print statements, past balances and the outcomes of payments",
     .parts = ledger_parts};
 
-static const struct command *const top_parts[] = {&command_dev_cluster,
-                                                  &command_demo,
-                                                  &command_help,
-                                                  &command_manual,
-                                                  &command_completion,
-                                                  &command_version,
-                                                  &command_get,
-                                                  &command_put,
-                                                  &command_delete,
-                                                  &command_delete_span,
-                                                  &command_scan,
-                                                  &command_watch,
-                                                  &command_write,
-                                                  &command_txn,
-                                                  &command_ledger,
-                                                  &command_lease,
-                                                  &command_hold,
-                                                  &command_lock,
-                                                  &command_elect,
-                                                  &command_export,
-                                                  &command_import,
-                                                  &command_shell,
-                                                  &command_placement,
-                                                  &command_node,
-                                                  &command_router,
-                                                  &command_admin,
-                                                  &command_backup,
-                                                  &command_restore,
-                                                  &command_standby,
-                                                  &command_feed,
-                                                  &command_new_identity,
-                                                  &command_top,
-                                                  &command_cert,
-                                                  &command_bench,
-                                                  NULL};
+static const struct command *const top_parts[] = {
+    &command_dev_cluster, &command_demo,        &command_help,   &command_manual,
+    &command_completion,  &command_version,     &command_get,    &command_put,
+    &command_delete,      &command_delete_span, &command_scan,   &command_watch,
+    &command_write,       &command_txn,         &command_ledger, &command_lease,
+    &command_hold,        &command_lock,        &command_elect,  &command_export,
+    &command_import,      &command_shell,       &command_setup,  &command_placement,
+    &command_node,        &command_router,      &command_admin,  &command_backup,
+    &command_restore,     &command_standby,     &command_feed,   &command_new_identity,
+    &command_top,         &command_cert,        &command_bench,  NULL};
 
-static const struct command_heading top_headings[] = {
-    {&command_dev_cluster, "Get started"},
-    {&command_get, "Read and write keys"},
-    {&command_placement, "Run and operate a cluster"},
-    {0}};
+static const struct command_heading top_headings[] = {{&command_dev_cluster, "Get started"},
+                                                      {&command_get, "Read and write keys"},
+                                                      {&command_setup, "Run and operate a cluster"},
+                                                      {0}};
 
 const struct command command_flotilla = {.name = "flotilla",
                                          .help = "a multi-Raft sharded range store",

@@ -140,6 +140,7 @@ cmd_sources = files(
   'top/top_frame.c',
 ) + web_source
 subdir('backup')
+subdir('setup')
 
 cmd_sources += vcs_tag(input: 'version.c.in', output: 'version.c',
   command: [find_program('version.sh').full_path(), meson.project_source_root()])

@@ -1,0 +1,54 @@
+#!/bin/sh
+# Waits until the cluster is complete and healthy, and prints its status. If the cluster has a
+# backup, this adds the backup's user where that is missing, and waits for the first copy.
+#
+#     sh check.sh [SECONDS]     how long to wait; two minutes by default
+set -eu
+cd "$(dirname "$0")"
+# shellcheck source=/dev/null
+. ./env
+export FLOTILLA_CERTS_DIR="$PWD/root"
+deadline=$(($(date +%s) + ${1:-120}))
+
+wait_for() { # what, the host's unit to look at, command...
+    echo "Waiting for $1" >&2
+    what=$1 unit=$2
+    shift 2
+    until said=$("$@" 2>&1); do
+        if [ "$(date +%s)" -ge "$deadline" ]; then
+            echo "$said" >&2
+            echo "check.sh: gave up waiting for $what. Read \`journalctl -u $unit\` there, see that ports 7001 and 7101 are open, and run this again." >&2
+            exit 1
+        fi
+        sleep 1
+    done
+}
+
+has_three_voters() {
+    members=$(flotilla admin members list) || return
+    echo "$members"
+    [ "$(echo "$members" | grep -c ': voter')" -ge 3 ]
+}
+
+# An earlier attempt may have added the role or the user. The grants fail if one is missing.
+add_backup_user() {
+    flotilla admin user list | grep -qE '^backup .*backups' && return
+    flotilla admin role add backups
+    flotilla admin user add backup
+    flotilla admin role grant backups backup '' && flotilla admin user grant backup backups
+}
+
+has_backup() {
+    flotilla admin status | grep '^Backup: .*restorable'
+}
+
+command -v flotilla >/dev/null || {
+    echo "check.sh: put flotilla on the PATH, and run this again" >&2
+    exit 1
+}
+wait_for "placement's members" flotilla-placement@main has_three_voters
+[ ! -e backup-host ] || wait_for "the backup's user" flotilla-placement@main add_backup_user
+wait_for "the nodes" flotilla-node@main flotilla admin status --check --node "$FLOTILLA_ROUTER"
+[ ! -e backup-host ] || wait_for "the backup on $(cat backup-host)" flotilla-backup@main has_backup
+wait_for "a healthy cluster" flotilla-node@main flotilla admin status --check
+echo "$said"

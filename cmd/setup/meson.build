@@ -1,0 +1,8 @@
+cmd_sources += files('folders.c', 'setup.c')
+cmd_sources += custom_target('setup_files',
+  input: files(
+    'check.sh', 'start.sh', '../../debian/flotilla.sysusers',
+    '../../debian/flotilla-backup@.service', '../../debian/flotilla-node@.service',
+    '../../debian/flotilla-placement@.service'),
+  output: 'setup_files.c',
+  command: [find_program('embed.sh'), '@OUTPUT@', '@INPUT@'])

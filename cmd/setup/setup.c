@@ -1,0 +1,275 @@
+/* `flotilla setup`: what may be asked for, and the steps that follow. */
+#include "cmd/setup/setup.h"
+
+#include <arpa/inet.h>
+#include <ctype.h>
+#include <dirent.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+
+#include "backup/io/url.h"
+#include "base/address.h"
+#include "cmd/common.h"
+#include "cmd/server/startup.h"
+#include "rpc/security/tls/loopback.h"
+#include "rpc/security/tls/pem.h"
+
+struct setup_options {
+    struct config_list operands;
+    char *backup, *s3_endpoint, *s3_region, *s3_credentials_file;
+};
+
+static void refuse(struct setup *setup, const char *sentence) {
+    setup_fail(setup, STATUS_INVALID, sentence);
+}
+
+/* ---- hosts ---- */
+
+/* One spelling for each host, so that duplicates show. NULL: it is no host. */
+static const char *normalize(struct setup *setup, const char *given) {
+    char shortest[INET6_ADDRSTRLEN];
+    struct in6_addr bytes;
+    int family = strchr(given, ':') ? AF_INET6 : AF_INET;
+    if (inet_pton(family, given, &bytes) == 1)
+        return setup_text(setup, "%s", inet_ntop(family, &bytes, shortest, sizeof(shortest)));
+    if (!isalnum((unsigned char)given[0]) || !given[strspn(given, "0123456789.")] ||
+        strstr(given, "..") || !backup_url_is_plain(slice_from_text(given), "._-"))
+        return NULL;
+    char *name = (char *)setup_text(setup, "%s", given);
+    for (char *at = name; *at; at++)
+        *at = (char)(*at == '.' && !at[1] ? 0 : tolower(*at));
+    return name;
+}
+
+static const char *host_problem(struct setup *setup, const struct setup_host *host) {
+    const char *address = setup_text(setup, "%s:7001", host->bracketed);
+    if (address_parse(slice_from_text(address), ADDRESS_TO_DIAL, NULL) ||
+        strlen(host->name) > NAME_MAX - strlen("host-"))
+        return "is too long: give a shorter name, or the IP address";
+    if (advertise_is_wildcard(address) || rpc_all_loopback(address))
+        return "cannot be reached by the other hosts: give the name that they use, or run "
+               "`flotilla dev-cluster` for a cluster on one machine";
+    for (size_t i = 0; i < setup->host_count; i++) {
+        const struct setup_host *other = &setup->hosts[i];
+        if (strcmp(other->node.name, host->node.name) != 0) continue;
+        if (strcmp(other->name, host->name) != 0)
+            return "would give its node the name of another: give its IP address instead";
+        if (other->named) return "is named twice: name each host once";
+    }
+    return NULL;
+}
+
+static void add_host(struct setup *setup, const char *given, bool named) {
+    struct setup_host host = {normalize(setup, given), .node = {PRINCIPAL_NODE}, .named = named};
+    const char *problem = "is not a DNS name or an IP address: give each host as a word of its "
+                          "own, without a user, a port or brackets";
+    if (host.name) {
+        host.bracketed = strchr(host.name, ':') ? setup_text(setup, "[%s]", host.name) : host.name;
+        for (size_t i = 0; host.name[i] && i < ACCESS_NAME_BYTES_MAX; i++)
+            host.node.name[i] = (char)(host.name[i] == ':' ? '_' : host.name[i]);
+        problem = host_problem(setup, &host);
+    }
+    size_t idx = 0;
+    while (!problem && idx < setup->host_count && strcmp(setup->hosts[idx].name, host.name) != 0)
+        idx++;
+    if (idx == SETUP_HOSTS_MAX) problem = "is one too many: add further nodes with a join token";
+    if (problem) {
+        refuse(setup,
+               setup_text(setup, "'%s'%s %s", given, named ? "" : " in " SETUP_HOST_LIST, problem));
+        return;
+    }
+    setup->hosts[idx] = host;
+    setup->host_count += idx == setup->host_count;
+}
+
+/* An interrupted first run may have left a partial list. */
+static bool is_empty(DIR *directory) {
+    for (const struct dirent *entry; (entry = readdir(directory));)
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
+            !slice_has_prefix(slice_from_text(entry->d_name),
+                              SLICE_LITERAL(SETUP_HOST_LIST ".partial-")))
+            return false;
+    return true;
+}
+
+static void read_hosts(struct setup *setup, DIR *directory) {
+    struct buf list = {0};
+    if (pem_file_exists(setup->directory, SETUP_HOST_LIST))
+        setup->status = pem_file_read(setup->directory, SETUP_HOST_LIST, &list, &setup->error);
+    else if (!is_empty(directory))
+        refuse(setup, setup_text(setup, "%s holds something else: name a new or empty folder",
+                                 setup->directory));
+    char *rest = buf_text(&list);
+    for (const char *line; (line = strsep(&rest, "\n"));)
+        if (line[0]) add_host(setup, line, false);
+    buf_done(&list);
+}
+
+static void add_named_hosts(struct setup *setup, const struct config_list *operands) {
+    setup->is_new = setup->host_count == 0;
+    for (size_t i = 0; i < setup->host_count; i++)
+        setup->hosts[i].named = operands->count == 1;
+    for (size_t i = 1; i < operands->count; i++)
+        add_host(setup, operands->items[i].text, true);
+    if (setup->host_count < SETUP_MEMBERS)
+        refuse(setup, "a cluster needs three hosts to survive the loss of one: run `flotilla setup "
+                      "DIR HOST HOST HOST`, or `flotilla dev-cluster` on one machine");
+}
+
+/* ---- the backup ---- */
+
+static const char *directory_problem(struct slice path) {
+    static const char *const hidden[] = {"/home", "/root", "/tmp", "/var/tmp", "/run"};
+    if (path.len < 2 || path.data[0] != '/' || !backup_url_is_plain(path, "._-/"))
+        return "give s3://BUCKET/PATH, or the absolute path of a directory on the first host, in "
+               "letters, digits and ._-/";
+    for (size_t i = 0; i < sizeof(hidden) / sizeof(hidden[0]); i++) {
+        size_t len = strlen(hidden[i]);
+        if (slice_has_prefix(path, slice_from_text(hidden[i])) &&
+            (path.len == len || path.data[len] == '/'))
+            return "the backup's unit cannot use home or temporary directories; choose one such "
+                   "as /mnt/backups/flotilla";
+    }
+    return NULL;
+}
+
+static const char *describe_s3(struct setup *setup, const struct setup_options *options) {
+    struct slice server;
+    const char *problem = backup_url_parse_endpoint(options->s3_endpoint, &server);
+    if (problem) return problem;
+    if (!backup_url_is_plain(slice_from_text(options->s3_region), "_-"))
+        return "give an --s3-region such as eu-west-1";
+    setup->backup = setup_text(
+        setup, "to: %s\ns3-endpoint: \"%s\"\n%s", options->backup, options->s3_endpoint,
+        options->s3_region[0] ? setup_text(setup, "s3-region: %s\n", options->s3_region) : "");
+    if (options->s3_credentials_file[0])
+        setup->status =
+            secret_read_file(options->s3_credentials_file, &setup->error, &setup->s3_credentials);
+    return NULL;
+}
+
+static void describe_backup(struct setup *setup, const struct setup_options *options, bool given) {
+    struct backup_url url = {0};
+    const char *problem = given ? backup_url_parse(options->backup, &url) : NULL;
+    if (!problem && url.kind == BACKUP_URL_S3) {
+        problem = describe_s3(setup, options);
+    } else if (!problem && (options->s3_endpoint[0] || options->s3_region[0] ||
+                            options->s3_credentials_file[0])) {
+        problem = "the --s3 options need a target of the form s3://BUCKET/PATH";
+    } else if (!problem && given) {
+        problem = directory_problem(url.kind == BACKUP_URL_DIRECTORY ? url.path : SLICE_EMPTY);
+        setup->backup = setup_text(setup, "to: %.*s\n", (int)url.path.len, url.path.data);
+    }
+    if (problem) refuse(setup, setup_text(setup, "--backup: %s", problem));
+}
+
+/* ---- the command ---- */
+
+/* Returns it locked, or NULL after a failure. Bad input must not leave a new directory behind. */
+static DIR *open_directory(struct setup *setup, const struct config_list *operands) {
+    char absolute[PATH_MAX];
+    const char *path = operands->items[0].text;
+    struct stat found;
+    if (stat(path, &found) != 0) {
+        add_named_hosts(setup, operands);
+        setup->host_count = 0;
+        if (!setup->status) setup->status = common_make_directory(path, &setup->error);
+    }
+    if (setup->status) return NULL;
+    DIR *directory = opendir(path);
+    if (!directory || !realpath(path, absolute))
+        refuse(setup, setup_text(setup, "cannot open '%s': %s; name a new or empty folder", path,
+                                 strerror(errno)));
+    else if (flock(dirfd(directory), LOCK_EX) != 0)
+        refuse(setup, setup_text(setup, "cannot lock %s: %s; name a folder on a local disk", path,
+                                 strerror(errno)));
+    else
+        setup->directory = setup_text(setup, "%s", absolute);
+    return directory;
+}
+
+static void print_steps(struct setup *setup) {
+    const char *directory = setup_quote(setup, setup->directory);
+    const struct setup_host *hosts = setup->hosts, *end = hosts + setup->host_count;
+    printf("%s has a folder for each of %zu hosts. Placement runs on %s, %s and %s.\n"
+           "Keep its folder operator/ secret, and off the hosts.\n",
+           directory, setup->host_count, hosts[0].name, hosts[1].name, hosts[2].name);
+    printf("\n1. Copy the folders to the hosts, which need Flotilla's package or archive:\n");
+    for (const struct setup_host *host = hosts; host < end; host++)
+        if (host->named)
+            printf("    scp -rp %s/host-%s %s:\n", directory, host->name,
+                   setup_quote(setup, host->bracketed));
+    printf("\n2. Start the servers, in any order:\n");
+    for (const struct setup_host *host = hosts; host < end; host++)
+        if (host->named) printf("    ssh -t %s sudo sh host-%s/start.sh\n", host->name, host->name);
+    printf("\n3. Check the cluster%s:\n    sh %s/operator/check.sh\n",
+           setup->backup ? ", which also adds the backup's user" : "", directory);
+    printf("\nCommands then reach the cluster after `. %s/operator/env`.\n"
+           "The console is at https://%s:" SETUP_CONSOLE_PORT "/. To log in, import "
+           "operator/root/browser.p12\n(password: " SETUP_BROWSER_PASSWORD
+           ") and operator/root/ca.crt into a separate browser profile.\n",
+           directory, hosts[0].bracketed);
+}
+
+static void set_up(struct setup *setup, const struct config_list *operands) {
+    DIR *directory = open_directory(setup, operands);
+    if (!setup->status) read_hosts(setup, directory);
+    if (!setup->status) add_named_hosts(setup, operands);
+    if (setup->backup) setup->hosts[0].named = true;
+    if (!setup->status) setup_write_folders(setup);
+    if (!setup->status) print_steps(setup);
+    if (directory) (void)closedir(directory); /* only read from */
+}
+
+#define OPTION(name, kind, field, help) \
+    OPTION_OF(struct setup_options, name, kind, field, "", "", 0, 0, help)
+
+static const struct config_option option_list[] = {
+    OPTION("backup", CONFIG_TEXT, backup,
+           "run a continuous backup on the first host, to a directory there or s3://BUCKET/PATH"),
+    OPTION("s3-endpoint", CONFIG_TEXT, s3_endpoint, "the S3 server, as https://HOST[:PORT]"),
+    OPTION("s3-region", CONFIG_TEXT, s3_region, "the region of the bucket"),
+    OPTION("s3-credentials-file", CONFIG_PATH, s3_credentials_file,
+           "copy the backup's S3 credentials from this file"),
+};
+
+static const struct config_table table = {
+    .command = "setup",
+    .synopsis = "Writes a secure cluster into DIR: a folder for each of three or more hosts, with "
+                "certificates, options and systemd units, and one that stays with you. It then "
+                "prints how to copy, start and check them. A HOST is a DNS name or an IP address. "
+                "Run it again to add a host or a backup; it never replaces a key.",
+    .examples = "  flotilla setup prod db1.example db2.example db3.example --backup /mnt/backups\n"
+                "  flotilla setup prod db4.example\n",
+    TABLE_OPTIONS(option_list),
+    .operands = "DIR [HOST ...]",
+    .operands_offset = offsetof(struct setup_options, operands),
+    .operands_min = 1,
+    .operands_max = SETUP_HOSTS_MAX + 1,
+};
+
+static int run(const struct command_args *args) {
+    struct setup_options options = {0};
+    struct setup setup = {0};
+    int loaded = common_load(&table, args, &options, NULL);
+    if (loaded != COMMON_GO_ON) return loaded;
+    secret_forbid_core_dumps();
+    describe_backup(&setup, &options, options.backup[0] || common_is_given_empty(args, "--backup"));
+    if (!setup.status) set_up(&setup, &options.operands);
+    if (setup.status) common_complain(table.command, &setup.error);
+    int exit_code = common_exit_code(setup.status);
+    setup_done(&setup);
+    config_free_values(&table, &options);
+    return exit_code;
+}
+
+const struct command command_setup = {
+    .name = "setup",
+    .help = "write certificates, options and units for a cluster's hosts",
+    .run = run,
+    .table = &table,
+    .interruptible = true,
+};

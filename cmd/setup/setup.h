@@ -1,0 +1,53 @@
+/* `flotilla setup`: setup.c checks what was asked for and prints the steps, and folders.c writes
+ * the files. README.md has the rules. Threads: the main thread. */
+#ifndef FLOTILLA_CMD_SETUP_SETUP_H
+#define FLOTILLA_CMD_SETUP_SETUP_H
+
+#include "base/access/secret.h"
+#include "cmd/commands.h"
+#include "rpc/security/tls/authority.h"
+
+#define SETUP_MEMBERS 3u /* the first hosts, which also run placement */
+#define SETUP_HOSTS_MAX 250u
+#define SETUP_HOST_LIST "flotilla-hosts" /* the file that marks a folder as ours */
+#define SETUP_BROWSER_PASSWORD "flotilla"
+#define SETUP_CONSOLE_PORT "8001"
+
+struct setup_host {
+    const char *name;      /* a DNS name in lower case, or an IP address in its shortest form */
+    const char *bracketed; /* as it stands before a port */
+    struct principal node;
+    bool named; /* on this command line */
+};
+
+/* Every text lasts until the command ends. */
+struct setup {
+    const char *directory; /* absolute, once it is open */
+    struct setup_host hosts[SETUP_HOSTS_MAX];
+    size_t host_count;
+    bool is_new;                  /* no host is recorded, so no certificate has been issued */
+    const char *backup;           /* the target's lines of YAML; NULL: none was given */
+    struct secret s3_credentials; /* empty: none were given */
+    struct authority *authority;
+    enum status status; /* of the first failure; nothing is written after it */
+    struct buf error;   /* its sentence */
+    struct buf texts;   /* the pointers that setup_text has returned */
+};
+
+extern const struct command command_setup;
+
+/* Formats a text that `setup` owns. */
+const char *setup_text(struct setup *setup, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+const char *setup_quote(struct setup *setup, const char *word); /* for a shell */
+/* Records a failure, unless there already is one. */
+void setup_fail(struct setup *setup, enum status status, const char *sentence);
+/* Writes whatever the open directory lacks. */
+void setup_write_folders(struct setup *setup);
+void setup_done(struct setup *setup);
+
+/* The scripts, and the packages' units and accounts, which embed.sh puts into the binary. */
+extern const char setup_file_start[], setup_file_check[], setup_file_flotilla[],
+    setup_file_flotilla_placement[], setup_file_flotilla_node[], setup_file_flotilla_backup[];
+
+#endif

@@ -1,0 +1,89 @@
+#!/bin/sh
+# Installs this folder's certificates, options and units on this host, and starts its servers. Run
+# it as root. It keeps the certificates and options that are installed, so it can be run again.
+set -eu
+cd "$(dirname "$0")"
+umask 022
+PATH=$PATH:/usr/local/bin
+units=/etc/systemd/system
+
+fail() {
+    echo "start.sh: $*" >&2
+    exit 1
+}
+
+# The package has brought its units. For the archive, they get the program's path.
+find_program() {
+    program=
+    [ ! -e /lib/systemd/system/flotilla-node@.service ] || return 0
+    advice="install the Debian package, or unpack the archive in /opt and link its bin/flotilla into /usr/local/bin"
+    program=$(command -v flotilla) || fail "flotilla is not installed: $advice"
+    for path in "$program" "$(readlink -f "$program")"; do
+        case $path in
+        /home/* | /root/* | /tmp/* | /var/tmp/* | [!/]* | *[!A-Za-z0-9/._+~-]*)
+            fail "the units cannot run $path: $advice"
+            ;;
+        esac
+    done
+}
+
+# The first line of a certificate's text contains its random serial number.
+refuse_other_cluster() {
+    for trusted in /etc/flotilla/certs/*-main/ca.crt; do
+        [ ! -e "$trusted" ] || grep -qF "$(sed -n 2p certs/node-main/ca.crt)" "$trusted" ||
+            fail "$trusted is of another cluster. If that one is no longer needed, stop its units, and move *-main* out of /etc/flotilla, /etc/flotilla/certs and /var/lib/flotilla"
+    done
+}
+
+# Each file appears whole, and with its owner.
+install_new() { # file, owner, mode
+    target=/etc/flotilla/$1
+    if [ -e "$target" ]; then
+        cmp -s "$1" "$target" || echo "Keeping $target, which differs from this folder's."
+        return
+    fi
+    install -o "$2" -g "$2" -m "$3" "$1" "$target.partial"
+    mv "$target.partial" "$target"
+}
+
+install_server() { # kind
+    install -d -o "flotilla-$1" -g "flotilla-$1" -m 700 "/etc/flotilla/certs/$1-main"
+    for file in "certs/$1-main"/*; do install_new "$file" "flotilla-$1" 600; done
+    install_new "$1-main.yaml" root 644
+    [ -z "$program" ] ||
+        sed "s,^ExecStart=/usr/bin/flotilla,ExecStart=$program," "flotilla-$1@.service" \
+            >"$units/flotilla-$1@.service"
+}
+
+open_backup_directory() {
+    directory=$(sed -n 's,^to: /,/,p' /etc/flotilla/backup-main.yaml)
+    [ -n "$directory" ] || return 0
+    mkdir -p "$directory" "$units/flotilla-backup@main.service.d"
+    if [ "$(stat -L -c %U "$directory")" != flotilla-backup ]; then
+        [ -z "$(find "$directory/" -mindepth 1 -maxdepth 1 ! -name lost+found)" ] ||
+            fail "$directory holds something else: name a new directory in /etc/flotilla/backup-main.yaml, and run this again"
+        chown flotilla-backup: "$directory" ||
+            fail "give $directory to the account flotilla-backup, and run this again"
+    fi
+    printf '[Unit]\nRequiresMountsFor=%s\n[Service]\nReadWritePaths=%s\n' "$directory" "$directory" \
+        >"$units/flotilla-backup@main.service.d/directory.conf"
+}
+
+[ "$(id -u)" -eq 0 ] || fail "run this as root, for example with sudo"
+command -v systemctl >/dev/null || fail "this host has no systemd; docs/deploy.md tells how to start by hand"
+find_program
+refuse_other_cluster
+systemd-sysusers - <flotilla.sysusers
+mkdir -p /etc/flotilla/certs "$units"
+set --
+for kind in placement node backup; do
+    [ -e "$kind-main.yaml" ] || continue
+    install_server "$kind"
+    [ "$kind" != backup ] || open_backup_directory
+    set -- "$@" "flotilla-$kind@main"
+done
+systemctl daemon-reload
+# A server is ready only when other hosts have started, so nothing waits here.
+systemctl enable --now --no-block "$@"
+echo "Starting $*. The log: journalctl -u 'flotilla-*'"
+echo "The keys are now in /etc/flotilla, so you can delete this host's copy of the folder."

@@ -1,0 +1,228 @@
+#!/usr/bin/python3
+"""The steps that `flotilla setup` prints lead to a cluster with console, audit log and backup.
+
+Each host is a network and mount namespace with an /etc, /var and /usr of its own, and has either
+the package's files or the archive's. ssh, scp and sudo are stand-ins that lead there. systemctl
+only notes the units, and the test then runs them as systemd would, but without their sandbox.
+Everything lives in one PID namespace, and ends with the test."""
+
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+import cluster
+from cluster import wait_until
+
+PATIENCE_S = 240
+DEBIAN = pathlib.Path(cluster.ROOT, "debian")
+UNSHARE = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
+ADDRESSES = {"db1.example": "10.73.0.1", "db2.example": "10.73.0.2", "10.73.0.3": "10.73.0.3",
+             "db4.example": "10.73.0.4"}
+BACKUP = "/var/backups/flotilla"
+STAND_INS = {
+    "ssh": '[ "$1" != -t ] || shift; host=$1; shift; exec "$HOSTS/$host/enter" sh -c "cd; $*"',
+    "scp": 'exec cp "$1" "$2" "$HOSTS/${3%:}/var/home"',
+    "sudo": 'exec "$@"',
+    "systemctl": '[ "$1" != enable ] || echo "$@" >/var/enabled',
+}
+RESTARTING = 'until "$@"; do [ $? != 2 ] || exit; sleep 1; done'
+
+
+def run(*words):
+    done = subprocess.run([str(word) for word in words], stdin=subprocess.DEVNULL, text=True,
+                          capture_output=True, check=False)
+    assert done.returncode == 0, f"{words}: {done.stdout}{done.stderr}"
+    return done.stdout
+
+
+def write(path, text, mode=0o644):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text)
+    path.chmod(mode)
+
+
+def hosts_file(own_name=None):
+    """Debian resolves a machine's own name to loopback."""
+    return "".join(f"{'127.0.1.1' if name == own_name else address} {name}\n"
+                   for name, address in ADDRESSES.items() if name != address)
+
+
+class Host:
+    def __init__(self, name, packaged):
+        self.name, self.root = name, TOP / "hosts" / name
+        for folder in "var/home", "var/lib", "var/log", "usr":
+            (self.root / folder).mkdir(parents=True)
+        write(self.root / "etc/hosts", hosts_file(name))
+        write(self.root / "etc/passwd", "root:x:0:0::/var/home:/bin/sh\n")
+        write(self.root / "etc/group", "root:x:0:\n")
+        write(self.root / "etc/nsswitch.conf", "hosts: files\n")
+        if packaged:
+            program = "/usr/bin/flotilla"
+            for unit in DEBIAN.glob("*@.service"):
+                write(self.root / "usr/lib/systemd/system" / unit.name, unit.read_text())
+        else:
+            program = "/usr/local/flotilla-archive/bin/flotilla"
+            (self.root / "usr/local/bin").mkdir(parents=True)
+            (self.root / "usr/local/bin/flotilla").symlink_to(program)
+        write(self.root / program[1:], "")
+        self.make_namespaces()
+        self.run("mount", "-t", "overlay", "-o", f"lowerdir={self.root}/usr:/usr", "none", "/usr")
+        self.run("mount", "--bind", cluster.BIN, program)
+        self.run("mount", "-t", "tmpfs", "none", "/run")
+        for folder in "etc", "var":
+            self.run("mount", "--bind", self.root / folder, f"/{folder}")
+
+    def make_namespaces(self):
+        holder = subprocess.Popen(["unshare", "--net", "--mount", "sh", "-c", "echo; exec cat"],
+                                  stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        CHILDREN.append(holder)
+        holder.stdout.readline()
+        write(self.root / "enter", f"#!/bin/sh\nexec nsenter -t {holder.pid} -n -m env -i "
+              f'HOME=/var/home PATH={TOP}/stand-ins:/usr/sbin:/usr/bin "$@"\n', 0o755)
+        link = f"host{holder.pid}"
+        run("ip", "link", "add", link, "type", "veth", "peer", "name", "eth0", "netns", holder.pid)
+        run("ip", "link", "set", link, "master", "switch", "up")
+        self.run("sh", "-ec", f"ip address add {ADDRESSES[self.name]}/24 dev eth0; "
+                              "ip link set eth0 up; ip link set lo up")
+
+    def run(self, *words):
+        return run(self.root / "enter", *words)
+
+    def start_enabled_units(self):
+        enabled = self.root / "var/enabled"
+        units = re.findall(r"flotilla-\S+", enabled.read_text())
+        enabled.unlink()
+        if shutil.which("systemd-analyze"):
+            names = " ".join(f"{unit}.service" for unit in units)
+            said = self.run("sh", "-c", f"systemd-analyze verify --man=no {names} 2>&1")
+            assert "flotilla" not in said, said
+        for unit in units:
+            self.start(*unit.split("@"))
+
+    def start(self, template, instance):
+        places = (self.root / folder / f"systemd/system/{template}@.service"
+                  for folder in ("etc", "usr/lib"))
+        text = next(filter(pathlib.Path.exists, places)).read_text().replace("%i", instance)
+
+        def values(key):
+            return " ".join(re.findall(rf"(?m)^{key}=(.*)", text)).split()
+
+        (user,) = values("User")
+        for parent, key in ("/var/lib", "StateDirectory"), ("/var/log", "LogsDirectory"):
+            for folder in values(key):
+                self.run("install", "-d", "-m", "700", "-o", user, f"{parent}/{folder}")
+        with open(self.root / f"{template}.log", "ab") as log:
+            CHILDREN.append(subprocess.Popen(
+                [self.root / "enter", "setpriv", "--reuid", user, "--regid", user, "--init-groups",
+                 "env", *values("Environment"), "sh", "-c", RESTARTING, "-", *values("ExecStart")],
+                stdin=subprocess.DEVNULL, stdout=log, stderr=log))
+
+
+def attempt(command):
+    """Runs it in the operator's shell until it succeeds, and returns its output."""
+    def succeeds():
+        done = subprocess.run(["sh", "-ec", command], capture_output=True, text=True, check=False)
+        print(f"$ {command}\n{done.stderr}{done.stdout[:2000]}", flush=True)
+        return done.returncode == 0 and [done.stdout]
+    return wait_until(command, succeeds, PATIENCE_S, poll_s=1)[0]
+
+
+class Steps(unittest.TestCase):
+    def follow(self, hosts, *words):
+        printed = run("flotilla", "setup", TOP / "my cluster", *words)
+        copies, starts, (check,) = (re.findall(r"(?m)^    (.*)", step)
+                                    for step in re.split(r"(?m)^\d\. ", printed)[1:])
+        for command in copies:
+            run("sh", "-c", command)
+        for host, command in reversed(list(zip(hosts, starts, strict=True))):
+            run("sh", "-c", command)
+            host.start_enabled_units()
+        self.assertRegex(attempt(check), r"(?m)^healthy$")
+        return printed
+
+    def test_three_hosts_and_then_a_fourth(self):
+        *three, fourth = (Host(name, i % 2 == 1) for i, name in enumerate(ADDRESSES))
+        printed = self.follow(three, *(host.name for host in three), "--backup", BACKUP)
+        environment = re.search(r"`(\. .*?)`", printed)[1]
+        attempt(f"{environment}; flotilla put greeting hello")
+
+        self.follow([fourth], fourth.name)
+        nodes = attempt(f"{environment}; flotilla admin nodes")
+        for name in ADDRESSES:
+            self.assertIn(f"{name}:7101", nodes)
+        self.assertIn("hello", attempt(
+            f"{environment}; flotilla get greeting --router {fourth.name}:7101"))
+
+        console = re.search(r"https://\S+/", printed)[0]
+        curl = f'{environment}; cd "$FLOTILLA_CERTS_DIR"; curl -sS --cacert ca.crt {console}'
+        login = "--fail --cert-type P12 --cert browser.p12:flotilla"
+        self.assertIn("browser.p12", attempt(f"{curl} -H 'Sec-Fetch-Dest: document'"))
+        self.assertIn("app.js", attempt(f"{curl} {login}"))
+        attempt(f"{curl}api/v1/nodes {login} | grep -c {fourth.name}")
+
+        def audited():
+            lines = (line for log in TOP.glob("hosts/*/var/log/flotilla/placement-main/audit.log")
+                     for line in log.read_text().split("\n")[:-1])
+            return any(record["kind"] == "admin" and record["principal"] == "user:root"
+                       and "backups" in record.get("detail", "")
+                       for record in map(json.loads, lines))
+        wait_until("the backup's role is in an audit log", audited, PATIENCE_S, poll_s=0.5)
+
+        self.assertIn("intact", attempt(f"flotilla backup verify --from {three[0].root}{BACKUP}"))
+        self.assertIn(f"ReadWritePaths={BACKUP}", three[0].run(
+            "sh", "-c", "cat /etc/systemd/system/flotilla-backup@main.service.d/*.conf"))
+
+        self.check_starting_again(fourth)
+
+    def check_starting_again(self, host):
+        """An edit on the host is kept, and the folder of another cluster is refused."""
+        start = f"ssh {host.name} sh host-{host.name}/start.sh"
+        write(host.root / "etc/flotilla/node-main.yaml", "edited")
+        self.assertIn("Keeping /etc/flotilla/node-main.yaml", run("sh", "-c", start))
+        run("flotilla", "setup", TOP / "other", *ADDRESSES)
+        run("scp", "-rp", TOP / f"other/host-{host.name}", f"{host.name}:")
+        self.assertIn("of another cluster", run("sh", "-c", f"! {start} 2>&1"))
+
+
+def prepare_operator():
+    os.umask(0o022)
+    for name, script in STAND_INS.items():
+        write(TOP / "stand-ins" / name, f"#!/bin/sh\n{script}\n", 0o755)
+    (TOP / "bin").mkdir()
+    (TOP / "bin/flotilla").symlink_to(cluster.BIN)
+    os.environ.clear()
+    os.environ.update(HOSTS=f"{TOP}/hosts", PATH=f"{TOP}/stand-ins:{TOP}/bin:/usr/sbin:/usr/bin")
+    write(TOP / "names", hosts_file())
+    run("mount", "--bind", TOP / "names", "/etc/hosts")
+    run("sh", "-ec", "ip link set lo up; ip link add switch address 02:73:00:00:00:01 type bridge; "
+                     "ip address add 10.73.0.100/24 dev switch; ip link set switch up")
+
+
+def run_in_namespaces():
+    probe = ("ip link add switch type bridge && ip link add v0 type veth peer name v1 && "
+             "mount -t overlay -o lowerdir=/usr/share:/usr/lib none /mnt")
+    if os.geteuid() or not shutil.which("systemd-sysusers") or subprocess.call(
+            [*UNSHARE, "sh", "-c", probe]):
+        cluster.skip("needs root, systemd-sysusers, namespaces, a bridge and overlayfs")
+    with tempfile.TemporaryDirectory(dir="/tmp") as top:  # the hosts have their own /var/tmp
+        code = subprocess.call(["setpriv", "--pdeathsig", "KILL", *UNSHARE, sys.executable,
+                                *sys.argv], env={**os.environ, "SETUP_TEST_TOP": top})
+        for log in sorted(pathlib.Path(top).glob("hosts/*/*.log")) if code else []:
+            print(f"---- {log}\n{log.read_text()[-2000:]}")
+    sys.exit(code)
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    if "SETUP_TEST_TOP" not in os.environ:
+        run_in_namespaces()
+    TOP = pathlib.Path(os.environ["SETUP_TEST_TOP"])
+    CHILDREN = []
+    prepare_operator()
+    unittest.main(verbosity=2)

@@ -1,0 +1,127 @@
+#!/usr/bin/python3
+"""What `flotilla setup` writes, keeps and refuses. setup_steps_test.py starts the cluster."""
+
+import pathlib
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+import cluster
+
+HOSTS = ("db1.example", "192.0.2.2", "2001:db8::3")
+
+
+def contents(folder):
+    return {str(path.relative_to(folder)): path.read_bytes() for path in folder.rglob("*")
+            if path.is_file() and ".partial" not in str(path)}
+
+
+class Setup(unittest.TestCase):
+    def setUp(self):
+        self.top = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
+        self.folder = self.top / "ada's cluster"
+
+    def set_up(self, *words):
+        code, out, err = cluster.run(["setup", self.folder, *words])
+        self.assertEqual((code, err), (0, ""))
+        return out
+
+    def refused(self, advice, *words):
+        before = sorted(self.top.rglob("*")), contents(self.top)
+        code, out, err = cluster.run(["setup", self.folder, *words])
+        self.assertEqual((code, out), (2, ""), err)
+        self.assertIn(advice, err)
+        self.assertEqual((sorted(self.top.rglob("*")), contents(self.top)), before)
+        return err
+
+    def test_bad_input_writes_nothing(self):
+        for few in range(3):
+            self.refused("needs three hosts", *HOSTS[:few])
+        for twin in "DB1.example.", "2001:DB8:0::3":
+            self.refused("named twice", *HOSTS, twin)
+        for name in "", "a:7001", "../a", "a,b", "a b", "me@a", "[::2]", "192.0.2.256", "7", "a..b":
+            self.refused("not a DNS name", *HOSTS, name)
+        for name in "localhost", "127.0.0.2", "0.0.0.0", "::":
+            self.refused("cannot be reached", *HOSTS, name)
+        self.refused("too long", *HOSTS, "a" * 251)
+        self.refused("name of another", *HOSTS, "a" * 64 + ".b", "a" * 64 + ".c")
+        for target in "", "-", "backups", "/", "/a b", "/home/a", "s4://a", "kafka://a/b", "s3://a":
+            self.refused("--backup: ", *HOSTS, "--backup", target)
+        self.refused("need a target", *HOSTS, "--s3-region", "eu-west-1")
+        self.assertNotIn("sesame", self.refused("credentials", "--backup", "s3://a:sesame@b/c"))
+
+    def test_something_else_is_left_alone(self):
+        self.folder.touch()
+        self.refused("new or empty folder", *HOSTS)
+        self.folder.unlink()
+        (self.folder / "photos").mkdir(parents=True)
+        self.refused("holds something else", *HOSTS)
+
+    def test_later_runs_only_add(self):
+        self.set_up(*HOSTS)
+        (self.folder / "host-db1.example/node-main.yaml").write_text("edited")
+        before = contents(self.folder)
+        self.assertNotIn("host-db1", self.set_up("db4.example"))
+        self.assertIn("host-db1", self.set_up("--backup", "/mnt/a"))
+        self.set_up(*reversed(HOSTS), "--backup", "/mnt/a")
+        after = contents(self.folder)
+        self.assertEqual({name for name in before if before[name] != after[name]},
+                         {"flotilla-hosts", "operator/env"})
+        self.assertNotIn("host-db4.example/placement-main.yaml", after)
+        self.refused("another backup", "db5.example", "--backup", "/mnt/b")
+        shutil.rmtree(self.folder / "operator/ca")
+        self.refused("put it back", "db5.example")
+
+    def test_the_operator_s_files_work_and_stay_private(self):
+        self.set_up(*HOSTS)
+        script = '. "$0"; openssl pkcs12 -in "$FLOTILLA_CERTS_DIR/browser.p12" -passin "$1" -noenc'
+        printed = subprocess.check_output(
+            ["sh", "-c", script, self.folder / "operator/env", "pass:flotilla"])
+        files = contents(self.folder)
+        for name in "tls.crt", "tls.key":
+            self.assertIn(files[f"operator/root/{name}"], printed)
+        keys = [key for name, key in files.items() if name.endswith(".key")]
+        self.assertEqual(len(set(keys)), 8)
+        self.assertEqual([p for p in self.folder.rglob("*") if p.stat().st_mode & 0o077], [])
+
+    def test_s3_credentials_go_to_the_first_host(self):
+        credentials = self.top / "credentials"
+        credentials.touch(0o600)
+        credentials.write_text("[default]\n")
+        self.set_up(*HOSTS, "--backup", "s3://a/b", "--s3-endpoint", "https://s3.example",
+                    "--s3-region", "eu-west-1", "--s3-credentials-file", credentials)
+        files = contents(self.folder / "host-db1.example")
+        self.assertEqual(files["certs/backup-main/s3-credentials"], b"[default]\n")
+        self.assertIn(b'to: s3://a/b\ns3-endpoint: "https://s3.example"\ns3-region: eu-west-1\n'
+                      b"s3-credentials-file: /etc/flotilla/certs/backup-main/s3-credentials\n",
+                      files["backup-main.yaml"])
+
+    def test_a_second_run_completes_one_that_was_killed(self):
+        """The first run dies at its first fsync, then at its second, and so on."""
+        source, library = self.top / "die.c", self.top / "die.so"
+        source.write_text('#include <stdlib.h>\nint fsync(int fd) { static int calls; '
+                          'if (++calls == atoi(getenv("DIE_AT"))) _Exit(9); return 0; }')
+        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, source], check=True)
+
+        def run(die_at):
+            variables = {**cluster.environment(), "LD_PRELOAD": library, "DIE_AT": str(die_at)}
+            return subprocess.run([cluster.BIN, "setup", self.folder, *HOSTS, "--backup", "/mnt/a"],
+                                  env=variables, capture_output=True, check=False).returncode
+
+        self.assertEqual(run(0), 0)
+        names = set(contents(self.folder))
+        for die_at in range(1, 45):  # into the first host's second server
+            shutil.rmtree(self.folder)
+            self.assertEqual(run(die_at), 9)
+            keys = {n: key for n, key in contents(self.folder).items() if n.endswith(".key")}
+            self.assertEqual(run(0), 0, die_at)
+            files = contents(self.folder)
+            self.assertEqual(set(files), names)
+            self.assertLessEqual(keys.items(), files.items())
+            self.assertEqual(len({files[n] for n in names if n.endswith("ca.crt")}), 1)
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    unittest.main(verbosity=2)
