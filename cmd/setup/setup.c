@@ -68,7 +68,7 @@ static void add_host(struct setup *setup, const char *given, bool named) {
                           "own, without a user, a port or brackets";
     if (host.name) {
         host.bracketed = strchr(host.name, ':') ? setup_text(setup, "[%s]", host.name) : host.name;
-        for (size_t i = 0; host.name[i] && i < ACCESS_NAME_BYTES_MAX; i++)
+        for (size_t i = 0; i < ACCESS_NAME_BYTES_MAX && host.name[i]; i++)
             host.node.name[i] = (char)(host.name[i] == ':' ? '_' : host.name[i]);
         problem = host_problem(setup, &host);
     }
