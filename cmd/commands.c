@@ -95,7 +95,9 @@ static const struct command command_bench = {
 static const struct command command_version = {
     .name = "version", .help = "print the version", .run = run_version};
 static const struct command command_help = {
-    .name = "help", .help = "explain a command; `help --all` lists every one", .run = run_help};
+    .name = "help",
+    .help = "explain a command or a group (...); `help --all` lists every one",
+    .run = run_help};
 
 static const struct command *const ledger_parts[] = {&command_statement, &command_balance,
                                                      &command_look_up, NULL};

@@ -111,16 +111,11 @@ static void print_parts(FILE *out, const struct command *group) {
         snprintf(name, sizeof(name), "%s%s", (*part)->name, (*part)->parts ? " ..." : "");
         print_entry(out, name, COMMAND_HELP_COLUMN, (*part)->help);
     }
-    fputc('\n', out);
 }
 
 void help_print_overview(FILE *out, const struct command *root) {
     fprintf(out, "flotilla %s: %s\nUsage: " HELP_USAGE, common_version(), root->help);
     print_parts(out, root);
-    print_wrapped(out,
-                  "`flotilla help COMMAND` explains a command or group (...). To get started: "
-                  "`flotilla dev-cluster`.",
-                  0);
     print_wrapped(out, "Exit codes: " HELP_EXIT_CODES, 0);
 }
 
@@ -143,5 +138,5 @@ void help_print_command(FILE *out, const char *path, const struct command *comma
     buf_done(&title);
     if (!command->parts) return;
     print_parts(out, command);
-    fprintf(out, "For details: %s COMMAND --help\n", path);
+    fprintf(out, "\nFor details: %s COMMAND --help\n", path);
 }
