@@ -9,7 +9,7 @@ Builds a wheel and an npm tarball into build/clients/.
 
     --test       also installs each outside the checkout, from its file and from the last commit,
                  and runs its example; and generates Go's stubs for the same example
-    --generate   only rewrites the Python client's messages, after a proto has changed
+    --generate   only rewrites the Python and Go clients' messages, after a proto has changed
 TEXT
 }
 
@@ -36,6 +36,10 @@ command_run() {
         need protobuf-compiler
         protoc -I rpc/proto --python_out=clients/python --pyi_out=clients/python \
             flotilla/v1/{kv,auth}.proto
+        need protoc-gen-go-1-3
+        mkdir -p build/generated-go
+        protoc -I rpc/proto --go_out=plugins=grpc:build/generated-go flotilla/v1/{kv,auth}.proto
+        cp build/generated-go/flotilla/v1/*.pb.go clients/go/flotillav1/
         ;;
     --test)
         need "$packages_build git python3-grpcio python3-mypy golang-go golang-google-grpc-dev"
