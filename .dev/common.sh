@@ -9,7 +9,8 @@ packages_build="gcc g++ dpkg-dev patch libc6-dev meson ninja-build pkg-config li
     libcjson-dev libedit-dev libargon2-dev libssl-dev openssl libmicrohttpd-dev libgnutls28-dev
     libzstd-dev libcurl4-openssl-dev libexpat1-dev librdkafka-dev"
 packages_clang="clang libclang-rt-dev"
-packages_test="git $packages_clang lld llvm valgrind python3 python3-grpcio python3-protobuf
+packages_go="golang-go golang-google-grpc-dev protoc-gen-go-1-3"
+packages_test="git $packages_go $packages_clang lld llvm valgrind python3 python3-grpcio python3-protobuf
     protobuf-compiler-grpc iproute2 spin zsh fish mandoc man-db chromium chromium-driver kcat curl
     etcd-client esbuild gnuplot-nox ccache python3-h2 python3-gevent gunicorn systemd"
 packages_model="spin gcc libc6-dev python3"
@@ -26,8 +27,7 @@ packages_split="python3 python3-grpcio python3-h2 python3-protobuf protobuf-comp
 packages_package="build-essential debhelper fakeroot git lintian"
 packages_archive="binutils patchelf python3"
 packages_package_test="debootstrap iproute2 systemd-container"
-packages_lint_new="git clang-tidy shellcheck python3-flake8 python3-mypy $packages_etcd_go
-    golang-google-grpc-dev protoc-gen-go-1-3"
+packages_lint_new="git clang-tidy shellcheck python3-flake8 python3-mypy $packages_etcd_go $packages_go"
 packages_lint="$packages_lint_new clang lld clang-format cppcheck binutils systemd"
 
 # ---- talking -----------------------------------------------------------------------------------

@@ -7,7 +7,7 @@ stubs=$(mktemp -d)
 trap 'rm -r "$stubs"' EXIT
 mkdir "$stubs/src"
 protoc -I rpc/proto "--go_out=plugins=grpc:$stubs/src" flotilla/v1/kv.proto
-CGO_ENABLED=0 GO111MODULE=off GOPATH=$stubs:/usr/share/gocode go vet "$@"
+GOPATH=$stubs .dev/go.sh vet "$@"
 
 differences=$(gofmt -d "$@")
 echo -n "$differences"

@@ -47,7 +47,7 @@ packages_of() { # experiment
     case $1 in
     split | merge | grow | queue | etcd-size | stalled-clients) echo "$packages_split" ;;
     backup) echo "python3 $packages_postgresql" ;;
-    clients) echo "$packages_split etcd-server python3-etcd3" ;;
+    clients) echo "$packages_split etcd-server python3-etcd3 $packages_etcd_go $packages_go" ;;
     faults) echo "$packages_split etcd-server gcc libc6-dev iproute2 nftables" ;;
     slow-follower | thaw) echo "python3 gcc libc6-dev iproute2" ;;
     kubernetes-size) echo "python3 python3-grpcio openssl" ;;

@@ -124,5 +124,7 @@ command_run() {
     want_from_conda_forge minio minio minio-server
     use_compiler_cache
     build_node_client
+    # Tests build their own Go programs, but none should spend its time on compiling grpc-go.
+    .dev/go.sh build example.org/flotilla || die "the Go client does not build; see above"
     run_tests
 }

@@ -1,7 +1,8 @@
 #!/usr/bin/python3
-"""How fast are the Python and TypeScript clients?
+"""How fast are the Python, TypeScript and Go clients?
 
-Compares their puts, 256 in flight, with those of each language's etcd3 against etcd, in turns."""
+Compares their puts, 256 in flight, with those of each language's etcd3 against etcd, in turns.
+Go's is etcd's own clientv3."""
 
 import argparse
 import pathlib
@@ -22,8 +23,9 @@ from floors import Figure, at_least, report  # noqa: E402
 IN_FLIGHT = 256
 RATIO_MIN = 2
 PROGRAMS = {"Python": [sys.executable, "-B", f"{ROOT}/bench/clients/puts.py"],
-            "Node": ["node", f"{ROOT}/bench/clients/puts.mjs"]}
-CLIENTS = {"Python": ["asyncio", "blocking"], "Node": ["flotilla"]}
+            "Node": ["node", f"{ROOT}/bench/clients/puts.mjs"],
+            "Go": [f"{ROOT}/build/tools/go_puts"]}
+CLIENTS = {"Python": ["asyncio", "blocking"], "Node": ["flotilla"], "Go": ["flotilla"]}
 
 
 def puts_per_s(language: str, client: str, seconds: int) -> float:
@@ -40,7 +42,11 @@ def puts_per_s(language: str, client: str, seconds: int) -> float:
 
 
 def measure(options: argparse.Namespace) -> Iterator[Figure]:
-    for language, clients in CLIENTS.items():
+    for language in [options.language] if options.language else CLIENTS:
+        clients = CLIENTS[language]
+        if language == "Go":
+            subprocess.run([f"{ROOT}/.dev/go.sh", "build", "-o", *PROGRAMS[language],
+                            f"{ROOT}/bench/clients/puts.go"], check=True)
         rounds = [{client: puts_per_s(language, client, options.seconds)
                    for client in ["etcd3", *clients][::-1 if number % 2 else 1]}
                   for number in range(options.rounds)]
@@ -58,6 +64,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev bench clients", description=__doc__)
     parser.add_argument("--rounds", type=positive, default=3, help="default 3")
     parser.add_argument("--seconds", type=positive, default=3, help="of each load; default 3")
+    parser.add_argument("--language", choices=CLIENTS, help="only this one")
     options = parser.parse_args()
     return report(measure(options))
 

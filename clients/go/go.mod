@@ -3,6 +3,6 @@ module example.org/flotilla
 go 1.19
 
 require (
-	github.com/golang/protobuf v1.4.1
+	github.com/golang/protobuf v1.3.5
 	google.golang.org/grpc v1.33.3
 )

@@ -312,7 +312,8 @@ func (t *Txn) exchange(ctx context.Context, step *kv.TransactRequest) (*kv.Trans
 	if f != nil {
 		return nil, f.notDone()
 	}
-	if f = t.roundTrip(ctx, data, answer, t.patience(step)); f == nil {
+	f = t.roundTrip(ctx, data, answer, t.patience(step))
+	if f == nil && answer.Outcome.GetState() == kv.Outcome_OPEN { // an outcome says more than a read
 		f = failureIn(answer.Read)
 	}
 	if f != nil {

@@ -13,12 +13,13 @@ import unittest
 
 import cluster
 from cluster import FAR_DEADLINE_MS, Cluster, free_port, wait_until
-from drivers import DRIVERS, Driver, each
+from drivers import Driver, each
 from dropper import Dropper
 from leading import STEADY, lead
 from metrics import Growth
 from proxy import EVERYBODY, Proxy
 
+ROUTING = "c", "python", "node"  # the Go client leaves routing to the servers
 # The node with this index leads the keys that begin with this letter.
 HOME, UNADVERTISED, ADVERTISED = 0, 1, 2
 LETTERS = "ahq"
@@ -71,17 +72,17 @@ class Plain(unittest.TestCase):
             with Driver(language, f"{self.home},{spelling}", FAR_DEADLINE_MS) as driver:
                 go_through(driver, dropper, UNADVERTISED)
                 scenario(driver, dropper)
-        each(run, DRIVERS, [self.dropper(UNADVERTISED) for _ in DRIVERS])
+        each(run, ROUTING, [self.dropper(UNADVERTISED) for _ in ROUTING])
 
     def test_an_advertised_address_is_used(self):
-        for language, given in itertools.product(DRIVERS, (self.home, self.c.router_address)):
+        for language, given in itertools.product(ROUTING, (self.home, self.c.router_address)):
             with Driver(language, given) as driver:
                 go_through(driver, self.front, ADVERTISED)
 
     def test_an_address_that_is_neither_given_nor_advertised_is_not(self):
         """Each client has heard of that node before it follows its later hint."""
         answers = Growth("rpc_client_messages_sent_total", self.c.nodes[UNADVERTISED])
-        for language in DRIVERS:
+        for language in ROUTING:
             with Driver(language, f"{self.home},{self.c.router_address}") as driver:
                 for _ in range(2):
                     for _ in range(CALLS):
@@ -92,7 +93,7 @@ class Plain(unittest.TestCase):
     def test_a_hint_that_has_become_wrong_is_corrected(self):
         old, new = self.dropper(UNADVERTISED), self.front
         drivers = [self.enterContext(Driver(language, f"{self.home},{old.address}"))
-                   for language in DRIVERS]
+                   for language in ROUTING]
         for driver in drivers:
             go_through(driver, old, UNADVERTISED)
         lead(self.c, LETTERS[UNADVERTISED], ADVERTISED)
@@ -133,7 +134,7 @@ class Plain(unittest.TestCase):
             with contextlib.suppress(BlockingIOError):
                 return self.enterContext(hole.accept()[0])
 
-        for language in DRIVERS:
+        for language in ROUTING:
             with Driver(language, given, FAR_DEADLINE_MS) as driver:
                 wait_until("the given address is dialled", lambda: is_dialled(driver))
                 for _ in range(CALLS):
@@ -152,7 +153,7 @@ class Plain(unittest.TestCase):
 
         self.addCleanup(self.front.heal)
         direct = self.enterContext(Driver("c", self.home))
-        for language in DRIVERS:
+        for language in ROUTING:
             key, outcome = wait_until("an answer is lost", lambda: loses_the_answer(language))
             self.assertRegex(outcome, "^unknown ", language)
             direct.expect(f"get {key}", "ok 1")
@@ -169,7 +170,7 @@ class Plain(unittest.TestCase):
                         f"put {fresh(index)} 1") and stranger.accepted > 1)
             self.front.drop("request", 1, for_good=True)  # so the leader stays wanted
             self.addCleanup(self.front.heal)
-            each(scenario, DRIVERS)
+            each(scenario, ROUTING)
             with Driver("c", other.router_address) as reader:
                 self.assertEqual(reader.ask(f"scan {LETTERS[index]}"), "ok")
 
@@ -207,7 +208,7 @@ class WithLogin(unittest.TestCase):
         return Driver(language, address(self.c.nodes[HOME]), login=self.login)
 
     def test_the_leader_is_asked_as_the_same_user(self):
-        for language in DRIVERS:
+        for language in ROUTING:
             with self.driver(language) as driver:
                 answers = Growth("rpc_client_messages_sent_total", self.named)
                 wait_until(f"{language} sends to the leader", lambda: driver.expect(

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""One table of scenarios for the C, Python and Node clients; see tests/clients/README.md."""
+"""One table of scenarios for the C, Python, Node and Go clients; see tests/clients/README.md."""
 
 # Takes about 90 s.
 # Only in CI: it takes over a minute.

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The three clients follow planned switches between two clusters, and no other promotion."""
+"""The clients follow planned switches between two clusters, and no other promotion."""
 
 # Takes about 20 s.
 

@@ -1,4 +1,4 @@
-"""The C, Python and Node clients as programs that obey lines; see tests/clients/README.md."""
+"""The C, Python, Node and Go clients as programs that obey lines; see tests/clients/README.md."""
 
 import concurrent.futures
 import pathlib
@@ -8,12 +8,14 @@ import sys
 import threading
 
 import cluster
+from go_programs import go_program
 
 ROOT = pathlib.Path(cluster.ROOT)
 DRIVERS = {
     "c": [pathlib.Path(cluster.BIN).parents[1] / "tests/clients/c/driver"],
     "python": [sys.executable, "-B", ROOT / "tests/clients/python/driver.py"],
     "node": ["node", ROOT / "tests/clients/node/driver.mjs"],
+    "go": [go_program("tests/clients/go/driver")],
 }
 
 

@@ -1,0 +1,289 @@
+// The calls against a real cluster. tests/cluster/clients/scenarios_test.py adds the faults.
+
+package flotilla_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/big"
+	"os"
+	"sync"
+	"testing"
+	"time"
+
+	"example.org/flotilla"
+	"example.org/flotilla/flotillatest"
+)
+
+const patience = 2 * time.Minute // a machine may stall
+
+type steps = []flotilla.Step
+
+var (
+	ctx       = context.Background()
+	cluster   *flotillatest.Cluster
+	db        *flotilla.Client
+	errGaveUp = errors.New("the function gave up")
+)
+
+func TestMain(m *testing.M) {
+	starting, cancel := context.WithTimeout(ctx, patience)
+	cluster = must(flotillatest.Start(starting, flotillatest.Options{}))
+	cancel()
+	db = must(cluster.Client(flotilla.Config{Timeout: patience}))
+	os.Setenv("FLOTILLA_ROUTER", cluster.Address)
+	os.Unsetenv("FLOTILLA_CERTS_DIR")
+	code := m.Run()
+	cluster.Close()
+	if _, err := os.Stat(cluster.Directory); err == nil {
+		panic("the cluster has left its files")
+	}
+	os.Exit(code)
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+// equal compares the printed forms.
+func equal(t *testing.T, got, want any) {
+	t.Helper()
+	if fmt.Sprint(got) != fmt.Sprint(want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+// fails also checks that the error is of exactly one of the three outcomes.
+func fails(t *testing.T, err error, kinds ...error) {
+	t.Helper()
+	outcomes := 0
+	for _, outcome := range []error{flotilla.ErrRefused, flotilla.ErrNotDone, flotilla.ErrUnknown} {
+		if errors.Is(err, outcome) {
+			outcomes++
+		}
+	}
+	for _, kind := range kinds {
+		if !errors.Is(err, kind) || outcomes != 1 {
+			t.Errorf("got %v, which matches %d outcomes; want %v", err, outcomes, kind)
+		}
+	}
+}
+
+func valueOf(key string) string {
+	if row := must(db.Get(ctx, key)); row != nil {
+		return string(row.Value)
+	}
+	return "none"
+}
+
+func keysOf(rows *flotilla.Rows) (keys []string) {
+	for _, row := range must(rows.All()) {
+		keys = append(keys, row.Key)
+	}
+	return keys
+}
+
+func TestManyGoroutinesCountExactly(t *testing.T) {
+	var running sync.WaitGroup
+	for caller := 0; caller < 64; caller++ {
+		running.Add(1)
+		go func() {
+			defer running.Done()
+			for i := 0; i < 10; i++ {
+				must(db.Write(ctx, steps{flotilla.Add("crowd", 1)}))
+			}
+			must(db.Transact(ctx, func(txn *flotilla.Txn) error {
+				row, err := txn.Get(ctx, "crowd-in-txn", flotilla.ForUpdate())
+				txn.Put("crowd-in-txn", []byte(fmt.Sprint(must(row.Int64())+1)))
+				return err
+			}))
+		}()
+	}
+	running.Wait()
+	equal(t, valueOf("crowd")+" "+valueOf("crowd-in-txn"), "640 64")
+}
+
+func TestReadsAndScans(t *testing.T) {
+	first := must(db.Write(ctx, steps{flotilla.Put("r/a", []byte("1")), flotilla.Put("r/b", nil),
+		flotilla.Put("r/c", nil)})).Version
+	must(db.Put(ctx, "r/a", []byte("2")))
+	equal(t, must(db.Get(ctx, "r/a", flotilla.At(first))),
+		&flotilla.Row{Key: "r/a", Value: []byte("1"), Version: first})
+	for _, mode := range []flotilla.Mode{flotilla.Follower, flotilla.ReadIndex, flotilla.Snapshot} {
+		equal(t, must(db.Get(ctx, "r/a", flotilla.InMode(mode))).Value, []byte("2"))
+	}
+	must(db.Get(ctx, "r/a", flotilla.InMode(flotilla.Stale)))
+	equal(t, flotilla.VersionAt(first.Time()) >= first, true)
+	all := flotilla.Prefix("r/")
+	equal(t, keysOf(db.Scan(ctx, all, flotilla.After("r/a"), flotilla.Limit(1))), "[r/b]")
+	equal(t, keysOf(db.Scan(ctx, all, flotilla.After("r/c"), flotilla.Reverse())), "[r/b r/a]")
+	equal(t, keysOf(db.Scan(ctx, all, flotilla.After("a"), flotilla.KeysOnly())), "[r/a r/b r/c]")
+	equal(t, keysOf(db.Scan(ctx, all, flotilla.After("z"))), "[]")
+	equal(t, must(db.DeleteSpan(ctx, all)), 3)
+	equal(t, len(keysOf(db.Scan(ctx, all, flotilla.At(first)))), 3)
+	must(db.Ping(ctx))
+}
+
+func TestValuesBeyondOneAnswer(t *testing.T) {
+	keys := []string{"large/1", "large/2", "large/3", "large/4", "large/none"}
+	for _, key := range keys[:4] {
+		must(db.Put(ctx, key, make([]byte, 1<<20)))
+	}
+	rows := must(db.GetMany(ctx, keys))
+	equal(t, []any{rows[3].Key, len(rows[3].Value), rows[4] == nil}, "[large/4 1048576 true]")
+	fails(t, errorOf(db.Put(ctx, "large/5", make([]byte, 16<<20))), flotilla.ErrInvalid)
+}
+
+func TestOutcomesAreKept(t *testing.T) {
+	add, key := steps{flotilla.Add("kept", 5).AtMost(7)}, flotilla.IdempotencyKey("kept")
+	must(db.Write(ctx, add, key, flotilla.Result([]byte("receipt"))))
+	again := must(db.Write(ctx, steps{flotilla.Add("kept", 1)}, key))
+	equal(t, []any{again.Replayed, again.StepsDiffered, string(again.Result)}, "[true true receipt]")
+	equal(t, string(must(db.LookUp(ctx, "kept")).Result), "receipt")
+	var refusal *flotilla.RefusedError
+	errors.As(errorOf(db.Write(ctx, add)), &refusal)
+	equal(t, []any{refusal.Reason, refusal.Key, refusal.Number}, "[bound kept 5]")
+
+	done := must(db.Put(ctx, "asked", nil, flotilla.RequestID("asked-1")))
+	equal(t, must(db.Outcome(ctx, "asked-1", "asked")),
+		flotilla.Outcome{Committed: true, Version: done.Version})
+	equal(t, must(db.Outcome(ctx, "asked-2", "asked")).Committed, false)
+	fails(t, errorOf(db.Put(ctx, "asked", nil, flotilla.RequestID("asked-2"))), flotilla.ErrRefused)
+}
+
+func TestBadCallsChangeNothing(t *testing.T) {
+	huge := new(big.Int).Lsh(big.NewInt(1), 127)
+	for _, err := range []error{
+		errorOf(db.Put(ctx, "bad", nil, flotilla.IdempotencyKey(""))),
+		errorOf(db.Put(ctx, "bad", nil, flotilla.Fingerprint("without a key"))),
+		errorOf(db.Put(ctx, "bad", nil, flotilla.Reverse())),
+		errorOf(db.Put(ctx, "bad", nil, flotilla.WithLease(0))),
+		errorOf(db.Write(ctx, steps{flotilla.AddWide("bad", huge)})),
+		errorOf(db.Write(ctx, steps{flotilla.Put("bad", nil), flotilla.Guard{}})),
+		errorOf(db.DeleteSpan(ctx, flotilla.Prefix(""))),
+		errorOf(db.Confirm(ctx, 1, nil, flotilla.Keep())),
+		errorOf(db.Transact(ctx, func(txn *flotilla.Txn) error {
+			txn.Write(flotilla.Put("bad", nil), flotilla.IfExists("bad"))
+			return nil
+		})),
+		errorOf(flotilla.New(flotilla.Config{Addresses: []string{"no port"}})),
+		errorOf(flotilla.New(flotilla.Config{Addresses: []string{"192.0.2.1:7000"}})), // never dials
+		errorOf(flotilla.New(flotilla.Config{CertsDir: t.TempDir()})),
+	} {
+		fails(t, err, flotilla.ErrInvalid)
+	}
+	ended, cancel := context.WithCancel(ctx)
+	cancel()
+	fails(t, errorOf(db.Put(ended, "bad", nil)), flotilla.ErrNotDone, context.Canceled)
+	equal(t, valueOf("bad"), "none")
+}
+
+func TestSavepointsAndGuardsInATransaction(t *testing.T) {
+	must(db.Transact(ctx, func(txn *flotilla.Txn) error {
+		txn.Put("s/a", nil)
+		_ = txn.Savepoint(func() error {
+			txn.Put("s/b", nil)
+			return txn.Require(ctx, flotilla.IfAbsent("s/b"))
+		})
+		txn.Put("s/c", nil)
+		return txn.Require(ctx, flotilla.IfExists("s/a"))
+	}))
+	var keys []string
+	done := must(db.Transact(ctx, func(txn *flotilla.Txn) error {
+		rows := txn.Scan(ctx, flotilla.Prefix("s/"))
+		for keys = nil; rows.Next(); {
+			keys = append(keys, rows.Row().Key)
+		}
+		return rows.Err()
+	}, flotilla.ReadOnly()))
+	equal(t, keys, "[s/a s/c]")
+	must(db.Delete(ctx, "s/a"))
+	fails(t, errorOf(db.Transact(ctx, func(txn *flotilla.Txn) error {
+		return txn.Require(ctx, flotilla.IfRangeUnchanged("s/", "s0", done.Version))
+	})), flotilla.ErrRefused)
+}
+
+func TestARepeatThatGivesUpGetsTheFirstCommit(t *testing.T) {
+	book := func(txn *flotilla.Txn) error {
+		row, err := txn.Get(ctx, "booked")
+		if row != nil {
+			return errGaveUp
+		}
+		txn.Put("booked", nil)
+		txn.SetResult([]byte("ticket"))
+		return err
+	}
+	must(db.Transact(ctx, book, flotilla.IdempotencyKey("booking")))
+	again := must(db.Transact(ctx, book, flotilla.IdempotencyKey("booking")))
+	equal(t, []any{again.Replayed, string(again.Result)}, "[true ticket]")
+	equal(t, errorOf(db.Transact(ctx, book, flotilla.IdempotencyKey("another"))), errGaveUp)
+}
+
+func TestLeases(t *testing.T) {
+	lease := must(db.Grant(ctx, time.Hour))
+	must(db.Put(ctx, "leased/1", nil, flotilla.WithLease(lease.ID())))
+	inTxn := func(txn *flotilla.Txn) error {
+		txn.WriteWithLease(lease.ID(), flotilla.Put("leased/2", nil))
+		return nil
+	}
+	must(db.Transact(ctx, inTxn))
+	equal(t, lease.Alive() && must(lease.TimeToLive(ctx)) > 0, true)
+	equal(t, lease.Revoke(ctx), nil)
+	equal(t, []any{lease.Alive(), keysOf(db.Scan(ctx, flotilla.Prefix("leased/")))}, "[false []]")
+	equal(t, flotilla.ReasonOf(errorOf(db.Transact(ctx, inTxn))), flotilla.ReasonEnded)
+
+	own := []flotilla.Option{flotilla.TTL(time.Hour), flotilla.RequestID("brief")}
+	first, again := must(db.Put(ctx, "brief", nil, own...)), must(db.Put(ctx, "brief", nil, own...))
+	equal(t, []any{again.Version, again.Replayed, valueOf("brief")}, []any{first.Version, true, ""})
+}
+
+func TestAStolenLockIsNotHeld(t *testing.T) {
+	lock := must(db.Lock(ctx, "stolen", flotilla.TTL(time.Hour)))
+	must(db.Put(ctx, "stolen", nil))
+	for deadline := time.Now().Add(patience); lock.Held(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("the lock is still held")
+		}
+	}
+	equal(t, lock.Unlock(ctx), nil)
+}
+
+func TestHolds(t *testing.T) {
+	take := steps{flotilla.Add("held", -10)}
+	hold := must(db.Hold(ctx, time.Hour, take, flotilla.OnRelease(flotilla.Put("voided", nil))))
+	equal(t, must(flotilla.ParseHoldID(hold.ID.String())), hold.ID)
+	equal(t, must(db.Extend(ctx, hold.ID, 3*time.Hour)) > 2*time.Hour, true)
+	equal(t, must(db.Holds(ctx))[0].GiveBack, "[{held 10}]")
+	equal(t, must(db.Release(ctx, hold.ID)).State, flotilla.HoldReleased)
+	equal(t, valueOf("held")+valueOf("voided"), "0")
+	var refusal *flotilla.RefusedError
+	errors.As(errorOf(db.Confirm(ctx, hold.ID, nil)), &refusal)
+	equal(t, []any{refusal.Reason, refusal.State}, "[ended released]")
+	equal(t, flotilla.ReasonOf(errorOf(db.Write(ctx, steps{flotilla.ConfirmHold(hold.ID)}))),
+		flotilla.ReasonHoldEnded)
+
+	hold = must(db.Hold(ctx, time.Hour, take))
+	must(db.Confirm(ctx, hold.ID, nil,
+		flotilla.Keep(flotilla.Amount{Key: "held", Delta: big.NewInt(-4)})))
+	hold = must(db.Hold(ctx, time.Hour, take))
+	must(db.Transact(ctx, func(txn *flotilla.Txn) error {
+		txn.Write(flotilla.ConfirmPart(hold.ID, big.NewInt(3)))
+		return nil
+	}))
+	equal(t, []any{valueOf("held"), must(db.HoldStatus(ctx, hold.ID)).State}, "[-7 confirmed]")
+}
+
+func TestCloseEndsCallsAndWatches(t *testing.T) {
+	own := must(cluster.Client(flotilla.Config{Timeout: patience}))
+	watch := must(own.Watch(ctx, flotilla.Key("never")))
+	own.Close()
+	<-watch.Events()
+	fails(t, watch.Err(), flotilla.ErrInvalid)
+	fails(t, errorOf(own.Put(ctx, "never", nil)), flotilla.ErrInvalid)
+}

@@ -1,0 +1,131 @@
+package flotilla_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/big"
+	"time"
+
+	"example.org/flotilla"
+	"example.org/flotilla/tuple"
+)
+
+// The examples share ctx and db, which TestMain sets up. must panics at an error.
+
+func Example() {
+	db, err := flotilla.New(flotilla.Config{Timeout: time.Minute}) // at $FLOTILLA_ROUTER
+	if err != nil {
+		panic(err)
+	}
+	defer db.Close()
+	ctx := context.Background()
+
+	for _, name := range []string{"ada", "bob"} {
+		_, err := db.Write(ctx, []flotilla.Step{
+			flotilla.Insert("seat/17", []byte(name)),
+			flotilla.Add("sold", 1).AtMost(100),
+		}, flotilla.IdempotencyKey("order-of-"+name), flotilla.Fingerprint("seat 17"))
+		var refusal *flotilla.RefusedError
+		switch {
+		case err == nil:
+			fmt.Println(name, "has the seat")
+		case errors.As(err, &refusal):
+			fmt.Println(name, "is refused:", refusal.Key, refusal.Reason)
+		case errors.Is(err, flotilla.ErrUnknown):
+			fmt.Println("repeat the call with the same key")
+		default:
+			fmt.Println("this call changed nothing:", err)
+		}
+	}
+	// Output:
+	// ada has the seat
+	// bob is refused: seat/17 exists
+}
+
+func ExampleClient_Transact() {
+	must(db.Put(ctx, "stock", []byte("3")))
+	must(db.Transact(ctx, func(txn *flotilla.Txn) error {
+		row, err := txn.Get(ctx, "stock", flotilla.ForUpdate())
+		if err != nil {
+			return err
+		}
+		stock, err := row.Int64()
+		txn.Put("stock", []byte(fmt.Sprint(2*stock)))
+		return err
+	}))
+	fmt.Printf("%s\n", must(db.Get(ctx, "stock")).Value)
+	// Output: 6
+}
+
+func ExampleClient_Scan() {
+	for _, number := range []int{10, 9, -1} {
+		must(db.Put(ctx, tuple.MustPack("invoice", number), nil))
+	}
+	rows := db.Scan(ctx, tuple.Prefix(tuple.MustPack("invoice")))
+	defer rows.Close()
+	for rows.Next() {
+		fmt.Println(must(tuple.Unpack(rows.Row().Key)))
+	}
+	if err := rows.Err(); err != nil {
+		panic(err)
+	}
+	// Output:
+	// [invoice -1]
+	// [invoice 9]
+	// [invoice 10]
+}
+
+func ExampleClient_Watch() {
+	watch := must(db.Watch(ctx, flotilla.Prefix("config/")))
+	defer watch.Close()
+	must(db.Put(ctx, "config/colour", []byte("blue")))
+	must(db.Delete(ctx, "config/colour"))
+	for event := range watch.Events() {
+		fmt.Printf("%s %q %v\n", event.Key, event.Value, event.Deleted)
+		if event.Deleted {
+			break
+		}
+	}
+	if err := watch.Err(); err != nil {
+		panic(err)
+	}
+	// Output:
+	// config/colour "blue" false
+	// config/colour "" true
+}
+
+func ExampleClient_Lock() {
+	lock := must(db.Lock(ctx, "locks/report", flotilla.TTL(5*time.Minute)))
+	defer lock.Unlock(ctx)
+	must(db.Write(ctx, []flotilla.Step{lock.Guard(), flotilla.Put("report", []byte("done"))}))
+
+	_, err := db.Lock(ctx, "locks/report", flotilla.Wait(0))
+	fmt.Println(lock.Held(), errors.Is(err, flotilla.ErrConflict))
+	// Output: true true
+}
+
+func ExampleClient_Hold() {
+	must(db.Put(ctx, "card/ada", []byte("100")))
+	hold := must(db.Hold(ctx, time.Hour, []flotilla.Step{flotilla.Add("card/ada", -30).AtLeast(0)},
+		flotilla.OnConfirm(flotilla.Add("card/shop", 30))))
+	must(db.Confirm(ctx, hold.ID, nil, flotilla.KeepAmount(big.NewInt(24))))
+	for _, row := range must(db.GetMany(ctx, []string{"card/ada", "card/shop"})) {
+		fmt.Printf("%s %s\n", row.Key, row.Value)
+	}
+	// Output:
+	// card/ada 76
+	// card/shop 24
+}
+
+func ExampleClient_Statement() {
+	wide := new(big.Int).Lsh(big.NewInt(1), 100)
+	must(db.Write(ctx, []flotilla.Step{flotilla.AddWide("ledger", wide).Journal("deposit")}))
+	must(db.Write(ctx, []flotilla.Step{flotilla.AddWide("ledger", big.NewInt(-6)).Journal("fee")}))
+	for _, entry := range must(db.Statement(ctx, "ledger", flotilla.StatementQuery{})).Entries {
+		fmt.Println(entry.Note, entry.Sum)
+	}
+	// Output:
+	// deposit 1267650600228229401496703205376
+	// fee 1267650600228229401496703205370
+}

@@ -1,0 +1,166 @@
+// What a client sees behind a proxy, played by a scripted server.
+
+package flotilla_test
+
+import (
+	"context"
+	"encoding/pem"
+	"errors"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"example.org/flotilla"
+	kv "example.org/flotilla/flotillav1"
+	"google.golang.org/grpc"
+)
+
+// scripted stays silent on its first streams, though its connection answers pings.
+type scripted struct {
+	kv.UnimplementedKeyValueServer
+	silentStreams int32
+	streams       atomic.Int32
+	requestIDs    chan string
+}
+
+func (s *scripted) Login(context.Context, *kv.LoginRequest) (*kv.LoginResponse, error) {
+	return &kv.LoginResponse{Token: "token"}, nil
+}
+
+func (s *scripted) Pipe(stream kv.KeyValue_PipeServer) error {
+	silent := s.streams.Add(1) <= s.silentStreams
+	for {
+		request, err := stream.Recv()
+		if err != nil {
+			return err
+		}
+		for _, call := range request.Calls {
+			s.requestIDs <- string(call.GetWrite().RequestId)
+			reply := &kv.PipeReply{Id: call.Id, Response: &kv.PipeReply_Write{Write: &kv.WriteResponse{}}}
+			if !silent {
+				_ = stream.Send(&kv.PipeResponse{Replies: []*kv.PipeReply{reply}})
+			}
+		}
+	}
+}
+
+func (s *scripted) Watch(request *kv.WatchRequest, stream kv.KeyValue_WatchServer) error {
+	if s.streams.Add(1) > s.silentStreams {
+		_ = stream.Send(&kv.WatchResponse{Events: []*kv.Event{{Key: []byte("k"), Version: 2}}})
+	}
+	<-stream.Context().Done()
+	return nil
+}
+
+func serve(t *testing.T, silentStreams int32, options ...grpc.ServerOption) (*scripted, *grpc.Server) {
+	script := &scripted{silentStreams: silentStreams, requestIDs: make(chan string, 1000)}
+	server := grpc.NewServer(options...)
+	kv.RegisterKeyValueServer(server, script)
+	kv.RegisterAuthServer(server, script)
+	t.Cleanup(server.Stop)
+	return script, server
+}
+
+func clientOf(t *testing.T, config flotilla.Config, address net.Addr) *flotilla.Client {
+	config.Addresses, config.Timeout = []string{address.String()}, patience
+	client := must(flotilla.New(config))
+	t.Cleanup(func() { client.Close() })
+	return client
+}
+
+func plainClient(t *testing.T, server *grpc.Server) *flotilla.Client {
+	listener := must(net.Listen("tcp", "127.0.0.1:0"))
+	go server.Serve(listener)
+	return clientOf(t, flotilla.Config{}, listener.Addr())
+}
+
+// behindProxy answers each pipe with the HTTP status that it gets from the function.
+func behindProxy(t *testing.T, status func() int) *flotilla.Client {
+	_, server := serve(t, 0)
+	proxy := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/Pipe") {
+			_, _ = r.Body.Read(make([]byte, 1)) // so the write has been sent
+			w.WriteHeader(status())
+			return
+		}
+		server.ServeHTTP(w, r)
+	}))
+	proxy.EnableHTTP2 = true
+	proxy.StartTLS()
+	t.Cleanup(proxy.Close)
+	config := flotilla.Config{CertsDir: t.TempDir(), User: "ada", Password: "secret"}
+	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: proxy.Certificate().Raw})
+	equal(t, os.WriteFile(config.CertsDir+"/ca.crt", authority, 0o600), nil)
+	return clientOf(t, config, proxy.Listener.Addr())
+}
+
+func TestAnHTTPStatusLeavesTheOutcomeUnknown(t *testing.T) {
+	for status, words := range map[int]string{400: "status 400", 401: "status 401", 403: "status 403",
+		404: "status 404", 413: "docs/proxies.md", 502: "status 502"} {
+		status := status
+		limited, cancel := context.WithCancel(ctx)
+		var answers atomic.Int32
+		_, err := behindProxy(t, func() int {
+			if answers.Add(1) == 3 {
+				cancel()
+			}
+			return status
+		}).Put(limited, "k", nil, flotilla.RequestID("own"))
+		cancel()
+		fails(t, err, flotilla.ErrUnknown, context.Canceled)
+		var unknown *flotilla.UnknownError
+		if !errors.As(err, &unknown) || unknown.RequestID != "own" || unknown.Anchor != "k" ||
+			!strings.Contains(err.Error(), words) {
+			t.Errorf("after the status %d: %#v", status, err)
+		}
+	}
+}
+
+func TestAWriteLeavesASilentPipeUnderItsRequestID(t *testing.T) {
+	t.Parallel()
+	script, server := serve(t, 1)
+	must(plainClient(t, server).Put(ctx, "k", nil))
+	for first := <-script.requestIDs; len(script.requestIDs) > 0; {
+		equal(t, <-script.requestIDs, first)
+	}
+}
+
+func TestACancelledWriteIsUnknownOnceItIsSent(t *testing.T) {
+	script, server := serve(t, 1000)
+	limited, cancel := context.WithCancel(ctx)
+	go func() {
+		<-script.requestIDs
+		cancel()
+	}()
+	fails(t, errorOf(plainClient(t, server).Put(limited, "k", nil)), flotilla.ErrUnknown)
+}
+
+// firstEvent fails the test unless a new watch gets an event. The watch stays open.
+func firstEvent(t *testing.T, client *flotilla.Client) {
+	limited, cancel := context.WithTimeout(ctx, patience)
+	t.Cleanup(cancel)
+	watch := must(client.Watch(limited, flotilla.Key("k"), flotilla.Since(1)))
+	if _, ok := <-watch.Events(); !ok {
+		t.Fatal(watch.Err())
+	}
+}
+
+func TestAWatchLeavesASilentStream(t *testing.T) {
+	t.Parallel()
+	_, server := serve(t, 1)
+	firstEvent(t, plainClient(t, server))
+}
+
+func TestAFullConnectionIsFollowedByAnother(t *testing.T) {
+	script, server := serve(t, 0, grpc.MaxConcurrentStreams(2))
+	client := plainClient(t, server)
+	for watches := 0; watches < 7; watches++ {
+		firstEvent(t, client)
+	}
+	must(client.Put(ctx, "k", nil))
+	equal(t, script.streams.Load() >= 8, true)
+}

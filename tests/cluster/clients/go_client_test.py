@@ -1,0 +1,101 @@
+#!/usr/bin/python3
+"""clients/go passes its own tests under the race detector, and builds as a module."""
+
+# Takes about 30 s.
+# Only in CI: with an empty cache, it compiles grpc-go twice.
+
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+import cluster
+from go_programs import GO, ROOT, go_program
+
+sys.path[:0] = [str(ROOT / "clients/python"), str(ROOT / "examples/wallet")]
+import wallet  # noqa: E402
+from flotilla import tuples  # noqa: E402
+from flotilla.testing import TemporaryCluster  # noqa: E402
+
+MODULE = "example.org/flotilla"
+DEBIAN = pathlib.Path("/usr/share/gocode/src")
+DEPENDENCIES = ("google.golang.org/grpc", "google.golang.org/genproto",
+                "google.golang.org/protobuf", "github.com/golang/protobuf", "golang.org/x/net",
+                "golang.org/x/sys", "golang.org/x/text")
+
+
+class GoClient(unittest.TestCase):
+    def setUp(self):
+        self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def test_its_tests_and_examples_pass_without_a_race(self):
+        subprocess.run([GO, "test", "-race", "-count=1", MODULE, f"{MODULE}/tuple"], check=True,
+                       env={**os.environ, "FLOTILLA_BIN": cluster.BIN})
+
+    def test_the_generated_code_is_up_to_date(self):
+        subprocess.run(["protoc", f"-I{ROOT}/rpc/proto", "--go_out=plugins=grpc:.",
+                        "flotilla/v1/kv.proto", "flotilla/v1/auth.proto"],
+                       cwd=self.directory, check=True)
+
+        def declarations(path):
+            """Without comments and the compressed descriptor, which depend on the generator."""
+            code = path.read_text().partition("\nvar fileDescriptor_")[0]
+            return [line.split() for line in code.splitlines() if line.strip()[:2] not in "//"]
+
+        for name in "kv.pb.go", "auth.pb.go":
+            self.assertTrue(declarations(self.directory / "flotilla/v1" / name)
+                            == declarations(ROOT / "clients/go/flotillav1" / name),
+                            f"{name} is out of date; run ./dev clients --generate")
+
+    def test_a_program_outside_the_checkout_builds_in_module_mode(self):
+        """Debian's sources stand in for downloads, without the modules that only their tests use."""
+        shutil.copytree(ROOT / "clients/go", self.directory / "client")
+        lines = ["module outside", "go 1.19", f"require {MODULE} v0.0.0",
+                 f"replace {MODULE} => ../client"]
+        for number, name in enumerate(name for name in DEPENDENCIES if (DEBIAN / name).exists()):
+            copy = self.directory / f"dependency{number}"
+            copy.mkdir()
+            language = "1.19"
+            for entry in (DEBIAN / name).iterdir():
+                if entry.name == "go.mod":
+                    language = entry.read_text().partition("\ngo ")[2].partition("\n")[0] or "1.19"
+                else:
+                    (copy / entry.name).symlink_to(entry)
+            (copy / "go.mod").write_text(f"module {name}\ngo {language}\n")
+            lines.append(f"replace {name} => ../{copy.name}")
+        outside = self.directory / "outside"
+        shutil.copytree(ROOT / "examples/wallet/go", outside)
+        (outside / "go.mod").write_text("\n".join(lines) + "\n")
+        subprocess.run(["go", "build", "-mod=mod", "-trimpath"], cwd=outside, check=True, env={
+            **os.environ, "GO111MODULE": "on", "GOPROXY": "off", "GOFLAGS": "", "GOWORK": "off"})
+        subprocess.run([outside / "outside"], input="", check=True, env=cluster.environment())
+
+    def test_the_wallet_pays_as_its_python_twin(self):
+        program = go_program("examples/wallet/go")
+        servers = self.enterContext(TemporaryCluster(program=cluster.BIN, timeout=120))
+        db = servers.client(timeout=120)
+        books = wallet.Wallet(db)
+        for name in wallet.BANK, "zoë":
+            books.open(name)
+        books.transfer("first", "bank", "zoë", 10**20)
+        printed = subprocess.check_output(
+            [program], encoding="utf-8", env={"FLOTILLA_ROUTER": servers.address},
+            input=f"first bank zoë {10**20}\nfirst bank zoë 1\nsecond zoë bank 30\n"
+                  f"third zoë bank {10**20}\nfourth bank nobody 1\n")
+        self.assertEqual(printed.splitlines(), [
+            "first paid", "first refused mismatch", "second paid", "third refused bound",
+            "fourth refused missing"])
+        books.transfer("second", "zoë", "bank", 30)
+        self.assertEqual(books.balance("zoë"), (10**20 - 30, 0))
+        self.assertEqual(db.get(tuples.pack(("wallet", "outbox", "second", "paid"))).text, json.dumps(
+            {"kind": "paid", "payment": "second", "payer": "zoë", "payee": "bank", "amount": 30}))
+        self.assertEqual(list(books.audit()), [])
+
+
+if __name__ == "__main__":
+    cluster.need_binary()
+    sys.exit(unittest.main(verbosity=2))
