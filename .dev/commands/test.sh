@@ -126,5 +126,7 @@ command_run() {
     build_node_client
     # Tests build their own Go programs, but none should spend its time on compiling grpc-go.
     .dev/go.sh build example.org/flotilla || die "the Go client does not build; see above"
+    [[ $ci == false ]] || .dev/go.sh build -race example.org/flotilla net/http/httptest testing ||
+        die "the Go client does not build with the race detector; see above"
     run_tests
 }

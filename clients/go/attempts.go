@@ -54,7 +54,10 @@ func (c *Client) trying(ctx context.Context, timeout time.Duration) *attempts {
 		each: lesser(attemptTime, greater(timeout/2, attemptTimeMin))}
 }
 
-func (a *attempts) left() time.Duration  { return greater(time.Until(a.deadline), time.Millisecond) }
+func (a *attempts) left() time.Duration {
+	return greater(time.Until(a.deadline), time.Millisecond)
+}
+
 func (a *attempts) share() time.Duration { return lesser(a.each, a.left()) }
 func (a *attempts) lengthen()            { a.each = lesser(2*a.each, attemptTimeMax) }
 
@@ -167,7 +170,8 @@ func (a *attempts) unary(method string, request, answer any) error {
 
 func (a *attempts) piped(call *kv.PipeCall) (reply *kv.PipeReply, err error) {
 	write := call.GetWrite()
-	if len(call.GetBatchGet().GetKeys())+len(write.GetGuards())+len(write.GetOperations()) > partsMax {
+	steps := len(write.GetGuards()) + len(write.GetOperations())
+	if steps+len(call.GetBatchGet().GetKeys()) > partsMax {
 		return nil, invalid("the request has over 10,000 keys or steps; split it")
 	}
 	needed := clusterVersionFor(write)

@@ -1,8 +1,8 @@
 // Package flotilla is the client of Flotilla, a replicated key-value store.
 //
 // A Client makes request ids, retries, fails over, pages through scans and resumes watches. A write
-// that returns no error is done, exactly once. Otherwise its error matches ErrRefused, ErrNotDone or
-// ErrUnknown.
+// that returns no error is done, exactly once. Otherwise its error matches ErrRefused, ErrNotDone
+// or ErrUnknown.
 //
 // A call retries until the deadline of its context, or without one for Config.Timeout. Keys are
 // strings, and may hold any bytes. All types are safe for concurrent use, except Rows.

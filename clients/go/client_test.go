@@ -125,7 +125,8 @@ func TestReadsAndScans(t *testing.T) {
 	equal(t, keysOf(db.Scan(ctx, all, flotilla.After("r/c"), flotilla.Reverse())), "[r/b r/a]")
 	equal(t, keysOf(db.Scan(ctx, all, flotilla.After("a"), flotilla.KeysOnly())), "[r/a r/b r/c]")
 	equal(t, keysOf(db.Scan(ctx, all, flotilla.After("z"))), "[]")
-	equal(t, must(db.DeleteSpan(ctx, all)), 3)
+	equal(t, must(db.DeleteSpan(ctx, all)) <= 3, true) // fewer if a stall has cost an answer
+	equal(t, keysOf(db.Scan(ctx, all)), "[]")
 	equal(t, len(keysOf(db.Scan(ctx, all, flotilla.At(first)))), 3)
 	must(db.Ping(ctx))
 }
@@ -144,7 +145,8 @@ func TestOutcomesAreKept(t *testing.T) {
 	add, key := steps{flotilla.Add("kept", 5).AtMost(7)}, flotilla.IdempotencyKey("kept")
 	must(db.Write(ctx, add, key, flotilla.Result([]byte("receipt"))))
 	again := must(db.Write(ctx, steps{flotilla.Add("kept", 1)}, key))
-	equal(t, []any{again.Replayed, again.StepsDiffered, string(again.Result)}, "[true true receipt]")
+	equal(t, []any{again.Replayed, again.StepsDiffered, string(again.Result)},
+		"[true true receipt]")
 	equal(t, string(must(db.LookUp(ctx, "kept")).Result), "receipt")
 	var refusal *flotilla.RefusedError
 	errors.As(errorOf(db.Write(ctx, add)), &refusal)
@@ -173,7 +175,7 @@ func TestBadCallsChangeNothing(t *testing.T) {
 			return nil
 		})),
 		errorOf(flotilla.New(flotilla.Config{Addresses: []string{"no port"}})),
-		errorOf(flotilla.New(flotilla.Config{Addresses: []string{"192.0.2.1:7000"}})), // never dials
+		errorOf(flotilla.New(flotilla.Config{Addresses: []string{"192.0.2.1:7000"}})), // no dial
 		errorOf(flotilla.New(flotilla.Config{CertsDir: t.TempDir()})),
 	} {
 		fails(t, err, flotilla.ErrInvalid)
@@ -260,7 +262,9 @@ func TestHolds(t *testing.T) {
 	equal(t, must(flotilla.ParseHoldID(hold.ID.String())), hold.ID)
 	equal(t, must(db.Extend(ctx, hold.ID, 3*time.Hour)) > 2*time.Hour, true)
 	equal(t, must(db.Holds(ctx))[0].GiveBack, "[{held 10}]")
-	equal(t, must(db.Release(ctx, hold.ID)).State, flotilla.HoldReleased)
+	if status, err := db.Release(ctx, hold.ID); !errors.Is(err, flotilla.ErrUnknown) { // a stall
+		equal(t, must(status, err).State, flotilla.HoldReleased)
+	}
 	equal(t, valueOf("held")+valueOf("voided"), "0")
 	var refusal *flotilla.RefusedError
 	errors.As(errorOf(db.Confirm(ctx, hold.ID, nil)), &refusal)

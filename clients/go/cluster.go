@@ -253,7 +253,8 @@ func (config *Config) checkFiles() (err error) {
 	}
 	var missing *os.PathError
 	if errors.As(err, &missing) {
-		return invalid("CertsDir needs ca.crt, and without a User also tls.key and tls.crt: %v", err)
+		return invalid("CertsDir needs ca.crt, and without a User also tls.key and tls.crt: %v",
+			err)
 	}
 	return nil
 }

@@ -22,7 +22,8 @@ var (
 
 // The kinds of ErrNotDone.
 var (
-	// ErrUnavailable means that the cluster did not serve the call before its time or context ended.
+	// ErrUnavailable means that the cluster did not serve the call before its time or context
+	// ended.
 	ErrUnavailable = fmt.Errorf("%w: unavailable", ErrNotDone)
 	// ErrConflict means that other clients kept changing what a transaction read, or kept a lock.
 	ErrConflict = fmt.Errorf("%w: conflict", ErrNotDone)
@@ -112,7 +113,8 @@ type notDoneError struct {
 	cause error // a context's error, or nil
 }
 
-func (e *notDoneError) Error() string        { return "flotilla: " + e.kind.Error() + ": " + e.text }
+func (e *notDoneError) Error() string { return "flotilla: " + e.kind.Error() + ": " + e.text }
+
 func (e *notDoneError) Is(target error) bool { return errors.Is(e.kind, target) }
 func (e *notDoneError) Unwrap() error        { return e.cause }
 

@@ -170,7 +170,8 @@ func writeWithLease(a *attempts, id LeaseID, write *kv.WriteRequest) (Written, e
 func (c *Client) writeWithTTL(ctx context.Context, ttl time.Duration,
 	write *kv.WriteRequest) (Written, error) {
 	ms, _ := toMillis(ttl) // the option has checked it
-	digest := sha256.Sum256(fmt.Appendf(nil, "%x %x %d", write.RequestId, write.Operations[0].Key, ms))
+	digest := sha256.Sum256(fmt.Appendf(nil, "%x %x %d", write.RequestId, write.Operations[0].Key,
+		ms))
 	id, a := int64(binary.BigEndian.Uint64(digest[:])>>1|1), c.reading(ctx)
 	isEmpty := func() bool { // false if that is not known
 		answer, err := callLease(a, "GetLease", &kv.LeaseRequest{Id: id, WithKeys: true})

@@ -67,7 +67,8 @@ func (f *failure) notDone() *notDoneError {
 }
 
 func cancelled(ctx context.Context, inDoubt bool) *failure {
-	return &failure{code: codes.Canceled, text: ctx.Err().Error(), inDoubt: inDoubt, blameless: true}
+	return &failure{code: codes.Canceled, text: ctx.Err().Error(), inDoubt: inDoubt,
+		blameless: true}
 }
 
 // encoded is a message that passes through the codec as it is.
@@ -244,7 +245,8 @@ func (l *link) open(ctx context.Context, method string, kind *grpc.StreamDesc,
 		headers = append(headers, "authorization", "Bearer "+l.token)
 	}
 	// The caller's own metadata is meant for other services.
-	inner, cancel := context.WithCancel(metadata.NewOutgoingContext(ctx, metadata.Pairs(headers...)))
+	inner, cancel := context.WithCancel(metadata.NewOutgoingContext(ctx,
+		metadata.Pairs(headers...)))
 	var once sync.Once
 	l.countStreams(1)
 	s := &stream{link: l, ctx: ctx, close: func() {

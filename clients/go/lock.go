@@ -122,7 +122,8 @@ func (w *waiter) leave() {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		ctx, cancel := context.WithTimeout(w.client.ctx, lesser(w.lease.ttl, w.client.config.Timeout))
+		ctx, cancel := context.WithTimeout(w.client.ctx,
+			lesser(w.lease.ttl, w.client.config.Timeout))
 		defer cancel()
 		_ = w.lease.Revoke(ctx) // otherwise it expires
 	}()

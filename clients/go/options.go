@@ -197,7 +197,9 @@ func Reverse() Option {
 }
 
 // KeysOnly leaves the values out of Client.Scan.
-func KeysOnly() Option { return setting("KeysOnly", forScan, func(o *options) { o.keysOnly = true }) }
+func KeysOnly() Option {
+	return setting("KeysOnly", forScan, func(o *options) { o.keysOnly = true })
+}
 
 // Since makes a watch report the changes after a version. 0 is now.
 func Since(version Version) Option {

@@ -17,7 +17,8 @@ import (
 
 const (
 	// The server ends the stream at a message with over 65,536 list elements, or four times as many
-	// fields. Each takes at least two bytes, so a batch of this size is safe. A larger call goes alone.
+	// fields. Each takes at least two bytes, so a batch of this size is safe. A larger call goes
+	// alone.
 	batchBytes = 128 << 10
 	partsMax   = 10_000 // keys or steps of one call
 	// One impatient call must not condemn a healthy pipe.
@@ -237,7 +238,8 @@ func failureIn(reply *kv.PipeReply) *failure {
 	f := &failure{code: code, text: reply.Text, standby: reply.Reason == kv.Reason_REASON_STANDBY,
 		pause: time.Duration(reply.RetryAfterUs) * time.Microsecond, ofServer: true}
 	f.inDoubt = !f.final() && reply.Reason != kv.Reason_REASON_NOT_WRITTEN &&
-		code != codes.ResourceExhausted && code != codes.Unavailable && code != codes.DeadlineExceeded
+		code != codes.ResourceExhausted && code != codes.Unavailable &&
+		code != codes.DeadlineExceeded
 	return f
 }
 

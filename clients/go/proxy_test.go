@@ -40,7 +40,8 @@ func (s *scripted) Pipe(stream kv.KeyValue_PipeServer) error {
 		}
 		for _, call := range request.Calls {
 			s.requestIDs <- string(call.GetWrite().RequestId)
-			reply := &kv.PipeReply{Id: call.Id, Response: &kv.PipeReply_Write{Write: &kv.WriteResponse{}}}
+			reply := &kv.PipeReply{Id: call.Id,
+				Response: &kv.PipeReply_Write{Write: &kv.WriteResponse{}}}
 			if !silent {
 				_ = stream.Send(&kv.PipeResponse{Replies: []*kv.PipeReply{reply}})
 			}
@@ -56,7 +57,8 @@ func (s *scripted) Watch(request *kv.WatchRequest, stream kv.KeyValue_WatchServe
 	return nil
 }
 
-func serve(t *testing.T, silentStreams int32, options ...grpc.ServerOption) (*scripted, *grpc.Server) {
+func serve(t *testing.T, silentStreams int32, options ...grpc.ServerOption) (*scripted,
+	*grpc.Server) {
 	script := &scripted{silentStreams: silentStreams, requestIDs: make(chan string, 1000)}
 	server := grpc.NewServer(options...)
 	kv.RegisterKeyValueServer(server, script)
@@ -81,14 +83,16 @@ func plainClient(t *testing.T, server *grpc.Server) *flotilla.Client {
 // behindProxy answers each pipe with the HTTP status that it gets from the function.
 func behindProxy(t *testing.T, status func() int) *flotilla.Client {
 	_, server := serve(t, 0)
-	proxy := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	handle := func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/Pipe") {
-			_, _ = r.Body.Read(make([]byte, 1)) // so the write has been sent
-			w.WriteHeader(status())
+			if n, _ := r.Body.Read(make([]byte, 1)); n > 0 { // so the write has been sent
+				w.WriteHeader(status())
+			}
 			return
 		}
 		server.ServeHTTP(w, r)
-	}))
+	}
+	proxy := httptest.NewUnstartedServer(http.HandlerFunc(handle))
 	proxy.EnableHTTP2 = true
 	proxy.StartTLS()
 	t.Cleanup(proxy.Close)
@@ -99,7 +103,8 @@ func behindProxy(t *testing.T, status func() int) *flotilla.Client {
 }
 
 func TestAnHTTPStatusLeavesTheOutcomeUnknown(t *testing.T) {
-	for status, words := range map[int]string{400: "status 400", 401: "status 401", 403: "status 403",
+	for status, words := range map[int]string{400: "status 400", 401: "status 401",
+		403: "status 403",
 		404: "status 404", 413: "docs/proxies.md", 502: "status 502"} {
 		status := status
 		limited, cancel := context.WithCancel(ctx)

@@ -59,7 +59,7 @@ func getAll(keys []string, ask func(*kv.BatchGetRequest) (*kv.PipeReply, error))
 		}
 		results := reply.GetBatchGet().GetResults()
 		if len(results) == 0 || len(results) > len(request.Keys) {
-			return nil, &notDoneError{kind: ErrUnavailable, text: "the answer does not fit the keys"}
+			return nil, &notDoneError{kind: ErrUnavailable, text: "the answer is malformed"}
 		}
 		for _, result := range results {
 			rows = append(rows, rowOf(keys[len(rows)], result))

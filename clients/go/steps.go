@@ -161,7 +161,8 @@ func IfEquals(key string, value []byte) Guard {
 
 // IfVersion requires that the key's value has this version, or with 0 that there is none.
 func IfVersion(key string, version Version) Guard {
-	return Guard{&kv.Guard{Key: []byte(key), Condition: &kv.Guard_Version{Version: uint64(version)}}}
+	return Guard{&kv.Guard{Key: []byte(key),
+		Condition: &kv.Guard_Version{Version: uint64(version)}}}
 }
 
 // IfUnchanged requires that nothing was written to the key after a version.

@@ -1,13 +1,13 @@
 // Decides what follows each run of a transaction's function. Under a request id:
 //
 //  1. All runs have one request id, so at most one commits.
-//  2. The function does not run again while a commit is in doubt. It could read what that one wrote.
-//  3. Under the caller's request id, an earlier call may have committed. So an error of the function
-//     is passed on only when the id's record says that none has.
+//  2. The function does not run again while a commit is in doubt. It could read its writes.
+//  3. Under the caller's request id, an earlier call may have committed. So an error of the
+//     function is passed on only when the id's record says that none has.
 //
 // Under an idempotency key, the key's record overrules whatever a later run reads or writes. So a
-// lost commit is settled by running the function again. Until a run gets an outcome, that commit may
-// still be done.
+// lost commit is settled by running the function again. Until a run gets an outcome, that commit
+// may still be done.
 
 package flotilla
 
@@ -203,7 +203,7 @@ func (r *runs) firstOutcome(t *Txn) (*kv.WriteResponse, error) {
 			return nil, err
 		}
 		return &kv.WriteResponse{Refusal: kv.Refusal_REFUSAL_MISMATCH, Text: "an earlier run has " +
-			"used the idempotency key, and this one gave up, so their steps cannot be compared"}, nil
+			"used the idempotency key, and this one gave up, so no steps can be compared"}, nil
 	}
 	write := question(t, newRequestID(), key)
 	write.IdempotencyKey, write.Fingerprint = key, r.begin.Fingerprint
@@ -217,7 +217,8 @@ func (r *runs) firstOutcome(t *Txn) (*kv.WriteResponse, error) {
 // cannotAsk tells whether an unanswered question can be passed over: the user may not ask, no
 // earlier write can have misled the function, and no commit of this call is in doubt.
 func (r *runs) cannotAsk(t *Txn, err error) bool {
-	return (errors.Is(err, ErrDenied) || errors.Is(err, ErrInvalid)) && t.readKey == nil && !r.inDoubt
+	return (errors.Is(err, ErrDenied) || errors.Is(err, ErrInvalid)) && t.readKey == nil &&
+		!r.inDoubt
 }
 
 // question asks for an earlier outcome. It is an attempt whose guards contradict each other.

@@ -216,7 +216,8 @@ func (t *Txn) endLocked(err error) error {
 
 var errTxnOver = invalid("the transaction has ended; use it only inside its function")
 
-func (t *Txn) read(ctx context.Context, key []byte, step *kv.TransactRequest) (*kv.PipeReply, error) {
+func (t *Txn) read(ctx context.Context, key []byte, step *kv.TransactRequest) (*kv.PipeReply,
+	error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	answer, err := t.step(ctx, step)
@@ -303,7 +304,8 @@ func (t *Txn) sendWrites(ctx context.Context) error {
 	return nil
 }
 
-func (t *Txn) exchange(ctx context.Context, step *kv.TransactRequest) (*kv.TransactResponse, error) {
+func (t *Txn) exchange(ctx context.Context, step *kv.TransactRequest) (*kv.TransactResponse,
+	error) {
 	a, l, answer := t.attempts, t.stream.link, &kv.TransactResponse{}
 	data, f := encode(step)
 	if f == nil && ctx.Err() != nil {
@@ -313,7 +315,7 @@ func (t *Txn) exchange(ctx context.Context, step *kv.TransactRequest) (*kv.Trans
 		return nil, f.notDone()
 	}
 	f = t.roundTrip(ctx, data, answer, t.patience(step))
-	if f == nil && answer.Outcome.GetState() == kv.Outcome_OPEN { // an outcome says more than a read
+	if f == nil && answer.Outcome.GetState() == kv.Outcome_OPEN { // any other outcome says more
 		f = failureIn(answer.Read)
 	}
 	if f != nil {
@@ -349,7 +351,7 @@ func (t *Txn) patience(step *kv.TransactRequest) time.Duration {
 func (t *Txn) roundTrip(ctx context.Context, request encoded, answer *kv.TransactResponse,
 	timeout time.Duration) *failure {
 	s := t.stream
-	if done := ctx.Done(); done != nil && done != s.ctx.Done() { // the read has a context of its own
+	if done := ctx.Done(); done != nil && done != s.ctx.Done() { // the read has its own context
 		over, left := make(chan struct{}), make(chan struct{})
 		defer func() { close(over); <-left }()
 		go func() {

@@ -55,7 +55,8 @@ func (c *Client) Watch(ctx context.Context, span Span, options ...Option) (*Watc
 	first := &kv.WatchResponse{}
 	if o.since == 0 {
 		a := c.trying(w.ctx, c.config.Timeout)
-		if err := a.retry(func(l *link) *failure { return w.read(l, first, a.share()) }); err != nil {
+		err := a.retry(func(l *link) *failure { return w.read(l, first, a.share()) })
+		if err != nil {
 			w.stop()
 			return nil, err
 		}
@@ -151,7 +152,8 @@ func (w *Watch) read(l *link, answer *kv.WatchResponse, timeout time.Duration) *
 		if request, f = encode(w.request); f != nil {
 			return f
 		}
-		if w.stream, f = l.open(w.ctx, keyValue+"Watch", &grpc.StreamDesc{ServerStreams: true}); f != nil {
+		w.stream, f = l.open(w.ctx, keyValue+"Watch", &grpc.StreamDesc{ServerStreams: true})
+		if f != nil {
 			return f
 		}
 	}

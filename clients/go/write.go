@@ -108,8 +108,8 @@ type Outcome struct {
 // the answer says nothing about the write.
 func (c *Client) Outcome(ctx context.Context, requestID, anchor string) (Outcome, error) {
 	if requestID == "" || anchor == "" {
-		return Outcome{}, invalid("only the outcome of a plain write or a transaction can be asked " +
-			"for, by its request id and anchor; repeat any other call with its key or request id")
+		return Outcome{}, invalid("only the outcome of a plain write or a transaction can be " +
+			"asked for, by its request id and anchor; repeat any other call with its key or id")
 	}
 	request := &kv.OutcomeRequest{RequestId: []byte(requestID), Anchor: []byte(anchor)}
 	a := c.writing(ctx, &kv.WriteRequest{RequestId: request.RequestId})
@@ -143,8 +143,8 @@ type KeyOutcome struct {
 	Reason  Reason // unless it is Done
 }
 
-// LookUp returns the outcome of an idempotency key, or nil. It does not use the key up, so after nil
-// a run that is under way may still be done.
+// LookUp returns the outcome of an idempotency key, or nil. It does not use the key up, so after
+// nil a run that is under way may still be done.
 func (c *Client) LookUp(ctx context.Context, idempotencyKey string) (*KeyOutcome, error) {
 	key, err := sized("an idempotency key", idempotencyKey, 256)
 	if err != nil {
@@ -159,7 +159,8 @@ func (c *Client) LookUp(ctx context.Context, idempotencyKey string) (*KeyOutcome
 	if first.GetRefusal() != kv.Refusal_REFUSAL_NONE {
 		return &KeyOutcome{Reason: reasonFor(first.Refusal)}, nil
 	}
-	return &KeyOutcome{Done: true, Version: Version(first.GetVersion()), Result: first.GetResult()}, nil
+	return &KeyOutcome{Done: true, Version: Version(first.GetVersion()), Result: first.GetResult()},
+		nil
 }
 
 func writeRequest(call callSet, steps []Step, given []Option) (*kv.WriteRequest, *options, error) {
@@ -191,7 +192,8 @@ func anchorOf(write *kv.WriteRequest) []byte {
 	return nil
 }
 
-// written reads the answer to a write. otherKey is that of a refused step that the server has added.
+// written reads the answer to a write. otherKey is that of a refused step that the server has
+// added.
 func written(write *kv.WriteRequest, answer *kv.WriteResponse, otherKey []byte) (Written, error) {
 	if answer == nil {
 		return Written{}, nil
@@ -203,7 +205,8 @@ func written(write *kv.WriteRequest, answer *kv.WriteResponse, otherKey []byte) 
 		}
 		if refusal.Reason == ReasonHoldEnded && !answer.StepsDiffered &&
 			int(answer.Index) < len(write.HoldEnds) {
-			refusal.text = fmt.Sprintf("%v: %s", HoldID(write.HoldEnds[answer.Index].Id), refusal.text)
+			refusal.text = fmt.Sprintf("%v: %s", HoldID(write.HoldEnds[answer.Index].Id),
+				refusal.text)
 		}
 		return Written{}, refusal
 	}

@@ -25,7 +25,8 @@ import (
 const (
 	// The kernel gives higher ports to outgoing connections.
 	firstPort, ports = 10000, 1800
-	// Only the servers' own bind can tell that a port is free, so a failed start is tried on others.
+	// Only the servers' own bind can tell that a port is free, so a failed start is tried on
+	// others.
 	attempts = 12
 )
 
@@ -100,8 +101,8 @@ func Start(ctx context.Context, options Options) (*Cluster, error) {
 	}
 	program, err := exec.LookPath(options.Program)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %v. Install Flotilla, and put flotilla on the PATH, or give its "+
-			"path in $FLOTILLA_BIN or as Program", ErrStartFailed, err)
+		return nil, fmt.Errorf("%w: %v. Install Flotilla, and put flotilla on the PATH, or give "+
+			"its path in $FLOTILLA_BIN or as Program", ErrStartFailed, err)
 	}
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc

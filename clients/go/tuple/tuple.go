@@ -22,7 +22,8 @@ type Tuple []any
 // A UUID is an element of 16 bytes.
 type UUID [16]byte
 
-// The first byte of each element. An integer of up to 8 bytes has codeZero plus or minus their number.
+// The first byte of each element. An integer of up to 8 bytes has codeZero plus or minus their
+// number.
 const (
 	codeNil, codeBytes, codeText, codeNested     = 0x00, 0x01, 0x02, 0x05
 	codeLongNegative, codeZero, codeLongPositive = 0x0b, 0x14, 0x1d

@@ -22,7 +22,8 @@ func TestElementsPackSortAndReturn(t *testing.T) {
 		{nil, "\x00"},
 		{[]byte("foo\x00bar"), "\x01foo\x00\xffbar\x00"},
 		{"F\u00d4O\x00bar", "\x02F\xc3\x94O\x00\xffbar\x00"},
-		{Tuple{[]byte("foo\x00bar"), nil, Tuple{}}, "\x05\x01foo\x00\xffbar\x00\x00\xff\x05\x00\x00"},
+		{Tuple{[]byte("foo\x00bar"), nil, Tuple{}},
+			"\x05\x01foo\x00\xffbar\x00\x00\xff\x05\x00\x00"},
 		{new(big.Int).Neg(two64), "\x0b\xf6\xfe" + ones},
 		{new(big.Int).Sub(big.NewInt(1), two64), "\x0c" + zeros},
 		{int64(-5551212), "\x11\xabK\x93"},
@@ -37,7 +38,8 @@ func TestElementsPackSortAndReturn(t *testing.T) {
 	} {
 		key := MustPack(each.element)
 		back, err := Unpack(key)
-		if key != each.key || key <= last || err != nil || !reflect.DeepEqual(back[0], each.element) {
+		if key != each.key || key <= last || err != nil ||
+			!reflect.DeepEqual(back[0], each.element) {
 			t.Errorf("%v packs as %q, and unpacks as %v, %v", each.element, key, back, err)
 		}
 		last = key

@@ -86,7 +86,8 @@ func parse(line string) (payment, error) {
 			return payment{words[0], words[1], words[2], amount}, nil
 		}
 	}
-	return payment{}, fmt.Errorf("expected PAYMENT PAYER PAYEE AMOUNT, with an amount above 0: %q", line)
+	return payment{}, fmt.Errorf("expected PAYMENT PAYER PAYEE AMOUNT, with an amount above 0: %q",
+		line)
 }
 
 func main() {

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """clients/go passes its own tests under the race detector, and builds as a module."""
 
-# Takes about 30 s.
-# Only in CI: with an empty cache, it compiles grpc-go twice.
+# Takes about 60 s.
+# Only in CI: it compiles grpc-go as a module.
 
 import json
 import os
@@ -52,7 +52,7 @@ class GoClient(unittest.TestCase):
                             f"{name} is out of date; run ./dev clients --generate")
 
     def test_a_program_outside_the_checkout_builds_in_module_mode(self):
-        """Debian's sources stand in for downloads, without the modules that only their tests use."""
+        """Debian's sources stand in for downloads, without the modules that their tests use."""
         shutil.copytree(ROOT / "clients/go", self.directory / "client")
         lines = ["module outside", "go 1.19", f"require {MODULE} v0.0.0",
                  f"replace {MODULE} => ../client"]
@@ -70,7 +70,7 @@ class GoClient(unittest.TestCase):
         outside = self.directory / "outside"
         shutil.copytree(ROOT / "examples/wallet/go", outside)
         (outside / "go.mod").write_text("\n".join(lines) + "\n")
-        subprocess.run(["go", "build", "-mod=mod", "-trimpath"], cwd=outside, check=True, env={
+        subprocess.run(["go", "build", "-mod=mod"], cwd=outside, check=True, env={
             **os.environ, "GO111MODULE": "on", "GOPROXY": "off", "GOFLAGS": "", "GOWORK": "off"})
         subprocess.run([outside / "outside"], input="", check=True, env=cluster.environment())
 
@@ -91,7 +91,8 @@ class GoClient(unittest.TestCase):
             "fourth refused missing"])
         books.transfer("second", "zoë", "bank", 30)
         self.assertEqual(books.balance("zoë"), (10**20 - 30, 0))
-        self.assertEqual(db.get(tuples.pack(("wallet", "outbox", "second", "paid"))).text, json.dumps(
+        event = db.get(tuples.pack(("wallet", "outbox", "second", "paid")))
+        self.assertEqual(event.text, json.dumps(
             {"kind": "paid", "payment": "second", "payer": "zoë", "payee": "bank", "amount": 30}))
         self.assertEqual(list(books.audit()), [])
 

@@ -45,7 +45,8 @@ var commands = map[string]func(w []string) (any, error){
 		return fmt.Sprintf("%s %d", row.Value, row.Version), nil
 	},
 	"reserve": func(w []string) (any, error) {
-		return lastNumber(db.Write(ctx, steps{flotilla.Add(w[0], 1).AtMost(number(w[1]))}, own(w[2])...))
+		return lastNumber(db.Write(ctx, steps{flotilla.Add(w[0], 1).AtMost(number(w[1]))},
+			own(w[2])...))
 	},
 	"clamp":        func(w []string) (any, error) { return lastNumber(db.Write(ctx, clamp(w))) },
 	"clamp_in_txn": func(w []string) (any, error) { return inTxn(clamp(w), nil) },
@@ -80,7 +81,8 @@ var commands = map[string]func(w []string) (any, error){
 		return "", rows.Close()
 	},
 	"watch": func(w []string) (any, error) {
-		watch, err := db.Watch(ctx, flotilla.Prefix(w[0]), flotilla.Since(flotilla.Version(number(w[1]))))
+		watch, err := db.Watch(ctx, flotilla.Prefix(w[0]),
+			flotilla.Since(flotilla.Version(number(w[1]))))
 		if err != nil {
 			return "", err
 		}
@@ -142,7 +144,8 @@ var commands = map[string]func(w []string) (any, error){
 				return "", err
 			}
 			for _, entry := range page.Entries {
-				fmt.Println(entry.Delta, entry.Sum, entry.Note+map[bool]string{true: " gap"}[entry.Gap])
+				fmt.Println(entry.Delta, entry.Sum,
+					entry.Note+map[bool]string{true: " gap"}[entry.Gap])
 			}
 			if query.Cursor = page.Cursor; query.Cursor == "" {
 				return page.Closing.Sum, nil
@@ -166,8 +169,11 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-func number(word string) int64                   { return must(strconv.ParseInt(word, 10, 64)) }
-func millis(word string) time.Duration           { return time.Duration(number(word)) * time.Millisecond }
+func number(word string) int64 { return must(strconv.ParseInt(word, 10, 64)) }
+func millis(word string) time.Duration {
+	return time.Duration(number(word)) * time.Millisecond
+}
+
 func nothing[T any](_ T, err error) (any, error) { return "", err }
 
 func own(id string) []flotilla.Option {
@@ -193,7 +199,8 @@ func payment(w []string) (steps, []flotilla.Option) {
 	return steps{
 			flotilla.AddWide(w[0], new(big.Int).Neg(amount)).AtLeast(0).MustExist().Journal(w[3]),
 			flotilla.AddWide(w[1], amount).Escrow().Journal(w[3])},
-		[]flotilla.Option{flotilla.IdempotencyKey(w[3]), flotilla.Fingerprint(strings.Join(w[:3], " "))}
+		[]flotilla.Option{flotilla.IdempotencyKey(w[3]),
+			flotilla.Fingerprint(strings.Join(w[:3], " "))}
 }
 
 func inTxn(writes steps, options []flotilla.Option) (any, error) {

@@ -1,6 +1,6 @@
 // writer PAUSE_S writes and transacts in a loop through $FLOTILLA_ROUTER, and watches its own keys.
-// It also has a key under a lease of 12 s that the client renews. The tests of proxies read its lines:
-// "done N", "event N", "KIND N TEXT" for a failed call, and "watch-ended KIND TEXT".
+// It also has a key under a lease of 12 s that the client renews. The tests of proxies read its
+// lines: "done N", "event N", "KIND N TEXT" for a failed call, and "watch-ended KIND TEXT".
 package main
 
 import (
