@@ -238,6 +238,7 @@ static void discard_if_uncertified(struct client_call *call) {
 
 static void attempt_done(struct rpc_tag *tag, bool ok) {
     struct client_call *call = CONTAINER_OF(tag, struct client_call, tag);
+    rpc_trailers_settle(&call->status, &call->status_text, &call->trailing);
     discard_if_uncertified(call);
     call->channel->connected |= call->status == GRPC_STATUS_OK;
     rpc_channel_note_end(call->channel, rpc_slice_view(&call->status_text));

@@ -1,6 +1,7 @@
 /* Streams at the client: opening, and checking who answered. */
 #include "base/assert.h"
 #include "rpc/grpc/client_internal.h"
+#include "rpc/grpc/trailers.h"
 #include "rpc/security/login/login.h"
 #include "rpc/security/tls/tls.h"
 
@@ -10,6 +11,7 @@ static void stream_over(struct rpc_stream *stream) {
 
 static void close_done(struct rpc_tag *tag, bool ok) {
     struct rpc_stream *stream = CONTAINER_OF(tag, struct rpc_stream, close_tag);
+    rpc_trailers_settle(&stream->status, &stream->status_text, &stream->trailing);
     if (stream->channel)
         rpc_channel_note_end(stream->channel, rpc_slice_view(&stream->status_text));
     rpc_channel_unref(stream->channel);

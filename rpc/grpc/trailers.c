@@ -3,9 +3,14 @@
 #include <stdio.h>
 
 #include "rpc/grpc/core.h"
+#include "rpc/grpc/unreachable.h"
 
 #define KEY_REASON "flotilla-reason"
 #define KEY_RETRY_AFTER "flotilla-retry-after-us"
+/* The core hides the HTTP status and the code of a reset, and tells them only in these words. */
+#define CORE_HTTP_STATUS "Received http2 header with status: "
+#define CORE_RESET "Received RST_STREAM with error code 2"
+#define SEE_PROXIES "; see docs/proxies.md"
 
 static void add(struct rpc_trailers *trailers, const char *key, grpc_slice value) {
     trailers->items[trailers->count++] =
@@ -34,6 +39,32 @@ void rpc_trailers_done(struct rpc_trailers *trailers) {
     grpc_slice_unref(trailers->text);
     for (size_t i = 0; i < trailers->count; i++)
         grpc_slice_unref(trailers->items[i].value);
+}
+
+static bool has_reason(const grpc_metadata_array *trailers) {
+    for (size_t i = 0; i < trailers->count; i++)
+        if (slice_equal(rpc_slice_view(&trailers->metadata[i].key), SLICE_LITERAL(KEY_REASON)))
+            return true;
+    return false;
+}
+
+void rpc_trailers_settle(grpc_status_code *code, grpc_slice *text,
+                         const grpc_metadata_array *trailers) {
+    if (*code == GRPC_STATUS_OK || has_reason(trailers)) return;
+    const struct slice said = rpc_slice_view(text), words = SLICE_LITERAL(CORE_HTTP_STATUS);
+    struct buf settled = {0};
+    if (slice_has_prefix(said, words)) {
+        *code = GRPC_STATUS_UNAVAILABLE;
+        buf_printf(&settled, RPC_PROXY_ANSWERED "%.*s" SEE_PROXIES, (int)(said.len - words.len),
+                   (const char *)said.data + words.len);
+    } else if (slice_equal(said, SLICE_LITERAL(CORE_RESET))) {
+        buf_printf(&settled, "the stream was reset, as a proxy does at its limits" SEE_PROXIES);
+    } else {
+        return;
+    }
+    grpc_slice_unref(*text);
+    *text = grpc_slice_from_copied_string(buf_text(&settled));
+    buf_done(&settled);
 }
 
 struct rpc_status rpc_trailers_read(grpc_status_code code, const grpc_slice *text,

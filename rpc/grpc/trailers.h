@@ -18,6 +18,10 @@ struct rpc_trailers {
 /* The operation that sends `status`. It borrows `trailers` until its batch has been started. */
 grpc_op rpc_trailers_init(struct rpc_trailers *trailers, const struct rpc_status *status);
 void rpc_trailers_done(struct rpc_trailers *trailers);
+/* An HTTP status without grpc-status is a proxy's word, and says nothing about the call. The core
+ * guesses a code from it; this makes that UNAVAILABLE. It may replace `text`. */
+void rpc_trailers_settle(grpc_status_code *code, grpc_slice *text,
+                         const grpc_metadata_array *trailers);
 /* The status that a client has received. It borrows `text`. */
 struct rpc_status rpc_trailers_read(grpc_status_code code, const grpc_slice *text,
                                     const grpc_metadata_array *trailers);

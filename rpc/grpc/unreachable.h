@@ -7,6 +7,7 @@
 
 #define RPC_NO_ANSWER "Deadline Exceeded"              /* as the core says it */
 #define RPC_NO_RANGE_MAP "no range map from placement" /* so begins a router that has none */
+#define RPC_PROXY_ANSWERED "a proxy answered with HTTP status " /* see rpc_trailers_settle */
 
 struct rpc_dialled {
     const char *address;

@@ -128,7 +128,9 @@ static void note_failure(struct rpc_failover *failover, enum rpc_failover_verdic
     struct round *round = &failover->round;
     round->failed++;
     round->connecting |= verdict == RPC_FAILOVER_CONNECTING;
-    round->connecting |= is_patient(failover) && status->reason == REASON_NO_PLACEMENT;
+    bool passes = status->reason == REASON_NO_PLACEMENT ||
+                  slice_has_prefix(text, SLICE_LITERAL(RPC_PROXY_ANSWERED));
+    round->connecting |= is_patient(failover) && passes;
     if (verdict < round->verdict) return;
     bool hinted = rpc_unreachable_hint(text) != NULL;
     if (verdict == round->verdict && round->hinted && !hinted) return;
