@@ -79,6 +79,7 @@ rpc_sources = files(
   'kv/client/pending.c',
   'kv/client/pipe.c',
   'kv/client/standby.c',
+  'kv/client/watchdog.c',
   'kv/hint.c',
   'kv/hint_map.c',
   'kv/hinter.c',

@@ -14,6 +14,10 @@
 /* A pipe with more than this unsent takes no guests, so that many pipes hold little more than one.
  */
 #define GUEST_BYTES_MAX (4u * 1024u * 1024u)
+#define PIPE_PATIENCE_S 12u
+/* A PipeRequest with one empty call, which every release refuses at once. So a pipe whose calls
+ * wait for a lock is not silent. */
+#define PIPE_PROBE "\x0a\x00"
 
 /* ---- unary calls ---- */
 
@@ -126,6 +130,8 @@ struct kv_client *kv_client_new(struct rpc_loop *loop, const struct kv_client_co
     client->reopen_timer.fire = kv_pipe_reopen;
     client->deadline_timer.fire = kv_deadlines_fire;
     client->silence_timer.fire = kv_silence_fire;
+    client->watchdog = (struct kv_watchdog){
+        .loop = loop, .patience_s = PIPE_PATIENCE_S, .probe = SLICE_LITERAL(PIPE_PROBE)};
     client->hook.end_of_turn = end_of_turn;
     list_init(&client->unsent);
     list_init(&client->sent);
@@ -159,6 +165,7 @@ void kv_client_free(struct kv_client *client) {
     if (!client) return;
     kv_client_stop(client);
     ASSERT_CMP(client->outstanding, ==, 0);
+    kv_watchdog_done(&client->watchdog);
     rpc_timer_stop(client->loop, &client->silence_timer);
     rpc_timer_stop(client->loop, &client->reopen_timer);
     rpc_timer_stop(client->loop, &client->deadline_timer);

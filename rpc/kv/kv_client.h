@@ -10,7 +10,8 @@
  * UNKNOWN if they may have left: settle them by submitting them again with the same request id. The
  * connection comes back by itself; meanwhile requests wait for it, within their deadlines, or, with
  * `fail_fast`, are answered when no address has taken the pipe (rpc/link/failover.h): BUSY if a
- * server has said so, else UNAVAILABLE. A connection that is still being made is waited for.
+ * server has said so, else UNAVAILABLE. A connection that is still being made is waited for. A
+ * pipe that stays silent counts as broken (client/watchdog.h).
  *
  * Threads: the loop thread. */
 #ifndef FLOTILLA_RPC_KV_CLIENT_H

@@ -3,10 +3,13 @@
 #include "base/assert.h"
 #include "base/containers/hashmap.h"
 #include "base/memory.h"
+#include "rpc/kv/client/watchdog.h"
 #include "rpc/kv/kv_messages.h"
 
 #define REDIAL_US_MIN 100000u
 #define REDIAL_US_MAX 2000000u
+/* An idle watch hears of its progress every 10 s at least, or 16 s in an upgrade from 0.1.0. */
+#define PATIENCE_S 18u
 
 /* The last version that was told of a key, since the progress that a new call would go on from. */
 struct told_key {
@@ -18,6 +21,7 @@ struct watch_client {
     struct rpc_loop *loop;
     struct rpc_failover *routers;
     struct rpc_timer redial;
+    struct kv_watchdog watchdog;
     struct buf request;   /* packed, but for `after` */
     uint64_t after;       /* RANGE_WATCH_FROM_NOW, or where the next call begins */
     struct bytesmap told; /* struct told_key */
@@ -91,6 +95,9 @@ static void on_message(void *ctx, struct rpc_stream *stream, struct slice bytes)
     }
     const Flotilla__V1__WatchResponse *response = (const void *)message;
     client->pause_us = REDIAL_US_MIN;
+    kv_watchdog_clear(&client->watchdog);
+    kv_watchdog_expect(&client->watchdog, stream);
+    if (response->progress > client->after) client->watchdog.doublings = 0;
     for (size_t i = 0; i < response->n_events; i++)
         hear(client, response, i);
     if (response->progress > 0) {
@@ -124,6 +131,7 @@ static void redial_later(struct watch_client *client) {
 
 static void on_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
     struct watch_client *client = ctx;
+    kv_watchdog_clear(&client->watchdog);
     if (client->closing || client->over) return;
     enum rpc_failover_verdict verdict = rpc_failover_end(client->routers, status);
     bool offered = client->offered || status->code != RPC_UNIMPLEMENTED;
@@ -159,6 +167,7 @@ static void dial(struct watch_client *client) {
     struct rpc_open_options options = {.stream = {.merge = true}};
     struct rpc_stream *stream = rpc_client_open(rpc_failover_begin(client->routers), KV_WATCH,
                                                 &options, &stream_events, client);
+    kv_watchdog_expect(&client->watchdog, stream);
     /* Should it fail, on_close follows. */
     if (rpc_stream_send_parts(stream, parts, 2) == STATUS_OK) rpc_stream_half_close(stream);
 }
@@ -192,6 +201,7 @@ struct watch_client *watch_client_new(struct rpc_loop *loop, const char *address
     client->loop = loop;
     client->routers = rpc_failover_new(loop, address, "a router or a node");
     client->redial.fire = on_redial;
+    client->watchdog = (struct kv_watchdog){.loop = loop, .patience_s = PATIENCE_S};
     client->after = after;
     client->events = events;
     client->ctx = ctx;
@@ -215,6 +225,7 @@ void watch_client_free(struct watch_client *client) {
     client->closing = true;
     rpc_timer_stop(client->loop, &client->redial);
     rpc_failover_free(client->routers); /* ends the call */
+    kv_watchdog_done(&client->watchdog);
     forget_up_to(client, UINT64_MAX);
     bytesmap_done(&client->told);
     buf_done(&client->request);

@@ -22,6 +22,7 @@
 #include "base/containers/hashmap.h"
 #include "base/pace.h"
 #include "base/prng.h"
+#include "rpc/kv/client/watchdog.h"
 #include "rpc/kv/kv_client.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/link/failover.h"
@@ -82,6 +83,7 @@ struct kv_client {
     uint64_t silent_at_us; /* unless the pipe serves a request before; 0: no guest waits for that */
     bool silent;           /* and nothing has come since */
     struct rpc_timer silence_timer;
+    struct kv_watchdog watchdog; /* of the pipe, while it opens or owes an answer */
 };
 
 /* ---- pending.c ---- */

@@ -104,6 +104,9 @@ void kv_client_flush(struct kv_client *client) {
         else if (list_empty(&client->sent))
             rpc_stream_close(client->pipe, RPC_CANCELLED, "there are newer credentials");
     }
+    /* A pipe for guests alone has a stricter rule: kv_silence_fire. */
+    if (!client->once && client->pipe && (!client->pipe_open || !list_empty(&client->sent)))
+        kv_watchdog_expect(&client->watchdog, client->pipe);
     kv_deadlines_arm(client);
     kv_silence_arm(client);
 }
@@ -111,6 +114,7 @@ void kv_client_flush(struct kv_client *client) {
 static void on_pipe_up(void *ctx, struct rpc_stream *stream) {
     struct kv_client *client = ctx;
     rpc_failover_taken(client->routers);
+    kv_watchdog_clear(&client->watchdog);
     client->pipe_open = true;
     client->pipe_outdated = client->pipe_leaving = false;
     client->reopen_us = 0;
@@ -196,6 +200,8 @@ static void on_pipe_message(void *ctx, struct rpc_stream *stream, struct slice b
     const Flotilla__V1__PipeResponse *response =
         (const Flotilla__V1__PipeResponse *)(void *)message;
     bool served = response->serving;
+    kv_watchdog_clear(&client->watchdog);
+    client->watchdog.doublings = 0;
     client->silent = false;
     client->pipe_leaving |= response->leaving;
     for (size_t i = 0; i < response->n_replies; i++)
@@ -254,6 +260,7 @@ static void reopen_later(struct kv_client *client, uint64_t most_us) {
 
 static void on_pipe_close(void *ctx, struct rpc_stream *stream, const struct rpc_status *status) {
     struct kv_client *client = ctx;
+    kv_watchdog_clear(&client->watchdog);
     client->pipe = NULL;
     client->pipe_open = client->silent = false;
     client->silent_at_us = 0;
