@@ -1,4 +1,4 @@
-// One connection to one server. Whatever goes wrong in gRPC leaves this file as a Failure.
+// A connection to one server. Whatever goes wrong in gRPC leaves this file as a Failure.
 import { isIP } from "node:net";
 import { checkServerIdentity, type SecureContext } from "node:tls";
 
@@ -14,6 +14,11 @@ const FINAL = new Map<Code, typeof NotDone>([
   [Code.INVALID_ARGUMENT, Invalid], [Code.UNIMPLEMENTED, Invalid], [Code.PERMISSION_DENIED, Denied],
 ]);
 const MESSAGE_BYTES_MAX = 15 << 20; // a larger one would break the stream that other calls share
+const CONNECTIONS_MAX = 16; // of a link
+const STREAMS_ASSUMED = 100; // of a connection; RFC 9113 asks servers to allow no fewer
+// grpc-js hides the HTTP status and the code of a reset, and tells them only in these words.
+const HTTP_STATUS = /^Received HTTP status code (\d+)/;
+const RESET = "Received RST_STREAM with code 2 (Internal server error)";
 const OPTIONS: grpc.ChannelOptions = {
   "grpc.keepalive_time_ms": 2000,
   "grpc.keepalive_timeout_ms": 3000,
@@ -92,6 +97,27 @@ function connect(address: string, tls?: SecureContext): grpc.Client {
   return new grpc.Client(address, credentials, { ...OPTIONS, ...name });
 }
 
+interface Connection {
+  client: grpc.Client;
+  streams: number;
+}
+
+interface Subchannel {
+  transport?: { session?: { remoteSettings?: { maxConcurrentStreams?: number } } };
+}
+
+interface Channel {
+  internalChannel?: { subchannelPool?: { pool?: Record<string, { subchannel?: Subchannel }[]> } };
+}
+
+/** grpc-js queues calls beyond the server's limit in silence, and has no public way to read it. */
+function streamsMaxOf(client: grpc.Client): number {
+  const pool = (client.getChannel() as Channel).internalChannel?.subchannelPool?.pool ?? {};
+  const sessions = Object.values(pool).flat().map((each) => each.subchannel?.transport?.session);
+  return sessions.find(Boolean)?.remoteSettings?.maxConcurrentStreams ?? STREAMS_ASSUMED;
+}
+
+/** It opens spare connections while all streams of the first one are taken. */
 export class Link {
   rejected = false;
   provenVersion = 0; // its server has answered a write that needs this cluster version
@@ -99,12 +125,17 @@ export class Link {
   private closed = false;
   private onDrained?: () => void;
   #token: string; // as all that can hold it, this is hidden from console.log
-  readonly #client: grpc.Client;
+  private streamsMax?: number; // of each connection; known from the first answer on
+  readonly #tls?: SecureContext;
+  readonly #client: grpc.Client; // of the first connection
+  readonly #connections: Connection[];
   readonly #calls = new Set<grpc.Call>(); // closing the channel would leave them open
 
   constructor(readonly address: string, tls: SecureContext | undefined, token: string) {
     this.#token = token;
+    this.#tls = tls;
     this.#client = connect(address, tls);
+    this.#connections = [{ client: this.#client, streams: 0 }];
   }
 
   set token(token: string) {
@@ -121,8 +152,16 @@ export class Link {
   }
 
   failure(code: Code, text: string, trailers?: grpc.Metadata): Failure {
+    const stated = trailers?.get("flotilla-reason")[0];
+    const status = stated ? undefined : HTTP_STATUS.exec(text)?.[1];
+    if (status) { // a proxy's word says nothing about the call, whatever code grpc-js has guessed
+      code = Code.UNAVAILABLE;
+      text = `a proxy answered with HTTP status ${status}; see docs/proxies.md`;
+    } else if (text === RESET) {
+      text = "the stream was reset, as a proxy does at its limits; see docs/proxies.md";
+    }
     this.rejected ||= code === Code.UNAUTHENTICATED;
-    const reason = trailers?.get("flotilla-reason")[0] ?? reasonOfReleasedText(text);
+    const reason = stated ?? reasonOfReleasedText(text);
     const pauseUs = String(trailers?.get("flotilla-retry-after-us")[0]);
     const pauseMs = /^\d+$/.test(pauseUs) ? Number(pauseUs) / 1000 : 0;
     return new Failure(
@@ -133,7 +172,7 @@ export class Link {
     method: Method<Request, Answer>, request: Request, timeoutMs: number,
   ): Promise<Answer> {
     return new Promise((resolve, reject) => {
-      this.track(this.#client.makeUnaryRequest(
+      this.start((client) => client.makeUnaryRequest(
         method.path, asIs, method.responseDeserialize, encode(method, request), this.metadata(),
         { deadline: Date.now() + timeoutMs },
         (error, answer) => {
@@ -149,16 +188,14 @@ export class Link {
   ): Stream<Answer> {
     const metadata = this.metadata();
     for (const [key, value] of Object.entries(headers)) metadata.set(key, value);
-    const call = this.#client.makeBidiStreamRequest(
-      method.path, asIs, method.responseDeserialize, metadata);
-    this.track(call);
-    return new Stream(this, call);
+    return new Stream(this, this.start((client) => client.makeBidiStreamRequest(
+      method.path, asIs, method.responseDeserialize, metadata)));
   }
 
   close(): void {
     this.closed = true;
     for (const call of this.#calls) call.cancel();
-    this.#client.close();
+    for (const { client } of this.#connections) client.close();
   }
 
   /** Closes it when its calls have ended. */
@@ -177,18 +214,36 @@ export class Link {
   }
 
   private metadata(): grpc.Metadata {
-    if (this.closed) throw new Failure(Code.UNAVAILABLE, `${this.address}: it was disconnected`);
     const metadata = new grpc.Metadata();
     if (this.#token) metadata.set("authorization", `Bearer ${this.#token}`);
     return metadata;
   }
 
-  private track(call: grpc.Call): void {
+  /** If there can be none, the call waits at the connection that has the fewest. */
+  private connectionWithRoom(): Connection {
+    const all = this.#connections;
+    const streamsMax = this.streamsMax ?? STREAMS_ASSUMED;
+    if (all[0].streams < streamsMax) return all[0];
+    const best = all.reduce((one, other) => (other.streams < one.streams ? other : one));
+    if (best.streams < streamsMax || all.length === CONNECTIONS_MAX) return best;
+    const spare = { client: connect(this.address, this.#tls), streams: 0 };
+    all.push(spare);
+    return spare;
+  }
+
+  private start<Call extends grpc.Call>(make: (client: grpc.Client) => Call): Call {
+    if (this.closed) throw new Failure(Code.UNAVAILABLE, `${this.address}: it was disconnected`);
+    const connection = this.connectionWithRoom();
+    const call = make(connection.client);
+    connection.streams++;
     this.#calls.add(call);
     call.once("status", () => {
+      this.streamsMax ??= streamsMaxOf(this.#client);
+      connection.streams--;
       this.#calls.delete(call);
       this.closeIfDrained();
     });
+    return call;
   }
 }
 

@@ -23,6 +23,7 @@ import {
 } from "./writes";
 
 const TIMEOUT_MS_MAX = 300_000;
+const OVERDUE_MS = 10_000; // so long after a step's own time-out, its server counts as frozen
 const KEY_BYTES_MAX = 4096;
 const NOT_DONE: Partial<Record<Outcome["state"], typeof NotDone>> = {
   CONFLICT: Conflict, UNAVAILABLE: Unavailable, ABORTED: Unavailable, DEADLINE: Unavailable,
@@ -51,6 +52,7 @@ export class Attempt {
   private reads = 0; // that are under way
   private committing = false;
   private commitSent = false;
+  private locks = false; // so a step may wait until the deadline
   private last?: TransactResponse; // answer
   private unmet?: Error; // of a guard
   private readonly stopListening?: () => void;
@@ -194,7 +196,9 @@ export class Attempt {
       }
       this.stream.send(encode(KEY_VALUE.Transact, step));
       this.commitSent = Boolean(step.commit) && !this.begin.readOnly;
-      const timeoutMs = (step.begin ? attempts.shareMs() : attempts.leftMs()) + GRACE_MS;
+      this.locks ||= Boolean(step.forUpdate);
+      const dueMs = this.locks ? Infinity : attempts.shareMs() + (step.begin ? 0 : OVERDUE_MS);
+      const timeoutMs = Math.min(dueMs, attempts.leftMs()) + GRACE_MS;
       const answer = this.last = await within(timeoutMs, this.stream.receive(), address);
       outcome = promised(answer.outcome);
       if (outcome.state === "OPEN" && answer.read?.code) throw failureOf(answer.read);

@@ -8,9 +8,10 @@ import {
 } from "./values";
 import { KEY_VALUE, type WatchRequest, type WatchResponse } from "./wire";
 
-// A server that answers pings may be cut off from its cluster, so a silent stream is given up. But
-// a long catch-up is silent too, so the time doubles until there is progress.
-const SILENCE_MS = 30_000;
+// Pings are answered by a proxy, or by a server that is cut off, so a silent stream is given up. An
+// idle one hears of its progress every 10 s at least, or 16 s in an upgrade from 0.1.0. A long
+// catch-up is silent too, so the time doubles until there is progress.
+const SILENCE_MS = 18_000;
 
 export interface WatchOptions {
   /** The changes after this version; by default, from now on. */

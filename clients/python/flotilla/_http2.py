@@ -26,6 +26,7 @@ WINDOW_BYTES = 4 << 20  # of a stream; a server sends no more than this ahead of
 GRANT_BYTES = WINDOW_BYTES // 4
 # Silence is counted in ticks, so a program that has stood still does not blame its server.
 TICK_S, PING_TICKS, DEAD_TICKS = 1.0, 2, 5
+CUT = "the stream was reset, as a proxy does at its limits; see docs/proxies.md"
 
 # Its debug lines show every header, so a program's own debug log would hold the login's token.
 if logging.getLogger("hpack").level == logging.NOTSET:
@@ -94,6 +95,12 @@ class Connection(asyncio.Protocol):
         self._timer: asyncio.TimerHandle | None = None
 
     # ---- for the owner ----
+
+    def streams(self) -> int:
+        return len(self._open) + len(self._queued)
+
+    def streams_max(self) -> int:
+        return int(self._h2.remote_settings.max_concurrent_streams)
 
     def begin(self, head: Headers) -> Exchange:
         """The first `send` starts it."""
@@ -210,7 +217,8 @@ class Connection(asyncio.Protocol):
             exchange.trailers = exchange.trailers or {}
             self._end(exchange, reset=not exchange.sent_last)
         elif isinstance(event, events.StreamReset):
-            self._end(exchange, f"the server has reset the call with code {event.error_code}")
+            self._end(exchange, CUT if event.error_code == ErrorCodes.INTERNAL_ERROR else
+                      f"the server has reset the call with code {event.error_code}")
 
     def _take_data(self, exchange: Exchange | None, data: bytes, charged: int) -> None:
         self._owed += charged
@@ -246,7 +254,7 @@ class Connection(asyncio.Protocol):
     def _flush(self) -> None:
         if self.broken or not self._transport:
             return
-        while self._queued and len(self._open) < self._h2.remote_settings.max_concurrent_streams:
+        while self._queued and len(self._open) < self.streams_max():
             self._start(next(iter(self._queued)))
         if self._sending and not self._paused:
             for exchange in list(self._sending):

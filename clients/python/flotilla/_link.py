@@ -1,13 +1,14 @@
-"""gRPC on one connection to one server. Whatever goes wrong leaves this file as a Failure."""
+"""gRPC on a connection to one server. Whatever goes wrong leaves this file as a Failure."""
 
 import asyncio
 import enum
+import functools
 import math
 import ssl
 import struct
 import time
 import urllib.parse
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 
 from ._errors import Denied, Invalid, NotDone, Standby, Unavailable
 from ._http2 import Connection, Headers
@@ -18,15 +19,14 @@ Code = enum.Enum("Code", [
     "OUT_OF_RANGE", "UNIMPLEMENTED", "INTERNAL", "UNAVAILABLE", "DATA_LOSS", "UNAUTHENTICATED"])
 CODES = dict(enumerate(Code))
 CODES_BY_STATUS = {str(number): code for number, code in CODES.items()}
-# Of a proxy that answers in place of the server.
-CODES_BY_HTTP_STATUS = {"401": Code.UNAUTHENTICATED, "403": Code.PERMISSION_DENIED,
-                        "404": Code.UNIMPLEMENTED}
 KEY_VALUE = "/flotilla.v1.KeyValue/"
 FINAL: dict[Code, type[NotDone]] = {
     Code.INVALID_ARGUMENT: Invalid, Code.UNIMPLEMENTED: Invalid, Code.PERMISSION_DENIED: Denied}
 MESSAGE_BYTES_MAX = 15 << 20  # a larger one would break the stream that other calls share
 PREFIX = struct.Struct(">BI")  # of a message: whether it is compressed, and its length
 TIMEOUT_MS_MAX = 99_999_999
+CONNECT_S = 3.0
+CONNECTIONS_MAX = 16  # of a link
 
 
 class Failure(Exception):
@@ -55,8 +55,18 @@ def reason_of_released_text(text: str) -> str:
     return "NOT_WRITTEN" if unchanged else "OTHER"
 
 
+async def dial(ip: str, host: str, port: int, tls: ssl.SSLContext | None,
+               connection: Connection) -> None:
+    transport, _ = await connection.loop.create_connection(
+        lambda: connection, ip, port, ssl=tls, server_hostname=host if tls else None)
+    secured = transport.get_extra_info("ssl_object")
+    if secured and secured.selected_alpn_protocol() != "h2":
+        raise ConnectionError("the server does not offer HTTP/2 in its TLS handshake (ALPN)")
+
+
 class Link:
-    """Once it is retired, it takes no new calls, and closes when the last one has ended."""
+    """It opens spare connections while all streams of the first one are taken. Once it is retired,
+    it takes no new calls, and closes when the last one has ended."""
 
     def __init__(self, address: str, token: str, on_leaving: Callable[[], None]) -> None:
         self.address, self.token = address, token
@@ -67,6 +77,8 @@ class Link:
         self.connection = Connection(self.leave)
         self._on_leaving: Callable[[], None] | None = on_leaving
         self._head: Headers = ()
+        self._dial: Callable[[Connection], Awaitable[None]] | None = None
+        self._spares: dict[Connection, asyncio.Task[None]] = {}  # with the task that dials each
 
     async def open(self, ip: str, host: str, port: int, tls: ssl.SSLContext | None) -> None:
         """Raises OSError."""
@@ -75,11 +87,32 @@ class Link:
             (":method", "POST"), (":scheme", "https" if tls else "http"),
             (":authority", authority), ("te", "trailers"), ("content-type", "application/grpc"),
             ("user-agent", "flotilla-python"))
-        transport, _ = await self.connection.loop.create_connection(
-            lambda: self.connection, ip, port, ssl=tls, server_hostname=host if tls else None)
-        secured = transport.get_extra_info("ssl_object")
-        if secured and secured.selected_alpn_protocol() != "h2":
-            raise ConnectionError("the server does not offer HTTP/2 in its TLS handshake (ALPN)")
+        self._dial = functools.partial(dial, ip, host, port, tls)
+        await dial(ip, host, port, tls, self.connection)
+
+    def connection_with_room(self) -> Connection:
+        """If there can be none, the call waits at the connection that has the fewest."""
+        streams_max = self.connection.streams_max()
+        if self.connection.streams() < streams_max or not self._dial:
+            return self.connection
+        self._spares = {spare: task for spare, task in self._spares.items() if not spare.broken}
+        best = min((self.connection, *(spare for spare in self._spares if not spare.draining)),
+                   key=Connection.streams)
+        if best.streams() >= streams_max and 1 + len(self._spares) < CONNECTIONS_MAX:
+            best = Connection(self.leave)
+            self._spares[best] = asyncio.create_task(self._open_spare(best))
+        return best
+
+    async def _open_spare(self, spare: Connection) -> None:
+        assert self._dial
+        try:
+            async with asyncio.timeout(CONNECT_S):
+                await self._dial(spare)
+        except OSError as error:
+            spare.close(f"all streams are taken, and another connection has failed: {error!r}")
+
+    def is_closed(self) -> bool:
+        return all(each.broken for each in (self.connection, *self._spares))
 
     def is_open(self) -> bool:
         return not self.connection.broken and not self.connection.draining
@@ -111,12 +144,16 @@ class Link:
 
     def retire(self) -> None:
         self._on_leaving = None
-        self.connection.drain()
+        for connection in self.connection, *self._spares:
+            connection.drain()
         if self.on_retired:
             self.on_retired()
 
     def close(self) -> None:
         self.connection.close()
+        for spare, task in self._spares.items():
+            task.cancel()
+            spare.close()
 
 
 class Stream:
@@ -128,7 +165,7 @@ class Stream:
         if not link.is_open():
             why = link.connection.broken or "the connection was closed"
             raise Failure(Code.UNAVAILABLE, f"{link.address}: {why}")
-        self.link, self._connection = link, link.connection
+        self.link, self._connection = link, link.connection_with_room()
         self._exchange = self._connection.begin(link.head(method, headers))
         if request is None:
             self._connection.send(self._exchange, b"", False)
@@ -194,17 +231,16 @@ class Stream:
 
     def _failure(self) -> Failure:
         link, trailers = self.link, self._exchange.trailers
-        if trailers is None:
+        status = (self._exchange.headers or {}).get(":status", "200")
+        if trailers is None and status == "200":
             return link.failure(Code.UNAVAILABLE, self._exchange.broken)
-        code = CODES_BY_STATUS.get(trailers.get("grpc-status", ""))
+        code = CODES_BY_STATUS.get((trailers or {}).get("grpc-status", ""))
+        if not trailers or not code:  # a proxy's word says nothing about the call
+            return link.failure(Code.UNAVAILABLE,
+                                f"a proxy answered with HTTP status {status}; see docs/proxies.md")
         if code is Code.OK:
             return link.failure(Code.UNAVAILABLE, "the server has ended the stream")
-        if code:
-            text = urllib.parse.unquote(trailers.get("grpc-message", "")) or code.name
-        else:
-            status = (self._exchange.headers or {}).get(":status", "")
-            code = CODES_BY_HTTP_STATUS.get(status, Code.UNAVAILABLE)
-            text = f"the answer has the HTTP status {status}, and no status of gRPC"
+        text = urllib.parse.unquote(trailers.get("grpc-message", "")) or code.name
         link.rejected |= code is Code.UNAUTHENTICATED
         reason = trailers.get("flotilla-reason") or reason_of_released_text(text)
         pause_us = trailers.get("flotilla-retry-after-us", "")

@@ -10,12 +10,11 @@ import time
 from collections.abc import Callable
 
 from ._errors import Invalid
-from ._link import Code, Failure, Link
+from ._link import CONNECT_S, Code, Failure, Link
 from ._pipe import Pipe
 from ._threads import resolve
 from .v1 import auth_pb2 as auth
 
-CONNECT_S = 3.0
 LINK_S_MIN = 2.0  # a younger link is not given up, so failing calls cause no storm of connections
 HOST_MISMATCH = 62, 64  # OpenSSL's codes for a name and an address that a certificate lacks
 SCHEME = re.compile("^(dns:(///)?|ipv4:|ipv6:)")  # of gRPC's names
@@ -130,7 +129,7 @@ class Server:
         if self._link:
             self._link.retire()
             self._retired = [link for link in (*self._retired, self._link)
-                             if not link.connection.broken]
+                             if not link.is_closed()]
         self._link = self._pipe = None
         try:
             link = await self._open()

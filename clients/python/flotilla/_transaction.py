@@ -16,6 +16,7 @@ from ._turns import Turn
 from ._values import Data, Row, to_flag, to_int64, to_span
 from .v1 import kv_pb2 as kv
 
+OVERDUE_S = 10  # so long after a step's own time-out, its server counts as frozen
 TIMEOUT_S_MAX = 300
 KEY_BYTES_MAX = 4096
 NOT_DONE: dict[int, type[NotDone]] = {
@@ -39,6 +40,7 @@ class Attempt:
         self._kept = 0  # so many of the operations that were sent have not been dropped since
         self._reads = 0  # that are under way
         self._committing = False
+        self._locks = False  # so a step may wait until the deadline
         self._stream: Stream | None = None
         self._turn, self._stepping = turn, asyncio.Lock()
 
@@ -145,7 +147,10 @@ class Attempt:
         if self.error:
             raise self.error
         address = self._stream.link.address if self._stream else self._session.address()
+        self._locks |= step.for_update
         timeout_s = self._attempts.left_s() + GRACE_S
+        if not self._locks:
+            timeout_s = min(timeout_s, self._attempts.share_s() + OVERDUE_S)
         try:
             if not self._stream:
                 link = await self._session.link(self._attempts)

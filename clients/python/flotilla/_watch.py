@@ -12,9 +12,10 @@ from ._threads import cancel
 from ._values import Event, to_wait
 from .v1 import kv_pb2 as kv
 
-# A server that answers pings may be cut off from its cluster, so a silent stream is given up. But a
-# long catch-up is silent too, so the time doubles until there is progress.
-SILENCE_S = 30
+# Pings are answered by a proxy, or by a server that is cut off, so a silent stream is given up. An
+# idle one hears of its progress every 10 s at least, or 16 s in an upgrade from 0.1.0. A long
+# catch-up is silent too, so the time doubles until there is progress.
+SILENCE_S = 18
 
 
 class AsyncWatch:

@@ -8,7 +8,7 @@ import unittest.mock
 
 import hpack
 from flotilla import _http2 as http2
-from flotilla._link import Code, Failure, Link, Stream
+from flotilla._link import CONNECTIONS_MAX, Code, Failure, Link, Stream
 from hyperframe.frame import (DataFrame, Frame, GoAwayFrame, HeadersFrame, PingFrame,
                               RstStreamFrame, SettingsFrame, WindowUpdateFrame)
 
@@ -106,6 +106,16 @@ class Frames(unittest.IsolatedAsyncioTestCase):
         self.assertEqual(self.sent_sizes(), [(1, 15)])
         self.feed(answer(1, b""))
         self.assertEqual(self.sent_sizes(), [(3, 5)])
+
+    async def test_it_opens_a_bounded_number_of_connections_for_more_streams(self):
+        self.connect({SettingsFrame.MAX_CONCURRENT_STREAMS: 2})
+        self.link._dial = dial = unittest.mock.AsyncMock()
+        for calls, spares in (2, 0), (3, 2), (100, CONNECTIONS_MAX - 1):
+            streams = [Stream(self.link, "/m", b"") for _ in range(calls)]
+            await asyncio.sleep(0)
+            self.assertEqual(dial.call_count, spares)
+        self.link.close()
+        self.assertTrue(all(stream.has_ended() for stream in streams))
 
     async def test_a_stream_that_nobody_reads_gets_no_more_room(self):
         self.connect()
