@@ -136,7 +136,7 @@ need() { # a list of package names
 # Of several packages, the first that apt knows is taken.
 need_program_of() { # packages, program
     local directory=$root/build/tools/${1##* } package
-    PATH=$PATH:$directory/usr/bin
+    PATH=$PATH:$directory/usr/bin:$directory/usr/sbin
     if command -v "$2" >/dev/null; then return; fi
     if command -v apt-get >/dev/null; then
         say "Unpacking $2 into build/tools/"

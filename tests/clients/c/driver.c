@@ -6,6 +6,7 @@
 #include <string.h>
 
 #define LINE_BYTES 512
+#define VALUE_BYTES_MAX (1024 * 1024)
 #define WORDS_MAX 4
 #define LOCK_TTL_MS 10000
 #define GAVE_UP FLOTILLA_COMPACTED /* no transaction ends with this code by itself */
@@ -388,7 +389,7 @@ static bool obey(char *line) {
 }
 
 int main(int argument_count, char **arguments) {
-    static char line[LINE_BYTES];
+    static char line[LINE_BYTES + VALUE_BYTES_MAX];
     char error[FLOTILLA_ERROR_BYTES];
     if (argument_count < 3 || setvbuf(stdout, NULL, _IOLBF, 0) != 0) return 2;
     struct flotilla_config config = {.size = sizeof(config), .addresses = arguments[1]};

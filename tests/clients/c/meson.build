@@ -11,3 +11,5 @@ endif
 
 # For tests/cluster/clients/scenarios_test.py.
 executable('driver', 'driver.c', dependencies: flotilla_dep)
+# For ./dev proxy-test.
+executable('writer', 'writer.c', dependencies: [flotilla_dep, threads_dep])
