@@ -14,7 +14,7 @@ frozen       A router freezes behind HAProxy. Writes, transactions and watches w
 streams      HAProxy allows one stream for each connection. No call stalls.
 large_value  A value of 1 MiB passes each proxy. With nginx's defaults, the error names the page.
 patience     Behind a stand-in that counts calls, idle watches and waits for a lock are left alone.
-wallet       The wallet's books add up while each proxy and each node is killed.
+wallet       Python and Go pay while each proxy and each node is killed. The books add up.
 
 Ends with a line "N passed, N failed". Exit code 0 only if none failed.
 TEXT
@@ -27,7 +27,7 @@ need_proxy() { # the name of its package and its program
 }
 
 command_run() {
-    need "$packages_split"
+    need "$packages_split golang-go golang-google-grpc-dev"
     need_proxy nginx
     need_proxy haproxy
     want_from_conda_forge traefik traefik traefik

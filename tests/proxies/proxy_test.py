@@ -13,6 +13,7 @@ import books
 import cluster
 import flotilla
 from drivers import DRIVERS, Driver, each
+from go_payer import GoPayer
 from http2_proxy import Http2Proxy
 from payers import Payers
 from real_proxies import KINDS, Proxy, with_probes
@@ -159,7 +160,7 @@ def patience():
 
 
 def wallet():
-    """Payers behind each proxy share one wallet. The proxies die, and each node in turn."""
+    """Python and Go pay from one wallet through each proxy. The proxies die, and the nodes."""
     def wait_paid():
         goals = [len(crowd.payments) + 25 for crowd in crowds]
         cluster.wait_until("all payers go on", lambda: all(
@@ -173,6 +174,7 @@ def wallet():
         for number, crowd in enumerate(crowds):
             crowd.numbers = itertools.count(number, len(crowds))
         first = crowds[0]
+        crowds += [GoPayer(proxy.address) for proxy in proxies]
         with contextlib.ExitStack() as paying:
             for crowd in crowds:
                 paying.enter_context(crowd.paying())
@@ -188,7 +190,7 @@ def wallet():
         findings = [*books.add_up(first.wallet), *books.as_announced(first.events, payments),
                     *books.as_told(books.statements(first.wallet), payments)]
         paid = [sum(payment.paid > 0 for payment in crowd.payments) for crowd in crowds]
-        say(f"wallet: {len(payments)} payments; each crowd has paid {paid}")
+        say(f"wallet: {len(payments)} payments; Python, then Go paid {paid} through {INSTALLED}")
         assert all(paid) and not findings, findings[:10]
 
 

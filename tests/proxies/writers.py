@@ -9,12 +9,14 @@ import threading
 import time
 
 import cluster
+from go_programs import go_program
 
 CLIENTS = pathlib.Path(cluster.ROOT, "tests/clients")
 COMMANDS = {
     "C": [pathlib.Path(cluster.BIN).parents[1] / "tests/clients/c/writer"],
     "Python": [sys.executable, "-B", CLIENTS / "python/writer.py"],
     "TypeScript": ["node", CLIENTS / "node/writer.mjs"],
+    "Go": [go_program("tests/clients/go/writer")],
 }
 PAUSE_S = 0.2
 Line = collections.namedtuple("Line", "at word number text")
