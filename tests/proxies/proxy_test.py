@@ -130,6 +130,7 @@ def patience():
         txn.get("count", for_update=True)
         for waiter in waiters:
             waiter.send("increment count")
+        blocked.send("reserve count 999 -")  # its pipe has nothing to tell
         cluster.wait_until("all watch", lambda: proxy.calls["Watch"] == len(watchers))
         time.sleep(IDLE_S)
         c.router.pause()
@@ -143,7 +144,8 @@ def patience():
         watchers, waiters = ([stack.enter_context(Driver(language, proxy.address, 120000))
                               for language in DRIVERS] for _ in range(2))
         after = db.put("count", "0").version
-        for driver in *watchers, *waiters:
+        blocked = stack.enter_context(Driver("c", proxy.address, 120000))
+        for driver in *watchers, *waiters, blocked:
             driver.expect("get count")
         pipes = proxy.calls["Pipe"]
         for watcher in watchers:
@@ -154,8 +156,9 @@ def patience():
         finally:
             db.put("idle", "end")
         assert calls["Watch"] == len(watchers) and calls["Pipe"] == pipes, calls
-        assert calls["Transact"] < len(waiters), calls  # C has none
-        for waiter in waiters:
+        # C opens none. Go opens a second, with twice the patience.
+        assert calls["Transact"] <= len(waiters), calls
+        for waiter in *waiters, blocked:
             assert waiter.read().startswith("ok")
 
 

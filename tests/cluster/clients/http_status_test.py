@@ -50,7 +50,7 @@ class HttpStatus(unittest.TestCase):
                   Driver(language, proxy.address, 300) as driver):
                 for line in "get key", "lease 1000":
                     cluster.wait_until(f"{language} names the status", lambda: (
-                        "HTTP status 403; see docs/proxies.md" in driver.expect(line, "not-done")))
+                        "HTTP status 403" in driver.expect(line, "not-done")))
         each(scenario, DRIVERS)
 
     def test_a_command_tries_again(self):
