@@ -136,6 +136,8 @@ def patience():
         c.router.pause()
         time.sleep(1.5)
         c.router.resume()
+        time.sleep(1)
+        return proxy.calls.copy()  # before C gets the lock, which it renews by another pipe
 
     with contextlib.ExitStack() as stack:
         c, _ = stack.enter_context(started())
@@ -151,8 +153,7 @@ def patience():
         for watcher in watchers:
             watcher.send(f"watch idle {after}")
         try:
-            db.transact(hold, timeout=120)
-            calls = proxy.calls.copy()
+            calls = db.transact(hold, timeout=120).value
         finally:
             db.put("idle", "end")
         assert calls["Watch"] == len(watchers) and calls["Pipe"] == pipes, calls
