@@ -19,7 +19,8 @@ class ContinuousBackup:
     def __init__(self, servers: Any, client: Client, period_s: int) -> None:
         self.servers, self.tally, self.period_s = servers, client.tally, period_s
         self.backup = Backup(servers.path("backup"))
-        self.process = self.backup.agent(servers, "--continuous", "--full-every", period_s).launch()
+        self.process = self.backup.agent(servers, "--continuous", "--interval", "1s",
+                                         "--full-every", period_s).launch()
         self.backup.wait_restorable(self.process)
 
     def prune(self) -> None:

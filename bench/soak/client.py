@@ -107,9 +107,9 @@ class Transaction:
 class Client:
     """`patience_s` is below the window of request ids, beyond which a retry could apply twice."""
 
-    def __init__(self, kv: Any, store: Any, patience_s: float) -> None:
+    def __init__(self, kv: Any, store: Any, patience_s: float, tally: Tally | None = None) -> None:
         self.kv, self.store, self.patience_s = kv, store, patience_s
-        self.tally = Tally()
+        self.tally = tally or Tally()
 
     def insist(self, what: str, attempt: Callable[[], Any]) -> Any:
         """The first answer that is not None."""
@@ -130,16 +130,23 @@ class Client:
         request = self.kv.WriteRequest(request_id=os.urandom(16), operations=operations)
         return self.insist("a write", lambda: self.store.Write(request, timeout=CALL_S))
 
+    def write_once(self, key: bytes, fingerprint: bytes, *operations: Any) -> Any:
+        request = self.kv.WriteRequest(idempotency_key=key, fingerprint=fingerprint,
+                                       operations=operations)
+        return self.insist("a write", lambda: self.store.Write(request, timeout=CALL_S))
+
     def must_write(self, *operations: Any) -> int:
         answer = self.write(*operations)
         if answer.refusal:
             self.tally.find("wrong", f"a write to {operations[0].key!r}: {answer.text}")
         return int(answer.version)
 
-    def add(self, key: bytes, delta: int, low: int, high: int, escrow: bool = False) -> Any:
+    def add(self, key: bytes, delta: int, low: int, high: int, escrow: bool = False,
+            note: bytes = b"") -> Any:
+        """With a note, it leaves an entry in the key's journal."""
         return self.kv.Operation(key=key, add=self.kv.Add(
             delta=delta, minimum=self.kv.Bound(value=low), maximum=self.kv.Bound(value=high),
-            escrow=escrow))
+            escrow=escrow, journal=bool(note), note=note))
 
     def rows(self, prefix: bytes) -> dict[bytes, bytes]:
         """Of one moment."""

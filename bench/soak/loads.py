@@ -262,4 +262,5 @@ class Archive:
 LOADS: list[Callable[[Client], Load]] = [
     Reservations, Transfers, functools.partial(Counters, lock=False),
     functools.partial(Counters, lock=True), Jobs, Archive]
-SPLIT_KEYS = "account/04,account/08,account/12,counter/,issuer/,issuer/N,log/,queue/,tally/"
+SPLIT_KEYS = ("account/04,account/08,account/12,counter/,issuer/,issuer/N,ledger/2,ledger/5,log/,"
+              "queue/,tally/")

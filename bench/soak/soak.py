@@ -1,10 +1,11 @@
 #!/usr/bin/python3
 """Does anything drift under a long, mixed load with failures?
 
-Runs every feature at once on three nodes, while ranges split and merge and nodes are killed. The
-live data stays constant, and is verified. A continuous backup is restored and compared at the end.
-Fails if rate, cost or size drift by a fifth in the second half, or p99 does against that of a fresh
-cluster. That needs idle processors: on two cores, use --pace 0.25."""
+Runs every feature at once on three nodes, while ranges split and merge and nodes are killed. A
+standby follows the continuous backup. At the end the data and the journals' statements are
+verified, the backup is restored, and the standby takes over and is verified too. Also fails if
+rate, cost or size drift by a fifth in the second half, or p99 does against that of a fresh cluster.
+That needs idle processors: on two cores, use --pace 0.25."""
 
 import argparse
 import json
@@ -29,7 +30,9 @@ from client import Client, say  # noqa: E402
 from control import Control  # noqa: E402
 from hot_holds import HotHolds  # noqa: E402
 from loads import LOADS, SPLIT_KEYS, Load, Task  # noqa: E402
+from payments import Payments  # noqa: E402
 from renewals import RenewedLeases, Renewer  # noqa: E402
+from second_site import SecondSite  # noqa: E402
 from watchers import StalledWatcher, Watcher  # noqa: E402
 
 RETENTION_S = 30
@@ -81,8 +84,8 @@ def disk_mib(directory: str) -> float:
 
 
 class Soak:
-    def __init__(self, servers: Any, client: Client, control: Control,
-                 arguments: argparse.Namespace) -> None:
+    def __init__(self, servers: Any, client: Client, standby_servers: Any, standby_client: Client,
+                 control: Control, arguments: argparse.Namespace) -> None:
         self.servers, self.client, self.arguments = servers, client, arguments
         self.control = control
         self.over = threading.Event()
@@ -91,21 +94,29 @@ class Soak:
         self.kills_s: list[float] = []
         self.processes_lock = threading.Lock()
         self.counters: dict[tuple[str, int], float] = {}  # by name and pid, at the last sample
-        self.start = client.must_write(client.kv.Operation(key=b"soak", put=b"begun"))
+        self.start = self.mark(b"begun")
         self.backup = ContinuousBackup(servers, client, max(int(60 * arguments.minutes / BASES), 5))
         self.feed = Feed(servers, client, b"account/", self.start)
         self.agents = [self.backup.process, self.feed.process.launch()]
+        self.site = SecondSite(standby_servers, standby_client, self.backup.backup)
+        self.payments = Payments(client, arguments.minutes)
         self.began = time.monotonic()
 
+    def guarded(self, work: Callable[..., None], *arguments: Any) -> None:
+        """An error ends the run, and is reported with the findings so far."""
+        try:
+            work(*arguments)
+        except Exception as error:
+            traceback.print_exc()
+            self.failures.append(repr(error))
+            self.over.set()
+
+    def mark(self, value: bytes) -> int:
+        """Returns a version from after all writes so far."""
+        return self.client.must_write(self.client.kv.Operation(key=b"soak", put=value))
+
     def thread(self, work: Callable[..., None], *arguments: Any) -> threading.Thread:
-        def guarded() -> None:
-            try:
-                work(*arguments)
-            except Exception as error:
-                traceback.print_exc()
-                self.failures.append(repr(error))
-                self.over.set()
-        started = threading.Thread(target=guarded, daemon=True)
+        started = threading.Thread(target=self.guarded, args=(work, *arguments), daemon=True)
         started.start()
         return started
 
@@ -122,14 +133,15 @@ class Soak:
 
     def kill_nodes(self, stalled: StalledWatcher) -> None:
         """The first node is spared, since a restart would hide a leak; so are the backup and the
-        feed after the first third. On the main thread, since a process ends with the thread that
-        has started it."""
+        feed after the first third. The standby's follower, its node or both die too, and must
+        catch up again. On the main thread, since a process ends with the thread that has started
+        it."""
         stalled.replace()
         while not self.over.wait(self.arguments.kill_every_s - DOWN_S):
             node = self.servers.nodes[1 + len(self.kills_s) % 2]
             self.kills_s.append(time.monotonic() - self.began)
             early = self.kills_s[-1] < 60 * self.arguments.minutes / 3
-            victims = [node, *self.agents] if early else [node]
+            victims = [node, *next(self.site.victims), *(self.agents if early else [])]
             with self.processes_lock:
                 for victim in victims:
                     victim.kill()
@@ -139,6 +151,7 @@ class Soak:
                     victim.launch()
             node.wait_ready(60)
             stalled.replace()
+            self.site.wait_for(self.mark(b"restarted"))
 
     def prune_backup(self) -> None:
         while not self.over.wait(self.backup.period_s):
@@ -148,18 +161,23 @@ class Soak:
         with self.processes_lock:
             return sum(resident_mib(each) for each in self.agents if each.child)
 
+    def check_processes(self) -> None:
+        with self.processes_lock:
+            for each in (*self.servers.processes(), *self.agents, *self.site.processes()):
+                if each.child and not each.running():
+                    raise RuntimeError(f"{each.log_path}: ended by itself:\n{each.tail()}")
+
     def growth(self, name: str, counter: Callable[[Any], float]) -> float:
         """Since the last sample, over the servers, the backup and the feed."""
         with self.processes_lock:
             running = [each for each in (*self.servers.processes(), *self.agents) if each.child]
-            if ended := [each for each in running if not each.running()]:
-                raise RuntimeError(f"{ended[0].name} has ended by itself:\n{ended[0].tail()}")
             now = {(name, each.child.pid): counter(each) for each in running}
         grown = sum(count - self.counters.get(key, 0) for key, count in now.items())
         self.counters.update(now)
         return grown
 
     def sample(self) -> None:
+        self.check_processes()
         servers, now_s = self.servers, time.monotonic() - self.began
         latencies_ms = self.client.tally.take_latencies_ms()
         elapsed_s = now_s - (self.samples[-1]["s"] if self.samples else 0)
@@ -188,7 +206,7 @@ class Soak:
     def run(self, etcd: gateway.Gateway, renewer: Renewer) -> None:
         client, start = self.client, self.start
         loads: list[Load] = [
-            RenewedLeases(client, renewer), HotHolds(client),
+            RenewedLeases(client, renewer), HotHolds(client), self.payments,
             *(make(client) for make in LOADS), gateway.Updates(etcd), gateway.Leases(etcd)]
         watchers = [Watcher(client, b"account/", start, ordered=True),
                     Watcher(client, b"issuer/MUNI-77/exposure", start, ordered=False), self.feed]
@@ -197,25 +215,35 @@ class Soak:
             self.thread(watcher.follow)
         threads = [self.thread(self.repeat, task) for load in loads for task in load.tasks()]
         threads += [self.thread(self.control.run, self.over), self.thread(self.sample_to_the_end),
-                    self.thread(self.prune_backup)]
-        self.kill_nodes(stalled)
+                    self.thread(self.prune_backup), self.thread(self.site.audit, self.over)]
+        self.guarded(self.kill_nodes, stalled)
         for thread in threads:
             thread.join()
         stalled.stop()
         # A task that has failed leaves its ledger undecided.
         if not self.failures:
-            for load in loads:
-                load.verify()
-            end = client.must_write(client.kv.Operation(key=b"soak", put=b"ended"))
-            for watcher in watchers:
-                watcher.verify(end)
+            self.guarded(self.verify_primary, loads, watchers)
         for watcher in watchers:
             watcher.stop()
             client.tally.done["events"] += watcher.events
         if not self.failures:
-            self.backup.verify(end)
-        for agent in self.agents:
-            agent.kill()
+            self.guarded(self.verify_copies)
+        for process in (*self.agents, self.site.follower):
+            if process.child:
+                process.kill()
+
+    def verify_primary(self, loads: list[Load], watchers: list[Watcher]) -> None:
+        for load in loads:
+            load.verify()
+        end = self.mark(b"ended")
+        for watcher in watchers:
+            watcher.verify(end)
+
+    def verify_copies(self) -> None:
+        end = self.mark(b"verified")
+        self.backup.verify(end)
+        self.site.wait_for(end)
+        self.site.take_over(self.servers, self.payments, REQUEST_WINDOW_S)
 
     def report(self) -> bool:
         tally, out = self.client.tally, pathlib.Path(self.arguments.out)
@@ -243,17 +271,23 @@ def main() -> int:
     arguments = parse_arguments()
     etcd_port, etcd_json = cluster.free_port(), f"127.0.0.1:{cluster.free_port()}"
     router_options = ["--etcd-listen", f"127.0.0.1:{etcd_port}", "--etcd-http-listen", etcd_json]
-    with cluster.Cluster(nodes=3, split_keys=f"{gateway.SPLIT_KEYS},{SPLIT_KEYS}", schedulers=True,
-                         node_options=NODE_OPTIONS, router_options=router_options) as servers:
+    with (cluster.Cluster(nodes=3, split_keys=f"{gateway.SPLIT_KEYS},{SPLIT_KEYS}", schedulers=True,
+                          node_options=NODE_OPTIONS, router_options=router_options) as servers,
+          cluster.Cluster(nodes=1, ranges=1, schedulers=True, node_options=NODE_OPTIONS) as second):
         for name, value in SETTINGS.items():
             servers.admin("settings", "set", name, value)
         kv, services = cluster.generated_client(servers.directory)
-        with cluster.grpc_channel(servers.router_address) as channel:
+        with (cluster.grpc_channel(servers.router_address) as channel,
+              cluster.grpc_channel(second.router_address) as second_channel):
             client = Client(kv, services.KeyValueStub(channel), PATIENCE_S)
-            soak = Soak(servers, client, Control(kv, services, PATIENCE_S), arguments)
+            second_client = Client(kv, services.KeyValueStub(second_channel), PATIENCE_S,
+                                   client.tally)
+            soak = Soak(servers, client, second, second_client, Control(kv, services, PATIENCE_S),
+                        arguments)
             soak.run(gateway.Gateway(client, etcd_json), Renewer(servers.directory, etcd_port))
         if soak.failures:
             servers.print_tails()
+            print("The standby:", *(each.tail() for each in soak.site.processes()), sep="\n")
         return 0 if soak.report() else 1
 
 

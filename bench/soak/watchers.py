@@ -67,7 +67,9 @@ class Watcher:
     def verify(self, now: int) -> None:
         """`now` is a version from after the last write."""
         deadline = time.monotonic() + self.client.patience_s
-        while self.progress < now and time.monotonic() < deadline:
+        while self.progress < now:
+            if time.monotonic() > deadline:
+                raise TimeoutError(f"the events of {self.prefix!r} have not reached {now}")
             time.sleep(0.05)
         self.client.tally.compare_rows({key: value for key, (_, value) in self.rows.items()},
                                        self.client.rows(self.prefix))

@@ -15,6 +15,7 @@ import agents  # noqa: E402
 import client  # noqa: E402
 import hot_holds  # noqa: E402
 import loads  # noqa: E402
+import payments  # noqa: E402
 import renewals  # noqa: E402
 import trend  # noqa: E402
 import watchers  # noqa: E402
@@ -76,6 +77,29 @@ class Judges(unittest.TestCase):
         store = Store({loads.Transfers.ACCOUNTS[0]: b"-5"})
         loads.Transfers(store).audit()
         self.assertEqual(store.found(), {"lost"})
+
+    def test_statements(self):
+        def entry(note, version, delta, total, gap=False, rewritten=False):
+            return types.SimpleNamespace(note=note, version=version, delta=str(delta),
+                                         sum=str(total), gap=gap, rewritten=rewritten)
+        account, beyond = payments.ACCOUNTS[0], payments.LIMIT + 1
+        first, second = entry(b"a", 1, 5, 5), entry(b"b", 2, -3, 2)
+        for entries, expected in (
+                ([first, second], set()), ([first], {"lost"}),
+                ([first, entry(b"b", 2, -3, 1)], {"lost"}),
+                ([first, entry(b"b", 2, -4, 1)], {"lost"}),
+                ([first, entry(b"b", 2, -3, 2, gap=True)], {"lost"}),
+                ([first, entry(b"b", 2, -3, 2, rewritten=True)], {"wrong"}),
+                ([entry(b"b", 2, -3, -3), entry(b"a", 1, 5, 2)], {"wrong"}),
+                ([first, second, entry(b"b", 2, -3, -1)], {"doubled", "wrong"}),
+                ([first, second, entry(b"refused", 3, 1, 3)], {"doubled"}),
+                ([first, second, entry(b"c", 3, beyond - 2, beyond)], {"doubled", "overbooked"})):
+            store = Store({})
+            load = payments.Payments(store, minutes=1)
+            load.acknowledge(b"a", {account: 5}, 1)
+            load.acknowledge(b"b", {account: -3}, 2)
+            load.check_entries(account, entries)
+            self.assertEqual(store.found(), expected, entries)
 
     def test_ordered_events(self):
         first = [(b"a", 2, 0, b"-1"), (b"b", 2, 0, b"1")]
