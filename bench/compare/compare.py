@@ -2,10 +2,10 @@
 """How do Flotilla, PostgreSQL and etcd compare under the same loads?
 
 They take turns, each with three copies on this disk and fsync on. Prints tables of medians and
-ratios, and writes the details to build/benchmarks/. `--rows wide-slow --rounds 1` takes about two
-minutes, and --quick about ten. ./dev adds two options. With --regressions it builds this tree and
-the last release as for the tests, and gives them as --previous. --transactions runs ./dev bench
-transactions."""
+ratios, and writes the details to build/benchmarks/. `--rows headline` measures the table of
+docs/performance.md in about eight minutes, and --quick all tables in about ten. ./dev adds two
+options. With --regressions it builds this tree and the last release as for the tests, and gives
+them as --previous. --transactions runs ./dev bench transactions."""
 
 import argparse
 import contextlib
@@ -30,6 +30,7 @@ import charts  # noqa: E402
 import cluster  # noqa: E402
 import etcd_api  # noqa: E402
 import experiment  # noqa: E402
+import headline  # noqa: E402
 import manual  # noqa: E402
 import measure  # noqa: E402
 import postgresql  # noqa: E402
@@ -42,9 +43,10 @@ from experiment import say  # noqa: E402
 
 QUICK = workloads.Settings(rounds=1, seconds=2, warm_up_s=1, keys=20_000, restart_entries=50_000,
                            memory_keys=100_000, large_keys=100_000)
+HEADLINE = workloads.Settings(seconds=4, warm_up_s=1, large_keys=100_000)
 SYSTEMS = (systems.Etcd, systems.Flotilla, postgresql.Postgresql, systems.Baseline,
            systems.FlotillaWithSlowSyncs, postgresql.PostgresqlWithSlowSyncs)
-PUBLISHED_SECONDS_MIN = 10
+PUBLISHED_SECONDS_MIN = HEADLINE.seconds
 
 
 def parse_arguments(words=None):
@@ -52,9 +54,10 @@ def parse_arguments(words=None):
     parser.add_argument("--quick", action="store_true",
                         help="one round, two seconds per measurement, and less data")
     parser.add_argument("--rounds", type=int, help="default 3")
-    parser.add_argument("--seconds", type=int, help="of each measurement, after the warm-up; default 10")
+    parser.add_argument("--seconds", type=int, help="of each measurement, after the warm-up; default 10, "
+                        f"and {HEADLINE.seconds} for --rows headline")
     parser.add_argument("--rows", help="comma-separated tables or rows; default all but gateway and transfers. " + "; ".join(
-        f"{name}: {', '.join(row.name for row in table)}" for name, table in rows.TABLES.items()))
+        f"{name}: {', '.join(row.name for row in table)}" for name, table in named_tables().items()))
     parser.add_argument("--systems", help="comma-separated, of flotilla, postgresql and etcd; default all "
                         "(PostgreSQL if it is installed)")
     parser.add_argument("--release", type=os.path.abspath, metavar="BINARY",
@@ -67,7 +70,8 @@ def parse_arguments(words=None):
     parser.add_argument("--publish", action="store_true",
                         help="write the tables that were measured whole into docs/performance.md")
     parser.add_argument("--large-keys", type=int,
-                        help="of YCSB and the snapshot scan; default 1000000, with --quick 100000")
+                        help="of YCSB and the snapshot scan; default 1000000, and 100000 with --quick "
+                        "or --rows headline")
     parser.add_argument("--workloads", help="every load of these comma-separated groups, also those that no "
                         "row needs: "
                         + ", ".join(workloads.groups(workloads.Settings())) + "; for Flotilla alone, "
@@ -94,13 +98,24 @@ def parse_arguments(words=None):
                         help="of a measurement during which a virtual machine's host takes processors away; default 3")
     parser.add_argument("--keep-going", action="store_true", help="after a measurement that failed")
     arguments = parser.parse_args(words)
-    if arguments.publish and settings_of(arguments).seconds < PUBLISHED_SECONDS_MIN:
-        parser.error(f"--publish needs rounds of at least --seconds {PUBLISHED_SECONDS_MIN}")
+    if arguments.publish:
+        settings = settings_of(arguments)
+        if settings.seconds < PUBLISHED_SECONDS_MIN:
+            parser.error(f"--publish needs rounds of at least --seconds {PUBLISHED_SECONDS_MIN}")
+        manual.check_options(parser, settings.rounds)
+        names = {system.name for system in chosen_systems(arguments)}
+        if arguments.rows == "headline" and not names >= set(workloads.ALL):
+            parser.error("--publish needs flotilla, postgresql and etcd for --rows headline")
     return arguments
 
 
+def named_tables():
+    return {"headline": list(rows.HEADLINE.values()), **rows.TABLES}
+
+
 def settings_of(arguments):
-    settings = dataclasses.replace(QUICK if arguments.quick else workloads.Settings())
+    usual = HEADLINE if arguments.rows == "headline" else workloads.Settings()
+    settings = dataclasses.replace(QUICK if arguments.quick else usual)
     for name in ("rounds", "seconds", "ranges", "connections", "large_keys"):
         if getattr(arguments, name) is not None:
             setattr(settings, name, getattr(arguments, name))
@@ -125,7 +140,7 @@ def chosen_loads(arguments, groups):
         chosen = {(system, load.name) for load in pick("workload", arguments.workloads, known)
                   for system in load.systems}
     if arguments.rows or not arguments.workloads:
-        known = rows.TABLES | {name: [row] for name, row in rows.ROWS.items()}
+        known = named_tables() | {name: [row] for name, row in rows.ROWS.items()}
         for row in pick("row", arguments.rows or rows.DEFAULT_TABLES, known):
             if "previous" in row.peers and not arguments.previous:
                 sys.exit(f"compare: {row.name} needs --previous with the flotilla of release 0.3.0, "
@@ -354,10 +369,19 @@ def write_results(out, pieces, settings):
 
 
 def publish(pieces, settings):
+    """Returns whether any table was whole."""
     command = shlex.join(["./dev", "bench", "compare", *sys.argv[1:]])
     command = re.sub(r" --publish| --(like-release|release|previous|work|out) \S+", "", command)
-    for name, text in report.manual_tables(pieces.rounds(), dataclasses.asdict(settings)).items():
-        manual.publish(f"compare {name}", command, text)
+    rounds, plain = pieces.rounds(), dataclasses.asdict(settings)
+    sections = report.manual_tables(rounds, plain)
+    if panels := headline.panels_of(rounds):
+        sections["headline"] = headline.section(panels, machine(), plain, manual.PAGE.parent)
+    for name, text in sections.items():
+        manual.publish(f"compare {name}", command, text, manual.PAGE,
+                       f"Each figure is the median of {len(rounds)} rounds of {settings.seconds} seconds.")
+    say(f"published: {', '.join(sections)}" if sections else
+        f"nothing is published, because no table has {manual.ROUNDS_MIN} rounds of every row")
+    return bool(sections)
 
 
 def main():
@@ -388,8 +412,8 @@ def main():
     if arguments.workloads:
         print(f"{report.detail_table(pieces.rounds())}\n")
     fallen = write_results(os.path.abspath(out), pieces, settings)
-    if arguments.publish and not run.failures:
-        publish(pieces, settings)
+    if arguments.publish and not run.failures and not publish(pieces, settings):
+        return 1
     return 1 if run.failures or fallen else 0
 
 

@@ -5,6 +5,7 @@ from statistics import median
 
 import background
 from floors import BOUNDS_HEADER, at_least, markdown_table as table, shown as number
+from manual import ROUNDS_MIN
 from measure import STOLEN_SHARE_MAX
 from rows import PREVIOUS_ROWS, PREVIOUS_SHARE_MIN, ROWS, SLOW, TABLES
 from systems import TLS_SUFFIX
@@ -133,13 +134,19 @@ def row_tables(rounds, settings):
                       "For times and sizes, a lower ratio is better."]
 
 
+def is_publishable(values):
+    """A run that was cut short may have too few rounds of a figure."""
+    return values is not None and values.rounds >= ROUNDS_MIN
+
+
 def manual_tables(rounds, settings):
     """{name: Markdown} of the tables that have every row, with medians and the first peer's ratio."""
     found = {}
     for name, rows in TABLES.items():
-        if not all(ratios(row, rounds) for row in rows):
+        if not all(is_publishable(ratios(row, rounds)) for row in rows):
             continue
-        shown = [system for system in ("flotilla", *rows[0].peers) if spread(figures(rows[0], rounds, system))]
+        shown = [system for system in ("flotilla", *rows[0].peers)
+                 if is_publishable(spread(figures(rows[0], rounds, system)))]
         lines = [[row.text.format(**settings),
                   *(middle(spread(figures(row, rounds, system))) for system in shown),
                   with_range(ratios(row, rounds))] for row in rows]

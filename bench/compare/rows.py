@@ -143,3 +143,13 @@ DEFAULT_TABLES = "wide,wide-slow,main,main-slow,ycsb,own,etcd"
 PREVIOUS_TABLES = "main,ycsb,own,etcd"  # that the last release was published with
 PREVIOUS_ROWS = [row for name in PREVIOUS_TABLES.split(",") for row in TABLES[name]]
 ROWS = {row.name: row for table in TABLES.values() for row in table}
+# The rows of docs/performance.md, by their titles in its chart.
+HEADLINE = {title: dataclasses.replace(ROWS[name], text=text) for name, title, text in (
+    ("hot-one-64", "Reservations on one hot key", "Reservations on one hot key, 64 clients †"),
+    ("pair-64", "Reservations on a hot pair",
+     "Reservations on a hot pair in two ranges, 64 clients †"),
+    ("wide-bank", "Transfers among 100,000 accounts",
+     "Transfers among 100,000 accounts in 64 ranges, 64 clients †"),
+    ("put-64", "Puts", "Puts, 64 clients"),
+    ("ycsb-c", "Reads", "Reads among {large_keys:,} keys (YCSB C), 64 clients"),
+    ("put-1", "Latency of a put (shorter is better)", "Median latency of a put, one client"))}

@@ -1,6 +1,6 @@
 """What is measured. A group is a set of loads that share a cluster of each system.
 
-docs/performance.md has the method. Clients share three connections, because etcd and Flotilla are
+README.md has the method. Clients share three connections, because etcd and Flotilla are
 both fastest with few (at 256 clients by 70% and 40%, against one connection per client). Flotilla's
 clients use pipes, know all nodes and write with request ids, as its libraries do. etcd's go to the leader,
 which was better than its members in turn (puts of 64 clients by a third). The exceptions are its

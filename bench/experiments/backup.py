@@ -252,6 +252,8 @@ def parse_options() -> argparse.Namespace:
         parser.error(f"--previous: {options.previous} is not an executable")
     if options.publish and "restore" in options.groups and not options.previous:
         parser.error("--publish needs --previous for the group restore")
+    if options.publish:
+        manual.check_options(parser, options.rounds)
     return options
 
 

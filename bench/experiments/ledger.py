@@ -191,8 +191,10 @@ def parse_options(words: list[str]) -> argparse.Namespace:
     options = parser.parse_args(words)
     if options.seconds < 2 or options.entries < 100_000 or options.entries % ADDS_PER_WRITE:
         parser.error("give at least two seconds, and at least 100,000 entries in whole thousands")
-    if options.publish and (options.rounds < 3 or len(options.groups) < len(GROUPS)):
-        parser.error("--publish needs all groups, and three rounds")
+    if options.publish and len(options.groups) < len(GROUPS):
+        parser.error("--publish needs all groups")
+    if options.publish:
+        manual.check_options(parser, options.rounds)
     return options
 
 

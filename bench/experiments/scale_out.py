@@ -37,6 +37,7 @@ GROUPS: dict[str, Callable[[argparse.Namespace], floors.Findings]] = {
     "beats": scale_out_simulated.measure_beats,
     "oracle": scale_out_simulated.measure_oracle,
 }
+SIMULATED = ("beats", "oracle")  # one run of a development build, so they are not published
 
 
 def parse_options(words: list[str]) -> argparse.Namespace:
@@ -48,7 +49,8 @@ def parse_options(words: list[str]) -> argparse.Namespace:
     add("--kinds", type=names_among(kinds), default=kinds, metavar="LIST",
         help=f"of requests, comma-separated, of {', '.join(kinds)}; default all. The group nodes "
         f"has only {', '.join(scale_out_nodes.BOUNDS)}")
-    add("--rounds", type=int, default=3, help="of the groups nodes and aged; default 3")
+    add("--rounds", type=int, default=3,
+        help="of the groups nodes and aged, and with --publish of overload; default 3")
     add("--seconds", type=int, default=3, help="of a load, whose second half counts; default 3")
     add("--overload-seconds", type=int, default=8, help="likewise, under overload; default 8")
     add("--quota", type=float, default=0.12,
@@ -61,7 +63,8 @@ def parse_options(words: list[str]) -> argparse.Namespace:
     add("--simulators", metavar="DIR", help="where they were built; ./dev gives it")
     add("--out", default=ROOT / "build/benchmarks", metavar="DIR",
         help="for the picture; default build/benchmarks")
-    add("--publish", action="store_true", help="write the tables and the picture into docs/")
+    add("--publish", action="store_true",
+        help="write the tables of nodes, overload and aged, and the picture, into docs/")
     options = parser.parse_args(words)
     if options.rounds < 1 or min(options.seconds, options.overload_seconds) < 2:
         parser.error("give at least one round, and at least two seconds")
@@ -70,6 +73,10 @@ def parse_options(words: list[str]) -> argparse.Namespace:
     if options.age <= scale_out_aged.NEW_COUNT:
         parser.error(f"--age must be above {scale_out_aged.NEW_COUNT}")
     if options.publish:
+        if set(options.groups) <= set(SIMULATED):
+            parser.error("--publish needs nodes, overload or aged; the simulators are not the "
+                         "production build")
+        manual.check_options(parser, options.rounds)
         options.out = manual.PAGE.parent
     return options
 
@@ -90,9 +97,8 @@ def main() -> int:
         figures += found.figures
         if found.details:
             print(f"{found.details}\n", flush=True)
-        if found.details and options.publish:
-            manual.publish(f"scale-out {name}", command, found.details,
-                           simulated=name in ("beats", "oracle"))
+        if found.details and options.publish and name not in SIMULATED:
+            manual.publish(f"scale-out {name}", command, found.details)
     return floors.report(figures, failed)
 
 

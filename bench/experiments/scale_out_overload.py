@@ -73,12 +73,18 @@ def sweep_transactions(options: argparse.Namespace) -> Sweep:
         return sweep(rate, INTERACTIVE_STEPS, options.seconds, options.overload_seconds)
 
 
+def median_sweep(sweeps: Sequence[Sweep]) -> Sweep:
+    """By the share that is left. Of two middle rounds, the worse one counts."""
+    return sorted(sweeps, key=lambda each: each.overloaded / each.peak)[(len(sweeps) - 1) // 2]
+
+
 def measure(options: argparse.Namespace) -> Findings:
     figures, rows = [], []
     for name in options.kinds:
         kind = fleet.KINDS.get(name)
         title = kind.title if kind else "interactive transactions on a locked pair"
-        found = sweep_requests(kind, options) if kind else sweep_transactions(options)
+        found = median_sweep([sweep_requests(kind, options) if kind else sweep_transactions(options)
+                              for _ in range(options.rounds if options.publish else 1)])
         figures.append(Figure(f"overload_{name}", f"Overload against the peak: {title}",
                               found.overloaded / found.peak, at_least(0.7, goal=0.95)))
         rows.append([title.capitalize(), f"{found.saturating:,}", f"{shown(found.peak)}/s",

@@ -264,7 +264,7 @@ def measure_stores(directory: str, options: argparse.Namespace) -> Iterator[Figu
                 small.load()
                 if groups & {"gets", "ratio"}:
                     gets = compare_gets(small, large, options)
-                    publish("gets", results_table([gets]), options)
+                    publish("gets", results_table([gets]), options, manual.PAGE)
                     yield gets
                 if groups & {"puts", "ratio"}:
                     yield compare_puts(small, large, options)
@@ -276,9 +276,9 @@ def measure_stores(directory: str, options: argparse.Namespace) -> Iterator[Figu
             yield beyond_memory(large, options)
 
 
-def publish(group: str, text: str, options: argparse.Namespace) -> None:
+def publish(group: str, text: str, options: argparse.Namespace, page: pathlib.Path) -> None:
     if options.publish:
-        manual.publish(f"size {group}", manual.this_command("size"), text)
+        manual.publish(f"size {group}", manual.this_command("size"), text, page)
 
 
 def large_trial(options: argparse.Namespace, failed: list[str]) -> list[Figure]:
@@ -300,7 +300,8 @@ def large_trial(options: argparse.Namespace, failed: list[str]) -> list[Figure]:
         say(table + caveat)
         if options.publish and (options.from_results or "replica" in steps):
             picture = size_large_report.draw(points, SIZING.parent)
-            manual.publish("size large", results["command"], results_table(figures) + caveat)
+            manual.publish("size large", results["command"], results_table(figures) + caveat,
+                           page=SIZING)
             manual.publish("size doublings", results["command"], f"{picture}\n\n{table}{caveat}",
                            page=SIZING)
     return figures
@@ -319,7 +320,7 @@ def measure(options: argparse.Namespace, failed: list[str]) -> Iterator[Figure]:
             say(f"size: cannot measure the group repair: {error}")
             failed.append("repair")
             return
-        publish("repair", results_table(figures), options)
+        publish("repair", results_table(figures), options, SIZING)
         yield from figures
 
 
@@ -348,7 +349,8 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--from-results", action="store_true",
                         help="judge or publish the large trial in that file, and measure nothing")
     parser.add_argument("--publish", action="store_true",
-                        help="write the tables of gets, large and repair into docs/")
+                        help="write the tables of large and repair into docs/sizing.md, and that "
+                        "of gets into docs/performance.md")
     options = parser.parse_args()
     if options.gb and not 0.01 <= options.gb <= 1000:
         parser.error("--gb must lie between 0.01 and 1000")
@@ -358,6 +360,8 @@ def parse_options() -> argparse.Namespace:
             parser.error(f"there is no {options.results}; run --groups large, or give --results")
     if options.keys < 10 or options.rounds < 1 or options.seconds < 1 or options.limit_mib < 0:
         parser.error("give at least 10 keys, 1 round and 1 second, and no negative limit")
+    if options.publish and {"gets", "ratio"} & set(options.groups):
+        manual.check_options(parser, options.rounds)
     return options
 
 

@@ -41,7 +41,8 @@ def parse_options(words: list[str]) -> argparse.Namespace:
     for option, known in (("--groups", list(FAULTS)), ("--systems", list(SYSTEMS))):
         add(option, type=experiment.names_among(known), default=known, metavar="LIST",
             help=f"comma-separated, of {', '.join(known)}; default all")
-    add("--rounds", "--pairs", type=int, default=1, help="the median round counts; default 1")
+    add("--rounds", "--pairs", type=int,
+        help=f"the median round counts; default 1, and {manual.ROUNDS_MIN} with --publish")
     add("--seconds", type=int, default=8, help="of each measured period; default 8")
     add("--rate", type=int, help="puts per second; default a third of each system's capacity")
     add("--publish", action="store_true", help="write the table into docs/performance.md")
@@ -56,6 +57,8 @@ def parse_options(words: list[str]) -> argparse.Namespace:
     add("--value-bytes", type=int, default=4096, help="default 4096")
     add("--in-flight", type=int, default=64, help="puts; default 64")
     options = parser.parse_args(words)
+    if options.rounds is None:
+        options.rounds = manual.ROUNDS_MIN if options.publish else 1
     options.is_steady = any(FAULTS[group].is_steady for group in options.groups)
     seconds_min = 2 if options.is_steady else 1
     if options.rounds < 1 or not seconds_min <= options.seconds <= 300:
@@ -67,6 +70,8 @@ def parse_options(words: list[str]) -> argparse.Namespace:
     if options.publish and (options.rate or len(options.groups) < len(FAULTS)
                             or "flotilla" not in options.systems):
         parser.error("--publish needs all groups of flotilla, without --rate")
+    if options.publish:
+        manual.check_options(parser, options.rounds)
     return options
 
 

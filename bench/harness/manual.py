@@ -1,4 +1,8 @@
-"""Puts measured figures into the manual, between the lines `<!-- NAME -->` and `<!-- end -->`."""
+"""Puts measured figures into the manual, between the lines `<!-- NAME -->` and `<!-- end -->`.
+
+A published figure is the median of at least three rounds on the production build. Only the large
+trial of size is exempt, because one round of it takes hours."""
+import argparse
 import os
 import pathlib
 import re
@@ -9,30 +13,48 @@ import textwrap
 import cluster
 
 PAGE = pathlib.Path(cluster.ROOT, "docs", "performance.md")
+ROUNDS_MIN = 3
 
 
-def provenance(command: str, simulated: bool) -> str:
+def is_production_build() -> bool:
+    return "/build/production/" in os.path.abspath(cluster.BIN)
+
+
+def check_options(parser: argparse.ArgumentParser, rounds: int) -> None:
+    """Refuses --publish, before anything is measured, unless the figures will meet the rule."""
+    if rounds < ROUNDS_MIN:
+        parser.error(f"--publish needs --rounds {ROUNDS_MIN} or more, because a published figure "
+                     "is the median of its rounds")
+    if not is_production_build():
+        parser.error(f"--publish needs the production build, not {cluster.BIN}; run it through "
+                     "./dev bench, without FLOTILLA_BIN and DEV_LIBRARIES")
+
+
+def provenance(command: str, rounds: str = "") -> str:
     """A paragraph that says how the figures below it were made."""
     model = re.search(r"(?m)^model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text())
-    packaged = not simulated and "/build/production/" in os.path.abspath(cluster.BIN)
     return textwrap.fill(
         f"Measured with `{command}`, on {os.cpu_count()} cores "
         f"({model[1] if model else os.uname().machine}), with "
-        f"{'the packaged build' if packaged else 'a development build'}.",
+        f"{'the packaged build' if is_production_build() else 'a development build'}. {rounds}",
         100, break_on_hyphens=False)
 
 
 def with_section(page: str, name: str, text: str) -> str:
+    """A page that lacks the section gets it at the end, under a heading."""
     head, begin, rest = page.partition(f"<!-- {name} -->\n")
-    _, end, tail = rest.partition("<!-- end -->\n")
-    if not (begin and end):
-        raise ValueError(f"the manual has no section <!-- {name} -->; put its two marks back")
+    if not begin:
+        return f"{page}\n## Results: {name}\n\n<!-- {name} -->\n\n{text}\n\n<!-- end -->\n"
+    old, end, tail = rest.partition("<!-- end -->\n")
+    if not end or "<!-- " in old:
+        raise ValueError(f"the section <!-- {name} --> has no <!-- end -->; put that mark back")
     return f"{head}{begin}\n{text}\n\n{end}{tail}"
 
 
-def publish(name: str, command: str, text: str, simulated: bool = False,
-            page: pathlib.Path = PAGE) -> None:
-    section = f"{provenance(command, simulated)}\n\n{text}"
+def publish(name: str, command: str, text: str, page: pathlib.Path = PAGE,
+            rounds: str = "") -> None:
+    """`rounds` is a sentence about them."""
+    section = f"{provenance(command, rounds)}\n\n{text}"
     page.write_text(with_section(page.read_text(), name, section))
 
 

@@ -48,6 +48,8 @@ def parse_options(words: list[str]) -> argparse.Namespace:
         parser.error("give at least one round, and at least two seconds")
     if options.publish and (options.small or len(options.groups) < len(GROUPS)):
         parser.error("--publish needs all groups, at their full size")
+    if options.publish:
+        manual.check_options(parser, options.rounds)
     options.scale = 0.1 if options.small else 1
     return options
 

@@ -4,12 +4,14 @@
 import contextlib
 import io
 import os
+import pathlib
 import random
 import subprocess
 import sys
 import tempfile
 import unittest
 import unittest.mock
+import xml.etree.ElementTree
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.dont_write_bytecode = True
@@ -19,6 +21,7 @@ import background  # noqa: E402
 import charts  # noqa: E402
 import cluster  # noqa: E402
 import compare  # noqa: E402
+import headline  # noqa: E402
 import manual  # noqa: E402
 import measure  # noqa: E402
 import postgresql  # noqa: E402
@@ -95,14 +98,13 @@ class Statistics(unittest.TestCase):
                        "flotilla": {"put-64": load_figures(per_s), "put-1": {"p50_ms": p50_ms}}}]
             self.assertEqual(len(report.fallen_behind_previous(rounds, SETTINGS)), fallen)
 
-    def test_only_whole_tables_are_published_and_each_has_its_place(self):
+    def test_only_whole_tables_are_published_and_only_from_three_rounds(self):
         rounds = [{system: {"wide-bank-64": load_figures(2)} for system in ("flotilla", "postgresql")}]
-        self.assertEqual(report.manual_tables(rounds, SETTINGS), {})
+        self.assertEqual(report.manual_tables(3 * rounds, SETTINGS), {})
         for figures in rounds[0].values():
             figures["wide-reserve-64"] = load_figures(3)
-        self.assertEqual(list(report.manual_tables(rounds, SETTINGS)), ["wide"])
-        for name in rows.TABLES:
-            self.assertIn(f"<!-- compare {name} -->", manual.PAGE.read_text())
+        self.assertEqual(list(report.manual_tables(3 * rounds, SETTINGS)), ["wide"])
+        self.assertEqual(report.manual_tables(2 * rounds, SETTINGS), {})
 
     def test_less_is_better_where_the_target_says_so(self):
         rounds = [{"etcd": {"failover": {"gap_ms": 1000}}, "flotilla": {"failover": {"gap_ms": 250}}}]
@@ -164,6 +166,29 @@ class Charts(unittest.TestCase):
             self.assertIn(part, text)
 
 
+class Headline(unittest.TestCase):
+    @staticmethod
+    def rounds(*rates):
+        names = {name for row in rows.HEADLINE.values() for loads in row.loads.values() for name in loads}
+        return [{system: {name: load_figures(rate) for name in names} for system in workloads.ALL}
+                for rate in rates]
+
+    def test_it_needs_three_rounds_of_every_system(self):
+        rounds = self.rounds(1, 2, 3)
+        self.assertEqual(len(headline.panels_of(rounds)), len(rows.HEADLINE))
+        del rounds[2]["etcd"]["put-1"]
+        self.assertEqual(headline.panels_of(rounds), [])
+
+    def test_table_and_chart_show_the_medians_and_have_their_place(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        text = headline.section(headline.panels_of(self.rounds(100, 90_000, 24_646)),
+                                {"PostgreSQL": "15.8", "etcd": "3.4.23"}, SETTINGS, folder)
+        for part in ("| PostgreSQL 15 | etcd 3.4 |", "| 25,000/s | 25,000/s | – |", "| 1.00 ms |"):
+            self.assertIn(part, text)
+        self.assertIn("25,000/s", xml.etree.ElementTree.parse(folder / headline.PICTURE).getroot().itertext())
+        self.assertIn("<!-- compare headline -->", manual.PAGE.read_text())
+
+
 class FinishedPieces(unittest.TestCase):
     def setUp(self):
         self.directory = os.path.join(self.enterContext(tempfile.TemporaryDirectory()), "pieces")
@@ -219,9 +244,13 @@ class Turns(unittest.TestCase):
     def test_a_name_chooses_all_groups_that_share_it(self):
         self.assertEqual(self.turns("--workloads deep"), [f"1 flotilla deep-{n}" for n in workloads.RANGE_COUNTS])
 
-    def test_short_rounds_are_not_published(self):
-        with self.assertRaises(SystemExit), contextlib.redirect_stderr(io.StringIO()):
-            self.turns("--publish")
+    def test_short_or_few_rounds_and_half_a_headline_are_not_published(self):
+        self.enterContext(unittest.mock.patch.object(cluster, "BIN", "/build/production/cmd/flotilla"))
+        for words, reason in (("--rounds 3", "at least --seconds"), ("--seconds 10", "--rounds 3 or more"),
+                              ("--rounds 3 --seconds 10 --rows headline --systems flotilla", "and etcd for")):
+            with self.assertRaises(SystemExit), contextlib.redirect_stderr(io.StringIO()) as said:
+                self.turns(f"--publish {words}")
+            self.assertIn(reason, said.getvalue())
 
     def test_a_cluster_that_lost_its_leader_is_not_used_again(self):
         self.assertEqual(self.turns("--workloads failover --systems etcd --neighbours"),

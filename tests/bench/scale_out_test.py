@@ -6,6 +6,7 @@ import io
 import pathlib
 import sys
 import unittest
+import unittest.mock
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
@@ -65,11 +66,24 @@ class Manual(unittest.TestCase):
         page = "<!-- a -->\n1\n<!-- end -->\n<!-- b -->\n2\n<!-- end -->\n"
         self.assertEqual(manual.with_section(page, "a", "3"), page.replace("1", "\n3\n"))
         with self.assertRaises(ValueError):
-            manual.with_section(page, "c", "3")
+            manual.with_section(page.replace("<!-- end -->\n", "", 1), "a", "3")
 
-    def test_every_group_has_its_section(self):
-        for name in scale_out.GROUPS:
-            self.assertIn(f"<!-- scale-out {name} -->", manual.PAGE.read_text())
+    def test_a_missing_section_is_added_once(self):
+        added = manual.with_section("# Page\n", "c", "3")
+        self.assertTrue(added.startswith("# Page\n"))
+        self.assertEqual(manual.with_section(added, "c", "4"), added.replace("3", "4"))
+
+    def test_only_three_rounds_of_the_production_build_are_published(self):
+        def parse(build, words):
+            with unittest.mock.patch.object(manual.cluster, "BIN", f"/build/{build}/cmd/flotilla"):
+                return scale_out.parse_options(["--publish", *words.split()])
+        self.assertEqual(parse("production", "").rounds, 3)
+        for build, words, reason in (("production", "--rounds 2", "needs --rounds 3"),
+                                     ("debug", "", "needs the production build"),
+                                     ("production", "--groups beats", "simulators are not")):
+            with self.assertRaises(SystemExit), contextlib.redirect_stderr(io.StringIO()) as said:
+                parse(build, words)
+            self.assertIn(reason, said.getvalue())
 
 
 if __name__ == "__main__":
