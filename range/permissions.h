@@ -1,4 +1,4 @@
-/* Which permissions a request needs (docs/security.md, "Permissions on keys"). Routers and nodes
+/* Which permissions a request needs (docs/reference/security.md). Routers and nodes
  * both decide by these functions.
  *
  * Threads: any. All slices are borrowed for as long as the check is used. */

@@ -28,7 +28,7 @@ def foreign_ca(directory):
 
 
 def foreign_certificate(ca, directory, names):
-    """As docs/security.md has it."""
+    """As docs/reference/security.md has it."""
     os.makedirs(directory, 0o700, exist_ok=True)
     shutil.copy(f"{ca}/ca.crt", directory)
     openssl(f"req -x509 -CA {ca}/ca.crt -CAkey {ca}/ca.key -days 365 -subj /CN=any -noenc "
