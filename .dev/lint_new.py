@@ -23,7 +23,8 @@ MYPY = ["/usr/bin/python3", "-m", "mypy", "--strict", "--allow-untyped-calls",
 SHELLCHECK = ["shellcheck", "-x", "--format=gcc"]
 ESLINT = ["clients/node/node_modules/.bin/eslint", "--config=clients/node/eslint.config.mjs"]
 TSC = ["clients/node/node_modules/.bin/tsc", "--noEmit"]
-WHOLE_TREE = [["tests/layering.sh"], [".dev/links.py"], ["tests/mutations/mutate.py", "--verify"]]
+WHOLE_TREE = [["tests/layering.sh"], [".dev/links.py"], [".dev/manual.py"],
+              ["tests/mutations/mutate.py", "--verify"]]
 PYTHON_CLIENT = "clients/python/"
 GENERATED = PYTHON_CLIENT + "flotilla/v1/"
 

@@ -59,7 +59,7 @@ run_lint() {
         return
     fi
     [[ $# -eq 0 ]] || die "lint: unknown option '$1'; see ./dev lint --help"
-    local start=$EPOCHREALTIME tidy cpp shell layering mutations prose links hardening total lint_build_failed=0
+    local start=$EPOCHREALTIME tidy cpp shell layering mutations prose links manual hardening total lint_build_failed=0
     mkdir -p build/logs
     say "Static checks"
     lint_step layering '^[^ ]*: ' tests/layering.sh
@@ -70,6 +70,8 @@ run_lint() {
     prose=$findings
     lint_step links '^link: ' .dev/links.py
     links=$findings
+    lint_step manual '^manual: ' .dev/manual.py
+    manual=$findings
     lint_step shellcheck ': (error|warning|note): ' shellcheck_all
     shell=$findings
     lint_step cppcheck ': (error|warning|performance|portability): ' cppcheck_all
@@ -84,8 +86,8 @@ run_lint() {
     if [[ $lint_build_failed -ne 0 ]]; then
         say "    the clang build failed, so some files could not be judged: see build/logs/lint_build.log"
     fi
-    total=$((layering + mutations + prose + links + hardening + shell + cpp + tidy + lint_build_failed))
-    echo "{\"layering\":$layering,\"mutations\":$mutations,\"prose\":$prose,\"links\":$links,\"hardening\":$hardening,\"shellcheck\":$shell,\"cppcheck\":$cpp,\"clang_tidy\":$tidy,\"wall_s\":$(seconds_since "$start")}"
+    total=$((layering + mutations + prose + links + manual + hardening + shell + cpp + tidy + lint_build_failed))
+    echo "{\"layering\":$layering,\"mutations\":$mutations,\"prose\":$prose,\"links\":$links,\"manual\":$manual,\"hardening\":$hardening,\"shellcheck\":$shell,\"cppcheck\":$cpp,\"clang_tidy\":$tidy,\"wall_s\":$(seconds_since "$start")}"
     [[ $total -eq 0 ]]
 }
 
@@ -93,15 +95,16 @@ command_help() {
     cat <<'TEXT'
 ./dev lint [--new]
 
-With --new it does what continuous integration does. It checks the layering, the links and the
-patches of tests/mutations. It runs clang-tidy, flake8, eslint, shellcheck, go vet, mypy and tsc on
-the files newer than release 747247ff.
+With --new it does what continuous integration does. It checks the layering, the links, the manual
+and the patches of tests/mutations. It runs clang-tidy, flake8, eslint, shellcheck, go vet, mypy and
+tsc on the files newer than release 747247ff.
 
 Without --new it runs clang-tidy, cppcheck and shellcheck, checks the folders' layering, and checks
 that every patch of tests/mutations still applies. Markdown must keep to 100 columns. Its links, and
-the paths that code and documents cite, must exist. Builds the release binary and checks its
-hardening, and that of the systemd units. Fails on any finding. clang-tidy reads only files that
-have changed since it found them clean; remove ~/.cache/flotilla/tidy to read all.
+the paths that code and documents cite, must exist. The manual must name only commands and flags
+that exist, and keep to its length. Builds the release binary and checks its hardening, and that of
+the systemd units. Fails on any finding. clang-tidy reads only files that have changed since it
+found them clean; remove ~/.cache/flotilla/tidy to read all.
 TEXT
 }
 

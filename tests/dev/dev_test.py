@@ -123,14 +123,28 @@ class Links(unittest.TestCase):
 
     def test_code_cites_only_what_is_in_the_tree(self):
         with tempfile.NamedTemporaryFile("w", suffix=".c") as file:
-            file.write('/* docs/api.md, "Watches"; base/codec.h; README.md; build/docs/made.md.\n'
-                       ' * docs/gone.md, docs/gone/, base/gone.c, GONE.md, docs/api.md, "Gone". */\n')
+            file.write('/* docs/reading.md, "Watches"; base/codec.h; README.md; build/docs/made.md.\n'
+                       ' * docs/gone.md, docs/gone/, base/gone.c, GONE.md, docs/reading.md, "Gone". */\n')
             file.flush()
             done = subprocess.run([f"{ROOT}/.dev/links.py", file.name], check=False,
                                   capture_output=True, text=True)
         self.assertEqual(done.returncode, 1)
         self.assertEqual([line.split(": ")[2] for line in done.stdout.splitlines()],
-                         ["docs/gone.md", "docs/gone/", "base/gone.c", "GONE.md", "docs/api.md"])
+                         ["docs/gone.md", "docs/gone/", "base/gone.c", "GONE.md", "docs/reading.md"])
+
+
+class Flags(unittest.TestCase):
+    def test_only_those_that_do_not_exist_are_found(self):
+        with tempfile.NamedTemporaryFile("w", suffix=".md") as file:
+            file.write("`flotilla admin`, `--no-stale`, `--stael`, `etcd --other`, `flotilla gte`\n"
+                       "```sh\nflotilla get k --stale \\\n  --prefix '--x' | grep --color\n```\n")
+            file.flush()
+            done = subprocess.run([f"{ROOT}/.dev/manual.py", file.name], check=False,
+                                  capture_output=True, text=True)
+        self.assertEqual(done.returncode, 1)
+        self.assertEqual([line.split(": ")[2].split(";")[0] for line in done.stdout.splitlines()],
+                         ["no command has the flag --stael", "flotilla has no command 'gte'",
+                          "flotilla get has no flag --prefix"])
 
 
 class NewFiles(unittest.TestCase):

@@ -127,7 +127,7 @@ class Bindings(unittest.TestCase):
 
     def test_the_readme_reserves_once_in_ten_lines(self):
         (python,) = blocks("README.md", "python")
-        (typescript,) = blocks("docs/getting-started.md", "ts")
+        (typescript,) = blocks("docs/clients.md", "ts")
         for text, suffix in (python, "py"), (typescript, "mts"):
             self.assertEqual(text, (ROOT / f"examples/harbor_point.{suffix}").read_text())
             self.assertLessEqual(text.count("\n"), 10)
@@ -155,10 +155,6 @@ await db.get("k").catch((error) => console.log(String(error))).finally(() => db.
         self.assertIn("ada", self.run_quietly(*PYTHON, "-c", "".join(blocking)))
         self.assertIn("100", self.run_quietly(*PYTHON, "-c", for_asyncio))
         self.assertIn("ada", self.run_typescript("".join(blocks("clients/node/README.md", "ts"))))
-
-    def test_the_page_on_ledgers_runs(self):
-        output = self.run_quietly(*PYTHON, "-c", "".join(blocks("docs/ledgers.md", "python")))
-        self.assertRegex(output, r" 100 100 b'opening balance'\n.* -30 70 b'order-17'\n0 70\n$")
 
     def test_the_package_has_the_present_protos_and_hides_no_generated_stubs(self):
         for name in "kv", "auth":

@@ -77,9 +77,8 @@ class Tour(unittest.TestCase):
         self.assertIn("\nhello, world\n", outputs[0])
         self.assertIn("done by an earlier attempt", outputs[1])
         self.assertIn("issuer/MUNI-77/exposure\t250000\n", outputs[1])
-        self.assertEqual(outputs[2], "2\n")
-        self.assertIn('"lost":0,"doubled":0,"overbooked":0', outputs[3])
-        self.assertRegex(outputs[3], r"MOST WRITTEN KEYS.*\n *\d+% issuer/MUNI-77/\n")
+        self.assertIn('"lost":0,"doubled":0,"overbooked":0', outputs[2])
+        self.assertRegex(outputs[2], r"MOST WRITTEN KEYS.*\n *\d+% issuer/MUNI-77/\n")
 
     def run_block(self, text):
         done = subprocess.run(["bash", "-e", "-c", text], stdin=subprocess.DEVNULL, capture_output=True, text=True,

@@ -1,0 +1,115 @@
+#!/usr/bin/python3
+"""Checks the manual: its flags exist, its index lists every page, and it keeps to its length.
+Commands and flags are taken from docs/reference/flags.md, which a test compares with the binary.
+Called by ./dev lint."""
+
+import argparse
+import pathlib
+import re
+import sys
+from collections.abc import Iterator
+
+from prose import ROOT
+
+DOCS = ROOT / "docs"
+GENERATED = {"flags.md", "metrics.md", "settings.md"}
+PAGE_WORDS_MAX, GUIDE_WORDS_MAX, REFERENCE_WORDS_MAX = 2_000, 28_000, 15_000
+README_LINES_MAX = 100
+
+FLAG = re.compile(r"(?<![\w-])--([a-z][a-z\d-]*)")
+CODE = re.compile(r"^ *```.*?^ *```|`[^`]+`", re.M | re.S)
+QUOTED = re.compile(r"'[^']*'|\"[^\"]*\"")
+CALL = re.compile(r"(?<![\w/.-])flotilla ([a-z](?:(?! -- | #)[^|;&)`\n])*)")
+EVERYWHERE = {"help", "config"}
+WITHOUT_OPTIONS = {"help", "version", "manual", "completion"}  # flags.md leaves these out
+
+Flags = dict[str, set[str]]
+
+
+def flags_by_command() -> Flags:
+    sections = dict(re.findall(r"^### (.*)\n((?:(?!### ).*\n)*)",
+                               (DOCS / "reference/flags.md").read_text(encoding="utf-8"), re.M))
+
+    def own(text: str) -> set[str]:
+        rows = re.findall(r"^\| `--(\[no-\])?([a-z\d-]+)", text, re.M)
+        return {name for _, name in rows} | {f"no-{name}" for negated, name in rows if negated}
+
+    def shared(text: str) -> list[set[str]]:
+        return [own(sections[f"Set {number}"]) for number in re.findall(r"\(#set-(\d+)\)", text)]
+
+    return {command: EVERYWHERE.union(own(text), *shared(text))
+            for command, text in sections.items() if not command.startswith("Set ")}
+
+
+def faults_of_call(call: str, flags: Flags) -> Iterator[str]:
+    words = call.split()
+    if words[0] in WITHOUT_OPTIONS:
+        return
+    names = [" ".join(words[:count]) for count in range(len(words), 0, -1)]
+    command = next((name for name in names if name in flags), None)
+    if command is None:  # only a group's name may stand alone
+        path = re.split(r" (?![a-z])", " ".join(words))[0]
+        if not any(name.startswith(f"{path} ") for name in flags):
+            yield f"flotilla has no command '{path}'"
+    else:
+        for flag in sorted(set(FLAG.findall(call)) - flags[command]):
+            yield f"flotilla {command} has no flag --{flag}"
+
+
+def wrong_flags(page: pathlib.Path, flags: Flags) -> Iterator[str]:
+    """A flag behind a command must be that command's. One that stands alone must be of some."""
+    text, known = page.read_text(encoding="utf-8"), set().union(*flags.values())
+    for match in CODE.finditer(text):
+        line = text.count("\n", 0, match.start()) + 1
+        is_block = match[0].lstrip().startswith("```")
+        if is_block and not match[0].lstrip().startswith("```sh"):
+            continue
+        code = QUOTED.sub("X", match[0].replace("\\\n" if is_block else "\n", " "))
+        faults = [fault for call in CALL.findall(code) for fault in faults_of_call(call, flags)]
+        if code.startswith("`--") and page.parent != ROOT:
+            faults += [f"no command has the flag --{flag}; if it is another program's, name that"
+                       for flag in FLAG.findall(code) if flag not in known]
+        yield from (f"{page}:{line}: {fault}" for fault in faults)
+
+
+def words_of(pages: list[pathlib.Path]) -> int:
+    return sum(len(page.read_text(encoding="utf-8").split()) for page in pages)
+
+
+def excess(guide: list[pathlib.Path], reference: list[pathlib.Path]) -> Iterator[str]:
+    readme = ROOT / "README.md"
+    lengths = [(str(page), words_of([page]), PAGE_WORDS_MAX, "words") for page in guide] + [
+        (f"{DOCS}/*.md", words_of(guide), GUIDE_WORDS_MAX, "words"),
+        (f"{DOCS}/reference", words_of(reference), REFERENCE_WORDS_MAX, "words written by hand"),
+        (str(readme), readme.read_text(encoding="utf-8").count("\n"), README_LINES_MAX, "lines")]
+    return (f"{name}: {length:,} {unit}; shorten it to {most:,}"
+            for name, length, most, unit in lengths if length > most)
+
+
+def unlisted() -> Iterator[str]:
+    index = DOCS / "README.md"
+    text = index.read_text(encoding="utf-8")
+    return (f"{index}: add {page.relative_to(DOCS)}" for page in sorted(DOCS.rglob("*.md"))
+            if page != index and f"]({page.relative_to(DOCS)})" not in text)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("files", nargs="*", type=pathlib.Path,
+                        help="check only the flags of these; default: the whole manual")
+    pages, findings = parser.parse_args().files, []
+    if not pages:
+        guide = sorted(DOCS.glob("*.md"))
+        reference = sorted(page for page in DOCS.glob("reference/*.md")
+                           if page.name not in GENERATED)
+        pages = [ROOT / "README.md", *guide, *reference]
+        findings = [*excess(guide, reference), *unlisted()]
+    flags = flags_by_command()
+    findings += [finding for page in pages for finding in wrong_flags(page, flags)]
+    for finding in findings:
+        print(f"manual: {finding}")
+    return 1 if findings else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
