@@ -43,7 +43,7 @@ var (
 // A Reason says why a write was refused. Later servers may have more.
 type Reason string
 
-// The reasons for a refusal. docs/api.md explains them.
+// The reasons for a refusal. docs/reference/clients.md explains them.
 const (
 	ReasonGuard           Reason = "guard"
 	ReasonExists          Reason = "exists"

@@ -154,7 +154,7 @@ func At(version Version) Option {
 	return setting("At", forGet|forGetMany|forScan|forTransact, func(o *options) { o.at = version })
 }
 
-// A Mode trades the freshness of a read for its cost (docs/api.md, "Reads").
+// A Mode trades the freshness of a read for its cost (docs/reference/api.md, "Reads").
 type Mode int32
 
 // The modes of a read.
