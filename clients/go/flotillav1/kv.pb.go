@@ -119,7 +119,7 @@ const (
 	Refusal_REFUSAL_REQUEST_ID_REUSED Refusal = 6
 	// The write would look at too much: each guard and operation counts 1, an interval of `unchanged`
 	// 16 more, each key found in it 1, and each full KiB of a value looked at 1 more. The limit is
-	// 20,000. Deleted keys are mostly free (docs/limits.md).
+	// 20,000. Deleted keys are mostly free (docs/reference/limits.md).
 	// `index` says where it was passed: guards first, operations behind them.
 	Refusal_REFUSAL_WORK Refusal = 8
 	// `index` says which guard asks whether something is `unchanged` since a version from before the
@@ -359,7 +359,7 @@ const (
 	Outcome_OPEN      Outcome_State = 0
 	Outcome_COMMITTED Outcome_State = 1
 	// Ask Status, or run it again under the same request id. A run that fails then may have read the
-	// writes of this one (docs/transactions.md, "Retrying a transaction").
+	// writes of this one (docs/reference/api.md, "Request ids").
 	Outcome_UNKNOWN Outcome_State = 2
 	// This attempt is not committed, as with all below. Only REFUSED, and ABORTED by Status, settle
 	// the request id. After these two another attempt under the same id may succeed.
