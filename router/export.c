@@ -25,6 +25,7 @@ struct router_export {
     uint64_t compacted;
     bool broken;
     bool denied;
+    bool in_promotion;
 };
 
 static const char *problem_of(const struct router_export_config *config) {
@@ -41,6 +42,7 @@ struct router_export *router_export_new(struct router *router,
                                         const struct router_export_config *config) {
     struct router_export *export = MEMORY_NEW(struct router_export);
     export->router = router;
+    export->in_promotion = config->in_promotion;
     export->question = (struct range_export_question){.after = config->after,
                                                       .until = config->until,
                                                       .newest_only = config->newest_only,
@@ -77,7 +79,9 @@ static void on_failure(struct router_export *export, const struct router_reply *
     struct router *router = export->router;
     buf_assign(&export->why, reply->text);
     export->denied = reply->code == ROUTER_DENIED;
-    if (export->denied || reply->code == ROUTER_INVALID) export->state = ROUTER_EXPORT_FAILED;
+    const bool passes = export->in_promotion && reply->reason == REASON_STANDBY;
+    if (export->denied || (reply->code == ROUTER_INVALID && !passes))
+        export->state = ROUTER_EXPORT_FAILED;
     export->retry_us =
         router->now_us + router_backoff_us(router, router->config.backoff_min_us,
                                            ROUTER_WATCH_PAUSE_US_MAX, export->failures++);

@@ -19,6 +19,7 @@ struct router_export_config {
     uint64_t after, until;   /* these five as in range_export_question */
     bool newest_only, records;
     uint32_t page_bytes;
+    bool in_promotion; /* a node that refuses as a standby has yet to hear of it, so ask again */
 };
 
 enum router_export_state {

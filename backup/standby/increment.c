@@ -33,7 +33,7 @@ struct backup_increment *backup_increment_new(struct backup_restoring *state,
     backup_sender_init(&increment->sender, state);
     backup_layers_init(&increment->layers, state);
     const struct router_export_config later = {
-        .after = after_ts, .until = state->begun_ts, .records = true};
+        .after = after_ts, .until = state->begun_ts, .records = true, .in_promotion = true};
     if (kind == BACKUP_INCREMENT_APPLY) backup_layers_start(&increment->layers);
     if (kind == BACKUP_INCREMENT_UNDO)
         increment->export = router_export_new(state->config.router, &later);

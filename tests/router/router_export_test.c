@@ -97,6 +97,22 @@ Test(router_export, fails_for_good_without_the_permission) {
     cr_assert(result.denied);
 }
 
+Test(router_export, asks_a_standby_again_only_during_its_promotion) {
+    poll_export();
+    REPLY(TAKE(1), INVALID, .reason = REASON_STANDBY, .text = S("a standby"));
+    cr_assert_eq(poll_export(), ROUTER_EXPORT_FAILED);
+    router_export_free(export);
+    export = router_export_new(wire.router, &(struct router_export_config){
+                                                .end = S("k"), .until = 50, .in_promotion = true});
+    poll_export();
+    REPLY(TAKE(1), INVALID, .reason = REASON_STANDBY, .text = S("a standby"));
+    cr_assert_eq(poll_export(), ROUTER_EXPORT_WAITING);
+    wire_pass(1000 * MS);
+    poll_export();
+    wire_reply(TAKE(1), PAGE(.rows = rows_of("a")));
+    cr_assert_eq(poll_export(), ROUTER_EXPORT_PAGE);
+}
+
 Test(router_export, refuses_rows_that_are_out_of_order_or_of_other_keys) {
     poll_export();
     const struct sent *sent = TAKE(1);
