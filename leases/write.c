@@ -62,8 +62,9 @@ bool lease_write_prepare(struct txn_command *command, int64_t id, struct arena *
         command->ops[i].lease = id;
     }
     if (id == 0 || !has_put || txn_command_inserts(command)) {
-        buf_printf(error, "a write with a lease needs the lease's id and a put; in place of an "
-                          "insert, use a put with a guard that the key is absent");
+        buf_printf(error, "a write with a lease needs the lease's id and a put, since only puts "
+                          "take a lease; in place of an insert, use a put with a guard that the "
+                          "key is absent");
         return false;
     }
     lease_attach(command, arena);

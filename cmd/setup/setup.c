@@ -115,8 +115,11 @@ static void add_named_hosts(struct setup *setup, const struct config_list *opera
     for (size_t i = 1; i < operands->count; i++)
         add_host(setup, operands->items[i].text, true);
     if (setup->host_count < SETUP_MEMBERS)
-        refuse(setup, "a cluster needs three hosts to survive the loss of one: run `flotilla setup "
-                      "DIR HOST HOST HOST`, or `flotilla dev-cluster` on one machine");
+        refuse(setup, setup_text(setup,
+                                 "the folder '%s' holds no cluster yet, and a new one needs three "
+                                 "hosts to survive the loss of one: run `flotilla setup DIR HOST "
+                                 "HOST HOST`, or `flotilla dev-cluster` on one machine",
+                                 operands->items[0].text));
 }
 
 /* ---- the backup ---- */
@@ -174,6 +177,11 @@ static DIR *open_directory(struct setup *setup, const struct config_list *operan
     const char *path = operands->items[0].text;
     struct stat found;
     if (stat(path, &found) != 0) {
+        if (strpbrk(path, ".:") && normalize(setup, path))
+            refuse(setup, setup_text(setup,
+                                     "'%s' looks like a host, but the folder comes first; for a "
+                                     "folder of that name, write ./%s",
+                                     path, path));
         add_named_hosts(setup, operands);
         setup->host_count = 0;
         if (!setup->status) setup->status = common_make_directory(path, &setup->error);

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """What `flotilla setup` writes, keeps and refuses. setup_steps_test.py starts the cluster."""
 
+import contextlib
 import pathlib
 import shutil
 import subprocess
@@ -34,6 +35,11 @@ class Setup(unittest.TestCase):
         self.assertIn(advice, err)
         self.assertEqual((sorted(self.top.rglob("*")), contents(self.top)), before)
         return err
+
+    def test_a_forgotten_folder_is_noticed(self):
+        self.enterContext(contextlib.chdir(self.top))
+        self.folder = "db0.example"
+        self.refused("the folder comes first", *HOSTS)
 
     def test_bad_input_writes_nothing(self):
         for few in range(3):
