@@ -203,6 +203,13 @@ func (l *link) silence() *failure {
 	return l.failure(codes.DeadlineExceeded, "no answer came in time")
 }
 
+// closed sends a call that has come too late on to the next link.
+func (l *link) closed() *failure {
+	f := l.server.unsent("the connection was closed")
+	f.blameless = true
+	return f
+}
+
 // call makes a unary call.
 func (l *link) call(ctx context.Context, method string, request, answer any,
 	timeout time.Duration) *failure {

@@ -58,6 +58,9 @@ func (l *link) openPipe() (*pipe, *failure) {
 	if l.pipe != old { // only the holder of opening writes it
 		return l.pipe, nil
 	}
+	if l.retired.Load() { // it may be full, and the callers would wait for a stream one by one
+		return nil, l.closed()
+	}
 	// Hints are ignored, but only a pipe that asks for them hears that its server is leaving.
 	s, f := l.open(l.server.cluster.ctx, keyValue+"Pipe", bothWays,
 		"flotilla-hints", "advertised", "flotilla-program", strconv.Itoa(os.Getpid()))
@@ -211,9 +214,7 @@ func (p *pipe) endIfIdle() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.waiting) == 0 {
-		f := p.stream.link.server.unsent("the connection was closed")
-		f.blameless = true
-		p.breakLocked(f)
+		p.breakLocked(p.stream.link.closed())
 	}
 }
 

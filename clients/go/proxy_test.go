@@ -169,3 +169,22 @@ func TestAFullConnectionIsFollowedByAnother(t *testing.T) {
 	must(client.Put(ctx, "k", nil))
 	equal(t, script.streams.Load() >= 8, true)
 }
+
+// If they waited at the full connection one after another, the last would run out of time.
+func TestCallersLeaveAFullConnectionTogether(t *testing.T) {
+	const callers = 2000
+	script, server := serve(t, 0, grpc.MaxConcurrentStreams(2))
+	script.requestIDs = make(chan string, 100*callers) // with room for retries
+	client := plainClient(t, server)
+	firstEvent(t, client)
+	firstEvent(t, client)
+	results := make(chan error, callers)
+	for i := 0; i < callers; i++ {
+		go func() { results <- errorOf(client.Put(ctx, "k", nil)) }()
+	}
+	for i := 0; i < callers; i++ {
+		if err := <-results; err != nil {
+			t.Fatal(err)
+		}
+	}
+}
