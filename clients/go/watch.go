@@ -11,9 +11,10 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-// A server reports progress at least every 10 seconds, so a stream that is silent for longer is
-// given up. But a long catch-up is silent too, so the time doubles until there is progress.
-const watchSilence = 15 * time.Second
+// A server reports progress at least every 10 seconds, or 16 in an upgrade from 0.1.0, so a stream
+// that is silent for longer is given up. But a long catch-up is silent too, so the time doubles
+// until there is progress.
+const watchSilence = 18 * time.Second
 
 // An Event is a change of a key.
 type Event struct {
