@@ -162,7 +162,7 @@ class Steps(unittest.TestCase):
         console = re.search(r"https://\S+/", printed)[0]
         curl = f'{environment}; cd "$FLOTILLA_CERTS_DIR"; curl -sS --cacert ca.crt {console}'
         login = "--fail --cert-type P12 --cert browser.p12:flotilla"
-        self.assertIn("browser.p12", attempt(f"{curl} -H 'Sec-Fetch-Dest: document'"))
+        attempt(f"{curl} -H 'Sec-Fetch-Dest: document' | grep -F browser.p12")
         self.assertIn("app.js", attempt(f"{curl} {login}"))
         attempt(f"{curl}api/v1/nodes {login} | grep -c {fourth.name}")
 
