@@ -34,6 +34,7 @@ type Txn struct {
 	savepoints []savepoint // the server's
 	kept       int         // so many of the writes that were sent have not been dropped since
 	readKey    []byte      // one that it has read
+	locks      bool        // it has asked for a lock
 	result     []byte
 }
 
@@ -314,7 +315,8 @@ func (t *Txn) exchange(ctx context.Context, step *kv.TransactRequest) (*kv.Trans
 	if f != nil {
 		return nil, f.notDone()
 	}
-	f = t.roundTrip(ctx, data, answer, t.patience(step))
+	t.locks = t.locks || step.ForUpdate
+	f = t.roundTrip(ctx, data, answer, t.patience())
 	if f == nil && answer.Outcome.GetState() == kv.Outcome_OPEN { // any other outcome says more
 		f = failureIn(answer.Read)
 	}
@@ -338,14 +340,14 @@ func (t *Txn) exchange(ctx context.Context, step *kv.TransactRequest) (*kv.Trans
 	return nil, t.errorOf(answer.Outcome)
 }
 
-// patience is how long the server may be silent. It bounds each step by the step's timeout, except
-// for the wait for a lock. There a run that gives up is repeated with twice the patience.
-func (t *Txn) patience(step *kv.TransactRequest) time.Duration {
-	timeout := time.Duration(t.begin.StepTimeoutUs) * time.Microsecond
-	if step.ForUpdate {
-		timeout *= 4
+// patience is how long the server may be silent. A wait for a lock is silent too, and giving it up
+// would lose its place in the line, so a run that locks waits until its deadline.
+func (t *Txn) patience() time.Duration {
+	timeout := greater(t.attempts.left(), time.Second)
+	if !t.locks {
+		timeout = lesser(timeout, time.Duration(t.begin.StepTimeoutUs)*time.Microsecond)
 	}
-	return withGrace(lesser(timeout, greater(t.attempts.left(), time.Second)))
+	return withGrace(timeout)
 }
 
 func (t *Txn) roundTrip(ctx context.Context, request encoded, answer *kv.TransactResponse,

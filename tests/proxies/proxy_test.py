@@ -157,8 +157,7 @@ def patience():
         finally:
             db.put("idle", "end")
         assert calls["Watch"] == len(watchers) and calls["Pipe"] == pipes, calls
-        # C opens none. Go opens a second, with twice the patience.
-        assert calls["Transact"] <= len(waiters), calls
+        assert calls["Transact"] == len(waiters) - 1, calls  # C opens none
         for waiter in *waiters, blocked:
             assert waiter.read().startswith("ok")
 
