@@ -51,7 +51,7 @@ class GoClient(unittest.TestCase):
                             == declarations(ROOT / "clients/go/flotillav1" / name),
                             f"{name} is out of date; run ./dev clients --generate")
 
-    def test_a_program_outside_the_checkout_builds_in_module_mode(self):
+    def test_the_manuals_program_builds_outside_the_checkout_in_module_mode(self):
         """Debian's sources stand in for downloads, without the modules that their tests use."""
         shutil.copytree(ROOT / "clients/go", self.directory / "client")
         lines = ["module outside", "go 1.19", f"require {MODULE} v0.0.0",
@@ -68,11 +68,16 @@ class GoClient(unittest.TestCase):
             (copy / "go.mod").write_text(f"module {name}\ngo {language}\n")
             lines.append(f"replace {name} => ../{copy.name}")
         outside = self.directory / "outside"
-        shutil.copytree(ROOT / "examples/wallet/go", outside)
+        outside.mkdir()
+        page = (ROOT / "docs/clients.md").read_text()
+        (outside / "main.go").write_text(page.split("```go\n")[1].split("```")[0])
         (outside / "go.mod").write_text("\n".join(lines) + "\n")
         subprocess.run(["go", "build", "-mod=mod"], cwd=outside, check=True, env={
             **os.environ, "GO111MODULE": "on", "GOPROXY": "off", "GOFLAGS": "", "GOWORK": "off"})
-        subprocess.run([outside / "outside"], input="", check=True, env=cluster.environment())
+        with TemporaryCluster(program=cluster.BIN, timeout=120) as servers:
+            printed = subprocess.check_output([outside / "outside"], text=True,
+                                              env={"FLOTILLA_ROUTER": servers.address})
+        self.assertEqual(printed, "reserved; the exposure became 250000\n")
 
     def test_the_wallet_pays_as_its_python_twin(self):
         program = go_program("examples/wallet/go")

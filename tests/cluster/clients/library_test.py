@@ -20,7 +20,7 @@ BUILD = pathlib.Path(cluster.BIN).resolve().parents[1]
 SANITIZED = BUILD.name == "asan"
 CC = ["clang", "-fsanitize=address,undefined"] if SANITIZED else ["cc"]
 WAYS = ("router", "placement")
-installed = {}  # of setUpModule: "libdir", "reserve"
+installed = {}  # of setUpModule: "libdir", "reserve", "flags"
 
 
 def call(*command, **variables):
@@ -40,7 +40,7 @@ def setUpModule():
     found = next(root.rglob("flotilla.pc")).parent
     flags = must("pkg-config", "--cflags", "--libs", "flotilla", PKG_CONFIG_LIBDIR=found,
                  PKG_CONFIG_SYSROOT_DIR=root)
-    installed.update(libdir=found.parent, reserve=root / "reserve")
+    installed.update(libdir=found.parent, reserve=root / "reserve", flags=shlex.split(flags))
     must(*CC, f"{cluster.ROOT}/examples/reserve.c", *shlex.split(flags), "-o", installed["reserve"])
 
 
@@ -72,6 +72,18 @@ class Bytes(ctypes.Structure):
 class Config(ctypes.Structure):
     _fields_ = [("size", ctypes.c_size_t), ("addresses", ctypes.c_char_p), ("others", ctypes.c_void_p * 5),
                 ("spread", ctypes.c_uint64)]
+
+
+class Manual(unittest.TestCase):
+    def test_its_first_program_reserves(self):
+        page = pathlib.Path(cluster.ROOT, "docs/library.md").read_text()
+        program = page.split("```c\n")[1].split("```")[0]
+        with small_cluster() as c:
+            source = pathlib.Path(c.path("first.c"))
+            source.write_text(program.replace("127.0.0.1:7000", c.router_address))
+            must(*CC, source, *installed["flags"], "-o", c.path("first"))
+            printed = must(c.path("first"), LD_LIBRARY_PATH=installed["libdir"])
+        self.assertEqual(printed, "reserved\n")
 
 
 class Library(unittest.TestCase):
