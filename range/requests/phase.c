@@ -13,8 +13,8 @@ struct slice range_phase_closed_text(const struct range_store *store) {
     static const char *const texts[] = {
         [CLUSTER_PRIMARY] =
             "the cluster is being restored; it opens when `flotilla restore` has finished",
-        [CLUSTER_STANDBY] = "the cluster is being promoted; it opens when `flotilla standby "
-                            "promote` has finished",
+        [CLUSTER_STANDBY] =
+            "the cluster is being promoted; it opens when `flotilla standby promote` has finished",
         [CLUSTER_DEMOTED] = "the cluster has switched over to its standby; use that one"};
     return slice_from_text(texts[range_store_role(store)]);
 }
