@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """A restore stages large tables beside the log, whoever dies, and processes can share it."""
 # Only in CI: it moves a few hundred megabytes.
+# Loads the machine: every replica builds large tables at once.
 
 import json
 import pathlib
@@ -14,6 +15,7 @@ from cluster import run, wait_until
 
 MIB = 1 << 20
 DATA = ["--keys", 15_000, "--value-bytes", 4096, "--random-values"]
+CALM = ("--election-timeout-ms", 2000)  # a new leader stages its tables again
 
 
 def tables(c, node, folder="**"):
@@ -57,7 +59,7 @@ class StagedRestore(unittest.TestCase):
         wait_until("no table is left", lambda: not any(staged(c, node) for node in range(3)), 60)
 
     def test_the_tables_are_large(self):
-        with cluster.Cluster(nodes=3, ranges=1) as c:
+        with cluster.Cluster(nodes=3, ranges=1, node_options=CALM) as c:
             self.assertEqual(self.keys_of(self.launch(c, "restore")), DATA[1])
             self.expect_complete(c)
             for node in range(3):
@@ -66,7 +68,7 @@ class StagedRestore(unittest.TestCase):
 
     def test_ranges_spread_while_they_are_empty_and_split_after_the_opening(self):
         with cluster.Cluster(nodes=6, ranges=1, schedulers=True,
-                             node_options=("--split-bytes", 4 * MIB)) as c:
+                             node_options=(*CALM, "--split-bytes", 4 * MIB)) as c:
             restore, seen = self.launch(c, "restore"), []
 
             def has_ended():
@@ -80,7 +82,7 @@ class StagedRestore(unittest.TestCase):
             wait_until("they split", lambda: len(c.wait_led(60)["ranges"]) > 4, 120, poll_s=0.5)
 
     def test_a_node_dies_while_it_stages_and_comes_back_at_the_end(self):
-        with cluster.Cluster(nodes=3, ranges=1) as c:
+        with cluster.Cluster(nodes=3, ranges=1, node_options=CALM) as c:
             restore = self.launch(c, "restore")
             wait_until("it stages", lambda: staged(c, 2), 120, poll_s=0.005)
             c.nodes[2].kill()

@@ -79,7 +79,11 @@ static void run_numbers(const char *method) {
     numbers.stream = open_stream(method, &number_events, &numbers);
     while (numbers.sent < 64)
         send_number(&numbers);
-    ECHO_WAIT(loop, numbers.received == numbers.target);
+    while (numbers.received < numbers.target) { /* a stall fails, but a slow machine does not */
+        const uint64_t before = numbers.received;
+        ECHO_WAIT(loop, numbers.received > before);
+    }
+    cr_assert_eq(numbers.received, numbers.target);
     cr_assert_eq(numbers.wrong, 0);
     rpc_stream_close(numbers.stream, RPC_CANCELLED, "done");
     ECHO_WAIT(loop, numbers.closed);
