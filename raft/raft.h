@@ -314,6 +314,7 @@ bool raft_conf_change_pending(const struct raft *raft);
  * the target leads or an election time-out has passed. DROPPED: no leader known. INVALID: `to` is
  * not a voter. */
 enum status raft_transfer_leader(struct raft *raft, uint64_t to);
+bool raft_transferring(const struct raft *raft);
 /* A transfer has failed after its target was told to stand: this leader gets no lease any more in
  * its term. */
 bool raft_lease_forfeited(const struct raft *raft);

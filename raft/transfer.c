@@ -33,6 +33,10 @@ void raft_continue_transfer(struct raft *raft, const struct raft_progress *progr
     if (progress->match == raft->log.last.index) send_timeout_now(raft, progress->id);
 }
 
+bool raft_transferring(const struct raft *raft) {
+    return raft->transfer_target != RAFT_NO_REPLICA;
+}
+
 bool raft_lease_forfeited(const struct raft *raft) {
     return raft->role == RAFT_LEADER && raft->transfer_begun &&
            raft->transfer_target == RAFT_NO_REPLICA;

@@ -25,6 +25,12 @@
 #include "range/formats/entry.h"
 #include "range/metrics.h"
 
+/* Commands wait out a transfer of leadership. It ends within an election time-out, and a refusal
+ * would reach their clients as overload. */
+static bool takes_commands(const struct range_replica *replica) {
+    return range_replica_may_propose(replica) && !raft_transferring(replica->raft);
+}
+
 /* Nobody passes it any more, or a flood of steps would starve it. */
 static bool is_overdue(const struct range_pending *pending, uint64_t now_us) {
     return now_us + (now_us - pending->since_us) / 3 >= pending->deadline.key;
@@ -85,7 +91,7 @@ static void refuse_when_late(struct range_worker *worker) {
     if (list_empty(&worker->commands->waiting) || !range_propose_oracle_late(worker, &text)) return;
     LIST_FOR_EACH_SAFE (node, &worker->commands->waiting) {
         struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_commands, in_waiting);
-        if (!range_replica_may_propose(replica)) continue;
+        if (!takes_commands(replica)) continue;
         LIST_FOR_EACH_SAFE (link, &replica->commands->waiting) {
             range_pending_refuse_text(range_pending_of(link), RANGE_REPLY_UNAVAILABLE,
                                       slice_from_buf(&text));
@@ -120,7 +126,7 @@ static uint32_t count_for_worker(struct range_worker *worker, uint64_t ask) {
     uint32_t count = 0;
     LIST_FOR_EACH (node, &worker->commands->waiting) {
         struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_commands, in_waiting);
-        if (range_replica_may_propose(replica) && !range_gather_for_entry(replica))
+        if (takes_commands(replica) && !range_gather_for_entry(replica))
             count += count_for_replica(replica, ask);
     }
     return count == 0 && worker->oracle.time_wanted ? 1 : count; /* 1: for no command */
@@ -177,7 +183,7 @@ static uint32_t entry_share(struct range_replica *replica, uint32_t timestamps) 
     return count;
 }
 
-/* The core took nothing: it does not lead, or is handing its leadership over. */
+/* The core took nothing: it does not lead, or too much of its log is uncommitted. */
 static void refuse_share(struct range_replica *replica, uint32_t count) {
     enum range_reply_code code = replica->leads ? RANGE_REPLY_BUSY : RANGE_REPLY_NOT_LEADER;
     for (uint32_t i = 0; i < count; i++)
@@ -314,8 +320,7 @@ bool range_propose_timestamps(struct range_worker *worker, uint64_t first, uint3
     LIST_FOR_EACH_SAFE (node, &worker->commands->waiting) {
         struct range_replica *replica = RANGE_REPLICA_OF(node, range_replica_commands, in_waiting);
         if (used == count) break;
-        if (range_replica_may_propose(replica))
-            used += propose_covered(replica, first + used, count - used);
+        if (takes_commands(replica)) used += propose_covered(replica, first + used, count - used);
     }
     return true;
 }

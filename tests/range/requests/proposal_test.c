@@ -189,17 +189,23 @@ Test(range_proposal, commands_gather_behind_an_entry_until_they_are_many_or_it_i
     cr_assert_eq(last_index(), before + 3);
 }
 
-Test(range_proposal, a_leader_that_hands_over_is_busy) {
+Test(range_proposal, commands_wait_out_a_transfer_that_fails) {
     solo_start();
+    solo.store->config.lease_reads = false; /* or it would stand again, for a new lease */
     solo.oracle_held = true;
-    const struct range_reply *first = solo_send(solo_put("a", "1")),
-                             *second = solo_ask(solo_put("a", "2")),
-                             *late = solo_ask(solo_put("a", "3"));
+    const struct range_reply *early = solo_ask(put_within(10 * SOLO_SECOND_US));
+    uint64_t before = last_index();
     range_store_transfer(solo.store, SOLO_LEFT, 2);
-    give_timestamps(100, 2);
-    SOLO_EXPECT(first, RANGE_REPLY_BUSY);
-    SOLO_EXPECT(second, RANGE_REPLY_BUSY);
+    give_timestamps(100, 1);
+    solo.oracle_held = false;
+    const struct range_reply *late = solo_ask(put_within(10 * SOLO_SECOND_US));
+    solo_run_us(5 * SOLO_TICK_US);
+    SOLO_EXPECT(early, SOLO_WAITS);
     SOLO_EXPECT(late, SOLO_WAITS);
+    cr_assert_eq(last_index(), before);
+    solo_run_us(SOLO_SECOND_US);
+    SOLO_EXPECT(early, RANGE_REPLY_OK);
+    SOLO_EXPECT(late, RANGE_REPLY_OK);
 }
 
 Test(range_proposal, a_deposed_leader_tells_each_what_it_knows) {
