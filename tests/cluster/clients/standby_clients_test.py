@@ -80,9 +80,15 @@ class Switches(unittest.TestCase):
 
     def clients(self, site, standby=None):
         """One in each language, logged in by password."""
-        return [self.enterContext(Driver(
+        return [self.client(language, site, standby) for language in DRIVERS]
+
+    def client(self, language, site, standby):
+        """It has logged in on return: passwords are checked one at a time, and C waits 10 s."""
+        client = self.enterContext(Driver(
             language, site.router_address, TIMEOUT_MS, (self.east.certs("ada"), "ada", PASSWORD),
-            standby.router_address if standby else "")) for language in DRIVERS]
+            standby.router_address if standby else ""))
+        client.expect("get a")
+        return client
 
     @contextlib.contextmanager
     def adding(self, adders, sums):
