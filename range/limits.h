@@ -253,6 +253,10 @@ static inline uint32_t range_limit(uint32_t configured, uint32_t limit) {
 /* Leadership transfers are tried again after so many election time-outs. */
 #define RANGE_TRANSFER_RETRY_ELECTIONS 2u
 
+/* ---- imports ---- */
+/* Of a worker: its last imports, whose copies get no entry while they are in the log. */
+#define RANGE_IMPORTS_REMEMBERED 64u
+
 /* ---- changes of replicas ---- */
 /* Replicas that one which is behind remembers although its descriptor does not list them yet. */
 #define RANGE_PEER_CACHE_MAX 4u

@@ -133,6 +133,12 @@ struct range_worker {
     struct list_node awake;   /* replicas that are ticked: those that are not quiet */
     struct list_node touched; /* replicas that may have ready work */
     struct list_node staging; /* tables of a restore that are being written (import/stage.c) */
+    /* The imports that were last proposed (import/admit.c). A ring. */
+    struct range_proposed_import {
+        uint64_t range_id, hash;
+        struct raft_log_id id;
+    } imports[RANGE_IMPORTS_REMEMBERED];
+    uint32_t imports_at;
 
     struct storage_batch *log_batch; /* entries, hard states, creations: synced */
     struct shared_log *shared_log;   /* writes into log_batch */

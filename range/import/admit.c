@@ -52,11 +52,30 @@ static enum status open_import(const struct range_replica *replica, struct slice
     return STATUS_INVALID;
 }
 
+/* A sender that hears nothing sends its import again. Another entry would be as slow as the first,
+ * and keep the next copies waiting, so the copy waits for the first. */
+static bool is_under_way(const struct range_replica *replica, uint64_t hash,
+                         struct raft_log_id *ret_id) {
+    for (uint32_t i = 0; i < RANGE_IMPORTS_REMEMBERED; i++) {
+        const struct range_proposed_import *known = &replica->worker->imports[i];
+        if (known->range_id != range_replica_id(replica) || known->hash != hash ||
+            known->id.term != replica->lead_term ||
+            known->id.index <= replica->applied.applied.index)
+            continue;
+        *ret_id = known->id;
+        return true;
+    }
+    return false;
+}
+
 static enum status propose(struct range_replica *replica, struct range_import import,
                            struct slice bytes, struct raft_log_id *ret_id) {
+    struct range_worker *worker = replica->worker;
+    const uint64_t hash = checksum64(bytes);
+    if (is_under_way(replica, hash, ret_id)) return STATUS_OK;
     struct buf seal = {0};
     if (import.seals && !import.is_increment) {
-        import.begins_history = range_store_has(replica->worker->store, FEATURE_HISTORIES);
+        import.begins_history = range_store_has(worker->store, FEATURE_HISTORIES);
         range_import_encode(&seal, &import);
         bytes = slice_from_buf(&seal);
     }
@@ -64,8 +83,11 @@ static enum status propose(struct range_replica *replica, struct range_import im
         replica, import.is_increment ? RANGE_ENTRY_INCREMENT : RANGE_ENTRY_IMPORT, bytes, false,
         ret_id);
     buf_done(&seal);
-    if (status == STATUS_OK) range_propose_only_above(replica, import.newest_ts);
-    return status;
+    if (status != STATUS_OK) return status;
+    range_propose_only_above(replica, import.newest_ts);
+    worker->imports[worker->imports_at++ % RANGE_IMPORTS_REMEMBERED] =
+        (struct range_proposed_import){range_replica_id(replica), hash, *ret_id};
+    return STATUS_OK;
 }
 
 /* For a claim, and for a claimant's seal, which needs no claim. */

@@ -4,7 +4,7 @@
  * attempt counted, one that needs longer than the router's patience would never end. So a part
  * remembers the attempts that it has stopped waiting for, and takes the first answer that any of
  * them brings. A read was sent after its call began, and so keeps the promise of its read mode. The
- * attempts of a write are copies, which a range may see in any order anyway.
+ * attempts of a write or an import are copies, which a range may see in any order anyway.
  *
  * They are forgotten when the part takes an answer, because its next question is another one. */
 #include "router/core/routes.h"
@@ -47,7 +47,7 @@ void router_overdue_note(struct router_part *part) {
     bool reads = call->op == ROUTER_GET || call->op == ROUTER_SCAN || call->op == ROUTER_EXPORT ||
                  call->op == ROUTER_RENEW;
     /* A claim changes the node's queues, so only the answer to its last attempt is true. */
-    if ((!reads && call->op != ROUTER_WRITE) || call->claim) return;
+    if ((!reads && call->op != ROUTER_WRITE && call->op != ROUTER_IMPORT) || call->claim) return;
     if (!router_part_repeatable(part)) return; /* it ends here */
     if (part->overdue_count == OVERDUE_MAX) forget_oldest(part);
     struct overdue *overdue = MEMORY_NEW(struct overdue);

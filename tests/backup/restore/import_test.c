@@ -141,6 +141,24 @@ Test(range_import, is_applied_again_after_a_restart_before_its_check) {
     cr_assert(is_stored("h"));
 }
 
+Test(range_import, copies_of_a_slow_one_share_its_entry) {
+    start();
+    solo.disk_held = true;
+    const struct raft *raft = solo_replica(SOLO_MIDDLE)->raft;
+    uint64_t before = raft_last_id(raft).index;
+    const struct range_reply *replies[6];
+    for (size_t i = 0; i < SOLO_COUNT(replies); i++)
+        replies[i] = solo_ask(import_of(put(i % 2 ? "h" : "i"), false));
+    SOLO_EXPECT(replies[4], SOLO_WAITS);
+    cr_assert_eq(raft_last_id(raft).index, before + 2);
+    solo.disk_held = false;
+    solo_settle();
+    for (size_t i = 0; i < SOLO_COUNT(replies); i++)
+        SOLO_EXPECT(replies[i], RANGE_REPLY_OK);
+    cr_assert(is_stored("h") && is_stored("i"));
+    SOLO_EXPECT(solo_ask(import_of(put("h"), false)), RANGE_REPLY_OK);
+}
+
 Test(range_import, a_version_that_a_compaction_may_drop_is_not_missed) {
     solo_start();
     solo_safe_point(SOLO_MIDDLE, 10);

@@ -15,7 +15,7 @@ from cluster import run, wait_until
 
 MIB = 1 << 20
 DATA = ["--keys", 15_000, "--value-bytes", 4096, "--random-values"]
-CALM = ("--election-timeout-ms", 2000)  # a new leader stages its tables again
+CALM = ("--election-timeout-ms", 2000)  # a new leader reads its tables back again
 
 
 def tables(c, node, folder="**"):

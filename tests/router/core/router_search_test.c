@@ -310,6 +310,15 @@ Test(router_search, the_late_answer_of_a_write_ends_it_and_the_search) {
     SENT_AFTER(1000 * MS / 2, 1000 * MS);
 }
 
+Test(router_search, the_late_answer_of_an_import_ends_it) {
+    struct result *import = SUBMIT(.op = ROUTER_IMPORT, .start = S("a"), .end = S("b"));
+    struct sent *first = TAKE(1);
+    wire_await();
+    TAKE(2);
+    REPLY(first, OK, .kind = RANGE_IMPORT);
+    ENDED(import, OK, "b");
+}
+
 Test(router_search, a_probe_that_has_not_left_is_not_silent) {
     wire_get("a");
     wire.unflushed = true;
