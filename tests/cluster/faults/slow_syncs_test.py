@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """While every node's syncs outlast the election time-out, writes succeed and leaders stay."""
-# Takes about 8 s.
+# Takes about 12 s.
 
 import os
 import pathlib
@@ -36,7 +36,9 @@ def main():
         for key in KEYS:
             put(c, key)
         os.truncate(delay, SYNC_MS)
-        for key in KEYS:  # a node does not expect its first slow sync
+        # A node does not expect its first slow sync. The second round awaits the elections that
+        # this may cause, which can begin after the write is answered.
+        for key in 2 * KEYS:
             put(c, key)
         before = elections(c)
         for key in KEYS:
