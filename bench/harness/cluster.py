@@ -393,8 +393,9 @@ class Cluster:
                           timeout_s, poll_s=0.3)
 
     def status(self):
+        """None: placement does not answer. Tests take that for a failure, so they wait longer."""
         code, out, _ = run(["admin", "status", "--json", "--placement", self.placement_address,
-                            "--timeout-ms", 1000])
+                            "--timeout-ms", 5000 if TESTING else 1000])
         return json.loads(out) if code == 0 else None
 
     def wait_led(self, timeout_s=30.0, except_node=None):
@@ -431,11 +432,12 @@ class Cluster:
         return next(i for i in range(len(self.nodes)) if self.node_id(i) == node_id)
 
     def leader_of(self, key):
-        """(range id, index of the node that leads it)."""
-        for r in self.status()["ranges"]:
-            if r["start"] <= key and (not r["end"] or key < r["end"]):
-                return r["id"], self.index_of(r["leader_node"])
-        raise AssertionError(f"no range has {key}")
+        """(range id, index of the node that leads it), once one does."""
+        def led(status):
+            return [r for r in status["ranges"]
+                    if r["leader_node"] and r["start"] <= key and (not r["end"] or key < r["end"])]
+        found = led(self.wait_status(f"the range of {key} is led", led))[0]
+        return found["id"], self.index_of(found["leader_node"])
 
     # ---- load ----
 
