@@ -24,7 +24,6 @@ struct range_page_ahead {
     struct arena arena;
     struct range_reply rows;
     uint64_t steps;
-    enum status status;
     struct range_session *session; /* of the request that it answers; NULL: none has come */
     struct range_reply reply;      /* to that request, without the rows */
 };
@@ -45,11 +44,8 @@ static void leave_slot(struct range_page_ahead *page) {
     page->slot = NULL;
 }
 
-/* A failure counts only here: nobody may have wanted those rows. */
 static void answer(const struct range_page_ahead *page) {
     struct range_worker *worker = page->base.job.worker;
-    if (page->status != STATUS_OK)
-        range_worker_fatal(worker, "scan", page->base.range_id, page->status);
     struct range_reply reply = page->reply;
     reply.rows = page->rows.rows;
     reply.row_count = page->rows.row_count;
@@ -70,8 +66,9 @@ static void run(struct range_disk_read *base, uint32_t part) {
     struct range_page_ahead *page = page_of(base);
     const struct mvcc_reader reader = {.engine = base->job.worker->store->engine,
                                        .snapshot = page->snapshot};
-    page->status =
+    enum status status =
         range_rows_read_page(&reader, &page->scan, &page->arena, &page->rows, &page->steps);
+    if (status != STATUS_OK) range_worker_fatal(base->job.worker, "scan", base->range_id, status);
     atomic_store(&base->bytes, page->arena.used_bytes);
 }
 

@@ -73,6 +73,14 @@ Test(range_scan_ahead, an_early_request_waits_for_the_page_and_its_twin_does_not
     cr_assert(early->row_count == twin->row_count && slice_equal(early->resume, twin->resume));
 }
 
+Test(range_scan_ahead, a_failed_read_stops_the_node_although_nobody_has_asked) {
+    start();
+    solo.disk_held = true;
+    next_page();
+    memory_engine_fail(solo.engine, MEMORY_ENGINE_READ, 0, STATUS_CORRUPTION);
+    solo_expect_fatal_in(resume_disk, "scan failed");
+}
+
 Test(range_scan_ahead, another_question_does_not_get_the_page) {
     start();
     next_page();
