@@ -320,6 +320,7 @@ struct sim_router {
     struct router_lack lack; /* that is asked for; its key is in `lacks_key` */
     uint8_t lacks_key[SIM_KEY_BYTES_MAX];
     struct sim_timer map_timeout;
+    uint64_t version_due_us;
     struct sim_watcher *watcher; /* of a client that outlives the process; NULL: none */
     struct sim_guest *guest;     /* NULL: none */
 };

@@ -91,8 +91,20 @@ static void schedule(struct sim_router *router, uint64_t guest_us) {
     sim_timer_start(sim, &router->host.wake, at_us > sim->now_us ? at_us : sim->now_us);
 }
 
+/* Some nodes may not have heard of it yet. Like a real router, it asks again every second. */
+static void learn_version(struct sim_router *router) {
+    const struct sim *sim = router->host.sim;
+    router->version_due_us = sim->now_us + SIM_SECOND_US;
+    for (uint32_t i = 0; i < sim->config.nodes; i++)
+        if (sim->nodes[i].store)
+            router_set_cluster_version(router->router, range_store_version(sim->nodes[i].store));
+}
+
 void sim_router_settle(struct sim_router *router) {
     if (!router->host.up) return;
+    if (router_cluster_version(router->router) != CLUSTER_VERSION_UNKNOWN &&
+        router->host.sim->now_us >= router->version_due_us)
+        learn_version(router);
     uint64_t host_us = sim_host_now_us(&router->host);
     sim_watcher_turn(router, host_us);
     uint64_t guest_us = router->guest ? router->guest->turn(router->guest, host_us) : UINT64_MAX;
@@ -120,14 +132,6 @@ static void learn_addresses(struct sim_router *router, const struct sim_body *bo
         if (sim_router_reaches(router, node))
             router_node_up(router->router, node->node_id, host_us);
     }
-}
-
-/* Some nodes may not have heard of it yet. */
-static void learn_version(struct sim_router *router) {
-    const struct sim *sim = router->host.sim;
-    for (uint32_t i = 0; i < sim->config.nodes; i++)
-        if (sim->nodes[i].store)
-            router_set_cluster_version(router->router, range_store_version(sim->nodes[i].store));
 }
 
 void sim_router_receive(struct sim_router *router, struct sim_message *message) {
