@@ -60,7 +60,7 @@ extern const struct command command_lease, command_hold, command_lock, command_e
 
 /* cmd/backup/ */
 extern const struct command command_backup, command_backup_run, command_restore, command_feed,
-    command_standby, command_standby_switch;
+    command_standby;
 
 /* admin's */
 extern const struct command command_admin_status, command_admin_contention, command_admin_ranges,

@@ -15,8 +15,18 @@ void backup_call_done(struct backup_call *call) {
     buf_done(&call->text);
 }
 
+void backup_call_repeat(struct backup_call *call, uint64_t pause_us) {
+    backup_call_reset(call);
+    call->retry_us = call->state->now_us + pause_us;
+    backup_restoring_wait(call->state, call->retry_us, SLICE_EMPTY);
+}
+
 bool backup_call_begins(struct backup_call *call) {
     if (call->stage != BACKUP_CALL_NONE) return false;
+    if (call->state->now_us < call->retry_us) {
+        backup_restoring_wait(call->state, call->retry_us, SLICE_EMPTY);
+        return false;
+    }
     call->stage = BACKUP_CALL_UNDER_WAY;
     if (!call->first_us) call->first_us = call->state->now_us;
     return true;
@@ -50,7 +60,7 @@ static void placement_answered(void *ctx, const struct control_reply *reply) {
 bool backup_call_ask(struct backup_call *call, const struct control_request *request) {
     struct backup_restoring *state = call->state;
     if (call->stage == BACKUP_CALL_ANSWERED) return true;
-    if (call->retry_us <= state->now_us && backup_call_begins(call))
+    if (backup_call_begins(call))
         state->config.control->call(state->config.control, request, placement_answered, call);
     backup_restoring_wait(state, call->stage == BACKUP_CALL_NONE ? call->retry_us : UINT64_MAX,
                           slice_from_buf(&call->text));
@@ -62,4 +72,10 @@ bool backup_call_succeeded(struct backup_call *call) {
     if (call->status != STATUS_OK)
         backup_restoring_fail_with(call->state, call->status, slice_from_buf(&call->text));
     return call->status == STATUS_OK;
+}
+
+bool backup_call_open(struct backup_call *call) {
+    if (backup_call_begins(call))
+        backup_archive_open(call->state->config.archive, backup_call_answer, call);
+    return backup_call_succeeded(call);
 }

@@ -21,6 +21,7 @@ struct backup_call {
 void backup_call_done(struct backup_call *call);
 /* For the next step. An answer of placement that is under way is dropped. */
 void backup_call_reset(struct backup_call *call);
+void backup_call_repeat(struct backup_call *call, uint64_t pause_us); /* likewise, after a pause */
 
 /* True: the caller now starts an operation of the archive, with the next function and `call`. */
 bool backup_call_begins(struct backup_call *call);
@@ -29,5 +30,6 @@ void backup_call_answer(void *call, enum status status, const char *error);
 bool backup_call_ask(struct backup_call *call, const struct control_request *request);
 /* True: it is answered with OK. Any other answer fails the state. */
 bool backup_call_succeeded(struct backup_call *call);
+bool backup_call_open(struct backup_call *call); /* the archive; true: that has succeeded */
 
 #endif

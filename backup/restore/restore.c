@@ -48,10 +48,9 @@ enum step {
 struct backup_restore {
     struct backup_restoring state;
     enum step step;
-    struct backup_call call;
+    struct backup_call call, recheck;
     struct backup_pages pages; /* of the plan's configuration */
     bool resumes;
-    uint64_t recheck_us; /* of those facts; UINT64_MAX: the question is under way */
     struct router_export *look;
     uint32_t looks; /* that have found rows */
     bool checks_pieces;
@@ -105,9 +104,7 @@ static uint64_t lowest_restorable(const struct backup_restore *restore, struct b
 
 static enum step step_open(struct backup_restore *restore) {
     struct backup_restoring *state = &restore->state;
-    if (backup_call_begins(&restore->call))
-        backup_archive_open(state->config.archive, backup_call_answer, &restore->call);
-    if (!backup_call_succeeded(&restore->call)) return OPEN;
+    if (!backup_call_open(&restore->call)) return OPEN;
     uint64_t newest_ts = backup_catalog_newest_moment(catalog_of(restore));
     state->report.at_ts =
         state->config.at.last_ts ? lowest_restorable(restore, state->config.at) : newest_ts;
@@ -346,8 +343,7 @@ static enum step step_finish(struct backup_restore *restore) {
     if (!has_asked(restore, CONTROL_RESTORE_FINISH)) return FINISH;
     if (restore->pages.next_part == 0 || !restore->call.facts.restoring) return OVER;
     backup_pages_turn(&restore->pages);
-    backup_call_reset(&restore->call);
-    backup_restoring_wait(&restore->state, restore->state.now_us, SLICE_EMPTY);
+    backup_call_repeat(&restore->call, 0);
     return FINISH;
 }
 
@@ -358,28 +354,21 @@ static enum step step_write(struct backup_restore *restore) {
 
 /* ---- a cluster that opens meanwhile ---- */
 
-static bool is_importing(const struct backup_restore *restore) {
-    return restore->step == FILL || restore->step == SEAL;
-}
-
-static void recheck_answered(void *ctx, const struct control_reply *reply) {
-    struct backup_restore *restore = ctx;
-    restore->recheck_us = restore->state.now_us + RECHECK_US;
-    if (reply->status != STATUS_OK || reply->facts.restoring || !is_importing(restore)) return;
-    restore->state.report.finished_before = true;
-    restore->step = FINISH;
-    backup_call_reset(&restore->call);
-}
-
 /* Another run, or a killed one's late request, may open the cluster. The nodes then refuse imports
  * just as they do before they have heard of the restore, so only placement can tell. */
 static void recheck(struct backup_restore *restore) {
-    const struct backup_restoring *state = &restore->state;
-    bool has_cause = state->config.shares || state->report.trouble;
-    if (!is_importing(restore) || !has_cause || state->now_us < restore->recheck_us) return;
-    restore->recheck_us = UINT64_MAX;
-    const struct control_request request = {.op = CONTROL_FACTS};
-    state->config.control->call(state->config.control, &request, recheck_answered, restore);
+    struct backup_restoring *state = &restore->state;
+    struct backup_call *call = &restore->recheck;
+    const bool has_cause = state->config.shares || state->report.trouble || call->first_us;
+    if ((restore->step != FILL && restore->step != SEAL) || !has_cause ||
+        !backup_call_ask(call, &(struct control_request){.op = CONTROL_FACTS}))
+        return;
+    if (call->status == STATUS_OK && !call->facts.restoring) {
+        state->report.finished_before = true;
+        restore->step = FINISH;
+        backup_call_repeat(&restore->call, 0);
+    }
+    backup_call_repeat(call, RECHECK_US);
 }
 
 /* ---- the owner's side ---- */
@@ -414,7 +403,7 @@ struct backup_restore *backup_restore_new(const struct backup_restore_config *co
     struct backup_restore *restore = MEMORY_NEW(struct backup_restore);
     struct backup_restoring *state = &restore->state;
     backup_restoring_init(state, config);
-    restore->call.state = state;
+    restore->call.state = restore->recheck.state = state;
     if (!buf_assign_prefix_end(&state->prefix_end, config->prefix)) buf_clear(&state->prefix_end);
     state->report.checked = &restore->check.found;
     restore->checks_pieces = config->prefix.len == 0 && !config->shares;
@@ -427,8 +416,7 @@ struct backup_restore *backup_restore_new(const struct backup_restore_config *co
 
 void backup_restore_free(struct backup_restore *restore) {
     if (!restore) return;
-    struct backup_restoring *state = &restore->state;
-    state->config.control->cancel(state->config.control, restore);
+    backup_call_done(&restore->recheck);
     backup_sender_done(&restore->sender);
     router_export_free(restore->look);
     backup_fill_free(restore->fill);
@@ -438,6 +426,6 @@ void backup_restore_free(struct backup_restore *restore) {
     backup_call_done(&restore->call);
     backup_pages_done(&restore->pages);
     buf_done(&restore->check.found.problems);
-    backup_restoring_done(state);
+    backup_restoring_done(&restore->state);
     memory_free(restore);
 }

@@ -1,17 +1,23 @@
-/* The rows are cut where the router believes ranges to end, so that the ranges work side by side.
+/* The steps that send an increment to the ranges of a standby, under the state's `begun_ts`:
+ *
+ *   APPLY  the rows of the state's plan
+ *   FENCE  nothing, to every range, which voids all earlier increments
+ *   UNDO   removes the rows that the ranges have above the moment
+ *   SEAL   begins a new history in every range
+ *
+ * The rows are cut where the router believes ranges to end, so that the ranges work side by side.
  * Where it is wrong, the sender goes on from range to range. */
-#include "backup/standby/increment.h"
-
 #include "backup/archive/runs.h"
 #include "backup/restore/layers.h"
 #include "backup/restore/sender.h"
+#include "backup/standby/steps.h"
 #include "base/memory.h"
 
 #define CALLS_MAX 32U
 
 struct backup_increment {
     struct backup_restoring *state;
-    enum backup_increment_kind kind;
+    enum step step;
     struct backup_sender sender;
     struct backup_answers answers;
     bool is_sent;
@@ -26,17 +32,16 @@ struct backup_increment {
     uint64_t ask_us; /* for the range map */
 };
 
-struct backup_increment *backup_increment_new(struct backup_restoring *state,
-                                              enum backup_increment_kind kind, uint64_t after_ts) {
+static struct backup_increment *increment_new(struct backup_restoring *state, enum step step,
+                                              uint64_t after_ts) {
     struct backup_increment *increment = MEMORY_NEW(struct backup_increment);
-    *increment = (struct backup_increment){state, kind, .page = decoder_make(SLICE_EMPTY)};
+    *increment = (struct backup_increment){state, step, .page = decoder_make(SLICE_EMPTY)};
     backup_sender_init(&increment->sender, state);
     backup_layers_init(&increment->layers, state);
     const struct router_export_config later = {
         .after = after_ts, .until = state->begun_ts, .records = true, .in_promotion = true};
-    if (kind == BACKUP_INCREMENT_APPLY) backup_layers_start(&increment->layers);
-    if (kind == BACKUP_INCREMENT_UNDO)
-        increment->export = router_export_new(state->config.router, &later);
+    if (step == APPLY) backup_layers_start(&increment->layers);
+    if (step == UNDO) increment->export = router_export_new(state->config.router, &later);
     return increment;
 }
 
@@ -59,8 +64,8 @@ static void send(struct backup_increment *increment, struct slice end) {
                                      .start = slice_from_buf(&increment->first),
                                      .end = end,
                                      .rows = slice_from_buf(&increment->batch),
-                                     .seals = increment->kind == BACKUP_INCREMENT_SEAL,
-                                     .removes = increment->kind == BACKUP_INCREMENT_UNDO,
+                                     .seals = increment->step == SEAL,
+                                     .removes = increment->step == UNDO,
                                      .answers = &increment->answers};
     backup_sender_add(&increment->sender, &call);
 }
@@ -101,7 +106,7 @@ static enum backup_read next_to_undo(struct backup_increment *increment,
 
 static enum backup_read next_row(struct backup_increment *increment,
                                  struct range_export_row *ret_row) {
-    if (increment->kind == BACKUP_INCREMENT_UNDO) return next_to_undo(increment, ret_row);
+    if (increment->step == UNDO) return next_to_undo(increment, ret_row);
     if (!increment->merge && !backup_layers_reduce(&increment->layers)) return BACKUP_READ_WAIT;
     if (!increment->merge) increment->merge = backup_layers_read(&increment->layers, SLICE_EMPTY);
     return backup_merge_next(increment->merge, ret_row);
@@ -153,12 +158,16 @@ static void send_everywhere(struct backup_increment *increment) {
     }
 }
 
-enum backup_increment_state backup_increment_poll(struct backup_increment *increment) {
-    const bool has_rows =
-        increment->kind == BACKUP_INCREMENT_APPLY || increment->kind == BACKUP_INCREMENT_UNDO;
-    if (increment->answers.worst != RANGE_IMPORT_DONE) return BACKUP_INCREMENT_OVERTAKEN;
-    if (!increment->is_sent) (has_rows ? send_rows : send_everywhere)(increment);
-    const bool is_applied = increment->is_sent && increment->sender.count == 0;
+enum step backup_increment_step(struct backup_standby *standby) {
+    const enum step step = standby->step;
+    if (!standby->increment)
+        standby->increment = increment_new(&standby->state, step, standby->own.moment_ts);
+    struct backup_increment *increment = standby->increment;
+    /* A range has a later timestamp, so a part was void, and all needs a new one. */
+    if (increment->answers.worst != RANGE_IMPORT_DONE) return step == APPLY ? BEGIN : CLOSE;
+    if (!increment->is_sent)
+        (step == APPLY || step == UNDO ? send_rows : send_everywhere)(increment);
+    if (increment->is_sent && increment->sender.count == 0) return step + 1;
     backup_sender_tick(&increment->sender);
-    return is_applied ? BACKUP_INCREMENT_APPLIED : BACKUP_INCREMENT_UNDER_WAY;
+    return step;
 }

@@ -1,42 +1,51 @@
-/* Keeps a standby cluster up to date with a continuous backup, or promotes it.
+/* Keeps a standby cluster up to date with a continuous backup, or promotes it. At the primary, it
+ * makes a planned switch, or cancels that.
  *
  * It runs on the thread of its router and ports, and retries the cluster's failures without limit.
- * It may be freed at any time, just before its archive. Placement has all its progress, so a new
- * one goes on from there, and takes over from any that still runs. */
+ * It may be freed at any time, just before its archive. Placement and the backup have all its
+ * progress, so a new one goes on from there. */
 #ifndef FLOTILLA_BACKUP_STANDBY_STANDBY_H
 #define FLOTILLA_BACKUP_STANDBY_STANDBY_H
 
 #include "backup/restore/restore.h"
 
+enum backup_task { BACKUP_FOLLOW, BACKUP_PROMOTE, BACKUP_SWITCH, BACKUP_CANCEL_SWITCH };
+
 struct backup_standby_config {
-    /* The ports and sizes, without `at`, `shares` and `prefix`. A promotion without an
-     * archive is forced: it opens the cluster at its moment. */
+    /* The ports and sizes, without `at`, `shares` and `prefix`. Without an archive, a promotion or
+     * a cancellation is forced. */
     struct backup_restore_config restore;
-    bool promotes;
+    enum backup_task task;
     bool needs_switch; /* a promotion is refused unless the primary has finished a switch */
     /* 0 for the defaults. */
     uint32_t poll_us;    /* between looks at the target: 100 ms */
+    uint32_t beat_us;    /* between a follower's heartbeats: 1 s */
     uint32_t pieces_max; /* in an increment, where the backup has a moment after them: 16 */
+};
+
+enum backup_activity {
+    BACKUP_BUSY,
+    BACKUP_SPARE,         /* it takes over when no other follower has a heartbeat */
+    BACKUP_AWAITS_COPY,   /* the backup has no moment yet */
+    BACKUP_AWAITS_MOMENT, /* a switch needs the backup's next one */
+    BACKUP_COPYING,       /* the backup's first moment */
+    BACKUP_FOLLOWING,
+    BACKUP_UNDOING, /* a forced promotion removes half an increment */
 };
 
 /* Valid until the next turn. */
 struct backup_standby_report {
-    bool awaits_backup; /* which has no moment yet */
-    bool is_copying;    /* the backup's first moment, as `copy` tells */
-    struct backup_restore_report copy;
-    bool is_following;
-    uint64_t moment_ts;       /* 0 until the cluster is known as a standby */
-    uint64_t rows, row_bytes; /* that this process has sent in increments */
-    const char *trouble;      /* why a request is being repeated, or NULL */
-    bool is_undoing;          /* a forced promotion removes half an increment */
-    bool over;
+    enum backup_activity activity;
+    /* The rows of its increments, its trouble, and its end. A follower ends with OK when the
+     * cluster is promoted, or is being promoted. */
+    struct backup_restore_report own;
+    struct backup_restore_report copy; /* of the first moment */
+    struct role_record role;           /* as placement last told it */
+    bool is_demoted;                   /* the primary of a switch refuses clients, or may */
     /* ---- when it is over ---- */
-    enum status status; /* OK: the cluster is promoted, or for a follower, is being promoted */
-    const char *error;
-    bool denied;
     bool has_stopped;  /* the standby cannot go on, and its status says why */
-    bool is_planned;   /* the promoted cluster has every write of its primary */
     bool was_promoted; /* before this process began */
+    uint64_t last_ts;  /* of a switch: the backup has this moment, and the cluster no later write */
 };
 
 struct backup_standby *backup_standby_new(const struct backup_standby_config *config);

@@ -21,6 +21,7 @@ void role_record_encode(struct buf *out, const struct role_record *record) {
     encode_u8(out, (uint8_t)record->role);
     encode_varint(out, record->backup_id);
     encode_varint(out, record->owner);
+    encode_varint(out, record->beats);
     encode_varint(out, record->moment_ts);
     encode_varint(out, record->begun_ts);
     encode_varint(out, record->manifest);
@@ -34,6 +35,7 @@ void role_record_decode(struct decoder *in, struct role_record *record) {
     record->role = role <= CLUSTER_DEMOTED ? (enum cluster_role)role : CLUSTER_PRIMARY;
     record->backup_id = decode_varint(in);
     record->owner = decode_varint(in);
+    record->beats = decode_varint(in);
     record->moment_ts = decode_varint(in);
     record->begun_ts = decode_varint(in);
     record->manifest = decode_varint(in);

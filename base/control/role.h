@@ -29,6 +29,7 @@ struct role_record {
     uint64_t backup_id; /* that it has followed, or was demoted through; 0: it has done neither */
     /* A timestamp that names the process that follows, or the switch. A higher one takes over. */
     uint64_t owner;
+    uint64_t beats;       /* counts its followers' requests, so a spare one sees that they live */
     uint64_t moment_ts;   /* every range has all rows up to here, so this is what reads see */
     uint64_t begun_ts;    /* no range has a row above this */
     uint64_t manifest;    /* earlier ones list nothing above `moment_ts` */
@@ -41,8 +42,8 @@ const char *cluster_role_name(enum cluster_role role); /* "standby" */
 /* Cuts a text that is too long. */
 void role_record_set_trouble(struct role_record *record, struct slice text);
 
-/* role u8 ‖ backup id, owner, moment ts, begun ts, manifest, promoted ts: varints ‖ planned u8 ‖
- * trouble bytes */
+/* role u8 ‖ backup id, owner, beats, moment ts, begun ts, manifest, promoted ts: varints ‖
+ * planned u8 ‖ trouble bytes */
 void role_record_encode(struct buf *out, const struct role_record *record);
 /* A failure sticks to the decoder. */
 void role_record_decode(struct decoder *in, struct role_record *record);

@@ -11,9 +11,9 @@ class Standby:
     def __init__(self, servers: Any, backup: Backup) -> None:
         self.servers, self.backup = servers, backup
 
-    def follower(self, *options: Any) -> Any:
+    def follower(self, *options: Any, name: str = "follow") -> Any:
         """`standby follow`, not launched yet."""
-        return cluster.Process("follow", self.servers.directory, [
+        return cluster.Process(name, self.servers.directory, [
             "standby", "follow", "--from", self.backup.url, "--placement",
             self.servers.placement_address, *self.backup.access, *options])
 

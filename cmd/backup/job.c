@@ -14,6 +14,7 @@
 #include "base/prng.h"
 #include "base/telemetry/log_output.h"
 #include "cmd/admin/admin.h"
+#include "cmd/backup/scratch.h"
 #include "cmd/signals.h"
 
 #define PATIENCE_US 30000000u
@@ -27,6 +28,8 @@ struct running_job {
     struct backup_objects *target;
     struct backup_retrying *retrying;
     struct backup_key key;
+    struct backup_archive *archive; /* of job_restore_config, like the next */
+    struct scratch_file scratch;
     struct rpc_turn_hook hook;
     struct rpc_timer timer;
     job_tick_fn *tick; /* NULL outside of job_run */
@@ -182,10 +185,23 @@ struct backup_archive *job_archive_new(const struct job *job) {
     return backup_archive_new(&config);
 }
 
+struct backup_restore_config job_restore_config(struct job *job) {
+    struct running_job *running = running_of(job);
+    if (job->objects) running->archive = job_archive_new(job);
+    scratch_file_init(&running->scratch, job->options->temp_dir);
+    struct backup_restore_config config = {job->router, job->control, running->archive,
+                                           &running->scratch.port};
+    for (size_t i = 0; i < sizeof config.entropy / sizeof config.entropy[0]; i++)
+        config.entropy[i] = prng_seed_from_system();
+    return config;
+}
+
 /* ---- the command ---- */
 
 void job_close(struct job *job) {
     struct running_job *running = running_of(job);
+    backup_archive_free(running->archive);
+    running->archive = NULL;
     rpc_backup_control_free(job->control);
     router_runtime_free(job->runtime);
     if (running->retrying) backup_retrying_free(running->retrying);
@@ -242,6 +258,7 @@ int job_main(const struct command_args *args, void *values, struct job_options *
                                   .hook.end_of_turn = end_of_turn,
                                   .timer.fire = wake};
     struct job *job = &running.job;
+    if (options->retry_for_s) job->patience_us = options->retry_for_s * 1000000;
     /* Ahead of the router's hook, which then sends what a tick has submitted. */
     rpc_loop_add_hook(job->loop, &running.hook);
     struct signals *signals = signals_watch(job->loop, caught, &running);

@@ -4,7 +4,7 @@
 #ifndef FLOTILLA_CMD_BACKUP_JOB_H
 #define FLOTILLA_CMD_BACKUP_JOB_H
 
-#include "backup/archive/archive.h"
+#include "backup/restore/restore.h"
 #include "cmd/common.h"
 #include "rpc/router/router_runtime.h"
 
@@ -13,12 +13,19 @@ struct job_options {
     struct common_options common;
     char *placement;
     uint64_t timeout_ms;
-    char *url, *key_file;
+    uint64_t retry_for_s;
+    char *url, *key_file, *temp_dir;
     char *s3_endpoint, *s3_region, *s3_credentials_file, *s3_ca_file;
 };
 
 #define JOB_OPTION(type, name, kind, field, fallback, help) \
     OPTION_OF(type, name, kind, job.field, fallback, "", 0, 0, help)
+
+#define JOB_RETRY_OPTION(type, help) \
+    OPTION_OF(type, "retry-for", CONFIG_U64, job.retry_for_s, "300", "s", 1, 86400, help)
+#define JOB_TEMP_DIR_OPTION(type)                           \
+    JOB_OPTION(type, "temp-dir", CONFIG_PATH, temp_dir, "", \
+               "merge a long chain of increments here instead of in TMPDIR or /var/tmp")
 
 /* For a command that talks to a cluster. */
 #define JOB_CLUSTER_OPTIONS(type)                                                           \
@@ -52,9 +59,10 @@ struct job {
     const char *command; /* "backup run" */
     const struct job_options *options;
     struct rpc_loop *loop;
-    uint64_t patience_us; /* 30 s, unless it is set before job_open_target; UINT64_MAX: no end */
-    bool shares_files;    /* likewise: new files get the mode that the umask allows */
-    bool passes_damage;   /* for job_archive_new, as in backup_archive_config */
+    /* --retry-for or else 30 s, unless it is set before job_open_target; UINT64_MAX: no end. */
+    uint64_t patience_us;
+    bool shares_files;  /* likewise: new files get the mode that the umask allows */
+    bool passes_damage; /* for job_archive_new, as in backup_archive_config */
     /* After job_connect. */
     struct router_runtime *runtime;
     struct router *router;
@@ -79,6 +87,8 @@ int job_open_target(struct job *job, bool writes) MUST_CHECK;
 bool job_target_is_failing(struct job *job); /* a call to it is being repeated */
 /* The archive at the open target. Free it before job_close. */
 struct backup_archive *job_archive_new(const struct job *job);
+/* The ports of a restore, which are the job's. The archive is NULL without an open target. */
+struct backup_restore_config job_restore_config(struct job *job);
 
 /* Tells the user now and then why the job makes no progress, and when it does again. NULL: it does.
  */

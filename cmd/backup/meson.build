@@ -13,7 +13,6 @@ cmd_sources += files(
   'run.c',
   'scratch.c',
   'standby.c',
-  'switch.c',
   'uncovered.c',
   'upkeep.c',
   'verify.c',

@@ -6,20 +6,17 @@
 
 #include "base/clock.h"
 #include "base/printable.h"
-#include "base/prng.h"
 #include "cmd/backup/give_backs.h"
 #include "cmd/backup/job.h"
 #include "cmd/backup/moment.h"
 #include "cmd/backup/restore_progress.h"
-#include "cmd/backup/scratch.h"
 #include "cmd/backup/uncovered.h"
 #include "cmd/kv/kv.h"
 
 struct restore_options {
     struct job_options job;
-    char *at, *prefix, *into, *temp_dir;
+    char *at, *prefix, *into;
     bool hex, overwrite, missing_only, share, json;
-    uint64_t retry_for_s;
 };
 
 #define OPTION(...) OPTION_OF(struct restore_options, __VA_ARGS__)
@@ -41,10 +38,9 @@ static const struct config_option restore_options[] = {
     OPTION("share", CONFIG_BOOL, share, "false", "", 0, 0,
            "divide the work with the same command on other machines, and skip the ranges that are "
            "complete; the backup is not checked before the cluster closes"),
-    OPTION("temp-dir", CONFIG_PATH, temp_dir, "", "", 0, 0,
-           "merge a long chain of increments here instead of in TMPDIR or /var/tmp"),
-    OPTION("retry-for", CONFIG_U64, retry_for_s, "300", "s", 1, 86400,
-           "give up when the backup's location or the cluster fails for this long"),
+    JOB_TEMP_DIR_OPTION(struct restore_options),
+    JOB_RETRY_OPTION(struct restore_options,
+                     "give up when the backup's location or the cluster fails for this long"),
     OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0, "print the result as JSON"),
     JOB_CLUSTER_OPTIONS(struct restore_options),
 };
@@ -233,32 +229,23 @@ static uint64_t tick(void *ctx, uint64_t now_us) {
 }
 
 static int run_restore(struct run *run) {
-    struct scratch_file scratch;
-    scratch_file_init(&scratch, run->options->temp_dir);
-    struct backup_restore_config config = {.router = run->job->router,
-                                           .control = run->job->control,
-                                           .archive = job_archive_new(run->job),
-                                           .scratch = &scratch.port,
-                                           .at = {run->at.first_ts, run->at.last_ts},
-                                           .shares = run->options->share,
-                                           .prefix = slice_from_buf(&run->prefix),
-                                           .into = slice_from_buf(&run->into),
-                                           .existing = existing_of(run->options)};
-    for (size_t i = 0; i < sizeof config.entropy / sizeof config.entropy[0]; i++)
-        config.entropy[i] = prng_seed_from_system();
+    struct backup_restore_config config = job_restore_config(run->job);
+    config.at = (struct backup_window){run->at.first_ts, run->at.last_ts};
+    config.shares = run->options->share;
+    config.prefix = slice_from_buf(&run->prefix);
+    config.into = slice_from_buf(&run->into);
+    config.existing = existing_of(run->options);
     run->restore = backup_restore_new(&config);
     restore_progress_init(&run->progress, restore_table.command, config.shares);
     job_run(run->job, tick, run);
     int exit_code = conclude(run, config.archive);
     backup_restore_free(run->restore);
-    backup_archive_free(config.archive);
     return exit_code;
 }
 
 static int restore(struct job *job, void *values) {
     struct run run = {.job = job, .options = values};
     job->passes_damage = true;
-    job->patience_us = run.options->retry_for_s * 1000000;
     int exit_code = parse_options(&run) ? job_open_target(job, false) : CMD_USAGE;
     if (exit_code == CMD_OK) exit_code = job_connect(job);
     const struct slice destination = slice_from_buf(run.into.len > 0 ? &run.into : &run.prefix);

@@ -14,7 +14,7 @@
 struct run_options {
     struct job_options job;
     bool continuous, full, share, keep_history, json;
-    uint64_t interval_ms, base_every_s, rate_limit, retry_for_s;
+    uint64_t interval_ms, base_every_s, rate_limit;
 };
 
 #define OPTION(...) OPTION_OF(struct run_options, __VA_ARGS__)
@@ -38,8 +38,9 @@ static const struct config_option run_options[] = {
            "and lets prune remove older pieces"),
     OPTION("rate-limit", CONFIG_U64, rate_limit, "0", "bytes/s", 0, 100000000000,
            "scan at most this much, before compression; 0 for no limit"),
-    OPTION("retry-for", CONFIG_U64, retry_for_s, "300", "s", 1, 86400,
-           "without --continuous: give up when the target or the cluster fails for this long"),
+    JOB_RETRY_OPTION(
+        struct run_options,
+        "without --continuous: give up when the target or the cluster fails for this long"),
     OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0,
            "print lines of JSON instead of text; with --continuous, one for each new moment"),
     JOB_CLUSTER_OPTIONS(struct run_options),
@@ -206,7 +207,7 @@ static int back_up(struct job *job, void *values) {
                                 "continuous backup afterwards");
         return CMD_USAGE;
     }
-    job->patience_us = options->continuous ? UINT64_MAX : options->retry_for_s * 1000000;
+    if (options->continuous) job->patience_us = UINT64_MAX;
     if (options->continuous && log_output_start(&job->error) != STATUS_OK) return CMD_FAILED;
     int exit_code = job_connect(job);
     if (exit_code == CMD_OK) exit_code = job_open_target(job, true);

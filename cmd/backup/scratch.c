@@ -53,7 +53,7 @@ static void clear(struct backup_scratch *port) {
 }
 
 void scratch_file_init(struct scratch_file *file, const char *directory) {
-    if (!directory[0]) directory = getenv("TMPDIR");
+    if (!directory || !directory[0]) directory = getenv("TMPDIR");
     if (!directory || !directory[0]) directory = "/var/tmp";
     *file = (struct scratch_file){{append, read_extent, clear}, directory, -1};
 }

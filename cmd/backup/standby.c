@@ -1,40 +1,33 @@
-/* `flotilla standby follow` and `promote`: the standby on real ports, and what it tells the user.
- */
+/* `flotilla standby`: its three commands on real ports, and what they tell the user. */
 #include "backup/standby/standby.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/prng.h"
 #include "base/telemetry/log_output.h"
-#include "cmd/backup/job.h"
 #include "cmd/backup/moment.h"
 #include "cmd/backup/restore_progress.h"
-#include "cmd/backup/scratch.h"
 #include "cmd/backup/upkeep.h"
 
+#define QUIET_US 15000000U /* more than a backup's default interval */
 #define FORCE_ADVICE                                                                               \
     "If the backup is lost or damaged for good, let `standby follow` apply what it can, and then " \
     "promote with --force instead of --from"
 
-struct standby_options {
+struct options {
     struct job_options job;
-    char *temp_dir;
-    bool promotes, planned, force, json;
-    uint64_t retry_for_s;
+    enum backup_task task;
+    bool planned, cancel, force, json;
 };
 
-#define OPTION(...) OPTION_OF(struct standby_options, __VA_ARGS__)
-#define TEMP_DIR_OPTION                                     \
-    OPTION("temp-dir", CONFIG_PATH, temp_dir, "", "", 0, 0, \
-           "merge a long chain of increments here instead of in TMPDIR or /var/tmp")
+#define FLAG(name, help) \
+    OPTION_OF(struct options, #name, CONFIG_BOOL, name, "false", "", 0, 0, help)
 
 static const struct config_option follow_options[] = {
-    JOB_TARGET_OPTIONS(struct standby_options, "from"),
-    TEMP_DIR_OPTION,
-    OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0,
-           "print a line of JSON for each new moment"),
-    JOB_CLUSTER_OPTIONS(struct standby_options),
+    JOB_TARGET_OPTIONS(struct options, "from"),
+    JOB_TEMP_DIR_OPTION(struct options),
+    FLAG(json, "print a line of JSON for each new moment"),
+    JOB_CLUSTER_OPTIONS(struct options),
 };
 
 static const struct config_table follow_table = {
@@ -43,22 +36,45 @@ static const struct config_table follow_table = {
         "Restores a continuous backup into a new cluster, and then applies its changes as "
         "they appear. The cluster serves reads, and refuses writes until it is promoted. "
         "Run the command again after any interruption, and it goes on. It exits with 0 when "
-        "the cluster is promoted, and with 1 if the backup does not let it go on.",
+        "the cluster is promoted, and with 1 if the backup does not let it go on. A second "
+        "follower waits as a spare.",
     .examples = "  flotilla standby follow --from s3://backups/ledger --placement west1:7001\n",
     TABLE_OPTIONS(follow_options),
 };
 
+static const struct config_option switch_options[] = {
+    JOB_OPTIONAL_TARGET_OPTIONS(struct options),
+    FLAG(cancel, "serve clients again, unless a promotion has closed the backup"),
+    FLAG(force, "with --cancel and without --from: the backup is lost, and you know that no "
+                "standby has been promoted"),
+    JOB_RETRY_OPTION(struct options,
+                     "give up when the backup stands still, or the cluster fails, for this long"),
+    FLAG(json, "print the result as JSON"),
+    JOB_CLUSTER_OPTIONS(struct options),
+};
+
+static const struct config_table switch_table = {
+    .command = "standby switch",
+    .synopsis = "Begins a planned switch at the primary. The cluster refuses clients from then on, "
+                "also after a restart, and ends no lease or hold. The command returns when the "
+                "continuous backup has the cluster's last write. Then run `standby promote "
+                "--planned` at the standby. An interrupted switch goes on when you run it again.",
+    .examples =
+        "  flotilla standby switch --from s3://backups/ledger --placement east1:7001\n"
+        "  flotilla standby switch --from s3://backups/ledger --placement east1:7001 --cancel\n",
+    TABLE_OPTIONS(switch_options),
+};
+
 static const struct config_option promote_options[] = {
-    JOB_OPTIONAL_TARGET_OPTIONS(struct standby_options),
-    OPTION("planned", CONFIG_BOOL, planned, "false", "", 0, 0,
-           "change nothing unless the primary has finished `standby switch`"),
-    OPTION("force", CONFIG_BOOL, force, "false", "", 0, 0,
-           "in place of --from, if the backup is lost or damaged: open at the last whole moment"),
-    TEMP_DIR_OPTION,
-    OPTION("retry-for", CONFIG_U64, retry_for_s, "300", "s", 1, 86400,
-           "give up when the backup's location or the cluster fails for this long"),
-    OPTION("json", CONFIG_BOOL, json, "false", "", 0, 0, "print the result as JSON"),
-    JOB_CLUSTER_OPTIONS(struct standby_options),
+    JOB_OPTIONAL_TARGET_OPTIONS(struct options),
+    FLAG(planned, "change nothing unless the primary has finished `standby switch`"),
+    FLAG(force,
+         "in place of --from, if the backup is lost or damaged: open at the last whole moment"),
+    JOB_TEMP_DIR_OPTION(struct options),
+    JOB_RETRY_OPTION(struct options,
+                     "give up when the backup's location or the cluster fails for this long"),
+    FLAG(json, "print the result as JSON"),
+    JOB_CLUSTER_OPTIONS(struct options),
 };
 
 static const struct config_table promote_table = {
@@ -77,174 +93,212 @@ static const struct config_table promote_table = {
 
 struct run {
     struct job *job;
-    const struct standby_options *options;
+    const struct options *options;
     struct backup_standby *standby;
+    struct backup_standby_report report; /* of the last tick */
     struct restore_progress progress;
-    bool told_of_waiting, told_of_undoing, is_copying;
+    const char *trouble;
+    uint64_t well_us; /* when it last had no trouble, or the cluster took rows */
     uint64_t told_ts;
-    uint64_t well_us, well_rows; /* when the cluster last took rows, or gave no trouble */
 };
 
-static void print_moment(const struct run *run, const struct backup_standby_report *report) {
+/* ---- while it runs ---- */
+
+static void print_moment(const struct run *run, const char *text) {
+    const struct backup_standby_report *report = &run->report;
     if (run->options->json) {
         cJSON *object = json_object();
-        upkeep_add_moment(object, "moment", report->moment_ts);
-        json_add_u64(object, "rows", report->rows);
-        json_add_u64(object, "row_bytes", report->row_bytes);
-        if (run->options->promotes) json_add_bool(object, "planned", report->is_planned);
+        upkeep_add_moment(object, "moment", report->role.moment_ts);
+        json_add_u64(object, "rows", report->own.keys);
+        json_add_u64(object, "row_bytes", report->own.row_bytes);
+        if (run->options->task == BACKUP_PROMOTE)
+            json_add_bool(object, "planned", report->role.is_planned);
         common_print_json_take(object);
     } else {
-        printf("%s %s (version %" PRIu64 ")\n",
-               run->options->promotes ? "promoted; the cluster is open, as of" : "following, from",
-               moment_format(report->moment_ts).text, report->moment_ts);
+        printf("%s %s (version %" PRIu64 ")\n", text, moment_format(report->role.moment_ts).text,
+               report->role.moment_ts);
     }
     (void)fflush(stdout); /* the standby does not depend on a reader */
 }
 
-static void tell_news(struct run *run, const struct backup_standby_report *report) {
-    const char *command = run->job->command;
-    if (report->awaits_backup && !run->told_of_waiting)
-        common_complain_text(command, "waiting until %s holds a whole copy", run->options->job.url);
-    if (report->is_undoing && !run->told_of_undoing)
-        common_complain_text(command, "removing half an increment, which reads all keys");
-    run->told_of_waiting |= report->awaits_backup;
-    run->told_of_undoing |= report->is_undoing;
-    if (report->is_copying || run->is_copying) restore_progress_show(&run->progress, &report->copy);
-    if (run->is_copying && !report->is_copying && report->copy.status == STATUS_OK)
+static void tell_progress(struct run *run, enum backup_activity before) {
+    static const char *const texts[] = {
+        [BACKUP_SPARE] = "another follower is at work; waiting to take over when it stops",
+        [BACKUP_AWAITS_COPY] = "waiting until the backup holds a whole copy",
+        [BACKUP_AWAITS_MOMENT] = "waiting for the backup's next moment",
+        [BACKUP_UNDOING] = "removing half an increment, which reads all keys"};
+    const struct backup_standby_report *report = &run->report;
+    const enum backup_activity now = report->activity;
+    if (now != before && texts[now]) common_complain_text(run->job->command, "%s", texts[now]);
+    if (now == BACKUP_COPYING || before == BACKUP_COPYING)
+        restore_progress_show(&run->progress, &report->copy);
+    if (before == BACKUP_COPYING && now != before && report->copy.status == STATUS_OK)
         progress_finish(&run->progress.importing);
-    run->is_copying = report->is_copying;
-    job_warn_of_retry(run->job, report->trouble);
-    if (run->options->promotes || !report->is_following || report->moment_ts == run->told_ts)
-        return;
-    if (!run->told_ts || run->options->json) print_moment(run, report);
-    run->told_ts = report->moment_ts;
+    if (run->options->task != BACKUP_FOLLOW || now != BACKUP_FOLLOWING) return;
+    if (!run->told_ts || (run->options->json && report->role.moment_ts > run->told_ts))
+        print_moment(run, "following, from");
+    run->told_ts = report->role.moment_ts;
 }
 
 static uint64_t tick(void *ctx, uint64_t now_us) {
     struct run *run = ctx;
+    const struct backup_standby_report before = run->report;
+    const struct backup_restore_report *own = &run->report.own;
     const uint64_t due_us = backup_standby_tick(run->standby, now_us);
-    const struct backup_standby_report report = backup_standby_report(run->standby);
-    tell_news(run, &report);
-    if (!report.trouble || report.rows > run->well_rows) run->well_us = now_us;
-    run->well_rows = report.rows;
-    const bool gives_up =
-        run->options->promotes && now_us - run->well_us > run->options->retry_for_s * 1000000;
-    return report.over || gives_up || run->job->signals > 0 ? JOB_DONE : due_us;
+    run->report = backup_standby_report(run->standby);
+    tell_progress(run, before.activity);
+    run->trouble = own->trouble;
+    if (run->report.activity == BACKUP_AWAITS_MOMENT)
+        run->trouble = "the backup stands still, as if no `flotilla backup run --continuous` were "
+                       "writing to it";
+    if (!run->trouble || own->keys > before.own.keys) run->well_us = now_us;
+    job_warn_of_retry(run->job, now_us - run->well_us > QUIET_US ? run->trouble : own->trouble);
+    const bool gives_up = run->job->signals > 0 || now_us - run->well_us > run->job->patience_us;
+    return own->over || gives_up ? JOB_DONE : due_us;
 }
 
-static int conclude_following(const struct run *run, const struct backup_standby_report *report) {
-    if (report->over && report->status == STATUS_OK)
+/* ---- its end ---- */
+
+static void print_promotion(const struct run *run) {
+    const char *command = run->job->command;
+    if (run->report.was_promoted) common_complain_text(command, "it was promoted before");
+    print_moment(run, "promoted; the cluster is open, as of");
+    if (!run->options->json)
+        puts(run->report.role.is_planned
+                 ? "it has every write that the old primary acknowledged"
+                 : "later writes of the old primary are lost; clients may send them again under "
+                   "the same ids");
+    if (run->options->force && !run->report.was_promoted)
+        common_complain_text(command, "the backup is not closed, so nothing keeps the old primary "
+                                      "from serving; keep it stopped");
+}
+
+static void print_switch(const struct options *options,
+                         const struct backup_standby_report *report) {
+    if (options->json) {
+        cJSON *object = json_object();
+        json_add_text(object, "role", cluster_role_name(report->role.role));
+        upkeep_add_moment(object, "last", report->last_ts);
+        common_print_json_take(object);
+    } else if (options->cancel) {
+        puts(report->is_demoted ? "the switch is cancelled, and the cluster serves clients again"
+                                : "no switch is under way");
+        if (options->force) puts("run --cancel again with --from as soon as the backup is back");
+    } else {
+        printf("the cluster refuses clients, and the backup has its last write, as of %s (version "
+               "%" PRIu64 ")\nnow run `flotilla standby promote --planned` at the standby\n",
+               moment_format(report->last_ts).text, report->last_ts);
+    }
+}
+
+/* What follows the reason of a failure. */
+static const char *way_out(const struct options *options,
+                           const struct backup_standby_report *report) {
+    const enum status status = report->own.status;
+    if (options->task >= BACKUP_SWITCH) {
+        if (status == STATUS_LOCKED) return ". Empty this cluster, and let it follow that one";
+        if (report->is_demoted)
+            return ". The cluster refuses clients until its switch is cancelled";
+        return report->own.over || options->cancel ? "" : ". The cluster still serves clients";
+    }
+    if (!report->own.over) return "; run the command again to go on";
+    if (report->has_stopped)
+        return options->task == BACKUP_FOLLOW
+                   ? ". Run the command again once that is mended, or follow with an emptied "
+                     "cluster"
+                   : ". The backup is closed. Run the command again once that is mended, or open "
+                     "at that moment with --force instead of --from";
+    const bool may_force = options->task == BACKUP_PROMOTE && !options->planned &&
+                           !options->force && report->role.moment_ts && status != STATUS_LOCKED &&
+                           status != STATUS_MISMATCH;
+    return may_force ? ". " FORCE_ADVICE : "";
+}
+
+static int conclude(const struct run *run) {
+    const struct backup_standby_report *report = &run->report;
+    const enum backup_task task = run->options->task;
+    struct buf *error = &run->job->error;
+    if (report->own.over ? report->own.status != STATUS_OK : task != BACKUP_FOLLOW) {
+        const char *stopped = run->job->signals > 0 ? "interrupted" : run->trouble;
+        buf_printf(error, "%s", report->own.over ? report->own.error : stopped);
+        if (report->has_stopped)
+            buf_printf(error, ". The standby stays at %s",
+                       moment_format(report->role.moment_ts).text);
+        buf_printf(error, "%s", way_out(run->options, report));
+        return report->own.denied ? CMD_DENIED : CMD_FAILED;
+    }
+    if (task == BACKUP_PROMOTE) print_promotion(run);
+    if (task >= BACKUP_SWITCH) print_switch(run->options, report);
+    if (task == BACKUP_FOLLOW && report->own.over)
         common_complain_text(
             run->job->command, "the cluster %s",
             report->was_promoted
                 ? "was promoted, and follows no more"
                 : "is being promoted; if `standby promote` has stopped, run that again");
-    if (report->status == STATUS_OK) return CMD_OK;
-    buf_printf(&run->job->error, "%s", report->error);
-    if (report->has_stopped)
-        buf_printf(&run->job->error,
-                   ". The standby stays at %s. Run the command again once that is mended, or "
-                   "follow with an emptied cluster",
-                   moment_format(report->moment_ts).text);
-    return CMD_FAILED;
+    return CMD_OK;
 }
 
-static int conclude_promotion(const struct run *run, const struct backup_standby_report *report) {
-    struct job *job = run->job;
-    if (!report->over) {
-        buf_printf(&job->error, "%s; run the command again to go on",
-                   job->signals > 0 ? "interrupted" : report->trouble);
-    } else if (report->status != STATUS_OK) {
-        buf_printf(&job->error, "%s", report->error);
-        if (report->has_stopped)
-            buf_printf(&job->error,
-                       ". The backup is closed, and the standby is at %s. Run the command again "
-                       "once that is mended, or open there with --force instead of --from",
-                       moment_format(report->moment_ts).text);
-        else if (report->moment_ts && !run->options->planned && !run->options->force &&
-                 report->status != STATUS_LOCKED && report->status != STATUS_MISMATCH)
-            buf_printf(&job->error, ". %s", FORCE_ADVICE);
-    } else {
-        if (report->was_promoted) common_complain_text(job->command, "it was promoted before");
-        print_moment(run, report);
-        if (!run->options->json)
-            puts(report->is_planned ? "it has every write that the old primary acknowledged"
-                                    : "later writes of the old primary are lost; clients may send "
-                                      "them again under the same ids");
-        if (run->options->force && !report->was_promoted)
-            common_complain_text(job->command, "the backup is not closed, so nothing keeps the old "
-                                               "primary from serving; keep it stopped");
-    }
-    return job->error.len > 0 ? CMD_FAILED : CMD_OK;
+/* ---- the commands ---- */
+
+static const char *usage_problem(const struct options *options) {
+    const bool has_target = options->job.url[0] != 0;
+    const bool may_force = options->task == BACKUP_PROMOTE ? !options->planned : options->cancel;
+    if (options->force ? may_force && !has_target : has_target) return NULL;
+    if (options->task == BACKUP_PROMOTE)
+        return "give either the backup's location with --from, or --force alone. " FORCE_ADVICE;
+    return options->force ? "--force goes with --cancel, and without --from"
+                          : "give the backup's location with --from";
 }
 
-static int run_standby(struct job *job, const struct standby_options *options) {
-    struct scratch_file scratch;
-    scratch_file_init(&scratch, options->temp_dir);
-    struct backup_standby_config config = {
-        .restore = {.router = job->router,
-                    .control = job->control,
-                    .archive = job->objects ? job_archive_new(job) : NULL,
-                    .scratch = &scratch.port},
-        .promotes = options->promotes,
-        .needs_switch = options->planned};
-    for (size_t i = 0; i < sizeof config.restore.entropy / sizeof config.restore.entropy[0]; i++)
-        config.restore.entropy[i] = prng_seed_from_system();
-    struct run run = {job, options, backup_standby_new(&config)};
-    restore_progress_init(&run.progress, job->command, false);
-    job_run(job, tick, &run);
-    const struct backup_standby_report report = backup_standby_report(run.standby);
-    const int exit_code =
-        (options->promotes ? conclude_promotion : conclude_following)(&run, &report);
-    backup_standby_free(run.standby);
-    if (config.restore.archive) backup_archive_free(config.restore.archive);
-    return report.denied ? CMD_DENIED : exit_code;
-}
-
-static int follow(struct job *job, void *values) {
-    job->passes_damage = true;
-    job->patience_us = UINT64_MAX;
-    if (log_output_start(&job->error) != STATUS_OK) return CMD_FAILED;
-    int exit_code = job_open_target(job, false);
-    if (exit_code == CMD_OK) exit_code = job_connect(job);
-    return exit_code == CMD_OK ? run_standby(job, values) : exit_code;
-}
-
-static int promote(struct job *job, void *values) {
-    struct standby_options *options = values;
-    options->promotes = job->passes_damage = true;
-    job->patience_us = options->retry_for_s * 1000000;
-    if (options->force ? options->planned || options->job.url[0] : !options->job.url[0]) {
-        buf_printf(&job->error,
-                   "give either the backup's location with --from, or --force alone. %s",
-                   FORCE_ADVICE);
+static int run_task(struct job *job, void *values) {
+    struct options *options = values;
+    if (options->cancel) options->task = BACKUP_CANCEL_SWITCH;
+    if (usage_problem(options)) {
+        buf_printf(&job->error, "%s", usage_problem(options));
         return CMD_USAGE;
     }
+    job->passes_damage = options->task < BACKUP_SWITCH;
+    if (options->task == BACKUP_FOLLOW) {
+        job->patience_us = UINT64_MAX;
+        if (log_output_start(&job->error) != STATUS_OK) return CMD_FAILED;
+    }
     int exit_code = options->force ? CMD_OK : job_open_target(job, false);
-    if (exit_code != CMD_OK) buf_printf(&job->error, ". %s", FORCE_ADVICE);
+    if (exit_code != CMD_OK && options->task == BACKUP_PROMOTE)
+        buf_printf(&job->error, ". %s", FORCE_ADVICE);
     if (exit_code == CMD_OK) exit_code = job_connect(job);
-    return exit_code == CMD_OK ? run_standby(job, options) : exit_code;
+    if (exit_code != CMD_OK) return exit_code;
+    const struct backup_standby_config config = {job_restore_config(job), options->task,
+                                                 options->planned};
+    struct run run = {job, options, backup_standby_new(&config),
+                      .well_us = rpc_loop_now_us(job->loop)};
+    restore_progress_init(&run.progress, job->command, false);
+    job_run(job, tick, &run);
+    exit_code = conclude(&run);
+    backup_standby_free(run.standby);
+    return exit_code;
 }
 
-static int cmd_follow(const struct command_args *args) {
-    struct standby_options options = {0};
-    return job_main(args, &options, &options.job, follow);
-}
-
-static int cmd_promote(const struct command_args *args) {
-    struct standby_options options = {0};
-    return job_main(args, &options, &options.job, promote);
+static int run_command(const struct command_args *args) {
+    struct options options = {.task = args->table == &follow_table    ? BACKUP_FOLLOW
+                                      : args->table == &promote_table ? BACKUP_PROMOTE
+                                                                      : BACKUP_SWITCH};
+    return job_main(args, &options, &options.job, run_task);
 }
 
 static const struct command command_follow = {.name = "follow",
                                               .help = "keep a cluster up to date with a backup",
-                                              .run = cmd_follow,
+                                              .run = run_command,
                                               .table = &follow_table};
+static const struct command command_switch = {
+    .name = "switch",
+    .help = "make a primary hand over to its standby, or cancel that",
+    .run = run_command,
+    .table = &switch_table};
 static const struct command command_promote = {.name = "promote",
                                                .help = "make a standby the primary",
-                                               .run = cmd_promote,
+                                               .run = run_command,
                                                .table = &promote_table};
-static const struct command *const standby_parts[] = {&command_follow, &command_standby_switch,
+static const struct command *const standby_parts[] = {&command_follow, &command_switch,
                                                       &command_promote, NULL};
 
 const struct command command_standby = {

@@ -47,8 +47,9 @@ static inline bool placement_control_is_of_phase(const struct placement_control 
 /* Without these, the stored history could not be read again. */
 static inline bool placement_control_has_sound_role(const struct placement_control *control) {
     const struct control_request *request = &control->request;
+    const bool ends_copy = request->op == CONTROL_FOLLOW && request->restore_id;
     return !control_op_is_of_role(request->op) ||
-           (request->role.backup_id && (request->op != CONTROL_FOLLOW || request->role.moment_ts));
+           (request->role.backup_id && (!ends_copy || request->role.moment_ts));
 }
 
 static inline bool placement_history_restoring(const struct placement_history *history) {

@@ -45,7 +45,7 @@ static void advance(struct role_record *own, const struct role_record *asked) {
     }
     own->owner = asked->owner;
     own->begun_ts = max_u64(own->begun_ts, max_u64(asked->begun_ts, asked->moment_ts));
-    own->is_planned |= asked->is_planned;
+    own->beats++;
 }
 
 static enum status follow(struct placement_state *state, const struct placement_control *control,
@@ -75,6 +75,7 @@ static enum status promote(struct placement_state *state, const struct placement
     if (control->request.role.owner < state->history.role.owner)
         return refuse(STATUS_LOCKED, "another process has taken over this promotion", why);
     state->history.role.owner = control->request.role.owner;
+    state->history.role.is_planned |= control->request.role.is_planned;
     placement_restore_close(state, control);
     return STATUS_OK;
 }

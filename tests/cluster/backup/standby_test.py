@@ -129,6 +129,23 @@ class Refusals(Sites):
         self.agent.kill()
         wait_until("the lag has grown", lambda: lag_s() > 1.5, PATIENCE_S)
 
+    def test_a_second_follower_waits_until_the_first_is_silent(self):
+        spare = self.start(self.standby.follower(name="spare"))
+        wait_until("it waits", lambda: "another follower" in spare.log(), PATIENCE_S)
+        self.standby.wait_moment(self.follower, self.catch_up() + (5000 << COUNTER_BITS))
+        self.assertNotIn("following", spare.log())
+        frozen, self.follower = self.follower, spare
+        frozen.pause()
+        self.catch_up()
+        frozen.resume()
+        self.assertEqual(frozen.wait(PATIENCE_S), 1)
+        self.assertIn("has taken over", frozen.log())
+        self.assertIsNone(self.standby.state()["stopped"])
+        frozen.launch()
+        wait_until("it waits", lambda: "another follower" in frozen.log(), PATIENCE_S)
+        self.standby.promote()
+        self.assertEqual([frozen.wait(PATIENCE_S), spare.wait(PATIENCE_S)], [0, 0])
+
     def test_writes_have_a_typed_reason(self):
         stub = self.stub(self.second)
         one = self.kv.WriteRequest(operations=[{"key": b"a", "put": b""}])

@@ -10,6 +10,7 @@ static void same_role(const struct role_record *a, const struct role_record *b) 
     SAME(role);
     SAME(backup_id);
     SAME(owner);
+    SAME(beats);
     SAME(moment_ts);
     SAME(begun_ts);
     SAME(manifest);

@@ -64,15 +64,25 @@ Test(placement_roles, the_record_survives_a_restart_and_a_snapshot) {
                                      .moment_ts = 20,
                                      .begun_ts = 30,
                                      .manifest = 4,
-                                     .is_planned = true,
                                      .trouble = "a piece is damaged"};
     become_standby();
     cr_assert_eq(tell(CONTROL_FOLLOW, told), STATUS_OK);
     crash_all();
     cr_assert_eq(tell(CONTROL_ROLE, (struct role_record){0}), STATUS_OK);
-    cr_assert(reply.role.begun_ts == 30 && reply.role.manifest == 4 && reply.role.is_planned);
+    cr_assert(reply.role.begun_ts == 30 && reply.role.manifest == 4 && reply.role.beats == 2);
     cr_assert_str_eq(reply.role.trouble, told.trouble);
     assert_state_is_stored(&driver->state, driver->engine);
+}
+
+Test(placement_roles, a_heartbeat_is_counted_and_changes_nothing_else) {
+    become_standby();
+    const struct role_record stop = {.owner = 2, .moment_ts = 20, .trouble = "a piece is damaged"};
+    cr_assert_eq(tell(CONTROL_FOLLOW, stop), STATUS_OK);
+    const uint64_t beats = reply.role.beats;
+    cr_assert_eq(tell(CONTROL_FOLLOW, (struct role_record){.owner = 1}), STATUS_LOCKED);
+    cr_assert_eq(tell(CONTROL_FOLLOW, (struct role_record){.owner = 2}), STATUS_OK);
+    cr_assert(reply.role.beats == beats + 1 && reply.role.moment_ts == 20);
+    cr_assert_str_eq(reply.role.trouble, stop.trouble);
 }
 
 Test(placement_roles, a_late_request_of_the_first_copy_closes_no_promoted_cluster) {

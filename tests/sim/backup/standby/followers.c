@@ -19,9 +19,9 @@ static void start_process(struct site_job *job) {
     struct followers *all = process->all;
     struct backup_standby_config config = all->config;
     site_equip(job, &config.restore);
-    config.promotes = process->promotes;
-    config.needs_switch = config.promotes && all->promotion == PROMOTION_PLANNED;
-    if (config.promotes && all->promotion == PROMOTION_FORCED) config.restore.archive = NULL;
+    config.task = process->promotes ? BACKUP_PROMOTE : BACKUP_FOLLOW;
+    config.needs_switch = process->promotes && all->promotion == PROMOTION_PLANNED;
+    if (process->promotes && all->promotion == PROMOTION_FORCED) config.restore.archive = NULL;
     process->needs_switch = config.needs_switch;
     all->may_lose |= !config.restore.archive;
     process->rows = 0;
@@ -36,14 +36,15 @@ static void stop_process(struct site_job *job) {
 static void aim_faults(struct follower *process, const struct backup_standby_report *report) {
     struct followers *all = process->all;
     struct sim *sim = all->site->sim;
-    const uint64_t progress = report->rows + report->copy.row_bytes + report->moment_ts +
-                              report->is_undoing + process->job.home->control.facts.restoring;
+    const uint64_t progress = report->own.keys + report->copy.row_bytes + report->role.moment_ts +
+                              (report->activity == BACKUP_UNDOING) +
+                              process->job.home->control.facts.restoring;
     const uint64_t soon_us = sim->now_us + prng_below(&sim->prng, AIM_US);
-    if (all->awaits_increment && report->rows > process->rows) {
+    if (all->awaits_increment && report->own.keys > process->rows) {
         all->awaits_increment = false;
         sim_timer_start(sim, &all->takeover, soon_us);
     }
-    process->rows = report->rows;
+    process->rows = report->own.keys;
     if (!sim->hurting || progress == process->progress) return;
     process->progress = progress;
     if (sim_chance(sim, 150)) sim_timer_start(sim, &sim->nemesis, soon_us);
@@ -61,40 +62,41 @@ static bool has_excuse(const struct followers *all, enum status status) {
 static void judge_follower(struct follower *process, const struct backup_standby_report *report) {
     struct followers *all = process->all;
     struct sim *sim = all->site->sim;
-    const bool may_fail = !report->has_stopped && (all->has_rivals || report->moment_ts == 0);
+    const bool may_fail = !report->has_stopped && (all->has_rivals || report->role.moment_ts == 0);
     all->has_stopped |= report->has_stopped;
-    if (report->status == STATUS_OK && !all->promoting[0].all)
+    if (report->own.status == STATUS_OK && !all->promoting[0].all)
         sim_broken(sim, "a follower goes on until the promotion", "it has ended without an error");
-    if (report->status == STATUS_OK)
+    if (report->own.status == STATUS_OK)
         process->job.retired = true;
-    else if (!may_fail && !has_excuse(all, report->status))
-        sim_broken(sim, "only damage or a gap stops a standby", "%s", report->error);
+    else if (!may_fail && !has_excuse(all, report->own.status))
+        sim_broken(sim, "only damage or a gap stops a standby", "%s", report->own.error);
 }
 
 static void judge_failed_promotion(const struct follower *process,
                                    const struct backup_standby_report *report) {
     struct followers *all = process->all;
-    const enum status status = report->status;
+    const enum status status = report->own.status;
     const bool is_early = process->needs_switch && status == STATUS_NOT_FOUND;
     if (has_excuse(all, status) && (!is_early || all->has_stopped || !all->site->sim->hurting))
         all->promotion = PROMOTION_FORCED;
     else if (!is_early && status != STATUS_LOCKED && !site_target_may_cause(status))
-        sim_broken(all->site->sim, "a promotion completes", "%s", report->error);
+        sim_broken(all->site->sim, "a promotion completes", "%s", report->own.error);
 }
 
 static void judge_promotion(struct follower *process, const struct backup_standby_report *report) {
     struct followers *all = process->all;
     struct sim *sim = all->site->sim;
     followers_look(all);
-    if (!followers_see_primary(all) || report->moment_ts < all->published_ts ||
-        (all->promoted_ts && report->moment_ts != all->promoted_ts))
+    if (!followers_see_primary(all) || report->role.moment_ts < all->published_ts ||
+        (all->promoted_ts && report->role.moment_ts != all->promoted_ts))
         sim_broken(sim, "a promotion opens the cluster at its last moment",
                    "it reports %" PRIu64 " after %" PRIu64 ", and the cluster is a %s",
-                   report->moment_ts, all->published_ts, cluster_role_name(all->phase.role));
-    if (all->promotion == PROMOTION_PLANNED && !report->is_planned)
-        sim_broken(sim, "a planned promotion follows a switch", "at %" PRIu64, report->moment_ts);
-    all->promoted_ts = report->moment_ts;
-    all->is_planned |= report->is_planned;
+                   report->role.moment_ts, all->published_ts, cluster_role_name(all->phase.role));
+    if (all->promotion == PROMOTION_PLANNED && !report->role.is_planned)
+        sim_broken(sim, "a planned promotion follows a switch", "at %" PRIu64,
+                   report->role.moment_ts);
+    all->promoted_ts = report->role.moment_ts;
+    all->is_planned |= report->role.is_planned;
     process->job.retired = true;
 }
 
@@ -103,20 +105,21 @@ static uint64_t tick_process(struct site_job *job, uint64_t host_us) {
     struct followers *all = process->all;
     const uint64_t due_us = backup_standby_tick(process->standby, host_us);
     const struct backup_standby_report report = backup_standby_report(process->standby);
-    site_note_trouble(job, report.trouble);
+    site_note_trouble(job, report.own.trouble);
     aim_faults(process, &report);
-    if (report.moment_ts > all->published_ts) {
-        sim_note(job->site->sim, "%s: the moment is %" PRIu64, job->kind->name, report.moment_ts);
-        all->published_ts = report.moment_ts;
+    if (report.role.moment_ts > all->published_ts) {
+        sim_note(job->site->sim, "%s: the moment is %" PRIu64, job->kind->name,
+                 report.role.moment_ts);
+        all->published_ts = report.role.moment_ts;
     }
-    all->has_undone |= report.is_undoing;
-    job->over = report.over;
-    if (!report.over) return due_us;
-    sim_note(job->site->sim, "%s: %s %s", job->kind->name, status_name(report.status),
-             report.error);
+    all->has_undone |= report.activity == BACKUP_UNDOING;
+    job->over = report.own.over;
+    if (!report.own.over) return due_us;
+    sim_note(job->site->sim, "%s: %s %s", job->kind->name, status_name(report.own.status),
+             report.own.error);
     if (!process->promotes)
         judge_follower(process, &report);
-    else if (report.status == STATUS_OK)
+    else if (report.own.status == STATUS_OK)
         judge_promotion(process, &report);
     else
         judge_failed_promotion(process, &report);
@@ -229,6 +232,7 @@ void followers_start(struct followers *followers, struct site *site, const struc
     config->restore.retry_us = 10000;
     config->pieces_max = site_some_size(site, 1, 4);
     config->poll_us = site_some_size(site, 20000, 1000000);
+    config->beat_us = 10000U << prng_below(&sim->prng, 5);
     site->archive_config.passes_damage = true;
     add_processes(followers, followers->following, false);
     if (sim_chance(sim, 700)) sim_timer_start(sim, &followers->echo, sim->now_us);

@@ -147,9 +147,7 @@ static bool has_caught_up(void *ctx) {
            life->standby_refusals > run->life.standby_refusals;
 }
 
-/* Two followers that are always restarted can keep taking a long increment from each other. */
 static void catch_up(struct run *run) {
-    if (run->followers.following[1].all) site_retire(&run->followers.following[1].job);
     heal_both(run);
     run->goal_ts = run->agents.claimed_ts;
     run->life = run->standby.sim->life;

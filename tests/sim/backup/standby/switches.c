@@ -22,22 +22,25 @@ static void end_silences(struct switches *all) {
 static void start_runner(struct site_job *job) {
     struct switches_runner *runner = CONTAINER_OF(job, struct switches_runner, job);
     struct switches *all = runner->all;
-    const struct backup_switch_config config = {.control = job->control,
-                                                .archive = all->is_forcing ? NULL : job->archive,
-                                                .cancels = runner == &all->canceller,
-                                                .poll_us = 50000};
+    const bool cancels = runner == &all->canceller;
+    const struct backup_standby_config config = {
+        .restore = {.control = job->control,
+                    .archive = all->is_forcing ? NULL : job->archive,
+                    .retry_us = 25000},
+        .task = cancels ? BACKUP_CANCEL_SWITCH : BACKUP_SWITCH,
+        .poll_us = 50000};
     all->is_contested = all->canceller.job.home != NULL;
-    if (config.cancels) end_silences(all);
-    if (config.cancels || sim_chance(job->site->sim, 300)) site_hasten(job, job->life_us);
-    runner->switching = backup_switch_new(&config);
+    if (cancels) end_silences(all);
+    if (cancels || sim_chance(job->site->sim, 300)) site_hasten(job, job->life_us);
+    runner->switching = backup_standby_new(&config);
 }
 
 static void stop_runner(struct site_job *job) {
-    backup_switch_free(CONTAINER_OF(job, struct switches_runner, job)->switching);
+    backup_standby_free(CONTAINER_OF(job, struct switches_runner, job)->switching);
 }
 
 static void take_success(struct switches_runner *runner,
-                         const struct backup_switch_report *report) {
+                         const struct backup_standby_report *report) {
     struct switches *all = runner->all;
     if (runner == &all->switcher) {
         /* A cancellation that is about to reach the target has a mark to race with. */
@@ -45,7 +48,7 @@ static void take_success(struct switches_runner *runner,
         if (!all->is_contested && !all->is_standing &&
             all->silence_count < SWITCHES_SILENCES_MAX - 1)
             begin_silence(all, report->last_ts, "a primary commits nothing after its switch");
-    } else if (!report->was_needless && !all->is_forcing) {
+    } else if (report->is_demoted && !all->is_forcing) {
         all->site->sim->life.switches_cancelled++;
         runner->job.retired = --all->cancels_left == 0;
     }
@@ -53,18 +56,19 @@ static void take_success(struct switches_runner *runner,
 
 static uint64_t tick_runner(struct site_job *job, uint64_t host_us) {
     struct switches_runner *runner = CONTAINER_OF(job, struct switches_runner, job);
-    const uint64_t due_us = backup_switch_tick(runner->switching, host_us);
-    const struct backup_switch_report report = backup_switch_report(runner->switching);
-    const enum status status = report.status;
-    site_note_trouble(job, report.trouble);
-    job->over = report.over;
-    if (!report.over) return due_us;
+    const uint64_t due_us = backup_standby_tick(runner->switching, host_us);
+    const struct backup_standby_report report = backup_standby_report(runner->switching);
+    const enum status status = report.own.status;
+    site_note_trouble(job, report.own.trouble);
+    job->over = report.own.over;
+    if (!report.own.over) return due_us;
     sim_note(job->site->sim, "%s: %s %s, last_ts=%" PRIu64, job->kind->name, status_name(status),
-             report.error, report.last_ts);
+             report.own.error, report.last_ts);
     if (status == STATUS_OK)
         take_success(runner, &report);
     else if (status != STATUS_MISMATCH && status != STATUS_LOCKED && !site_target_may_cause(status))
-        sim_broken(job->site->sim, "only a rival or the target ends a switch", "%s", report.error);
+        sim_broken(job->site->sim, "only a rival or the target ends a switch", "%s",
+                   report.own.error);
     return due_us;
 }
 

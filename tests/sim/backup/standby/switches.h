@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_TESTS_SIM_BACKUP_STANDBY_SWITCHES_H
 #define FLOTILLA_TESTS_SIM_BACKUP_STANDBY_SWITCHES_H
 
-#include "backup/standby/switch.h"
+#include "backup/standby/standby.h"
 #include "tests/sim/backup/ledger.h"
 #include "tests/sim/backup/site.h"
 
@@ -11,7 +11,7 @@
 struct switches_runner {
     struct site_job job;
     struct switches *all;
-    struct backup_switch *switching;
+    struct backup_standby *switching;
 };
 
 /* No write may commit above `after_ts`, up to `until_ts`. */
