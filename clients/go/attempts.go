@@ -7,6 +7,7 @@ import (
 	"time"
 
 	kv "example.org/flotilla/flotillav1"
+	"github.com/golang/protobuf/proto"
 	"google.golang.org/grpc/codes"
 )
 
@@ -29,8 +30,8 @@ type attempts struct {
 	write   *kv.WriteRequest // nil if the call changes nothing
 	anchor  []byte           // where the outcome of the write can be asked for
 	inDoubt bool
-	lacking map[*server]bool // those that do not have the method
-	ofProxy *failure         // the last one
+	ofProxy *failure // the last one
+	invalid error    // the call ends with this before its first attempt
 }
 
 func (c *Client) reading(ctx context.Context) *attempts {
@@ -41,7 +42,11 @@ func (c *Client) reading(ctx context.Context) *attempts {
 	return c.trying(ctx, timeout)
 }
 
-// writing takes an empty write for a change that has no request id.
+// changing is for a change that has no request id.
+func (c *Client) changing(ctx context.Context) *attempts {
+	return c.writing(ctx, &kv.WriteRequest{})
+}
+
 func (c *Client) writing(ctx context.Context, write *kv.WriteRequest) *attempts {
 	a := c.reading(ctx)
 	a.write = write
@@ -54,12 +59,17 @@ func (c *Client) trying(ctx context.Context, timeout time.Duration) *attempts {
 		each: lesser(attemptTime, greater(timeout/2, attemptTimeMin))}
 }
 
+// unless takes what is wrong with the call's arguments, if anything.
+func (a *attempts) unless(invalid error) *attempts {
+	a.invalid = invalid
+	return a
+}
+
 func (a *attempts) left() time.Duration {
 	return greater(time.Until(a.deadline), time.Millisecond)
 }
 
 func (a *attempts) share() time.Duration { return lesser(a.each, a.left()) }
-func (a *attempts) lengthen()            { a.each = lesser(2*a.each, attemptTimeMax) }
 
 // pause returns false if no time is left for another attempt.
 func (a *attempts) pause(atLeast time.Duration) bool {
@@ -69,82 +79,55 @@ func (a *attempts) pause(atLeast time.Duration) bool {
 }
 
 // timeUp adds to an error why the call is not tried again.
-func (a *attempts) timeUp(err error) error {
-	cause := a.ctx.Err()
-	if cause == nil {
-		cause = context.DeadlineExceeded
+func (a *attempts) timeUp(err *notDoneError) error {
+	last := notDoneError{err.kind, err.text, a.ctx.Err()}
+	if last.cause == nil {
+		last.cause = context.DeadlineExceeded
 	}
-	switch e := err.(type) {
-	case *notDoneError:
-		text := e.text
-		if a.ofProxy != nil && a.ofProxy.text != text {
-			text += "; before that, " + a.ofProxy.text
-		}
-		return &notDoneError{e.kind, text, cause}
-	case *UnknownError:
-		again := *e
-		again.cause = cause
-		return &again
+	if a.ofProxy != nil && a.ofProxy.text != last.text {
+		last.text += "; before that, " + a.ofProxy.text
 	}
-	return err
+	return &last
 }
 
-// link returns the server in use, and a link to it unless there is a failure.
-func (a *attempts) link(ctx context.Context) (*server, *link, *failure) {
+// try makes one attempt.
+func (a *attempts) try(ctx context.Context, attempt func(*link) *failure) *failure {
 	c := a.client
-	if !isClosed(c.asked) {
-		select {
-		case <-c.asked:
-		case <-ctx.Done():
-		case <-time.After(a.share()):
-		}
+	if c.asked != nil {
+		await(ctx, a.share(), c.asked)
 	}
-	s := c.cluster.Load().home()
 	if c.ctx.Err() != nil {
-		return s, nil, &failure{code: codes.InvalidArgument, text: "the client is closed"}
+		return closed
 	}
 	if ctx.Err() != nil {
-		return s, nil, cancelled(ctx, false)
+		return cancelled(ctx)
 	}
-	l, f := s.link(ctx, a.share())
-	return s, l, f
+	return a.note(c.cluster.Load().use(ctx, a.share(), attempt))
 }
 
-// note takes in a failed attempt, and returns the failure as the call should see it.
-func (a *attempts) note(s *server, l *link, f *failure) *failure {
-	if f.code == codes.Unimplemented { // that is final only when all servers lack the method
-		if a.lacking == nil {
-			a.lacking = map[*server]bool{}
-		}
-		if a.lacking[s] = true; len(a.lacking) < len(s.cluster.servers) {
-			f = &failure{code: codes.Unavailable, text: f.text}
-		}
+// note takes in the end of an attempt.
+func (a *attempts) note(f *failure) *failure {
+	if f == nil {
+		return nil
 	}
 	a.inDoubt = a.inDoubt || f.inDoubt && a.write != nil
 	if f.code == codes.DeadlineExceeded || f.code == codes.Unknown {
-		a.lengthen()
+		a.each = lesser(2*a.each, attemptTimeMax)
 	}
 	if f.ofProxy {
 		a.ofProxy = f
 	}
-	if f.blameless {
-		a.pauses = 0
-	}
-	s.blame(l, f)
 	return f
 }
 
 // retry repeats the attempt until it succeeds, fails for good, or the time is up.
 func (a *attempts) retry(attempt func(*link) *failure) error {
 	var last *failure
-	for {
-		s, l, f := a.link(a.ctx)
+	for a.invalid == nil {
+		f := a.try(a.ctx, attempt)
 		if f == nil {
-			if f = attempt(l); f == nil {
-				return nil
-			}
+			return nil
 		}
-		f = a.note(s, l, f)
 		if last == nil || a.ctx.Err() == nil || f.final() { // the context's end explains nothing
 			last = f
 		}
@@ -153,44 +136,37 @@ func (a *attempts) retry(attempt func(*link) *failure) error {
 			if a.pause(f.pause) {
 				continue
 			}
-			err = a.timeUp(err)
+			err = a.timeUp(last.notDone())
 		}
 		if a.inDoubt {
 			return unknown(err, a.write.RequestId, a.write.IdempotencyKey, a.anchor)
 		}
 		return err
 	}
+	return a.invalid
 }
 
-func (a *attempts) unary(method string, request, answer any) error {
-	return a.retry(func(l *link) *failure {
-		return l.call(a.ctx, keyValue+method, request, answer, a.share())
+// unary returns an empty answer with an error.
+func unary[Answer any](a *attempts, method string, request proto.Message) (*Answer, error) {
+	answer := new(Answer)
+	return answer, a.retry(func(l *link) *failure {
+		return l.call(a.ctx, keyValue+method, request, any(answer).(proto.Message), a.share())
 	})
 }
 
 func (a *attempts) piped(call *kv.PipeCall) (reply *kv.PipeReply, err error) {
 	write := call.GetWrite()
-	steps := len(write.GetGuards()) + len(write.GetOperations())
+	steps := len(write.GetGuards()) + len(write.GetOperations()) + len(write.GetHoldEnds())
 	if steps+len(call.GetBatchGet().GetKeys()) > partsMax {
 		return nil, invalid("the request has over 10,000 keys or steps; split it")
 	}
-	needed := clusterVersionFor(write)
-	err = a.retry(func(l *link) *failure {
-		if needed > l.clusterVersion.Load() { // an older server would end the pipe of all calls
-			answer := &kv.WriteResponse{}
-			reply = &kv.PipeReply{Response: &kv.PipeReply_Write{Write: answer}}
-			f := l.call(a.ctx, keyValue+"Write", write, answer, a.share())
-			if f == nil {
-				l.clusterVersion.Store(needed)
-			}
-			return f
+	err = a.retry(func(l *link) (f *failure) {
+		if write != nil && l.isOld.Load() {
+			reply = &kv.PipeReply{Response: &kv.PipeReply_Write{Write: &kv.WriteResponse{}}}
+			return l.call(a.ctx, keyValue+"Write", write, reply.GetWrite(), a.share())
 		}
-		p, f := l.openPipe()
-		if f == nil {
-			reply, f = p.call(a.ctx, call, a.share())
-		}
-		if f == nil && reply.Response == nil {
-			return l.failure(codes.Internal, "the reply is empty")
+		if reply, f = l.openPipe().call(a.ctx, call, a.share()); f == nil && reply.Response == nil {
+			return l.failed(codes.Internal, "the reply is empty")
 		}
 		return f
 	})
@@ -200,25 +176,4 @@ func (a *attempts) piped(call *kv.PipeCall) (reply *kv.PipeReply, err error) {
 func (a *attempts) pipedWrite(write *kv.WriteRequest) (*kv.WriteResponse, error) {
 	reply, err := a.piped(&kv.PipeCall{Request: &kv.PipeCall_Write{Write: write}})
 	return reply.GetWrite(), err
-}
-
-// clusterVersionFor returns the first version that knows all fields of the write; 0 if all do.
-func clusterVersionFor(write *kv.WriteRequest) int32 {
-	if len(write.GetFingerprint()) > 0 || write.GetSameSteps() || len(write.GetHoldEnds()) > 0 {
-		return 7
-	}
-	for _, operation := range write.GetOperations() {
-		switch action := operation.Action.(type) {
-		case *kv.Operation_Max, *kv.Operation_Min:
-			return 7
-		case *kv.Operation_Add:
-			if action.Add.WideDelta != "" || action.Add.Journal || action.Add.MustExist {
-				return 7
-			}
-		}
-	}
-	if len(write.GetIdempotencyKey()) > 0 {
-		return 6
-	}
-	return 0
 }

@@ -161,10 +161,35 @@ func TestOutcomesAreKept(t *testing.T) {
 
 func TestBadCallsChangeNothing(t *testing.T) {
 	huge := new(big.Int).Lsh(big.NewInt(1), 127)
-	for _, err := range []error{
+	key, long := flotilla.IdempotencyKey("bad"), string(make([]byte, 257))
+	put := func(txn *flotilla.Txn) error { txn.Put("bad", nil); return nil }
+	for i, err := range []error{
 		errorOf(db.Put(ctx, "bad", nil, flotilla.IdempotencyKey(""))),
 		errorOf(db.Put(ctx, "bad", nil, flotilla.Fingerprint("without a key"))),
+		errorOf(db.Put(ctx, "bad", nil, flotilla.SameSteps())),
+		errorOf(db.Put(ctx, "bad", nil, key, flotilla.RequestID("bad"))),
+		errorOf(db.Put(ctx, "bad", nil, key, flotilla.SameSteps(), flotilla.Fingerprint("bad"))),
+		errorOf(db.Put(ctx, "bad", nil, flotilla.IdempotencyKey(long))),
+		errorOf(db.Put(ctx, "bad", nil, flotilla.RequestID(long))),
+		errorOf(db.Put(ctx, "bad", nil, flotilla.Result([]byte("without a key")))),
 		errorOf(db.Put(ctx, "bad", nil, flotilla.Reverse())),
+		errorOf(db.Put(ctx, "bad", nil, flotilla.Option{})),
+		errorOf(db.Get(ctx, "bad", flotilla.InMode(99))),
+		errorOf(db.Grant(ctx, 0)),
+		errorOf(db.Hold(ctx, -time.Hour, steps{flotilla.Add("bad", 1)})),
+		errorOf(db.Hold(ctx, time.Hour, steps{flotilla.Add("bad", 1)}, flotilla.SameSteps())),
+		errorOf(db.Extend(ctx, 1, 0)),
+		errorOf(db.LookUp(ctx, "")),
+		errorOf(db.Statement(ctx, "bad", flotilla.StatementQuery{Limit: -1})),
+		errorOf(db.Statement(ctx, "bad", flotilla.StatementQuery{Limit: 1001})),
+		errorOf(db.DeleteSpan(ctx, flotilla.Range("z", "a"))),
+		errorOf(db.Transact(ctx, put, key, flotilla.ReadOnly())),
+		errorOf(db.Transact(ctx, put, key, flotilla.RequestID("bad"))),
+		errorOf(db.Transact(ctx, put, flotilla.Fingerprint("without a key"))),
+		errorOf(db.Transact(ctx, func(txn *flotilla.Txn) error {
+			txn.SetResult([]byte("without a key"))
+			return put(txn)
+		})),
 		errorOf(db.Put(ctx, "bad", nil, flotilla.WithLease(0))),
 		errorOf(db.Write(ctx, steps{flotilla.AddWide("bad", huge)})),
 		errorOf(db.Write(ctx, steps{flotilla.Put("bad", nil), flotilla.Guard{}})),
@@ -178,6 +203,7 @@ func TestBadCallsChangeNothing(t *testing.T) {
 		errorOf(flotilla.New(flotilla.Config{Addresses: []string{"192.0.2.1:7000"}})), // no dial
 		errorOf(flotilla.New(flotilla.Config{CertsDir: t.TempDir()})),
 	} {
+		t.Log(i, err)
 		fails(t, err, flotilla.ErrInvalid)
 	}
 	ended, cancel := context.WithCancel(ctx)

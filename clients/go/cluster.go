@@ -1,293 +1,218 @@
-// Connecting: which address is in use, TLS, the login, and a new link when the last one is retired.
+// Connecting. All calls share one link. When that is retired, the next goes to the next address.
 
 package flotilla
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
-	"errors"
 	"net"
-	"os"
-	"path/filepath"
-	"regexp"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	kv "example.org/flotilla/flotillav1"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	health "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/keepalive"
 )
 
 const (
 	connectTime = 3 * time.Second
 	loginTime   = 10 * time.Second
-	// A younger link is not given up, so that failing calls cause no storm of connections.
-	linkAgeMin = 2 * time.Second
+	// A younger link is not blamed, so that failing calls cause no storm of connections.
+	linkAgeMin  = 500 * time.Millisecond
+	windowBytes = 4 << 20
 )
 
-var scheme = regexp.MustCompile(`^(dns:(///)?|ipv4:|ipv6:)`) // of gRPC's names
-
-// A cluster sends all calls to one server until that fails one, and then to the next.
 type cluster struct {
-	config  *Config
-	logsIn  bool            // false: it only asks for the role
-	ctx     context.Context // its end closes all links
-	stop    context.CancelFunc
-	servers []*server
-	current atomic.Int32           // an index into servers
-	token   atomic.Pointer[string] // of the last login; all servers accept it
-}
-
-type server struct {
-	cluster *cluster
-	index   int32
-	address string
-	turn    atomic.Uint32 // among the IP addresses of its host
+	config    *Config
+	addresses []string
+	logsIn    bool            // false: it only asks for the role
+	ctx       context.Context // its end closes all links
+	stop      context.CancelFunc
+	token     atomic.Value // a string, of the last login; all servers accept it
 
 	mu   sync.Mutex
-	last *connecting
+	link *link // nil after it was retired
+	turn int   // among the addresses
 }
 
-// connecting is one attempt to connect, which all waiting calls share.
-type connecting struct {
-	done    chan struct{} // closed once one of the other fields is set
-	link    *link
-	failure *failure
+// A link is one connection. Once it is retired, it closes when its last user has left.
+type link struct {
+	cluster  *cluster
+	address  string
+	openedAt time.Time
+	ctx      context.Context // its end closes the connection
+	close    context.CancelFunc
+	users    sync.WaitGroup // attempts, and runs of transactions
+
+	ready   chan struct{} // closed once the next three are set
+	conn    *grpc.ClientConn
+	token   string
+	failure *failure // why it could not connect
+
+	isOld  atomic.Bool // its server has ended a pipe at an unknown field, so writes go alone
+	pipeMu sync.Mutex
+	pipe   *pipe
 }
 
 func (c *Client) newCluster(addresses []string, logsIn bool) *cluster {
-	cl := &cluster{config: &c.config, logsIn: logsIn}
+	cl := &cluster{config: &c.config, addresses: addresses, logsIn: logsIn}
 	cl.ctx, cl.stop = context.WithCancel(c.ctx)
-	cl.token.Store(new(string))
-	for index, address := range addresses {
-		cl.servers = append(cl.servers, &server{cluster: cl, index: int32(index), address: address})
-	}
 	if c.config.Spread {
-		cl.current.Store(int32(randomInt63() % int64(len(addresses))))
+		cl.turn = int(randomInt63() % int64(len(addresses)))
 	}
 	return cl
 }
 
-func (cl *cluster) home() *server { return cl.servers[cl.current.Load()] }
+// use runs an attempt on a link that has answered, so a write to a server that is down is never in
+// doubt. A link that is slow to connect goes on for later attempts.
+func (cl *cluster) use(ctx context.Context, timeout time.Duration,
+	attempt func(*link) *failure) *failure {
+	cl.mu.Lock()
+	if cl.link == nil {
+		cl.link = &link{cluster: cl, address: cl.addresses[cl.turn%len(cl.addresses)],
+			openedAt: time.Now(), ready: make(chan struct{})}
+		cl.link.ctx, cl.link.close = context.WithCancel(cl.ctx)
+		go cl.link.run()
+	}
+	l := cl.link
+	l.users.Add(1)
+	cl.mu.Unlock()
+	defer l.users.Done()
+	if !await(ctx, timeout, l.ready) {
+		return l.unsent("no connection was made in time")
+	}
+	if l.failure != nil {
+		return l.failure
+	}
+	return l.blame(ctx, attempt(l))
+}
 
 // role counts a cluster that does not answer as never promoted.
-func (cl *cluster) role(timeout time.Duration) *kv.RoleResponse {
-	for range cl.servers {
-		s, role := cl.home(), &kv.RoleResponse{}
-		l, f := s.link(cl.ctx, timeout)
-		if f == nil {
-			f = l.call(cl.ctx, keyValue+"Role", &kv.RoleRequest{}, role, timeout)
+func (cl *cluster) role() *kv.RoleResponse {
+	for range cl.addresses {
+		role := &kv.RoleResponse{}
+		ask := func(l *link) *failure {
+			return l.call(cl.ctx, keyValue+"Role", &kv.RoleRequest{}, role, rolePeriod)
 		}
-		if f == nil {
+		if cl.use(cl.ctx, rolePeriod, ask) == nil {
 			return role
 		}
-		s.blame(l, f)
 	}
 	return &kv.RoleResponse{}
 }
 
-// moveOn sends later calls to the next server, unless they go to another one already.
-func (s *server) moveOn() {
-	s.cluster.current.CompareAndSwap(s.index, (s.index+1)%int32(len(s.cluster.servers)))
-}
-
-// blame passes the server over. Later calls get a new connection, which a balancer may lead
-// elsewhere. A server that is merely full keeps its connection. l is nil if none was made.
-func (s *server) blame(l *link, f *failure) {
-	if f.final() || f.blameless || f.pause > 0 {
-		return
-	}
-	s.moveOn()
-	if l != nil && f.code != codes.ResourceExhausted && time.Since(l.openedAt) >= linkAgeMin {
+// blame retires the link if the failure, which may be nil, speaks against its server. Even with a
+// single address, a balancer may lead the next connection elsewhere.
+func (l *link) blame(ctx context.Context, f *failure) *failure {
+	if f != nil && !f.final() && f.pause == 0 && ctx.Err() == nil &&
+		time.Since(l.openedAt) >= linkAgeMin {
 		l.retire()
 	}
+	return f
 }
 
-// link returns a link that has answered. So a write to a server that is down is never in doubt.
-func (s *server) link(ctx context.Context, timeout time.Duration) (*link, *failure) {
-	s.mu.Lock()
-	if s.last != nil && isClosed(s.last.done) {
-		if l := s.last.link; l != nil && !l.retired.Load() {
-			s.mu.Unlock()
-			return l, nil
+func (l *link) retire() {
+	cl := l.cluster
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
+	if cl.link == l {
+		cl.link, cl.turn = nil, cl.turn+1
+		go func() { l.users.Wait(); l.close() }()
+	}
+}
+
+func (l *link) run() {
+	if l.failure = l.connect(); l.failure != nil {
+		l.failure.inDoubt = false
+		if l.failure.code == codes.Unauthenticated && l.token == "" { // no login can help
+			l.failure.kind = ErrDenied
 		}
-		s.last = nil
+		l.retire()
 	}
-	if s.last == nil {
-		s.last = &connecting{done: make(chan struct{})}
-		go func(attempt *connecting) {
-			attempt.link, attempt.failure = s.connect()
-			close(attempt.done)
-		}(s.last)
-	}
-	attempt := s.last
-	s.mu.Unlock()
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
-	select {
-	case <-attempt.done:
-		return attempt.link, attempt.failure
-	case <-timer.C:
-		return nil, s.unsent("no connection was made in time")
-	case <-ctx.Done():
-		return nil, cancelled(ctx, false)
+	close(l.ready)
+	if <-l.ctx.Done(); l.conn != nil {
+		l.conn.Close()
 	}
 }
 
-func (s *server) unsent(text string) *failure {
-	return &failure{code: codes.Unavailable, text: s.address + ": " + text}
-}
-
-func (s *server) connect() (*link, *failure) {
-	secure, err := s.cluster.config.readTLS()
+func (l *link) connect() *failure {
+	secure, err := l.cluster.config.readTLS()
 	if err != nil { // the files may be in the middle of a renewal
-		return nil, s.unsent(err.Error())
+		return l.unsent(err.Error())
 	}
-	socket, err := s.dial()
+	security := grpc.WithInsecure()
+	if secure != nil {
+		security = grpc.WithTransportCredentials(credentials.NewTLS(secure))
+	}
+	l.conn, err = grpc.Dial("passthrough:///"+l.address, security, grpc.WithContextDialer(dial),
+		grpc.WithUserAgent("flotilla-go"), grpc.WithDisableRetry(),
+		grpc.WithInitialWindowSize(windowBytes), grpc.WithInitialConnWindowSize(windowBytes),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second,
+			Timeout: 5 * time.Second}),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(messageBytesMax)))
 	if err != nil {
-		return nil, s.unsent(err.Error())
+		return l.unsent(err.Error())
 	}
-	l, err := newLink(s, socket, secure)
-	if err != nil {
-		return nil, s.unsent(err.Error())
+	if !l.cluster.logsIn {
+		return l.call(l.ctx, keyValue+"Role", &kv.RoleRequest{}, &kv.RoleResponse{}, connectTime)
 	}
-	if f := s.authenticate(l); f != nil {
-		l.retire()
-		f.inDoubt, f.blameless = false, false
-		f.text += adviceOnTLS(f, secure != nil)
-		return nil, f
-	}
-	return l, nil
+	return l.authenticate()
 }
 
-// dial begins each time with the next IP address of the host.
-func (s *server) dial() (socket net.Conn, err error) {
-	host, port, _ := net.SplitHostPort(s.address) // New has checked it
-	ctx, cancel := context.WithTimeout(s.cluster.ctx, 10*connectTime)
-	defer cancel()
+// dial begins at a random IP address of the host, so that a frozen one is not always the first.
+func dial(ctx context.Context, address string) (socket net.Conn, err error) {
+	host, port, _ := net.SplitHostPort(address) // New has checked it
 	ips, err := net.DefaultResolver.LookupHost(ctx, host)
-	for range ips {
-		ip := ips[(s.turn.Add(1)-1)%uint32(len(ips))]
-		dialer := net.Dialer{Timeout: connectTime}
-		if socket, err = dialer.DialContext(ctx, "tcp", net.JoinHostPort(ip, port)); err == nil {
-			break
-		}
+	for i, first := 0, int(randomInt63()>>40); i < len(ips) && socket == nil; i++ {
+		socket, err = (&net.Dialer{Timeout: connectTime}).DialContext(ctx, "tcp",
+			net.JoinHostPort(ips[(first+i)%len(ips)], port))
 	}
 	return socket, err
 }
 
-func (s *server) authenticate(l *link) *failure {
-	cl := s.cluster
-	if !cl.logsIn {
-		return nil
-	}
-	if l.token = *cl.token.Load(); l.token != "" || cl.config.User == "" {
-		f := s.greet(l)
-		if f == nil || f.code != codes.Unauthenticated {
-			return f
-		}
-		if cl.config.User == "" {
-			f.code = codes.PermissionDenied
+func (l *link) authenticate() *failure {
+	config := l.cluster.config
+	if l.token, _ = l.cluster.token.Load().(string); l.token != "" || config.User == "" {
+		if f := l.greet(); f == nil || f.code != codes.Unauthenticated || config.User == "" {
 			return f
 		}
 	}
 	l.token = ""
-	request := &kv.LoginRequest{User: cl.config.User, Password: []byte(cl.config.Password)}
+	request := &kv.LoginRequest{User: config.User, Password: []byte(config.Password)}
 	var answer kv.LoginResponse
-	if f := l.call(cl.ctx, "/flotilla.v1.Auth/Login", request, &answer, loginTime); f != nil {
-		if f.code == codes.Unauthenticated {
-			f.code = codes.PermissionDenied
-		} else if f.code == codes.ResourceExhausted {
+	if f := l.call(l.ctx, "/flotilla.v1.Auth/Login", request, &answer, loginTime); f != nil {
+		if f.code == codes.ResourceExhausted {
 			f.pause = time.Second
 		}
 		return f
 	}
 	l.token = answer.Token
-	cl.token.Store(&answer.Token)
-	return s.greet(l) // a rejection here passes: the server has yet to hear of a new password
+	l.cluster.token.Store(l.token)
+	return l.greet() // a rejection here passes: the server has yet to hear of a new password
 }
 
-func (s *server) greet(l *link) *failure {
-	f := l.call(s.cluster.ctx, "/grpc.health.v1.Health/Check", encoded{}, &encoded{}, connectTime)
+func (l *link) greet() *failure {
+	f := l.call(l.ctx, "/grpc.health.v1.Health/Check", &health.HealthCheckRequest{},
+		&health.HealthCheckResponse{}, connectTime)
 	if f != nil && f.code == codes.Unimplemented {
 		return nil
 	}
 	return f
 }
 
-func adviceOnTLS(f *failure, secure bool) string {
+// withAdvice completes the text of a failure to connect.
+func (l *link) withAdvice(text string) string {
 	switch {
-	case strings.Contains(f.text, "x509: certificate is valid for"):
-		return "; use a name that the server's certificate got with --hosts"
-	case strings.Contains(f.text, "does not look like a TLS handshake"):
-		return "; the server does not use TLS, so give neither CertsDir nor $FLOTILLA_CERTS_DIR"
-	case !secure && f.code == codes.Unavailable && !f.ofProxy && !f.ofServer:
-		return "; if the server uses TLS, give CertsDir"
+	case strings.Contains(text, "x509: certificate is valid for"):
+		text += "; use a name that the server's certificate got with --hosts"
+	case strings.Contains(text, "does not look like a TLS handshake"):
+		text += "; the server does not use TLS, so give neither CertsDir nor $FLOTILLA_CERTS_DIR"
+	case l.cluster.config.CertsDir == "" && !isClosed(l.ready) && !strings.Contains(text, "dial"):
+		text += "; if the server uses TLS, give CertsDir"
 	}
-	return ""
-}
-
-func (config *Config) checkAddress(address string) error {
-	host, port, err := net.SplitHostPort(address)
-	number, _ := strconv.ParseUint(port, 10, 32)
-	if err != nil || host == "" || strings.Contains(host, "/") || number < 1 || number > 65535 {
-		return invalid("%q is not an address of the form HOST:PORT", address)
-	}
-	isLoopback := host == "localhost" || net.ParseIP(host).IsLoopback()
-	if config.CertsDir == "" && !config.Insecure && !isLoopback {
-		return invalid("%s is not on loopback: give CertsDir, or set Insecure", address)
-	}
-	return nil
-}
-
-// checkFiles only looks for the files. Their contents may be in the middle of a renewal.
-func (config *Config) checkFiles() (err error) {
-	if config.CertsDir == "" {
-		return nil
-	}
-	if config.CertsDir, err = filepath.Abs(config.CertsDir); err == nil {
-		_, err = config.readTLS()
-	}
-	var missing *os.PathError
-	if errors.As(err, &missing) {
-		return invalid("CertsDir needs ca.crt, and without a User also tls.key and tls.crt: %v",
-			err)
-	}
-	return nil
-}
-
-// readTLS returns nil for plaintext.
-func (config *Config) readTLS() (*tls.Config, error) {
-	if config.CertsDir == "" {
-		return nil, nil
-	}
-	path := func(name string) string { return filepath.Join(config.CertsDir, name) }
-	authorities, err := os.ReadFile(path("ca.crt"))
-	if err != nil {
-		return nil, err
-	}
-	secure := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
-	if config.User == "" {
-		own, err := tls.LoadX509KeyPair(path("tls.crt"), path("tls.key"))
-		if err != nil {
-			return nil, err
-		}
-		secure.Certificates = []tls.Certificate{own}
-	}
-	if !secure.RootCAs.AppendCertsFromPEM(authorities) {
-		return nil, errors.New(path("ca.crt") + " has no certificate")
-	}
-	return secure, nil
-}
-
-func isClosed(channel <-chan struct{}) bool {
-	select {
-	case <-channel:
-		return true
-	default:
-		return false
-	}
+	return text
 }

@@ -1,7 +1,6 @@
 package flotilla
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"math/big"
@@ -128,7 +127,10 @@ func leaseEnded() error {
 
 // unknown describes a write that is in doubt. It keeps the text of why, but not its kind.
 func unknown(why error, requestID, idempotencyKey, anchor []byte) *UnknownError {
-	e := &UnknownError{text: "repeat the call", cause: contextErrorIn(why)}
+	e, text := &UnknownError{text: "repeat the call"}, why.Error()
+	if own, ok := why.(*notDoneError); ok { // the words "not done" would mislead
+		text, e.cause = own.text, own.cause
+	}
 	if len(idempotencyKey) > 0 {
 		e.IdempotencyKey = string(idempotencyKey)
 		e.text += fmt.Sprintf(" with the idempotency key %q", idempotencyKey)
@@ -136,25 +138,8 @@ func unknown(why error, requestID, idempotencyKey, anchor []byte) *UnknownError 
 		e.RequestID, e.Anchor = string(requestID), string(anchor)
 		e.text += fmt.Sprintf(" with the request id %q", requestID)
 	}
-	e.text += ": " + textOf(why)
+	e.text += ": " + text
 	return e
-}
-
-// textOf leaves out the words "not done", which would mislead inside an unknown outcome.
-func textOf(err error) string {
-	if e, ok := err.(*notDoneError); ok {
-		return e.text
-	}
-	return err.Error()
-}
-
-func contextErrorIn(err error) error {
-	for _, each := range []error{context.Canceled, context.DeadlineExceeded} {
-		if errors.Is(err, each) {
-			return each
-		}
-	}
-	return nil
 }
 
 // mayPass tells whether another run of a transaction may get past the error.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/big"
 	"strconv"
-	"strings"
 	"time"
 
 	kv "example.org/flotilla/flotillav1"
@@ -71,15 +70,9 @@ type HoldStatus struct {
 // WithLease, it takes the options OnConfirm, OnRelease, OnLapse and GiveBackIgnoresBounds.
 func (c *Client) Hold(ctx context.Context, ttl time.Duration, steps []Step,
 	options ...Option) (Hold, error) {
-	write, o, err := writeRequest(forHold, steps, options)
-	if err != nil {
-		return Hold{}, err
-	}
-	o.hold.Write = write
-	if o.hold.TtlMs, err = toMillis(ttl); err != nil {
-		return Hold{}, err
-	}
-	done, answer, err := changeHold(c.writing(ctx, write), "ReserveHold", &o.hold)
+	o := writeOf(steps, options, "OnConfirm OnRelease OnLapse GiveBackIgnoresBounds")
+	o.hold.Write, o.hold.TtlMs = &o.write, toMillis(ttl)
+	done, answer, err := changeHold(c.writing(ctx, &o.write).unless(o.err), "ReserveHold", &o.hold)
 	if err != nil {
 		return Hold{}, err
 	}
@@ -91,18 +84,15 @@ func (c *Client) Hold(ctx context.Context, ttl time.Duration, steps []Step,
 // option WithLease, it takes KeepAmount, Keep and StepAmounts.
 func (c *Client) Confirm(ctx context.Context, id HoldID, steps []Step,
 	options ...Option) (Written, error) {
-	write, o, err := writeRequest(forConfirm, steps, options)
-	if err != nil {
-		return Written{}, err
-	}
-	o.hold.Id, o.hold.Write = int64(id), write
-	done, _, err := changeHold(c.writing(ctx, write), "ConfirmHold", &o.hold)
+	o := writeOf(steps, options, "KeepAmount Keep StepAmounts")
+	o.hold.Id, o.hold.Write = int64(id), &o.write
+	done, _, err := changeHold(c.writing(ctx, &o.write).unless(o.err), "ConfirmHold", &o.hold)
 	return done, err
 }
 
 // Release undoes the adds of the hold now. It is refused if the hold has ended.
 func (c *Client) Release(ctx context.Context, id HoldID) (HoldStatus, error) {
-	a := c.writing(ctx, &kv.WriteRequest{})
+	a := c.changing(ctx)
 	_, answer, err := changeHold(a, "ReleaseHold", &kv.LeaseRequest{Id: int64(id)})
 	if state := stateOf(answer, ""); a.inDoubt && ReasonOf(err) == ReasonEnded &&
 		state != HoldConfirmed && state != HoldLapsed {
@@ -117,12 +107,8 @@ func (c *Client) Release(ctx context.Context, id HoldID) (HoldStatus, error) {
 // Extend makes the hold last for at least ttl from now, and returns the time that it has left. It
 // is refused if the hold has ended.
 func (c *Client) Extend(ctx context.Context, id HoldID, ttl time.Duration) (time.Duration, error) {
-	ms, err := toMillis(ttl)
-	if err != nil {
-		return 0, err
-	}
-	_, answer, err := changeHold(c.writing(ctx, &kv.WriteRequest{}), "ExtendHold",
-		&kv.LeaseRequest{Id: int64(id), TtlMs: ms})
+	_, answer, err := changeHold(c.changing(ctx), "ExtendHold",
+		&kv.LeaseRequest{Id: int64(id), TtlMs: toMillis(ttl)})
 	return fromMillis(answer.GetLease().GetLeftMs()), err
 }
 
@@ -180,11 +166,10 @@ func changeHold(a *attempts, method string,
 }
 
 func stateOf(answer *kv.LeaseResponse, untold HoldState) HoldState {
-	name, known := kv.HoldState_name[int32(answer.GetState())]
-	if !known || answer.GetState() == kv.HoldState_HOLD_STATE_UNTOLD {
+	if answer.GetState() == kv.HoldState_HOLD_STATE_UNTOLD {
 		return untold
 	}
-	return HoldState(strings.ToLower(strings.TrimPrefix(name, "HOLD_STATE_")))
+	return either(HoldState(wordOf(kv.HoldState_name[int32(answer.State)], "HOLD_STATE_")), untold)
 }
 
 func statusOf(hold *kv.Lease, state HoldState, stepsSkipped bool) HoldStatus {
@@ -195,19 +180,4 @@ func statusOf(hold *kv.Lease, state HoldState, stepsSkipped bool) HoldStatus {
 			Amount{string(add.Key), fromWide(add.WideDelta, add.Delta)})
 	}
 	return status
-}
-
-func addAmounts(list *[]*kv.Amount, amounts []Amount) error {
-	for _, amount := range amounts {
-		wide, err := toWide(amount.Delta)
-		if err != nil {
-			return err
-		}
-		each := &kv.Amount{Key: []byte(amount.Key), WideDelta: wide}
-		if amount.Delta.IsInt64() {
-			each.Delta, each.WideDelta = amount.Delta.Int64(), ""
-		}
-		*list = append(*list, each)
-	}
-	return nil
 }

@@ -2,12 +2,11 @@ package flotilla
 
 import (
 	"context"
+	"math"
 	"math/big"
 
 	kv "example.org/flotilla/flotillav1"
 )
-
-const pageEntriesMax = 1000
 
 // An Entry is one journaled add.
 type Entry struct {
@@ -52,14 +51,10 @@ type Statement struct {
 // Statement returns a page of the counter's journaled adds.
 func (c *Client) Statement(ctx context.Context, key string,
 	query StatementQuery) (Statement, error) {
-	if query.Limit < 0 || query.Limit > pageEntriesMax {
-		return Statement{}, invalid("a page has 1 to %d entries, not %d; get more with its cursor",
-			pageEntriesMax, query.Limit)
-	}
-	var answer kv.StatementResponse
-	err := c.reading(ctx).unary("Statement", &kv.StatementRequest{Key: []byte(key),
-		After: uint64(query.After), Until: uint64(query.Until), NewestFirst: query.NewestFirst,
-		Limit: uint32(query.Limit), Cursor: query.Cursor}, &answer)
+	answer, err := unary[kv.StatementResponse](c.reading(ctx), "Statement", &kv.StatementRequest{
+		Key: []byte(key), After: uint64(query.After), Until: uint64(query.Until),
+		NewestFirst: query.NewestFirst, Cursor: query.Cursor,
+		Limit: uint32(lesser(uint64(query.Limit), math.MaxUint32))})
 	if err != nil {
 		return Statement{}, err
 	}
@@ -68,8 +63,7 @@ func (c *Client) Statement(ctx context.Context, key string,
 		page.Entries = append(page.Entries, Entry{Version(e.Version), int(e.Position),
 			fromWide(e.Delta, 0), fromWide(e.Sum, 0), string(e.Note), e.Gap, e.Rewritten})
 	}
-	if answer.Closing != nil {
-		closing := balanceOf(answer.Closing)
+	if closing := balanceOf(answer.Closing); answer.Closing != nil {
 		page.Closing = &closing
 	}
 	return page, nil
@@ -77,14 +71,14 @@ func (c *Client) Statement(ctx context.Context, key string,
 
 // Balance returns what the counter held at a version of any age, by its journal. 0 is now.
 func (c *Client) Balance(ctx context.Context, key string, at Version) (Balance, error) {
-	var answer kv.BalanceResponse
 	request := &kv.BalanceRequest{Key: []byte(key), At: uint64(at)}
-	if err := c.reading(ctx).unary("Balance", request, &answer); err != nil {
+	answer, err := unary[kv.BalanceResponse](c.reading(ctx), "Balance", request)
+	if err != nil {
 		return Balance{}, err
 	}
-	return balanceOf(&answer), nil
+	return balanceOf(answer), nil
 }
 
-func balanceOf(answer *kv.BalanceResponse) Balance {
-	return Balance{fromWide(answer.Sum, 0), Version(answer.At), answer.Gap, answer.Exact}
+func balanceOf(b *kv.BalanceResponse) Balance {
+	return Balance{fromWide(b.GetSum(), 0), Version(b.GetAt()), b.GetGap(), b.GetExact()}
 }

@@ -37,25 +37,17 @@ type Lease struct {
 // Grant creates a lease that ends ttl after its last renewal; at least a second. The client renews
 // it until Revoke or Close, unless the option is NoKeepAlive. ctx bounds only this call.
 func (c *Client) Grant(ctx context.Context, ttl time.Duration, options ...Option) (*Lease, error) {
-	o, err := gather(forGrant, options)
-	if err != nil {
-		return nil, err
-	}
-	ms, err := toMillis(ttl)
-	if err != nil {
-		return nil, err
-	}
+	o := gather(options, "NoKeepAlive")
 	l := &Lease{client: c, ttl: ttl, until: time.Now().Add(ttl), stopRenewing: func() {}}
 	// A lease that is granted twice does no harm: the other one expires.
-	answer, err := askLease(c.reading(ctx), "GrantLease", &kv.LeaseRequest{TtlMs: ms})
+	answer, err := askLease(c.reading(ctx).unless(o.err), "GrantLease",
+		&kv.LeaseRequest{TtlMs: toMillis(ttl)})
+	l.id = LeaseID(answer.GetLease().GetId())
+	if err == nil && l.left() < ttl/2 { // the grant had to fail over
+		err = l.Renew(ctx)
+	}
 	if err != nil {
 		return nil, err
-	}
-	l.id = LeaseID(answer.Lease.GetId())
-	if l.left() < ttl/2 { // the grant had to fail over
-		if err := l.Renew(ctx); err != nil {
-			return nil, err
-		}
 	}
 	if !o.noKeepAlive {
 		ctx, l.stopRenewing = context.WithCancel(c.ctx)
@@ -99,7 +91,7 @@ func (l *Lease) TimeToLive(ctx context.Context) (time.Duration, error) {
 // fails, the lease is renewed no more.
 func (l *Lease) Revoke(ctx context.Context) error {
 	l.lose(leaseEnded())
-	_, err := l.ask(l.client.writing(ctx, &kv.WriteRequest{}), "RevokeLease")
+	_, err := l.ask(l.client.changing(ctx), "RevokeLease")
 	if errors.Is(err, ErrRefused) {
 		return nil
 	}
@@ -141,13 +133,7 @@ func (l *Lease) keepAlive(ctx context.Context) {
 	}
 }
 
-func callLease(a *attempts, method string, request *kv.LeaseRequest) (*kv.LeaseResponse, error) {
-	answer := &kv.LeaseResponse{}
-	if err := a.unary(method, request, answer); err != nil {
-		return nil, err
-	}
-	return answer, nil
-}
+var callLease = unary[kv.LeaseResponse]
 
 // askLease is callLease for a lease that must exist.
 func askLease(a *attempts, method string, request *kv.LeaseRequest) (*kv.LeaseResponse, error) {
@@ -158,45 +144,31 @@ func askLease(a *attempts, method string, request *kv.LeaseRequest) (*kv.LeaseRe
 	return answer, err
 }
 
-func writeWithLease(a *attempts, id LeaseID, write *kv.WriteRequest) (Written, error) {
-	answer, err := askLease(a, "WriteWithLease", &kv.LeaseRequest{Id: int64(id), Write: write})
+func writeWithLease(a *attempts, id LeaseID) (Written, error) {
+	answer, err := askLease(a, "WriteWithLease", &kv.LeaseRequest{Id: int64(id), Write: a.write})
 	if err != nil {
 		return Written{}, err
 	}
-	return written(write, answer.Write, nil)
+	return written(a.write, answer.Write, nil)
 }
 
 // writeWithTTL derives the id of the lease from the request, since a repeat must be the same write.
 func (c *Client) writeWithTTL(ctx context.Context, ttl time.Duration,
 	write *kv.WriteRequest) (Written, error) {
-	ms, _ := toMillis(ttl) // the option has checked it
 	digest := sha256.Sum256(fmt.Appendf(nil, "%x %x %d", write.RequestId, write.Operations[0].Key,
-		ms))
+		toMillis(ttl)))
 	id, a := int64(binary.BigEndian.Uint64(digest[:])>>1|1), c.reading(ctx)
-	isEmpty := func() bool { // false if that is not known
-		answer, err := callLease(a, "GetLease", &kv.LeaseRequest{Id: id, WithKeys: true})
-		return err == nil && len(answer.Keys) == 0
-	}
-	grant, err := callLease(a, "GrantLease", &kv.LeaseRequest{Id: id, TtlMs: ms})
-	if grant.GetResult() == kv.LeaseResponse_EXISTS {
+	answer, err := callLease(a, "GrantLease", &kv.LeaseRequest{Id: id, TtlMs: toMillis(ttl)})
+	if err == nil && answer.Result == kv.LeaseResponse_EXISTS {
 		// A repeat must not prolong the key. A user who may not see the keys cannot know.
-		answer, asking := callLease(a, "GetLease", &kv.LeaseRequest{Id: id, WithKeys: true})
-		if asking != nil && !errors.Is(asking, ErrDenied) {
-			return Written{}, asking
-		}
-		if len(answer.GetKeys()) == 0 {
+		answer, err = callLease(a, "GetLease", &kv.LeaseRequest{Id: id, WithKeys: true})
+		if errors.Is(err, ErrDenied) || err == nil && len(answer.Keys) == 0 {
 			_, err = callLease(a, "RenewLease", &kv.LeaseRequest{Id: id})
 		}
 	}
 	if err != nil {
 		return Written{}, err
 	}
-	writing := c.trying(ctx, a.left())
-	writing.write = write
-	done, err := writeWithLease(writing, LeaseID(id), write)
-	if (done.Replayed || err != nil && !errors.Is(err, ErrUnknown) && !mayPass(err)) && isEmpty() {
-		// The put has its outcome, and the lease expires anyway, so an error does not matter.
-		_, _ = callLease(a, "RevokeLease", &kv.LeaseRequest{Id: id})
-	}
-	return done, err
+	a.write = write
+	return writeWithLease(a, LeaseID(id)) // a lease that stays empty expires all the same
 }

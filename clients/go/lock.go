@@ -2,12 +2,10 @@ package flotilla
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	kv "example.org/flotilla/flotillav1"
-	"google.golang.org/grpc/codes"
 )
 
 const (
@@ -20,52 +18,30 @@ const (
 type Lock struct {
 	key   string
 	token Version
-	lease *Lease
-	stop  context.CancelFunc // ends the watch of the key
-	lost  chan struct{}
+	lease *Lease // its end also takes a waiter out of the line
+	watch *Watch // of the key
 }
 
 // Lock waits in line for the key until ctx ends, and then holds it until Unlock. If its turn does
 // not come in time, the error is ErrConflict. Its options are Wait, TTL and LockValue.
 func (c *Client) Lock(ctx context.Context, key string, options ...Option) (*Lock, error) {
-	o, err := gather(forLock, options)
-	if err != nil {
-		return nil, err
-	}
-	if o.ttl == 0 {
-		o.ttl = lockTTL
-	}
+	o := gather(options, "Wait TTL LockValue")
 	if deadline, ok := ctx.Deadline(); ok { // the last answer and the revocation need time too
 		left := time.Until(deadline)
 		o.wait = lesser(o.wait, left-lesser(left/4, 250*time.Millisecond))
 	}
-	deadline := time.Now().Add(o.wait)
-	for {
-		w := &waiter{client: c, ctx: ctx, key: key, value: o.value, deadline: deadline}
-		if w.lease, err = c.Grant(ctx, o.ttl); err == nil {
-			var token Version
-			if token, err = w.acquire(); err == nil {
-				return c.newLock(key, token, w.lease), nil
-			}
-			w.leave()
+	deadline, err := time.Now().Add(o.wait), o.err
+	for err == nil || ReasonOf(err) == ReasonEnded { // an outage may have ended the lease
+		l := &Lock{key: key}
+		if l.lease, err = c.Grant(ctx, either(o.ttl, lockTTL)); err != nil {
+			continue
 		}
-		if ReasonOf(err) != ReasonEnded { // an outage may have ended the lease
-			return nil, err
+		if err = l.acquire(ctx, o.value, deadline); err == nil {
+			return l, nil
 		}
+		l.leave(ctx)
 	}
-}
-
-func (c *Client) newLock(key string, token Version, lease *Lease) *Lock {
-	ctx, stop := context.WithCancel(c.ctx)
-	l := &Lock{key: key, token: token, lease: lease, stop: stop, lost: make(chan struct{})}
-	go func() { // without its watch, a holder cannot tell whether it still has the key
-		defer close(l.lost)
-		if watch, err := c.Watch(ctx, Key(key), Since(token)); err == nil {
-			<-watch.Events()
-			watch.Close()
-		}
-	}()
-	return l
+	return nil, err
 }
 
 // Token returns the fencing token. Each holder has a greater one than those before it.
@@ -76,115 +52,67 @@ func (l *Lock) Guard() Guard { return IfVersion(l.key, l.token) }
 
 // Held tells whether the lease is alive, and the key has not been seen to change. It lags behind
 // the cluster, so only Guard protects a write.
-func (l *Lock) Held() bool { return l.lease.Alive() && !isClosed(l.lost) }
+func (l *Lock) Held() bool {
+	select {
+	case <-l.watch.Events(): // or its end: a holder then cannot tell whether it has the key
+		l.watch.Close()
+		return false
+	default:
+		return l.lease.Alive()
+	}
+}
 
 // Unlock gives the key up. If the call fails, the lock ends with its TTL.
 func (l *Lock) Unlock(ctx context.Context) error {
-	l.stop()
+	l.watch.Close()
 	return l.lease.Revoke(ctx)
 }
 
-// A waiter has a lease of its own, whose end takes it out of the line.
-type waiter struct {
-	client      *Client
-	ctx         context.Context
-	key         string
-	value       []byte
-	deadline    time.Time
-	lease       *Lease
-	mayBeInLine bool
-	noLine      bool // the server or the cluster is too old for one
-}
-
-func (w *waiter) acquire() (token Version, err error) {
-	for token == 0 {
-		if w.noLine {
-			token, err = w.race()
-		} else if token, err = w.standInLine(); w.noLine && err == nil {
-			continue
-		}
-		if err != nil {
-			return 0, err
-		}
-		if token == 0 && time.Until(w.deadline) <= 0 {
-			return 0, &notDoneError{ErrConflict, fmt.Sprintf("%q is still locked", w.key),
+func (l *Lock) acquire(ctx context.Context, value []byte, deadline time.Time) (err error) {
+	for err == nil && l.token == 0 {
+		err = l.standInLine(ctx, value, greater(lesser(time.Until(deadline), lockRound), 0))
+		if err == nil && l.token == 0 && time.Until(deadline) <= 0 {
+			err = &notDoneError{ErrConflict, fmt.Sprintf("%q is still locked", l.key),
 				context.DeadlineExceeded}
 		}
 	}
-	if !w.lease.Alive() { // the answer may have been a late replay
-		err = w.lease.Renew(w.ctx)
+	if err == nil && !l.lease.Alive() { // the answer may have been a late replay
+		err = l.lease.Renew(ctx)
 	}
-	return token, err
+	if c := l.lease.client; err == nil {
+		l.watch, err = c.Watch(c.ctx, Key(l.key), Since(l.token))
+	}
+	return err
+}
+
+// standInLine waits for one round, and sets the token if its turn has come.
+func (l *Lock) standInLine(ctx context.Context, value []byte, wait time.Duration) error {
+	request := &kv.LockRequest{Lease: int64(l.lease.id), Key: []byte(l.key), Value: value,
+		KeepPlace: wait > 0, WaitMs: uint32(toMillis(wait))}
+	a := l.lease.client.reading(ctx)
+	a.deadline = a.deadline.Add(wait)
+	var answer kv.LeaseResponse
+	err := a.retry(func(link *link) *failure {
+		f := link.call(ctx, keyValue+"Lock", request, &answer, a.share()+wait)
+		request.WaitMs, wait = 0, 0 // the other attempts must fit into the time that is left
+		return f
+	})
+	if err == nil && answer.Result == kv.LeaseResponse_NOT_FOUND {
+		return leaseEnded()
+	}
+	if err == nil && answer.Result == kv.LeaseResponse_DONE {
+		l.token = Version(answer.Write.GetVersion())
+	}
+	return err
 }
 
 // leave revokes the lease, in the background once the caller's context has ended.
-func (w *waiter) leave() {
-	done := make(chan struct{})
+func (l *Lock) leave(ctx context.Context) {
+	c := l.lease.client
+	revoking, done := context.WithTimeout(c.ctx, lesser(l.lease.ttl, c.config.Timeout))
 	go func() {
-		defer close(done)
-		ctx, cancel := context.WithTimeout(w.client.ctx,
-			lesser(w.lease.ttl, w.client.config.Timeout))
-		defer cancel()
-		_ = w.lease.Revoke(ctx) // otherwise it expires
+		defer done()
+		_ = l.lease.Revoke(revoking) // otherwise it expires
 	}()
-	select {
-	case <-done:
-	case <-w.ctx.Done():
-	}
-}
-
-// standInLine waits for one round, and returns the token or 0.
-func (w *waiter) standInLine() (Version, error) {
-	wait := greater(lesser(time.Until(w.deadline), lockRound), 0)
-	ms, _ := toMillis(wait) // 0 if there is no wait
-	request := &kv.LockRequest{Lease: int64(w.lease.id), Key: []byte(w.key), Value: w.value,
-		KeepPlace: wait > 0, WaitMs: uint32(ms)}
-	a := w.client.reading(w.ctx)
-	a.deadline = a.deadline.Add(wait)
-	var answer kv.LeaseResponse
-	err := a.retry(func(l *link) *failure {
-		f := l.call(w.ctx, keyValue+"Lock", request, &answer,
-			a.share()+fromMillis(uint64(request.WaitMs)))
-		if w.noLine = f != nil && f.code == codes.Unimplemented; w.noLine {
-			return nil
-		}
-		w.mayBeInLine = w.mayBeInLine || f == nil || f.inDoubt
-		request.WaitMs = 0 // the other attempts must fit into the time that is left
-		return f
-	})
-	switch {
-	case err != nil || w.noLine && !w.mayBeInLine:
-		return 0, err
-	case w.noLine || answer.Result == kv.LeaseResponse_NOT_FOUND:
-		return 0, leaseEnded() // its revocation frees a place that would hold up other waiters
-	case answer.Result == kv.LeaseResponse_DONE:
-		return Version(answer.Write.GetVersion()), nil
-	}
-	return 0, nil
-}
-
-// race tries for the key where there is no line. If another has it, race waits for its deletion.
-func (w *waiter) race() (Version, error) {
-	write, _, _ := writeRequest(forWrite, []Step{IfAbsent(w.key), Put(w.key, w.value)}, nil)
-	// A put that stays in doubt ends with the lease, so it counts as not done.
-	done, err := writeWithLease(w.client.reading(w.ctx), w.lease.id, write)
-	if ReasonOf(err) != ReasonGuard {
-		return done.Version, err
-	}
-	holder, err := w.client.get(w.ctx,
-		&kv.GetRequest{Key: []byte(w.key), Mode: kv.ReadMode_READ_MODE_SNAPSHOT})
-	if !holder.GetFound() {
-		return 0, err
-	}
-	ctx, cancel := context.WithTimeout(w.ctx, lesser(time.Until(w.deadline), w.lease.ttl))
-	defer cancel()
-	watch, err := w.client.Watch(ctx, Key(w.key), Since(Version(holder.AsOf)))
-	if err != nil {
-		return 0, err
-	}
-	<-watch.Events()
-	if err := watch.Close(); ctx.Err() == nil && !errors.Is(err, ErrCompacted) {
-		return 0, err
-	}
-	return 0, nil
+	await(ctx, forever, revoking.Done())
 }

@@ -12,222 +12,134 @@ import (
 	"time"
 
 	kv "example.org/flotilla/flotillav1"
+	"github.com/golang/protobuf/proto"
 	"google.golang.org/grpc/codes"
 )
 
 const (
-	// The server ends the stream at a message with over 65,536 list elements, or four times as many
-	// fields. Each takes at least two bytes, so a batch of this size is safe. A larger call goes
-	// alone.
-	batchBytes = 128 << 10
+	// The server ends the stream at a message with over 65,536 list elements. Each takes at least
+	// two bytes, so a batch of this size has room for one more call.
+	batchBytes = 64 << 10
 	partsMax   = 10_000 // keys or steps of one call
-	// One impatient call must not condemn a healthy pipe.
-	pipeSilenceMin = 3 * time.Second
 )
 
 type pipe struct {
-	stream *stream
-	ids    atomic.Uint64
-	wake   chan struct{} // tells the sender of new calls, or of the end
-
-	mu      sync.Mutex
-	waiting map[uint64]*pipedCall
-	unsent  []*pipedCall
-	due     time.Time // by when the server owes a message; zero if it owes none
-	broken  *failure
-}
-
-type pipedCall struct {
-	id      uint64
-	data    encoded
-	timeout time.Duration
-	sent    bool               // guarded by the pipe's mutex
-	reply   chan *kv.PipeReply // gets nil if the pipe breaks
+	link    *link
+	ids     atomic.Uint64
+	calls   chan *kv.PipeCall // unbuffered, so a caller knows whether its call may have been sent
+	waiting sync.Map          // by the id of a call, the channel for its reply
+	// The age of the link since which the server owes a message; 0 if it owes none.
+	owedSince atomic.Int64
+	broken    chan struct{}
+	cause     *failure // set before broken is closed
 }
 
 // openPipe returns the link's pipe, or a new one if that has broken.
-func (l *link) openPipe() (*pipe, *failure) {
-	l.mu.Lock()
-	old := l.pipe
-	l.mu.Unlock()
-	if old != nil && old.cause() == nil {
-		return old, nil
+func (l *link) openPipe() *pipe {
+	l.pipeMu.Lock()
+	defer l.pipeMu.Unlock()
+	if l.pipe == nil || isClosed(l.pipe.broken) {
+		l.pipe = &pipe{link: l, calls: make(chan *kv.PipeCall), broken: make(chan struct{})}
+		go l.pipe.run()
 	}
-	l.opening.Lock()
-	defer l.opening.Unlock()
-	if l.pipe != old { // only the holder of opening writes it
-		return l.pipe, nil
-	}
-	if l.retired.Load() { // it may be full, and the callers would wait for a stream one by one
-		return nil, l.closed()
-	}
-	// Hints are ignored, but only a pipe that asks for them hears that its server is leaving.
-	s, f := l.open(l.server.cluster.ctx, keyValue+"Pipe", bothWays,
-		"flotilla-hints", "advertised", "flotilla-program", strconv.Itoa(os.Getpid()))
-	if f != nil {
-		return nil, f
-	}
-	p := &pipe{stream: s, wake: make(chan struct{}, 1), waiting: map[uint64]*pipedCall{}}
-	l.mu.Lock()
-	l.pipe = p
-	l.mu.Unlock()
-	go p.send()
-	go p.receive()
-	return p, nil
+	return l.pipe
 }
 
-// call encodes the request before it returns, so the pipe never reads the caller's memory later.
+// call leaves the request to the pipe, which may read it even after the call has failed.
 func (p *pipe) call(ctx context.Context, request *kv.PipeCall,
 	timeout time.Duration) (*kv.PipeReply, *failure) {
-	defer p.endIfIdle()
-	request.Id, request.TimeoutUs = p.ids.Add(1), uint64(timeout.Microseconds())+1
-	data, f := encode(&kv.PipeRequest{Calls: []*kv.PipeCall{request}})
-	if f != nil {
-		return nil, f
-	}
-	call := &pipedCall{id: request.Id, data: data, timeout: timeout,
-		reply: make(chan *kv.PipeReply, 1)}
-	p.enqueue(call)
+	request = &kv.PipeCall{Id: p.ids.Add(1), TimeoutUs: uint64(timeout.Microseconds()) + 1,
+		Request: request.Request}
+	f := checkSize(request)
+	replies := make(chan *kv.PipeReply, 1)
+	p.waiting.Store(request.Id, replies)
+	defer p.waiting.Delete(request.Id)
 	timer := time.NewTimer(withGrace(timeout))
 	defer timer.Stop()
-	select {
-	case reply := <-call.reply:
-		if reply != nil {
+	calls := p.calls // nil once the call is sent
+	for f == nil {
+		select {
+		case calls <- request:
+			calls = nil
+		case reply := <-replies:
 			return reply, failureIn(reply)
+		case <-p.broken:
+			f = p.cause
+		case <-timer.C:
+			f = p.link.givenUp(ctx)
+		case <-ctx.Done():
+			f = p.link.givenUp(ctx)
+			// Callers that cancel early never time out, so they judge the pipe by its silence.
+			if since := time.Duration(p.owedSince.Load()); since != 0 &&
+				time.Since(p.link.openedAt)-since > withGrace(attemptTime) {
+				p.link.retire()
+			}
 		}
-		cause := *p.cause()
-		f = &cause
-	case <-timer.C:
-		f = p.stream.link.silence()
-	case <-ctx.Done():
-		f = cancelled(ctx, true)
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	delete(p.waiting, call.id)
-	call.data = nil // it may stay in the queue of a pipe that is stuck
+	own := *f
 	// A server without this method has read no call. Any other end says nothing about them.
-	f.inDoubt = call.sent && f.code != codes.Unimplemented
-	return nil, f
+	own.inDoubt = calls == nil && f.code != codes.Unimplemented
+	return nil, &own
 }
 
-// enqueue also judges the pipe by its progress, since callers that cancel early never time out.
-func (p *pipe) enqueue(call *pipedCall) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !p.due.IsZero() && time.Now().After(p.due) {
-		p.breakLocked(p.stream.link.silence())
-	}
-	if p.broken != nil {
-		call.reply <- nil
+func (p *pipe) run() {
+	defer close(p.broken)
+	l := p.link
+	// Hints are ignored, but only a pipe that asks for them hears that its server is leaving.
+	s, f := l.open(l.ctx, keyValue+"Pipe", bothWays,
+		"flotilla-hints", "advertised", "flotilla-program", strconv.Itoa(os.Getpid()))
+	if p.cause = f; f != nil {
 		return
 	}
-	p.waiting[call.id] = call
-	p.unsent = append(p.unsent, call)
-	p.wakeSender()
-}
-
-func (p *pipe) wakeSender() {
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
-}
-
-func (p *pipe) send() {
-	defer p.stream.close()
-	for range p.wake {
-		runtime.Gosched() // callers that are ready to run join this batch
-		for batch := p.takeBatch(); len(batch) > 0; batch = p.takeBatch() {
-			if f := p.stream.send(batch); f != nil {
-				p.end(f)
-			}
-		}
-		if p.cause() != nil {
-			return
-		}
-	}
-}
-
-// takeBatch joins messages by appending their bytes. It skips calls whose callers have left.
-func (p *pipe) takeBatch() (batch encoded) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	now := time.Now()
-	for ; len(p.unsent) > 0; p.unsent = p.unsent[1:] {
-		call := p.unsent[0]
-		if p.waiting[call.id] == nil {
-			continue
-		}
-		if len(batch) > 0 && len(batch)+len(call.data) > batchBytes {
-			break
-		}
-		batch, call.data, call.sent = append(batch, call.data...), nil, true
-		due := now.Add(greater(withGrace(call.timeout), pipeSilenceMin))
-		if p.due.IsZero() || due.Before(p.due) {
-			p.due = due
-		}
-	}
-	return batch
-}
-
-func (p *pipe) receive() {
+	defer s.close()
+	go p.send(s)
 	for {
 		var message kv.PipeResponse
-		if f := p.stream.receive(&message); f != nil {
-			p.end(f)
+		if p.cause = s.receive(&message); p.cause != nil {
+			if p.cause.code == codes.InvalidArgument && !l.isOld.Swap(true) {
+				p.cause.kind, p.cause.pause = nil, time.Millisecond // the calls repeat on this link
+			}
 			return
 		}
-		p.mu.Lock()
-		p.due = time.Time{}
+		p.owedSince.Store(0)
 		for _, reply := range message.Replies {
-			if call := p.waiting[reply.Id]; call != nil {
-				delete(p.waiting, reply.Id)
-				call.reply <- reply
+			if replies, ok := p.waiting.LoadAndDelete(reply.Id); ok {
+				replies.(chan *kv.PipeReply) <- reply
 			}
 		}
-		p.mu.Unlock()
-		if l := p.stream.link; message.Leaving && !l.retired.Load() {
-			l.server.moveOn()
+		if message.Leaving {
 			l.retire()
 		}
 	}
 }
 
-func (p *pipe) cause() *failure {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.broken
-}
-
-func (p *pipe) end(cause *failure) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.breakLocked(cause)
-}
-
-// endIfIdle lets a retired link close.
-func (p *pipe) endIfIdle() {
-	if !p.stream.link.retired.Load() {
-		return
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if len(p.waiting) == 0 {
-		p.breakLocked(p.stream.link.closed())
+func (p *pipe) send(s *stream) {
+	defer s.close()
+	for {
+		select {
+		case first := <-p.calls:
+			p.owedSince.CompareAndSwap(0, int64(time.Since(p.link.openedAt)))
+			if s.send(p.gather(first)) != nil {
+				return
+			}
+		case <-p.broken:
+			return
+		}
 	}
 }
 
-func (p *pipe) breakLocked(cause *failure) {
-	if p.broken != nil {
-		return
+func (p *pipe) gather(first *kv.PipeCall) *kv.PipeRequest {
+	runtime.Gosched() // callers that are ready to run join this batch
+	batch := &kv.PipeRequest{Calls: []*kv.PipeCall{first}}
+	for size := proto.Size(first); size < batchBytes; {
+		select {
+		case next := <-p.calls:
+			batch.Calls, size = append(batch.Calls, next), size+proto.Size(next)
+		default:
+			return batch
+		}
 	}
-	for _, call := range p.waiting {
-		call.reply <- nil
-	}
-	p.broken, p.waiting, p.unsent = cause, nil, nil
-	p.stream.close()
-	p.wakeSender()
+	return batch
 }
 
 // failureIn returns nil if the call has succeeded. A reply's code always comes from the server.
@@ -236,8 +148,11 @@ func failureIn(reply *kv.PipeReply) *failure {
 	if code == codes.OK {
 		return nil
 	}
-	f := &failure{code: code, text: reply.Text, standby: reply.Reason == kv.Reason_REASON_STANDBY,
-		pause: time.Duration(reply.RetryAfterUs) * time.Microsecond, ofServer: true}
+	f := &failure{code: code, kind: finalKinds[code], text: reply.Text,
+		pause: time.Duration(reply.RetryAfterUs) * time.Microsecond}
+	if reply.Reason == kv.Reason_REASON_STANDBY {
+		f.kind = ErrStandby
+	}
 	f.inDoubt = !f.final() && reply.Reason != kv.Reason_REASON_NOT_WRITTEN &&
 		code != codes.ResourceExhausted && code != codes.Unavailable &&
 		code != codes.DeadlineExceeded

@@ -13,10 +13,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"example.org/flotilla"
 	kv "example.org/flotilla/flotillav1"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // scripted stays silent on its first streams, though its connection answers pings.
@@ -39,6 +42,9 @@ func (s *scripted) Pipe(stream kv.KeyValue_PipeServer) error {
 			return err
 		}
 		for _, call := range request.Calls {
+			if call.GetWrite().SameSteps {
+				return errOld
+			}
 			s.requestIDs <- string(call.GetWrite().RequestId)
 			reply := &kv.PipeReply{Id: call.Id,
 				Response: &kv.PipeReply_Write{Write: &kv.WriteResponse{}}}
@@ -47,6 +53,15 @@ func (s *scripted) Pipe(stream kv.KeyValue_PipeServer) error {
 			}
 		}
 	}
+}
+
+var errOld = status.Error(codes.InvalidArgument, "an old server does not know same_steps")
+
+func (s *scripted) Write(_ context.Context, write *kv.WriteRequest) (*kv.WriteResponse, error) {
+	if write.SameSteps {
+		return nil, errOld
+	}
+	return &kv.WriteResponse{}, nil
 }
 
 func (s *scripted) Watch(request *kv.WatchRequest, stream kv.KeyValue_WatchServer) error {
@@ -142,6 +157,32 @@ func TestACancelledWriteIsUnknownOnceItIsSent(t *testing.T) {
 		cancel()
 	}()
 	fails(t, errorOf(plainClient(t, server).Put(limited, "k", nil)), flotilla.ErrUnknown)
+}
+
+func TestCallersThatCancelEarlyLeaveASilentPipe(t *testing.T) {
+	t.Parallel()
+	_, server := serve(t, 1)
+	client := plainClient(t, server)
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); {
+		limited, cancel := context.WithCancel(ctx)
+		time.AfterFunc(time.Second, cancel)
+		if _, err := client.Put(limited, "k", nil); err == nil {
+			return
+		}
+	}
+	t.Fatal("the client has stayed with its pipe")
+}
+
+func TestAFieldThatAServerLacksFailsOnlyItsOwnWrite(t *testing.T) {
+	script, server := serve(t, 1)
+	client, other := plainClient(t, server), make(chan error)
+	go func() { other <- errorOf(client.Put(ctx, "k", nil)) }()
+	<-script.requestIDs
+	newer := []flotilla.Option{flotilla.IdempotencyKey("k"), flotilla.SameSteps()}
+	if _, err := client.Put(ctx, "k", nil, newer...); !strings.Contains(err.Error(), "same_steps") {
+		t.Error(err)
+	}
+	equal(t, <-other, nil)
 }
 
 // firstEvent fails the test unless a new watch gets an event. The watch stays open.

@@ -10,37 +10,22 @@ const pageRows = 1000
 
 // Get returns the key's row, or nil if it has no value. Its options are At and InMode.
 func (c *Client) Get(ctx context.Context, key string, options ...Option) (*Row, error) {
-	o, err := gather(forGet, options)
-	if err != nil {
-		return nil, err
-	}
-	answer, err := c.get(ctx, &kv.GetRequest{Key: []byte(key), At: uint64(o.at),
-		Mode: kv.ReadMode(o.mode)})
-	if err != nil {
-		return nil, err
-	}
-	return rowOf(key, answer), nil
-}
-
-func (c *Client) get(ctx context.Context, request *kv.GetRequest) (*kv.GetResponse, error) {
-	reply, err := c.reading(ctx).piped(&kv.PipeCall{Request: &kv.PipeCall_Get{Get: request}})
-	return reply.GetGet(), err
+	o := gather(options, "At InMode")
+	request := &kv.GetRequest{Key: []byte(key), At: uint64(o.at), Mode: kv.ReadMode(o.mode)}
+	reply, err := c.reading(ctx).unless(o.err).piped(
+		&kv.PipeCall{Request: &kv.PipeCall_Get{Get: request}})
+	return rowOf(key, reply.GetGet()), err
 }
 
 // GetMany returns the row or nil for each of up to 10,000 keys, all as of one moment. It takes the
 // option At.
 func (c *Client) GetMany(ctx context.Context, keys []string, options ...Option) ([]*Row, error) {
-	o, err := gather(forGetMany, options)
-	if err != nil {
-		return nil, err
-	}
+	o := gather(options, "At")
 	return getAll(keys, func(request *kv.BatchGetRequest) (*kv.PipeReply, error) {
 		request.At = uint64(o.at)
-		reply, err := c.reading(ctx).piped(
+		reply, err := c.reading(ctx).unless(o.err).piped(
 			&kv.PipeCall{Request: &kv.PipeCall_BatchGet{BatchGet: request}})
-		if o.at == 0 {
-			o.at = Version(reply.GetBatchGet().GetAsOf())
-		}
+		o.at = either(o.at, Version(reply.GetBatchGet().GetAsOf()))
 		return reply, err
 	})
 }
@@ -78,7 +63,8 @@ func rowOf(key string, answer *kv.GetResponse) *Row {
 // Scan returns the rows of a span in order, as of one moment. It reads them in pages as they are
 // needed. Its options are After, Limit, Reverse, KeysOnly and At.
 func (c *Client) Scan(ctx context.Context, span Span, options ...Option) *Rows {
-	return newRows(span, forScan, options, func(request *kv.ScanRequest) (*kv.PipeReply, error) {
+	o := gather(options, "After Limit Reverse KeysOnly At")
+	return newRows(span, o, func(request *kv.ScanRequest) (*kv.PipeReply, error) {
 		request.Mode = kv.ReadMode_READ_MODE_SNAPSHOT
 		return c.reading(ctx).piped(&kv.PipeCall{Request: &kv.PipeCall_Scan{Scan: request}})
 	})
@@ -86,21 +72,16 @@ func (c *Client) Scan(ctx context.Context, span Span, options ...Option) *Rows {
 
 // Rows iterates over a scan, as sql.Rows does over a query. It is for one goroutine.
 type Rows struct {
-	request *kv.ScanRequest
-	ask     func(*kv.ScanRequest) (*kv.PipeReply, error)
-	left    int // rows that may still be asked for; negative: any number
+	ask     func(rowLimit int, token []byte) (*kv.PipeReply, error)
+	left    int    // rows that may still be asked for
+	token   []byte // of the next page
 	page    []*kv.Row
 	row     Row
 	version Version
 	err     error
 }
 
-func newRows(span Span, call callSet, given []Option,
-	ask func(*kv.ScanRequest) (*kv.PipeReply, error)) *Rows {
-	o, err := gather(call, given)
-	if err != nil {
-		return &Rows{err: err}
-	}
+func newRows(span Span, o *options, ask func(*kv.ScanRequest) (*kv.PipeReply, error)) *Rows {
 	// After only ever narrows the span, so a cursor from outside cannot lead out of a prefix.
 	if o.after != "" {
 		if o.reverse && (span.end == "" || o.after < span.end) {
@@ -109,42 +90,34 @@ func newRows(span Span, call callSet, given []Option,
 			span.start = o.after + "\x00"
 		}
 		if span.end != "" && span.start >= span.end {
-			return &Rows{}
+			o.limit = 0
 		}
 	}
-	return &Rows{ask: ask, left: o.limit, request: &kv.ScanRequest{Start: []byte(span.start),
-		End: []byte(span.end), Reverse: o.reverse, KeysOnly: o.keysOnly, At: uint64(o.at)}}
+	page := func(rowLimit int, token []byte) (*kv.PipeReply, error) {
+		return ask(&kv.ScanRequest{Start: []byte(span.start), End: []byte(span.end),
+			Reverse: o.reverse, KeysOnly: o.keysOnly, At: uint64(o.at), RowLimit: uint32(rowLimit),
+			PageToken: token})
+	}
+	return &Rows{ask: page, left: o.limit, err: o.err}
 }
 
 // Next moves to the next row. It returns false at the end, or after an error; see Err.
 func (r *Rows) Next() bool {
 	for len(r.page) == 0 {
-		if r.left == 0 || r.err != nil {
+		if r.left <= 0 || r.err != nil {
 			return false
 		}
-		r.readPage()
+		reply, err := r.ask(lesser(r.left, pageRows), r.token)
+		page := reply.GetScan()
+		r.page, r.token, r.err = page.GetRows(), page.GetNextPageToken(), err
+		r.version = either(Version(page.GetAsOf()), r.version)
+		if r.left -= len(r.page); !page.GetMore() {
+			r.left = 0
+		}
 	}
 	r.row = Row{string(r.page[0].Key), r.page[0].Value, Version(r.page[0].Version)}
 	r.page = r.page[1:]
 	return true
-}
-
-func (r *Rows) readPage() {
-	if r.request.RowLimit = pageRows; r.left > 0 {
-		r.request.RowLimit = uint32(lesser(r.left, pageRows))
-	}
-	var reply *kv.PipeReply
-	if reply, r.err = r.ask(r.request); r.err != nil {
-		return
-	}
-	page := reply.GetScan()
-	r.page, r.version = page.GetRows(), Version(page.GetAsOf())
-	r.request.PageToken = page.GetNextPageToken()
-	if !page.GetMore() {
-		r.left = 0
-	} else if r.left > 0 {
-		r.left = greater(r.left-len(r.page), 0)
-	}
 }
 
 // Row returns the row that Next has moved to. It stays valid.

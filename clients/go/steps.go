@@ -64,8 +64,7 @@ func Add(key string, delta int64) Addition { return Addition{key: key, delta: de
 
 // AddWide is like Add, but the number, the delta and the bounds may have 128 bits.
 func AddWide(key string, delta *big.Int) Addition {
-	text, err := toWide(delta)
-	return Addition{key: key, wideDelta: text, err: err}
+	return Addition{key: key, wideDelta: delta.String(), err: checkWide(delta)}
 }
 
 // AtLeast refuses the write if the sum is smaller.
@@ -82,15 +81,13 @@ func (a Addition) AtMost(maximum int64) Addition {
 
 // AtLeastWide is AtLeast for AddWide.
 func (a Addition) AtLeastWide(minimum *big.Int) Addition {
-	bound := a.wideBound(minimum)
-	a.minimum = bound
+	a.minimum, a.err = a.wideBound(minimum)
 	return a
 }
 
 // AtMostWide is AtMost for AddWide.
 func (a Addition) AtMostWide(maximum *big.Int) Addition {
-	bound := a.wideBound(maximum)
-	a.maximum = bound
+	a.maximum, a.err = a.wideBound(maximum)
 	return a
 }
 
@@ -112,17 +109,14 @@ func (a Addition) MustExist() Addition {
 	return a
 }
 
-func (a *Addition) wideBound(bound *big.Int) *kv.Bound {
-	text, err := toWide(bound)
-	switch {
-	case err != nil:
-		a.err = err
-	case bound.IsInt64():
-		return &kv.Bound{Value: bound.Int64()}
-	case a.wideDelta == "" && a.err == nil:
-		a.err = invalid("%v does not fit into 64 bits; use AddWide for 128", bound)
+func (a Addition) wideBound(bound *big.Int) (*kv.Bound, error) {
+	narrow, wide, err := toWide(bound)
+	if a.err != nil {
+		err = a.err
+	} else if err == nil && wide != "" && a.wideDelta == "" {
+		err = invalid("%v does not fit into 64 bits; use AddWide for 128", bound)
 	}
-	return &kv.Bound{WideValue: text}
+	return &kv.Bound{Value: narrow, WideValue: wide}, err
 }
 
 func (a Addition) addTo(write *kv.WriteRequest) error {
@@ -181,8 +175,7 @@ func ConfirmHold(id HoldID) Step { return holdEnd(&kv.HoldEnd{Id: int64(id)}, ni
 
 // ConfirmPart is like ConfirmHold, but keeps only an amount, as KeepAmount does.
 func ConfirmPart(id HoldID, amount *big.Int) Step {
-	text, err := toWide(amount)
-	return holdEnd(&kv.HoldEnd{Id: int64(id), KeepAmount: text}, err)
+	return holdEnd(&kv.HoldEnd{Id: int64(id), KeepAmount: amount.String()}, checkWide(amount))
 }
 
 // ReleaseHold is like ConfirmHold, but undoes the adds of the hold.
@@ -204,18 +197,6 @@ func addSteps(write *kv.WriteRequest, steps []Step) error {
 			return err
 		}
 	}
-	return nil
-}
-
-func addOperations(list *[]*kv.Operation, steps []Step) error {
-	var write kv.WriteRequest
-	if err := addSteps(&write, steps); err != nil {
-		return err
-	}
-	if len(write.Operations) != len(steps) {
-		return invalid("the steps at the end of a hold must be operations, such as Add")
-	}
-	*list = append(*list, write.Operations...)
 	return nil
 }
 

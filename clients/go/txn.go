@@ -3,10 +3,7 @@
 package flotilla
 
 import (
-	"bytes"
 	"context"
-	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -35,11 +32,12 @@ type Txn struct {
 	kept       int         // so many of the writes that were sent have not been dropped since
 	readKey    []byte      // one that it has read
 	locks      bool        // it has asked for a lock
+	inDoubt    bool        // its commit is
 	result     []byte
 }
 
 type txnWrite struct {
-	step  Step
+	*kv.WriteRequest
 	lease LeaseID
 }
 
@@ -59,9 +57,9 @@ func (t *Txn) Get(ctx context.Context, key string, options ...Option) (*Row, err
 
 // GetMany returns the row or nil for each key. It takes the option ForUpdate.
 func (t *Txn) GetMany(ctx context.Context, keys []string, options ...Option) ([]*Row, error) {
-	o, err := gather(forTxnGet, options)
-	if err != nil {
-		return nil, t.end(err)
+	o := gather(options, "ForUpdate")
+	if o.err != nil {
+		return nil, t.end(o.err)
 	}
 	return getAll(keys, func(request *kv.BatchGetRequest) (*kv.PipeReply, error) {
 		return t.read(ctx, request.Keys[0], &kv.TransactRequest{ForUpdate: o.forUpdate,
@@ -71,14 +69,14 @@ func (t *Txn) GetMany(ctx context.Context, keys []string, options ...Option) ([]
 
 // Scan returns the rows of a span. Its options are After, Limit and Reverse.
 func (t *Txn) Scan(ctx context.Context, span Span, options ...Option) *Rows {
-	rows := newRows(span, forTxnScan, options, func(page *kv.ScanRequest) (*kv.PipeReply, error) {
-		return t.read(ctx, []byte(span.start),
+	o := gather(options, "After Limit Reverse")
+	if o.err != nil {
+		t.end(o.err)
+	}
+	return newRows(span, o, func(page *kv.ScanRequest) (*kv.PipeReply, error) {
+		return t.read(ctx, page.Start,
 			&kv.TransactRequest{Step: &kv.TransactRequest_Scan{Scan: page}})
 	})
-	if rows.err != nil {
-		t.end(rows.err)
-	}
-	return rows
 }
 
 // Write buffers operations and ends of holds. Inserts and bounds are judged at the commit. For a
@@ -102,9 +100,6 @@ func (t *Txn) Delete(key string) { t.Write(Delete(key)) }
 
 // SetResult sets what the commit stores under the transaction's IdempotencyKey.
 func (t *Txn) SetResult(result []byte) {
-	if len(t.begin.IdempotencyKey) == 0 {
-		t.end(invalid("a result is stored only under an IdempotencyKey"))
-	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.result = clone(result)
@@ -132,69 +127,54 @@ func (t *Txn) Require(ctx context.Context, guard Guard) error {
 	if err := guard.addTo(&kv.WriteRequest{}); err != nil {
 		return t.end(err)
 	}
-	key := string(guard.guard.Key)
 	if holds, err := t.holds(ctx, guard.guard); holds || err != nil {
 		return err
 	}
-	return &RefusedError{Reason: ReasonGuard, Key: key,
-		text: fmt.Sprintf("%q: the guard does not hold", key)}
+	return refused(&kv.Outcome{Refusal: kv.Refusal_REFUSAL_GUARD, Text: "the guard does not hold"},
+		guard.guard.Key)
 }
 
 func (t *Txn) holds(ctx context.Context, guard *kv.Guard) (bool, error) {
-	if end := guard.GetUnchanged().GetEnd(); len(end) > 0 {
-		rows := t.Scan(ctx, Range(string(guard.Key), string(end)))
-		for rows.Next() {
-		}
-		if rows.Err() != nil {
-			return false, rows.Err()
-		}
-		return t.holdsNow(ctx, guard)
+	if guard.GetUnchanged() != nil {
+		return t.isUnchanged(ctx, guard)
 	}
 	row, err := t.Get(ctx, string(guard.Key))
-	if err != nil {
-		return false, err
-	}
 	switch condition := guard.Condition.(type) {
 	case *kv.Guard_Exists:
-		return (row != nil) == condition.Exists, nil
+		return (row != nil) == condition.Exists, err
 	case *kv.Guard_Equals:
-		return row != nil && bytes.Equal(row.Value, condition.Equals), nil
-	case *kv.Guard_Version:
-		return row == nil && condition.Version == 0 ||
-			row != nil && uint64(row.Version) == condition.Version, nil
+		return row != nil && string(row.Value) == string(condition.Equals), err
 	}
-	if row != nil {
-		return uint64(row.Version) <= guard.GetUnchanged().GetVersion(), nil
-	}
-	return t.holdsNow(ctx, guard) // a read does not show when a key was deleted
+	return uint64(either(row, &Row{}).Version) == guard.GetVersion(), err
 }
 
-// holdsNow asks outside the transaction.
-func (t *Txn) holdsNow(ctx context.Context, guard *kv.Guard) (bool, error) {
-	a := t.attempts.client.trying(ctx, t.attempts.left())
+// isUnchanged also asks outside the transaction, since a read does not show deletions.
+func (t *Txn) isUnchanged(ctx context.Context, guard *kv.Guard) (bool, error) {
+	key := string(guard.Key)
+	rows := t.Scan(ctx, Range(key, either(string(guard.GetUnchanged().End), key+"\x00")))
+	for rows.Next() {
+	}
+	a := t.attempts.client.trying(ctx, t.attempts.left()).unless(rows.Err())
 	answer, err := a.pipedWrite(&kv.WriteRequest{Guards: []*kv.Guard{guard}})
 	if err != nil {
 		return false, t.end(err)
 	}
-	if answer.Refusal != kv.Refusal_REFUSAL_NONE && answer.Refusal != kv.Refusal_REFUSAL_GUARD {
+	if answer.Refusal != kv.Refusal_REFUSAL_NONE {
 		return false, refused(answer, guard.Key)
 	}
-	return answer.Refusal == kv.Refusal_REFUSAL_NONE, nil
+	return true, nil
 }
 
 func (t *Txn) buffer(lease LeaseID, steps []Step) {
-	var check kv.WriteRequest
-	if err := addSteps(&check, steps); err != nil {
+	write := &kv.WriteRequest{}
+	if err := addSteps(write, steps); err != nil {
 		t.end(err)
-	} else if len(check.Guards) > 0 {
+	} else if len(write.Guards) > 0 {
 		t.end(invalid("a transaction takes a guard in Require, not in Write"))
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, step := range steps {
-		if t.err == nil {
-			t.writes = append(t.writes, txnWrite{step, lease})
-		}
+	} else if len(steps) > 0 {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.writes = append(t.writes, txnWrite{write, lease})
 	}
 }
 
@@ -215,24 +195,25 @@ func (t *Txn) endLocked(err error) error {
 	return t.err
 }
 
+// close follows each run, also after a panic.
+func (t *Txn) close() {
+	if t.end(errTxnOver); t.stream != nil {
+		t.stream.link.users.Done()
+	}
+}
+
 var errTxnOver = invalid("the transaction has ended; use it only inside its function")
 
 func (t *Txn) read(ctx context.Context, key []byte, step *kv.TransactRequest) (*kv.PipeReply,
 	error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	answer, err := t.step(ctx, step)
-	if err != nil {
-		if t.err == nil && ctx.Err() != nil && t.attempts.ctx.Err() == nil {
-			// The function has given up this read, so another run would be of no use.
-			err = &notDoneError{ErrNotDone, "the context of a read has ended", ctx.Err()}
-		}
-		return nil, t.endLocked(err)
+	t.locks = t.locks || step.ForUpdate
+	answer := t.step(ctx, step)
+	if t.err == nil {
+		t.readKey = []byte(either(string(key[:lesser(len(key), keyBytesMax)]), "\x00"))
 	}
-	if t.readKey = key[:lesser(len(key), keyBytesMax)]; len(key) == 0 {
-		t.readKey = []byte{0}
-	}
-	return answer.Read, nil
+	return answer.GetRead(), t.err
 }
 
 // commit ends the run, whatever its outcome.
@@ -240,45 +221,38 @@ func (t *Txn) commit() (*kv.Outcome, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	defer t.endLocked(errTxnOver)
-	answer, err := t.step(t.attempts.ctx, &kv.TransactRequest{
+	answer := t.step(t.attempts.ctx, &kv.TransactRequest{
 		Step: &kv.TransactRequest_Commit{Commit: &kv.Commit{Result: t.result}}})
-	return answer.GetOutcome(), err
+	return answer.GetOutcome(), t.err
 }
 
-func (t *Txn) step(ctx context.Context, step *kv.TransactRequest) (*kv.TransactResponse, error) {
-	if t.err != nil {
-		return nil, t.err
+// step and the methods below it end the run if they fail, and do nothing once it has ended.
+func (t *Txn) step(ctx context.Context, step *kv.TransactRequest) *kv.TransactResponse {
+	if t.stream == nil && t.err == nil {
+		t.sendBegin(ctx)
 	}
-	if t.stream == nil {
-		if err := t.sendBegin(ctx); err != nil {
-			return nil, err
-		}
-	}
-	if err := t.sendWrites(ctx); err != nil {
-		return nil, err
+	if t.err == nil {
+		t.sendWrites(ctx)
 	}
 	return t.exchange(ctx, step)
 }
 
-func (t *Txn) sendBegin(ctx context.Context) error {
+func (t *Txn) sendBegin(ctx context.Context) {
 	a := t.attempts
-	s, l, f := a.link(ctx)
-	if f == nil {
-		t.stream, f = l.open(a.ctx, keyValue+"Transact", bothWays)
-	}
-	if f != nil {
-		return a.note(s, l, f).notDone()
-	}
+	t.fail(ctx, a.try(ctx, func(l *link) (f *failure) {
+		if t.stream, f = l.open(a.ctx, keyValue+"Transact", bothWays); f == nil {
+			l.users.Add(1) // until close
+		}
+		return f
+	}))
 	t.begin.TimeoutUs = uint64(lesser(a.left(), txnTimeMax).Microseconds())
 	t.begin.StepTimeoutUs = uint64(a.share().Microseconds())
-	answer, err := t.exchange(ctx,
-		&kv.TransactRequest{Step: &kv.TransactRequest_Begin{Begin: t.begin}})
+	answer := t.exchange(ctx, &kv.TransactRequest{Step: &kv.TransactRequest_Begin{Begin: t.begin}})
 	t.savepoints = []savepoint{{0, answer.GetSavepoint()}}
-	return err
 }
 
 // sendWrites brings the server's buffer into line with the function's.
-func (t *Txn) sendWrites(ctx context.Context) error {
+func (t *Txn) sendWrites(ctx context.Context) {
 	last := func() savepoint { return t.savepoints[len(t.savepoints)-1] }
 	if last().writes > t.kept {
 		for last().writes > t.kept {
@@ -286,117 +260,79 @@ func (t *Txn) sendWrites(ctx context.Context) error {
 		}
 		t.kept = last().writes
 		step := &kv.TransactRequest_RollBackTo{RollBackTo: last().id}
-		if _, err := t.exchange(ctx, &kv.TransactRequest{Step: step}); err != nil {
-			return err
-		}
+		t.exchange(ctx, &kv.TransactRequest{Step: step})
 	}
 	for t.kept < len(t.writes) {
 		write, lease := &kv.WriteRequest{}, t.writes[t.kept].lease
 		for ; t.kept < len(t.writes) && t.writes[t.kept].lease == lease; t.kept++ {
-			_ = t.writes[t.kept].step.addTo(write) // buffer has checked it
+			write.Operations = append(write.Operations, t.writes[t.kept].Operations...)
+			write.HoldEnds = append(write.HoldEnds, t.writes[t.kept].HoldEnds...)
 		}
-		answer, err := t.exchange(ctx, &kv.TransactRequest{Lease: int64(lease),
+		answer := t.exchange(ctx, &kv.TransactRequest{Lease: int64(lease),
 			Step: &kv.TransactRequest_Write{Write: write}})
-		if err != nil {
-			return err
-		}
-		t.savepoints = append(t.savepoints, savepoint{t.kept, answer.Savepoint})
+		t.savepoints = append(t.savepoints, savepoint{t.kept, answer.GetSavepoint()})
 	}
-	return nil
 }
 
-func (t *Txn) exchange(ctx context.Context, step *kv.TransactRequest) (*kv.TransactResponse,
-	error) {
-	a, l, answer := t.attempts, t.stream.link, &kv.TransactResponse{}
-	data, f := encode(step)
-	if f == nil && ctx.Err() != nil {
-		f = cancelled(ctx, false)
+func (t *Txn) exchange(ctx context.Context, step *kv.TransactRequest) *kv.TransactResponse {
+	if ctx.Err() != nil {
+		t.fail(ctx, cancelled(ctx))
 	}
-	if f != nil {
-		return nil, f.notDone()
+	if t.err != nil {
+		return nil
 	}
-	t.locks = t.locks || step.ForUpdate
-	f = t.roundTrip(ctx, data, answer, t.patience())
-	if f == nil && answer.Outcome.GetState() == kv.Outcome_OPEN { // any other outcome says more
-		f = failureIn(answer.Read)
-	}
-	if f != nil {
-		err := a.note(l.server, l, f).notDone()
-		if step.GetCommit() != nil && !t.begin.ReadOnly {
-			return nil, t.unknown(err)
-		}
-		return nil, err
-	}
-	switch answer.Outcome.GetState() {
-	case kv.Outcome_COMMITTED:
-		return answer, nil
-	case kv.Outcome_OPEN:
-		if step.GetCommit() == nil {
-			return answer, nil
-		}
-	case kv.Outcome_UNAVAILABLE, kv.Outcome_UNKNOWN:
-		a.note(l.server, l, &failure{code: codes.Unknown})
-	}
-	return nil, t.errorOf(answer.Outcome)
-}
-
-// patience is how long the server may be silent. A wait for a lock is silent too, and giving it up
-// would lose its place in the line, so a run that locks waits until its deadline.
-func (t *Txn) patience() time.Duration {
-	timeout := greater(t.attempts.left(), time.Second)
+	// A wait for a lock is silent, and giving it up would lose its place in the line. So a run that
+	// locks waits until its deadline.
+	patience := greater(t.attempts.left(), time.Second)
 	if !t.locks {
-		timeout = lesser(timeout, time.Duration(t.begin.StepTimeoutUs)*time.Microsecond)
+		patience = lesser(patience, time.Duration(t.begin.StepTimeoutUs)*time.Microsecond)
 	}
-	return withGrace(timeout)
+	answer, commits := &kv.TransactResponse{}, step.GetCommit() != nil
+	f := t.stream.exchange(ctx, step, answer, withGrace(patience))
+	switch outcome := answer.Outcome; {
+	case f != nil:
+		if commits && !t.begin.ReadOnly {
+			t.inDoubt, f.kind = true, nil
+		}
+	case outcome.GetState() == kv.Outcome_OPEN && !commits:
+		f = failureIn(answer.Read)
+	case outcome.GetState() != kv.Outcome_COMMITTED:
+		f = t.judge(outcome)
+	}
+	t.fail(ctx, t.attempts.note(t.stream.link.blame(ctx, f)))
+	return answer
 }
 
-func (t *Txn) roundTrip(ctx context.Context, request encoded, answer *kv.TransactResponse,
-	timeout time.Duration) *failure {
-	s := t.stream
-	if done := ctx.Done(); done != nil && done != s.ctx.Done() { // the read has its own context
-		over, left := make(chan struct{}), make(chan struct{})
-		defer func() { close(over); <-left }()
-		go func() {
-			defer close(left)
-			select {
-			case <-done:
-				s.close()
-			case <-over:
-			}
-		}()
+// fail does nothing without a failure.
+func (t *Txn) fail(ctx context.Context, f *failure) {
+	if f != nil && ctx.Err() != nil && t.attempts.ctx.Err() == nil {
+		// The function has given up this read, so another run would be of no use.
+		t.endLocked(&notDoneError{ErrNotDone, "the context of a read has ended", ctx.Err()})
+	} else if f != nil {
+		t.endLocked(f.notDone())
 	}
-	f := s.within(timeout, func() *failure {
-		if f := s.send(request); f != nil {
-			return f
-		}
-		return s.receive(answer)
-	})
-	if f != nil && ctx.Err() != nil {
-		return cancelled(ctx, true)
-	}
-	return f
 }
 
 var notDoneKinds = map[kv.Outcome_State]error{
-	kv.Outcome_CONFLICT: ErrConflict, kv.Outcome_UNAVAILABLE: ErrUnavailable,
-	kv.Outcome_ABORTED: ErrUnavailable, kv.Outcome_DEADLINE: ErrUnavailable,
-	kv.Outcome_TOO_LARGE: ErrInvalid, kv.Outcome_INVALID: ErrInvalid, kv.Outcome_DENIED: ErrDenied,
+	kv.Outcome_CONFLICT: ErrConflict, kv.Outcome_ABORTED: ErrUnavailable,
+	kv.Outcome_DEADLINE: ErrUnavailable, kv.Outcome_TOO_LARGE: ErrInvalid,
+	kv.Outcome_INVALID: ErrInvalid, kv.Outcome_DENIED: ErrDenied,
 }
 
-func (t *Txn) errorOf(outcome *kv.Outcome) error {
+// judge ends the run by an outcome, or returns a failure if that speaks against the server.
+func (t *Txn) judge(outcome *kv.Outcome) *failure {
 	switch kind := notDoneKinds[outcome.GetState()]; {
 	case outcome.GetLeaseEnded():
-		return leaseEnded()
+		t.endLocked(leaseEnded())
 	case outcome.GetState() == kv.Outcome_REFUSED:
-		return refused(outcome, outcome.Key)
+		t.endLocked(refused(outcome, outcome.Key))
 	case outcome.GetStandby():
-		return &notDoneError{kind: ErrStandby, text: outcome.Text}
+		t.endLocked(&notDoneError{kind: ErrStandby, text: outcome.Text})
 	case kind != nil:
-		return &notDoneError{kind: kind, text: outcome.Text}
+		t.endLocked(&notDoneError{kind: kind, text: outcome.Text})
+	default:
+		t.inDoubt = outcome.GetState() != kv.Outcome_UNAVAILABLE
+		return &failure{code: codes.Unknown, text: outcome.GetText()}
 	}
-	return t.unknown(errors.New(outcome.GetText()))
-}
-
-func (t *Txn) unknown(why error) error {
-	return unknown(why, t.begin.RequestId, t.begin.IdempotencyKey, t.begin.RequestId)
+	return nil
 }

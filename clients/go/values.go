@@ -9,6 +9,11 @@ import (
 
 const counterBits = 18 // of a version, below its milliseconds
 
+var (
+	wideMin = new(big.Int).Lsh(big.NewInt(-1), 127)
+	wideMax = new(big.Int).Not(wideMin)
+)
+
 // A Version orders writes. It is a timestamp, so it also names a moment to read at.
 type Version uint64
 
@@ -78,19 +83,19 @@ func Prefix(prefix string) Span {
 	return Range(prefix, "")
 }
 
-// toWide returns a number of up to 128 bits as decimal text.
-func toWide(number *big.Int) (string, error) {
-	if number == nil {
-		return "", invalid("an amount cannot be nil")
+func checkWide(number *big.Int) error {
+	if number == nil || number.Cmp(wideMin) < 0 || number.Cmp(wideMax) > 0 {
+		return invalid("an amount must fit into 128 bits, unlike %v", number)
 	}
-	magnitude := number
-	if number.Sign() < 0 {
-		magnitude = new(big.Int).Not(number)
+	return nil
+}
+
+// toWide returns a number for a pair of fields: the narrow one if it fits, and else the wide one.
+func toWide(number *big.Int) (narrow int64, wide string, _ error) {
+	if number != nil && number.IsInt64() {
+		return number.Int64(), "", nil
 	}
-	if magnitude.BitLen() > 127 {
-		return "", invalid("%v does not fit into 128 bits", number)
-	}
-	return number.String(), nil
+	return 0, number.String(), checkWide(number)
 }
 
 // fromWide reads a number of an answer. Its wide form stands in place of the other, unless empty.
@@ -101,11 +106,9 @@ func fromWide(wide string, narrow int64) *big.Int {
 	return big.NewInt(narrow)
 }
 
-func toMillis(ttl time.Duration) (uint64, error) {
-	if ttl <= 0 {
-		return 0, invalid("a time to live must be above 0, not %v", ttl)
-	}
-	return uint64((ttl-1)/time.Millisecond) + 1, nil
+// toMillis rounds up. The server refuses 0 as a time to live.
+func toMillis(d time.Duration) uint64 {
+	return uint64(greater(lesser(d, forever)+time.Millisecond-1, 0) / time.Millisecond)
 }
 
 func fromMillis(ms uint64) time.Duration { return time.Duration(ms) * time.Millisecond }

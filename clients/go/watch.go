@@ -8,7 +8,6 @@ import (
 
 	kv "example.org/flotilla/flotillav1"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 )
 
 // A server reports progress at least every 10 seconds, or 16 in an upgrade from 0.1.0, so a stream
@@ -29,51 +28,45 @@ type Event struct {
 type Watch struct {
 	events   chan Event
 	progress atomic.Uint64
-	closed   atomic.Bool
 	stop     context.CancelFunc
 	done     chan struct{}
 	err      error // set before done is closed
 
 	// The rest belongs to the goroutine that reads the streams.
-	ctx     context.Context
-	request *kv.WatchRequest
-	stream  *stream
-	newest  map[string]uint64 // versions above the progress, which a new stream repeats
+	attempts *attempts
+	request  *kv.WatchRequest
+	begin    func()            // lets Client.Watch return
+	newest   map[string]uint64 // versions above the progress, which a new stream repeats
 }
 
 // Watch reports the changes in a span from now on, until ctx ends or the watch is closed. Its
 // options are Since, Ordered and PreviousValues. A watch from now has begun when the call returns.
 func (c *Client) Watch(ctx context.Context, span Span, options ...Option) (*Watch, error) {
-	o, err := gather(forWatch, options)
-	if err != nil {
-		return nil, err
+	o := gather(options, "Since Ordered PreviousValues")
+	if o.err != nil {
+		return nil, o.err
 	}
-	w := &Watch{events: make(chan Event), done: make(chan struct{}), newest: map[string]uint64{},
-		request: &kv.WatchRequest{After: uint64(o.since), Ordered: o.ordered,
-			PreviousValues: o.previousValues,
-			Intervals:      []*kv.Interval{{Start: []byte(span.start), End: []byte(span.end)}}}}
-	w.ctx, w.stop = c.bound(ctx)
-	first := &kv.WatchResponse{}
-	if o.since == 0 {
-		a := c.trying(w.ctx, c.config.Timeout)
-		err := a.retry(func(l *link) *failure { return w.read(l, first, a.share()) })
-		if err != nil {
-			w.stop()
-			return nil, err
-		}
-	}
-	if w.progress.Store(w.request.After); len(first.Events) == 0 && o.since == 0 {
-		w.progress.Store(first.Progress)
+	o.watch.Intervals = []*kv.Interval{{Start: []byte(span.start), End: []byte(span.end)}}
+	inner, stop := context.WithCancel(ctx)
+	begun, begin := context.WithCancel(context.Background())
+	w := &Watch{events: make(chan Event), stop: stop, done: make(chan struct{}), begin: begin,
+		attempts: c.trying(inner, c.config.Timeout), request: &o.watch, newest: map[string]uint64{}}
+	isFromNow := o.watch.After == 0
+	if !isFromNow {
+		w.advance(o.watch.After)
 	}
 	go func() {
-		if w.err = w.run(c, first); w.ctx.Err() != nil {
-			w.err = w.whyStopped(ctx)
+		if err := w.attempts.retry(w.read); inner.Err() == nil || ctx.Err() != nil {
+			w.err = err // Close has not ended it
 		}
-		w.stop()
-		w.dropStream()
+		stop()
 		close(w.done)
 		close(w.events)
+		begin()
 	}()
+	if <-begun.Done(); isFromNow && w.Err() != nil {
+		return nil, w.Err()
+	}
 	return w, nil
 }
 
@@ -96,97 +89,36 @@ func (w *Watch) Err() error {
 
 // Close ends the watch, and returns Err.
 func (w *Watch) Close() error {
-	w.closed.Store(true)
 	w.stop()
 	<-w.done
 	return w.err
 }
 
-func (w *Watch) whyStopped(ctx context.Context) error {
-	if w.closed.Load() {
-		return nil
-	}
-	if err := ctx.Err(); err != nil {
-		return &notDoneError{ErrUnavailable, err.Error(), err}
-	}
-	return invalid("the client is closed")
-}
-
-func (w *Watch) run(c *Client, answer *kv.WatchResponse) error {
-	for silence := watchSilence; ; {
-		before := w.request.After
-		if err := w.deliver(answer); err != nil {
-			return err
-		}
-		if w.request.After > before {
-			silence = watchSilence
-		}
-		read := func(l *link) *failure {
-			f := w.read(l, answer, silence)
-			if f != nil && f.code == codes.DeadlineExceeded {
-				silence = lesser(2*silence, attemptTimeMax)
-			}
-			return f
-		}
-		a := c.trying(w.ctx, forever)
-		if w.stream != nil { // it stays with its server, even if other calls have moved on
-			l := w.stream.link
-			f := read(l)
-			if f == nil {
-				continue
-			}
-			if f = a.note(l.server, l, f); f.final() {
-				return f.notDone()
-			}
-			a.pause(greater(f.pause, attemptTimeMin))
-		}
-		if err := a.retry(read); err != nil {
-			return err
-		}
-	}
-}
-
-// read receives one answer. It opens a stream on the link if there is none.
-func (w *Watch) read(l *link, answer *kv.WatchResponse, timeout time.Duration) *failure {
-	request, f := encoded(nil), (*failure)(nil)
-	if w.stream == nil {
-		if request, f = encode(w.request); f != nil {
-			return f
-		}
-		w.stream, f = l.open(w.ctx, keyValue+"Watch", &grpc.StreamDesc{ServerStreams: true})
-		if f != nil {
-			return f
-		}
-	}
-	f = w.stream.within(timeout, func() *failure {
-		if request != nil {
-			if f := w.stream.send(request); f != nil {
-				return f
-			}
-		}
-		return w.stream.receive(answer)
-	})
+// read delivers the events of one stream. It stays on its link, even if other calls move on.
+func (w *Watch) read(l *link) *failure {
+	a := w.attempts
+	s, f := l.open(a.ctx, keyValue+"Watch", &grpc.StreamDesc{ServerStreams: true})
 	if f != nil {
-		w.dropStream()
+		return f
+	}
+	defer s.close()
+	var answer kv.WatchResponse
+	for f = s.exchange(a.ctx, w.request, &answer, a.share()); f == nil; {
+		if f = w.deliver(&answer); f == nil {
+			f = s.exchange(a.ctx, nil, &answer, a.share())
+		}
 	}
 	return f
 }
 
-func (w *Watch) dropStream() {
-	if w.stream != nil {
-		w.stream.close()
-		w.stream = nil
-	}
-}
-
-func (w *Watch) deliver(answer *kv.WatchResponse) error {
+func (w *Watch) deliver(answer *kv.WatchResponse) *failure {
 	const wayOut = "; scan the keys, and watch since the scan's version"
 	if answer.HistoryBroken {
-		return &notDoneError{kind: ErrHistoryBroken,
+		return &failure{kind: ErrHistoryBroken,
 			text: "a restore or an unsafe recovery may have undone reported events" + wayOut}
 	}
 	if answer.Compacted != 0 {
-		return &notDoneError{kind: ErrCompacted,
+		return &failure{kind: ErrCompacted,
 			text: fmt.Sprintf("the history up to version %d is gone%s", answer.Compacted, wayOut)}
 	}
 	for _, e := range answer.Events {
@@ -195,21 +127,32 @@ func (w *Watch) deliver(answer *kv.WatchResponse) error {
 			continue
 		}
 		w.newest[key] = e.Version
+		w.begin()
 		select {
 		case w.events <- Event{Row{key, e.Value, Version(e.Version)}, e.Deleted,
 			Version(e.PreviousVersion), e.PreviousValue}:
-		case <-w.ctx.Done():
-			return w.ctx.Err()
+		case <-w.attempts.ctx.Done():
+			return cancelled(w.attempts.ctx)
+		case <-w.attempts.client.ctx.Done():
+			return closed
 		}
 	}
 	if answer.Progress > w.request.After {
-		w.request.After = answer.Progress
-		w.progress.Store(answer.Progress)
-		for key, version := range w.newest {
-			if version <= answer.Progress {
-				delete(w.newest, key)
-			}
-		}
+		w.advance(answer.Progress)
 	}
 	return nil
+}
+
+// advance sets the version at which a new stream goes on. From then on, the watch never gives up.
+func (w *Watch) advance(progress uint64) {
+	a := w.attempts
+	a.deadline, a.each, a.pauses = time.Now().Add(forever), watchSilence, 0
+	w.request.After = progress
+	w.progress.Store(progress)
+	for key, version := range w.newest {
+		if version <= progress {
+			delete(w.newest, key)
+		}
+	}
+	w.begin()
 }

@@ -29,32 +29,38 @@ type Written struct {
 //
 // Its options are IdempotencyKey, Fingerprint, SameSteps, Result, RequestID and WithLease.
 func (c *Client) Write(ctx context.Context, steps []Step, options ...Option) (Written, error) {
-	return c.write(ctx, forWrite, steps, options)
+	return c.write(ctx, writeOf(steps, options, "WithLease"))
 }
 
 // Put is a Write that sets one key. It also takes the option TTL.
 func (c *Client) Put(ctx context.Context, key string, value []byte,
 	options ...Option) (Written, error) {
-	return c.write(ctx, forPut, []Step{Put(key, value)}, options)
+	return c.write(ctx, writeOf([]Step{Put(key, value)}, options, "WithLease TTL"))
 }
 
 // Delete is a Write that removes one key.
 func (c *Client) Delete(ctx context.Context, key string, options ...Option) (Written, error) {
-	return c.write(ctx, forWrite, []Step{Delete(key)}, options)
+	return c.Write(ctx, []Step{Delete(key)}, options...)
 }
 
-func (c *Client) write(ctx context.Context, call callSet, steps []Step,
-	given []Option) (Written, error) {
-	write, o, err := writeRequest(call, steps, given)
+// writeOf gathers the options of any write, and those that are named, and completes the request.
+func writeOf(steps []Step, given []Option, names string) *options {
+	o := gather(given, once+"Result "+names)
+	o.write.RequestId = o.id()
+	o.check(addSteps(&o.write, steps))
+	return o
+}
+
+func (c *Client) write(ctx context.Context, o *options) (Written, error) {
+	write := &o.write
+	o.require(o.lease == 0 || o.ttl == 0, "give either TTL or WithLease")
+	o.require(o.lease == 0 && o.ttl == 0 || write.IdempotencyKey == nil,
+		"a write with a lease takes no IdempotencyKey; give a RequestID")
 	switch {
-	case err != nil:
-		return Written{}, err
-	case o.lease != 0 && o.ttl != 0:
-		return Written{}, invalid("give either TTL or WithLease")
-	case (o.lease != 0 || o.ttl != 0) && o.idempotencyKey != nil:
-		return Written{}, invalid("a write with a lease takes no IdempotencyKey; give a RequestID")
+	case o.err != nil:
+		return Written{}, o.err
 	case o.lease != 0:
-		return writeWithLease(c.writing(ctx, write), o.lease, write)
+		return writeWithLease(c.writing(ctx, write), o.lease)
 	case o.ttl != 0:
 		return c.writeWithTTL(ctx, o.ttl, write)
 	}
@@ -73,14 +79,10 @@ func (c *Client) DeleteSpan(ctx context.Context, span Span) (deleted uint64, _ e
 	if span == (Span{}) {
 		return 0, invalid("the span to delete has no limits; to delete all keys, give Everything()")
 	}
-	if span.end != "" && span.start > span.end {
-		return 0, invalid("the span to delete ends before its start")
-	}
 	request := &kv.DeleteSpanRequest{Start: []byte(span.start), End: []byte(span.end),
 		ToLastKey: span.end == ""}
 	for hasBegun := false; ; hasBegun = true {
-		var answer kv.DeleteSpanResponse
-		err := c.writing(ctx, &kv.WriteRequest{}).unary("DeleteSpan", request, &answer)
+		answer, err := unary[kv.DeleteSpanResponse](c.changing(ctx), "DeleteSpan", request)
 		if hasBegun && errors.Is(err, ErrNotDone) {
 			err = unknown(err, nil, nil, nil) // a part of the span is gone
 		}
@@ -123,11 +125,11 @@ func (c *Client) Outcome(ctx context.Context, requestID, anchor string) (Outcome
 		case kv.Outcome_COMMITTED, kv.Outcome_ABORTED, kv.Outcome_REFUSED:
 			return nil
 		case kv.Outcome_DENIED:
-			return &failure{code: codes.PermissionDenied, text: answer.Text}
+			return &failure{kind: ErrDenied, text: answer.Text}
 		case kv.Outcome_INVALID:
-			return &failure{code: codes.InvalidArgument, text: answer.Text}
+			return &failure{kind: ErrInvalid, text: answer.Text}
 		}
-		return l.failure(codes.Unknown, answer.Text)
+		return l.failed(codes.Unknown, answer.Text)
 	})
 	if err != nil || answer.State != kv.Outcome_COMMITTED {
 		return Outcome{}, err
@@ -146,12 +148,8 @@ type KeyOutcome struct {
 // LookUp returns the outcome of an idempotency key, or nil. It does not use the key up, so after
 // nil a run that is under way may still be done.
 func (c *Client) LookUp(ctx context.Context, idempotencyKey string) (*KeyOutcome, error) {
-	key, err := sized("an idempotency key", idempotencyKey, 256)
-	if err != nil {
-		return nil, err
-	}
-	var answer kv.LookUpResponse
-	err = c.reading(ctx).unary("LookUp", &kv.LookUpRequest{IdempotencyKey: key}, &answer)
+	request := &kv.LookUpRequest{IdempotencyKey: []byte(idempotencyKey)}
+	answer, err := unary[kv.LookUpResponse](c.reading(ctx), "LookUp", request)
 	if err != nil || !answer.Found {
 		return nil, err
 	}
@@ -159,18 +157,7 @@ func (c *Client) LookUp(ctx context.Context, idempotencyKey string) (*KeyOutcome
 	if first.GetRefusal() != kv.Refusal_REFUSAL_NONE {
 		return &KeyOutcome{Reason: reasonFor(first.Refusal)}, nil
 	}
-	return &KeyOutcome{Done: true, Version: Version(first.GetVersion()), Result: first.GetResult()},
-		nil
-}
-
-func writeRequest(call callSet, steps []Step, given []Option) (*kv.WriteRequest, *options, error) {
-	o, err := gather(call, given)
-	if err != nil {
-		return nil, nil, err
-	}
-	write := &kv.WriteRequest{RequestId: o.id(), IdempotencyKey: o.idempotencyKey,
-		Fingerprint: o.fingerprint, SameSteps: o.sameSteps, Result: o.result}
-	return write, o, addSteps(write, steps)
+	return &KeyOutcome{true, Version(first.GetVersion()), first.GetResult(), ""}, nil
 }
 
 // anchorOf returns nil for a write that ends holds, since their steps decide its anchor.
@@ -195,52 +182,43 @@ func anchorOf(write *kv.WriteRequest) []byte {
 // written reads the answer to a write. otherKey is that of a refused step that the server has
 // added.
 func written(write *kv.WriteRequest, answer *kv.WriteResponse, otherKey []byte) (Written, error) {
-	if answer == nil {
-		return Written{}, nil
+	if answer.GetRefusal() != kv.Refusal_REFUSAL_NONE {
+		return Written{}, refusedWrite(write, answer, otherKey)
 	}
-	if answer.Refusal != kv.Refusal_REFUSAL_NONE {
-		refusal := refused(answer, refusedKey(write, answer, otherKey))
-		if refusal.Reason == ReasonBound {
-			refusal.Number = fromWide(answer.WideNumber, answer.Number)
-		}
-		if refusal.Reason == ReasonHoldEnded && !answer.StepsDiffered &&
-			int(answer.Index) < len(write.HoldEnds) {
-			refusal.text = fmt.Sprintf("%v: %s", HoldID(write.HoldEnds[answer.Index].Id),
-				refusal.text)
-		}
-		return Written{}, refusal
-	}
-	done := Written{Version: Version(answer.Version), Replayed: answer.Replayed,
-		Result: answer.Result, StepsDiffered: answer.StepsDiffered}
-	for _, wide := range answer.WideNumbers {
+	done := Written{Version: Version(answer.GetVersion()), Replayed: answer.GetReplayed(),
+		Result: answer.GetResult(), StepsDiffered: answer.GetStepsDiffered()}
+	for _, wide := range answer.GetWideNumbers() { // they stand in place of the others
 		done.Numbers = append(done.Numbers, fromWide(wide, 0))
 	}
-	if done.Numbers == nil {
-		for _, number := range answer.Numbers {
-			done.Numbers = append(done.Numbers, big.NewInt(number))
-		}
+	for i := len(done.Numbers); i < len(answer.GetNumbers()); i++ {
+		done.Numbers = append(done.Numbers, big.NewInt(answer.Numbers[i]))
 	}
 	return done, nil
 }
 
-func refusedKey(write *kv.WriteRequest, answer *kv.WriteResponse, otherKey []byte) []byte {
-	if answer.StepsDiffered {
-		return nil
+// refusedWrite names the step that the answer's index points at.
+func refusedWrite(write *kv.WriteRequest, answer *kv.WriteResponse, key []byte) *RefusedError {
+	reason, index := reasonFor(answer.Refusal), int(answer.Index)
+	if reason == ReasonGuard || reason == ReasonTooOld || reason == ReasonWork {
+		index -= len(write.Guards) // those count the guards first
 	}
-	index := int(answer.Index)
-	switch reasonFor(answer.Refusal) {
-	case ReasonHoldEnded, ReasonMismatch, ReasonRequestIDReused:
-		return nil
-	case ReasonGuard, ReasonTooOld, ReasonWork:
-		if index < len(write.Guards) {
-			return write.Guards[index].Key
+	switch {
+	case answer.StepsDiffered || reason == ReasonMismatch || reason == ReasonRequestIDReused:
+		key = nil
+	case reason == ReasonHoldEnded:
+		if key = nil; index < len(write.HoldEnds) {
+			answer.Text = fmt.Sprintf("%v: %s", HoldID(write.HoldEnds[index].Id), answer.Text)
 		}
-		index -= len(write.Guards)
+	case index < 0:
+		key = write.Guards[answer.Index].Key
+	case index < len(write.Operations):
+		key = write.Operations[index].Key
 	}
-	if index < len(write.Operations) {
-		return write.Operations[index].Key
+	refusal := refused(answer, key)
+	if reason == ReasonBound {
+		refusal.Number = fromWide(answer.WideNumber, answer.Number)
 	}
-	return otherKey
+	return refusal
 }
 
 // A verdict is the answer to a write, or the outcome of a transaction.
@@ -268,8 +246,7 @@ func refused(answer verdict, key []byte) *RefusedError {
 }
 
 func reasonFor(refusal kv.Refusal) Reason {
-	if name, known := kv.Refusal_name[int32(refusal)]; known {
-		return Reason(strings.ToLower(strings.TrimPrefix(name, "REFUSAL_")))
-	}
-	return ReasonOther
+	return either(Reason(wordOf(kv.Refusal_name[int32(refusal)], "REFUSAL_")), ReasonOther)
 }
+
+func wordOf(name, prefix string) string { return strings.ToLower(strings.TrimPrefix(name, prefix)) }

@@ -4,11 +4,10 @@
 package flotillatest
 
 import (
-	"bytes"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"io"
 	"os"
 	"os/exec"
@@ -61,12 +60,11 @@ type Cluster struct {
 	Address   string // of the router, as a client or $FLOTILLA_ROUTER takes it
 	Directory string // has the servers' data and logs
 
-	keeper *exec.Cmd
-	input  io.Closer
-
-	mu      sync.Mutex
-	clients []*flotilla.Client
-	closed  bool
+	keeper  *exec.Cmd
+	input   io.Closer
+	ctx     context.Context // ends with Close
+	stop    context.CancelFunc
+	closing sync.Once
 }
 
 // New starts a cluster of one node that ends with the test, and returns a client of it.
@@ -87,13 +85,6 @@ func New(t testing.TB) *flotilla.Client {
 // Start returns when the cluster is ready. ctx bounds only the start, which without a deadline may
 // take a minute.
 func Start(ctx context.Context, options Options) (*Cluster, error) {
-	if options.Nodes == 0 {
-		options.Nodes = 1
-	}
-	if options.Nodes < 1 || options.Nodes > 16 {
-		return nil, fmt.Errorf("flotillatest: %w: a cluster has 1 to 16 nodes, not %d",
-			flotilla.ErrInvalid, options.Nodes)
-	}
 	for _, name := range []string{os.Getenv("FLOTILLA_BIN"), "flotilla"} {
 		if options.Program == "" {
 			options.Program = name
@@ -109,105 +100,80 @@ func Start(ctx context.Context, options Options) (*Cluster, error) {
 		ctx, cancel = context.WithTimeout(ctx, time.Minute)
 		defer cancel()
 	}
-	for attempt := 1; ; attempt++ {
-		cluster, err := startOnce(ctx, program, options.Nodes)
-		if err == nil {
+	for attempt := 0; attempt == 0 || attempt < attempts && ctx.Err() == nil; attempt++ {
+		cluster := newCluster(program, options.Nodes)
+		if err = cluster.start(ctx); err == nil {
 			return cluster, nil
 		}
-		if attempt == attempts || ctx.Err() != nil {
-			return nil, fmt.Errorf("%w: %s dev-cluster: %v", ErrStartFailed, program, err)
-		}
 	}
+	return nil, fmt.Errorf("%w: %s dev-cluster: %v", ErrStartFailed, program, err)
 }
 
 // Client returns a new client of the cluster, which is closed with it.
 func (c *Cluster) Client(config flotilla.Config) (*flotilla.Client, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.closed {
-		return nil, fmt.Errorf("flotillatest: %w: the cluster is closed", flotilla.ErrInvalid)
-	}
 	config.Addresses, config.IgnoreEnvironment = []string{c.Address}, true
 	client, err := flotilla.New(config)
 	if err == nil {
-		c.clients = append(c.clients, client)
+		go func() { <-c.ctx.Done(); client.Close() }()
 	}
 	return client, err
 }
 
 // Close stops the servers, and removes their files.
-func (c *Cluster) Close() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.closed {
-		return nil
-	}
-	c.closed = true
-	for _, client := range c.clients {
-		client.Close()
-	}
-	c.input.Close()
-	return c.keeper.Wait()
+func (c *Cluster) Close() (err error) {
+	c.closing.Do(func() {
+		c.stop()
+		c.input.Close()
+		err = c.keeper.Wait()
+	})
+	return err
 }
 
-func startOnce(ctx context.Context, program string, nodes int) (*Cluster, error) {
-	var dice [10]byte
-	if _, err := rand.Read(dice[:]); err != nil {
-		return nil, err
-	}
-	port := firstPort + (int(dice[8])<<8|int(dice[9]))%ports
-	directory := filepath.Join(os.TempDir(), fmt.Sprintf("flotilla-%x", dice[:8]))
+func newCluster(program string, nodes int) *Cluster {
+	dice := new(maphash.Hash).Sum64() // random, since each hash has a seed of its own
+	port := firstPort + dice%ports
+	directory := filepath.Join(os.TempDir(), fmt.Sprintf("flotilla-%x", dice))
 	c := &Cluster{Address: fmt.Sprint("127.0.0.1:", port), Directory: directory + "/data"}
+	c.ctx, c.stop = context.WithCancel(context.Background())
 	c.keeper = exec.Command("/bin/sh", "-c", keeper, "flotilla-keeper", directory, program,
 		"dev-cluster", fmt.Sprint("--nodes=", nodes), fmt.Sprint("--port=", port),
-		"--data-dir="+c.Directory, "--ready-file="+directory+"/ready")
-	output, exited, err := c.launch()
-	if err != nil {
-		return nil, err
-	}
-	for {
-		if _, err := os.Stat(directory + "/ready"); err == nil {
-			return c, nil
-		}
-		select {
-		case <-time.After(10 * time.Millisecond):
-			continue
-		case <-exited:
-			err = errors.New("it has exited")
-		case <-ctx.Done():
-			err = ctx.Err()
-		}
-		c.Close()
-		<-exited
-		return nil, fmt.Errorf("%w\n%s", err, bytes.TrimSpace(output.Bytes()))
-	}
-}
-
-// launch starts the keeper. The output may be read once exited is closed.
-func (c *Cluster) launch() (output *bytes.Buffer, exited chan struct{}, _ error) {
+		"--data-dir="+c.Directory, "--ready-file="+c.Directory+".ready")
 	// In a session of its own, the keeper outlives a signal to the tests' process group.
-	c.keeper.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	c.keeper.Env = []string{}
+	c.keeper.SysProcAttr, c.keeper.Env = &syscall.SysProcAttr{Setsid: true}, []string{}
 	for _, variable := range os.Environ() {
 		if !strings.HasPrefix(variable, "FLOTILLA_") {
 			c.keeper.Env = append(c.keeper.Env, variable)
 		}
 	}
+	return c
+}
+
+func (c *Cluster) start(ctx context.Context) error {
 	printed, err := c.keeper.StdoutPipe()
+	if c.keeper.Stderr = c.keeper.Stdout; err == nil {
+		c.input, err = c.keeper.StdinPipe()
+	}
+	if err == nil {
+		err = c.keeper.Start()
+	}
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
-	c.keeper.Stderr = c.keeper.Stdout
-	if c.input, err = c.keeper.StdinPipe(); err != nil {
-		return nil, nil, err
-	}
-	if err := c.keeper.Start(); err != nil {
-		return nil, nil, err
-	}
-	output, exited = &bytes.Buffer{}, make(chan struct{})
+	var output []byte
+	running, exited := context.WithCancel(context.Background())
 	go func() {
-		defer close(exited)
-		_, _ = output.ReadFrom(printed) // an error only cuts the output short
+		defer exited()
+		output, _ = io.ReadAll(printed) // an error only cuts the output short
 	}()
-	return output, exited, nil
+	for ; running.Err() == nil && ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
+		if _, err := os.Stat(c.Directory + ".ready"); err == nil {
+			return nil
+		}
+	}
+	if err = ctx.Err(); err == nil {
+		err = errors.New("it has exited")
+	}
+	c.Close()
+	<-running.Done()
+	return fmt.Errorf("%w\n%s", err, strings.TrimSpace(string(output)))
 }

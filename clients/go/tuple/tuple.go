@@ -221,37 +221,25 @@ func (r *reader) nested(depth int) Tuple {
 	if depth > depthMax {
 		r.fail(fmt.Sprintf("tuples nest at most %d deep", depthMax))
 	}
-	elements := Tuple{}
-	for r.problem == "" {
-		if r.skip(escapedZero) {
-			elements = append(elements, nil)
-		} else if r.skip(end) {
-			break
-		} else {
-			elements = append(elements, r.element(depth))
-		}
-	}
-	return elements
+	return list(r, func() any { return r.element(depth) })
 }
 
-func (r *reader) bytes() []byte {
-	data := []byte{}
+func (r *reader) bytes() []byte { return list(r, func() byte { return r.take(1)[0] }) }
+
+// list reads the items of a nested tuple or a string. An escaped zero is a zero item in both.
+func list[T any](r *reader, item func() T) []T {
+	items := []T{}
 	for r.problem == "" {
-		if r.skip(escapedZero) {
-			data = append(data, 0)
-		} else if r.skip(end) {
+		if strings.HasPrefix(r.rest, escapedZero) {
+			items, r.rest = append(items, *new(T)), r.rest[len(escapedZero):]
+		} else if strings.HasPrefix(r.rest, end) {
+			r.rest = r.rest[len(end):]
 			break
 		} else {
-			data = append(data, r.take(1)...)
+			items = append(items, item())
 		}
 	}
-	return data
-}
-
-func (r *reader) skip(expected string) bool {
-	found := strings.HasPrefix(r.rest, expected)
-	r.rest = strings.TrimPrefix(r.rest, expected)
-	return found
+	return items
 }
 
 func (r *reader) take(size int) []byte {

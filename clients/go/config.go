@@ -1,0 +1,115 @@
+package flotilla
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+var scheme = regexp.MustCompile(`^(dns:(///)?|ipv4:|ipv6:)`) // of gRPC's names
+
+// Config says how to reach a cluster. Its zero value reaches `flotilla dev-cluster`.
+type Config struct {
+	// Addresses of routers or nodes, as HOST:PORT, are tried in turn. The default is
+	// $FLOTILLA_ROUTER, or else 127.0.0.1:7000. An entry may list several, with commas.
+	Addresses []string
+	// Standby has the addresses of a standby cluster. The client follows planned switches to it,
+	// and back.
+	Standby []string
+	// CertsDir turns on TLS; the default is $FLOTILLA_CERTS_DIR. It has ca.crt, and without a User
+	// also tls.crt and tls.key. Each new connection reads the files again.
+	CertsDir string
+	// User and Password log in. They need a CertsDir.
+	User, Password string
+	// Insecure allows plaintext beyond loopback.
+	Insecure bool
+	// Spread makes the client begin at a random address.
+	Spread bool
+	// IgnoreEnvironment turns off the two variables above.
+	IgnoreEnvironment bool
+	// Timeout bounds a request whose context has no deadline. The default is 15 seconds.
+	Timeout time.Duration
+}
+
+// complete fills in the defaults, and checks the result.
+func (config *Config) complete() (err error) {
+	router := "127.0.0.1:7000"
+	if !config.IgnoreEnvironment {
+		router = either(os.Getenv("FLOTILLA_ROUTER"), router)
+		config.CertsDir = either(config.CertsDir, os.Getenv("FLOTILLA_CERTS_DIR"))
+	}
+	if len(config.Addresses) == 0 {
+		config.Addresses = []string{router}
+	}
+	if config.Timeout = either(config.Timeout, 15*time.Second); config.Timeout < 0 {
+		return invalid("a timeout cannot be %v", config.Timeout)
+	}
+	if config.User+config.Password != "" &&
+		(config.User == "" || config.Password == "" || config.CertsDir == "") {
+		return invalid("a login needs User, Password, and CertsDir with ca.crt")
+	}
+	// It only looks for the files, whose contents may be in the middle of a renewal.
+	if _, err := config.readTLS(); errors.As(err, new(*os.PathError)) {
+		return invalid("CertsDir needs ca.crt, and without a User also tls.key and tls.crt: %v",
+			err)
+	}
+	if absolute, err := filepath.Abs(config.CertsDir); err == nil && config.CertsDir != "" {
+		config.CertsDir = absolute // the program may change its directory
+	}
+	if config.Addresses, err = config.checkAddresses(config.Addresses); err != nil {
+		return err
+	}
+	config.Standby, err = config.checkAddresses(config.Standby)
+	return err
+}
+
+func (config *Config) checkAddresses(given []string) (addresses []string, _ error) {
+	for _, list := range given {
+		for _, address := range strings.Split(list, ",") {
+			address = scheme.ReplaceAllString(strings.TrimSpace(address), "")
+			host, port, _ := net.SplitHostPort(address) // both are empty after an error
+			number, _ := strconv.ParseUint(port, 10, 32)
+			if host == "" || strings.Contains(host, "/") || number < 1 || number > 65535 {
+				return nil, invalid("%q is not an address of the form HOST:PORT", address)
+			}
+			isLoopback := host == "localhost" || net.ParseIP(host).IsLoopback()
+			if config.CertsDir == "" && !config.Insecure && !isLoopback {
+				return nil, invalid("%s is not on loopback: give CertsDir, or set Insecure",
+					address)
+			}
+			addresses = append(addresses, address)
+		}
+	}
+	return addresses, nil
+}
+
+// readTLS returns nil for plaintext.
+func (config *Config) readTLS() (*tls.Config, error) {
+	if config.CertsDir == "" {
+		return nil, nil
+	}
+	path := func(name string) string { return filepath.Join(config.CertsDir, name) }
+	authorities, err := os.ReadFile(path("ca.crt"))
+	if err != nil {
+		return nil, err
+	}
+	secure := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
+	if config.User == "" {
+		own, err := tls.LoadX509KeyPair(path("tls.crt"), path("tls.key"))
+		if err != nil {
+			return nil, err
+		}
+		secure.Certificates = []tls.Certificate{own}
+	}
+	if !secure.RootCAs.AppendCertsFromPEM(authorities) {
+		return nil, errors.New(path("ca.crt") + " has no certificate")
+	}
+	return secure, nil
+}
