@@ -23,7 +23,8 @@ contended
          and after finalizing. The released libflotilla reads them, and recovers what is left.
 continued
          From 019a49df on: a cluster rolls forward and back with leases and holds open. Each binary
-         continues the other's backups and feeds, and restores the backups.
+         continues the other's backups and feeds, and restores the backups. The released agent must
+         stop at a backup that the promotion of a standby has closed.
 engines  From 3931f12e, with --production: its RocksDB and the shipped one open each other's files
          after crashes, also in rare layouts. Snapshots go both ways in a mixed cluster.
 spread   From 019a49df: its router and commands use a cluster with the setting spread-leases. The

@@ -1,7 +1,7 @@
 /* The steps of a standby:
  *
  *   a new cluster   ASK OPEN RESERVE COPY, and then increments
- *   a restart       ASK OPEN SPARE ASK OPEN, and then increments
+ *   a restart       ASK OPEN SPARE ASK OPEN, and then increments; likewise when it is overtaken
  *   an increment    CONFIGURE PLAN BEGIN APPLY PUBLISH BOOKMARK, or with nothing new, WAIT
  *   a promotion     ASK OPEN CLOSE_BACKUP, increments, CLOSE SEAL FINISH
  *   a forced one    ASK CLOSE, after half an increment FENCE UNDO, and then SEAL FINISH
@@ -47,6 +47,7 @@ static bool is_being_promoted(const struct backup_call *call) {
 static enum step step_ask(struct backup_standby *standby) {
     const struct backup_call *call = &standby->call;
     if (!has_asked(standby, (struct control_request){.op = CONTROL_ROLE})) return ASK;
+    if (call->role.beats != standby->own.beats) standby->missed_beats = 0;
     standby->own = call->role;
     standby->own.owner = call->facts.now_ts | (promotes(standby) ? ROLE_OWNER_PROMOTES : 0);
     role_record_set_trouble(&standby->own, SLICE_EMPTY);
@@ -57,7 +58,7 @@ static enum step step_ask(struct backup_standby *standby) {
     if (standby->config.needs_switch && !call->role.is_planned &&
         (is_promoted(call) || call->facts.restoring))
         return refuse(standby, STATUS_NOT_FOUND,
-                      "the cluster's promotion or first copy has begun without a finished switch; "
+                      "the cluster is promoted, or is closed, without a finished switch; "
                       "see `flotilla admin status`");
     standby->report.was_promoted = promotes(standby) && is_promoted(call);
     if (standby->report.was_promoted) return OVER;
@@ -130,14 +131,17 @@ static enum step step_copy(struct backup_standby *standby) {
     backup_restoring_wait(state, due_us, slice_from_text(copy->trouble ? copy->trouble : ""));
     if (!copy->over) return COPY;
     state->report.denied = copy->denied;
-    if (copy->status != STATUS_OK) return refuse(standby, copy->status, copy->error);
-    standby->restore_id = copy->restore_id;
+    /* Another follower may have begun, or even finished, since this one asked. */
+    const bool asks_again = (copy->status == STATUS_EXISTS || copy->status == STATUS_INVALID) &&
+                            standby->refused_copies++ == 0;
+    if (copy->status != STATUS_OK && !asks_again) return refuse(standby, copy->status, copy->error);
+    standby->restore_id = asks_again ? 0 : copy->restore_id;
     standby->own.backup_id = catalog_of(standby)->backup_id;
     standby->own.moment_ts = copy->at_ts;
     backup_restore_free(standby->copy); /* with its scratch file */
     standby->copy = NULL;
     standby->report.copy.checked = NULL;
-    return CONFIGURE;
+    return asks_again ? ASK : CONFIGURE;
 }
 
 /* ---- increments ---- */
@@ -246,7 +250,9 @@ static void beat(struct backup_standby *standby) {
         .op = standby->step < CLOSE ? CONTROL_FOLLOW : CONTROL_ROLE,
         .role = {.backup_id = standby->own.backup_id, .owner = standby->own.owner}};
     if (!is_owner(standby, &standby->call) || !backup_call_ask(call, &request)) return;
-    if (is_owner(standby, call) || standby->step == FINISH) {
+    /* An operation of the archive cannot be dropped, and keeps no sender waiting. */
+    const bool is_reading = standby->call.stage == BACKUP_CALL_UNDER_WAY && !is_promoted(call);
+    if (is_owner(standby, call) || is_reading || standby->step == FINISH) {
         backup_call_repeat(call, standby->config.beat_us);
         return;
     }
@@ -293,19 +299,31 @@ static enum step step_finish(struct backup_standby *standby) {
 
 /* ---- the owner's side ---- */
 
+/* The other follower may change the configuration, so all of it will be sent again. */
+static enum step become_spare(struct backup_standby *standby) {
+    backup_call_reset(&standby->beat);
+    backup_pages_done(&standby->pages);
+    standby->pages = (struct backup_pages){.are_changes = true};
+    standby->configured = standby->restore_id = standby->missed_beats = 0;
+    return ASK;
+}
+
 static enum step after_failure(struct backup_standby *standby) {
     struct backup_restore_report *failure = &standby->state.report;
     const struct backup_call *call = &standby->call;
-    const bool is_done = standby->step >= CLOSE_BACKUP &&
-                         (is_promoted(call) || (!promotes(standby) && is_being_promoted(call)));
+    const bool follows = standby->step >= CONFIGURE && !promotes(standby);
+    const bool is_done = (standby->step >= CLOSE_BACKUP && is_promoted(call)) ||
+                         (follows && is_being_promoted(call));
+    const bool is_overtaken =
+        follows && failure->status == STATUS_LOCKED && !is_owner(standby, call);
     const bool goes_closer = failure->damaged && !standby->is_careful;
     standby->is_careful |= goes_closer;
     failure->over = failure->damaged = false;
-    if (is_done || goes_closer) {
-        failure->status = STATUS_OK;
-        return is_done ? OVER : PLAN;
-    }
-    return standby->step < CLOSE && is_owner(standby, call) ? STOP : OVER;
+    if (!is_done && !is_overtaken && !goes_closer)
+        return standby->step < CLOSE && is_owner(standby, call) ? STOP : OVER;
+    failure->status = STATUS_OK;
+    if (is_done) return OVER;
+    return is_overtaken ? become_spare(standby) : PLAN;
 }
 
 static backup_standby_step_fn *const standby_steps[OVER] = {[ASK] = step_ask,

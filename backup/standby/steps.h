@@ -47,7 +47,7 @@ struct backup_standby {
     /* ---- at the standby ---- */
     struct backup_call beat;
     uint32_t missed_beats; /* of the follower before it */
-    uint32_t polls;
+    uint32_t polls, refused_copies;
     struct backup_restore *copy;
     uint64_t restore_id; /* of that copy, until the cluster is a standby */
     struct backup_pages pages;

@@ -27,11 +27,12 @@ type attempts struct {
 	each     time.Duration // the time of one attempt
 	pauses   int
 
-	write   *kv.WriteRequest // nil if the call changes nothing
-	anchor  []byte           // where the outcome of the write can be asked for
-	inDoubt bool
-	ofProxy *failure // the last one
-	invalid error    // the call ends with this before its first attempt
+	write         *kv.WriteRequest // nil if the call changes nothing
+	anchor        []byte           // where the outcome of the write can be asked for
+	inDoubt       bool
+	lacking       int      // servers that do not have the method
+	last, ofProxy *failure // the last that explains anything, and the last of a proxy
+	invalid       error    // the call ends with this before its first attempt
 }
 
 func (c *Client) reading(ctx context.Context) *attempts {
@@ -80,10 +81,7 @@ func (a *attempts) pause(atLeast time.Duration) bool {
 
 // timeUp adds to an error why the call is not tried again.
 func (a *attempts) timeUp(err *notDoneError) error {
-	last := notDoneError{err.kind, err.text, a.ctx.Err()}
-	if last.cause == nil {
-		last.cause = context.DeadlineExceeded
-	}
+	last := notDoneError{err.kind, err.text, either(a.ctx.Err(), context.DeadlineExceeded)}
 	if a.ofProxy != nil && a.ofProxy.text != last.text {
 		last.text += "; before that, " + a.ofProxy.text
 	}
@@ -102,7 +100,15 @@ func (a *attempts) try(ctx context.Context, attempt func(*link) *failure) *failu
 	if ctx.Err() != nil {
 		return cancelled(ctx)
 	}
-	return a.note(c.cluster.Load().use(ctx, a.share(), attempt))
+	return a.note(c.cluster.Load().use(ctx, a.share(), func(l *link) *failure {
+		f := attempt(l)
+		if f != nil && f.code == codes.Unimplemented && a.lacking < len(l.cluster.addresses)-1 {
+			a.lacking++ // that is final only when all servers lack the method
+			l.retire()
+			return &failure{code: codes.Unavailable, text: f.text}
+		}
+		return f
+	}))
 }
 
 // note takes in the end of an attempt.
@@ -122,21 +128,20 @@ func (a *attempts) note(f *failure) *failure {
 
 // retry repeats the attempt until it succeeds, fails for good, or the time is up.
 func (a *attempts) retry(attempt func(*link) *failure) error {
-	var last *failure
 	for a.invalid == nil {
 		f := a.try(a.ctx, attempt)
 		if f == nil {
 			return nil
 		}
-		if last == nil || a.ctx.Err() == nil || f.final() { // the context's end explains nothing
-			last = f
+		if a.last == nil || a.ctx.Err() == nil || f.final() { // the context's end explains nothing
+			a.last = f
 		}
-		var err error = last.notDone()
+		var err error = a.last.notDone()
 		if !f.final() {
 			if a.pause(f.pause) {
 				continue
 			}
-			err = a.timeUp(last.notDone())
+			err = a.timeUp(a.last.notDone())
 		}
 		if a.inDoubt {
 			return unknown(err, a.write.RequestId, a.write.IdempotencyKey, a.anchor)
@@ -146,7 +151,6 @@ func (a *attempts) retry(attempt func(*link) *failure) error {
 	return a.invalid
 }
 
-// unary returns an empty answer with an error.
 func unary[Answer any](a *attempts, method string, request proto.Message) (*Answer, error) {
 	answer := new(Answer)
 	return answer, a.retry(func(l *link) *failure {
@@ -161,10 +165,6 @@ func (a *attempts) piped(call *kv.PipeCall) (reply *kv.PipeReply, err error) {
 		return nil, invalid("the request has over 10,000 keys or steps; split it")
 	}
 	err = a.retry(func(l *link) (f *failure) {
-		if write != nil && l.isOld.Load() {
-			reply = &kv.PipeReply{Response: &kv.PipeReply_Write{Write: &kv.WriteResponse{}}}
-			return l.call(a.ctx, keyValue+"Write", write, reply.GetWrite(), a.share())
-		}
 		if reply, f = l.openPipe().call(a.ctx, call, a.share()); f == nil && reply.Response == nil {
 			return l.failed(codes.Internal, "the reply is empty")
 		}

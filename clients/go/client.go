@@ -120,8 +120,8 @@ func randomBytes(count int) []byte {
 func randomInt63() int64 { return int64(binary.BigEndian.Uint64(randomBytes(8)) >> 1) }
 
 // either returns the first of the two that is not zero. Like the next two, Go 1.19 lacks it.
-func either[T comparable](a, b T) T {
-	if a == *new(T) {
+func either[T any](a, b T) T {
+	if any(a) == any(*new(T)) {
 		return b
 	}
 	return a

@@ -163,7 +163,7 @@ func TestBadCallsChangeNothing(t *testing.T) {
 	huge := new(big.Int).Lsh(big.NewInt(1), 127)
 	key, long := flotilla.IdempotencyKey("bad"), string(make([]byte, 257))
 	put := func(txn *flotilla.Txn) error { txn.Put("bad", nil); return nil }
-	for i, err := range []error{
+	for _, err := range []error{
 		errorOf(db.Put(ctx, "bad", nil, flotilla.IdempotencyKey(""))),
 		errorOf(db.Put(ctx, "bad", nil, flotilla.Fingerprint("without a key"))),
 		errorOf(db.Put(ctx, "bad", nil, flotilla.SameSteps())),
@@ -199,11 +199,14 @@ func TestBadCallsChangeNothing(t *testing.T) {
 			txn.Write(flotilla.Put("bad", nil), flotilla.IfExists("bad"))
 			return nil
 		})),
+		errorOf(db.Transact(ctx, func(txn *flotilla.Txn) error {
+			txn.SetResult(make([]byte, 16<<20))
+			return put(txn)
+		}, key)),
 		errorOf(flotilla.New(flotilla.Config{Addresses: []string{"no port"}})),
 		errorOf(flotilla.New(flotilla.Config{Addresses: []string{"192.0.2.1:7000"}})), // no dial
 		errorOf(flotilla.New(flotilla.Config{CertsDir: t.TempDir()})),
 	} {
-		t.Log(i, err)
 		fails(t, err, flotilla.ErrInvalid)
 	}
 	ended, cancel := context.WithCancel(ctx)
@@ -235,6 +238,9 @@ func TestSavepointsAndGuardsInATransaction(t *testing.T) {
 	fails(t, errorOf(db.Transact(ctx, func(txn *flotilla.Txn) error {
 		return txn.Require(ctx, flotilla.IfRangeUnchanged("s/", "s0", done.Version))
 	})), flotilla.ErrRefused)
+	must(db.Transact(ctx, func(txn *flotilla.Txn) error {
+		return txn.Require(ctx, flotilla.IfUnchanged("s/a", done.Version))
+	}, flotilla.At(done.Version)))
 }
 
 func TestARepeatThatGivesUpGetsTheFirstCommit(t *testing.T) {

@@ -21,8 +21,9 @@ import (
 const (
 	connectTime = 3 * time.Second
 	loginTime   = 10 * time.Second
-	// A younger link is not blamed, so that failing calls cause no storm of connections.
-	linkAgeMin  = 500 * time.Millisecond
+	// A link is not blamed so soon after the one before it at its address was opened. So failing
+	// calls cause no storm of connections.
+	sparedTime  = 500 * time.Millisecond
 	windowBytes = 4 << 20
 )
 
@@ -34,32 +35,34 @@ type cluster struct {
 	stop      context.CancelFunc
 	token     atomic.Value // a string, of the last login; all servers accept it
 
-	mu   sync.Mutex
-	link *link // nil after it was retired
-	turn int   // among the addresses
+	mu       sync.Mutex
+	link     *link // nil after it was retired
+	turn     int   // an index into addresses
+	openedAt map[int]time.Time
 }
 
-// A link is one connection. Once it is retired, it closes when its last user has left.
+// A link is a connection, which grpc-go may dial again. Once it is retired, it closes when its last
+// user has left.
 type link struct {
 	cluster  *cluster
 	address  string
-	openedAt time.Time
+	previous time.Time       // when the link before it at its address was opened
 	ctx      context.Context // its end closes the connection
 	close    context.CancelFunc
-	users    sync.WaitGroup // attempts, and runs of transactions
+	users    sync.WaitGroup // its connecting, attempts, and runs of transactions
 
 	ready   chan struct{} // closed once the next three are set
 	conn    *grpc.ClientConn
 	token   string
 	failure *failure // why it could not connect
 
-	isOld  atomic.Bool // its server has ended a pipe at an unknown field, so writes go alone
 	pipeMu sync.Mutex
 	pipe   *pipe
 }
 
 func (c *Client) newCluster(addresses []string, logsIn bool) *cluster {
-	cl := &cluster{config: &c.config, addresses: addresses, logsIn: logsIn}
+	cl := &cluster{config: &c.config, addresses: addresses, logsIn: logsIn,
+		openedAt: map[int]time.Time{}}
 	cl.ctx, cl.stop = context.WithCancel(c.ctx)
 	if c.config.Spread {
 		cl.turn = int(randomInt63() % int64(len(addresses)))
@@ -68,22 +71,28 @@ func (c *Client) newCluster(addresses []string, logsIn bool) *cluster {
 }
 
 // use runs an attempt on a link that has answered, so a write to a server that is down is never in
-// doubt. A link that is slow to connect goes on for later attempts.
+// doubt. A slow login goes on after the attempt, and its token serves later links.
 func (cl *cluster) use(ctx context.Context, timeout time.Duration,
 	attempt func(*link) *failure) *failure {
 	cl.mu.Lock()
 	if cl.link == nil {
-		cl.link = &link{cluster: cl, address: cl.addresses[cl.turn%len(cl.addresses)],
-			openedAt: time.Now(), ready: make(chan struct{})}
-		cl.link.ctx, cl.link.close = context.WithCancel(cl.ctx)
-		go cl.link.run()
+		l := &link{cluster: cl, address: cl.addresses[cl.turn], previous: cl.openedAt[cl.turn],
+			ready: make(chan struct{})}
+		l.ctx, l.close = context.WithCancel(cl.ctx)
+		l.users.Add(1)
+		cl.link, cl.openedAt[cl.turn] = l, time.Now()
+		go l.run()
 	}
 	l := cl.link
 	l.users.Add(1)
 	cl.mu.Unlock()
 	defer l.users.Done()
 	if !await(ctx, timeout, l.ready) {
-		return l.unsent("no connection was made in time")
+		f := l.unsent("no connection was made in time")
+		if f.code = codes.DeadlineExceeded; len(cl.addresses) > 1 {
+			l.blame(ctx, f)
+		}
+		return f
 	}
 	if l.failure != nil {
 		return l.failure
@@ -108,8 +117,8 @@ func (cl *cluster) role() *kv.RoleResponse {
 // blame retires the link if the failure, which may be nil, speaks against its server. Even with a
 // single address, a balancer may lead the next connection elsewhere.
 func (l *link) blame(ctx context.Context, f *failure) *failure {
-	if f != nil && !f.final() && f.pause == 0 && ctx.Err() == nil &&
-		time.Since(l.openedAt) >= linkAgeMin {
+	if f != nil && !f.final() && f.pause == 0 && f.code != codes.ResourceExhausted &&
+		ctx.Err() == nil && time.Since(l.previous) >= sparedTime {
 		l.retire()
 	}
 	return f
@@ -120,7 +129,7 @@ func (l *link) retire() {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
 	if cl.link == l {
-		cl.link, cl.turn = nil, cl.turn+1
+		cl.link, cl.turn = nil, (cl.turn+1)%len(cl.addresses)
 		go func() { l.users.Wait(); l.close() }()
 	}
 }
@@ -134,6 +143,7 @@ func (l *link) run() {
 		l.retire()
 	}
 	close(l.ready)
+	l.users.Done()
 	if <-l.ctx.Done(); l.conn != nil {
 		l.conn.Close()
 	}
@@ -148,6 +158,19 @@ func (l *link) connect() *failure {
 	if secure != nil {
 		security = grpc.WithTransportCredentials(credentials.NewTLS(secure))
 	}
+	host, port, _ := net.SplitHostPort(l.address) // New has checked it
+	ips, err := net.DefaultResolver.LookupHost(l.ctx, host)
+	if err != nil {
+		return l.unsent(err.Error())
+	}
+	dial := func(ctx context.Context, _ string) (socket net.Conn, err error) {
+		// It begins at a random one, so that a frozen one is not always the first.
+		for i, first := 0, int(randomInt63()>>40); i < len(ips) && socket == nil; i++ {
+			socket, err = new(net.Dialer).DialContext(ctx, "tcp",
+				net.JoinHostPort(ips[(first+i)%len(ips)], port))
+		}
+		return socket, err
+	}
 	l.conn, err = grpc.Dial("passthrough:///"+l.address, security, grpc.WithContextDialer(dial),
 		grpc.WithUserAgent("flotilla-go"), grpc.WithDisableRetry(),
 		grpc.WithInitialWindowSize(windowBytes), grpc.WithInitialConnWindowSize(windowBytes),
@@ -161,17 +184,6 @@ func (l *link) connect() *failure {
 		return l.call(l.ctx, keyValue+"Role", &kv.RoleRequest{}, &kv.RoleResponse{}, connectTime)
 	}
 	return l.authenticate()
-}
-
-// dial begins at a random IP address of the host, so that a frozen one is not always the first.
-func dial(ctx context.Context, address string) (socket net.Conn, err error) {
-	host, port, _ := net.SplitHostPort(address) // New has checked it
-	ips, err := net.DefaultResolver.LookupHost(ctx, host)
-	for i, first := 0, int(randomInt63()>>40); i < len(ips) && socket == nil; i++ {
-		socket, err = (&net.Dialer{Timeout: connectTime}).DialContext(ctx, "tcp",
-			net.JoinHostPort(ips[(first+i)%len(ips)], port))
-	}
-	return socket, err
 }
 
 func (l *link) authenticate() *failure {

@@ -24,7 +24,7 @@ type Config struct {
 	// and back.
 	Standby []string
 	// CertsDir turns on TLS; the default is $FLOTILLA_CERTS_DIR. It has ca.crt, and without a User
-	// also tls.crt and tls.key. Each new connection reads the files again.
+	// also tls.crt and tls.key. The client reads them again when a connection fails.
 	CertsDir string
 	// User and Password log in. They need a CertsDir.
 	User, Password string

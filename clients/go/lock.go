@@ -2,6 +2,7 @@ package flotilla
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -18,8 +19,9 @@ const (
 type Lock struct {
 	key   string
 	token Version
-	lease *Lease // its end also takes a waiter out of the line
-	watch *Watch // of the key
+	lease *Lease          // its end also takes a waiter out of the line
+	lost  context.Context // ends when the key has changed, or at Unlock
+	lose  context.CancelFunc
 }
 
 // Lock waits in line for the key until ctx ends, and then holds it until Unlock. If its turn does
@@ -37,6 +39,8 @@ func (c *Client) Lock(ctx context.Context, key string, options ...Option) (*Lock
 			continue
 		}
 		if err = l.acquire(ctx, o.value, deadline); err == nil {
+			l.lost, l.lose = context.WithCancel(c.ctx)
+			go l.watch()
 			return l, nil
 		}
 		l.leave(ctx)
@@ -52,19 +56,11 @@ func (l *Lock) Guard() Guard { return IfVersion(l.key, l.token) }
 
 // Held tells whether the lease is alive, and the key has not been seen to change. It lags behind
 // the cluster, so only Guard protects a write.
-func (l *Lock) Held() bool {
-	select {
-	case <-l.watch.Events(): // or its end: a holder then cannot tell whether it has the key
-		l.watch.Close()
-		return false
-	default:
-		return l.lease.Alive()
-	}
-}
+func (l *Lock) Held() bool { return l.lease.Alive() && l.lost.Err() == nil }
 
 // Unlock gives the key up. If the call fails, the lock ends with its TTL.
 func (l *Lock) Unlock(ctx context.Context) error {
-	l.watch.Close()
+	l.lose()
 	return l.lease.Revoke(ctx)
 }
 
@@ -79,10 +75,23 @@ func (l *Lock) acquire(ctx context.Context, value []byte, deadline time.Time) (e
 	if err == nil && !l.lease.Alive() { // the answer may have been a late replay
 		err = l.lease.Renew(ctx)
 	}
-	if c := l.lease.client; err == nil {
-		l.watch, err = c.Watch(c.ctx, Key(l.key), Since(l.token))
-	}
 	return err
+}
+
+// watch gives the lock up as lost once it cannot tell that the key is unchanged.
+func (l *Lock) watch() {
+	defer l.lose()
+	for c, since := l.lease.client, l.token; ; {
+		watch, _ := c.Watch(l.lost, Key(l.key), Since(since)) // with Since, errors come later
+		if <-watch.Events(); !errors.Is(watch.Close(), ErrCompacted) {
+			return
+		}
+		rows := c.Scan(l.lost, Key(l.key)) // as after a switch to a standby
+		if !rows.Next() || rows.Row().Version != l.token {
+			return
+		}
+		since = rows.Version()
+	}
 }
 
 // standInLine waits for one round, and sets the token if its turn has come.

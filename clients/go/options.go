@@ -49,11 +49,7 @@ func gather(given []Option, names string) *options {
 	return o
 }
 
-func (o *options) check(err error) {
-	if o.err == nil {
-		o.err = err
-	}
-}
+func (o *options) check(err error) { o.err = either(o.err, err) }
 
 func (o *options) require(holds bool, text string) {
 	if !holds {

@@ -24,12 +24,11 @@ const (
 )
 
 type pipe struct {
-	link    *link
-	ids     atomic.Uint64
-	calls   chan *kv.PipeCall // unbuffered, so a caller knows whether its call may have been sent
-	waiting sync.Map          // by the id of a call, the channel for its reply
-	// The age of the link since which the server owes a message; 0 if it owes none.
-	owedSince atomic.Int64
+	link      *link
+	ids       atomic.Uint64
+	calls     chan *kv.PipeCall         // unbuffered, so a caller knows whether its call may have been sent
+	waiting   sync.Map                  // by the id of a call, the channel for its reply
+	owedSince atomic.Pointer[time.Time] // nil: the server owes no message
 	broken    chan struct{}
 	cause     *failure // set before broken is closed
 }
@@ -70,8 +69,7 @@ func (p *pipe) call(ctx context.Context, request *kv.PipeCall,
 		case <-ctx.Done():
 			f = p.link.givenUp(ctx)
 			// Callers that cancel early never time out, so they judge the pipe by its silence.
-			if since := time.Duration(p.owedSince.Load()); since != 0 &&
-				time.Since(p.link.openedAt)-since > withGrace(attemptTime) {
+			if at := p.owedSince.Load(); at != nil && time.Since(*at) > withGrace(attemptTime) {
 				p.link.retire()
 			}
 		}
@@ -96,12 +94,12 @@ func (p *pipe) run() {
 	for {
 		var message kv.PipeResponse
 		if p.cause = s.receive(&message); p.cause != nil {
-			if p.cause.code == codes.InvalidArgument && !l.isOld.Swap(true) {
-				p.cause.kind, p.cause.pause = nil, time.Millisecond // the calls repeat on this link
+			if p.cause.code == codes.InvalidArgument {
+				p.cause.kind = nil // an old server has met an unknown field, perhaps of another call
 			}
 			return
 		}
-		p.owedSince.Store(0)
+		p.owedSince.Store(nil)
 		for _, reply := range message.Replies {
 			if replies, ok := p.waiting.LoadAndDelete(reply.Id); ok {
 				replies.(chan *kv.PipeReply) <- reply
@@ -118,7 +116,8 @@ func (p *pipe) send(s *stream) {
 	for {
 		select {
 		case first := <-p.calls:
-			p.owedSince.CompareAndSwap(0, int64(time.Since(p.link.openedAt)))
+			now := time.Now()
+			p.owedSince.CompareAndSwap(nil, &now)
 			if s.send(p.gather(first)) != nil {
 				return
 			}

@@ -26,6 +26,7 @@ import (
 type scripted struct {
 	kv.UnimplementedKeyValueServer
 	silentStreams int32
+	promotedAt    uint64
 	streams       atomic.Int32
 	requestIDs    chan string
 }
@@ -43,7 +44,7 @@ func (s *scripted) Pipe(stream kv.KeyValue_PipeServer) error {
 		}
 		for _, call := range request.Calls {
 			if call.GetWrite().SameSteps {
-				return errOld
+				return status.Error(codes.InvalidArgument, "an old server lacks same_steps")
 			}
 			s.requestIDs <- string(call.GetWrite().RequestId)
 			reply := &kv.PipeReply{Id: call.Id,
@@ -55,13 +56,16 @@ func (s *scripted) Pipe(stream kv.KeyValue_PipeServer) error {
 	}
 }
 
-var errOld = status.Error(codes.InvalidArgument, "an old server does not know same_steps")
+func (s *scripted) Role(context.Context, *kv.RoleRequest) (*kv.RoleResponse, error) {
+	return &kv.RoleResponse{PromotedAt: s.promotedAt, Switched: true}, nil
+}
 
-func (s *scripted) Write(_ context.Context, write *kv.WriteRequest) (*kv.WriteResponse, error) {
-	if write.SameSteps {
-		return nil, errOld
+// Transact answers no step on a silent stream, and otherwise says that the transaction is denied.
+func (s *scripted) Transact(stream kv.KeyValue_TransactServer) error {
+	if s.streams.Add(1) <= s.silentStreams {
+		<-stream.Context().Done()
 	}
-	return &kv.WriteResponse{}, nil
+	return stream.Send(&kv.TransactResponse{Outcome: &kv.Outcome{State: kv.Outcome_DENIED}})
 }
 
 func (s *scripted) Watch(request *kv.WatchRequest, stream kv.KeyValue_WatchServer) error {
@@ -83,16 +87,24 @@ func serve(t *testing.T, silentStreams int32, options ...grpc.ServerOption) (*sc
 }
 
 func clientOf(t *testing.T, config flotilla.Config, address net.Addr) *flotilla.Client {
-	config.Addresses, config.Timeout = []string{address.String()}, patience
+	config.Addresses, config.Timeout = append(config.Addresses, address.String()), patience
 	client := must(flotilla.New(config))
 	t.Cleanup(func() { client.Close() })
 	return client
 }
 
-func plainClient(t *testing.T, server *grpc.Server) *flotilla.Client {
+// listen returns the address of the server, or without one that of a frozen server.
+func listen(t *testing.T, server *grpc.Server) net.Addr {
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))
-	go server.Serve(listener)
-	return clientOf(t, flotilla.Config{}, listener.Addr())
+	t.Cleanup(func() { listener.Close() })
+	if server != nil {
+		go server.Serve(listener)
+	}
+	return listener.Addr()
+}
+
+func plainClient(t *testing.T, server *grpc.Server) *flotilla.Client {
+	return clientOf(t, flotilla.Config{}, listen(t, server))
 }
 
 // behindProxy answers each pipe with the HTTP status that it gets from the function.
@@ -178,11 +190,42 @@ func TestAFieldThatAServerLacksFailsOnlyItsOwnWrite(t *testing.T) {
 	client, other := plainClient(t, server), make(chan error)
 	go func() { other <- errorOf(client.Put(ctx, "k", nil)) }()
 	<-script.requestIDs
-	newer := []flotilla.Option{flotilla.IdempotencyKey("k"), flotilla.SameSteps()}
-	if _, err := client.Put(ctx, "k", nil, newer...); !strings.Contains(err.Error(), "same_steps") {
-		t.Error(err)
+	limited, cancel := context.WithCancel(ctx)
+	go func() {
+		equal(t, <-other, nil)
+		cancel()
+	}()
+	_, err := client.Put(limited, "k", nil, flotilla.IdempotencyKey("k"), flotilla.SameSteps())
+	fails(t, err, flotilla.ErrUnknown)
+}
+
+func TestATransactionThatLocksLeavesAServerThatDoesNotBeginIt(t *testing.T) {
+	t.Parallel()
+	_, server := serve(t, 1)
+	fails(t, errorOf(plainClient(t, server).Transact(ctx, func(txn *flotilla.Txn) error {
+		return errorOf(txn.Get(ctx, "k", flotilla.ForUpdate()))
+	})), flotilla.ErrDenied)
+}
+
+func TestAServerThatLacksTheServiceIsPassedOver(t *testing.T) {
+	_, server := serve(t, 0)
+	config := flotilla.Config{Addresses: []string{listen(t, grpc.NewServer()).String()}}
+	must(clientOf(t, config, listen(t, server)).Put(ctx, "k", nil))
+}
+
+func TestASwitchIsFollowedPastAFrozenServer(t *testing.T) {
+	t.Parallel()
+	_, old := serve(t, 0)
+	script, promoted := serve(t, 0)
+	script.promotedAt = 5
+	standby := []string{listen(t, nil).String(), listen(t, promoted).String()}
+	client := clientOf(t, flotilla.Config{Standby: standby}, listen(t, old))
+	for deadline := time.Now().Add(patience); len(script.requestIDs) == 0; {
+		if must(client.Put(ctx, "k", nil)); time.Now().After(deadline) {
+			t.Fatal("the client has not moved")
+		}
+		time.Sleep(200 * time.Millisecond)
 	}
-	equal(t, <-other, nil)
 }
 
 // firstEvent fails the test unless a new watch gets an event. The watch stays open.

@@ -111,12 +111,10 @@ func (a Addition) MustExist() Addition {
 
 func (a Addition) wideBound(bound *big.Int) (*kv.Bound, error) {
 	narrow, wide, err := toWide(bound)
-	if a.err != nil {
-		err = a.err
-	} else if err == nil && wide != "" && a.wideDelta == "" {
+	if err == nil && wide != "" && a.wideDelta == "" {
 		err = invalid("%v does not fit into 64 bits; use AddWide for 128", bound)
 	}
-	return &kv.Bound{Value: narrow, WideValue: wide}, err
+	return &kv.Bound{Value: narrow, WideValue: wide}, either(a.err, err)
 }
 
 func (a Addition) addTo(write *kv.WriteRequest) error {

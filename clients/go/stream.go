@@ -22,7 +22,8 @@ const (
 	keyValue        = "/flotilla.v1.KeyValue/"
 	messageBytesMax = 15 << 20 // of a call; a server breaks the stream at 16 MiB
 	proxyCutBytes   = 1 << 20  // nginx's default limit for all that is sent on one stream
-	// On a ready connection, grpc-go waits to open a stream only if all streams are taken.
+	// On a ready connection, grpc-go waits to open a stream only if all streams are taken, or if
+	// it has to dial again.
 	streamWait = 100 * time.Millisecond
 )
 
@@ -55,10 +56,7 @@ func cancelled(ctx context.Context) *failure {
 func (f *failure) final() bool { return f.kind != nil }
 
 func (f *failure) notDone() *notDoneError {
-	if f.final() {
-		return &notDoneError{kind: f.kind, text: f.text}
-	}
-	return &notDoneError{kind: ErrUnavailable, text: f.text}
+	return &notDoneError{kind: either(f.kind, ErrUnavailable), text: f.text}
 }
 
 func (l *link) failed(code codes.Code, text string) *failure {
@@ -128,7 +126,7 @@ func (l *link) open(ctx context.Context, method string, kind *grpc.StreamDesc,
 		return nil, l.unsent("no connection was ready in time")
 	}
 	if l.retire(); inner.Err() != nil {
-		return nil, l.unsent("all streams of the connection are taken")
+		return nil, l.unsent("the connection has no free stream, or is lost")
 	}
 	return nil, l.unsent(l.withAdvice(status.Convert(err).Message()))
 }

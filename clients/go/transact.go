@@ -123,7 +123,7 @@ func (r *runs) gaveUp(t *Txn, why error) (*Committed, error) {
 			return done, err
 		}
 	}
-	if r.inDoubt {
+	if r.inDoubt && r.hasKey { // a commit that is sent again gives up only if its lease has ended
 		return nil, r.unknown(why)
 	}
 	return nil, why
@@ -163,8 +163,8 @@ func (r *runs) ask(t *Txn) (*kv.WriteResponse, error) {
 	}
 	key := string(t.readKey) // the user must be allowed to read it
 	for _, write := range t.writes {
-		if key == "" && len(write.Operations) > 0 {
-			key = string(write.Operations[0].Key)
+		if len(write.Operations) > 0 {
+			key = either(key, string(write.Operations[0].Key))
 		}
 	}
 	key = either(key, string(name))

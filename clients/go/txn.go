@@ -70,9 +70,7 @@ func (t *Txn) GetMany(ctx context.Context, keys []string, options ...Option) ([]
 // Scan returns the rows of a span. Its options are After, Limit and Reverse.
 func (t *Txn) Scan(ctx context.Context, span Span, options ...Option) *Rows {
 	o := gather(options, "After Limit Reverse")
-	if o.err != nil {
-		t.end(o.err)
-	}
+	t.end(o.err)
 	return newRows(span, o, func(page *kv.ScanRequest) (*kv.PipeReply, error) {
 		return t.read(ctx, page.Start,
 			&kv.TransactRequest{Step: &kv.TransactRequest_Scan{Scan: page}})
@@ -86,9 +84,7 @@ func (t *Txn) Write(steps ...Step) { t.buffer(0, steps) }
 // WriteWithLease is like Write, but the keys of puts and inserts end with the lease. The commit is
 // refused if that has ended.
 func (t *Txn) WriteWithLease(id LeaseID, steps ...Step) {
-	if err := id.check(); err != nil {
-		t.end(err)
-	}
+	t.end(id.check())
 	t.buffer(id, steps)
 }
 
@@ -135,8 +131,11 @@ func (t *Txn) Require(ctx context.Context, guard Guard) error {
 }
 
 func (t *Txn) holds(ctx context.Context, guard *kv.Guard) (bool, error) {
-	if guard.GetUnchanged() != nil {
-		return t.isUnchanged(ctx, guard)
+	if len(guard.GetUnchanged().GetEnd()) > 0 {
+		rows := t.Scan(ctx, Range(string(guard.Key), string(guard.GetUnchanged().End)))
+		for rows.Next() {
+		}
+		return t.holdsNow(ctx, guard, rows.Err())
 	}
 	row, err := t.Get(ctx, string(guard.Key))
 	switch condition := guard.Condition.(type) {
@@ -144,17 +143,18 @@ func (t *Txn) holds(ctx context.Context, guard *kv.Guard) (bool, error) {
 		return (row != nil) == condition.Exists, err
 	case *kv.Guard_Equals:
 		return row != nil && string(row.Value) == string(condition.Equals), err
+	case *kv.Guard_Version:
+		return uint64(either(row, &Row{}).Version) == condition.Version, err
 	}
-	return uint64(either(row, &Row{}).Version) == guard.GetVersion(), err
+	if row != nil {
+		return uint64(row.Version) <= guard.GetUnchanged().GetVersion(), nil
+	}
+	return t.holdsNow(ctx, guard, err)
 }
 
-// isUnchanged also asks outside the transaction, since a read does not show deletions.
-func (t *Txn) isUnchanged(ctx context.Context, guard *kv.Guard) (bool, error) {
-	key := string(guard.Key)
-	rows := t.Scan(ctx, Range(key, either(string(guard.GetUnchanged().End), key+"\x00")))
-	for rows.Next() {
-	}
-	a := t.attempts.client.trying(ctx, t.attempts.left()).unless(rows.Err())
+// holdsNow follows a read, which does not show deletions. It asks outside the transaction.
+func (t *Txn) holdsNow(ctx context.Context, guard *kv.Guard, ofRead error) (bool, error) {
+	a := t.attempts.client.trying(ctx, t.attempts.left()).unless(ofRead)
 	answer, err := a.pipedWrite(&kv.WriteRequest{Guards: []*kv.Guard{guard}})
 	if err != nil {
 		return false, t.end(err)
@@ -178,7 +178,7 @@ func (t *Txn) buffer(lease LeaseID, steps []Step) {
 	}
 }
 
-// end rolls back what is not committed, and returns the run's first error.
+// end rolls back what is not committed, unless err is nil. It returns the run's first error.
 func (t *Txn) end(err error) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -186,10 +186,7 @@ func (t *Txn) end(err error) error {
 }
 
 func (t *Txn) endLocked(err error) error {
-	if t.err == nil {
-		t.err = err
-	}
-	if t.stream != nil {
+	if t.err = either(t.err, err); t.err != nil && t.stream != nil {
 		t.stream.close()
 	}
 	return t.err
@@ -208,7 +205,6 @@ func (t *Txn) read(ctx context.Context, key []byte, step *kv.TransactRequest) (*
 	error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.locks = t.locks || step.ForUpdate
 	answer := t.step(ctx, step)
 	if t.err == nil {
 		t.readKey = []byte(either(string(key[:lesser(len(key), keyBytesMax)]), "\x00"))
@@ -275,7 +271,7 @@ func (t *Txn) sendWrites(ctx context.Context) {
 }
 
 func (t *Txn) exchange(ctx context.Context, step *kv.TransactRequest) *kv.TransactResponse {
-	if ctx.Err() != nil {
+	if t.fail(ctx, checkSize(step)); ctx.Err() != nil {
 		t.fail(ctx, cancelled(ctx))
 	}
 	if t.err != nil {
@@ -284,7 +280,7 @@ func (t *Txn) exchange(ctx context.Context, step *kv.TransactRequest) *kv.Transa
 	// A wait for a lock is silent, and giving it up would lose its place in the line. So a run that
 	// locks waits until its deadline.
 	patience := greater(t.attempts.left(), time.Second)
-	if !t.locks {
+	if t.locks = t.locks || step.ForUpdate; !t.locks {
 		patience = lesser(patience, time.Duration(t.begin.StepTimeoutUs)*time.Microsecond)
 	}
 	answer, commits := &kv.TransactResponse{}, step.GetCommit() != nil

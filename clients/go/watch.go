@@ -10,9 +10,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// A server reports progress at least every 10 seconds, or 16 in an upgrade from 0.1.0, so a stream
-// that is silent for longer is given up. But a long catch-up is silent too, so the time doubles
-// until there is progress.
+// A server reports progress at least every 10 seconds, so a stream that is silent for much longer
+// is given up. But a long catch-up is silent too, so the time doubles until there is progress.
 const watchSilence = 18 * time.Second
 
 // An Event is a change of a key.
@@ -146,7 +145,8 @@ func (w *Watch) deliver(answer *kv.WatchResponse) *failure {
 // advance sets the version at which a new stream goes on. From then on, the watch never gives up.
 func (w *Watch) advance(progress uint64) {
 	a := w.attempts
-	a.deadline, a.each, a.pauses = time.Now().Add(forever), watchSilence, 0
+	*a = attempts{client: a.client, ctx: a.ctx, deadline: time.Now().Add(forever),
+		each: watchSilence}
 	w.request.After = progress
 	w.progress.Store(progress)
 	for key, version := range w.newest {

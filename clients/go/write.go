@@ -124,10 +124,8 @@ func (c *Client) Outcome(ctx context.Context, requestID, anchor string) (Outcome
 		switch answer.State {
 		case kv.Outcome_COMMITTED, kv.Outcome_ABORTED, kv.Outcome_REFUSED:
 			return nil
-		case kv.Outcome_DENIED:
-			return &failure{kind: ErrDenied, text: answer.Text}
-		case kv.Outcome_INVALID:
-			return &failure{kind: ErrInvalid, text: answer.Text}
+		case kv.Outcome_DENIED, kv.Outcome_INVALID:
+			return &failure{kind: notDoneKinds[answer.State], text: answer.Text}
 		}
 		return l.failed(codes.Unknown, answer.Text)
 	})

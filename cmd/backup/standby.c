@@ -32,12 +32,11 @@ static const struct config_option follow_options[] = {
 
 static const struct config_table follow_table = {
     .command = "standby follow",
-    .synopsis =
-        "Restores a continuous backup into a new cluster, and then applies its changes as "
-        "they appear. The cluster serves reads, and refuses writes until it is promoted. "
-        "Run the command again after any interruption, and it goes on. It exits with 0 when "
-        "the cluster is promoted, and with 1 if the backup does not let it go on. A second "
-        "follower waits as a spare.",
+    .synopsis = "Restores a continuous backup into a new cluster, and then applies its changes as "
+                "they appear. The cluster serves reads, and refuses writes until it is promoted. "
+                "Run the command again after any interruption, and it goes on. It exits with 0 at "
+                "a signal or a promotion, and with 1 if the backup does not let it go on. A second "
+                "follower waits as a spare.",
     .examples = "  flotilla standby follow --from s3://backups/ledger --placement west1:7001\n",
     TABLE_OPTIONS(follow_options),
 };
@@ -169,8 +168,9 @@ static void print_promotion(const struct run *run) {
                  : "later writes of the old primary are lost; clients may send them again under "
                    "the same ids");
     if (run->options->force && !run->report.was_promoted)
-        common_complain_text(command, "the backup is not closed, so nothing keeps the old primary "
-                                      "from serving; keep it stopped");
+        common_complain_text(command,
+                             "--force does not close the backup, or ask it whether another standby "
+                             "is promoted; keep all other clusters stopped");
 }
 
 static void print_switch(const struct options *options,
@@ -195,12 +195,17 @@ static void print_switch(const struct options *options,
 static const char *way_out(const struct options *options,
                            const struct backup_standby_report *report) {
     const enum status status = report->own.status;
-    if (options->task >= BACKUP_SWITCH) {
-        if (status == STATUS_LOCKED) return ". Empty this cluster, and let it follow that one";
-        if (report->is_demoted)
-            return ". The cluster refuses clients until its switch is cancelled";
+    const bool is_at_primary = options->task >= BACKUP_SWITCH;
+    if (is_at_primary && status == STATUS_LOCKED)
+        return report->is_demoted ? ". Empty this cluster, and let it follow that one"
+                                  : ". This cluster still takes writes, which that one lacks: stop "
+                                    "its clients now";
+    if (report->is_demoted)
+        return ". The cluster refuses clients until its switch is cancelled, or is run again and "
+               "its standby promoted";
+    if (is_at_primary)
         return report->own.over || options->cancel ? "" : ". The cluster still serves clients";
-    }
+    if (status == STATUS_LOCKED) return "";
     if (!report->own.over) return "; run the command again to go on";
     if (report->has_stopped)
         return options->task == BACKUP_FOLLOW
@@ -209,8 +214,7 @@ static const char *way_out(const struct options *options,
                    : ". The backup is closed. Run the command again once that is mended, or open "
                      "at that moment with --force instead of --from";
     const bool may_force = options->task == BACKUP_PROMOTE && !options->planned &&
-                           !options->force && report->role.moment_ts && status != STATUS_LOCKED &&
-                           status != STATUS_MISMATCH;
+                           !options->force && report->role.moment_ts && status != STATUS_MISMATCH;
     return may_force ? ". " FORCE_ADVICE : "";
 }
 
@@ -218,9 +222,10 @@ static int conclude(const struct run *run) {
     const struct backup_standby_report *report = &run->report;
     const enum backup_task task = run->options->task;
     struct buf *error = &run->job->error;
-    if (report->own.over ? report->own.status != STATUS_OK : task != BACKUP_FOLLOW) {
+    const bool has_failed = report->own.status != STATUS_OK;
+    if (has_failed || (!report->own.over && task != BACKUP_FOLLOW)) {
         const char *stopped = run->job->signals > 0 ? "interrupted" : run->trouble;
-        buf_printf(error, "%s", report->own.over ? report->own.error : stopped);
+        buf_printf(error, "%s", has_failed ? report->own.error : stopped);
         if (report->has_stopped)
             buf_printf(error, ". The standby stays at %s",
                        moment_format(report->role.moment_ts).text);
@@ -234,7 +239,7 @@ static int conclude(const struct run *run) {
             run->job->command, "the cluster %s",
             report->was_promoted
                 ? "was promoted, and follows no more"
-                : "is being promoted; if `standby promote` has stopped, run that again");
+                : "is being promoted, and follows no more; `standby promote` opens it");
     return CMD_OK;
 }
 

@@ -18,11 +18,14 @@ static bool is_first_copy(const struct placement_history *history,
 }
 
 static enum status check_follower(const struct placement_history *history,
-                                  const struct role_record *asked, struct buf *why) {
+                                  const struct control_request *request, struct buf *why) {
     const struct role_record *own = &history->role;
+    const struct role_record *asked = &request->role;
     if (own->role != CLUSTER_STANDBY || own->backup_id != asked->backup_id)
         return refuse(STATUS_MISMATCH, "the cluster is not a standby of this backup", why);
-    if (placement_history_restoring(history) || asked->owner < own->owner)
+    /* Of two followers that have both taken the first copy, the earlier one to end stays. */
+    if (placement_history_restoring(history) || asked->owner < own->owner ||
+        (request->restore_id && asked->owner != own->owner))
         return refuse(STATUS_LOCKED, "another process has taken over this standby", why);
     return STATUS_OK;
 }
@@ -53,8 +56,7 @@ static enum status follow(struct placement_state *state, const struct placement_
     const struct control_request *request = &control->request;
     struct placement_configuration merged = {.follows = true};
     const bool is_first = is_first_copy(&state->history, request);
-    enum status status =
-        is_first ? STATUS_OK : check_follower(&state->history, &request->role, why);
+    enum status status = is_first ? STATUS_OK : check_follower(&state->history, request, why);
     if (status == STATUS_OK)
         status = placement_configuration_merge(&merged, state, request->backup, why);
     if (status == STATUS_OK) {

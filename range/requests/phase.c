@@ -15,7 +15,8 @@ struct slice range_phase_closed_text(const struct range_store *store) {
             "the cluster is being restored; it opens when `flotilla restore` has finished",
         [CLUSTER_STANDBY] =
             "the cluster is being promoted; it opens when `flotilla standby promote` has finished",
-        [CLUSTER_DEMOTED] = "the cluster has switched over to its standby; use that one"};
+        [CLUSTER_DEMOTED] =
+            "the cluster has switched over to its standby; use that once it is promoted"};
     return slice_from_text(texts[range_store_role(store)]);
 }
 

@@ -25,8 +25,8 @@
 #include "range/formats/entry.h"
 #include "range/metrics.h"
 
-/* Commands wait out a transfer of leadership. It ends within an election time-out, and a refusal
- * would reach their clients as overload. */
+/* Commands wait out a transfer of leadership. It ends soon, and a refusal would reach their clients
+ * as overload. */
 static bool takes_commands(const struct range_replica *replica) {
     return range_replica_may_propose(replica) && !raft_transferring(replica->raft);
 }

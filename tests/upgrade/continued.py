@@ -1,11 +1,14 @@
 """The scenario `continued`: leases, holds, backups and feeds pass between a release and this build.
 """
 
+import contextlib
+import os
 import sys
 from unittest import mock
 
 import cluster
-from backups import PATIENCE_S, stored_rows
+from backups import PATIENCE_S, Backup, stored_rows
+from standbys import Standby
 
 sys.path.append(f"{cluster.ROOT}/tests/releases")
 import copies  # noqa: E402
@@ -57,6 +60,26 @@ class Continued:
             assert stored_rows(empty) == rows
             timers.settle(empty, self.opened)
 
+    def expect_closed_to_the_release(self):
+        """Its agent runs during the promotion, and is then started again."""
+        backup = Backup(self.c.path("followed"))
+        with commands_of(self.old):
+            agent = backup.agent(self.c, "--continuous", "--interval", "100ms")
+        with cluster.Cluster(nodes=1, ranges=1, secure=False) as c, contextlib.ExitStack() as stack:
+            standby = Standby(c, backup)
+            follower = standby.follower()
+            for process in agent, follower:
+                stack.callback(lambda process=process: process.running() and process.kill())
+            backup.wait_restorable(agent.launch())
+            standby.wait_moment(follower.launch())
+            standby.promote()
+            manifests = set(os.listdir(f"{backup.url}/manifest"))
+            assert agent.wait(PATIENCE_S) == 1, agent.tail()
+            assert agent.launch().wait(PATIENCE_S) == 1, agent.tail()
+            print(agent.tail())
+            assert set(os.listdir(f"{backup.url}/manifest")) == manifests
+            assert backup.newest() == standby.promote()["moment_version"]
+
     def run(self):
         plain, encrypted = self.backups
         with self.c as c:
@@ -77,3 +100,6 @@ class Continued:
             self.expect_restored(self.new, encrypted, encrypted.newest())
             timers.settle(c, self.opened)
             yield "after finalizing, the backup of both binaries restores, and the holds settle"
+
+            self.expect_closed_to_the_release()
+            yield "the release's agent adds nothing to a backup that a promotion has closed"

@@ -37,8 +37,11 @@ static void decide(struct backup_archive *archive) {
     else if (archive->damage.len > 0)
         backup_archive_fail(archive, STATUS_CORRUPTION, "%s", backup_archive_damage(archive));
     else if (now->closed_by && now->closed_by != step->closed_by)
-        backup_archive_fail(archive, STATUS_LOCKED, "%s has been promoted from this backup",
-                            step->closed_by ? "another standby" : "too late: a standby");
+        backup_archive_fail(archive, STATUS_LOCKED, "%s",
+                            step->closed_by
+                                ? "another standby has been promoted from this backup; empty this "
+                                  "one, and let it follow that"
+                                : "too late: a standby has been promoted from this backup");
     else if (step->closed_by)
         close_backup(archive, step);
     else if (now->switch_id > step->switch_id || (is_same_switch && step->last_ts))

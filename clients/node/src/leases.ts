@@ -160,10 +160,14 @@ function only(key: Buffer): { start: Buffer; end: Buffer } {
   return { start: key, end: Buffer.concat([key, Buffer.of(0)]) };
 }
 
+async function holderOf(session: Session, wish: Wish) {
+  const get = { key: wish.key, mode: "READ_MODE_SNAPSHOT" } as const;
+  return promised((await session.piped({ get }, session.reading(wish))).get);
+}
+
 async function awaitRelease(session: Session, wish: Wish, waitMs: number): Promise<void> {
   const { key, signal } = wish;
-  const get = { key, mode: "READ_MODE_SNAPSHOT" } as const;
-  const holder = promised((await session.piped({ get }, session.reading(wish))).get);
+  const holder = await holderOf(session, wish);
   if (!holder.found) return;
   const events = await Watch.begin(session, only(key), { after: BigInt(holder.asOf), signal });
   const timer = setTimeout(() => events.close(), timerMs(waitMs));
@@ -207,18 +211,27 @@ async function acquire(
 }
 
 async function runHolding<T>(
-  session: Session, lease: Lease, { key, signal }: Wish, token: bigint,
+  session: Session, lease: Lease, wish: Wish, token: bigint,
   body: (lock: Lock) => T | Promise<T>,
 ): Promise<T> {
-  const events = await Watch.begin(session, only(key), { after: token }, signal);
+  const { key, signal } = wish;
+  let events = await Watch.begin(session, only(key), { after: token }, signal);
   let lost = false;
   const lose = (): boolean => (lost = true);
   // Without its watch, a holder cannot tell whether it still has the key.
-  void events[Symbol.asyncIterator]().next().then(lose, lose).finally(() => events.close());
+  const awaitLoss = (): Promise<unknown> => events[Symbol.asyncIterator]().next().catch(
+    async (error) => {
+      if (!(error instanceof Compacted)) return; // which a switch to a standby causes too
+      const { version, asOf } = await holderOf(session, wish);
+      events = await Watch.begin(session, only(key), { after: BigInt(asOf) }, signal);
+      if (BigInt(version) === token && !lost) await awaitLoss();
+    });
+  void awaitLoss().then(lose, lose).finally(() => events.close());
   const guard = ifVersion(key, token);
   try {
     return await body(withJson({ token, guard, get held() { return !lost && lease.alive; } }));
   } finally {
+    lose();
     events.close();
   }
 }

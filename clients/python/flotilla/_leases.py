@@ -271,9 +271,12 @@ class AsyncLock:
                 raise
             return 0
 
-    async def _await_release(self) -> None:
+    async def _holder(self) -> kv.GetResponse:
         call = kv.PipeCall(get=kv.GetRequest(key=self._key, mode=kv.READ_MODE_SNAPSHOT))
-        holder = (await self._session.piped(call, self._session.reading(None))).get
+        return (await self._session.piped(call, self._session.reading(None))).get
+
+    async def _await_release(self) -> None:
+        holder = await self._holder()
         if not holder.found:
             return
         async with self._watch(holder.as_of) as events:
@@ -283,9 +286,14 @@ class AsyncLock:
 
     async def _await_loss(self) -> None:
         """Without its watch, a holder cannot tell whether it still has the key."""
+        holder = kv.GetResponse(version=self.token, as_of=self.token)
         try:
-            async with self._watch(self.token) as events:
-                await anext(events)
+            while holder.version == self.token:
+                with contextlib.suppress(Compacted):  # as after a switch to a standby
+                    async with self._watch(holder.as_of) as events:
+                        await anext(events)
+                        return
+                holder = await self._holder()
         except Error as error:
             log.warning("the lock %s counts as lost: %s", quoted(self._key), error)
 

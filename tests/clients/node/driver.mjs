@@ -80,6 +80,11 @@ const commands = {
       await db.write([lock.guard, add(counter, 1)]);
     }, { waitMs: Number(waitMs) });
   },
+  async lead(key) {
+    await db.lock(key, async (lock) => {
+      while ((await lines.next()).value !== "end") console.log(`${lock.held}`);
+    }, { ttlMs: 3600000 });
+  },
   async hold(counter, ttlMs) {
     return (await db.hold([add(counter, 1)], { ttlMs: Number(ttlMs) })).id;
   },

@@ -86,6 +86,11 @@ class Commands:
             input()
             self.db.write(lock.guard, flotilla.add(counter, 1))
 
+    def lead(self, key):
+        with self.db.lock(key, ttl=3600) as lock:
+            while input() != "end":
+                print(str(lock.held).lower())
+
     def hold(self, counter, ttl_ms):
         return self.db.hold(flotilla.add(counter, 1), ttl=int(ttl_ms) / 1000).id
 

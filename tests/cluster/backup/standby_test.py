@@ -138,13 +138,26 @@ class Refusals(Sites):
         frozen.pause()
         self.catch_up()
         frozen.resume()
-        self.assertEqual(frozen.wait(PATIENCE_S), 1)
-        self.assertIn("has taken over", frozen.log())
-        self.assertIsNone(self.standby.state()["stopped"])
-        frozen.launch()
         wait_until("it waits", lambda: "another follower" in frozen.log(), PATIENCE_S)
+        self.assertIsNone(self.standby.state()["stopped"])
+        self.follower.kill()
+        self.follower = frozen
+        self.catch_up()
+        spare.launch()
         self.standby.promote()
         self.assertEqual([frozen.wait(PATIENCE_S), spare.wait(PATIENCE_S)], [0, 0])
+
+    def test_followers_may_start_together(self):
+        third = standbys.Standby(self.enterContext(Cluster(nodes=1, secure=False)), self.backup)
+        followers = [self.start(third.follower(name=f"follow{i}")) for i in range(3)]
+
+        def spares():
+            for follower in followers:
+                self.assertTrue(follower.running(), follower.tail())
+            return sum("another follower" in follower.log() for follower in followers)
+        wait_until("two wait", lambda: spares() >= 2, PATIENCE_S)
+        third.wait_moment(followers[0], self.catch_up())
+        self.assertEqual(stored_rows(third.servers), stored_rows(self.primary))
 
     def test_writes_have_a_typed_reason(self):
         stub = self.stub(self.second)

@@ -133,6 +133,13 @@ class Switches(unittest.TestCase):
         self.assertLessEqual({f"{mark}-{language}".encode() for language in DRIVERS},
                              set(stored_rows(site)))
 
+    def check_locks_last_until_stolen(self, leaders, thief):
+        for client in leaders:
+            client.expect("held?", "true")
+            thief.expect(f"put led-{client.language} stolen")
+            wait_until("it knows", lambda client=client: client.ask("held?") == "false", PATIENCE_S)
+            client.expect("end")
+
     def test_there_and_back_and_no_further(self):
         east, west = self.east, self.west
         standby = self.follow(east, west)
@@ -147,6 +154,10 @@ class Switches(unittest.TestCase):
             version = int(client.expect(f"put watched-{client.language} 1"))
             client.expect(f"watch watched-{client.language} {version - 1}",
                           f"watched-{client.language} 1")
+        leaders = [self.client(language, east, west) for language in DRIVERS if language != "c"]
+        for client in leaders:
+            client.send(f"lead led-{client.language}")
+            client.expect("held?", "true")
 
         self.switch(east, standby, adders, sums)
         self.assertEqual([client.read() for client in watchers], ["history-broken"] * len(DRIVERS))
@@ -154,6 +165,7 @@ class Switches(unittest.TestCase):
             client.expect(f"confirm {hold}")
             client.expect(f"put leased 1 {lease}")
         self.check_writes_reach(west, self.clients(east, west), "late")
+        self.check_locks_last_until_stolen(leaders, idlers[0])
 
         east.empty()
         self.switch(west, self.follow(west, east), adders, sums)

@@ -74,6 +74,14 @@ Test(placement_roles, the_record_survives_a_restart_and_a_snapshot) {
     assert_state_is_stored(&driver->state, driver->engine);
 }
 
+Test(placement_roles, the_end_of_a_second_copy_does_not_take_over) {
+    become_standby();
+    const struct control_request second = {.restore_id = COPY_ID,
+                                           .role = {.owner = 2, .moment_ts = 10}};
+    cr_assert_eq(ask(CONTROL_FOLLOW, second), STATUS_LOCKED);
+    cr_assert_eq(reply.role.owner, 1);
+}
+
 Test(placement_roles, a_heartbeat_is_counted_and_changes_nothing_else) {
     become_standby();
     const struct role_record stop = {.owner = 2, .moment_ts = 20, .trouble = "a piece is damaged"};

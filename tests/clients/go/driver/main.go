@@ -111,6 +111,16 @@ var commands = map[string]func(w []string) (any, error){
 		input.Scan()
 		return nothing(db.Write(ctx, steps{lock.Guard(), flotilla.Add(w[2], 1)}))
 	},
+	"lead": func(w []string) (any, error) {
+		lock, err := db.Lock(ctx, w[0], flotilla.TTL(time.Hour))
+		if err != nil {
+			return "", err
+		}
+		for input.Scan() && input.Text() != "end" {
+			fmt.Println(lock.Held())
+		}
+		return "", lock.Unlock(ctx)
+	},
 	"hold": func(w []string) (any, error) {
 		hold, err := db.Hold(ctx, millis(w[1]), steps{flotilla.Add(w[0], 1)})
 		return int64(hold.ID), err
