@@ -87,8 +87,7 @@ static enum step step_open(struct backup_standby *standby) {
         return refuse(standby, STATUS_MISMATCH,
                       "this standby follows another backup; check --from");
     if (promotes(standby)) return is_standby && !call->facts.restoring ? CLOSE_BACKUP : CLOSE;
-    standby->report.was_promoted = is_followed && is_promoted(call);
-    if (standby->report.was_promoted || is_being_promoted(call)) return OVER;
+    if ((is_followed && is_promoted(call)) || is_being_promoted(call)) return OVER;
     if (!is_standby) return begin_copy(standby);
     return standby->missed_beats < MISSED_BEATS_MAX ? SPARE : CONFIGURE;
 }

@@ -44,7 +44,7 @@ struct backup_standby_report {
     bool is_demoted;                   /* the primary of a switch refuses clients, or may */
     /* ---- when it is over ---- */
     bool has_stopped;  /* the standby cannot go on, and its status says why */
-    bool was_promoted; /* before this process began */
+    bool was_promoted; /* before this promotion began */
     uint64_t last_ts;  /* of a switch: the backup has this moment, and the cluster no later write */
 };
 

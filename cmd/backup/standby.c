@@ -133,6 +133,7 @@ static void tell_progress(struct run *run, enum backup_activity before) {
         restore_progress_show(&run->progress, &report->copy);
     if (before == BACKUP_COPYING && now != before && report->copy.status == STATUS_OK)
         progress_finish(&run->progress.importing);
+    if (now == BACKUP_SPARE) run->told_ts = 0;
     if (run->options->task != BACKUP_FOLLOW || now != BACKUP_FOLLOWING) return;
     if (!run->told_ts || (run->options->json && report->role.moment_ts > run->told_ts))
         print_moment(run, "following, from");
@@ -198,19 +199,15 @@ static const char *way_out(const struct options *options,
     const bool is_at_primary = options->task >= BACKUP_SWITCH;
     if (is_at_primary && status == STATUS_LOCKED)
         return report->is_demoted ? ". Empty this cluster, and let it follow that one"
-                                  : ". This cluster still takes writes, which that one lacks: stop "
-                                    "its clients now";
-    if (report->is_demoted)
-        return ". The cluster refuses clients until its switch is cancelled, or is run again and "
-               "its standby promoted";
+                                  : ". Stop this cluster's clients: that one lacks their writes";
+    if (report->is_demoted) return ". The cluster refuses clients; finish the switch, or cancel it";
     if (is_at_primary)
         return report->own.over || options->cancel ? "" : ". The cluster still serves clients";
     if (status == STATUS_LOCKED) return "";
     if (!report->own.over) return "; run the command again to go on";
     if (report->has_stopped)
         return options->task == BACKUP_FOLLOW
-                   ? ". Run the command again once that is mended, or follow with an emptied "
-                     "cluster"
+                   ? ". Mend that and run the command again, or follow with an emptied cluster"
                    : ". The backup is closed. Run the command again once that is mended, or open "
                      "at that moment with --force instead of --from";
     const bool may_force = options->task == BACKUP_PROMOTE && !options->planned &&
@@ -235,11 +232,7 @@ static int conclude(const struct run *run) {
     if (task == BACKUP_PROMOTE) print_promotion(run);
     if (task >= BACKUP_SWITCH) print_switch(run->options, report);
     if (task == BACKUP_FOLLOW && report->own.over)
-        common_complain_text(
-            run->job->command, "the cluster %s",
-            report->was_promoted
-                ? "was promoted, and follows no more"
-                : "is being promoted, and follows no more; `standby promote` opens it");
+        common_complain_text(run->job->command, "a promotion has taken over, so following ends");
     return CMD_OK;
 }
 

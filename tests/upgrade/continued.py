@@ -76,9 +76,8 @@ class Continued:
             manifests = set(os.listdir(f"{backup.url}/manifest"))
             assert agent.wait(PATIENCE_S) == 1, agent.tail()
             assert agent.launch().wait(PATIENCE_S) == 1, agent.tail()
-            print(agent.tail())
             assert set(os.listdir(f"{backup.url}/manifest")) == manifests
-            assert backup.newest() == standby.promote()["moment_version"]
+            assert backup.newest() == int(standby.promote()["moment_version"])
 
     def run(self):
         plain, encrypted = self.backups
