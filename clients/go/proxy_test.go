@@ -19,6 +19,7 @@ import (
 	kv "example.org/flotilla/flotillav1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
 )
 
@@ -26,7 +27,6 @@ import (
 type scripted struct {
 	kv.UnimplementedKeyValueServer
 	silentStreams int32
-	promotedAt    uint64
 	streams       atomic.Int32
 	requestIDs    chan string
 }
@@ -56,10 +56,6 @@ func (s *scripted) Pipe(stream kv.KeyValue_PipeServer) error {
 	}
 }
 
-func (s *scripted) Role(context.Context, *kv.RoleRequest) (*kv.RoleResponse, error) {
-	return &kv.RoleResponse{PromotedAt: s.promotedAt, Switched: true}, nil
-}
-
 // Transact answers no step on a silent stream, and otherwise says that the transaction is denied.
 func (s *scripted) Transact(stream kv.KeyValue_TransactServer) error {
 	if s.streams.Add(1) <= s.silentStreams {
@@ -79,7 +75,9 @@ func (s *scripted) Watch(request *kv.WatchRequest, stream kv.KeyValue_WatchServe
 func serve(t *testing.T, silentStreams int32, options ...grpc.ServerOption) (*scripted,
 	*grpc.Server) {
 	script := &scripted{silentStreams: silentStreams, requestIDs: make(chan string, 1000)}
-	server := grpc.NewServer(options...)
+	// Otherwise it would end a silent stream for its pings, and so rescue the client.
+	anyPings := grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second})
+	server := grpc.NewServer(append(options, anyPings)...)
 	kv.RegisterKeyValueServer(server, script)
 	kv.RegisterAuthServer(server, script)
 	t.Cleanup(server.Stop)
@@ -213,19 +211,18 @@ func TestAServerThatLacksTheServiceIsPassedOver(t *testing.T) {
 	must(clientOf(t, config, listen(t, server)).Put(ctx, "k", nil))
 }
 
-func TestASwitchIsFollowedPastAFrozenServer(t *testing.T) {
+// The call ends before its first link gives up. A machine that stalls gets further clients.
+func TestAShortCallGetsPastAFrozenAddress(t *testing.T) {
 	t.Parallel()
-	_, old := serve(t, 0)
-	script, promoted := serve(t, 0)
-	script.promotedAt = 5
-	standby := []string{listen(t, nil).String(), listen(t, promoted).String()}
-	client := clientOf(t, flotilla.Config{Standby: standby}, listen(t, old))
-	for deadline := time.Now().Add(patience); len(script.requestIDs) == 0; {
-		if must(client.Put(ctx, "k", nil)); time.Now().After(deadline) {
-			t.Fatal("the client has not moved")
-		}
-		time.Sleep(200 * time.Millisecond)
+	_, server := serve(t, 0)
+	config := flotilla.Config{Addresses: []string{listen(t, nil).String()}}
+	healthy, err := listen(t, server), errors.New("not tried")
+	for deadline := time.Now().Add(patience); err != nil && time.Now().Before(deadline); {
+		limited, cancel := context.WithTimeout(ctx, 2*time.Second)
+		_, err = clientOf(t, config, healthy).Put(limited, "k", nil)
+		cancel()
 	}
+	equal(t, err, nil)
 }
 
 // firstEvent fails the test unless a new watch gets an event. The watch stays open.
