@@ -147,6 +147,21 @@ class Refusals(Sites):
         self.standby.promote()
         self.assertEqual([frozen.wait(PATIENCE_S), spare.wait(PATIENCE_S)], [0, 0])
 
+    def test_a_follower_without_the_target_gives_way(self):
+        self.follower.kill()
+        mount = pathlib.Path(self.second.path("mount"))
+        mount.symlink_to(self.backup.url)
+        self.follower = self.start(standbys.Standby(self.second, Backup(str(mount))).follower())
+        self.catch_up()
+        cut_off, self.follower = self.follower, self.start(self.standby.follower(name="spare"))
+        wait_until("it waits", lambda: "another follower" in self.follower.log(), PATIENCE_S)
+        mount.unlink()
+        wait_until("it takes over", lambda: "following" in self.follower.log(), PATIENCE_S)
+        mount.symlink_to(self.backup.url)
+        wait_until("the other waits", lambda: "another follower" in cut_off.log(), PATIENCE_S)
+        self.catch_up()
+        self.assertEqual(cut_off.stop(), 0)
+
     def test_followers_may_start_together(self):
         third = standbys.Standby(self.enterContext(Cluster(nodes=1, secure=False)), self.backup)
         followers = [self.start(third.follower(name=f"follow{i}")) for i in range(3)]
