@@ -6,21 +6,28 @@ import subprocess
 import cluster
 
 
-@contextlib.contextmanager
-def lock_wait(router_address, key):
-    """One transaction holds the key, and another asks for it. Both end with their input."""
-    def lock():
-        process = stack.enter_context(subprocess.Popen(
-            [cluster.BIN, "txn", "--router", router_address, "--timeout-ms", "60000"],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-            encoding="utf-8", env=cluster.environment()))
-        print("lock", key, file=process.stdin, flush=True)
-        return process
+def ask_for_lock(router_address, key):
+    """The transaction ends with its input."""
+    process = subprocess.Popen(
+        [cluster.BIN, "txn", "--router", router_address, "--timeout-ms", "60000"],
+        stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+        encoding="utf-8", env=cluster.environment())
+    print("lock", key, file=process.stdin, flush=True)
+    return process
 
-    with contextlib.ExitStack() as stack:
-        holder = lock()
+
+@contextlib.contextmanager
+def locked(router_address, key):
+    """A transaction holds the key, which has no value."""
+    with ask_for_lock(router_address, key) as holder:
         answer = holder.stdout.readline()
         assert answer == key + "\n", answer
-        lock()
-        stack.callback(holder.stdin.close)  # before the waiter is awaited
+        yield
+
+
+@contextlib.contextmanager
+def lock_wait(router_address, key):
+    """One transaction holds the key, and another asks for it. The holder ends first."""
+    with contextlib.ExitStack() as waiter, locked(router_address, key):
+        waiter.enter_context(ask_for_lock(router_address, key))
         yield

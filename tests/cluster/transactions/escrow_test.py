@@ -8,6 +8,7 @@ import sys
 
 import cluster
 from cluster import Cluster, wait_until
+from lock_wait import locked
 
 
 def flotilla(*arguments):
@@ -41,9 +42,14 @@ def main():
             print(load.tail(6))
 
         assert waits() == []
-        crowd = bank("crowd")  # without a rate: between two bursts nobody would wait
-        wait = wait_until("somebody waits for a lock", waits)[0]
-        assert wait["key"].startswith("issuer/") and wait["holder"] != wait["waiter"], wait
+        # Transfers in groups wait for each other too seldom to be seen, so an account is held.
+        held = "issuer/MUNI-77/bench/exposure"
+        with locked(c.router_address, held):
+            crowd = bank("crowd")
+            wait = wait_until("a transfer waits for the lock", lambda: [
+                each for each in waits() if each["key"] == held])[0]
+        assert wait["holder"] != wait["waiter"], wait
+        c.wait_new_keys(100, crowd)
         end(crowd)
 
         bench = bank("bursts", "--rate", 64, "--burst", 16, "--ledger", c.path("ledger"))
