@@ -11,6 +11,7 @@ conda-forge, and is left out where there is no micromamba.
 
 no_route     Traefik restarts, and answers 404. No call fails, and no watch or lease ends.
 frozen       A router freezes behind HAProxy. Writes, transactions and watches work within 25 s.
+in_line      So do transactions that were waiting for a lock there.
 streams      HAProxy allows one stream for each connection. No call stalls.
 large_value  A value of 1 MiB passes each proxy. With nginx's defaults, the error names the page.
 patience     Behind a stand-in that counts calls, idle watches and waits for a lock are left alone.

@@ -25,6 +25,7 @@ type Txn struct {
 	mu         sync.Mutex // held during each step
 	attempts   *attempts
 	begin      *kv.Begin
+	begun      *kv.TransactResponse // the answer to that
 	stream     *stream
 	err        error
 	writes     []txnWrite
@@ -236,15 +237,15 @@ func (t *Txn) step(ctx context.Context, step *kv.TransactRequest) *kv.TransactRe
 func (t *Txn) sendBegin(ctx context.Context) {
 	a := t.attempts
 	t.fail(ctx, a.try(ctx, func(l *link) (f *failure) {
-		if t.stream, f = l.open(a.ctx, keyValue+"Transact", bothWays); f == nil {
+		if t.stream, f = l.open(a.ctx, keyValue+"Transact", bothWays, "flotilla-heartbeats", "1"); f == nil {
 			l.users.Add(1) // until close
 		}
 		return f
 	}))
 	t.begin.TimeoutUs = uint64(lesser(a.left(), txnTimeMax).Microseconds())
 	t.begin.StepTimeoutUs = uint64(a.share().Microseconds())
-	answer := t.exchange(ctx, &kv.TransactRequest{Step: &kv.TransactRequest_Begin{Begin: t.begin}})
-	t.savepoints = []savepoint{{0, answer.GetSavepoint()}}
+	t.begun = t.exchange(ctx, &kv.TransactRequest{Step: &kv.TransactRequest_Begin{Begin: t.begin}})
+	t.savepoints = []savepoint{{0, t.begun.GetSavepoint()}}
 }
 
 // sendWrites brings the server's buffer into line with the function's.
@@ -277,14 +278,18 @@ func (t *Txn) exchange(ctx context.Context, step *kv.TransactRequest) *kv.Transa
 	if t.err != nil {
 		return nil
 	}
-	// A wait for a lock is silent, and giving it up would lose its place in the line. So a run that
-	// locks waits until its deadline.
+	// A wait for a lock outlasts the step's time-out, and servers before 0.4.0 are silent meanwhile.
 	patience := greater(t.attempts.left(), time.Second)
 	if t.locks = t.locks || step.ForUpdate; !t.locks {
 		patience = lesser(patience, time.Duration(t.begin.StepTimeoutUs)*time.Microsecond)
+	} else if t.begun.GetSendsHeartbeats() {
+		patience = lesser(patience, greater(t.attempts.each, attemptTime))
 	}
 	answer, commits := &kv.TransactResponse{}, step.GetCommit() != nil
 	f := t.stream.exchange(ctx, step, answer, withGrace(patience))
+	for f == nil && answer.Heartbeat {
+		f = t.stream.exchange(ctx, nil, answer, withGrace(patience))
+	}
 	switch outcome := answer.Outcome; {
 	case f != nil:
 		if commits && !t.begin.ReadOnly {

@@ -108,6 +108,7 @@ static void answer(struct session *session, const struct router_txn_outcome *out
     response.request_id = rpc_bytes_from_slice(view.request_id);
     response.anchor = rpc_bytes_from_slice(view.anchor);
     response.savepoint = view.savepoint;
+    response.sends_heartbeats = rpc_stream_peer(session->stream)->wants_heartbeats;
     if (read) {
         kv_reply_to_proto(arena, session->read_case, read, &reply);
         response.read = &reply;
@@ -206,6 +207,17 @@ static void release_locks(struct session *session) {
     router_txn_notify(&session->port, request);
 }
 
+/* A wait for a lock has no time-out of its own, by which a client could notice a frozen server. */
+static void send_heartbeat(struct session *session) {
+    Flotilla__V1__TransactResponse message = FLOTILLA__V1__TRANSACT_RESPONSE__INIT;
+    message.heartbeat = true;
+    if (session->state != BUSY || !rpc_stream_peer(session->stream)->wants_heartbeats ||
+        rpc_stream_queued_bytes(session->stream) > 0)
+        return;
+    enum status status = rpc_stream_send_message(session->stream, &message.base);
+    ASSERT(status == STATUS_OK || status == STATUS_UNAVAILABLE); /* it may be closing */
+}
+
 /* A commit needs no client, so it keeps its locks. A silent waiter must leave the queue: each of a
  * frozen process's many waiters would otherwise hold the key in turn. */
 static void on_renewal(struct rpc_timer *timer) {
@@ -214,6 +226,7 @@ static void on_renewal(struct rpc_timer *timer) {
     renew_later(session);
     if (session->commits || !is_silent(session)) {
         session->released = false;
+        send_heartbeat(session);
         router_txn_notify(&session->port, router_txn_renewal(session->txn));
     } else if (session->awaits_lock) {
         end(session, ROUTER_TXN_UNAVAILABLE,

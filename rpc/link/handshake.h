@@ -16,6 +16,7 @@
  *   flotilla-certificate   request: 1, to hear of renewals; answer: the server's present digest
  *   flotilla-program       request of a client only: its process id, which tells callers on
  *                          loopback apart
+ *   flotilla-heartbeats    request of a Transact only; 1: see `TransactResponse` in kv.proto
  *
  * Two more are words, and serve hints (`Hint` in kv.proto):
  *
@@ -46,7 +47,7 @@ enum rpc_hints { RPC_HINTS_NONE, RPC_HINTS_ADVERTISED, RPC_HINTS_ALL };
 struct rpc_handshake {
     uint32_t protocol;
     uint64_t cluster_id, node_id, to_node, incarnation, certificate, program;
-    bool member, successor, reads_reasons;
+    bool member, successor, reads_reasons, wants_heartbeats;
     enum rpc_hints hints;
     struct slice client_address; /* borrowed from the call; not checked */
 };

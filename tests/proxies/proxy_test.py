@@ -24,6 +24,7 @@ RECOVERY_S = 25
 LEASE_S = 12  # of a writer
 IDLE_S = 25  # longer than any client bears silence
 VALUE = "v" * (1 << 20)
+SPARE = {"db2:7000 port 7080": "db2:7000 port 7080 backup"}
 INSTALLED = [kind for kind in KINDS if shutil.which(kind)]
 
 
@@ -71,8 +72,7 @@ def no_route():
 
 def frozen():
     """The server of all clients freezes, while HAProxy goes on answering their pings."""
-    spare = {"db2:7000 port 7080": "db2:7000 port 7080 backup"}
-    with (started() as (c, servers), Proxy("haproxy", c.directory, servers, spare) as proxy,
+    with (started() as (c, servers), Proxy("haproxy", c.directory, servers, SPARE) as proxy,
           flotilla.Client(f"127.0.0.1:{c.nodes[0].port}") as db):
         with writing(proxy.address) as writers:
             c.router.pause()
@@ -85,6 +85,33 @@ def frozen():
             say(f"frozen: {writer.name} works again after {seconds}")
             assert max(seconds.values()) <= RECOVERY_S, writer.name
             expect_counted_once(db, writer)
+
+
+def in_line():
+    """The same, while transactions wait for a lock."""
+    def hold(txn):
+        txn.get("count", for_update=True)
+        for waiter in waiters:
+            waiter.send("increment count")
+        cluster.wait_until("all wait", lambda: len(c.admin("contention")["waits"]) == len(waiters))
+        c.router.pause()
+        return time.monotonic()
+
+    def recovers(waiter):
+        answer, seconds = waiter.read(), time.monotonic() - since
+        say(f"in_line: {waiter.language} says {answer!r} after {seconds:.1f} s")
+        assert answer.startswith("ok") and seconds <= RECOVERY_S, waiter.language
+
+    with contextlib.ExitStack() as stack:
+        c, servers = stack.enter_context(started())
+        proxy = stack.enter_context(Proxy("haproxy", c.directory, servers, SPARE))
+        db = stack.enter_context(flotilla.Client(f"127.0.0.1:{c.nodes[0].port}"))
+        waiters = [stack.enter_context(Driver(language, proxy.address, 60000))
+                   for language in DRIVERS]
+        db.put("count", "0")
+        since = db.transact(hold, timeout=60).value
+        each(recovers, waiters)
+        assert db.get("count").number == len(waiters)
 
 
 def streams():
@@ -197,8 +224,8 @@ def wallet():
         assert all(paid) and not findings, findings[:10]
 
 
-SCENARIOS = {scenario.__name__: scenario
-             for scenario in (no_route, frozen, streams, large_value, patience, wallet)}
+SCENARIOS = {scenario.__name__: scenario for scenario in (
+    no_route, frozen, in_line, streams, large_value, patience, wallet)}
 
 
 def has_passed(name):

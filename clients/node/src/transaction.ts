@@ -192,14 +192,12 @@ export class Attempt {
       if (!this.stream) {
         const link = await attempts.abortable(Promise.resolve(session.link(attempts)));
         if (this.error) throw this.error;
-        this.stream = link.open(KEY_VALUE.Transact);
+        this.stream = link.open(KEY_VALUE.Transact, { "flotilla-heartbeats": "1" });
       }
       this.stream.send(encode(KEY_VALUE.Transact, step));
       this.commitSent = Boolean(step.commit) && !this.begin.readOnly;
       this.locks ||= Boolean(step.forUpdate);
-      const dueMs = this.locks ? Infinity : attempts.shareMs() + (step.begin ? 0 : OVERDUE_MS);
-      const timeoutMs = Math.min(dueMs, attempts.leftMs()) + GRACE_MS;
-      const answer = this.last = await within(timeoutMs, this.stream.receive(), address);
+      const answer = this.last = await this.receive(this.stream, step);
       outcome = promised(answer.outcome);
       if (outcome.state === "OPEN" && answer.read?.code) throw failureOf(answer.read);
       if (outcome.state === "OPEN" || outcome.state === "COMMITTED") return answer;
@@ -220,6 +218,20 @@ export class Attempt {
         + "transaction, so upgrade it, or use write() with { lease }");
     }
     throw this.errorOf(outcome);
+  }
+
+  /** Servers before 0.4.0 are silent while a step waits for a lock. */
+  private async receive(
+    stream: Stream<TransactResponse>, step: TransactRequest,
+  ): Promise<TransactResponse> {
+    const deadline = performance.now() + this.attempts.leftMs();
+    const mayBeSilent = this.locks && !this.last?.sendsHeartbeats;
+    const dueMs = mayBeSilent ? Infinity : this.attempts.shareMs() + (step.begin ? 0 : OVERDUE_MS);
+    for (;;) {
+      const timeoutMs = Math.min(dueMs, deadline - performance.now()) + GRACE_MS;
+      const answer = await within(Math.max(timeoutMs, 0), stream.receive(), stream.link.address);
+      if (!answer.heartbeat) return answer;
+    }
   }
 
   private errorOf(outcome: Outcome): Error {

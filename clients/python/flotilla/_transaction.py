@@ -2,6 +2,8 @@
 
 import asyncio
 import itertools
+import math
+import time
 from collections.abc import Coroutine, Iterable
 from typing import Any
 
@@ -16,6 +18,7 @@ from ._turns import Turn
 from ._values import Data, Row, to_flag, to_int64, to_span
 from .v1 import kv_pb2 as kv
 
+HEADERS = (("flotilla-heartbeats", "1"),)
 OVERDUE_S = 10  # so long after a step's own time-out, its server counts as frozen
 TIMEOUT_S_MAX = 300
 KEY_BYTES_MAX = 4096
@@ -41,6 +44,7 @@ class Attempt:
         self._reads = 0  # that are under way
         self._committing = False
         self._locks = False  # so a step may wait until the deadline
+        self._gets_heartbeats = False  # during such a wait; servers before 0.4.0 send none
         self._stream: Stream | None = None
         self._turn, self._stepping = turn, asyncio.Lock()
 
@@ -148,19 +152,14 @@ class Attempt:
             raise self.error
         address = self._stream.link.address if self._stream else self._session.address()
         self._locks |= step.for_update
-        timeout_s = self._attempts.left_s() + GRACE_S
-        if not self._locks:
-            timeout_s = min(timeout_s, self._attempts.share_s() + OVERDUE_S)
         try:
             if not self._stream:
                 link = await self._session.link(self._attempts)
                 if self.error:
                     raise self.error
-                self._stream = Stream(link, KEY_VALUE + "Transact")
-                timeout_s = self._attempts.share_s() + GRACE_S
+                self._stream = Stream(link, KEY_VALUE + "Transact", headers=HEADERS)
             self._stream.send(check_size(step.SerializeToString()))
-            message = await self._stream.receive(timeout_s)
-            answer: kv.TransactResponse = kv.TransactResponse.FromString(message)
+            answer = await self._receive(self._stream, step)
             if answer.outcome.state in (kv.Outcome.OPEN, kv.Outcome.COMMITTED):
                 check_reply(answer.read)
                 return answer
@@ -176,6 +175,18 @@ class Attempt:
             self._attempts.lengthen()
             self._session.pass_over(address)
         raise self._error_of(answer.outcome)
+
+    async def _receive(self, stream: Stream, step: kv.TransactRequest) -> kv.TransactResponse:
+        deadline = time.monotonic() + self._attempts.left_s() + GRACE_S
+        silence_s = self._attempts.share_s() + (GRACE_S if step.HasField("begin") else OVERDUE_S)
+        if self._locks and not self._gets_heartbeats:
+            silence_s = math.inf
+        while True:
+            message = await stream.receive(min(silence_s, deadline - time.monotonic()))
+            answer: kv.TransactResponse = kv.TransactResponse.FromString(message)
+            if not answer.heartbeat:
+                self._gets_heartbeats = answer.sends_heartbeats
+                return answer
 
     def _error_of(self, outcome: kv.Outcome) -> Error:
         if outcome.lease_ended:

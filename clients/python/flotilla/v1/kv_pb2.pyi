@@ -712,18 +712,22 @@ class TransactRequest(_message.Message):
     def __init__(self, begin: _Optional[_Union[Begin, _Mapping]] = ..., get: _Optional[_Union[GetRequest, _Mapping]] = ..., batch_get: _Optional[_Union[BatchGetRequest, _Mapping]] = ..., scan: _Optional[_Union[ScanRequest, _Mapping]] = ..., write: _Optional[_Union[WriteRequest, _Mapping]] = ..., roll_back_to: _Optional[int] = ..., commit: _Optional[_Union[Commit, _Mapping]] = ..., for_update: bool = ..., lease: _Optional[int] = ...) -> None: ...
 
 class TransactResponse(_message.Message):
-    __slots__ = ["anchor", "outcome", "read", "request_id", "savepoint"]
+    __slots__ = ["anchor", "heartbeat", "outcome", "read", "request_id", "savepoint", "sends_heartbeats"]
     ANCHOR_FIELD_NUMBER: _ClassVar[int]
+    HEARTBEAT_FIELD_NUMBER: _ClassVar[int]
     OUTCOME_FIELD_NUMBER: _ClassVar[int]
     READ_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     SAVEPOINT_FIELD_NUMBER: _ClassVar[int]
+    SENDS_HEARTBEATS_FIELD_NUMBER: _ClassVar[int]
     anchor: bytes
+    heartbeat: bool
     outcome: Outcome
     read: PipeReply
     request_id: bytes
     savepoint: int
-    def __init__(self, outcome: _Optional[_Union[Outcome, _Mapping]] = ..., request_id: _Optional[bytes] = ..., anchor: _Optional[bytes] = ..., savepoint: _Optional[int] = ..., read: _Optional[_Union[PipeReply, _Mapping]] = ...) -> None: ...
+    sends_heartbeats: bool
+    def __init__(self, outcome: _Optional[_Union[Outcome, _Mapping]] = ..., request_id: _Optional[bytes] = ..., anchor: _Optional[bytes] = ..., savepoint: _Optional[int] = ..., read: _Optional[_Union[PipeReply, _Mapping]] = ..., sends_heartbeats: bool = ..., heartbeat: bool = ...) -> None: ...
 
 class Unchanged(_message.Message):
     __slots__ = ["end", "version"]
