@@ -100,21 +100,17 @@ func (a *attempts) try(ctx context.Context, attempt func(*link) *failure) *failu
 	if ctx.Err() != nil {
 		return cancelled(ctx)
 	}
-	return a.note(c.cluster.Load().use(ctx, a.share(), func(l *link) *failure {
-		f := attempt(l)
-		if f != nil && f.code == codes.Unimplemented && a.lacking < len(l.cluster.addresses)-1 {
-			a.lacking++ // that is final only when all servers lack the method
-			l.retire()
-			return &failure{code: codes.Unavailable, text: f.text}
-		}
-		return f
-	}))
+	return a.note(c.cluster.Load().use(ctx, a.share(), attempt))
 }
 
 // note takes in the end of an attempt.
 func (a *attempts) note(f *failure) *failure {
 	if f == nil {
 		return nil
+	}
+	if f.code == codes.Unimplemented && a.lacking < len(a.client.cluster.Load().addresses)-1 {
+		a.lacking++ // that is final only when all servers lack the method
+		return &failure{code: codes.Unavailable, text: f.text}
 	}
 	a.inDoubt = a.inDoubt || f.inDoubt && a.write != nil
 	if f.code == codes.DeadlineExceeded || f.code == codes.Unknown {

@@ -102,23 +102,26 @@ func (cl *cluster) use(ctx context.Context, timeout time.Duration,
 
 // role counts a cluster that does not answer as never promoted.
 func (cl *cluster) role() *kv.RoleResponse {
+	role := &kv.RoleResponse{}
+	ask := func(l *link) *failure {
+		return l.call(cl.ctx, keyValue+"Role", &kv.RoleRequest{}, role, rolePeriod)
+	}
 	for range cl.addresses {
-		role := &kv.RoleResponse{}
-		ask := func(l *link) *failure {
-			return l.call(cl.ctx, keyValue+"Role", &kv.RoleRequest{}, role, rolePeriod)
-		}
 		if cl.use(cl.ctx, rolePeriod, ask) == nil {
 			return role
 		}
 	}
-	return &kv.RoleResponse{}
+	// All may just be slow to connect, so one link gets as long as it takes to succeed or fail.
+	_ = cl.use(cl.ctx, forever, ask)
+	return role
 }
 
 // blame retires the link if the failure, which may be nil, speaks against its server. Even with a
 // single address, a balancer may lead the next connection elsewhere.
 func (l *link) blame(ctx context.Context, f *failure) *failure {
 	if f != nil && !f.final() && f.pause == 0 && f.code != codes.ResourceExhausted &&
-		ctx.Err() == nil && time.Since(l.previous) >= sparedTime {
+		ctx.Err() == nil && time.Since(l.previous) >= sparedTime ||
+		f != nil && f.code == codes.Unimplemented && len(l.cluster.addresses) > 1 {
 		l.retire()
 	}
 	return f

@@ -91,11 +91,10 @@ func (l *Lease) TimeToLive(ctx context.Context) (time.Duration, error) {
 // fails, the lease is renewed no more.
 func (l *Lease) Revoke(ctx context.Context) error {
 	l.lose(leaseEnded())
-	_, err := l.ask(l.client.changing(ctx), "RevokeLease")
-	if errors.Is(err, ErrRefused) {
-		return nil
+	if _, err := l.ask(l.client.changing(ctx), "RevokeLease"); !errors.Is(err, ErrRefused) {
+		return err
 	}
-	return err
+	return nil
 }
 
 func (l *Lease) left() time.Duration {

@@ -27,6 +27,7 @@ import (
 type scripted struct {
 	kv.UnimplementedKeyValueServer
 	silentStreams int32
+	promotedAt    uint64
 	streams       atomic.Int32
 	requestIDs    chan string
 }
@@ -54,6 +55,10 @@ func (s *scripted) Pipe(stream kv.KeyValue_PipeServer) error {
 			}
 		}
 	}
+}
+
+func (s *scripted) Role(context.Context, *kv.RoleRequest) (*kv.RoleResponse, error) {
+	return &kv.RoleResponse{PromotedAt: s.promotedAt, Switched: true}, nil
 }
 
 // Transact answers no step on a silent stream, and otherwise says that the transaction is denied.
@@ -209,6 +214,37 @@ func TestAServerThatLacksTheServiceIsPassedOver(t *testing.T) {
 	_, server := serve(t, 0)
 	config := flotilla.Config{Addresses: []string{listen(t, grpc.NewServer()).String()}}
 	must(clientOf(t, config, listen(t, server)).Put(ctx, "k", nil))
+	_, err := clientOf(t, config, listen(t, server)).Transact(ctx, func(txn *flotilla.Txn) error {
+		return errorOf(txn.Get(ctx, "k"))
+	})
+	fails(t, err, flotilla.ErrDenied)
+	_, err = clientOf(t, config, listen(t, grpc.NewServer())).Put(ctx, "k", nil)
+	fails(t, err, flotilla.ErrInvalid)
+}
+
+// slowListener takes longer to connect than a client's first question about the role may take.
+type slowListener struct{ net.Listener }
+
+func (l slowListener) Accept() (net.Conn, error) {
+	defer time.Sleep(1300 * time.Millisecond)
+	return l.Listener.Accept()
+}
+
+func TestASwitchIsFollowedToAStandbyThatIsSlowToConnect(t *testing.T) {
+	t.Parallel()
+	_, old := serve(t, 0)
+	script, promoted := serve(t, 0)
+	script.promotedAt = 5
+	slow := slowListener{must(net.Listen("tcp", "127.0.0.1:0"))}
+	go promoted.Serve(slow)
+	standby := []string{listen(t, nil).String(), slow.Addr().String()}
+	client := clientOf(t, flotilla.Config{Standby: standby}, listen(t, old))
+	for deadline := time.Now().Add(patience); len(script.requestIDs) == 0; {
+		if must(client.Put(ctx, "k", nil)); time.Now().After(deadline) {
+			t.Fatal("the client has not moved")
+		}
+		time.Sleep(200 * time.Millisecond)
+	}
 }
 
 // The call ends before its first link gives up. A machine that stalls gets further clients.
