@@ -76,9 +76,19 @@ static enum step begin_copy(struct backup_standby *standby) {
     return repeat(standby, standby->config.beat_us);
 }
 
+/* A follower waits for its target without limit, and a forced promotion needs none. */
+static enum step await_target(struct backup_standby *standby) {
+    if (promotes(standby) || standby->call.role.role != CLUSTER_STANDBY ||
+        !backup_call_ask(&standby->beat, &(struct control_request){.op = CONTROL_ROLE}))
+        return OPEN;
+    backup_call_repeat(&standby->beat, standby->config.beat_us);
+    return is_promoted(&standby->beat) ? OVER : OPEN;
+}
+
 static enum step step_open(struct backup_standby *standby) {
     struct backup_call *call = &standby->call;
-    if (!backup_call_open(call)) return OPEN;
+    if (!backup_call_open(call)) return await_target(standby);
+    backup_call_reset(&standby->beat); /* its answer may name an earlier owner */
     const bool is_standby = call->role.role == CLUSTER_STANDBY;
     const bool is_followed = call->role.backup_id == catalog_of(standby)->backup_id;
     if (is_standby && catalog_of(standby)->last_manifest == 0)
@@ -243,10 +253,10 @@ static enum step step_stop(struct backup_standby *standby) {
 
 /* It runs beside the steps, whatever they wait for. It is also how a sender learns that it was
  * overtaken, since nodes refuse it after a promotion as they do before they know their role. */
-static void beat(struct backup_standby *standby) {
+static void beat(struct backup_standby *standby, bool lacks_target) {
     struct backup_call *call = &standby->beat;
     const struct control_request request = {
-        .op = standby->step < CLOSE ? CONTROL_FOLLOW : CONTROL_ROLE,
+        .op = standby->step < CLOSE && !lacks_target ? CONTROL_FOLLOW : CONTROL_ROLE,
         .role = {.backup_id = standby->own.backup_id, .owner = standby->own.owner}};
     if (!is_owner(standby, &standby->call) || !backup_call_ask(call, &request)) return;
     /* An operation of the archive cannot be dropped, and keeps no sender waiting. */
@@ -345,12 +355,12 @@ static backup_standby_step_fn *const standby_steps[OVER] = {[ASK] = step_ask,
                                                             [SEAL] = backup_increment_step,
                                                             [FINISH] = step_finish};
 
-uint64_t backup_standby_tick(struct backup_standby *standby, uint64_t now_us) {
+uint64_t backup_standby_tick(struct backup_standby *standby, uint64_t now_us, bool lacks_target) {
     const bool is_at_primary = standby->config.task >= BACKUP_SWITCH;
     backup_restoring_begin_tick(&standby->state, now_us);
     while (standby->step != OVER) {
         enum step next = standby->step;
-        if (next != STOP) beat(standby);
+        if (next != STOP) beat(standby, lacks_target);
         if (!standby->state.report.over)
             next = (is_at_primary ? backup_switch_steps : standby_steps)[next](standby);
         if (standby->state.report.over)

@@ -84,7 +84,8 @@ int job_main(const struct command_args *args, void *values, struct job_options *
 int job_connect(struct job *job) MUST_CHECK; /* waits for the first range map */
 /* Opens options->url and reads the key file. `writes`: also creates and probes the target. */
 int job_open_target(struct job *job, bool writes) MUST_CHECK;
-bool job_target_is_failing(struct job *job); /* a call to it is being repeated */
+/* A call to it has failed so many times or more, and is being repeated. */
+bool job_target_is_failing(struct job *job, uint64_t times);
 /* The archive at the open target. Free it before job_close. */
 struct backup_archive *job_archive_new(const struct job *job);
 /* The ports of a restore, which are the job's. The archive is NULL without an open target. */

@@ -142,12 +142,10 @@ static void tell_progress(struct run *run, enum backup_activity before) {
 
 static uint64_t tick(void *ctx, uint64_t now_us) {
     struct run *run = ctx;
-    /* A follower can do nothing without the target, and its silence lets a spare take over. */
-    if (run->options->task == BACKUP_FOLLOW && job_target_is_failing(run->job))
-        return run->job->signals > 0 ? JOB_DONE : UINT64_MAX;
+    const bool lacks_target = job_target_is_failing(run->job, BACKUP_STANDBY_TARGET_FAILURES);
     const struct backup_standby_report before = run->report;
     const struct backup_restore_report *own = &run->report.own;
-    const uint64_t due_us = backup_standby_tick(run->standby, now_us);
+    const uint64_t due_us = backup_standby_tick(run->standby, now_us, lacks_target);
     run->report = backup_standby_report(run->standby);
     tell_progress(run, before.activity);
     run->trouble = own->trouble;

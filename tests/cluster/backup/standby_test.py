@@ -162,6 +162,18 @@ class Refusals(Sites):
         self.catch_up()
         self.assertEqual(cut_off.stop(), 0)
 
+    def test_followers_without_the_target_end_at_a_forced_promotion(self):
+        followers = self.follower, self.start(self.standby.follower(name="spare"))
+        wait_until("it waits", lambda: "another follower" in followers[1].log(), PATIENCE_S)
+        self.agent.kill()
+        os.rename(self.backup.url, self.primary.path("lost"))
+        wait_until("both miss the target", lambda: all(
+            self.backup.url in each.log() for each in followers), PATIENCE_S)
+        code, out, err = run(["standby", "promote", "--force",
+                              "--placement", self.second.placement_address])
+        self.assertEqual(code, 0, out + err)
+        self.assertEqual([each.wait(PATIENCE_S) for each in followers], [0, 0])
+
     def test_followers_may_start_together(self):
         third = standbys.Standby(self.enterContext(Cluster(nodes=1, secure=False)), self.backup)
         followers = [self.start(third.follower(name=f"follow{i}")) for i in range(3)]
