@@ -57,8 +57,7 @@ func (config *Config) complete() (err error) {
 	}
 	// It only looks for the files, whose contents may be in the middle of a renewal.
 	if _, err := config.readTLS(); errors.As(err, new(*os.PathError)) {
-		return invalid("CertsDir needs ca.crt, and without a User also tls.key and tls.crt: %v",
-			err)
+		return invalid("CertsDir needs ca.crt, and without User also tls.key and tls.crt: %v", err)
 	}
 	if absolute, err := filepath.Abs(config.CertsDir); err == nil && config.CertsDir != "" {
 		config.CertsDir = absolute // the program may change its directory

@@ -31,6 +31,8 @@ var (
 	bothWays = &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}
 	// grpc-go turns an HTTP status into a code of gRPC, and only its text tells the two apart.
 	httpStatus = regexp.MustCompile(`HTTP status code(?: received from server:)? (\d+)`)
+	// Releases up to 0.2.0 send no reason.
+	notWritten = regexp.MustCompile(`this attempt changed nothing|nothing was changed`)
 	finalKinds = map[codes.Code]error{codes.InvalidArgument: ErrInvalid,
 		codes.Unimplemented: ErrInvalid, codes.PermissionDenied: ErrDenied}
 )
@@ -187,7 +189,7 @@ func (s *stream) explain(end *status.Status, trailers metadata.MD) *failure {
 		f = s.link.failed(codes.Unavailable,
 			"the answer has the HTTP status "+match[1]+", and no status of gRPC")
 		f.ofProxy, isCut = true, match[1] == "413"
-	case reason == "NOT_WRITTEN":
+	case reason == "NOT_WRITTEN" || reason == "" && notWritten.MatchString(f.text):
 		f.inDoubt, isCut = false, false
 	}
 	if isCut {
