@@ -21,6 +21,11 @@ all_with_sanitizers() { together realtime_with_sanitizers unit_with_sanitizers; 
 
 sanitized_clusters() { stage clusters_sanitized run_cluster_tests "${sanitized_tests[@]}"; }
 
+long_simulation() {
+    [[ simulated_clusters == *"$filter"* ]] || return 0
+    stage simulation_long nice build/debug/tests/sim/flotilla_sim --scenario all --seconds 6 --seeds 200
+}
+
 linters() {
     if [[ linters == *"$filter"* ]]; then stage linters nice .dev/lint_new.py build/debug; fi
 }
@@ -37,11 +42,12 @@ run_stages() {
         together long_clusters build_with_sanitizers
         together sanitized_clusters linters
         all_with_sanitizers
+        long_simulation
     elif [[ $sanitizers == true ]]; then
         build_with_sanitizers
         all_with_sanitizers
     else
-        say "./dev test --ci adds the long cluster tests, the sanitizers and the linters"
+        say "./dev test --ci adds the long tests, the sanitizers and the linters"
     fi
 }
 
@@ -102,8 +108,8 @@ line of text.
     --serial         one stage and one cluster test at a time: for a busy machine
     --sanitizers     then the unit tests again, under clang's address and undefined-behaviour
                      sanitizers, and those with threads under its thread sanitizer
-    --ci             that, the long cluster tests, some with TLS, some on sanitized servers, and
-                     ./dev lint --new; a skip fails, unless .dev/test/allowed_skips.txt has it
+    --ci             that, more seeds, the long cluster tests, some with TLS or on sanitized servers,
+                     and ./dev lint --new; a skip fails, unless .dev/test/allowed_skips.txt has it
     --production     only the tests of storage and of real clusters, on the build that is shipped
                      (./dev libraries); --ci then adds only the long tests and those with TLS
     --secure         clusters use TLS, unless their test is about plaintext

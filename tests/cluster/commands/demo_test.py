@@ -3,6 +3,7 @@
 whether it ends by itself, by Ctrl-C, or by SIGKILL."""
 
 # Takes about 45 s.
+# Only in CI: it needs several seconds of processor time.
 
 import json
 import os

@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """`flotilla export` and `import`: what survives, what a failure says, and going on after one."""
 
+# Only in CI: it needs several seconds of processor time.
+
 import fcntl
 import glob
 import json

@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """What `flotilla setup` writes, keeps and refuses. setup_steps_test.py starts the cluster."""
 
+# Only in CI: it needs several seconds of processor time.
+
 import contextlib
 import pathlib
 import shutil

@@ -3,6 +3,7 @@
 codes say, and that a write counts once whatever becomes of its answers."""
 
 # Takes about 40 s.
+# Only in CI: it needs several seconds of processor time.
 
 import json
 import os

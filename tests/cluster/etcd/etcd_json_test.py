@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """The port for etcd's JSON API."""
 
+# Only in CI: it needs several seconds of processor time.
+
 import base64
 import concurrent.futures
 import http.client

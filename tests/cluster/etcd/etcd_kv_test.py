@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """etcd's KV service: the same answers as etcd gives, no lost update, and permissions."""
 
+# Only in CI: it needs several seconds of processor time.
+
 import concurrent.futures
 import os
 import random

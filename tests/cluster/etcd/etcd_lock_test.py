@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """The copy of a lock's queue that the calls of a gateway share: its cost, and its bound."""
 
+# Only in CI: it needs several seconds of processor time.
+
 import contextlib
 import unittest
 

@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """Logins at the gateway: many at once, and streams that outlive their token."""
 
+# Only in CI: it needs several seconds of processor time.
+
 import base64
 import http.client
 import json

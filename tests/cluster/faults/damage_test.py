@@ -2,6 +2,7 @@
 """Replicas are compared in the background: damage is an alert, and nothing else is."""
 
 # Takes about 30 s.
+# Only in CI: it needs several seconds of processor time.
 
 import json
 import sys

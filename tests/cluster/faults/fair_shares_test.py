@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """A flood waits for a light client of another node, and a user's limit holds."""
 # Takes about 20 s.
+# Only in CI: it needs several seconds of processor time.
 
 import json
 import signal

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """`flotilla new-identity`, and servers that are given the members of two clusters."""
 # Takes about 25 s.
+# Only in CI: it needs several seconds of processor time.
 
 import re
 import shutil

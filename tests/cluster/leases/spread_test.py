@@ -2,6 +2,7 @@
 """With the setting spread-leases, the rows of leases, holds and keys split, move and merge."""
 
 # Takes about 12 s.
+# Only in CI: it needs several seconds of processor time.
 
 import json
 import unittest

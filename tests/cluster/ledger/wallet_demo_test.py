@@ -2,6 +2,7 @@
 """`./dev demo --wallet` plays to its end, and the wallet's README runs as it is printed."""
 
 # Takes about 20 s.
+# Only in CI: it needs several seconds of processor time.
 
 import contextlib
 import io

@@ -2,6 +2,7 @@
 """The console's API against its reference page, and `flotilla top`, on real processes."""
 
 # Takes about 30 s.
+# Only in CI: it needs several seconds of processor time.
 
 import collections
 import concurrent.futures

@@ -6,6 +6,8 @@ and promtool is told that it goes on like that for half an hour: gauges stay as 
 counters grow each minute by what they grew between the two scrapes.
 """
 
+# Only in CI: it needs several seconds of processor time.
+
 import json
 import os
 import pathlib

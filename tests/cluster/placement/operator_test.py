@@ -2,6 +2,7 @@
 """An operator's commands on ranges, rules, members and nodes, by name. No scheduler interferes."""
 
 # Takes about 30 s.
+# Only in CI: it needs several seconds of processor time.
 
 import os
 import pty

@@ -4,6 +4,7 @@ comes is given its share. What people want of nodes is done, too: one is drained
 Meanwhile clients write, and nothing that was acknowledged is lost."""
 
 # Takes about 50 s.
+# Only in CI: it needs several seconds of processor time.
 
 import json
 import sys

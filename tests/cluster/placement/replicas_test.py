@@ -3,6 +3,7 @@
 is lost, and what was moved away is gone where it was."""
 
 # Takes about 50 s.
+# Only in CI: it needs several seconds of processor time.
 
 import json
 import sys

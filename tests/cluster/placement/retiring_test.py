@@ -2,6 +2,7 @@
 """Nodes are retired and lost, and the operator does what the commands advise, word for word."""
 
 # Takes about 30 s.
+# Only in CI: it needs several seconds of processor time.
 
 import re
 import unittest

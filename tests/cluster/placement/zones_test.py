@@ -4,6 +4,7 @@ also leads every range, is cut off: the other two serve, it acknowledges nothing
 one replica per zone, and nothing is lost when it is back."""
 
 # Takes about 30 s.
+# Only in CI: it needs several seconds of processor time.
 
 import cluster
 import zones

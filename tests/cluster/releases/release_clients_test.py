@@ -2,6 +2,7 @@
 """clients/python and clients/node keep the public API of every release."""
 
 # Takes about 5 s.
+# Only in CI: it needs several seconds of processor time.
 
 import pathlib
 import shutil

@@ -2,6 +2,7 @@
 """The backups of every release restore and continue, its feeds continue, and its export imports."""
 
 # Takes about 15 s.
+# Only in CI: it needs several seconds of processor time.
 
 import sys
 import unittest

@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """The data of every release opens whole, and its request ids book nothing a second time."""
 
+# Only in CI: it needs several seconds of processor time.
+
 import json
 import pathlib
 import sys

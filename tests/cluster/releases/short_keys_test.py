@@ -3,6 +3,7 @@
 after the finalization. Nodes of both kinds work together."""
 
 # Takes about 6 s.
+# Only in CI: it needs several seconds of processor time.
 
 import re
 import sys

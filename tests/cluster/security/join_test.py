@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """A new node gets its certificate with a join token, from three members of placement."""
 
+# Only in CI: it needs several seconds of processor time.
+
 import json
 import os
 import pathlib

@@ -2,6 +2,7 @@
 """Users and roles grow past 512 KiB only with consent, and then still reach every server."""
 
 # Takes about 10 s.
+# Only in CI: it needs several seconds of processor time.
 
 import pathlib
 import unittest

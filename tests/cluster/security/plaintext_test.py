@@ -2,6 +2,8 @@
 """Command lines without any security option: they work on loopback, and anywhere for a cluster from
 before TLS. They never open a new cluster to the network, nor one that has used TLS."""
 
+# Only in CI: it needs several seconds of processor time.
+
 import os
 import subprocess
 import sys

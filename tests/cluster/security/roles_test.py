@@ -2,6 +2,7 @@
 """Every method of real processes is called by every kind of caller; then strangers press on."""
 
 # Takes about 35 s.
+# Only in CI: it needs several seconds of processor time.
 
 import contextlib
 import os

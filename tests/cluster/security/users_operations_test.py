@@ -2,6 +2,7 @@
 """Users while a cluster is upgraded from plaintext, restored, repaired, or away."""
 
 # Takes about 35 s.
+# Only in CI: it needs several seconds of processor time.
 
 import json
 import os

@@ -2,6 +2,8 @@
 """A hot issuer outgrows its range again and again while clients reserve through every node. They
 keep their sums, their request ids and their limit."""
 
+# Only in CI: it needs several seconds of processor time.
+
 import hashlib
 import itertools
 from typing import Any
