@@ -369,6 +369,7 @@ static bool is_out_of_time(const struct range_pending *pending) {
 
 /* Who has waited for long says whose lock it is: its owner may be gone. */
 void range_lock_wait_tick(struct range_worker *worker) {
+    range_contention_publish(worker); /* first, since those that are sent back will ask again */
     range_update_locks_tick(worker);
     LIST_FOR_EACH_SAFE (node, &worker->lock_waits->behind_locks) {
         struct range_waiters *waiters = CONTAINER_OF(node, struct range_waiters, in_worker);
@@ -383,7 +384,6 @@ void range_lock_wait_tick(struct range_worker *worker) {
         if (list_empty(&waiters->requests)) list_remove(&waiters->in_worker);
     }
     metric_set(&metric_range_locks, (int64_t)txn_locks_count(worker->store->locks));
-    range_contention_publish(worker);
 }
 
 void range_lock_wait_refuse_all(struct range_replica *replica, enum range_reply_code code) {

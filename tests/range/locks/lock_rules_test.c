@@ -579,6 +579,18 @@ Test(range_lock_rules, operators_see_since_when_a_claim_has_waited) {
     cr_assert(slice_equal(solo_keep(&text), SLICE_LITERAL("b z 16 1,a p 0 1,a p 16 10,")));
 }
 
+Test(range_lock_rules, operators_see_a_claim_that_is_sent_back_to_ask_again) {
+    acquire('p', "a");
+    acquire('q', "a");
+    cr_assert_eq(solo.worker->clients->lock_wait_count, 1);
+    while (solo.worker->clients->lock_wait_count > 0) {
+        uint32_t shown = 0;
+        solo_run_us(SOLO_TICK_US);
+        range_store_contention(solo.store, count_wait, &shown);
+        cr_assert_eq(shown, 1);
+    }
+}
+
 /* Makes the bound on the memory of locks so many times what one prewrite() takes. */
 static void bound_locks(uint64_t count) {
     SOLO_EXPECT(prewrite(90, "a"), RANGE_REPLY_OK);
