@@ -242,7 +242,8 @@ func (t *Txn) sendBegin(ctx context.Context) {
 		}
 		return f
 	}))
-	t.begin.TimeoutUs = uint64(lesser(a.left(), txnTimeMax).Microseconds())
+	// The server's deadline comes before the context's, since only the server can say what was late.
+	t.begin.TimeoutUs = uint64(lesser(a.left()-lesser(a.left()/8, attemptTimeMin), txnTimeMax) / 1e3)
 	t.begin.StepTimeoutUs = uint64(a.share().Microseconds())
 	t.begun = t.exchange(ctx, &kv.TransactRequest{Step: &kv.TransactRequest_Begin{Begin: t.begin}})
 	t.savepoints = []savepoint{{0, t.begun.GetSavepoint()}}

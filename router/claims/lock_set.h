@@ -23,6 +23,7 @@ struct router_lock_set {
     uint32_t held, count, cap;
     size_t key_bytes;
     bool sorted;       /* those that are wanted */
+    bool in_line;      /* the last answer said that another has keys[held] */
     bool blocked;      /* as the leaders of those that are held were told */
     uint64_t renew_us; /* when they are told again, while it acquires */
 };

@@ -445,6 +445,15 @@ static void acquire(struct router_txn *txn) {
         submit(txn, acquisition(txn), on_acquired);
 }
 
+/* A waiter's last question runs out of time even at a healthy node. */
+static struct slice why_late(const struct router_txn *txn, const struct router_reply *reply) {
+    if (txn->locks.in_line)
+        return SLICE_LITERAL("the transaction's deadline passed while it waited behind another "
+                             "transaction; see `flotilla admin contention`");
+    return reply->code != ROUTER_OK ? reply->text
+                                    : SLICE_LITERAL("the transaction's deadline passed");
+}
+
 static void on_acquired(void *ctx, const struct router_reply *reply) {
     struct router_txn *txn = ctx;
     if (!take_answer(txn)) return;
@@ -456,9 +465,7 @@ static void on_acquired(void *ctx, const struct router_reply *reply) {
     /* A router tells of a deadline a little before it. */
     if (now_us >= txn->deadline_us ||
         (reply->code == ROUTER_TIMEOUT && now_us + RANGE_CLAIM_RENEW_US >= txn->deadline_us))
-        end_waiting(txn, ROUTER_TXN_DEADLINE,
-                    reply->code != ROUTER_OK ? reply->text
-                                             : SLICE_LITERAL("the transaction's deadline passed"));
+        end_waiting(txn, ROUTER_TXN_DEADLINE, why_late(txn, reply));
     else if (reply->code != ROUTER_OK)
         end_waiting(txn, router_txn_state_of_failure(reply->code), reply->text);
     else if (!router_lock_set_take(&txn->locks, &txn->port, reply))

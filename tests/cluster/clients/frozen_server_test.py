@@ -10,7 +10,7 @@ import sys
 import unittest
 
 import cluster
-from drivers import DRIVERS, Driver
+from drivers import DRIVERS, Driver, each
 from http2_proxy import Http2Proxy
 
 
@@ -58,6 +58,16 @@ class WaitForALock(unittest.TestCase):
             self.wait_in_line(1)
             self.hear_heartbeats()
         self.assertTrue(next(messages).HasField("read"))
+
+    def test_a_wait_that_runs_out_of_time_blames_the_holder(self):
+        """On a machine that stalls, the client's own time-out may come first."""
+        def scenario(language):
+            with Driver(language, self.node, 1500) as driver:
+                cluster.wait_until(f"{language} blames the holder", lambda: (
+                    "behind another transaction" in driver.expect("increment count", "not-done")))
+
+        with self.holding():
+            each(scenario, DRIVERS)
 
     def test_every_client_leaves_a_frozen_server_before_its_deadline(self):
         proxy = self.enterContext(Http2Proxy(self.c.router_address))
