@@ -14,6 +14,7 @@ const FINAL = new Map<Code, typeof NotDone>([
   [Code.INVALID_ARGUMENT, Invalid], [Code.UNIMPLEMENTED, Invalid], [Code.PERMISSION_DENIED, Denied],
 ]);
 const MESSAGE_BYTES_MAX = 15 << 20; // a larger one would break the stream that other calls share
+const HANDSHAKE_MS = 20_000;
 const CONNECTIONS_MAX = 16; // of a link
 const STREAMS_ASSUMED = 100; // of a connection; RFC 9113 asks servers to allow no fewer
 // grpc-js hides the HTTP status and the code of a reset, and tells them only in these words.
@@ -87,11 +88,27 @@ function asIs(message: Buffer): Buffer {
   return message;
 }
 
+/** grpc-js never ends a handshake with a frozen server, whose socket would keep Node running. */
+function boundHandshakes(credentials: grpc.ChannelCredentials): void {
+  const create = credentials._createSecureConnector.bind(credentials);
+  credentials._createSecureConnector = (...target) => {
+    const connector = create(...target);
+    const shake = connector.connect.bind(connector);
+    connector.connect = (socket) => {
+      const giveUp = (): unknown => socket.destroy(new Error("the TLS handshake took too long"));
+      const timer = setTimeout(giveUp, HANDSHAKE_MS).unref();
+      return shake(socket.unref()).finally(() => clearTimeout(timer));
+    };
+    return connector;
+  };
+}
+
 function connect(address: string, tls?: SecureContext): grpc.Client {
   if (!tls) return new grpc.Client(address, grpc.credentials.createInsecure(), OPTIONS);
   const host = address.replace(/^\[|\]?:\d+$/g, "");
   const credentials = grpc.credentials.createFromSecureContext(
     tls, { checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate) });
+  boundHandshakes(credentials);
   // Node objects to an IP address as the name in a handshake. The certificate must still have it.
   const name = isIP(host) ? { "grpc.ssl_target_name_override": "flotilla" } : {};
   return new grpc.Client(address, credentials, { ...OPTIONS, ...name });

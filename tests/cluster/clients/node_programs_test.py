@@ -57,6 +57,16 @@ class Programs(unittest.TestCase):
                 "node", "-e", program, "correct horse") == "served\n")
             self.assertEqual(self.output_of("node", "-e", program, "wrong"), "Denied\n")
 
+    def test_a_handshake_with_a_frozen_server_does_not_outlive_the_client(self):
+        with cluster.Cluster(nodes=1, ranges=1, secure=True) as c:
+            program = f"""const {{ Client }} = require("{ROOT}/clients/node");
+                const db = new Client("{c.router_address},127.0.0.1:{c.nodes[0].port}");
+                db.put("k", "v", {{ timeoutMs: 60000 }}).finally(() => db.close())
+                  .then(() => console.log("done"));"""
+            c.router.pause()
+            self.assertEqual(self.output_of("node", "-e", program), "done\n")
+            c.router.resume()
+
     def test_bundles(self):
         for name, *flags in (("bundle.cjs", "--minify"),
                              ("bundle.mjs", "--format=esm", f"--banner:js={BANNER}")):
