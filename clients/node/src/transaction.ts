@@ -23,7 +23,7 @@ import {
 } from "./writes";
 
 const TIMEOUT_MS_MAX = 300_000;
-const OVERDUE_MS = 10_000; // so long after a step's own time-out, its server counts as frozen
+const OVERDUE_MS = 2500; // so long after a step's own time-out, its server counts as frozen
 const KEY_BYTES_MAX = 4096;
 const NOT_DONE: Partial<Record<Outcome["state"], typeof NotDone>> = {
   CONFLICT: Conflict, UNAVAILABLE: Unavailable, ABORTED: Unavailable, DEADLINE: Unavailable,

@@ -19,7 +19,7 @@ from ._values import Data, Row, to_flag, to_int64, to_span
 from .v1 import kv_pb2 as kv
 
 HEADERS = (("flotilla-heartbeats", "1"),)
-OVERDUE_S = 10  # so long after a step's own time-out, its server counts as frozen
+OVERDUE_S = 3  # so long after a step's own time-out, its server counts as frozen
 TIMEOUT_S_MAX = 300
 KEY_BYTES_MAX = 4096
 NOT_DONE: dict[int, type[NotDone]] = {
