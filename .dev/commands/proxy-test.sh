@@ -15,6 +15,7 @@ in_line      So do transactions that were waiting for a lock there.
 streams      HAProxy allows one stream for each connection. No call stalls.
 large_value  A value of 1 MiB passes each proxy. With nginx's defaults, the error names the page.
 patience     Behind a stand-in that counts calls, idle watches and waits for a lock are left alone.
+tls          HAProxy balances TCP for a secure cluster, and a router freezes.
 wallet       Python and Go pay while each proxy and each node is killed. The books add up.
 
 Ends with a line "N passed, N failed". Exit code 0 only if none failed.

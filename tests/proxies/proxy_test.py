@@ -4,6 +4,7 @@
 import concurrent.futures
 import contextlib
 import itertools
+import pathlib
 import shutil
 import sys
 import time
@@ -16,7 +17,7 @@ from drivers import DRIVERS, Driver, each
 from go_payer import GoPayer
 from http2_proxy import Http2Proxy
 from payers import Payers
-from real_proxies import KINDS, Proxy, with_probes
+from real_proxies import KINDS, Proxy, block, with_probes
 from wallet import Wallet
 from writers import wait_working, writing
 
@@ -34,9 +35,9 @@ def say(text):
 
 
 @contextlib.contextmanager
-def started(nodes=1):
+def started(nodes=1, secure=False):
     """Yields a cluster, and its router and first node, which both serve clients."""
-    c = cluster.Cluster(nodes=nodes, split_keys="", secure=False, loops=1)
+    c = cluster.Cluster(nodes=nodes, split_keys="", secure=secure, loops=1)
     servers = with_probes(c.router), with_probes(c.nodes[0])
     with c:
         yield c, servers
@@ -164,6 +165,7 @@ def patience():
         time.sleep(1.5)
         c.router.resume()
         time.sleep(1)
+        assert all(waiter.lines.empty() for waiter in waiters), "a stall has ended this lock"
         return proxy.calls.copy()  # before C gets the lock, which it renews by another pipe
 
     with contextlib.ExitStack() as stack:
@@ -187,6 +189,27 @@ def patience():
         assert calls["Transact"] == len(waiters) - 1, calls  # C opens none
         for waiter in *waiters, blocked:
             assert waiter.read().startswith("ok")
+
+
+def tls():
+    """With the page's changes, HAProxy probes secure servers, and leaves a frozen one."""
+    def increments(driver):
+        driver.expect("increment count")
+
+    with contextlib.ExitStack() as stack:
+        c, servers = stack.enter_context(started(secure=True))
+        certs, probe = pathlib.Path(c.certs("root")), pathlib.Path(c.path("probe.pem"))
+        probe.write_text((certs / "tls.crt").read_text() + (certs / "tls.key").read_text())
+        changes = {**SPARE, "mode http": "mode tcp", " proto h2": "",
+                   "default-server": f"default-server {block('text').strip()}",
+                   "ca.crt": f"{certs}/ca.crt", "probe.pem": str(probe)}
+        proxy = stack.enter_context(Proxy("haproxy", c.directory, servers, changes))
+        drivers = [stack.enter_context(Driver(language, proxy.address, RECOVERY_S * 1000))
+                   for language in DRIVERS]
+        each(increments, drivers)
+        c.router.pause()
+        each(increments, drivers)
+        drivers[0].expect("get count", f"ok {2 * len(drivers)}")
 
 
 def wallet():
@@ -225,7 +248,7 @@ def wallet():
 
 
 SCENARIOS = {scenario.__name__: scenario for scenario in (
-    no_route, frozen, in_line, streams, large_value, patience, wallet)}
+    no_route, frozen, in_line, streams, large_value, patience, tls, wallet)}
 
 
 def has_passed(name):
@@ -247,7 +270,9 @@ def main(names):
         say("skipped: all that needs traefik")
         names = [name for name in names if name != "no_route"]
     with concurrent.futures.ThreadPoolExecutor(3) as pool:
-        results = list(pool.map(has_passed, names))
+        results = list(pool.map(has_passed, [name for name in names if name != "tls"]))
+    if "tls" in names:  # alone, since all clients use TLS while a secure cluster is open
+        results.append(has_passed("tls"))
     say(f"{results.count(True)} passed, {results.count(False)} failed")
     return not all(results)
 

@@ -393,6 +393,7 @@ int main(int argument_count, char **arguments) {
     char error[FLOTILLA_ERROR_BYTES];
     if (argument_count < 3 || setvbuf(stdout, NULL, _IOLBF, 0) != 0) return 2;
     struct flotilla_config config = {.size = sizeof(config), .addresses = arguments[1]};
+    config.certs_dir = getenv("FLOTILLA_CERTS_DIR"); /* as the other libraries do */
     if (argument_count == 6) {
         config.certs_dir = arguments[3];
         config.user = arguments[4];
