@@ -61,7 +61,7 @@ bool router_lock_set_take(struct router_lock_set *set, const struct router_port 
         if (reply->rows[i].version != RANGE_CLAIM_HELD) break;
     }
     bool blocked = set->held == before;
-    set->in_line = blocked;
+    set->in_line_until_us = blocked ? now_us + RANGE_CLAIM_RENEW_US : 0;
     if (before > 0 && blocked == set->blocked && now_us < set->renew_us) return true;
     set->renew_us = now_us + RANGE_CLAIM_RENEW_US;
     if (before == 0) return true;
@@ -74,7 +74,7 @@ bool router_lock_set_take(struct router_lock_set *set, const struct router_port 
 void router_lock_set_take_all(struct router_lock_set *set, const struct router_port *port) {
     if (set->held == 0) set->renew_us = port->now_us(port->ctx) + RANGE_CLAIM_RENEW_US;
     set->held = set->count;
-    set->in_line = false;
+    set->in_line_until_us = 0;
 }
 
 void router_lock_set_release(struct router_lock_set *set, const struct router_port *port) {

@@ -23,9 +23,10 @@ struct router_lock_set {
     uint32_t held, count, cap;
     size_t key_bytes;
     bool sorted;       /* those that are wanted */
-    bool in_line;      /* the last answer said that another has keys[held] */
     bool blocked;      /* as the leaders of those that are held were told */
     uint64_t renew_us; /* when they are told again, while it acquires */
+    /* Until then, the last answer shows that another holds keys[held]; 0: it said otherwise. */
+    uint64_t in_line_until_us;
 };
 
 /* Copies into the arena, which must last as long as the set. False: more than a write may have. */

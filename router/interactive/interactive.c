@@ -447,7 +447,7 @@ static void acquire(struct router_txn *txn) {
 
 /* A waiter's last question runs out of time even at a healthy node. */
 static struct slice why_late(const struct router_txn *txn, const struct router_reply *reply) {
-    if (txn->locks.in_line)
+    if (txn->port.now_us(txn->port.ctx) < txn->locks.in_line_until_us)
         return SLICE_LITERAL("the transaction's deadline passed while it waited behind another "
                              "transaction; see `flotilla admin contention`");
     return reply->code != ROUTER_OK ? reply->text
