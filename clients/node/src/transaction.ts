@@ -24,6 +24,7 @@ import {
 
 const TIMEOUT_MS_MAX = 300_000;
 const OVERDUE_MS = 2500; // so long after a step's own time-out, its server counts as frozen
+const UPLOAD_BYTES_PER_MS = 250; // of a slow link; a server is silent until it has the whole step
 const KEY_BYTES_MAX = 4096;
 const NOT_DONE: Partial<Record<Outcome["state"], typeof NotDone>> = {
   CONFLICT: Conflict, UNAVAILABLE: Unavailable, ABORTED: Unavailable, DEADLINE: Unavailable,
@@ -194,10 +195,12 @@ export class Attempt {
         if (this.error) throw this.error;
         this.stream = link.open(KEY_VALUE.Transact, { "flotilla-heartbeats": "1" });
       }
-      this.stream.send(encode(KEY_VALUE.Transact, step));
+      const message = encode(KEY_VALUE.Transact, step);
+      this.stream.send(message);
       this.commitSent = Boolean(step.commit) && !this.begin.readOnly;
       this.locks ||= Boolean(step.forUpdate);
-      const answer = this.last = await this.receive(this.stream, step);
+      const overdueMs = step.begin ? 0 : OVERDUE_MS + message.length / UPLOAD_BYTES_PER_MS;
+      const answer = this.last = await this.receive(this.stream, overdueMs);
       outcome = promised(answer.outcome);
       if (outcome.state === "OPEN" && answer.read?.code) throw failureOf(answer.read);
       if (outcome.state === "OPEN" || outcome.state === "COMMITTED") return answer;
@@ -222,11 +225,11 @@ export class Attempt {
 
   /** Servers before 0.4.0 are silent while a step waits for a lock. */
   private async receive(
-    stream: Stream<TransactResponse>, step: TransactRequest,
+    stream: Stream<TransactResponse>, overdueMs: number,
   ): Promise<TransactResponse> {
     const deadline = performance.now() + this.attempts.leftMs();
     const mayBeSilent = this.locks && !this.last?.sendsHeartbeats;
-    const dueMs = mayBeSilent ? Infinity : this.attempts.shareMs() + (step.begin ? 0 : OVERDUE_MS);
+    const dueMs = mayBeSilent ? Infinity : this.attempts.shareMs() + overdueMs;
     for (;;) {
       const timeoutMs = Math.min(dueMs, deadline - performance.now()) + GRACE_MS;
       const answer = await within(Math.max(timeoutMs, 0), stream.receive(), stream.link.address);

@@ -20,6 +20,7 @@ from .v1 import kv_pb2 as kv
 
 HEADERS = (("flotilla-heartbeats", "1"),)
 OVERDUE_S = 3  # so long after a step's own time-out, its server counts as frozen
+UPLOAD_BYTES_PER_S = 250_000  # of a slow link; a server is silent until it has the whole step
 TIMEOUT_S_MAX = 300
 KEY_BYTES_MAX = 4096
 NOT_DONE: dict[int, type[NotDone]] = {
@@ -179,6 +180,7 @@ class Attempt:
     async def _receive(self, stream: Stream, step: kv.TransactRequest) -> kv.TransactResponse:
         deadline = time.monotonic() + self._attempts.left_s() + GRACE_S
         silence_s = self._attempts.share_s() + (GRACE_S if step.HasField("begin") else OVERDUE_S)
+        silence_s += step.ByteSize() / UPLOAD_BYTES_PER_S
         if self._locks and not self._gets_heartbeats:
             silence_s = math.inf
         while True:
