@@ -6,6 +6,7 @@ Its own metrics tell what still reaches it."""
 
 # Takes about 70 s.
 # Only in CI: it takes over a minute.
+# Runs alone: its writer forgives no error, and its servers starve on a share of the machine.
 
 import contextlib
 import http.client

@@ -3,6 +3,7 @@
 
 # Takes about 70 s.
 # Only in CI: it takes over a minute.
+# Runs alone: its writer forgives no error, and its servers starve on a share of the machine.
 
 import os
 import pathlib
