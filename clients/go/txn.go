@@ -237,13 +237,16 @@ func (t *Txn) step(ctx context.Context, step *kv.TransactRequest) *kv.TransactRe
 func (t *Txn) sendBegin(ctx context.Context) {
 	a := t.attempts
 	t.fail(ctx, a.try(ctx, func(l *link) (f *failure) {
-		if t.stream, f = l.open(a.ctx, keyValue+"Transact", bothWays, "flotilla-heartbeats", "1"); f == nil {
+		t.stream, f = l.open(a.ctx, keyValue+"Transact", bothWays, "flotilla-heartbeats", "1")
+		if f == nil {
 			l.users.Add(1) // until close
 		}
 		return f
 	}))
 	// The server's deadline comes before the context's, since only the server can say what was late.
-	t.begin.TimeoutUs = uint64(lesser(a.left()-lesser(a.left()/8, attemptTimeMin), txnTimeMax) / 1e3)
+	left := a.left()
+	margin := lesser(left/8, attemptTimeMin)
+	t.begin.TimeoutUs = uint64(lesser(left-margin, txnTimeMax).Microseconds())
 	t.begin.StepTimeoutUs = uint64(a.share().Microseconds())
 	t.begun = t.exchange(ctx, &kv.TransactRequest{Step: &kv.TransactRequest_Begin{Begin: t.begin}})
 	t.savepoints = []savepoint{{0, t.begun.GetSavepoint()}}
