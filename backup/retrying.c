@@ -20,7 +20,7 @@ struct call {
     backup_object_cb *cb;
     void *ctx;
     char *error; /* of the last attempt that failed */
-    uint64_t failures, paused_us, due_us;
+    uint64_t paused_us, due_us;
 };
 
 struct backup_retrying {
@@ -87,7 +87,6 @@ static void on_result(void *ctx, const struct backup_object_result *result) {
     if (may_pass(result->status) && call->paused_us < call->owner->patience_us) {
         memory_free(call->error);
         call->error = memory_copy_text(result->error);
-        call->failures++;
         call->stage = FAILED;
     } else if (call->verb == PUT && result->status == STATUS_EXISTS) {
         call->verb = COMPARE;
@@ -180,8 +179,8 @@ uint64_t backup_retrying_tick(struct backup_retrying *retrying, uint64_t now_us)
     return due_us;
 }
 
-const char *backup_retrying_trouble(const struct backup_retrying *retrying, uint64_t failures) {
+const char *backup_retrying_trouble(const struct backup_retrying *retrying) {
     for (const struct call *call = retrying->calls; call; call = call->next)
-        if (call->error && call->failures >= failures) return call->error;
+        if (call->error) return call->error;
     return NULL;
 }

@@ -17,8 +17,7 @@ struct backup_objects *backup_retrying_objects(struct backup_retrying *retrying)
 /* Call after every turn. Returns when it is next due, or UINT64_MAX. */
 uint64_t backup_retrying_tick(struct backup_retrying *retrying, uint64_t now_us);
 
-/* Why a call that has failed so often, at least, is being repeated, or NULL if none is. Valid until
- * the next turn. */
-const char *backup_retrying_trouble(const struct backup_retrying *retrying, uint64_t failures);
+/* Why a call is being repeated, or NULL if none is. Valid until the next turn. */
+const char *backup_retrying_trouble(const struct backup_retrying *retrying);
 
 #endif

@@ -11,7 +11,7 @@
  * 2. An increment's timestamp is that of BEGIN's answer, so it voids those of earlier processes.
  * 3. Rows above the moment are removed before the cluster opens. FENCE keeps further ones out.
  * 4. A follower takes over only from a silent one, or two could keep taking a long increment from
- *    each other. Safety does not rest on that. */
+ *    each other. One that stands still falls silent. Safety rests on neither. */
 #include "backup/standby/steps.h"
 #include "base/memory.h"
 #include "base/numbers.h"
@@ -20,6 +20,8 @@
 #define POLL_US 100000U
 #define BEAT_US 1000000U
 #define MISSED_BEATS_MAX 3U
+#define STILL_BEATS_MAX 5U
+#define ALLOWANCE_US_MAX 600000000U
 #define PIECES_MAX 16U
 #define BATCH_BYTES (256U << 10)
 #define POLLS_PER_LISTING 50U
@@ -251,12 +253,25 @@ static enum step step_stop(struct backup_standby *standby) {
     return OVER;
 }
 
+/* Where all followers are slow, the allowance grows until one gets through. It fades with time. */
+static void note_advance(struct backup_standby *standby) {
+    const uint64_t still_us = standby->state.now_us - standby->advanced_us;
+    standby->advanced_us = standby->state.now_us;
+    standby->allowance_us -= min_u64(standby->allowance_us, still_us / 16);
+    if (standby->step >= PLAN)
+        standby->allowance_us =
+            max_u64(standby->allowance_us, min_u64(2 * still_us, ALLOWANCE_US_MAX));
+}
+
 /* It runs beside the steps, whatever they wait for. It is also how a sender learns that it was
  * overtaken, since nodes refuse it after a promotion as they do before they know their role. */
-static void beat(struct backup_standby *standby, bool lacks_target) {
+static void beat(struct backup_standby *standby) {
     struct backup_call *call = &standby->beat;
+    const bool is_stuck =
+        standby->state.now_us - standby->advanced_us >
+        standby->allowance_us + ((uint64_t)standby->config.beat_us * STILL_BEATS_MAX);
     const struct control_request request = {
-        .op = standby->step < CLOSE && !lacks_target ? CONTROL_FOLLOW : CONTROL_ROLE,
+        .op = standby->step < CLOSE && !is_stuck ? CONTROL_FOLLOW : CONTROL_ROLE,
         .role = {.backup_id = standby->own.backup_id, .owner = standby->own.owner}};
     if (!is_owner(standby, &standby->call) || !backup_call_ask(call, &request)) return;
     /* An operation of the archive cannot be dropped, and keeps no sender waiting. */
@@ -355,18 +370,20 @@ static backup_standby_step_fn *const standby_steps[OVER] = {[ASK] = step_ask,
                                                             [SEAL] = backup_increment_step,
                                                             [FINISH] = step_finish};
 
-uint64_t backup_standby_tick(struct backup_standby *standby, uint64_t now_us, bool lacks_target) {
+uint64_t backup_standby_tick(struct backup_standby *standby, uint64_t now_us) {
     const bool is_at_primary = standby->config.task >= BACKUP_SWITCH;
     backup_restoring_begin_tick(&standby->state, now_us);
     while (standby->step != OVER) {
+        const uint32_t polls = standby->polls;
         enum step next = standby->step;
-        if (next != STOP) beat(standby, lacks_target);
+        if (next != STOP) beat(standby);
         if (!standby->state.report.over)
             next = (is_at_primary ? backup_switch_steps : standby_steps)[next](standby);
-        if (standby->state.report.over)
-            next = after_failure(standby);
-        else if (next == standby->step)
-            break;
+        const bool goes_on = standby->state.report.over || next != standby->step;
+        if (goes_on || standby->polls != polls || standby->state.merged_bytes > 0)
+            note_advance(standby);
+        if (!goes_on) break;
+        if (standby->state.report.over) next = after_failure(standby);
         backup_increment_free(standby->increment);
         standby->increment = NULL;
         backup_call_reset(&standby->call);

@@ -9,9 +9,6 @@
 
 #include "backup/restore/restore.h"
 
-/* A follower lacks its target once a call has failed so often. One failure may be throttling. */
-#define BACKUP_STANDBY_TARGET_FAILURES 3U
-
 enum backup_task { BACKUP_FOLLOW, BACKUP_PROMOTE, BACKUP_SWITCH, BACKUP_CANCEL_SWITCH };
 
 struct backup_standby_config {
@@ -53,9 +50,8 @@ struct backup_standby_report {
 
 struct backup_standby *backup_standby_new(const struct backup_standby_config *config);
 void backup_standby_free(struct backup_standby *standby);
-/* Call after every turn, and flush the router then. Returns when it is next due, or UINT64_MAX.
- * A follower that lacks its target sends no heartbeats, so that a spare can take over. */
-uint64_t backup_standby_tick(struct backup_standby *standby, uint64_t now_us, bool lacks_target);
+/* Call after every turn, and flush the router then. Returns when it is next due, or UINT64_MAX. */
+uint64_t backup_standby_tick(struct backup_standby *standby, uint64_t now_us);
 struct backup_standby_report backup_standby_report(const struct backup_standby *standby);
 
 #endif

@@ -47,6 +47,8 @@ struct backup_standby {
     /* ---- at the standby ---- */
     struct backup_call beat;
     uint32_t missed_beats; /* of the follower before it */
+    uint64_t advanced_us;  /* when it last got further */
+    uint64_t allowance_us; /* how much longer than usual it may stand still */
     uint32_t polls, refused_copies;
     struct backup_restore *copy;
     uint64_t restore_id; /* of that copy, until the cluster is a standby */

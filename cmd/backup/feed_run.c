@@ -205,7 +205,7 @@ static struct slice name_sink(const struct backup_url *url, struct buf *name) {
 /* A failing target is not waited for after a signal, since the next run repeats the changes. */
 static bool gives_up(struct run *run, uint64_t now_us) {
     if (run->signalled_us == 0 || now_us < run->signalled_us + QUIET_STOP_US) return false;
-    if (job_target_is_failing(run->job, 1)) return true;
+    if (job_target_is_failing(run->job)) return true;
     if (!run->told_of_wait)
         common_complain_text(
             COMMAND,

@@ -69,7 +69,7 @@ static void end_of_turn(struct rpc_turn_hook *hook) {
     }
     if (running->retrying) {
         due_us = min_u64(due_us, backup_retrying_tick(running->retrying, now_us));
-        job_warn_of_retry(&running->job, backup_retrying_trouble(running->retrying, 1));
+        job_warn_of_retry(&running->job, backup_retrying_trouble(running->retrying));
     }
     rpc_timer_start(running->job.loop, &running->timer, due_us);
 }
@@ -172,9 +172,9 @@ int job_open_target(struct job *job, bool writes) {
     return CMD_OK;
 }
 
-bool job_target_is_failing(struct job *job, uint64_t times) {
+bool job_target_is_failing(struct job *job) {
     const struct backup_retrying *retrying = running_of(job)->retrying;
-    return retrying && backup_retrying_trouble(retrying, times);
+    return retrying && backup_retrying_trouble(retrying);
 }
 
 struct backup_archive *job_archive_new(const struct job *job) {

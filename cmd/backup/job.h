@@ -84,8 +84,8 @@ int job_main(const struct command_args *args, void *values, struct job_options *
 int job_connect(struct job *job) MUST_CHECK; /* waits for the first range map */
 /* Opens options->url and reads the key file. `writes`: also creates and probes the target. */
 int job_open_target(struct job *job, bool writes) MUST_CHECK;
-/* A call to it has failed so many times or more, and is being repeated. */
-bool job_target_is_failing(struct job *job, uint64_t times);
+/* A call to it has failed, and is being repeated. */
+bool job_target_is_failing(struct job *job);
 /* The archive at the open target. Free it before job_close. */
 struct backup_archive *job_archive_new(const struct job *job);
 /* The ports of a restore, which are the job's. The archive is NULL without an open target. */

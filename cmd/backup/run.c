@@ -155,7 +155,7 @@ static uint64_t tick(void *ctx, uint64_t now_us) {
     if (run->job->signals > 0 && !run->stop_by_us) {
         run->stop_by_us = now_us + STOP_US;
         backup_agent_stop(run->agent);
-        if (job_target_is_failing(run->job, 1))
+        if (job_target_is_failing(run->job))
             common_complain_text(run_table.command,
                                  "waiting up to %u s for the target; a second signal stops at once",
                                  STOP_US / 1000000);

@@ -142,10 +142,9 @@ static void tell_progress(struct run *run, enum backup_activity before) {
 
 static uint64_t tick(void *ctx, uint64_t now_us) {
     struct run *run = ctx;
-    const bool lacks_target = job_target_is_failing(run->job, BACKUP_STANDBY_TARGET_FAILURES);
     const struct backup_standby_report before = run->report;
     const struct backup_restore_report *own = &run->report.own;
-    const uint64_t due_us = backup_standby_tick(run->standby, now_us, lacks_target);
+    const uint64_t due_us = backup_standby_tick(run->standby, now_us);
     run->report = backup_standby_report(run->standby);
     tell_progress(run, before.activity);
     run->trouble = own->trouble;

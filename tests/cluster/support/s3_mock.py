@@ -7,6 +7,7 @@ import hashlib
 import http.server
 import re
 import threading
+import time
 import urllib.parse
 
 
@@ -30,6 +31,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def serve(self):
         sent = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        for part, delay_s in list(self.server.delays_s.items()):
+            if self.command == "GET" and part in self.path:
+                time.sleep(delay_s)
         with self.server.lock:
             code, body, headers = self.server.answer(self, sent)
         self.send_response(code)
@@ -54,6 +58,7 @@ class Server(http.server.ThreadingHTTPServer):
         self.signers = []  # of each request: (key id, region, token)
         self.forms = []  # that the token service has received
         self.instead = {}  # by method: the answer to every such request
+        self.delays_s = {}  # of downloads, by a part of their paths
         self.expired = set()  # key ids
         self.session_s = 3600
         self.content_type = "application/octet-stream"  # of every object

@@ -2,7 +2,6 @@
 
 #include <inttypes.h>
 
-#include "backup/retrying.h"
 #include "base/numbers.h"
 #include "raft/message_codec.h"
 #include "range/formats/entry.h"
@@ -104,9 +103,7 @@ static void judge_promotion(struct follower *process, const struct backup_standb
 static uint64_t tick_process(struct site_job *job, uint64_t host_us) {
     struct follower *process = CONTAINER_OF(job, struct follower, job);
     struct followers *all = process->all;
-    const bool lacks_target =
-        backup_retrying_trouble(job->retrying, BACKUP_STANDBY_TARGET_FAILURES) != NULL;
-    const uint64_t due_us = backup_standby_tick(process->standby, host_us, lacks_target);
+    const uint64_t due_us = backup_standby_tick(process->standby, host_us);
     const struct backup_standby_report report = backup_standby_report(process->standby);
     site_note_trouble(job, report.own.trouble);
     aim_faults(process, &report);

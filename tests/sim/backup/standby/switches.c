@@ -56,7 +56,7 @@ static void take_success(struct switches_runner *runner,
 
 static uint64_t tick_runner(struct site_job *job, uint64_t host_us) {
     struct switches_runner *runner = CONTAINER_OF(job, struct switches_runner, job);
-    const uint64_t due_us = backup_standby_tick(runner->switching, host_us, false);
+    const uint64_t due_us = backup_standby_tick(runner->switching, host_us);
     const struct backup_standby_report report = backup_standby_report(runner->switching);
     const enum status status = report.own.status;
     site_note_trouble(job, report.own.trouble);
