@@ -28,11 +28,12 @@ type attempts struct {
 	pauses   int
 
 	write         *kv.WriteRequest // nil if the call changes nothing
+	ownsID        bool             // the client has made up its request id
 	anchor        []byte           // where the outcome of the write can be asked for
 	inDoubt       bool
 	lacking       int      // servers that do not have the method
 	last, ofProxy *failure // the last that explains anything, and the last of a proxy
-	invalid       error    // the call ends with this before its first attempt
+	err           error    // the call ends with this before its first attempt
 }
 
 func (c *Client) reading(ctx context.Context) *attempts {
@@ -45,12 +46,24 @@ func (c *Client) reading(ctx context.Context) *attempts {
 
 // changing is for a change that has no request id.
 func (c *Client) changing(ctx context.Context) *attempts {
-	return c.writing(ctx, &kv.WriteRequest{})
+	a := c.reading(ctx)
+	a.write = &kv.WriteRequest{}
+	return a
 }
 
-func (c *Client) writing(ctx context.Context, write *kv.WriteRequest) *attempts {
-	a := c.reading(ctx)
-	a.write = write
+func (c *Client) writing(ctx context.Context, steps []Step, options ...Option) *attempts {
+	a := c.changing(ctx)
+	w := withSteps(a.write, steps...)
+	for _, option := range options {
+		option(w)
+	}
+	for _, given := range [][]byte{w.IdempotencyKey, w.Fingerprint, w.RequestId} {
+		a.require(given == nil || len(given) > 0, // a forgotten key must not pass for no key
+			"an idempotency key, a fingerprint or a request id cannot be empty")
+	}
+	if a.ownsID = w.RequestId == nil && w.IdempotencyKey == nil; a.ownsID {
+		w.RequestId = newRequestID()
+	}
 	return a
 }
 
@@ -60,10 +73,10 @@ func (c *Client) trying(ctx context.Context, timeout time.Duration) *attempts {
 		each: lesser(attemptTime, greater(timeout/2, attemptTimeMin))}
 }
 
-// unless takes what is wrong with the call's arguments, if anything.
-func (a *attempts) unless(invalid error) *attempts {
-	a.invalid = invalid
-	return a
+func (a *attempts) require(holds bool, otherwise string) {
+	if !holds && a.err == nil {
+		a.err = invalid("%s", otherwise)
+	}
 }
 
 func (a *attempts) left() time.Duration {
@@ -79,74 +92,62 @@ func (a *attempts) pause(atLeast time.Duration) bool {
 	return d+attemptTimeMin <= a.left() && sleep(a.ctx, d)
 }
 
-// timeUp adds to an error why the call is not tried again.
-func (a *attempts) timeUp(err *notDoneError) error {
-	last := notDoneError{err.kind, err.text, either(a.ctx.Err(), context.DeadlineExceeded)}
-	if a.ofProxy != nil && a.ofProxy.text != last.text {
-		last.text += "; before that, " + a.ofProxy.text
-	}
-	return &last
-}
-
 // try makes one attempt.
-func (a *attempts) try(ctx context.Context, attempt func(*link) *failure) *failure {
+func (a *attempts) try(attempt func(*link) *failure) *failure {
 	c := a.client
-	if c.asked != nil {
-		await(ctx, a.share(), c.asked)
-	}
 	if c.ctx.Err() != nil {
 		return closed
+	} else if a.ctx.Err() != nil {
+		return cancelled(a.ctx)
 	}
-	if ctx.Err() != nil {
-		return cancelled(ctx)
-	}
-	return a.note(c.cluster.Load().use(ctx, a.share(), attempt))
-}
-
-// note takes in the end of an attempt.
-func (a *attempts) note(f *failure) *failure {
-	if f == nil {
-		return nil
-	}
-	if f.code == codes.Unimplemented && a.lacking < len(a.client.cluster.Load().addresses)-1 {
+	cluster := c.cluster.Load()
+	f := cluster.use(a.ctx, a.share(), attempt)
+	if f != nil && f.code == codes.Unimplemented && a.lacking < len(cluster.addresses)-1 {
 		a.lacking++ // that is final only when all servers lack the method
-		return &failure{code: codes.Unavailable, text: f.text}
-	}
-	a.inDoubt = a.inDoubt || f.inDoubt && a.write != nil
-	if f.code == codes.DeadlineExceeded || f.code == codes.Unknown {
-		a.each = lesser(2*a.each, attemptTimeMax)
-	}
-	if f.ofProxy {
-		a.ofProxy = f
+		return &failure{code: codes.Unavailable, text: f.text, inDoubt: f.inDoubt}
 	}
 	return f
 }
 
 // retry repeats the attempt until it succeeds, fails for good, or the time is up.
 func (a *attempts) retry(attempt func(*link) *failure) error {
-	for a.invalid == nil {
-		f := a.try(a.ctx, attempt)
+	for a.err == nil {
+		f := a.try(attempt)
 		if f == nil {
 			return nil
+		}
+		a.inDoubt = a.inDoubt || f.inDoubt && a.write != nil
+		if f.code == codes.DeadlineExceeded || f.code == codes.Unknown {
+			a.each = lesser(2*a.each, attemptTimeMax)
+		}
+		if f.ofProxy {
+			a.ofProxy = f
 		}
 		if a.last == nil || a.ctx.Err() == nil || f.final() { // the context's end explains nothing
 			a.last = f
 		}
-		var err error = a.last.notDone()
-		if !f.final() {
-			if a.pause(f.pause) {
-				continue
-			}
-			err = a.timeUp(a.last.notDone())
+		if f.final() || !a.pause(f.pause) {
+			return a.giveUp()
 		}
-		if a.inDoubt {
-			return unknown(err, a.write.RequestId, a.write.IdempotencyKey, a.anchor)
-		}
-		return err
 	}
-	return a.invalid
+	return a.err
 }
 
+func (a *attempts) giveUp() error {
+	f := &failure{kind: a.last.class(), text: a.last.text, cause: a.last.cause}
+	if !f.final() {
+		f.cause = either(a.ctx.Err(), context.DeadlineExceeded)
+	}
+	if a.ofProxy != nil && a.ofProxy.text != f.text {
+		f.text += "; before that, " + a.ofProxy.text
+	}
+	if a.inDoubt {
+		return unknown(f, a.write, a.anchor)
+	}
+	return f
+}
+
+// unary returns an empty answer with an error.
 func unary[Answer any](a *attempts, method string, request proto.Message) (*Answer, error) {
 	answer := new(Answer)
 	return answer, a.retry(func(l *link) *failure {
@@ -157,9 +158,8 @@ func unary[Answer any](a *attempts, method string, request proto.Message) (*Answ
 func (a *attempts) piped(call *kv.PipeCall) (reply *kv.PipeReply, err error) {
 	write := call.GetWrite()
 	steps := len(write.GetGuards()) + len(write.GetOperations()) + len(write.GetHoldEnds())
-	if steps+len(call.GetBatchGet().GetKeys()) > partsMax {
-		return nil, invalid("the request has over 10,000 keys or steps; split it")
-	}
+	a.require(steps+len(call.GetBatchGet().GetKeys()) <= partsMax,
+		"the request has over 10,000 keys or steps; split it")
 	err = a.retry(func(l *link) (f *failure) {
 		if reply, f = l.openPipe().call(a.ctx, call, a.share()); f == nil && reply.Response == nil {
 			return l.failed(codes.Internal, "the reply is empty")

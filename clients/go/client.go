@@ -12,6 +12,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/binary"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -25,14 +26,15 @@ const (
 
 // A Client talks to one cluster. Share one in the whole program: its calls travel in batches.
 type Client struct {
+	Reader
 	config  Config
 	ctx     context.Context // ends with Close
 	stop    context.CancelFunc
 	cluster atomic.Pointer[cluster] // the one in use
-	asked   <-chan struct{}         // with a standby, calls wait until this is closed; see follow
 }
 
-// New checks the configuration and returns a client, which connects when it is first needed.
+// New checks the configuration and returns a client, which connects when it is first needed. With
+// a Standby, it waits up to 1.5 seconds to hear whether that has taken over.
 func New(config Config) (*Client, error) {
 	if err := config.complete(); err != nil {
 		return nil, err
@@ -40,10 +42,13 @@ func New(config Config) (*Client, error) {
 	c := &Client{config: config}
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	c.cluster.Store(c.newCluster(config.Addresses, true))
+	c.ask = func(ctx context.Context, call *kv.PipeCall) (*kv.PipeReply, error) {
+		return c.reading(ctx).piped(call)
+	}
 	if len(config.Standby) > 0 {
 		asking, hasAsked := context.WithTimeout(c.ctx, firstRound)
-		c.asked = asking.Done()
 		go c.follow(hasAsked)
+		<-asking.Done()
 	}
 	return c, nil
 }
@@ -54,19 +59,14 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// Ping times a round trip to a leader, as this user. It needs no permission.
-func (c *Client) Ping(ctx context.Context) (took time.Duration, err error) {
+// Ping makes a round trip to a leader, as this user. It needs no permission.
+func (c *Client) Ping(ctx context.Context) error {
 	// Only a leader can tell that a lease does not exist, and any user may ask.
-	request, a := &kv.LeaseRequest{Id: randomInt63() | 1}, c.reading(ctx)
-	err = a.retry(func(l *link) *failure {
-		defer func(began time.Time) { took = time.Since(began) }(time.Now())
-		return l.call(ctx, keyValue+"GetLease", request, &kv.LeaseResponse{}, a.share())
-	})
-	return took, err
+	_, err := callLease(c.reading(ctx), "GetLease", &kv.LeaseRequest{Id: randomInt63() | 1})
+	return err
 }
 
-// follow moves the client to the other cluster after each planned switch (docs/clients.md,
-// "A standby").
+// follow moves the client to the other cluster after each planned switch.
 func (c *Client) follow(hasAsked func()) {
 	addresses := [2][]string{c.config.Addresses, c.config.Standby}
 	askers := [2]*cluster{c.newCluster(addresses[0], false), c.newCluster(addresses[1], false)}
@@ -109,15 +109,24 @@ func isClosed(channel <-chan struct{}) bool {
 	}
 }
 
-func randomBytes(count int) []byte {
-	data := make([]byte, count)
-	if _, err := rand.Read(data); err != nil {
+func randomInt63() int64 {
+	var data [8]byte
+	if _, err := rand.Read(data[:]); err != nil {
 		panic(err) // a request id that repeats would lose a write
 	}
-	return data
+	return int64(binary.BigEndian.Uint64(data[:]) >> 1)
 }
 
-func randomInt63() int64 { return int64(binary.BigEndian.Uint64(randomBytes(8)) >> 1) }
+func newRequestID() []byte { return fmt.Appendf(nil, "%016x%016x", randomInt63(), randomInt63()) }
+
+func clone(data []byte) []byte { return append([]byte{}, data...) }
+
+func convert[From, To any](items []From, function func(From) To) (results []To) {
+	for _, item := range items {
+		results = append(results, function(item))
+	}
+	return results
+}
 
 // either returns the first of the two that is not zero. Like the next two, Go 1.19 lacks it.
 func either[T any](a, b T) T {

@@ -18,7 +18,10 @@ import (
 
 const patience = 2 * time.Minute // a machine may stall
 
-type steps = []flotilla.Step
+type (
+	steps = []flotilla.Step
+	scan  = flotilla.ScanOptions
+)
 
 var (
 	ctx       = context.Background()
@@ -31,8 +34,9 @@ func TestMain(m *testing.M) {
 	starting, cancel := context.WithTimeout(ctx, patience)
 	cluster = must(flotillatest.Start(starting, flotillatest.Options{}))
 	cancel()
-	db = must(cluster.Client(flotilla.Config{Timeout: patience}))
-	os.Setenv("FLOTILLA_ROUTER", cluster.Address)
+	cluster.Config.Timeout = patience
+	db = must(flotilla.New(cluster.Config))
+	os.Setenv("FLOTILLA_ROUTER", cluster.Config.Addresses[0])
 	os.Unsetenv("FLOTILLA_CERTS_DIR")
 	code := m.Run()
 	cluster.Close()
@@ -83,10 +87,10 @@ func valueOf(key string) string {
 }
 
 func keysOf(rows *flotilla.Rows) (keys []string) {
-	for _, row := range must(rows.All()) {
-		keys = append(keys, row.Key)
+	for rows.Next() {
+		keys = append(keys, rows.Row().Key)
 	}
-	return keys
+	return must(keys, rows.Close())
 }
 
 func TestManyGoroutinesCountExactly(t *testing.T) {
@@ -99,8 +103,8 @@ func TestManyGoroutinesCountExactly(t *testing.T) {
 				must(db.Write(ctx, steps{flotilla.Add("crowd", 1)}))
 			}
 			must(db.Transact(ctx, func(txn *flotilla.Txn) error {
-				row, err := txn.Get(ctx, "crowd-in-txn", flotilla.ForUpdate())
-				txn.Put("crowd-in-txn", []byte(fmt.Sprint(must(row.Int64())+1)))
+				row, err := txn.ForUpdate().Get(ctx, "crowd-in-txn")
+				txn.Put("crowd-in-txn", []byte(fmt.Sprint(must(row.Number()).Int64()+1)))
 				return err
 			}))
 		}()
@@ -113,22 +117,22 @@ func TestReadsAndScans(t *testing.T) {
 	first := must(db.Write(ctx, steps{flotilla.Put("r/a", []byte("1")), flotilla.Put("r/b", nil),
 		flotilla.Put("r/c", nil)})).Version
 	must(db.Put(ctx, "r/a", []byte("2")))
-	equal(t, must(db.Get(ctx, "r/a", flotilla.At(first))),
+	equal(t, must(db.At(first).Get(ctx, "r/a")),
 		&flotilla.Row{Key: "r/a", Value: []byte("1"), Version: first})
 	for _, mode := range []flotilla.Mode{flotilla.Follower, flotilla.ReadIndex, flotilla.Snapshot} {
-		equal(t, must(db.Get(ctx, "r/a", flotilla.InMode(mode))).Value, []byte("2"))
+		equal(t, must(db.GetInMode(ctx, "r/a", mode)).Value, []byte("2"))
 	}
-	must(db.Get(ctx, "r/a", flotilla.InMode(flotilla.Stale)))
+	must(db.GetInMode(ctx, "r/a", flotilla.Stale))
 	equal(t, flotilla.VersionAt(first.Time()) >= first, true)
 	all := flotilla.Prefix("r/")
-	equal(t, keysOf(db.Scan(ctx, all, flotilla.After("r/a"), flotilla.Limit(1))), "[r/b]")
-	equal(t, keysOf(db.Scan(ctx, all, flotilla.After("r/c"), flotilla.Reverse())), "[r/b r/a]")
-	equal(t, keysOf(db.Scan(ctx, all, flotilla.After("a"), flotilla.KeysOnly())), "[r/a r/b r/c]")
-	equal(t, keysOf(db.Scan(ctx, all, flotilla.After("z"))), "[]")
+	equal(t, keysOf(db.Scan(ctx, all, &scan{After: "r/a", Limit: 1})), "[r/b]")
+	equal(t, keysOf(db.Scan(ctx, all, &scan{After: "r/c", Reverse: true})), "[r/b r/a]")
+	equal(t, keysOf(db.Scan(ctx, all, &scan{After: "a", KeysOnly: true})), "[r/a r/b r/c]")
+	equal(t, keysOf(db.Scan(ctx, all, &scan{After: "z"})), "[]")
 	equal(t, must(db.DeleteSpan(ctx, all)) <= 3, true) // fewer if a stall has cost an answer
-	equal(t, keysOf(db.Scan(ctx, all)), "[]")
-	equal(t, len(keysOf(db.Scan(ctx, all, flotilla.At(first)))), 3)
-	must(db.Ping(ctx))
+	equal(t, keysOf(db.Scan(ctx, all, nil)), "[]")
+	equal(t, len(keysOf(db.At(first).Scan(ctx, all, nil))), 3)
+	equal(t, db.Ping(ctx), nil)
 }
 
 func TestValuesBeyondOneAnswer(t *testing.T) {
@@ -142,7 +146,7 @@ func TestValuesBeyondOneAnswer(t *testing.T) {
 }
 
 func TestOutcomesAreKept(t *testing.T) {
-	add, key := steps{flotilla.Add("kept", 5).AtMost(7)}, flotilla.IdempotencyKey("kept")
+	add, key := steps{flotilla.Add("kept", 5, flotilla.AtMost(7))}, flotilla.IdempotencyKey("kept")
 	must(db.Write(ctx, add, key, flotilla.Result([]byte("receipt"))))
 	again := must(db.Write(ctx, steps{flotilla.Add("kept", 1)}, key))
 	equal(t, []any{again.Replayed, again.StepsDiffered, string(again.Result)},
@@ -153,14 +157,14 @@ func TestOutcomesAreKept(t *testing.T) {
 	equal(t, []any{refusal.Reason, refusal.Key, refusal.Number}, "[bound kept 5]")
 
 	done := must(db.Put(ctx, "asked", nil, flotilla.RequestID("asked-1")))
-	equal(t, must(db.Outcome(ctx, "asked-1", "asked")),
-		flotilla.Outcome{Committed: true, Version: done.Version})
-	equal(t, must(db.Outcome(ctx, "asked-2", "asked")).Committed, false)
+	equal(t, must(db.Outcome(ctx, "asked-1", "asked")), done.Version)
+	equal(t, must(db.Outcome(ctx, "asked-2", "asked")), 0)
 	fails(t, errorOf(db.Put(ctx, "asked", nil, flotilla.RequestID("asked-2"))), flotilla.ErrRefused)
 }
 
 func TestBadCallsChangeNothing(t *testing.T) {
 	huge := new(big.Int).Lsh(big.NewInt(1), 127)
+	least, add := new(big.Int).Neg(huge), steps{flotilla.Add("bad", 1)}
 	key, long := flotilla.IdempotencyKey("bad"), string(make([]byte, 257))
 	put := func(txn *flotilla.Txn) error { txn.Put("bad", nil); return nil }
 	for _, err := range []error{
@@ -172,29 +176,36 @@ func TestBadCallsChangeNothing(t *testing.T) {
 		errorOf(db.Put(ctx, "bad", nil, flotilla.IdempotencyKey(long))),
 		errorOf(db.Put(ctx, "bad", nil, flotilla.RequestID(long))),
 		errorOf(db.Put(ctx, "bad", nil, flotilla.Result([]byte("without a key")))),
-		errorOf(db.Put(ctx, "bad", nil, flotilla.Reverse())),
-		errorOf(db.Put(ctx, "bad", nil, flotilla.Option{})),
-		errorOf(db.Get(ctx, "bad", flotilla.InMode(99))),
+		errorOf(db.PutWithTTL(ctx, "bad", nil, 0)),
+		errorOf(db.PutWithTTL(ctx, "bad", nil, time.Hour, key)),
+		errorOf(db.Write(ctx, steps{flotilla.Operation{}})),
+		errorOf(db.Write(ctx, steps{flotilla.Add("bad", (*big.Int)(nil))})),
+		errorOf(db.Write(ctx, steps{flotilla.Add("bad", 1, flotilla.AtMost(least))})),
+		errorOf(db.Write(ctx, steps{flotilla.ConfirmPart(1, nil)})),
+		errorOf(db.Confirm(ctx, 1, flotilla.Confirmation{KeepAmount: huge})),
+		errorOf(db.Confirm(ctx, 1, flotilla.Confirmation{Keep: []flotilla.Amount{{Key: "bad"}}})),
+		errorOf(db.Outcome(ctx, "bad", "")),
+		errorOf(db.GetInMode(ctx, "bad", 99)),
 		errorOf(db.Grant(ctx, 0)),
-		errorOf(db.Hold(ctx, -time.Hour, steps{flotilla.Add("bad", 1)})),
-		errorOf(db.Hold(ctx, time.Hour, steps{flotilla.Add("bad", 1)}, flotilla.SameSteps())),
+		errorOf(db.Hold(ctx, flotilla.Reservation{Steps: add, TTL: -time.Hour})),
+		errorOf(db.Hold(ctx, flotilla.Reservation{Steps: add, TTL: time.Hour},
+			flotilla.SameSteps())),
 		errorOf(db.Extend(ctx, 1, 0)),
 		errorOf(db.LookUp(ctx, "")),
-		errorOf(db.Statement(ctx, "bad", flotilla.StatementQuery{Limit: -1})),
 		errorOf(db.Statement(ctx, "bad", flotilla.StatementQuery{Limit: 1001})),
-		errorOf(db.DeleteSpan(ctx, flotilla.Range("z", "a"))),
-		errorOf(db.Transact(ctx, put, key, flotilla.ReadOnly())),
+		errorOf(db.DeleteSpan(ctx, flotilla.Span{Start: "z", End: "a"})),
+		errorOf(db.View(ctx, put)),
 		errorOf(db.Transact(ctx, put, key, flotilla.RequestID("bad"))),
 		errorOf(db.Transact(ctx, put, flotilla.Fingerprint("without a key"))),
 		errorOf(db.Transact(ctx, func(txn *flotilla.Txn) error {
 			txn.SetResult([]byte("without a key"))
 			return put(txn)
 		})),
-		errorOf(db.Put(ctx, "bad", nil, flotilla.WithLease(0))),
-		errorOf(db.Write(ctx, steps{flotilla.AddWide("bad", huge)})),
+		errorOf(db.WriteWithLease(ctx, 0, steps{flotilla.Put("bad", nil)})),
+		errorOf(db.Write(ctx, steps{flotilla.Add("bad", huge)})),
 		errorOf(db.Write(ctx, steps{flotilla.Put("bad", nil), flotilla.Guard{}})),
 		errorOf(db.DeleteSpan(ctx, flotilla.Prefix(""))),
-		errorOf(db.Confirm(ctx, 1, nil, flotilla.Keep())),
+		errorOf(db.Confirm(ctx, 1, flotilla.Confirmation{Keep: []flotilla.Amount{}})),
 		errorOf(db.Transact(ctx, func(txn *flotilla.Txn) error {
 			txn.Write(flotilla.Put("bad", nil), flotilla.IfExists("bad"))
 			return nil
@@ -226,21 +237,21 @@ func TestSavepointsAndGuardsInATransaction(t *testing.T) {
 		return txn.Require(ctx, flotilla.IfExists("s/a"))
 	}))
 	var keys []string
-	done := must(db.Transact(ctx, func(txn *flotilla.Txn) error {
-		rows := txn.Scan(ctx, flotilla.Prefix("s/"))
+	seen := must(db.View(ctx, func(txn *flotilla.Txn) error {
+		rows := txn.Scan(ctx, flotilla.Prefix("s/"), nil)
 		for keys = nil; rows.Next(); {
 			keys = append(keys, rows.Row().Key)
 		}
 		return rows.Err()
-	}, flotilla.ReadOnly()))
+	}))
 	equal(t, keys, "[s/a s/c]")
 	must(db.Delete(ctx, "s/a"))
 	fails(t, errorOf(db.Transact(ctx, func(txn *flotilla.Txn) error {
-		return txn.Require(ctx, flotilla.IfRangeUnchanged("s/", "s0", done.Version))
+		return txn.Require(ctx, flotilla.IfUnchanged("s/", "s0", seen))
 	})), flotilla.ErrRefused)
 	must(db.Transact(ctx, func(txn *flotilla.Txn) error {
-		return txn.Require(ctx, flotilla.IfUnchanged("s/a", done.Version))
-	}, flotilla.At(done.Version)))
+		return txn.Require(ctx, flotilla.IfUnchanged("s/c", "", seen))
+	}))
 }
 
 func TestARepeatThatGivesUpGetsTheFirstCommit(t *testing.T) {
@@ -261,24 +272,25 @@ func TestARepeatThatGivesUpGetsTheFirstCommit(t *testing.T) {
 
 func TestLeases(t *testing.T) {
 	lease := must(db.Grant(ctx, time.Hour))
-	must(db.Put(ctx, "leased/1", nil, flotilla.WithLease(lease.ID())))
+	must(db.WriteWithLease(ctx, lease.ID, steps{flotilla.Put("leased/1", nil)}))
 	inTxn := func(txn *flotilla.Txn) error {
-		txn.WriteWithLease(lease.ID(), flotilla.Put("leased/2", nil))
+		txn.WriteWithLease(lease.ID, flotilla.Put("leased/2", nil))
 		return nil
 	}
 	must(db.Transact(ctx, inTxn))
 	equal(t, lease.Alive() && must(lease.TimeToLive(ctx)) > 0, true)
 	equal(t, lease.Revoke(ctx), nil)
-	equal(t, []any{lease.Alive(), keysOf(db.Scan(ctx, flotilla.Prefix("leased/")))}, "[false []]")
+	equal(t, []any{lease.Alive(), keysOf(db.Scan(ctx, flotilla.Prefix("leased/"), nil))},
+		"[false []]")
 	equal(t, flotilla.ReasonOf(errorOf(db.Transact(ctx, inTxn))), flotilla.ReasonEnded)
 
-	own := []flotilla.Option{flotilla.TTL(time.Hour), flotilla.RequestID("brief")}
-	first, again := must(db.Put(ctx, "brief", nil, own...)), must(db.Put(ctx, "brief", nil, own...))
+	first := must(db.PutWithTTL(ctx, "brief", nil, time.Hour, flotilla.RequestID("brief")))
+	again := must(db.PutWithTTL(ctx, "brief", nil, time.Hour, flotilla.RequestID("brief")))
 	equal(t, []any{again.Version, again.Replayed, valueOf("brief")}, []any{first.Version, true, ""})
 }
 
 func TestAStolenLockIsNotHeld(t *testing.T) {
-	lock := must(db.Lock(ctx, "stolen", flotilla.TTL(time.Hour)))
+	lock := must(db.Lock(ctx, "stolen", &flotilla.LockOptions{TTL: time.Hour}))
 	must(db.Put(ctx, "stolen", nil))
 	for deadline := time.Now().Add(patience); lock.Held(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
@@ -289,8 +301,9 @@ func TestAStolenLockIsNotHeld(t *testing.T) {
 }
 
 func TestHolds(t *testing.T) {
-	take := steps{flotilla.Add("held", -10)}
-	hold := must(db.Hold(ctx, time.Hour, take, flotilla.OnRelease(flotilla.Put("voided", nil))))
+	take := flotilla.Reservation{Steps: steps{flotilla.Add("held", -10)}, TTL: time.Hour,
+		OnRelease: []flotilla.Operation{flotilla.Put("voided", nil)}}
+	hold := must(db.Hold(ctx, take))
 	equal(t, must(flotilla.ParseHoldID(hold.ID.String())), hold.ID)
 	equal(t, must(db.Extend(ctx, hold.ID, 3*time.Hour)) > 2*time.Hour, true)
 	equal(t, must(db.Holds(ctx))[0].GiveBack, "[{held 10}]")
@@ -299,15 +312,15 @@ func TestHolds(t *testing.T) {
 	}
 	equal(t, valueOf("held")+valueOf("voided"), "0")
 	var refusal *flotilla.RefusedError
-	errors.As(errorOf(db.Confirm(ctx, hold.ID, nil)), &refusal)
+	errors.As(errorOf(db.Confirm(ctx, hold.ID, flotilla.Confirmation{})), &refusal)
 	equal(t, []any{refusal.Reason, refusal.State}, "[ended released]")
 	equal(t, flotilla.ReasonOf(errorOf(db.Write(ctx, steps{flotilla.ConfirmHold(hold.ID)}))),
 		flotilla.ReasonHoldEnded)
 
-	hold = must(db.Hold(ctx, time.Hour, take))
-	must(db.Confirm(ctx, hold.ID, nil,
-		flotilla.Keep(flotilla.Amount{Key: "held", Delta: big.NewInt(-4)})))
-	hold = must(db.Hold(ctx, time.Hour, take))
+	hold = must(db.Hold(ctx, take))
+	must(db.Confirm(ctx, hold.ID,
+		flotilla.Confirmation{Keep: []flotilla.Amount{{Key: "held", Delta: big.NewInt(-4)}}}))
+	hold = must(db.Hold(ctx, take))
 	must(db.Transact(ctx, func(txn *flotilla.Txn) error {
 		txn.Write(flotilla.ConfirmPart(hold.ID, big.NewInt(3)))
 		return nil
@@ -316,10 +329,10 @@ func TestHolds(t *testing.T) {
 }
 
 func TestCloseEndsCallsAndWatches(t *testing.T) {
-	own := must(cluster.Client(flotilla.Config{Timeout: patience}))
-	watch := must(own.Watch(ctx, flotilla.Key("never")))
+	own := must(flotilla.New(cluster.Config))
+	watch := must(own.Watch(ctx, flotilla.Key("never"), nil))
 	own.Close()
 	<-watch.Events()
-	fails(t, watch.Err(), flotilla.ErrInvalid)
+	fails(t, watch.Close(), flotilla.ErrInvalid)
 	fails(t, errorOf(own.Put(ctx, "never", nil)), flotilla.ErrInvalid)
 }

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	kv "example.org/flotilla/flotillav1"
+	"github.com/golang/protobuf/ptypes/empty"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
-	health "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 )
 
@@ -49,7 +49,7 @@ type link struct {
 	previous time.Time       // when the link before it at its address was opened
 	ctx      context.Context // its end closes the connection
 	close    context.CancelFunc
-	users    sync.WaitGroup // its connecting, attempts, and runs of transactions
+	users    sync.WaitGroup // its connecting, and attempts
 
 	ready   chan struct{} // closed once the next three are set
 	conn    *grpc.ClientConn
@@ -93,8 +93,7 @@ func (cl *cluster) use(ctx context.Context, timeout time.Duration,
 			l.blame(ctx, f)
 		}
 		return f
-	}
-	if l.failure != nil {
+	} else if l.failure != nil {
 		return l.failure
 	}
 	return l.blame(ctx, attempt(l))
@@ -119,7 +118,7 @@ func (cl *cluster) role() *kv.RoleResponse {
 // blame retires the link if the failure, which may be nil, speaks against its server. Even with a
 // single address, a balancer may lead the next connection elsewhere.
 func (l *link) blame(ctx context.Context, f *failure) *failure {
-	if f != nil && !f.final() && f.pause == 0 && f.code != codes.ResourceExhausted &&
+	if f != nil && f.kind == nil && f.pause == 0 && f.code != codes.ResourceExhausted &&
 		ctx.Err() == nil && time.Since(l.previous) >= sparedTime ||
 		f != nil && f.code == codes.Unimplemented && len(l.cluster.addresses) > 1 {
 		l.retire()
@@ -153,18 +152,15 @@ func (l *link) run() {
 }
 
 func (l *link) connect() *failure {
-	secure, err := l.cluster.config.readTLS()
-	if err != nil { // the files may be in the middle of a renewal
+	host, port, _ := net.SplitHostPort(l.address) // New has checked it
+	ips, unresolved := net.DefaultResolver.LookupHost(l.ctx, host)
+	secure, err := l.cluster.config.readTLS() // the files may be in the middle of a renewal
+	if err = either(unresolved, err); err != nil {
 		return l.unsent(err.Error())
 	}
 	security := grpc.WithInsecure()
 	if secure != nil {
 		security = grpc.WithTransportCredentials(credentials.NewTLS(secure))
-	}
-	host, port, _ := net.SplitHostPort(l.address) // New has checked it
-	ips, err := net.DefaultResolver.LookupHost(l.ctx, host)
-	if err != nil {
-		return l.unsent(err.Error())
 	}
 	dial := func(ctx context.Context, _ string) (socket net.Conn, err error) {
 		// It begins at a random one, so that a frozen one is not always the first.
@@ -183,38 +179,31 @@ func (l *link) connect() *failure {
 	if err != nil {
 		return l.unsent(err.Error())
 	}
-	if !l.cluster.logsIn {
-		return l.call(l.ctx, keyValue+"Role", &kv.RoleRequest{}, &kv.RoleResponse{}, connectTime)
-	}
-	return l.authenticate()
+	return l.greet()
 }
 
-func (l *link) authenticate() *failure {
-	config := l.cluster.config
-	if l.token, _ = l.cluster.token.Load().(string); l.token != "" || config.User == "" {
-		if f := l.greet(); f == nil || f.code != codes.Unauthenticated || config.User == "" {
+// greet logs in unless there is a token, and forgets a token that the server rejects.
+func (l *link) greet() *failure {
+	cl, method := l.cluster, "/grpc.health.v1.Health/Check"
+	if l.token, _ = cl.token.Load().(string); !cl.logsIn {
+		method = keyValue + "Role"
+	} else if l.token == "" && cl.config.User != "" {
+		request := &kv.LoginRequest{User: cl.config.User, Password: []byte(cl.config.Password)}
+		var answer kv.LoginResponse
+		if f := l.call(l.ctx, "/flotilla.v1.Auth/Login", request, &answer, loginTime); f != nil {
+			if f.code == codes.ResourceExhausted {
+				f.pause = time.Second
+			}
 			return f
 		}
+		l.token = answer.Token
+		cl.token.Store(l.token)
 	}
-	l.token = ""
-	request := &kv.LoginRequest{User: config.User, Password: []byte(config.Password)}
-	var answer kv.LoginResponse
-	if f := l.call(l.ctx, "/flotilla.v1.Auth/Login", request, &answer, loginTime); f != nil {
-		if f.code == codes.ResourceExhausted {
-			f.pause = time.Second
-		}
-		return f
-	}
-	l.token = answer.Token
-	l.cluster.token.Store(l.token)
-	return l.greet() // a rejection here passes: the server has yet to hear of a new password
-}
-
-func (l *link) greet() *failure {
-	f := l.call(l.ctx, "/grpc.health.v1.Health/Check", &health.HealthCheckRequest{},
-		&health.HealthCheckResponse{}, connectTime)
-	if f != nil && f.code == codes.Unimplemented {
+	f := l.call(l.ctx, method, &empty.Empty{}, &empty.Empty{}, connectTime)
+	if f == nil || f.code == codes.Unimplemented {
 		return nil
+	} else if f.code == codes.Unauthenticated {
+		cl.token.CompareAndSwap(l.token, "")
 	}
 	return f
 }

@@ -20,22 +20,15 @@ type Config struct {
 	// Addresses of routers or nodes, as HOST:PORT, are tried in turn. The default is
 	// $FLOTILLA_ROUTER, or else 127.0.0.1:7000. An entry may list several, with commas.
 	Addresses []string
-	// Standby has the addresses of a standby cluster. The client follows planned switches to it,
-	// and back.
-	Standby []string
+	Standby   []string // of a standby cluster; the client follows planned switches there and back
 	// CertsDir turns on TLS; the default is $FLOTILLA_CERTS_DIR. It has ca.crt, and without a User
 	// also tls.crt and tls.key. The client reads them again when a connection fails.
-	CertsDir string
-	// User and Password log in. They need a CertsDir.
-	User, Password string
-	// Insecure allows plaintext beyond loopback.
-	Insecure bool
-	// Spread makes the client begin at a random address.
-	Spread bool
-	// IgnoreEnvironment turns off the two variables above.
-	IgnoreEnvironment bool
-	// Timeout bounds a request whose context has no deadline. The default is 15 seconds.
-	Timeout time.Duration
+	CertsDir          string
+	User, Password    string        // log in, which needs a CertsDir
+	Insecure          bool          // allows plaintext beyond loopback
+	Spread            bool          // begins at a random address
+	IgnoreEnvironment bool          // turns off the two variables above
+	Timeout           time.Duration // of a request without a deadline; the default is 15 seconds
 }
 
 // complete fills in the defaults, and checks the result.

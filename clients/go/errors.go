@@ -4,45 +4,35 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
+	"strings"
+
+	kv "example.org/flotilla/flotillav1"
 )
 
 // A failed call matches exactly one of these three with errors.Is. An error that a context has
 // caused, or the end of a call's time, also matches context.Canceled or context.DeadlineExceeded.
 // Neither of those says whether a write is done.
 var (
-	// ErrRefused matches every RefusedError.
-	ErrRefused = errors.New("refused")
-	// ErrUnknown matches every UnknownError.
-	ErrUnknown = errors.New("the outcome is unknown")
-	// ErrNotDone means that this call changed nothing. An earlier call with the same request id or
-	// idempotency key may have.
-	ErrNotDone = errors.New("not done")
+	ErrRefused = errors.New("refused")                // matches every RefusedError
+	ErrUnknown = errors.New("the outcome is unknown") // matches every UnknownError
+	ErrNotDone = errors.New("not done")               // by this call; an earlier one may have been
 )
 
-// The kinds of ErrNotDone.
+// The kinds of ErrNotDone. docs/reference/clients.md explains them, and the reasons below.
 var (
-	// ErrUnavailable means that the cluster did not serve the call before its time or context
-	// ended.
-	ErrUnavailable = fmt.Errorf("%w: unavailable", ErrNotDone)
-	// ErrConflict means that other clients kept changing what a transaction read, or kept a lock.
-	ErrConflict = fmt.Errorf("%w: conflict", ErrNotDone)
-	// ErrDenied means that the login has failed, or that a permission is missing.
-	ErrDenied = fmt.Errorf("%w: denied", ErrNotDone)
-	// ErrInvalid means that the call is malformed or exceeds a limit.
-	ErrInvalid = fmt.Errorf("%w: invalid", ErrNotDone)
-	// ErrStandby is the ErrInvalid of a standby cluster, which takes no writes.
-	ErrStandby = fmt.Errorf("%w: standby", ErrInvalid)
-	// ErrCompacted means that the history that a watch needs is gone.
-	ErrCompacted = fmt.Errorf("%w: compacted", ErrNotDone)
-	// ErrHistoryBroken is the ErrCompacted after a restore or an unsafe recovery, which may have
-	// undone events that the watch has reported.
+	ErrUnavailable   = fmt.Errorf("%w: unavailable", ErrNotDone) // until the call's time was up
+	ErrConflict      = fmt.Errorf("%w: conflict", ErrNotDone)    // others kept a key for as long
+	ErrDenied        = fmt.Errorf("%w: denied", ErrNotDone)      // the login, or a permission
+	ErrInvalid       = fmt.Errorf("%w: invalid", ErrNotDone)     // malformed, or beyond a limit
+	ErrStandby       = fmt.Errorf("%w: standby", ErrInvalid)     // the cluster takes no writes
+	ErrCompacted     = fmt.Errorf("%w: compacted", ErrNotDone)   // a watch's history is gone
 	ErrHistoryBroken = fmt.Errorf("%w: history broken", ErrCompacted)
 )
 
 // A Reason says why a write was refused. Later servers may have more.
 type Reason string
 
-// The reasons for a refusal. docs/reference/clients.md explains them.
+// The reasons for a refusal.
 const (
 	ReasonGuard           Reason = "guard"
 	ReasonExists          Reason = "exists"
@@ -67,25 +57,21 @@ type RefusedError struct {
 	Reason        Reason
 	Key           string    // of the step that was refused, if that is known
 	Number        *big.Int  // what the key holds, after ReasonBound of a write
-	State         HoldState // after a call on a hold, if the server tells it
+	State         HoldState // after a call on a hold
 	StepsSkipped  bool      // as in HoldStatus
 	Replayed      bool      // as in Written
 	StepsDiffered bool      // as in Written; there is no Key then
 	text          string
 }
 
-func (e *RefusedError) Error() string { return "flotilla: refused: " + e.text }
-
-// Is matches ErrRefused.
+func (e *RefusedError) Error() string        { return "flotilla: refused: " + e.text }
 func (e *RefusedError) Is(target error) bool { return target == ErrRefused }
 
 // ReasonOf returns the reason of the refusal in err, or "" if err is not a refusal.
 func ReasonOf(err error) Reason {
-	var refusal *RefusedError
-	if errors.As(err, &refusal) {
-		return refusal.Reason
-	}
-	return ""
+	refusal := &RefusedError{}
+	errors.As(err, &refusal)
+	return refusal.Reason
 }
 
 // An UnknownError means that the write may have been applied, or may still be. Repeat the call with
@@ -98,51 +84,38 @@ type UnknownError struct {
 	cause          error // only ever a context's error, so that this never matches ErrNotDone
 }
 
-func (e *UnknownError) Error() string { return "flotilla: the outcome is unknown; " + e.text }
-
-// Is matches ErrUnknown.
+func (e *UnknownError) Error() string        { return "flotilla: unknown outcome; " + e.text }
 func (e *UnknownError) Is(target error) bool { return target == ErrUnknown }
-
-// Unwrap returns the context's error, if the call ended with its context or its time.
-func (e *UnknownError) Unwrap() error { return e.cause }
-
-type notDoneError struct {
-	kind  error
-	text  string
-	cause error // a context's error, or nil
-}
-
-func (e *notDoneError) Error() string { return "flotilla: " + e.kind.Error() + ": " + e.text }
-
-func (e *notDoneError) Is(target error) bool { return errors.Is(e.kind, target) }
-func (e *notDoneError) Unwrap() error        { return e.cause }
-
-func invalid(format string, arguments ...any) error {
-	return &notDoneError{kind: ErrInvalid, text: fmt.Sprintf(format, arguments...)}
-}
-
-func leaseEnded() error {
-	return &RefusedError{Reason: ReasonEnded, text: "the lease has ended, or never existed"}
-}
+func (e *UnknownError) Unwrap() error        { return e.cause }
 
 // unknown describes a write that is in doubt. It keeps the text of why, but not its kind.
-func unknown(why error, requestID, idempotencyKey, anchor []byte) *UnknownError {
-	e, text := &UnknownError{text: "repeat the call"}, why.Error()
-	if own, ok := why.(*notDoneError); ok { // the words "not done" would mislead
-		text, e.cause = own.text, own.cause
+func unknown(why error, write *kv.WriteRequest, anchor []byte) error {
+	e := &UnknownError{IdempotencyKey: string(write.GetIdempotencyKey()), text: "repeat the call"}
+	if e.IdempotencyKey != "" {
+		e.text += fmt.Sprintf(" with the idempotency key %q", e.IdempotencyKey)
+	} else if len(write.GetRequestId()) > 0 {
+		e.RequestID, e.Anchor = string(write.RequestId), string(anchor)
+		e.text += fmt.Sprintf(" with the request id %q", e.RequestID)
 	}
-	if len(idempotencyKey) > 0 {
-		e.IdempotencyKey = string(idempotencyKey)
-		e.text += fmt.Sprintf(" with the idempotency key %q", idempotencyKey)
-	} else if len(requestID) > 0 {
-		e.RequestID, e.Anchor = string(requestID), string(anchor)
-		e.text += fmt.Sprintf(" with the request id %q", requestID)
+	text := why.Error()
+	if f, ok := why.(*failure); ok { // the words "not done" would mislead
+		text, e.cause = f.text, f.cause
 	}
 	e.text += ": " + text
 	return e
 }
 
-// mayPass tells whether another run of a transaction may get past the error.
-func mayPass(err error) bool {
-	return errors.Is(err, ErrConflict) || errors.Is(err, ErrUnavailable)
+func invalid(format string, arguments ...any) error {
+	return &failure{kind: ErrInvalid, text: fmt.Sprintf(format, arguments...)}
 }
+
+var errLeaseEnded error = &RefusedError{Reason: ReasonEnded, text: "the lease is over or unknown"}
+
+var advice = map[Reason]string{
+	ReasonRequestIDReused: "; asking for its outcome also uses an id up, so take a new one",
+	ReasonMissing:         "; check its name, or create it first",
+	ReasonMismatch:        "; LookUp tells the key's outcome, and a new request needs a new key",
+	ReasonHoldEnded:       "; HoldStatus tells what became of it",
+}
+
+func wordOf(name, prefix string) string { return strings.ToLower(strings.TrimPrefix(name, prefix)) }

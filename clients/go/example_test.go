@@ -24,7 +24,7 @@ func Example() {
 	for _, name := range []string{"ada", "bob"} {
 		_, err := db.Write(ctx, []flotilla.Step{
 			flotilla.Insert("seat/17", []byte(name)),
-			flotilla.Add("sold", 1).AtMost(100),
+			flotilla.Add("sold", 1, flotilla.AtMost(100)),
 		}, flotilla.IdempotencyKey("order-of-"+name), flotilla.Fingerprint("seat 17"))
 		var refusal *flotilla.RefusedError
 		switch {
@@ -46,13 +46,16 @@ func Example() {
 func ExampleClient_Transact() {
 	must(db.Put(ctx, "stock", []byte("3")))
 	must(db.Transact(ctx, func(txn *flotilla.Txn) error {
-		row, err := txn.Get(ctx, "stock", flotilla.ForUpdate())
+		row, err := txn.ForUpdate().Get(ctx, "stock")
 		if err != nil {
 			return err
 		}
-		stock, err := row.Int64()
-		txn.Put("stock", []byte(fmt.Sprint(2*stock)))
-		return err
+		stock, err := row.Number()
+		if err != nil {
+			return err
+		}
+		txn.Put("stock", []byte(fmt.Sprint(2*stock.Int64())))
+		return nil
 	}))
 	fmt.Printf("%s\n", must(db.Get(ctx, "stock")).Value)
 	// Output: 6
@@ -62,7 +65,7 @@ func ExampleClient_Scan() {
 	for _, number := range []int{10, 9, -1} {
 		must(db.Put(ctx, tuple.MustPack("invoice", number), nil))
 	}
-	rows := db.Scan(ctx, tuple.Prefix(tuple.MustPack("invoice")))
+	rows := db.Scan(ctx, tuple.Prefix(tuple.MustPack("invoice")), nil)
 	defer rows.Close()
 	for rows.Next() {
 		fmt.Println(must(tuple.Unpack(rows.Row().Key)))
@@ -77,8 +80,7 @@ func ExampleClient_Scan() {
 }
 
 func ExampleClient_Watch() {
-	watch := must(db.Watch(ctx, flotilla.Prefix("config/")))
-	defer watch.Close()
+	watch := must(db.Watch(ctx, flotilla.Prefix("config/"), nil))
 	must(db.Put(ctx, "config/colour", []byte("blue")))
 	must(db.Delete(ctx, "config/colour"))
 	for event := range watch.Events() {
@@ -87,7 +89,7 @@ func ExampleClient_Watch() {
 			break
 		}
 	}
-	if err := watch.Err(); err != nil {
+	if err := watch.Close(); err != nil {
 		panic(err)
 	}
 	// Output:
@@ -96,20 +98,23 @@ func ExampleClient_Watch() {
 }
 
 func ExampleClient_Lock() {
-	lock := must(db.Lock(ctx, "locks/report", flotilla.TTL(5*time.Minute)))
+	lock := must(db.Lock(ctx, "locks/report", &flotilla.LockOptions{TTL: 5 * time.Minute}))
 	defer lock.Unlock(ctx)
 	must(db.Write(ctx, []flotilla.Step{lock.Guard(), flotilla.Put("report", []byte("done"))}))
 
-	_, err := db.Lock(ctx, "locks/report", flotilla.Wait(0))
+	_, err := db.Lock(ctx, "locks/report", &flotilla.LockOptions{Wait: -1})
 	fmt.Println(lock.Held(), errors.Is(err, flotilla.ErrConflict))
 	// Output: true true
 }
 
 func ExampleClient_Hold() {
 	must(db.Put(ctx, "card/ada", []byte("100")))
-	hold := must(db.Hold(ctx, time.Hour, []flotilla.Step{flotilla.Add("card/ada", -30).AtLeast(0)},
-		flotilla.OnConfirm(flotilla.Add("card/shop", 30))))
-	must(db.Confirm(ctx, hold.ID, nil, flotilla.KeepAmount(big.NewInt(24))))
+	hold := must(db.Hold(ctx, flotilla.Reservation{
+		Steps:     []flotilla.Step{flotilla.Add("card/ada", -30, flotilla.AtLeast(0))},
+		OnConfirm: []flotilla.Operation{flotilla.Add("card/shop", 30)},
+		TTL:       time.Hour,
+	}))
+	must(db.Confirm(ctx, hold.ID, flotilla.Confirmation{KeepAmount: big.NewInt(24)}))
 	for _, row := range must(db.GetMany(ctx, []string{"card/ada", "card/shop"})) {
 		fmt.Printf("%s %s\n", row.Key, row.Value)
 	}
@@ -120,8 +125,10 @@ func ExampleClient_Hold() {
 
 func ExampleClient_Statement() {
 	wide := new(big.Int).Lsh(big.NewInt(1), 100)
-	must(db.Write(ctx, []flotilla.Step{flotilla.AddWide("ledger", wide).Journal("deposit")}))
-	must(db.Write(ctx, []flotilla.Step{flotilla.AddWide("ledger", big.NewInt(-6)).Journal("fee")}))
+	must(db.Write(ctx, []flotilla.Step{
+		flotilla.Add("ledger", wide, flotilla.Journal("deposit")),
+		flotilla.Add("ledger", big.NewInt(-6), flotilla.Journal("fee")),
+	}))
 	for _, entry := range must(db.Statement(ctx, "ledger", flotilla.StatementQuery{})).Entries {
 		fmt.Println(entry.Note, entry.Sum)
 	}

@@ -25,7 +25,7 @@ func ParseHoldID(name string) (HoldID, error) {
 	return HoldID(id), nil
 }
 
-// A HoldState says what became of a hold. It is empty where the server does not say.
+// A HoldState says what became of a hold.
 type HoldState string
 
 // The states of a hold (docs/leases.md, "Holds").
@@ -35,15 +35,35 @@ const (
 	HoldReleased        HoldState = "released"
 	HoldLapsed          HoldState = "lapsed"
 	HoldGiveBackRefused HoldState = "give_back_refused"
+	HoldUntold          HoldState = "untold" // by this answer; ask HoldStatus
 	HoldUnknown         HoldState = "unknown"
 )
 
-// A Hold is a write whose adds are undone unless it is confirmed in time. A repeated call may find
-// that the hold has ended, so look at State.
+// A Reservation is a write whose adds are undone after TTL, unless it is confirmed first.
+type Reservation struct {
+	Steps []Step
+	TTL   time.Duration
+	// These are atomic with each end of the hold, such as crediting a payee. If an operation of a
+	// release or a lapse is refused, the amounts return without any of them.
+	OnConfirm, OnRelease, OnLapse []Operation
+	GiveBackIgnoresBounds         bool // so a top-up cannot block the give-back of a capped add
+}
+
+// A Hold is a Reservation that is made. A repeated call may find it ended, so look at State.
 type Hold struct {
 	Written
 	ID    HoldID
 	State HoldState
+}
+
+// A Confirmation ends a hold. Its zero value keeps all amounts.
+type Confirmation struct {
+	Steps []Step // are atomic with it
+	// KeepAmount confirms a part, and gives back the rest. All adds of the hold and of its
+	// OnConfirm must be of one amount, up or down.
+	KeepAmount *big.Int
+	// For a part of any other hold, give a smaller delta for each add of its Steps and OnConfirm.
+	Keep, StepAmounts []Amount
 }
 
 // An Amount is the delta of an add to a key.
@@ -54,71 +74,65 @@ type Amount struct {
 
 // A HoldStatus describes a hold.
 type HoldStatus struct {
-	ID    HoldID
-	State HoldState
-	// TimeLeft and GiveBack, which a lapse adds, are set until the amounts are kept or back.
-	TimeLeft time.Duration
-	GiveBack []Amount
-	// Refusal says why the give-back was refused, if it was.
-	Refusal string
-	// StepsSkipped says that the amounts have returned without OnRelease or OnLapse, because one of
-	// those operations was refused.
-	StepsSkipped bool
+	ID           HoldID
+	State        HoldState
+	TimeLeft     time.Duration
+	GiveBack     []Amount // what a lapse adds, until the amounts are kept or back
+	Refusal      string   // why the give-back was refused, if it was
+	StepsSkipped bool     // OnRelease or OnLapse was refused, and the amounts are back without it
 }
 
-// Hold is a Write whose adds are undone after ttl, unless it is confirmed first. Instead of
-// WithLease, it takes the options OnConfirm, OnRelease, OnLapse and GiveBackIgnoresBounds.
-func (c *Client) Hold(ctx context.Context, ttl time.Duration, steps []Step,
-	options ...Option) (Hold, error) {
-	o := writeOf(steps, options, "OnConfirm OnRelease OnLapse GiveBackIgnoresBounds")
-	o.hold.Write, o.hold.TtlMs = &o.write, toMillis(ttl)
-	done, answer, err := changeHold(c.writing(ctx, &o.write).unless(o.err), "ReserveHold", &o.hold)
-	if err != nil {
-		return Hold{}, err
-	}
-	return Hold{done, HoldID(answer.Lease.GetId()), stateOf(answer, "")}, nil
+// Hold makes a reservation.
+func (c *Client) Hold(ctx context.Context, r Reservation, options ...Option) (Hold, error) {
+	a, wire := c.writing(ctx, r.Steps, options...), Operation.wire
+	answer, err := changeHold(a, "ReserveHold", &kv.LeaseRequest{Write: a.write,
+		TtlMs: toMillis(r.TTL), GiveBackIgnoresBounds: r.GiveBackIgnoresBounds,
+		OnConfirm: convert(r.OnConfirm, wire), OnRelease: convert(r.OnRelease, wire),
+		OnLapse: convert(r.OnLapse, wire)})
+	return Hold{written(answer.Write), HoldID(answer.Lease.GetId()), stateOf(answer)}, err
 }
 
-// Confirm keeps the adds of the hold, atomically with the steps, which may be nil. It is refused if
-// the hold has lapsed, or was released, or was confirmed by another request. Instead of Write's
-// option WithLease, it takes KeepAmount, Keep and StepAmounts.
-func (c *Client) Confirm(ctx context.Context, id HoldID, steps []Step,
+// Confirm keeps the adds of the hold. It is refused if the hold has lapsed, or was released, or was
+// confirmed by another request.
+func (c *Client) Confirm(ctx context.Context, id HoldID, how Confirmation,
 	options ...Option) (Written, error) {
-	o := writeOf(steps, options, "KeepAmount Keep StepAmounts")
-	o.hold.Id, o.hold.Write = int64(id), &o.write
-	done, _, err := changeHold(c.writing(ctx, &o.write).unless(o.err), "ConfirmHold", &o.hold)
-	return done, err
+	wire := func(amount Amount) *kv.Amount {
+		return &kv.Amount{Key: []byte(amount.Key), WideDelta: amount.Delta.String()}
+	}
+	a := c.writing(ctx, how.Steps, options...)
+	a.require(how.Keep == nil || len(how.Keep) > 0, "Keep is empty; to keep nothing, use Release")
+	request := &kv.LeaseRequest{Id: int64(id), Write: a.write, Keep: convert(how.Keep, wire),
+		StepAmounts: convert(how.StepAmounts, wire)}
+	if how.KeepAmount != nil {
+		request.KeepAmount = how.KeepAmount.String()
+	}
+	answer, err := changeHold(a, "ConfirmHold", request)
+	return written(answer.Write), err
 }
 
 // Release undoes the adds of the hold now. It is refused if the hold has ended.
 func (c *Client) Release(ctx context.Context, id HoldID) (HoldStatus, error) {
 	a := c.changing(ctx)
-	_, answer, err := changeHold(a, "ReleaseHold", &kv.LeaseRequest{Id: int64(id)})
-	if state := stateOf(answer, ""); a.inDoubt && ReasonOf(err) == ReasonEnded &&
-		state != HoldConfirmed && state != HoldLapsed {
+	answer, err := changeHold(a, "ReleaseHold", &kv.LeaseRequest{Id: int64(id)})
+	if e, ok := err.(*RefusedError); ok && a.inDoubt && e.Reason == ReasonEnded &&
+		e.State != HoldConfirmed && e.State != HoldLapsed {
 		err = &UnknownError{text: "the hold has ended, perhaps by this call"}
 	}
-	if err != nil {
-		return HoldStatus{}, err
-	}
-	return statusOf(answer.Lease, stateOf(answer, HoldReleased), answer.StepsSkipped), nil
+	return statusOf(answer.Lease, stateOf(answer), answer.StepsSkipped), err
 }
 
 // Extend makes the hold last for at least ttl from now, and returns the time that it has left. It
 // is refused if the hold has ended.
 func (c *Client) Extend(ctx context.Context, id HoldID, ttl time.Duration) (time.Duration, error) {
-	_, answer, err := changeHold(c.changing(ctx), "ExtendHold",
-		&kv.LeaseRequest{Id: int64(id), TtlMs: toMillis(ttl)})
-	return fromMillis(answer.GetLease().GetLeftMs()), err
+	request := &kv.LeaseRequest{Id: int64(id), TtlMs: toMillis(ttl)}
+	answer, err := changeHold(c.changing(ctx), "ExtendHold", request)
+	return fromMillis(answer.Lease.GetLeftMs()), err
 }
 
 // HoldStatus tells what became of the hold. Its end is kept for as long as a request id.
 func (c *Client) HoldStatus(ctx context.Context, id HoldID) (HoldStatus, error) {
 	answer, err := callLease(c.reading(ctx), "GetHold", &kv.LeaseRequest{Id: int64(id)})
-	if err != nil {
-		return HoldStatus{}, err
-	}
-	return statusOf(answer.Lease, stateOf(answer, HoldUnknown), answer.StepsSkipped), nil
+	return statusOf(answer.Lease, stateOf(answer), answer.StepsSkipped), err
 }
 
 // Holds lists the holds whose amounts are neither kept nor back. It reads them in pages, each at
@@ -126,9 +140,6 @@ func (c *Client) HoldStatus(ctx context.Context, id HoldID) (HoldStatus, error) 
 func (c *Client) Holds(ctx context.Context) (holds []HoldStatus, _ error) {
 	for request := (&kv.LeaseRequest{}); ; {
 		page, err := callLease(c.reading(ctx), "ListHolds", request)
-		if err != nil {
-			return nil, err
-		}
 		for _, hold := range page.List {
 			state := HoldOpen
 			if hold.Refusal != "" {
@@ -137,47 +148,35 @@ func (c *Client) Holds(ctx context.Context) (holds []HoldStatus, _ error) {
 			holds, request.Id = append(holds, statusOf(hold, state, false)), hold.Id
 		}
 		if !page.More {
-			return holds, nil
+			return holds, err
 		}
 	}
 }
 
-// changeHold also returns the answer with a refusal.
-func changeHold(a *attempts, method string,
-	request *kv.LeaseRequest) (done Written, _ *kv.LeaseResponse, _ error) {
+func changeHold(a *attempts, method string, request *kv.LeaseRequest) (*kv.LeaseResponse, error) {
 	answer, err := callLease(a, method, request)
-	if err != nil {
-		return Written{}, nil, err
+	e, _ := refusalOf(a.write, answer.Write, answer.RefusedKey).(*RefusedError)
+	switch {
+	case answer.Result == kv.LeaseResponse_NOT_FOUND:
+		e = &RefusedError{Reason: ReasonEnded, text: "the hold has ended, or never existed; " +
+			"its state is " + string(stateOf(answer))}
+	case answer.Result == kv.LeaseResponse_EXISTS:
+		e = &RefusedError{Reason: ReasonRequestIDReused, text: "another hold has this request id"}
+	case e == nil:
+		return answer, err
 	}
-	switch answer.Result {
-	case kv.LeaseResponse_NOT_FOUND:
-		err = &RefusedError{Reason: ReasonEnded, text: fmt.Sprintf(
-			"the hold has ended, or never existed; its state is %s", stateOf(answer, HoldUnknown))}
-	case kv.LeaseResponse_EXISTS:
-		err = &RefusedError{Reason: ReasonRequestIDReused,
-			text: "another hold has this request id; choose a new one"}
-	default:
-		done, err = written(a.write, answer.Write, answer.RefusedKey)
-	}
-	if refusal, ok := err.(*RefusedError); ok {
-		refusal.State, refusal.StepsSkipped = stateOf(answer, ""), answer.StepsSkipped
-	}
-	return done, answer, err
+	e.State, e.StepsSkipped = stateOf(answer), answer.StepsSkipped
+	return &kv.LeaseResponse{}, e
 }
 
-func stateOf(answer *kv.LeaseResponse, untold HoldState) HoldState {
-	if answer.GetState() == kv.HoldState_HOLD_STATE_UNTOLD {
-		return untold
-	}
-	return either(HoldState(wordOf(kv.HoldState_name[int32(answer.State)], "HOLD_STATE_")), untold)
+func stateOf(answer *kv.LeaseResponse) HoldState {
+	return HoldState(wordOf(kv.HoldState_name[int32(answer.State)], "HOLD_STATE_"))
 }
 
 func statusOf(hold *kv.Lease, state HoldState, stepsSkipped bool) HoldStatus {
-	status := HoldStatus{ID: HoldID(hold.GetId()), State: state, Refusal: hold.GetRefusal(),
-		TimeLeft: fromMillis(hold.GetLeftMs()), StepsSkipped: stepsSkipped}
-	for _, add := range hold.GetGiveBack() {
-		status.GiveBack = append(status.GiveBack,
-			Amount{string(add.Key), fromWide(add.WideDelta, add.Delta)})
-	}
-	return status
+	giveBack := convert(hold.GetGiveBack(), func(add *kv.GiveBack) Amount {
+		return Amount{string(add.Key), decode(add.WideDelta, add.Delta)}
+	})
+	return HoldStatus{HoldID(hold.GetId()), state, fromMillis(hold.GetLeftMs()), giveBack,
+		hold.GetRefusal(), stepsSkipped}
 }

@@ -2,7 +2,6 @@ package flotilla
 
 import (
 	"context"
-	"math"
 	"math/big"
 
 	kv "example.org/flotilla/flotillav1"
@@ -10,16 +9,13 @@ import (
 
 // An Entry is one journaled add.
 type Entry struct {
-	Version  Version
-	Position int // orders the entries of one version
-	Delta    *big.Int
-	Sum      *big.Int // after the add
-	Note     string
-	// Gap says that the counter was changed otherwise since the entry before, or that entries are
-	// deleted there.
-	Gap bool
-	// Rewritten says that somebody has put or imported this entry's row.
-	Rewritten bool
+	Version   Version
+	Position  int // orders the entries of one version
+	Delta     *big.Int
+	Sum       *big.Int // after the add
+	Note      string
+	Gap       bool // since the entry before, the counter was changed otherwise, or entries deleted
+	Rewritten bool // somebody has put or imported this entry's row
 }
 
 // A Balance is what a counter held at a version.
@@ -35,50 +31,41 @@ type Balance struct {
 type StatementQuery struct {
 	After, Until Version // an Until of 0 is now
 	NewestFirst  bool
-	Limit        int    // at most 1,000; 0 stands for 100
+	Limit        uint32 // at most 1,000; 0 stands for 100
 	Cursor       string // of the page before, whose query was otherwise the same
 }
 
 // A Statement is a page of entries.
 type Statement struct {
 	Entries []Entry
-	// Cursor leads to the next page, and never expires. It is empty on the last one.
-	Cursor string
-	// Closing is the balance as of Until. Only the page that reaches there has it.
-	Closing *Balance
+	Cursor  string   // leads to the next page, and never expires; empty on the last one
+	Closing *Balance // as of Until, on the page that reaches there
 }
 
 // Statement returns a page of the counter's journaled adds.
 func (c *Client) Statement(ctx context.Context, key string,
 	query StatementQuery) (Statement, error) {
-	answer, err := unary[kv.StatementResponse](c.reading(ctx), "Statement", &kv.StatementRequest{
+	page, err := unary[kv.StatementResponse](c.reading(ctx), "Statement", &kv.StatementRequest{
 		Key: []byte(key), After: uint64(query.After), Until: uint64(query.Until),
-		NewestFirst: query.NewestFirst, Cursor: query.Cursor,
-		Limit: uint32(lesser(uint64(query.Limit), math.MaxUint32))})
-	if err != nil {
-		return Statement{}, err
-	}
-	page := Statement{Cursor: answer.Cursor}
-	for _, e := range answer.Entries {
-		page.Entries = append(page.Entries, Entry{Version(e.Version), int(e.Position),
-			fromWide(e.Delta, 0), fromWide(e.Sum, 0), string(e.Note), e.Gap, e.Rewritten})
-	}
-	if closing := balanceOf(answer.Closing); answer.Closing != nil {
-		page.Closing = &closing
-	}
-	return page, nil
+		NewestFirst: query.NewestFirst, Cursor: query.Cursor, Limit: query.Limit})
+	return Statement{convert(page.Entries, entryOf), page.Cursor, balanceOf(page.Closing)}, err
 }
 
 // Balance returns what the counter held at a version of any age, by its journal. 0 is now.
-func (c *Client) Balance(ctx context.Context, key string, at Version) (Balance, error) {
+func (c *Client) Balance(ctx context.Context, key string, at Version) (*Balance, error) {
 	request := &kv.BalanceRequest{Key: []byte(key), At: uint64(at)}
 	answer, err := unary[kv.BalanceResponse](c.reading(ctx), "Balance", request)
-	if err != nil {
-		return Balance{}, err
-	}
-	return balanceOf(answer), nil
+	return balanceOf(answer), err
 }
 
-func balanceOf(b *kv.BalanceResponse) Balance {
-	return Balance{fromWide(b.GetSum(), 0), Version(b.GetAt()), b.GetGap(), b.GetExact()}
+func entryOf(e *kv.JournalEntry) Entry {
+	return Entry{Version(e.Version), int(e.Position), decode(e.Delta, 0), decode(e.Sum, 0),
+		string(e.Note), e.Gap, e.Rewritten}
+}
+
+func balanceOf(b *kv.BalanceResponse) *Balance {
+	if b.GetSum() == "" {
+		return nil
+	}
+	return &Balance{decode(b.Sum, 0), Version(b.At), b.Gap, b.Exact}
 }

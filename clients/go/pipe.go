@@ -26,7 +26,7 @@ const (
 type pipe struct {
 	link      *link
 	ids       atomic.Uint64
-	calls     chan *kv.PipeCall         // unbuffered, so a caller knows whether its call may have been sent
+	calls     chan *kv.PipeCall         // unbuffered, so a caller knows what may be sent
 	waiting   sync.Map                  // by the id of a call, the channel for its reply
 	owedSince atomic.Pointer[time.Time] // nil: the server owes no message
 	broken    chan struct{}
@@ -49,7 +49,7 @@ func (p *pipe) call(ctx context.Context, request *kv.PipeCall,
 	timeout time.Duration) (*kv.PipeReply, *failure) {
 	request = &kv.PipeCall{Id: p.ids.Add(1), TimeoutUs: uint64(timeout.Microseconds()) + 1,
 		Request: request.Request}
-	f := checkSize(request)
+	f := unsendable(ctx, request)
 	replies := make(chan *kv.PipeReply, 1)
 	p.waiting.Store(request.Id, replies)
 	defer p.waiting.Delete(request.Id)
@@ -82,9 +82,8 @@ func (p *pipe) call(ctx context.Context, request *kv.PipeCall,
 
 func (p *pipe) run() {
 	defer close(p.broken)
-	l := p.link
 	// Hints are ignored, but only a pipe that asks for them hears that its server is leaving.
-	s, f := l.open(l.ctx, keyValue+"Pipe", bothWays,
+	s, f := p.link.open(p.link.ctx, keyValue+"Pipe", bothWays,
 		"flotilla-hints", "advertised", "flotilla-program", strconv.Itoa(os.Getpid()))
 	if p.cause = f; f != nil {
 		return
@@ -95,7 +94,7 @@ func (p *pipe) run() {
 		var message kv.PipeResponse
 		if p.cause = s.receive(&message); p.cause != nil {
 			if p.cause.code == codes.InvalidArgument {
-				p.cause.kind = nil // an old server has met an unknown field, perhaps of another call
+				p.cause.kind = nil // an old server lacks a field, perhaps of another call
 			}
 			return
 		}
@@ -106,21 +105,18 @@ func (p *pipe) run() {
 			}
 		}
 		if message.Leaving {
-			l.retire()
+			p.link.retire()
 		}
 	}
 }
 
 func (p *pipe) send(s *stream) {
-	defer s.close()
 	for {
 		select {
 		case first := <-p.calls:
 			now := time.Now()
 			p.owedSince.CompareAndSwap(nil, &now)
-			if s.send(p.gather(first)) != nil {
-				return
-			}
+			s.send(p.gather(first))
 		case <-p.broken:
 			return
 		}

@@ -206,7 +206,7 @@ func TestATransactionThatLocksLeavesAServerThatDoesNotBeginIt(t *testing.T) {
 	t.Parallel()
 	_, server := serve(t, 1)
 	fails(t, errorOf(plainClient(t, server).Transact(ctx, func(txn *flotilla.Txn) error {
-		return errorOf(txn.Get(ctx, "k", flotilla.ForUpdate()))
+		return errorOf(txn.ForUpdate().Get(ctx, "k"))
 	})), flotilla.ErrDenied)
 }
 
@@ -265,9 +265,9 @@ func TestAShortCallGetsPastAFrozenAddress(t *testing.T) {
 func firstEvent(t *testing.T, client *flotilla.Client) {
 	limited, cancel := context.WithTimeout(ctx, patience)
 	t.Cleanup(cancel)
-	watch := must(client.Watch(limited, flotilla.Key("k"), flotilla.Since(1)))
+	watch := must(client.Watch(limited, flotilla.Key("k"), &flotilla.WatchOptions{Since: 1}))
 	if _, ok := <-watch.Events(); !ok {
-		t.Fatal(watch.Err())
+		t.Fatal(watch.Close())
 	}
 }
 

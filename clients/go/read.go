@@ -2,143 +2,136 @@ package flotilla
 
 import (
 	"context"
+	"math"
 
 	kv "example.org/flotilla/flotillav1"
 )
 
 const pageRows = 1000
 
-// Get returns the key's row, or nil if it has no value. Its options are At and InMode.
-func (c *Client) Get(ctx context.Context, key string, options ...Option) (*Row, error) {
-	o := gather(options, "At InMode")
-	request := &kv.GetRequest{Key: []byte(key), At: uint64(o.at), Mode: kv.ReadMode(o.mode)}
-	reply, err := c.reading(ctx).unless(o.err).piped(
-		&kv.PipeCall{Request: &kv.PipeCall_Get{Get: request}})
-	return rowOf(key, reply.GetGet()), err
+// A Reader has the reads of a Client, of a Txn, or of the past; see Client.At.
+type Reader struct {
+	ask  func(context.Context, *kv.PipeCall) (*kv.PipeReply, error)
+	at   uint64
+	mode Mode
 }
 
-// GetMany returns the row or nil for each of up to 10,000 keys, all as of one moment. It takes the
-// option At.
-func (c *Client) GetMany(ctx context.Context, keys []string, options ...Option) ([]*Row, error) {
-	o := gather(options, "At")
-	return getAll(keys, func(request *kv.BatchGetRequest) (*kv.PipeReply, error) {
-		request.At = uint64(o.at)
-		reply, err := c.reading(ctx).unless(o.err).piped(
-			&kv.PipeCall{Request: &kv.PipeCall_BatchGet{BatchGet: request}})
-		o.at = either(o.at, Version(reply.GetBatchGet().GetAsOf()))
-		return reply, err
-	})
+// At reads as of a version; see also VersionAt. 0 is now.
+func (c *Client) At(version Version) Reader { return Reader{ask: c.ask, at: uint64(version)} }
+
+// A Mode trades the freshness of a read for its cost (docs/reference/api.md, "Reads").
+type Mode = kv.ReadMode
+
+// The modes of a read.
+const (
+	Linearizable = kv.ReadMode_READ_MODE_LINEARIZABLE // the default
+	Follower     = kv.ReadMode_READ_MODE_FOLLOWER     // as fresh, from the nearest replica
+	ReadIndex    = kv.ReadMode_READ_MODE_READ_INDEX   // as fresh, without relying on clocks
+	Snapshot     = kv.ReadMode_READ_MODE_SNAPSHOT     // at a new timestamp
+	Stale        = kv.ReadMode_READ_MODE_STALE        // what any replica has, however old
+)
+
+// Get returns the key's row, or nil if it has no value.
+func (r Reader) Get(ctx context.Context, key string) (*Row, error) {
+	return r.GetInMode(ctx, key, Linearizable)
 }
 
-// getAll asks again for the keys that did not fit into an answer.
-func getAll(keys []string, ask func(*kv.BatchGetRequest) (*kv.PipeReply, error)) ([]*Row, error) {
-	rows := make([]*Row, 0, len(keys))
-	for len(rows) < len(keys) {
-		request := &kv.BatchGetRequest{}
-		for _, key := range keys[len(rows):] {
+// GetInMode is like Get. A transaction takes no other mode than the default.
+func (r Reader) GetInMode(ctx context.Context, key string, mode Mode) (*Row, error) {
+	rows, err := Reader{r.ask, r.at, mode}.GetMany(ctx, []string{key})
+	if err != nil {
+		return nil, err
+	}
+	return rows[0], nil
+}
+
+// GetMany returns the row or nil for each of up to 10,000 keys, all as of one moment.
+func (r Reader) GetMany(ctx context.Context, keys []string) ([]*Row, error) {
+	rows := make([]*Row, len(keys))
+	for done := 0; done < len(keys); { // an answer may not have room for all
+		request := &kv.BatchGetRequest{At: r.at, Mode: r.mode}
+		for _, key := range keys[done:] {
 			request.Keys = append(request.Keys, []byte(key))
 		}
-		reply, err := ask(request)
-		if err != nil {
-			return nil, err
-		}
+		reply, err := r.ask(ctx, &kv.PipeCall{Request: &kv.PipeCall_BatchGet{BatchGet: request}})
 		results := reply.GetBatchGet().GetResults()
-		if len(results) == 0 || len(results) > len(request.Keys) {
-			return nil, &notDoneError{kind: ErrUnavailable, text: "the answer is malformed"}
+		if err != nil || len(results) == 0 || len(results) > len(request.Keys) {
+			return nil, either[error](err, &failure{text: "the answer is malformed"})
 		}
 		for _, result := range results {
-			rows = append(rows, rowOf(keys[len(rows)], result))
+			if result.Found {
+				rows[done] = &Row{keys[done], result.Value, Version(result.Version)}
+			}
+			done++
 		}
+		r.at = either(r.at, reply.GetBatchGet().AsOf)
 	}
 	return rows, nil
 }
 
-func rowOf(key string, answer *kv.GetResponse) *Row {
-	if !answer.GetFound() {
-		return nil
-	}
-	return &Row{key, answer.Value, Version(answer.Version)}
+// ScanOptions narrow a scan, or turn it round.
+type ScanOptions struct {
+	After    string // go on behind this key, in the scan's direction, but never leave the span
+	Limit    uint32 // of rows; 0 sets none
+	Reverse  bool
+	KeysOnly bool
 }
 
 // Scan returns the rows of a span in order, as of one moment. It reads them in pages as they are
-// needed. Its options are After, Limit, Reverse, KeysOnly and At.
-func (c *Client) Scan(ctx context.Context, span Span, options ...Option) *Rows {
-	o := gather(options, "After Limit Reverse KeysOnly At")
-	return newRows(span, o, func(request *kv.ScanRequest) (*kv.PipeReply, error) {
-		request.Mode = kv.ReadMode_READ_MODE_SNAPSHOT
-		return c.reading(ctx).piped(&kv.PipeCall{Request: &kv.PipeCall_Scan{Scan: request}})
-	})
+// needed. The options may be nil.
+func (r Reader) Scan(ctx context.Context, span Span, options *ScanOptions) *Rows {
+	o := *either(options, &ScanOptions{})
+	if o.After != "" && o.Reverse && (span.End == "" || o.After < span.End) {
+		span.End = o.After
+	} else if o.After != "" && !o.Reverse && o.After >= span.Start {
+		span.Start = o.After + "\x00"
+	}
+	if o.After != "" && span.End != "" && span.Start >= span.End {
+		return &Rows{}
+	}
+	page := func(rows int, token []byte) (*kv.PipeReply, error) {
+		return r.ask(ctx, &kv.PipeCall{Request: &kv.PipeCall_Scan{Scan: &kv.ScanRequest{
+			Start: []byte(span.Start), End: []byte(span.End), Reverse: o.Reverse, Mode: Snapshot,
+			KeysOnly: o.KeysOnly, At: r.at, RowLimit: uint32(rows), PageToken: token}}})
+	}
+	return &Rows{ask: page, left: either(int(o.Limit), math.MaxInt)}
 }
 
 // Rows iterates over a scan, as sql.Rows does over a query. It is for one goroutine.
 type Rows struct {
-	ask     func(rowLimit int, token []byte) (*kv.PipeReply, error)
-	left    int    // rows that may still be asked for
-	token   []byte // of the next page
-	page    []*kv.Row
-	row     Row
-	version Version
-	err     error
-}
-
-func newRows(span Span, o *options, ask func(*kv.ScanRequest) (*kv.PipeReply, error)) *Rows {
-	// After only ever narrows the span, so a cursor from outside cannot lead out of a prefix.
-	if o.after != "" {
-		if o.reverse && (span.end == "" || o.after < span.end) {
-			span.end = o.after
-		} else if !o.reverse && o.after >= span.start {
-			span.start = o.after + "\x00"
-		}
-		if span.end != "" && span.start >= span.end {
-			o.limit = 0
-		}
-	}
-	page := func(rowLimit int, token []byte) (*kv.PipeReply, error) {
-		return ask(&kv.ScanRequest{Start: []byte(span.start), End: []byte(span.end),
-			Reverse: o.reverse, KeysOnly: o.keysOnly, At: uint64(o.at), RowLimit: uint32(rowLimit),
-			PageToken: token})
-	}
-	return &Rows{ask: page, left: o.limit, err: o.err}
+	ask  func(rows int, token []byte) (*kv.PipeReply, error)
+	left int              // rows that may still be asked for
+	page *kv.ScanResponse // the last that has come
+	rest []*kv.Row        // of that page
+	row  *kv.Row
+	err  error
 }
 
 // Next moves to the next row. It returns false at the end, or after an error; see Err.
 func (r *Rows) Next() bool {
-	for len(r.page) == 0 {
-		if r.left <= 0 || r.err != nil {
+	for len(r.rest) == 0 {
+		if r.left <= 0 || r.err != nil || r.page != nil && !r.page.More {
 			return false
 		}
-		reply, err := r.ask(lesser(r.left, pageRows), r.token)
-		page := reply.GetScan()
-		r.page, r.token, r.err = page.GetRows(), page.GetNextPageToken(), err
-		r.version = either(Version(page.GetAsOf()), r.version)
-		if r.left -= len(r.page); !page.GetMore() {
-			r.left = 0
-		}
+		reply, err := r.ask(lesser(r.left, pageRows), r.page.GetNextPageToken())
+		r.page, r.rest, r.err = either(reply.GetScan(), r.page), reply.GetScan().GetRows(), err
+		r.left -= len(r.rest)
 	}
-	r.row = Row{string(r.page[0].Key), r.page[0].Value, Version(r.page[0].Version)}
-	r.page = r.page[1:]
+	r.row, r.rest = r.rest[0], r.rest[1:]
 	return true
 }
 
 // Row returns the row that Next has moved to. It stays valid.
-func (r *Rows) Row() Row { return r.row }
+func (r *Rows) Row() Row { return Row{string(r.row.Key), r.row.Value, Version(r.row.Version)} }
 
 // Err returns the error that has ended the scan early, if any. To go on, scan with After and At.
 func (r *Rows) Err() error { return r.err }
 
-// Version returns that of the snapshot, for At or Since. It is 0 until Next has read a page.
-func (r *Rows) Version() Version { return r.version }
+// Version returns that of the snapshot, for At or a watch. It is 0 until Next has read a page.
+func (r *Rows) Version() Version { return Version(r.page.GetAsOf()) }
 
 // Close ends the scan, and returns Err. A scan keeps nothing open at the server.
 func (r *Rows) Close() error {
-	r.page, r.left = nil, 0
+	r.rest, r.left = nil, 0
 	return r.err
-}
-
-// All returns the remaining rows.
-func (r *Rows) All() (rows []Row, _ error) {
-	for r.Next() {
-		rows = append(rows, r.row)
-	}
-	return rows, r.err
 }

@@ -2,200 +2,136 @@ package flotilla
 
 import (
 	"math/big"
+	"reflect"
 
 	kv "example.org/flotilla/flotillav1"
 )
 
-// A Step is a part of a write: a Guard, an operation, or the end of a hold. Steps never change, so
-// they can be used again.
-type Step interface {
-	addTo(*kv.WriteRequest) error
-}
+// A Step is a part of a write: a Guard, an Operation, or the end of a hold. Steps never change, so
+// they can be used again. The server judges them.
+type Step interface{ addTo(*kv.WriteRequest) }
 
-type stepFunc func(*kv.WriteRequest) error
+type (
+	// An Operation changes a key.
+	Operation kv.Operation
+	// A Guard must hold, before the operations of its write, for that to be done.
+	Guard   kv.Guard
+	holdEnd kv.HoldEnd
+)
 
-func (step stepFunc) addTo(write *kv.WriteRequest) error { return step(write) }
+func (o Operation) wire() *kv.Operation      { return (*kv.Operation)(&o) }
+func (o Operation) addTo(w *kv.WriteRequest) { w.Operations = append(w.Operations, o.wire()) }
+func (g Guard) addTo(w *kv.WriteRequest)     { w.Guards = append(w.Guards, (*kv.Guard)(&g)) }
+func (e holdEnd) addTo(w *kv.WriteRequest)   { w.HoldEnds = append(w.HoldEnds, (*kv.HoldEnd)(&e)) }
 
-func operation(op *kv.Operation) Step {
-	return stepFunc(func(write *kv.WriteRequest) error {
-		write.Operations = append(write.Operations, &kv.Operation{Key: op.Key, Action: op.Action})
-		return nil
-	})
+func withSteps(write *kv.WriteRequest, steps ...Step) *kv.WriteRequest {
+	for _, step := range steps {
+		step.addTo(write)
+	}
+	return write
 }
 
 // Put sets the key.
-func Put(key string, value []byte) Step {
-	return operation(&kv.Operation{Key: []byte(key), Action: &kv.Operation_Put{Put: clone(value)}})
+func Put(key string, value []byte) Operation {
+	return Operation{Key: []byte(key), Action: &kv.Operation_Put{Put: clone(value)}}
 }
 
 // Insert sets the key, and refuses the write if the key already has a value.
-func Insert(key string, value []byte) Step {
-	return operation(&kv.Operation{Key: []byte(key),
-		Action: &kv.Operation_Insert{Insert: clone(value)}})
+func Insert(key string, value []byte) Operation {
+	return Operation{Key: []byte(key), Action: &kv.Operation_Insert{Insert: clone(value)}}
 }
 
 // Delete removes the key, if it exists.
-func Delete(key string) Step {
-	return operation(&kv.Operation{Key: []byte(key),
-		Action: &kv.Operation_Remove{Remove: &kv.Remove{}}})
+func Delete(key string) Operation {
+	return Operation{Key: []byte(key), Action: &kv.Operation_Remove{Remove: &kv.Remove{}}}
 }
 
 // Max keeps the greater of the key's number and this one, which a missing key takes.
-func Max(key string, number int64) Step {
-	return operation(&kv.Operation{Key: []byte(key), Action: &kv.Operation_Max{Max: number}})
+func Max(key string, number int64) Operation {
+	return Operation{Key: []byte(key), Action: &kv.Operation_Max{Max: number}}
 }
 
 // Min keeps the smaller of the key's number and this one, which a missing key takes.
-func Min(key string, number int64) Step {
-	return operation(&kv.Operation{Key: []byte(key), Action: &kv.Operation_Min{Min: number}})
+func Min(key string, number int64) Operation {
+	return Operation{Key: []byte(key), Action: &kv.Operation_Min{Min: number}}
 }
 
-// An Addition is the Step that adds to a number. Each of its methods returns a changed copy.
-type Addition struct {
-	key, note, wideDelta       string
-	delta                      int64
-	minimum, maximum           *kv.Bound
-	escrow, journal, mustExist bool
-	err                        error
+// A Number is a delta or a bound. Only a *big.Int needs cluster version 7.
+type Number interface {
+	~int | ~int32 | ~int64 | *big.Int
 }
 
-// Add adds to a number of 64 bits. A missing key counts as 0.
-func Add(key string, delta int64) Addition { return Addition{key: key, delta: delta} }
-
-// AddWide is like Add, but the number, the delta and the bounds may have 128 bits.
-func AddWide(key string, delta *big.Int) Addition {
-	return Addition{key: key, wideDelta: delta.String(), err: checkWide(delta)}
+// Add adds to a number; a missing key counts as 0. If the delta is a *big.Int, then it, the sum
+// and the bounds may have 128 bits, and otherwise 64.
+func Add[N Number](key string, delta N, options ...AddOption) Operation {
+	amount := encode(delta)
+	add := &kv.Add{Delta: amount.Value, WideDelta: amount.WideValue}
+	for _, option := range options {
+		option(add)
+	}
+	return Operation{Key: []byte(key), Action: &kv.Operation_Add{Add: add}}
 }
+
+func encode(number any) *kv.Bound {
+	if wide, ok := number.(*big.Int); ok {
+		return &kv.Bound{WideValue: wide.String()}
+	}
+	return &kv.Bound{Value: reflect.ValueOf(number).Int()}
+}
+
+// An AddOption changes an Add.
+type AddOption func(*kv.Add)
 
 // AtLeast refuses the write if the sum is smaller.
-func (a Addition) AtLeast(minimum int64) Addition {
-	a.minimum = &kv.Bound{Value: minimum}
-	return a
-}
+func AtLeast[N Number](bound N) AddOption { return func(a *kv.Add) { a.Minimum = encode(bound) } }
 
 // AtMost refuses the write if the sum is greater.
-func (a Addition) AtMost(maximum int64) Addition {
-	a.maximum = &kv.Bound{Value: maximum}
-	return a
-}
-
-// AtLeastWide is AtLeast for AddWide.
-func (a Addition) AtLeastWide(minimum *big.Int) Addition {
-	a.minimum, a.err = a.wideBound(minimum)
-	return a
-}
-
-// AtMostWide is AtMost for AddWide.
-func (a Addition) AtMostWide(maximum *big.Int) Addition {
-	a.maximum, a.err = a.wideBound(maximum)
-	return a
-}
+func AtMost[N Number](bound N) AddOption { return func(a *kv.Add) { a.Maximum = encode(bound) } }
 
 // Escrow returns no sum. In exchange, writes over several ranges can share the key.
-func (a Addition) Escrow() Addition {
-	a.escrow = true
-	return a
-}
-
-// Journal leaves an entry for Client.Statement. The note may be empty.
-func (a Addition) Journal(note string) Addition {
-	a.journal, a.note = true, note
-	return a
-}
+func Escrow() AddOption { return func(a *kv.Add) { a.Escrow = true } }
 
 // MustExist refuses the write if the key has no value.
-func (a Addition) MustExist() Addition {
-	a.mustExist = true
-	return a
-}
+func MustExist() AddOption { return func(a *kv.Add) { a.MustExist = true } }
 
-func (a Addition) wideBound(bound *big.Int) (*kv.Bound, error) {
-	narrow, wide, err := toWide(bound)
-	if err == nil && wide != "" && a.wideDelta == "" {
-		err = invalid("%v does not fit into 64 bits; use AddWide for 128", bound)
-	}
-	return &kv.Bound{Value: narrow, WideValue: wide}, either(a.err, err)
-}
-
-func (a Addition) addTo(write *kv.WriteRequest) error {
-	write.Operations = append(write.Operations, &kv.Operation{Key: []byte(a.key),
-		Action: &kv.Operation_Add{Add: &kv.Add{Delta: a.delta, WideDelta: a.wideDelta,
-			Minimum: a.minimum, Maximum: a.maximum, Escrow: a.escrow, Journal: a.journal,
-			Note: []byte(a.note), MustExist: a.mustExist}}})
-	return a.err
-}
-
-// A Guard is a Step that must hold, before the operations of its write, for that to be done.
-type Guard struct{ guard *kv.Guard }
-
-func (g Guard) addTo(write *kv.WriteRequest) error {
-	if g.guard == nil {
-		return invalid("the guard is empty; make one with a function such as IfExists")
-	}
-	write.Guards = append(write.Guards, g.guard)
-	return nil
+// Journal leaves an entry for Client.Statement. The note may be empty.
+func Journal(note string) AddOption {
+	return func(a *kv.Add) { a.Journal, a.Note = true, []byte(note) }
 }
 
 // IfExists requires that the key has a value.
 func IfExists(key string) Guard {
-	return Guard{&kv.Guard{Key: []byte(key), Condition: &kv.Guard_Exists{Exists: true}}}
+	return Guard{Key: []byte(key), Condition: &kv.Guard_Exists{Exists: true}}
 }
 
 // IfAbsent requires that the key has no value.
-func IfAbsent(key string) Guard {
-	return Guard{&kv.Guard{Key: []byte(key), Condition: &kv.Guard_Exists{Exists: false}}}
-}
+func IfAbsent(key string) Guard { return Guard{Key: []byte(key), Condition: &kv.Guard_Exists{}} }
 
 // IfEquals requires that the key has this value.
 func IfEquals(key string, value []byte) Guard {
-	return Guard{&kv.Guard{Key: []byte(key), Condition: &kv.Guard_Equals{Equals: clone(value)}}}
+	return Guard{Key: []byte(key), Condition: &kv.Guard_Equals{Equals: clone(value)}}
 }
 
 // IfVersion requires that the key's value has this version, or with 0 that there is none.
 func IfVersion(key string, version Version) Guard {
-	return Guard{&kv.Guard{Key: []byte(key),
-		Condition: &kv.Guard_Version{Version: uint64(version)}}}
+	return Guard{Key: []byte(key), Condition: &kv.Guard_Version{Version: uint64(version)}}
 }
 
-// IfUnchanged requires that nothing was written to the key after a version.
-func IfUnchanged(key string, since Version) Guard { return IfRangeUnchanged(key, "", since) }
-
-// IfRangeUnchanged is IfUnchanged for the keys from start up to but not including end. An empty end
-// stands for start alone.
-func IfRangeUnchanged(start, end string, since Version) Guard {
-	return Guard{&kv.Guard{Key: []byte(start), Condition: &kv.Guard_Unchanged{
-		Unchanged: &kv.Unchanged{End: []byte(end), Version: uint64(since)}}}}
+// IfUnchanged requires that nothing was written after a version to the keys from start up to but
+// not including end. An empty end stands for start alone.
+func IfUnchanged(start, end string, since Version) Guard {
+	unchanged := &kv.Unchanged{End: []byte(end), Version: uint64(since)}
+	return Guard{Key: []byte(start), Condition: &kv.Guard_Unchanged{Unchanged: unchanged}}
 }
 
 // ConfirmHold confirms a hold atomically with a write or a transaction. If the hold is not open,
 // that is refused with ReasonHoldEnded.
-func ConfirmHold(id HoldID) Step { return holdEnd(&kv.HoldEnd{Id: int64(id)}, nil) }
+func ConfirmHold(id HoldID) Step { return holdEnd{Id: int64(id)} }
 
-// ConfirmPart is like ConfirmHold, but keeps only an amount, as KeepAmount does.
+// ConfirmPart is like ConfirmHold, but keeps only an amount, as Confirmation.KeepAmount does.
 func ConfirmPart(id HoldID, amount *big.Int) Step {
-	return holdEnd(&kv.HoldEnd{Id: int64(id), KeepAmount: amount.String()}, checkWide(amount))
+	return holdEnd{Id: int64(id), KeepAmount: amount.String()}
 }
 
 // ReleaseHold is like ConfirmHold, but undoes the adds of the hold.
-func ReleaseHold(id HoldID) Step { return holdEnd(&kv.HoldEnd{Id: int64(id), Release: true}, nil) }
-
-func holdEnd(end *kv.HoldEnd, err error) Step {
-	return stepFunc(func(write *kv.WriteRequest) error {
-		write.HoldEnds = append(write.HoldEnds, end)
-		return err
-	})
-}
-
-func addSteps(write *kv.WriteRequest, steps []Step) error {
-	for _, step := range steps {
-		if step == nil {
-			return invalid("a step cannot be nil")
-		}
-		if err := step.addTo(write); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func clone(data []byte) []byte { return append([]byte{}, data...) }
+func ReleaseHold(id HoldID) Step { return holdEnd{Id: int64(id), Release: true} }

@@ -4,6 +4,7 @@ package flotilla
 
 import (
 	"context"
+	"errors"
 	"io"
 	"regexp"
 	"strconv"
@@ -37,26 +38,28 @@ var (
 		codes.Unimplemented: ErrInvalid, codes.PermissionDenied: ErrDenied}
 )
 
-// A failure ends one attempt. Failures are shared, so only their maker may change them.
+// A failure ends one attempt, and as an error matches ErrNotDone. Failures are shared, so only
+// their maker may change them.
 type failure struct {
 	code    codes.Code
-	kind    error // of its error, if the call ends with it; otherwise nil
+	kind    error // nil stands for an ErrUnavailable that may be the fault of this server
 	text    string
+	cause   error         // a context's error, or nil
 	pause   time.Duration // that the server asks for
 	inDoubt bool          // the attempt may have written all the same
 	ofProxy bool
 }
 
+func (f *failure) Error() string        { return "flotilla: " + f.class().Error() + ": " + f.text }
+func (f *failure) Is(target error) bool { return errors.Is(f.class(), target) }
+func (f *failure) Unwrap() error        { return f.cause }
+func (f *failure) class() error         { return either(f.kind, ErrUnavailable) }
+func (f *failure) final() bool          { return !f.Is(ErrUnavailable) && !f.Is(ErrConflict) }
+
 var closed = &failure{kind: ErrInvalid, text: "the client is closed"}
 
 func cancelled(ctx context.Context) *failure {
-	return &failure{code: codes.Canceled, text: ctx.Err().Error()}
-}
-
-func (f *failure) final() bool { return f.kind != nil }
-
-func (f *failure) notDone() *notDoneError {
-	return &notDoneError{kind: either(f.kind, ErrUnavailable), text: f.text}
+	return &failure{code: codes.Canceled, text: ctx.Err().Error(), cause: ctx.Err()}
 }
 
 func (l *link) failed(code codes.Code, text string) *failure {
@@ -70,14 +73,14 @@ func (l *link) unsent(text string) *failure {
 
 // givenUp is the failure of a call whose context or time has ended.
 func (l *link) givenUp(ctx context.Context) *failure {
-	if ctx.Err() != nil {
-		return l.failed(codes.Canceled, ctx.Err().Error())
-	}
-	return l.failed(codes.DeadlineExceeded, "no answer came in time")
+	return &failure{code: codes.DeadlineExceeded, cause: ctx.Err(), inDoubt: true,
+		text: l.address + ": no answer came in time"}
 }
 
-func checkSize(request proto.Message) *failure {
-	if proto.Size(request) > messageBytesMax {
+func unsendable(ctx context.Context, request proto.Message) *failure {
+	if ctx.Err() != nil {
+		return cancelled(ctx)
+	} else if proto.Size(request) > messageBytesMax {
 		return &failure{kind: ErrInvalid, text: "the request has more than 10 MiB; split it"}
 	}
 	return nil
@@ -135,18 +138,16 @@ func (l *link) open(ctx context.Context, method string, kind *grpc.StreamDesc,
 // place of a frozen server, so only the timeout shows whether the server lives.
 func (s *stream) exchange(ctx context.Context, request, answer proto.Message,
 	timeout time.Duration) (f *failure) {
-	if f := checkSize(request); f != nil {
+	if f := unsendable(ctx, request); f != nil {
 		return f
 	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		if request != nil {
-			f = s.send(request)
+			s.send(request)
 		}
-		if f == nil {
-			f = s.receive(answer)
-		}
+		f = s.receive(answer)
 	}()
 	inTime := await(ctx, timeout, done)
 	if !inTime {
@@ -158,27 +159,20 @@ func (s *stream) exchange(ctx context.Context, request, answer proto.Message,
 	return f
 }
 
-// send leaves it to receive to tell why a stream has ended.
-func (s *stream) send(request proto.Message) *failure {
+// send leaves it to receive to report an error, since any error ends the stream.
+func (s *stream) send(request proto.Message) {
 	s.sentBytes.Add(int64(proto.Size(request)))
-	if err := s.grpc.SendMsg(request); err != nil && err != io.EOF {
-		return s.link.failed(codes.Unavailable, status.Convert(err).Message())
-	}
-	return nil
+	_ = s.grpc.SendMsg(request)
 }
 
 func (s *stream) receive(answer proto.Message) *failure {
-	switch err := s.grpc.RecvMsg(answer); err {
-	case nil:
+	err := s.grpc.RecvMsg(answer)
+	if err == nil {
 		return nil
-	case io.EOF:
+	} else if answer.Reset(); err == io.EOF {
 		return s.link.failed(codes.Unavailable, "the server has ended the stream")
-	default:
-		return s.explain(status.Convert(err), s.grpc.Trailer())
 	}
-}
-
-func (s *stream) explain(end *status.Status, trailers metadata.MD) *failure {
+	end, trailers := status.Convert(err), s.grpc.Trailer()
 	f := s.link.failed(end.Code(), end.Message())
 	reason := strings.Join(trailers.Get("flotilla-reason"), "")
 	isCut := reason == "" && !f.final() && s.sentBytes.Load() >= proxyCutBytes

@@ -1,14 +1,9 @@
-// Decides what follows each run of a transaction's function. Under a request id:
+// The runs of a transaction are the attempts of one write. After a commit whose answer is lost:
 //
-//  1. All runs have one request id, so at most one commits.
-//  2. The function does not run again while a commit is in doubt. It could read its writes. A run
-//     that has read nothing is settled as a write is: by sending it again.
-//  3. Under the caller's request id, an earlier call may have committed. So an error of the
-//     function is passed on only when the id's record says that none has.
-//
-// Under an idempotency key, the key's record overrules whatever a later run reads or writes. So a
-// lost commit is settled by running the function again. Until a run gets an outcome, that commit
-// may still be done.
+//   - Under the client's own request id, the server settles that commit first. So the run that has
+//     committed is always the function's last one.
+//   - Under the caller's id or key, the function runs again, and the record of a commit overrules
+//     it. It may have read that commit's writes, so its error counts only without such a record.
 
 package flotilla
 
@@ -16,179 +11,154 @@ import (
 	"context"
 	"errors"
 	"math"
+	"time"
 
 	kv "example.org/flotilla/flotillav1"
+	"google.golang.org/grpc/codes"
 )
 
-// Committed describes a transaction that is done.
-type Committed struct {
-	Version Version
-	// Replayed is set only under your own RequestID or IdempotencyKey. The run that has committed
-	// may then belong to another call, so ignore what your function has computed.
-	Replayed bool
-	// Result is what the committed run gave to Txn.SetResult.
-	Result []byte
-	// StepsDiffered says that the committed run made other writes than this one.
-	StepsDiffered bool
-}
+const (
+	txnTimeMax  = 300 * time.Second
+	keyBytesMax = 4096
+)
+
+var txnOver = &failure{kind: ErrInvalid, text: "a Txn can only be used inside its function"}
 
 // Transact runs the function in a strictly serializable transaction, and commits once.
 //
 // The function runs again after a conflict or a failure, so it should have no other effects. Its
-// error rolls back and is returned as it is, unless an earlier call with the same RequestID or
-// IdempotencyKey has committed. If ctx has no deadline, settling a lost commit can take a second
-// Config.Timeout. The other options are Fingerprint, SameSteps, ReadOnly and At.
+// error rolls back and is returned as it is, unless an earlier run under your RequestID or
+// IdempotencyKey has committed. If the result is Replayed, ignore what the function has computed.
 func (c *Client) Transact(ctx context.Context, function func(*Txn) error,
-	options ...Option) (Committed, error) {
-	o := gather(options, once+"ReadOnly At")
-	begin := &kv.Begin{RequestId: o.id(), IdempotencyKey: o.write.IdempotencyKey, At: uint64(o.at),
-		Fingerprint: o.write.Fingerprint, SameSteps: o.write.SameSteps,
-		ReadOnly: o.readOnly || o.at > 0}
-	r := &runs{function: function, attempts: c.reading(ctx), begin: begin,
-		hasKey: begin.IdempotencyKey != nil}
-	r.mayRepeat = r.hasKey || o.write.RequestId != nil && !begin.ReadOnly
-	done, err := (*Committed)(nil), o.err
-	for done == nil && err == nil {
-		done, err = r.run()
+	options ...Option) (Written, error) {
+	r := &runs{attempts: c.writing(ctx, nil, options...), function: function}
+	r.anchor = r.write.RequestId
+	if err := r.retry(r.run); err != nil {
+		return Written{}, err
 	}
-	if err != nil {
-		return Committed{}, err
+	o := r.outcome
+	answer, err := &kv.WriteResponse{Refusal: o.Refusal, Text: o.Text, Version: o.Version,
+		Replayed: o.Replayed, Result: o.Result, StepsDiffered: o.StepsDiffered}, r.gaveUp
+	if err != nil && !r.ownsID {
+		answer, err = r.earlierOutcome()
 	}
-	done.Replayed = done.Replayed && r.mayRepeat
-	return *done, nil
+	if r.inDoubt && r.write.SameSteps && answer.GetRefusal() == kv.Refusal_REFUSAL_MISMATCH {
+		err = &UnknownError{IdempotencyKey: string(r.write.IdempotencyKey), text: "the run that " +
+			"used the idempotency key may be this call's own, whose answer was lost; ask LookUp"}
+	}
+	return written(answer), either(err, refusalOf(nil, answer, o.Key))
 }
 
-// runs is one call of Transact. Its methods return neither a result nor an error to ask for
-// another run.
+// View is like Transact for a function that only reads, and needs no permission to write. It
+// returns the version of the snapshot.
+func (c *Client) View(ctx context.Context, function func(*Txn) error) (Version, error) {
+	r := &runs{attempts: c.reading(ctx), function: function}
+	err := r.retry(r.run)
+	return Version(r.outcome.Version), either(err, r.gaveUp)
+}
+
 type runs struct {
-	function  func(*Txn) error
-	attempts  *attempts
-	begin     *kv.Begin
-	hasKey    bool
-	mayRepeat bool // the caller has chosen the id or key
-	inDoubt   bool // a commit is, until a later run gets an outcome
+	*attempts
+	function func(*Txn) error
+	last     *Txn
+	outcome  kv.Outcome // of the last run, unless it gave up
+	gaveUp   error      // why; no record of the id or key has this
 }
 
-func (r *runs) run() (*Committed, error) {
-	t := &Txn{attempts: r.attempts, begin: r.begin}
-	defer t.close()
-	if err := r.function(t); err != nil {
-		if own := t.end(errTxnOver); mayPass(own) {
-			return nil, r.pauseOr(own)
+func (r *runs) run(l *link) *failure {
+	if r.inDoubt && r.ownsID {
+		if f := r.settle(l, &r.outcome); f != nil || r.outcome.State == kv.Outcome_COMMITTED {
+			return f
 		}
-		return r.gaveUp(t, err)
+		r.write.RequestId = newRequestID() // settling has used the other up
+		r.anchor, r.inDoubt = r.write.RequestId, false
 	}
-	outcome, err := t.commit()
-	switch {
-	case err == nil:
-		return &Committed{Version(outcome.Version), outcome.Replayed, outcome.Result,
-			outcome.StepsDiffered}, nil
-	case ReasonOf(err) == ReasonEnded: // that is not on the record of the id or key
-		return r.gaveUp(t, err)
-	case errors.Is(err, ErrRefused):
-		return nil, r.refused(err)
-	case t.inDoubt && !r.hasKey && t.readKey != nil:
-		if done, err := r.earlierOutcome(t); done != nil || err != nil {
-			return done, err
-		}
-	case t.inDoubt && !r.inDoubt:
-		r.inDoubt, r.attempts = true, r.fresh()
-		if !r.hasKey {
-			r.function = func(again *Txn) error { again.writes = t.writes; return nil }
-		}
+	s, f := l.open(r.ctx, keyValue+"Transact", bothWays, "flotilla-heartbeats", "1")
+	if f != nil {
+		return f
 	}
-	return nil, r.pauseOr(err)
+	t := &Txn{attempts: r.attempts, stream: s, result: r.write.GetResult()}
+	t.Reader, r.last = t.reader(false), t
+	defer t.end(txnOver)
+	if _, f = t.send(r.ctx, r.begin()); f != nil {
+		return f
+	}
+	if r.gaveUp = r.function(t); r.gaveUp != nil {
+		if f = t.end(txnOver); !f.final() {
+			return f
+		}
+		return nil
+	}
+	commit := &kv.TransactRequest_Commit{Commit: &kv.Commit{Result: t.result}}
+	answer, f := t.send(r.ctx, &kv.TransactRequest{Step: commit})
+	if f == nil && answer.Outcome.LeaseEnded {
+		r.gaveUp = errLeaseEnded
+	} else if f == nil {
+		r.outcome = *answer.Outcome
+	}
+	return f
 }
 
-func (r *runs) fresh() *attempts { return r.attempts.client.reading(r.attempts.ctx) }
-
-// pauseOr returns nil if the function may run again, and otherwise the error of the call.
-func (r *runs) pauseOr(err error) error {
-	if passing, ok := err.(*notDoneError); ok && mayPass(err) {
-		if r.attempts.pause(0) {
-			return nil
-		}
-		err = r.attempts.timeUp(passing)
-	}
-	if r.inDoubt {
-		return r.unknown(err)
-	}
-	return err
+// begin puts the server's deadline before the call's, since only the server can say what was late.
+func (r *runs) begin() *kv.TransactRequest {
+	w, left, step := r.write, r.left(), r.share()
+	timeout := lesser(left-lesser(left/8, attemptTimeMin), txnTimeMax)
+	return &kv.TransactRequest{Step: &kv.TransactRequest_Begin{Begin: &kv.Begin{
+		RequestId: w.GetRequestId(), IdempotencyKey: w.GetIdempotencyKey(),
+		Fingerprint: w.GetFingerprint(), SameSteps: w.GetSameSteps(), ReadOnly: w == nil,
+		TimeoutUs: uint64(timeout.Microseconds()), StepTimeoutUs: uint64(step.Microseconds())}}}
 }
 
-// gaveUp follows a run that has ended with an error of its own.
-func (r *runs) gaveUp(t *Txn, why error) (*Committed, error) {
-	if r.mayRepeat || r.inDoubt {
-		if done, err := r.earlierOutcome(t); done != nil || err != nil {
-			return done, err
-		}
-	}
-	if r.inDoubt && r.hasKey { // a commit that is sent again gives up only if its lease has ended
-		return nil, r.unknown(why)
-	}
-	return nil, why
-}
-
-// earlierOutcome returns the commit under the id or key, or the refusal under the key, if any.
-func (r *runs) earlierOutcome(t *Txn) (*Committed, error) {
-	first, err := r.ask(t)
+// earlierOutcome returns the record that overrules the last run's error, or the error of the call.
+func (r *runs) earlierOutcome() (*kv.WriteResponse, error) {
+	first, err := r.askForRecord()
 	// If the user may not ask, it matters only where an earlier write may have misled the function.
 	mayNotAsk := errors.Is(err, ErrDenied) || errors.Is(err, ErrInvalid)
-	switch {
-	case err != nil && (!mayNotAsk || t.readKey != nil || r.inDoubt):
-		return nil, r.unknown(err)
-	case err != nil || first == nil:
-		return nil, nil
-	case first.Refusal != kv.Refusal_REFUSAL_NONE:
-		first.StepsDiffered = true // that run did not give up
-		return nil, r.refused(refused(first, nil))
+	if first != nil {
+		first.Replayed, first.StepsDiffered = true, r.write.IdempotencyKey != nil
+		return first, nil
+	} else if r.inDoubt || err != nil && (!mayNotAsk || r.last.hasRead) {
+		return nil, unknown(either(err, r.gaveUp), r.write, r.anchor)
 	}
-	return &Committed{Version(first.Version), true, first.Result, r.hasKey}, nil
+	return nil, r.gaveUp
 }
 
-// ask sends an attempt whose guards contradict each other, so only a record can answer it with
-// anything but a conflict. That conflict keeps out all runs that have read before it, and leaves
-// the id free.
-func (r *runs) ask(t *Txn) (*kv.WriteResponse, error) {
-	id, name := r.begin.RequestId, r.begin.RequestId
-	if r.hasKey {
-		id, name = newRequestID(), r.begin.IdempotencyKey
-	}
-	if r.begin.SameSteps { // a run that gave up has no steps that could be the same
-		if first, err := r.attempts.client.LookUp(r.attempts.ctx, string(name)); first == nil {
+// askForRecord sends an attempt whose guards contradict each other, so only a record can answer it
+// with anything but a conflict. That conflict leaves the id or key free.
+func (r *runs) askForRecord() (*kv.WriteResponse, error) {
+	id, key := r.write.RequestId, r.write.IdempotencyKey
+	readable := either(r.last.key, string(id)+string(key))
+	if r.write.SameSteps { // a run that gave up has no steps that could be the same
+		if first, err := r.client.LookUp(r.ctx, string(key)); first == nil && ReasonOf(err) == "" {
 			return nil, err
 		}
 		return &kv.WriteResponse{Refusal: kv.Refusal_REFUSAL_MISMATCH, Text: "an earlier run has " +
 			"used the idempotency key, and this one gave up, so no steps can be compared"}, nil
+	} else if key != nil {
+		id = newRequestID()
 	}
-	key := string(t.readKey) // the user must be allowed to read it
-	for _, write := range t.writes {
-		if len(write.Operations) > 0 {
-			key = either(key, string(write.Operations[0].Key))
-		}
-	}
-	key = either(key, string(name))
-	answer, err := r.fresh().pipedWrite(&kv.WriteRequest{RequestId: id,
-		IdempotencyKey: r.begin.IdempotencyKey, Fingerprint: r.begin.Fingerprint,
-		Guards: []*kv.Guard{{Key: id, Condition: &kv.Guard_Anchor{Anchor: math.MaxUint64}},
-			IfExists(key).guard, IfAbsent(key).guard}})
-	if err != nil || !r.hasKey && answer.Refusal != kv.Refusal_REFUSAL_NONE ||
+	write := &kv.WriteRequest{RequestId: id, IdempotencyKey: key, Fingerprint: r.write.Fingerprint}
+	anchor := Guard{Key: id, Condition: &kv.Guard_Anchor{Anchor: math.MaxUint64}}
+	answer, err := r.client.reading(r.ctx).pipedWrite(
+		withSteps(write, anchor, IfExists(readable), IfAbsent(readable)))
+	if err != nil || key == nil && isRefused(answer) ||
 		answer.Refusal == kv.Refusal_REFUSAL_GUARD && !answer.Replayed {
 		return nil, err
 	}
 	return answer, nil
 }
 
-// refused allows for SameSteps: a run that has read the writes of this call's own lost commit may
-// differ from it.
-func (r *runs) refused(refusal error) error {
-	if !r.inDoubt || !r.begin.SameSteps || ReasonOf(refusal) != ReasonMismatch {
-		return refusal
-	}
-	return &UnknownError{IdempotencyKey: string(r.begin.IdempotencyKey), text: "the run that has " +
-		"used the idempotency key may be this call's own, whose answer was lost; ask LookUp"}
-}
+var notDoneKinds = map[kv.Outcome_State]error{kv.Outcome_CONFLICT: ErrConflict,
+	kv.Outcome_ABORTED: ErrUnavailable, kv.Outcome_DEADLINE: ErrUnavailable,
+	kv.Outcome_TOO_LARGE: ErrInvalid, kv.Outcome_INVALID: ErrInvalid, kv.Outcome_DENIED: ErrDenied}
 
-func (r *runs) unknown(why error) error {
-	return unknown(why, r.begin.RequestId, r.begin.IdempotencyKey, r.begin.RequestId)
+// failureOf reads an outcome that decides nothing.
+func failureOf(outcome *kv.Outcome) *failure {
+	f := &failure{kind: notDoneKinds[outcome.GetState()], text: outcome.GetText()}
+	if outcome.GetStandby() {
+		f.kind = ErrStandby
+	} else if f.kind == nil {
+		f.code, f.inDoubt = codes.Unknown, outcome.GetState() != kv.Outcome_UNAVAILABLE
+	}
+	return f
 }

@@ -22,8 +22,14 @@ type Event struct {
 	PreviousValue   []byte  // only with the option PreviousValues
 }
 
-// A Watch delivers each change of each key, once and in order. It reconnects for as long as it
-// takes.
+// WatchOptions say what a watch reports.
+type WatchOptions struct {
+	Since          Version // the changes after it; 0 is now
+	Ordered        bool    // the events of all keys by version
+	PreviousValues bool
+}
+
+// A Watch delivers each change of each key, once and in order. It reconnects without limit.
 type Watch struct {
 	events   chan Event
 	progress atomic.Uint64
@@ -38,21 +44,18 @@ type Watch struct {
 	newest   map[string]uint64 // versions above the progress, which a new stream repeats
 }
 
-// Watch reports the changes in a span from now on, until ctx ends or the watch is closed. Its
-// options are Since, Ordered and PreviousValues. A watch from now has begun when the call returns.
-func (c *Client) Watch(ctx context.Context, span Span, options ...Option) (*Watch, error) {
-	o := gather(options, "Since Ordered PreviousValues")
-	if o.err != nil {
-		return nil, o.err
-	}
-	o.watch.Intervals = []*kv.Interval{{Start: []byte(span.start), End: []byte(span.end)}}
+// Watch reports the changes in a span, until ctx ends or the watch is closed. The options may be
+// nil. A watch from now has begun when the call returns.
+func (c *Client) Watch(ctx context.Context, span Span, options *WatchOptions) (*Watch, error) {
+	o := either(options, &WatchOptions{})
 	inner, stop := context.WithCancel(ctx)
 	begun, begin := context.WithCancel(context.Background())
 	w := &Watch{events: make(chan Event), stop: stop, done: make(chan struct{}), begin: begin,
-		attempts: c.trying(inner, c.config.Timeout), request: &o.watch, newest: map[string]uint64{}}
-	isFromNow := o.watch.After == 0
-	if !isFromNow {
-		w.advance(o.watch.After)
+		attempts: c.trying(inner, c.config.Timeout), newest: map[string]uint64{}}
+	w.request = &kv.WatchRequest{Ordered: o.Ordered, PreviousValues: o.PreviousValues,
+		Intervals: []*kv.Interval{{Start: []byte(span.Start), End: []byte(span.End)}}}
+	if o.Since > 0 {
+		w.advance(uint64(o.Since))
 	}
 	go func() {
 		if err := w.attempts.retry(w.read); inner.Err() == nil || ctx.Err() != nil {
@@ -63,13 +66,13 @@ func (c *Client) Watch(ctx context.Context, span Span, options ...Option) (*Watc
 		close(w.events)
 		begin()
 	}()
-	if <-begun.Done(); isFromNow && w.Err() != nil {
-		return nil, w.Err()
+	if <-begun.Done(); o.Since == 0 && isClosed(w.done) {
+		return nil, w.Close()
 	}
 	return w, nil
 }
 
-// Events returns the channel of events, which is closed when the watch ends; see Err. A slow
+// Events returns the channel of events, which is closed when the watch ends; see Close. A slow
 // receiver loses nothing, and gets its events later.
 func (w *Watch) Events() <-chan Event { return w.events }
 
@@ -77,16 +80,7 @@ func (w *Watch) Events() <-chan Event { return w.events }
 // can go on Since it.
 func (w *Watch) Progress() Version { return Version(w.progress.Load()) }
 
-// Err says why the watch has ended, such as ErrCompacted. It is nil while the watch runs, and if
-// Close has ended it.
-func (w *Watch) Err() error {
-	if !isClosed(w.done) {
-		return nil
-	}
-	return w.err
-}
-
-// Close ends the watch, and returns Err.
+// Close ends the watch. If that had ended already, it returns why, such as ErrCompacted.
 func (w *Watch) Close() error {
 	w.stop()
 	<-w.done
@@ -115,8 +109,7 @@ func (w *Watch) deliver(answer *kv.WatchResponse) *failure {
 	if answer.HistoryBroken {
 		return &failure{kind: ErrHistoryBroken,
 			text: "a restore or an unsafe recovery may have undone reported events" + wayOut}
-	}
-	if answer.Compacted != 0 {
+	} else if answer.Compacted != 0 {
 		return &failure{kind: ErrCompacted,
 			text: fmt.Sprintf("the history up to version %d is gone%s", answer.Compacted, wayOut)}
 	}
@@ -144,10 +137,8 @@ func (w *Watch) deliver(answer *kv.WatchResponse) *failure {
 
 // advance sets the version at which a new stream goes on. From then on, the watch never gives up.
 func (w *Watch) advance(progress uint64) {
-	a := w.attempts
-	*a = attempts{client: a.client, ctx: a.ctx, deadline: time.Now().Add(forever),
-		each: watchSilence}
-	w.request.After = progress
+	*w.attempts = *w.attempts.client.trying(w.attempts.ctx, forever)
+	w.attempts.each, w.request.After = watchSilence, progress
 	w.progress.Store(progress)
 	for key, version := range w.newest {
 		if version <= progress {

@@ -5,72 +5,61 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
-	"strings"
 
 	kv "example.org/flotilla/flotillav1"
-	"google.golang.org/grpc/codes"
 )
 
-// Written describes a write that is done.
+// An Option says how a repeat of a write, a transaction, a hold or a confirmation is recognized.
+type Option func(*kv.WriteRequest)
+
+// IdempotencyKey names a call that you may repeat yourself, such as by its order number. A repeat
+// changes nothing, and gets the first outcome.
+func IdempotencyKey(key string) Option {
+	return func(w *kv.WriteRequest) { w.IdempotencyKey = []byte(key) }
+}
+
+// Fingerprint says what was asked for under an IdempotencyKey, such as payer, payee and amount.
+// Another request under that key is then refused with ReasonMismatch.
+func Fingerprint(request string) Option {
+	return func(w *kv.WriteRequest) { w.Fingerprint = []byte(request) }
+}
+
+// SameSteps stands in place of a Fingerprint: a repeat with other steps is a mismatch.
+func SameSteps() Option { return func(w *kv.WriteRequest) { w.SameSteps = true } }
+
+// RequestID is cheaper than an IdempotencyKey, but covers only a repeat of the same steps.
+func RequestID(id string) Option { return func(w *kv.WriteRequest) { w.RequestId = []byte(id) } }
+
+// Result is stored by the first run under an IdempotencyKey, and every repeat gets it.
+func Result(result []byte) Option { return func(w *kv.WriteRequest) { w.Result = clone(result) } }
+
+// Written describes a write or a transaction that is done.
 type Written struct {
 	Version Version
-	// Numbers has the result of each Max, Min, and Add without Escrow, in order.
-	Numbers []*big.Int
+	Numbers []*big.Int // of a write: the result of each Max, Min, and Add without Escrow, in order
 	// Replayed says that an earlier attempt had done it, in this call or in another with the same
 	// request id or idempotency key.
-	Replayed bool
-	// Result is what the run that was done has stored under the idempotency key.
-	Result []byte
-	// StepsDiffered says that this first run had other steps. Numbers are then its sums.
-	StepsDiffered bool
+	Replayed      bool
+	Result        []byte // that this first run has stored under the idempotency key
+	StepsDiffered bool   // the first run had other steps, and Numbers are its sums
 }
 
 // Write checks all guards and applies all operations in order, atomically and once.
-//
-// Its options are IdempotencyKey, Fingerprint, SameSteps, Result, RequestID and WithLease.
 func (c *Client) Write(ctx context.Context, steps []Step, options ...Option) (Written, error) {
-	return c.write(ctx, writeOf(steps, options, "WithLease"))
+	a := c.writing(ctx, steps, options...)
+	a.anchor = anchorOf(a.write)
+	answer, err := a.pipedWrite(a.write)
+	return written(answer), either(err, refusalOf(a.write, answer, nil))
 }
 
-// Put is a Write that sets one key. It also takes the option TTL.
-func (c *Client) Put(ctx context.Context, key string, value []byte,
-	options ...Option) (Written, error) {
-	return c.write(ctx, writeOf([]Step{Put(key, value)}, options, "WithLease TTL"))
+// Put is a Write that sets one key.
+func (c *Client) Put(ctx context.Context, key string, value []byte, o ...Option) (Written, error) {
+	return c.Write(ctx, []Step{Put(key, value)}, o...)
 }
 
 // Delete is a Write that removes one key.
 func (c *Client) Delete(ctx context.Context, key string, options ...Option) (Written, error) {
 	return c.Write(ctx, []Step{Delete(key)}, options...)
-}
-
-// writeOf gathers the options of any write, and those that are named, and completes the request.
-func writeOf(steps []Step, given []Option, names string) *options {
-	o := gather(given, once+"Result "+names)
-	o.write.RequestId = o.id()
-	o.check(addSteps(&o.write, steps))
-	return o
-}
-
-func (c *Client) write(ctx context.Context, o *options) (Written, error) {
-	write := &o.write
-	o.require(o.lease == 0 || o.ttl == 0, "give either TTL or WithLease")
-	o.require(o.lease == 0 && o.ttl == 0 || write.IdempotencyKey == nil,
-		"a write with a lease takes no IdempotencyKey; give a RequestID")
-	switch {
-	case o.err != nil:
-		return Written{}, o.err
-	case o.lease != 0:
-		return writeWithLease(c.writing(ctx, write), o.lease)
-	case o.ttl != 0:
-		return c.writeWithTTL(ctx, o.ttl, write)
-	}
-	a := c.writing(ctx, write)
-	a.anchor = anchorOf(write)
-	answer, err := a.pipedWrite(write)
-	if err != nil {
-		return Written{}, err
-	}
-	return written(write, answer, nil)
 }
 
 // DeleteSpan deletes the keys of a span, and returns their number. That is too low if an answer was
@@ -79,172 +68,112 @@ func (c *Client) DeleteSpan(ctx context.Context, span Span) (deleted uint64, _ e
 	if span == (Span{}) {
 		return 0, invalid("the span to delete has no limits; to delete all keys, give Everything()")
 	}
-	request := &kv.DeleteSpanRequest{Start: []byte(span.start), End: []byte(span.end),
-		ToLastKey: span.end == ""}
+	request := &kv.DeleteSpanRequest{Start: []byte(span.Start), End: []byte(span.End),
+		ToLastKey: span.End == ""}
 	for hasBegun := false; ; hasBegun = true {
 		answer, err := unary[kv.DeleteSpanResponse](c.changing(ctx), "DeleteSpan", request)
 		if hasBegun && errors.Is(err, ErrNotDone) {
-			err = unknown(err, nil, nil, nil) // a part of the span is gone
-		}
-		if err != nil {
-			return deleted, err
+			err = unknown(err, nil, nil) // a part of the span is gone
 		}
 		if deleted += answer.Deleted; !answer.More {
-			return deleted, nil
+			return deleted, err
 		}
 		request.Start, request.AsOf = answer.Resume, answer.AsOf
 	}
 }
 
-// An Outcome says what became of a request id at one anchor.
-type Outcome struct {
-	Committed bool
-	Version   Version
-}
-
-// Outcome settles a write or a transaction: it has committed, or from now on it never will. Asking
-// uses the request id up.
+// Outcome settles a write or a transaction. It returns the version of its commit, or 0 if it has
+// not committed, and then it never will: asking uses the request id up.
 //
 // An UnknownError has both arguments. The anchor of a write is the first key that it inserts, or
 // else that of its first operation. That of a transaction is its request id. With a wrong anchor,
 // the answer says nothing about the write.
-func (c *Client) Outcome(ctx context.Context, requestID, anchor string) (Outcome, error) {
-	if requestID == "" || anchor == "" {
-		return Outcome{}, invalid("only the outcome of a plain write or a transaction can be " +
-			"asked for, by its request id and anchor; repeat any other call with its key or id")
-	}
-	request := &kv.OutcomeRequest{RequestId: []byte(requestID), Anchor: []byte(anchor)}
-	a := c.writing(ctx, &kv.WriteRequest{RequestId: request.RequestId})
-	a.anchor = request.Anchor
-	var answer kv.Outcome
-	err := a.retry(func(l *link) *failure {
-		if f := l.call(ctx, keyValue+"Status", request, &answer, a.share()); f != nil {
-			return f
-		}
-		switch answer.State {
-		case kv.Outcome_COMMITTED, kv.Outcome_ABORTED, kv.Outcome_REFUSED:
-			return nil
-		case kv.Outcome_DENIED, kv.Outcome_INVALID:
-			return &failure{kind: notDoneKinds[answer.State], text: answer.Text}
-		}
-		return l.failed(codes.Unknown, answer.Text)
-	})
-	if err != nil || answer.State != kv.Outcome_COMMITTED {
-		return Outcome{}, err
-	}
-	return Outcome{true, Version(answer.Version)}, nil
+func (c *Client) Outcome(ctx context.Context, requestID, anchor string) (Version, error) {
+	a, outcome := c.writing(ctx, nil, RequestID(requestID)), &kv.Outcome{}
+	a.require(anchor != "", "without an anchor, the outcome cannot be asked for; repeat the call")
+	a.anchor = []byte(anchor)
+	err := a.retry(func(l *link) *failure { return a.settle(l, outcome) })
+	return Version(outcome.Version), err
 }
 
-// A KeyOutcome says what became of the first run under an idempotency key.
-type KeyOutcome struct {
-	Done    bool
-	Version Version
-	Result  []byte
-	Reason  Reason // unless it is Done
+// settle asks for the outcome of the write. Unless that fails, it is committed or aborted.
+func (a *attempts) settle(l *link, outcome *kv.Outcome) *failure {
+	request := &kv.OutcomeRequest{RequestId: a.write.RequestId, Anchor: a.anchor}
+	f := l.call(a.ctx, keyValue+"Status", request, outcome, a.share())
+	if f != nil || outcome.State == kv.Outcome_COMMITTED || outcome.State == kv.Outcome_ABORTED {
+		return f
+	}
+	return failureOf(outcome)
 }
 
-// LookUp returns the outcome of an idempotency key, or nil. It does not use the key up, so after
-// nil a run that is under way may still be done.
-func (c *Client) LookUp(ctx context.Context, idempotencyKey string) (*KeyOutcome, error) {
+// LookUp returns what the first run under an idempotency key has written, or its RefusedError, or
+// neither. It does not use the key up, so a run that is under way may still be done.
+func (c *Client) LookUp(ctx context.Context, idempotencyKey string) (*Written, error) {
 	request := &kv.LookUpRequest{IdempotencyKey: []byte(idempotencyKey)}
 	answer, err := unary[kv.LookUpResponse](c.reading(ctx), "LookUp", request)
-	if err != nil || !answer.Found {
-		return nil, err
+	if !answer.Found || isRefused(answer.Outcome) {
+		return nil, either(err, refusalOf(nil, answer.Outcome, nil))
 	}
-	first := answer.Outcome
-	if first.GetRefusal() != kv.Refusal_REFUSAL_NONE {
-		return &KeyOutcome{Reason: reasonFor(first.Refusal)}, nil
-	}
-	return &KeyOutcome{true, Version(first.GetVersion()), first.GetResult(), ""}, nil
+	first := written(answer.Outcome)
+	return &first, nil
 }
 
 // anchorOf returns nil for a write that ends holds, since their steps decide its anchor.
 func anchorOf(write *kv.WriteRequest) []byte {
-	if len(write.HoldEnds) > 0 {
+	if len(write.HoldEnds) > 0 || len(write.Operations)+len(write.Guards) == 0 {
 		return nil
+	} else if len(write.Operations) == 0 {
+		return write.Guards[0].Key
 	}
 	for _, operation := range write.Operations {
-		if _, inserts := operation.Action.(*kv.Operation_Insert); inserts {
+		if operation.GetInsert() != nil {
 			return operation.Key
 		}
 	}
-	if len(write.Operations) > 0 {
-		return write.Operations[0].Key
-	}
-	if len(write.Guards) > 0 {
-		return write.Guards[0].Key
-	}
-	return nil
+	return write.Operations[0].Key
 }
 
-// written reads the answer to a write. otherKey is that of a refused step that the server has
-// added.
-func written(write *kv.WriteRequest, answer *kv.WriteResponse, otherKey []byte) (Written, error) {
-	if answer.GetRefusal() != kv.Refusal_REFUSAL_NONE {
-		return Written{}, refusedWrite(write, answer, otherKey)
+func isRefused(answer *kv.WriteResponse) bool { return answer.GetRefusal() != 0 }
+
+func written(answer *kv.WriteResponse) Written {
+	if answer == nil || isRefused(answer) {
+		return Written{}
 	}
-	done := Written{Version: Version(answer.GetVersion()), Replayed: answer.GetReplayed(),
-		Result: answer.GetResult(), StepsDiffered: answer.GetStepsDiffered()}
-	for _, wide := range answer.GetWideNumbers() { // they stand in place of the others
-		done.Numbers = append(done.Numbers, fromWide(wide, 0))
+	numbers := convert(answer.Numbers, big.NewInt)
+	if len(answer.WideNumbers) > 0 {
+		numbers = convert(answer.WideNumbers, func(wide string) *big.Int { return decode(wide, 0) })
 	}
-	for i := len(done.Numbers); i < len(answer.GetNumbers()); i++ {
-		done.Numbers = append(done.Numbers, big.NewInt(answer.Numbers[i]))
-	}
-	return done, nil
+	return Written{Version(answer.Version), numbers, answer.Replayed, answer.Result,
+		answer.StepsDiffered}
 }
 
-// refusedWrite names the step that the answer's index points at.
-func refusedWrite(write *kv.WriteRequest, answer *kv.WriteResponse, key []byte) *RefusedError {
-	reason, index := reasonFor(answer.Refusal), int(answer.Index)
+// refusalOf names the step of the write that the answer's index points at. Without a write, or for
+// a step that the server has added, it takes the given key.
+func refusalOf(write *kv.WriteRequest, answer *kv.WriteResponse, key []byte) error {
+	if !isRefused(answer) {
+		return nil
+	}
+	reason := Reason(wordOf(either(kv.Refusal_name[int32(answer.Refusal)], "OTHER"), "REFUSAL_"))
+	e := &RefusedError{Reason: reason, Key: string(key), Replayed: answer.Replayed,
+		StepsDiffered: answer.StepsDiffered, text: answer.Text + advice[reason]}
+	index := int(answer.Index)
 	if reason == ReasonGuard || reason == ReasonTooOld || reason == ReasonWork {
-		index -= len(write.Guards) // those count the guards first
+		index -= len(write.GetGuards()) // those count the guards first
+	} else if reason == ReasonBound && write != nil {
+		e.Number = decode(answer.WideNumber, answer.Number)
 	}
 	switch {
 	case answer.StepsDiffered || reason == ReasonMismatch || reason == ReasonRequestIDReused:
-		key = nil
-	case reason == ReasonHoldEnded:
-		if key = nil; index < len(write.HoldEnds) {
-			answer.Text = fmt.Sprintf("%v: %s", HoldID(write.HoldEnds[index].Id), answer.Text)
-		}
+		e.Key = ""
+	case reason == ReasonHoldEnded && index < len(write.GetHoldEnds()):
+		e.text = fmt.Sprintf("%v: %s", HoldID(write.HoldEnds[index].Id), e.text)
 	case index < 0:
-		key = write.Guards[answer.Index].Key
-	case index < len(write.Operations):
-		key = write.Operations[index].Key
+		e.Key = string(write.Guards[answer.Index].Key)
+	case index < len(write.GetOperations()):
+		e.Key = string(write.Operations[index].Key)
 	}
-	refusal := refused(answer, key)
-	if reason == ReasonBound {
-		refusal.Number = fromWide(answer.WideNumber, answer.Number)
-	}
-	return refusal
-}
-
-// A verdict is the answer to a write, or the outcome of a transaction.
-type verdict interface {
-	GetRefusal() kv.Refusal
-	GetText() string
-	GetReplayed() bool
-	GetStepsDiffered() bool
-}
-
-var advice = map[Reason]string{
-	ReasonRequestIDReused: "; asking for its outcome also uses an id up, so take a new one",
-	ReasonMissing:         "; check its name, or create it first",
-	ReasonMismatch:        "; LookUp tells the key's outcome, and a new request needs a new key",
-	ReasonHoldEnded:       "; HoldStatus tells what became of it",
-}
-
-func refused(answer verdict, key []byte) *RefusedError {
-	e := &RefusedError{Reason: reasonFor(answer.GetRefusal()), Key: string(key),
-		Replayed: answer.GetReplayed(), StepsDiffered: answer.GetStepsDiffered()}
-	if e.text = answer.GetText() + advice[e.Reason]; e.Key != "" {
+	if e.Key != "" {
 		e.text = fmt.Sprintf("%q: %s", e.Key, e.text)
 	}
 	return e
 }
-
-func reasonFor(refusal kv.Refusal) Reason {
-	return either(Reason(wordOf(kv.Refusal_name[int32(refusal)], "REFUSAL_")), ReasonOther)
-}
-
-func wordOf(name, prefix string) string { return strings.ToLower(strings.TrimPrefix(name, prefix)) }

@@ -5,48 +5,37 @@ package flotillatest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"hash/maphash"
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"example.org/flotilla"
 )
 
 const (
-	// The kernel gives higher ports to outgoing connections.
-	firstPort, ports = 10000, 1800
-	// Only the servers' own bind can tell that a port is free, so a failed start is tried on
-	// others.
-	attempts = 12
+	firstPort, ports = 10000, 1800 // the kernel gives higher ones to outgoing connections
+	attempts         = 12          // only the servers' own bind can tell that a port is free
 )
 
-// keeper runs a command with a directory, until a line or the end of its input comes. The kernel
-// ends that input when the tests die, in whatever way. Only the command keeps the output open, so
-// the end of the output means that it has exited. The other clients have the same script.
+// keeper runs a cluster until its input ends, as that does when the tests die in whatever way.
+// Only the cluster keeps the output open, and it prints nothing there until it is ready.
 const keeper = `
-trap '' PIPE
-directory=$1; shift
+program=${1:-${FLOTILLA_BIN:-flotilla}} directory=$2
+command -v "$program" >/dev/null || echo "put flotilla on the PATH, or set FLOTILLA_BIN" >&2
+unset $(env | grep -o '^FLOTILLA_[A-Z0-9_]*')
 mkdir -m 700 "$directory" || exit
-"$@" </dev/null &
+"$program" dev-cluster --data-dir="$directory/data" --nodes="$3" --port="$4" </dev/null &
 trap '' HUP INT TERM
 exec >/dev/null 2>&1
 read -r line
 kill -TERM 0
 wait
-rm -rf "$directory"
-`
-
-// ErrStartFailed means that the program is missing, or that its cluster did not come up.
-var ErrStartFailed = errors.New("flotillatest: the cluster did not start")
+rm -rf "$directory"`
 
 // Options describe a cluster. Other FLOTILLA_ variables than the one below have no effect on it.
 type Options struct {
@@ -57,100 +46,55 @@ type Options struct {
 // A Cluster is an empty cluster on this machine. Many can run side by side. Its processes and files
 // go with Close, or when this process dies.
 type Cluster struct {
-	Address   string // of the router, as a client or $FLOTILLA_ROUTER takes it
-	Directory string // has the servers' data and logs
-
-	keeper  *exec.Cmd
-	input   io.Closer
-	ctx     context.Context // ends with Close
-	stop    context.CancelFunc
-	closing sync.Once
+	Config    flotilla.Config // for flotilla.New; its one address is the router's
+	Directory string          // has the servers' data and logs
+	keeper    *exec.Cmd
+	input     io.Closer
 }
 
 // New starts a cluster of one node that ends with the test, and returns a client of it.
 func New(t testing.TB) *flotilla.Client {
-	t.Helper()
 	cluster, err := Start(context.Background(), Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { cluster.Close() })
-	client, err := cluster.Client(flotilla.Config{})
+	client, err := flotilla.New(cluster.Config)
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { client.Close() })
 	return client
 }
 
-// Start returns when the cluster is ready. ctx bounds only the start, which without a deadline may
-// take a minute.
-func Start(ctx context.Context, options Options) (*Cluster, error) {
-	for _, name := range []string{os.Getenv("FLOTILLA_BIN"), "flotilla"} {
-		if options.Program == "" {
-			options.Program = name
-		}
-	}
-	program, err := exec.LookPath(options.Program)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %v. Install Flotilla, and put flotilla on the PATH, or give "+
-			"its path in $FLOTILLA_BIN or as Program", ErrStartFailed, err)
-	}
-	if _, ok := ctx.Deadline(); !ok {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Minute)
-		defer cancel()
-	}
+// Start returns when the cluster is ready. ctx bounds only the start.
+func Start(ctx context.Context, options Options) (_ *Cluster, err error) {
 	for attempt := 0; attempt == 0 || attempt < attempts && ctx.Err() == nil; attempt++ {
-		cluster := newCluster(program, options.Nodes)
-		if err = cluster.start(ctx); err == nil {
+		cluster := &Cluster{}
+		if err = cluster.start(ctx, options); err == nil {
 			return cluster, nil
 		}
 	}
-	return nil, fmt.Errorf("%w: %s dev-cluster: %v", ErrStartFailed, program, err)
-}
-
-// Client returns a new client of the cluster, which is closed with it.
-func (c *Cluster) Client(config flotilla.Config) (*flotilla.Client, error) {
-	config.Addresses, config.IgnoreEnvironment = []string{c.Address}, true
-	client, err := flotilla.New(config)
-	if err == nil {
-		go func() { <-c.ctx.Done(); client.Close() }()
-	}
-	return client, err
+	return nil, fmt.Errorf("flotillatest: flotilla dev-cluster did not start: %w", err)
 }
 
 // Close stops the servers, and removes their files.
-func (c *Cluster) Close() (err error) {
-	c.closing.Do(func() {
-		c.stop()
-		c.input.Close()
-		err = c.keeper.Wait()
-	})
-	return err
+func (c *Cluster) Close() error {
+	c.input.Close()
+	return c.keeper.Wait()
 }
 
-func newCluster(program string, nodes int) *Cluster {
+func (c *Cluster) start(ctx context.Context, options Options) error {
 	dice := new(maphash.Hash).Sum64() // random, since each hash has a seed of its own
-	port := firstPort + dice%ports
-	directory := filepath.Join(os.TempDir(), fmt.Sprintf("flotilla-%x", dice))
-	c := &Cluster{Address: fmt.Sprint("127.0.0.1:", port), Directory: directory + "/data"}
-	c.ctx, c.stop = context.WithCancel(context.Background())
-	c.keeper = exec.Command("/bin/sh", "-c", keeper, "flotilla-keeper", directory, program,
-		"dev-cluster", fmt.Sprint("--nodes=", nodes), fmt.Sprint("--port=", port),
-		"--data-dir="+c.Directory, "--ready-file="+c.Directory+".ready")
+	port, root := fmt.Sprint(firstPort+dice%ports), fmt.Sprint(os.TempDir(), "/flotilla-", dice)
+	c.Config = flotilla.Config{Addresses: []string{"127.0.0.1:" + port}, IgnoreEnvironment: true}
+	c.Directory = root + "/data"
+	c.keeper = exec.Command("/bin/sh", "-c", keeper, "flotilla-keeper", options.Program, root,
+		fmt.Sprint(options.Nodes), port)
 	// In a session of its own, the keeper outlives a signal to the tests' process group.
-	c.keeper.SysProcAttr, c.keeper.Env = &syscall.SysProcAttr{Setsid: true}, []string{}
-	for _, variable := range os.Environ() {
-		if !strings.HasPrefix(variable, "FLOTILLA_") {
-			c.keeper.Env = append(c.keeper.Env, variable)
-		}
-	}
-	return c
-}
-
-func (c *Cluster) start(ctx context.Context) error {
-	printed, err := c.keeper.StdoutPipe()
-	if c.keeper.Stderr = c.keeper.Stdout; err == nil {
+	c.keeper.SysProcAttr, c.keeper.Stderr = &syscall.SysProcAttr{Setsid: true}, &strings.Builder{}
+	output, err := c.keeper.StdoutPipe()
+	if err == nil {
 		c.input, err = c.keeper.StdinPipe()
 	}
 	if err == nil {
@@ -159,21 +103,16 @@ func (c *Cluster) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var output []byte
-	running, exited := context.WithCancel(context.Background())
-	go func() {
-		defer exited()
-		output, _ = io.ReadAll(printed) // an error only cuts the output short
-	}()
-	for ; running.Err() == nil && ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
-		if _, err := os.Stat(c.Directory + ".ready"); err == nil {
-			return nil
-		}
+	ready := make(chan error, 1)
+	go func() { _, err := output.Read(make([]byte, 1)); ready <- err }()
+	select {
+	case err = <-ready:
+	case <-ctx.Done():
+		err = ctx.Err()
 	}
-	if err = ctx.Err(); err == nil {
-		err = errors.New("it has exited")
+	if err != nil {
+		c.Close()
+		return fmt.Errorf("%w\n%s", err, c.keeper.Stderr)
 	}
-	c.Close()
-	<-running.Done()
-	return fmt.Errorf("%w\n%s", err, strings.TrimSpace(string(output)))
+	return nil
 }

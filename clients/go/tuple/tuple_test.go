@@ -3,6 +3,7 @@ package tuple
 import (
 	"errors"
 	"math/big"
+	"math/rand"
 	"reflect"
 	"strings"
 	"testing"
@@ -58,4 +59,35 @@ func TestWhatHasNoEncodingIsInvalid(t *testing.T) {
 			t.Errorf("%v: %v", element, err)
 		}
 	}
+}
+
+func TestIntegersSortAndReturn(t *testing.T) {
+	dice := rand.New(rand.NewSource(1))
+	draw := func() *big.Int {
+		limit := new(big.Int).Lsh(big.NewInt(1), uint(dice.Intn(1+dice.Intn(300))))
+		return new(big.Int).Sub(new(big.Int).Rand(dice, limit), new(big.Int).Rand(dice, limit))
+	}
+	for i := 0; i < 20000; i++ {
+		a, b := draw(), draw()
+		back, err := Unpack(MustPack(a))
+		if strings.Compare(MustPack(a), MustPack(b)) != a.Cmp(b) || err != nil ||
+			MustPack(back...) != MustPack(a) {
+			t.Fatalf("%v beside %v returns as %v, %v", a, b, back, err)
+		}
+	}
+}
+
+// A key need not be in its shortest form, but what it holds must pack, and return.
+func FuzzUnpack(f *testing.F) {
+	f.Add(MustPack(nil, "a\x00", []byte{0}, Tuple{nil, -300, 1.5}, float32(-2), true, UUID{}))
+	f.Fuzz(func(t *testing.T, key string) {
+		elements, err := Unpack(key)
+		if errors.Is(err, flotilla.ErrInvalid) {
+			return
+		}
+		shortest := MustPack(elements...)
+		if again, err := Unpack(shortest); err != nil || MustPack(again...) != shortest {
+			t.Fatalf("%q returns as %v, %v", shortest, again, err)
+		}
+	})
 }

@@ -30,18 +30,18 @@ type payment struct {
 }
 
 // book uses escrow, so that payments to one account do not wait for each other.
-func book(account string, amount *big.Int, note string) flotilla.Addition {
-	key := tuple.MustPack("wallet", "available", account)
-	return flotilla.AddWide(key, amount).Escrow().MustExist().Journal(note)
+func book(account string, amount *big.Int, note string) flotilla.Operation {
+	options := []flotilla.AddOption{flotilla.Escrow(), flotilla.MustExist(), flotilla.Journal(note)}
+	if amount.Sign() < 0 && account != bank {
+		options = append(options, flotilla.AtLeast(0))
+	}
+	return flotilla.Add(tuple.MustPack("wallet", "available", account), amount, options...)
 }
 
 // transfer is one write that carries its own conditions. Its event exists if, and only if, it is
 // done. A repeat gets the first outcome, and another request under that id is refused.
 func transfer(ctx context.Context, db *flotilla.Client, p payment) error {
 	debit := book(p.payer, new(big.Int).Neg(p.amount), p.id)
-	if p.payer != bank {
-		debit = debit.AtLeast(0)
-	}
 	event := fmt.Sprintf(`{"kind": "paid", "payment": %s, "payer": %s, "payee": %s, "amount": %v}`,
 		quote(p.id), quote(p.payer), quote(p.payee), p.amount)
 	_, err := db.Write(ctx, []flotilla.Step{debit, book(p.payee, p.amount, p.id),

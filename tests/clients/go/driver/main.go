@@ -30,11 +30,12 @@ type steps = []flotilla.Step
 // Each command returns what follows "ok".
 var commands = map[string]func(w []string) (any, error){
 	"put": func(w []string) (any, error) {
-		var options []flotilla.Option
 		if len(w) > 2 {
-			options = append(options, flotilla.WithLease(flotilla.LeaseID(number(w[2]))))
+			done, err := db.WriteWithLease(ctx, flotilla.LeaseID(number(w[2])),
+				steps{flotilla.Put(w[0], []byte(w[1]))})
+			return done.Version, err
 		}
-		done, err := db.Put(ctx, w[0], []byte(w[1]), options...)
+		done, err := db.Put(ctx, w[0], []byte(w[1]))
 		return done.Version, err
 	},
 	"get": func(w []string) (any, error) {
@@ -45,7 +46,7 @@ var commands = map[string]func(w []string) (any, error){
 		return fmt.Sprintf("%s %d", row.Value, row.Version), nil
 	},
 	"reserve": func(w []string) (any, error) {
-		return lastNumber(db.Write(ctx, steps{flotilla.Add(w[0], 1).AtMost(number(w[1]))},
+		return lastNumber(db.Write(ctx, steps{flotilla.Add(w[0], 1, flotilla.AtMost(number(w[1])))},
 			own(w[2])...))
 	},
 	"clamp":        func(w []string) (any, error) { return lastNumber(db.Write(ctx, clamp(w))) },
@@ -65,13 +66,13 @@ var commands = map[string]func(w []string) (any, error){
 	},
 	"increment": func(w []string) (any, error) {
 		return nothing(db.Transact(ctx, func(txn *flotilla.Txn) error {
-			row, err := txn.Get(ctx, w[0], flotilla.ForUpdate())
-			txn.Put(w[0], strconv.AppendInt(nil, must(row.Int64())+1, 10))
+			row, err := txn.ForUpdate().Get(ctx, w[0])
+			txn.Put(w[0], strconv.AppendInt(nil, must(row.Number()).Int64()+1, 10))
 			return err
 		}))
 	},
 	"scan": func(w []string) (any, error) {
-		rows := db.Scan(ctx, flotilla.Prefix(w[0]))
+		rows := db.Scan(ctx, flotilla.Prefix(w[0]), nil)
 		for first := true; rows.Next(); first = false {
 			fmt.Println(rows.Row().Key, string(rows.Row().Value))
 			if first {
@@ -82,7 +83,7 @@ var commands = map[string]func(w []string) (any, error){
 	},
 	"watch": func(w []string) (any, error) {
 		watch, err := db.Watch(ctx, flotilla.Prefix(w[0]),
-			flotilla.Since(flotilla.Version(number(w[1]))))
+			&flotilla.WatchOptions{Since: flotilla.Version(number(w[1]))})
 		if err != nil {
 			return "", err
 		}
@@ -95,24 +96,25 @@ var commands = map[string]func(w []string) (any, error){
 		return "", watch.Close()
 	},
 	"lease": func(w []string) (any, error) {
-		lease, err := db.Grant(ctx, millis(w[0]), flotilla.NoKeepAlive())
+		lease, err := db.Grant(ctx, millis(w[0]))
 		if err != nil {
 			return "", err
 		}
-		return lease.ID(), nil
+		lease.StopRenewing()
+		return lease.ID, nil
 	},
 	"lock": func(w []string) (any, error) {
-		lock, err := db.Lock(ctx, w[0], flotilla.Wait(millis(w[1])))
+		lock, err := db.Lock(ctx, w[0], &flotilla.LockOptions{Wait: millis(w[1]) - 1})
 		if err != nil {
 			return "", err
 		}
 		defer lock.Unlock(ctx)
-		fmt.Println(lock.Token())
+		fmt.Println(lock.Token)
 		input.Scan()
 		return nothing(db.Write(ctx, steps{lock.Guard(), flotilla.Add(w[2], 1)}))
 	},
 	"lead": func(w []string) (any, error) {
-		lock, err := db.Lock(ctx, w[0], flotilla.TTL(time.Hour))
+		lock, err := db.Lock(ctx, w[0], &flotilla.LockOptions{TTL: time.Hour})
 		if err != nil {
 			return "", err
 		}
@@ -122,11 +124,12 @@ var commands = map[string]func(w []string) (any, error){
 		return "", lock.Unlock(ctx)
 	},
 	"hold": func(w []string) (any, error) {
-		hold, err := db.Hold(ctx, millis(w[1]), steps{flotilla.Add(w[0], 1)})
+		hold, err := db.Hold(ctx,
+			flotilla.Reservation{TTL: millis(w[1]), Steps: steps{flotilla.Add(w[0], 1)}})
 		return int64(hold.ID), err
 	},
 	"confirm": func(w []string) (any, error) {
-		return nothing(db.Confirm(ctx, flotilla.HoldID(number(w[0])), nil))
+		return nothing(db.Confirm(ctx, flotilla.HoldID(number(w[0])), flotilla.Confirmation{}))
 	},
 	"release": func(w []string) (any, error) {
 		return nothing(db.Release(ctx, flotilla.HoldID(number(w[0]))))
@@ -142,10 +145,12 @@ var commands = map[string]func(w []string) (any, error){
 	"pay_in_txn": func(w []string) (any, error) { return inTxn(payment(w)) },
 	"look_up": func(w []string) (any, error) {
 		first, err := db.LookUp(ctx, w[0])
-		if first == nil {
+		if errors.Is(err, flotilla.ErrRefused) {
+			return "refused", nil
+		} else if first == nil {
 			return "none", err
 		}
-		return map[bool]string{true: "done", false: "refused"}[first.Done], nil
+		return "done", nil
 	},
 	"statement": func(w []string) (any, error) {
 		for query := (flotilla.StatementQuery{Limit: 2}); ; {
@@ -164,7 +169,10 @@ var commands = map[string]func(w []string) (any, error){
 	},
 	"balance": func(w []string) (any, error) {
 		balance, err := db.Balance(ctx, w[0], flotilla.Version(number(w[1])))
-		return balance.Sum, err
+		if err != nil {
+			return "", err
+		}
+		return balance.Sum, nil
 	},
 	"tuple": func(w []string) (any, error) {
 		key, err := tuple.Pack(w[0], number(w[1]))
@@ -207,8 +215,9 @@ func clamp(w []string) steps {
 func payment(w []string) (steps, []flotilla.Option) {
 	amount, _ := new(big.Int).SetString(w[2], 10)
 	return steps{
-			flotilla.AddWide(w[0], new(big.Int).Neg(amount)).AtLeast(0).MustExist().Journal(w[3]),
-			flotilla.AddWide(w[1], amount).Escrow().Journal(w[3])},
+			flotilla.Add(w[0], new(big.Int).Neg(amount),
+				flotilla.AtLeast(0), flotilla.MustExist(), flotilla.Journal(w[3])),
+			flotilla.Add(w[1], amount, flotilla.Escrow(), flotilla.Journal(w[3]))},
 		[]flotilla.Option{flotilla.IdempotencyKey(w[3]),
 			flotilla.Fingerprint(strings.Join(w[:3], " "))}
 }

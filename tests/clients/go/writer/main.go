@@ -68,13 +68,13 @@ func main() {
 	ctx, pause := context.Background(), must(time.ParseDuration(os.Args[1]+"s"))
 	db := must(flotilla.New(flotilla.Config{}))
 	lease := must(db.Grant(ctx, 12*time.Second))
-	must(db.Put(ctx, "Go-lease", []byte("x"), flotilla.WithLease(lease.ID())))
-	watch := must(db.Watch(ctx, flotilla.Prefix("Go/")))
+	must(db.WriteWithLease(ctx, lease.ID, []flotilla.Step{flotilla.Put("Go-lease", []byte("x"))}))
+	watch := must(db.Watch(ctx, flotilla.Prefix("Go/"), nil))
 	go func() {
 		for event := range watch.Events() {
 			say("event", path.Base(event.Key))
 		}
-		say("watch-ended", kindOf(watch.Err()), watch.Err())
+		say("watch-ended", kindOf(watch.Close()), watch.Close())
 	}()
 	for n := 0; ; n++ {
 		if err := book(ctx, db, n); err != nil {
