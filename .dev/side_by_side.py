@@ -115,7 +115,10 @@ def take_reports(log):
 def begin(test, slot, wrapper, options):
     share = len(PORTS) // options.jobs
     ports = PORTS[slot * share:(slot + 1) * share]
-    log = options.logs / f"{pathlib.Path(test.name).name}.log"
+    name = pathlib.Path(test.name).name
+    if sum(pathlib.Path(other).name == name for other in options.tests) > 1:
+        name = f"{pathlib.Path(test.name).parent.name}-{name}"
+    log = options.logs / f"{name}.log"
     take_reports(log)  # of a run that was interrupted
     command = ["setpriv", "--pdeathsig", "TERM", "timeout", "--kill-after=10",
                str(options.timeout_s), *wrapper, os.path.abspath(test.path)]
