@@ -151,6 +151,7 @@ static void on_served(struct call *call, const struct router_reply *reply) {
     else if (result != TXN_DONE && !(result == TXN_REFUSED_WORK && send_in_halves(call)))
         backup_restoring_fail(sender->state, STATUS_INVALID, "the cluster has refused a write: %s",
                               txn_result_text(result));
+    sender->state->has_advanced = true;
     struct backup_answers *answers = call->answers;
     if (answers && call->has_answer) answers->worst = max_u64(answers->worst, reply->as_of);
     if (answers)

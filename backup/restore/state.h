@@ -21,6 +21,7 @@ struct backup_restoring {
     uint64_t shunned_node, shunned_until_us; /* no table is staged there for a while */
     struct backup_restore_report report;
     struct buf error, trouble;
+    bool has_advanced; /* an answer has come since a standby last looked */
     /* ---- of this tick ---- */
     uint64_t now_us, due_us;
     uint64_t merged_bytes;

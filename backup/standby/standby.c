@@ -240,6 +240,7 @@ static enum step step_wait(struct backup_standby *standby) {
     if (backup_call_begins(call))
         backup_archive_peek(standby->state.config.archive, backup_call_answer, call);
     if (call->stage != BACKUP_CALL_ANSWERED) return WAIT;
+    standby->state.has_advanced = true;
     if (++standby->polls % POLLS_PER_LISTING == 0) return PUBLISH;
     return call->status == STATUS_NOT_FOUND ? repeat(standby, standby->config.poll_us) : PLAN;
 }
@@ -253,11 +254,12 @@ static enum step step_stop(struct backup_standby *standby) {
     return OVER;
 }
 
-/* Where all followers are slow, the allowance grows until one gets through. It fades with time. */
+/* If all followers are slow, the allowance grows until one gets through. Successes halve it. */
 static void note_advance(struct backup_standby *standby) {
     const uint64_t still_us = standby->state.now_us - standby->advanced_us;
     standby->advanced_us = standby->state.now_us;
-    standby->allowance_us -= min_u64(standby->allowance_us, still_us / 16);
+    standby->state.has_advanced = false;
+    if (standby->step == PUBLISH) standby->allowance_us /= 2;
     if (standby->step >= PLAN)
         standby->allowance_us =
             max_u64(standby->allowance_us, min_u64(2 * still_us, ALLOWANCE_US_MAX));
@@ -374,13 +376,12 @@ uint64_t backup_standby_tick(struct backup_standby *standby, uint64_t now_us) {
     const bool is_at_primary = standby->config.task >= BACKUP_SWITCH;
     backup_restoring_begin_tick(&standby->state, now_us);
     while (standby->step != OVER) {
-        const uint32_t polls = standby->polls;
         enum step next = standby->step;
         if (next != STOP) beat(standby);
         if (!standby->state.report.over)
             next = (is_at_primary ? backup_switch_steps : standby_steps)[next](standby);
         const bool goes_on = standby->state.report.over || next != standby->step;
-        if (goes_on || standby->polls != polls || standby->state.merged_bytes > 0)
+        if (goes_on || standby->state.has_advanced || standby->state.merged_bytes > 0)
             note_advance(standby);
         if (!goes_on) break;
         if (standby->state.report.over) next = after_failure(standby);
