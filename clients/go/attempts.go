@@ -32,7 +32,7 @@ type attempts struct {
 	anchor        []byte           // where the outcome of the write can be asked for
 	inDoubt       bool
 	lacking       int      // servers that do not have the method
-	last, ofProxy *failure // the last that explains anything, and the last of a proxy
+	last, ofProxy *failure // the last that says more than "too late", and a proxy's
 	err           error    // the call ends with this before its first attempt
 }
 
@@ -123,7 +123,8 @@ func (a *attempts) retry(attempt func(*link) *failure) error {
 		if f.ofProxy {
 			a.ofProxy = f
 		}
-		if a.last == nil || a.ctx.Err() == nil || f.final() { // the context's end explains nothing
+		hidesConflict := a.last != nil && a.last.kind == ErrConflict && f.kind == ErrUnavailable
+		if a.last == nil || f.final() || a.ctx.Err() == nil && !hidesConflict {
 			a.last = f
 		}
 		if f.final() || !a.pause(f.pause) {

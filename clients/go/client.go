@@ -10,9 +10,15 @@ package flotilla
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/binary"
-	"fmt"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -23,6 +29,24 @@ const (
 	rolePeriod = time.Second // between the questions whether the other cluster has taken over
 	firstRound = 1500 * time.Millisecond
 )
+
+var scheme = regexp.MustCompile(`^(dns:(///)?|ipv4:|ipv6:)`) // of gRPC's names
+
+// Config says how to reach a cluster. Its zero value reaches `flotilla dev-cluster`.
+type Config struct {
+	// Addresses of routers or nodes, as HOST:PORT, are tried in turn. The default is
+	// $FLOTILLA_ROUTER, or else 127.0.0.1:7000. An entry may list several, with commas.
+	Addresses []string
+	Standby   []string // of a standby cluster; the client follows planned switches there and back
+	// CertsDir turns on TLS; the default is $FLOTILLA_CERTS_DIR. It has ca.crt, and without a User
+	// also tls.crt and tls.key. The client reads them again when a connection fails.
+	CertsDir          string
+	User, Password    string        // log in, which needs a CertsDir
+	Insecure          bool          // allows plaintext beyond loopback
+	Spread            bool          // begins at a random address
+	IgnoreEnvironment bool          // turns off the two variables above
+	Timeout           time.Duration // of a request without a deadline; the default is 15 seconds
+}
 
 // A Client talks to one cluster. Share one in the whole program: its calls travel in batches.
 type Client struct {
@@ -82,70 +106,76 @@ func (c *Client) follow(hasAsked func()) {
 	}
 }
 
-// await returns false if the time or the context ends before the channel is closed.
-func await(ctx context.Context, timeout time.Duration, channel <-chan struct{}) bool {
-	if isClosed(channel) {
-		return true
+// complete fills in the defaults, and checks the result.
+func (config *Config) complete() (err error) {
+	router := "127.0.0.1:7000"
+	if !config.IgnoreEnvironment {
+		router = either(os.Getenv("FLOTILLA_ROUTER"), router)
+		config.CertsDir = either(config.CertsDir, os.Getenv("FLOTILLA_CERTS_DIR"))
 	}
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
-	select {
-	case <-channel:
-	case <-timer.C:
-	case <-ctx.Done():
+	if len(config.Addresses) == 0 {
+		config.Addresses = []string{router}
 	}
-	return isClosed(channel)
+	if config.Timeout = either(config.Timeout, 15*time.Second); config.Timeout < 0 {
+		return invalid("a timeout cannot be %v", config.Timeout)
+	}
+	if config.User+config.Password != "" &&
+		(config.User == "" || config.Password == "" || config.CertsDir == "") {
+		return invalid("a login needs User, Password, and CertsDir with ca.crt")
+	}
+	// It only looks for the files, whose contents may be in the middle of a renewal.
+	if _, err := config.readTLS(); errors.As(err, new(*os.PathError)) {
+		return invalid("CertsDir needs ca.crt, and without User also tls.key and tls.crt: %v", err)
+	}
+	if absolute, err := filepath.Abs(config.CertsDir); err == nil && config.CertsDir != "" {
+		config.CertsDir = absolute // the program may change its directory
+	}
+	if config.Addresses, err = config.checkAddresses(config.Addresses); err != nil {
+		return err
+	}
+	config.Standby, err = config.checkAddresses(config.Standby)
+	return err
 }
 
-// sleep returns false if the context ends first.
-func sleep(ctx context.Context, d time.Duration) bool { return !await(ctx, d, ctx.Done()) }
-
-func isClosed(channel <-chan struct{}) bool {
-	select {
-	case <-channel:
-		return true
-	default:
-		return false
+func (config *Config) checkAddresses(given []string) (addresses []string, _ error) {
+	for _, list := range given {
+		for _, address := range strings.Split(list, ",") {
+			address = scheme.ReplaceAllString(strings.TrimSpace(address), "")
+			host, port, _ := net.SplitHostPort(address) // both are empty after an error
+			number, _ := strconv.ParseUint(port, 10, 32)
+			if host == "" || strings.Contains(host, "/") || number < 1 || number > 65535 {
+				return nil, invalid("%q is not an address of the form HOST:PORT", address)
+			}
+			isLoopback := host == "localhost" || net.ParseIP(host).IsLoopback()
+			if config.CertsDir == "" && !config.Insecure && !isLoopback {
+				return nil, invalid("%s is not on loopback: set CertsDir or Insecure", address)
+			}
+			addresses = append(addresses, address)
+		}
 	}
+	return addresses, nil
 }
 
-func randomInt63() int64 {
-	var data [8]byte
-	if _, err := rand.Read(data[:]); err != nil {
-		panic(err) // a request id that repeats would lose a write
+// readTLS returns nil for plaintext.
+func (config *Config) readTLS() (*tls.Config, error) {
+	if config.CertsDir == "" {
+		return nil, nil
 	}
-	return int64(binary.BigEndian.Uint64(data[:]) >> 1)
-}
-
-func newRequestID() []byte { return fmt.Appendf(nil, "%016x%016x", randomInt63(), randomInt63()) }
-
-func clone(data []byte) []byte { return append([]byte{}, data...) }
-
-func convert[From, To any](items []From, function func(From) To) (results []To) {
-	for _, item := range items {
-		results = append(results, function(item))
+	path := func(name string) string { return filepath.Join(config.CertsDir, name) }
+	authorities, err := os.ReadFile(path("ca.crt"))
+	if err != nil {
+		return nil, err
 	}
-	return results
-}
-
-// either returns the first of the two that is not zero. Like the next two, Go 1.19 lacks it.
-func either[T any](a, b T) T {
-	if any(a) == any(*new(T)) {
-		return b
+	secure := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
+	if config.User == "" {
+		own, err := tls.LoadX509KeyPair(path("tls.crt"), path("tls.key"))
+		if err != nil {
+			return nil, err
+		}
+		secure.Certificates = []tls.Certificate{own}
 	}
-	return a
-}
-
-func lesser[T ~int | ~int64 | ~uint64](a, b T) T {
-	if a < b {
-		return a
+	if !secure.RootCAs.AppendCertsFromPEM(authorities) {
+		return nil, errors.New(path("ca.crt") + " has no certificate")
 	}
-	return b
-}
-
-func greater[T ~int | ~int64 | ~uint64](a, b T) T {
-	if a > b {
-		return a
-	}
-	return b
+	return secure, nil
 }

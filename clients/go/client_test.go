@@ -233,6 +233,10 @@ func TestSavepointsAndGuardsInATransaction(t *testing.T) {
 			txn.Put("s/b", nil)
 			return txn.Require(ctx, flotilla.IfAbsent("s/b"))
 		})
+		_ = txn.Savepoint(func() error {
+			txn.Put("", nil) // the server would end the transaction at this key
+			return errGaveUp
+		})
 		txn.Put("s/c", nil)
 		return txn.Require(ctx, flotilla.IfExists("s/a"))
 	}))
@@ -245,7 +249,7 @@ func TestSavepointsAndGuardsInATransaction(t *testing.T) {
 		return rows.Err()
 	}))
 	equal(t, keys, "[s/a s/c]")
-	must(db.Delete(ctx, "s/a"))
+	must(db.Write(ctx, []flotilla.Step{flotilla.Delete("s/a")}))
 	fails(t, errorOf(db.Transact(ctx, func(txn *flotilla.Txn) error {
 		return txn.Require(ctx, flotilla.IfUnchanged("s/", "s0", seen))
 	})), flotilla.ErrRefused)

@@ -182,10 +182,11 @@ func (l *link) connect() *failure {
 	return l.greet()
 }
 
-// greet logs in unless there is a token, and forgets a token that the server rejects.
+// greet logs in unless there is a token, or if the server rejects that.
 func (l *link) greet() *failure {
 	cl, method := l.cluster, "/grpc.health.v1.Health/Check"
-	if l.token, _ = cl.token.Load().(string); !cl.logsIn {
+	stored, _ := cl.token.Load().(string)
+	if l.token = stored; !cl.logsIn {
 		method = keyValue + "Role"
 	} else if l.token == "" && cl.config.User != "" {
 		request := &kv.LoginRequest{User: cl.config.User, Password: []byte(cl.config.Password)}
@@ -202,8 +203,9 @@ func (l *link) greet() *failure {
 	f := l.call(l.ctx, method, &empty.Empty{}, &empty.Empty{}, connectTime)
 	if f == nil || f.code == codes.Unimplemented {
 		return nil
-	} else if f.code == codes.Unauthenticated {
-		cl.token.CompareAndSwap(l.token, "")
+	} else if f.code == codes.Unauthenticated && stored != "" {
+		cl.token.CompareAndSwap(stored, "")
+		return l.greet()
 	}
 	return f
 }

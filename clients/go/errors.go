@@ -64,7 +64,12 @@ type RefusedError struct {
 	text          string
 }
 
-func (e *RefusedError) Error() string        { return "flotilla: refused: " + e.text }
+func (e *RefusedError) Error() string {
+	if e.Key == "" {
+		return "flotilla: refused: " + e.text
+	}
+	return fmt.Sprintf("flotilla: refused at %q: %s", e.Key, e.text)
+}
 func (e *RefusedError) Is(target error) bool { return target == ErrRefused }
 
 // ReasonOf returns the reason of the refusal in err, or "" if err is not a refusal.
@@ -112,7 +117,7 @@ func invalid(format string, arguments ...any) error {
 var errLeaseEnded error = &RefusedError{Reason: ReasonEnded, text: "the lease is over or unknown"}
 
 var advice = map[Reason]string{
-	ReasonRequestIDReused: "; asking for its outcome also uses an id up, so take a new one",
+	ReasonRequestIDReused: "; that request may be done, or Outcome has used the id up",
 	ReasonMissing:         "; check its name, or create it first",
 	ReasonMismatch:        "; LookUp tells the key's outcome, and a new request needs a new key",
 	ReasonHoldEnded:       "; HoldStatus tells what became of it",

@@ -82,7 +82,7 @@ func ExampleClient_Scan() {
 func ExampleClient_Watch() {
 	watch := must(db.Watch(ctx, flotilla.Prefix("config/"), nil))
 	must(db.Put(ctx, "config/colour", []byte("blue")))
-	must(db.Delete(ctx, "config/colour"))
+	must(db.Write(ctx, []flotilla.Step{flotilla.Delete("config/colour")}))
 	for event := range watch.Events() {
 		fmt.Printf("%s %q %v\n", event.Key, event.Value, event.Deleted)
 		if event.Deleted {

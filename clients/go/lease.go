@@ -110,9 +110,11 @@ func (c *Client) WriteWithLease(ctx context.Context, id LeaseID, steps []Step,
 func (c *Client) PutWithTTL(ctx context.Context, key string, value []byte, ttl time.Duration,
 	options ...Option) (Written, error) {
 	a := c.writing(ctx, []Step{Put(key, value)}, options...)
+	a.require(a.write.IdempotencyKey == nil, "PutWithTTL takes no IdempotencyKey; give a RequestID")
 	// The id of the lease comes from the request, since a repeat must be the same write.
 	digest := sha256.Sum256(fmt.Appendf(nil, "%x %x %d", a.write.RequestId, key, toMillis(ttl)))
 	id, granting := int64(binary.BigEndian.Uint64(digest[:])>>1|1), c.reading(ctx)
+	granting.err = a.err
 	answer, err := callLease(granting, "GrantLease", &kv.LeaseRequest{Id: id, TtlMs: toMillis(ttl)})
 	if answer.Result == kv.LeaseResponse_EXISTS {
 		// A repeat must not prolong the key. A user who may not see the keys cannot know.
@@ -121,7 +123,7 @@ func (c *Client) PutWithTTL(ctx context.Context, key string, value []byte, ttl t
 			_, err = callLease(granting, "RenewLease", &kv.LeaseRequest{Id: id})
 		}
 	}
-	a.err = either(a.err, err)
+	a.err = err
 	return a.withLease(id) // a lease that stays empty expires all the same
 }
 
@@ -151,7 +153,7 @@ type Lock struct {
 
 // LockOptions say how a lock is taken.
 type LockOptions struct {
-	Wait  time.Duration // at most; 0 sets no limit, and a negative one takes only a free lock
+	Wait  time.Duration // in line; 0 sets no limit, and a negative one takes only a free lock
 	TTL   time.Duration // by which the lock outlives a dead holder; 0 stands for 10 seconds
 	Value []byte        // of the key, such as the name of its holder
 }
@@ -173,9 +175,10 @@ func (c *Client) Lock(ctx context.Context, key string, options *LockOptions) (*L
 				l.lost, l.lose = context.WithCancel(c.ctx)
 				go l.watch()
 				return l, nil
-			} else if lease.Revoke(ctx) != nil {
-				go lease.Revoke(c.ctx) // ctx may have ended; if this fails too, the lease expires
 			}
+			left := make(chan struct{}) // if that fails, the lease expires
+			go func() { _ = lease.Revoke(c.ctx); close(left) }()
+			await(ctx, attemptTime, left)
 		}
 		if err != errLeaseEnded { // which an outage may cause
 			return nil, err

@@ -19,8 +19,9 @@ import (
 const (
 	// The server ends the stream at a message with over 65,536 list elements. Each takes at least
 	// two bytes, so a batch of this size has room for one more call.
-	batchBytes = 64 << 10
-	partsMax   = 10_000 // keys or steps of one call
+	batchBytes  = 64 << 10
+	keyBytesMax = 4096
+	partsMax    = 10_000 // keys or steps of one call
 )
 
 type pipe struct {

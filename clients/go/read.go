@@ -2,12 +2,67 @@ package flotilla
 
 import (
 	"context"
+	"fmt"
 	"math"
+	"math/big"
+	"time"
 
 	kv "example.org/flotilla/flotillav1"
 )
 
 const pageRows = 1000
+const counterBits = 18 // of a version, below its milliseconds
+
+// A Version orders writes. It is a timestamp, so it also names a moment to read at.
+type Version uint64
+
+// VersionAt returns the last version of a time's millisecond. It is never 0, which stands for now.
+func VersionAt(t time.Time) Version {
+	next := lesser(greater(t.UnixMilli(), 0)+1, 1<<(63-counterBits))
+	return Version(next)<<counterBits - 1
+}
+
+// Time returns when the version was issued, to the millisecond.
+func (v Version) Time() time.Time { return time.UnixMilli(int64(v >> counterBits)) }
+
+// A Row is a key, its value, and the version of the write that set it.
+type Row struct {
+	Key     string
+	Value   []byte
+	Version Version
+}
+
+// Number returns the value as Add stores it. A nil row counts as 0, as a missing key does there.
+func (r *Row) Number() (*big.Int, error) {
+	if r == nil {
+		return new(big.Int), nil
+	}
+	number, ok := new(big.Int).SetString(string(r.Value), 10)
+	if !ok || number.String() != string(r.Value) {
+		return nil, fmt.Errorf("flotilla: the value of %q is not a number in plain digits", r.Key)
+	}
+	return number, nil
+}
+
+// A Span has the keys from Start up to but not including End. An empty End sets no limit.
+type Span struct{ Start, End string }
+
+// Key returns the span of a single key.
+func Key(key string) Span { return Span{key, key + "\x00"} }
+
+// Everything returns all keys. So does the zero Span, but DeleteSpan takes that for a mistake.
+func Everything() Span { return Span{Start: "\x00"} }
+
+// Prefix returns the keys that begin with these bytes.
+func Prefix(prefix string) Span {
+	for end := []byte(prefix); len(end) > 0; end = end[:len(end)-1] {
+		if last := &end[len(end)-1]; *last != 0xff {
+			*last++
+			return Span{prefix, string(end)}
+		}
+	}
+	return Span{Start: prefix}
+}
 
 // A Reader has the reads of a Client, of a Txn, or of the past; see Client.At.
 type Reader struct {
@@ -16,7 +71,7 @@ type Reader struct {
 	mode Mode
 }
 
-// At reads as of a version; see also VersionAt. 0 is now.
+// At reads as of a version; 0 is now. The millisecond of a VersionAt must be over.
 func (c *Client) At(version Version) Reader { return Reader{ask: c.ask, at: uint64(version)} }
 
 // A Mode trades the freshness of a read for its cost (docs/reference/api.md, "Reads").
@@ -121,7 +176,7 @@ func (r *Rows) Next() bool {
 	return true
 }
 
-// Row returns the row that Next has moved to. It stays valid.
+// Row returns the current row, after Next has returned true. It stays valid.
 func (r *Rows) Row() Row { return Row{string(r.row.Key), r.row.Value, Version(r.row.Version)} }
 
 // Err returns the error that has ended the scan early, if any. To go on, scan with After and At.

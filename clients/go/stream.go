@@ -74,7 +74,7 @@ func (l *link) unsent(text string) *failure {
 // givenUp is the failure of a call whose context or time has ended.
 func (l *link) givenUp(ctx context.Context) *failure {
 	return &failure{code: codes.DeadlineExceeded, cause: ctx.Err(), inDoubt: true,
-		text: l.address + ": no answer came in time"}
+		text: l.address + ": " + either(ctx.Err(), errors.New("no answer came in time")).Error()}
 }
 
 func unsendable(ctx context.Context, request proto.Message) *failure {

@@ -1,9 +1,8 @@
 // The runs of a transaction are the attempts of one write. After a commit whose answer is lost:
 //
-//   - Under the client's own request id, the server settles that commit first. So the run that has
-//     committed is always the function's last one.
-//   - Under the caller's id or key, the function runs again, and the record of a commit overrules
-//     it. It may have read that commit's writes, so its error counts only without such a record.
+//   - Under a request id, the function does not run again until that commit is settled. A run that
+//     has read is kept out by askForRecord, and one that has not is sent again.
+//   - Under an idempotency key, the function runs again, and the key's record overrules it.
 
 package flotilla
 
@@ -17,18 +16,15 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-const (
-	txnTimeMax  = 300 * time.Second
-	keyBytesMax = 4096
-)
+const txnTimeMax = 300 * time.Second
 
 var txnOver = &failure{kind: ErrInvalid, text: "a Txn can only be used inside its function"}
 
 // Transact runs the function in a strictly serializable transaction, and commits once.
 //
 // The function runs again after a conflict or a failure, so it should have no other effects. Its
-// error rolls back and is returned as it is, unless an earlier run under your RequestID or
-// IdempotencyKey has committed. If the result is Replayed, ignore what the function has computed.
+// error rolls back and is returned as it is, unless an earlier run has committed or still may; see
+// docs/reference/clients.md. If the result is Replayed, ignore what the function has computed.
 func (c *Client) Transact(ctx context.Context, function func(*Txn) error,
 	options ...Option) (Written, error) {
 	r := &runs{attempts: c.writing(ctx, nil, options...), function: function}
@@ -36,42 +32,42 @@ func (c *Client) Transact(ctx context.Context, function func(*Txn) error,
 	if err := r.retry(r.run); err != nil {
 		return Written{}, err
 	}
-	o := r.outcome
-	answer, err := &kv.WriteResponse{Refusal: o.Refusal, Text: o.Text, Version: o.Version,
-		Replayed: o.Replayed, Result: o.Result, StepsDiffered: o.StepsDiffered}, r.gaveUp
-	if err != nil && !r.ownsID {
+	answer, err := r.answer, r.gaveUp
+	if err != nil && (r.inDoubt || !r.ownsID) {
 		answer, err = r.earlierOutcome()
 	}
 	if r.inDoubt && r.write.SameSteps && answer.GetRefusal() == kv.Refusal_REFUSAL_MISMATCH {
 		err = &UnknownError{IdempotencyKey: string(r.write.IdempotencyKey), text: "the run that " +
 			"used the idempotency key may be this call's own, whose answer was lost; ask LookUp"}
 	}
-	return written(answer), either(err, refusalOf(nil, answer, o.Key))
+	done := written(answer)
+	done.Replayed = done.Replayed && !r.ownsID // no other run can have committed
+	return done, either(err, refusalOf(nil, answer, r.last.answer.GetOutcome().GetKey()))
 }
 
 // View is like Transact for a function that only reads, and needs no permission to write. It
-// returns the version of the snapshot.
+// returns the version of the snapshot, or 0 if nothing was read.
 func (c *Client) View(ctx context.Context, function func(*Txn) error) (Version, error) {
 	r := &runs{attempts: c.reading(ctx), function: function}
 	err := r.retry(r.run)
-	return Version(r.outcome.Version), either(err, r.gaveUp)
+	return Version(r.answer.GetVersion()), either(err, r.gaveUp)
 }
 
 type runs struct {
 	*attempts
 	function func(*Txn) error
 	last     *Txn
-	outcome  kv.Outcome // of the last run, unless it gave up
-	gaveUp   error      // why; no record of the id or key has this
+	answer   *kv.WriteResponse // of the last run, unless it gave up
+	gaveUp   error             // why; no record of the id or key has this
 }
 
-func (r *runs) run(l *link) *failure {
-	if r.inDoubt && r.ownsID {
-		if f := r.settle(l, &r.outcome); f != nil || r.outcome.State == kv.Outcome_COMMITTED {
+func (r *runs) run(l *link) (f *failure) {
+	if r.inDoubt && r.write.RequestId != nil && r.last.hasRead {
+		var err error
+		if r.answer, err = r.askForRecord(); r.answer != nil || errors.As(err, &f) {
 			return f
 		}
-		r.write.RequestId = newRequestID() // settling has used the other up
-		r.anchor, r.inDoubt = r.write.RequestId, false
+		r.inDoubt = false
 	}
 	s, f := l.open(r.ctx, keyValue+"Transact", bothWays, "flotilla-heartbeats", "1")
 	if f != nil {
@@ -91,10 +87,14 @@ func (r *runs) run(l *link) *failure {
 	}
 	commit := &kv.TransactRequest_Commit{Commit: &kv.Commit{Result: t.result}}
 	answer, f := t.send(r.ctx, &kv.TransactRequest{Step: commit})
-	if f == nil && answer.Outcome.LeaseEnded {
+	switch o := answer.Outcome; {
+	case f == nil && o.LeaseEnded:
 		r.gaveUp = errLeaseEnded
-	} else if f == nil {
-		r.outcome = *answer.Outcome
+	case f == nil:
+		r.answer = &kv.WriteResponse{Refusal: o.Refusal, Text: o.Text, Version: o.Version,
+			Replayed: o.Replayed, Result: o.Result, StepsDiffered: o.StepsDiffered}
+	case f.inDoubt && r.write.GetRequestId() != nil && !t.hasRead:
+		r.function = func(again *Txn) error { again.writes = t.sent; return nil }
 	}
 	return f
 }
@@ -113,18 +113,18 @@ func (r *runs) begin() *kv.TransactRequest {
 func (r *runs) earlierOutcome() (*kv.WriteResponse, error) {
 	first, err := r.askForRecord()
 	// If the user may not ask, it matters only where an earlier write may have misled the function.
-	mayNotAsk := errors.Is(err, ErrDenied) || errors.Is(err, ErrInvalid)
+	isHarmless := !r.last.hasRead && (errors.Is(err, ErrDenied) || errors.Is(err, ErrInvalid))
 	if first != nil {
 		first.Replayed, first.StepsDiffered = true, r.write.IdempotencyKey != nil
 		return first, nil
-	} else if r.inDoubt || err != nil && (!mayNotAsk || r.last.hasRead) {
+	} else if r.inDoubt || err != nil && !isHarmless {
 		return nil, unknown(either(err, r.gaveUp), r.write, r.anchor)
 	}
 	return nil, r.gaveUp
 }
 
 // askForRecord sends an attempt whose guards contradict each other, so only a record can answer it
-// with anything but a conflict. That conflict leaves the id or key free.
+// with anything but a conflict. That conflict keeps out runs that have read, but uses no id up.
 func (r *runs) askForRecord() (*kv.WriteResponse, error) {
 	id, key := r.write.RequestId, r.write.IdempotencyKey
 	readable := either(r.last.key, string(id)+string(key))
@@ -141,8 +141,8 @@ func (r *runs) askForRecord() (*kv.WriteResponse, error) {
 	anchor := Guard{Key: id, Condition: &kv.Guard_Anchor{Anchor: math.MaxUint64}}
 	answer, err := r.client.reading(r.ctx).pipedWrite(
 		withSteps(write, anchor, IfExists(readable), IfAbsent(readable)))
-	if err != nil || key == nil && isRefused(answer) ||
-		answer.Refusal == kv.Refusal_REFUSAL_GUARD && !answer.Replayed {
+	isConflict := answer.GetRefusal() == kv.Refusal_REFUSAL_GUARD && !answer.Replayed
+	if err != nil || isConflict || key == nil && isRefused(answer) {
 		return nil, err
 	}
 	return answer, nil

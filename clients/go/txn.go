@@ -24,6 +24,7 @@ type Txn struct {
 	failure *failure
 	answer  *kv.TransactResponse  // the last
 	writes  []*kv.TransactRequest // that are not sent yet
+	sent    []*kv.TransactRequest // writes and rollbacks, for a commit that is lost
 	key     string                // one that it has read, or else written
 	hasRead bool
 	locks   bool // it has asked for a lock
@@ -48,9 +49,6 @@ func (t *Txn) WriteWithLease(id LeaseID, steps ...Step) {
 // Put buffers a write that sets one key.
 func (t *Txn) Put(key string, value []byte) { t.Write(Put(key, value)) }
 
-// Delete buffers a write that removes one key.
-func (t *Txn) Delete(key string) { t.Write(Delete(key)) }
-
 // SetResult sets what the commit stores under the transaction's IdempotencyKey.
 func (t *Txn) SetResult(result []byte) {
 	t.mu.Lock()
@@ -65,7 +63,9 @@ func (t *Txn) Savepoint(function func() error) error {
 	err := function()
 	if err != nil {
 		step := &kv.TransactRequest_RollBackTo{RollBackTo: before.GetSavepoint()}
-		t.send(t.attempts.ctx, &kv.TransactRequest{Step: step})
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.writes = []*kv.TransactRequest{{Step: step}} // in place of those that are not sent
 	}
 	return err
 }
@@ -132,7 +132,8 @@ func (t *Txn) buffer(lease LeaseID, steps []Step) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, step := range steps {
-		if len(t.writes) == 0 || t.writes[len(t.writes)-1].Lease != int64(lease) {
+		last := len(t.writes) - 1
+		if last < 0 || t.writes[last].GetWrite() == nil || t.writes[last].Lease != int64(lease) {
 			t.writes = append(t.writes, &kv.TransactRequest{Lease: int64(lease),
 				Step: &kv.TransactRequest_Write{Write: &kv.WriteRequest{}}})
 		}
@@ -156,6 +157,7 @@ func (t *Txn) send(ctx context.Context, steps ...*kv.TransactRequest) (*kv.Trans
 	*failure) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.sent = append(t.sent, t.writes...)
 	steps, t.writes = append(t.writes, steps...), nil
 	for i := 0; i < len(steps) && t.failure == nil; i++ {
 		t.failure = t.exchange(ctx, steps[i])

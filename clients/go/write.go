@@ -57,11 +57,6 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, o ...Option)
 	return c.Write(ctx, []Step{Put(key, value)}, o...)
 }
 
-// Delete is a Write that removes one key.
-func (c *Client) Delete(ctx context.Context, key string, options ...Option) (Written, error) {
-	return c.Write(ctx, []Step{Delete(key)}, options...)
-}
-
 // DeleteSpan deletes the keys of a span, and returns their number. That is too low if an answer was
 // lost. It is not atomic, and keeps keys that are written meanwhile.
 func (c *Client) DeleteSpan(ctx context.Context, span Span) (deleted uint64, _ error) {
@@ -89,25 +84,22 @@ func (c *Client) DeleteSpan(ctx context.Context, span Span) (deleted uint64, _ e
 // else that of its first operation. That of a transaction is its request id. With a wrong anchor,
 // the answer says nothing about the write.
 func (c *Client) Outcome(ctx context.Context, requestID, anchor string) (Version, error) {
-	a, outcome := c.writing(ctx, nil, RequestID(requestID)), &kv.Outcome{}
+	a, answer := c.writing(ctx, nil, RequestID(requestID)), &kv.Outcome{}
 	a.require(anchor != "", "without an anchor, the outcome cannot be asked for; repeat the call")
 	a.anchor = []byte(anchor)
-	err := a.retry(func(l *link) *failure { return a.settle(l, outcome) })
-	return Version(outcome.Version), err
-}
-
-// settle asks for the outcome of the write. Unless that fails, it is committed or aborted.
-func (a *attempts) settle(l *link, outcome *kv.Outcome) *failure {
-	request := &kv.OutcomeRequest{RequestId: a.write.RequestId, Anchor: a.anchor}
-	f := l.call(a.ctx, keyValue+"Status", request, outcome, a.share())
-	if f != nil || outcome.State == kv.Outcome_COMMITTED || outcome.State == kv.Outcome_ABORTED {
+	err := a.retry(func(l *link) *failure {
+		request := &kv.OutcomeRequest{RequestId: a.write.RequestId, Anchor: a.anchor}
+		f := l.call(ctx, keyValue+"Status", request, answer, a.share())
+		if f == nil && answer.State != kv.Outcome_COMMITTED && answer.State != kv.Outcome_ABORTED {
+			return failureOf(answer)
+		}
 		return f
-	}
-	return failureOf(outcome)
+	})
+	return Version(answer.Version), err
 }
 
-// LookUp returns what the first run under an idempotency key has written, or its RefusedError, or
-// neither. It does not use the key up, so a run that is under way may still be done.
+// LookUp returns what the first run under an idempotency key has written (without Numbers), or its
+// RefusedError, or neither. It does not use the key up, so a run under way may still be done.
 func (c *Client) LookUp(ctx context.Context, idempotencyKey string) (*Written, error) {
 	request := &kv.LookUpRequest{IdempotencyKey: []byte(idempotencyKey)}
 	answer, err := unary[kv.LookUpResponse](c.reading(ctx), "LookUp", request)
@@ -171,9 +163,6 @@ func refusalOf(write *kv.WriteRequest, answer *kv.WriteResponse, key []byte) err
 		e.Key = string(write.Guards[answer.Index].Key)
 	case index < len(write.GetOperations()):
 		e.Key = string(write.Operations[index].Key)
-	}
-	if e.Key != "" {
-		e.text = fmt.Sprintf("%q: %s", e.Key, e.text)
 	}
 	return e
 }

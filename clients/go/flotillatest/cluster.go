@@ -26,7 +26,7 @@ const (
 // Only the cluster keeps the output open, and it prints nothing there until it is ready.
 const keeper = `
 program=${1:-${FLOTILLA_BIN:-flotilla}} directory=$2
-command -v "$program" >/dev/null || echo "put flotilla on the PATH, or set FLOTILLA_BIN" >&2
+command -v "$program" >/dev/null || echo "put flotilla on the PATH, or check FLOTILLA_BIN" >&2
 unset $(env | grep -o '^FLOTILLA_[A-Z0-9_]*')
 mkdir -m 700 "$directory" || exit
 "$program" dev-cluster --data-dir="$directory/data" --nodes="$3" --port="$4" </dev/null &
@@ -54,6 +54,7 @@ type Cluster struct {
 
 // New starts a cluster of one node that ends with the test, and returns a client of it.
 func New(t testing.TB) *flotilla.Client {
+	t.Helper()
 	cluster, err := Start(context.Background(), Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -78,7 +79,7 @@ func Start(ctx context.Context, options Options) (_ *Cluster, err error) {
 	return nil, fmt.Errorf("flotillatest: flotilla dev-cluster did not start: %w", err)
 }
 
-// Close stops the servers, and removes their files.
+// Close stops the servers, and removes their files. Call it once.
 func (c *Cluster) Close() error {
 	c.input.Close()
 	return c.keeper.Wait()

@@ -1,7 +1,7 @@
 // Package tuple makes keys that sort element by element, in FoundationDB's tuple encoding.
 //
 // Elements of different types sort in this order: nil, []byte, string, Tuple, integers, float32,
-// float64, bool, UUID. So 2 comes before 1.0. Errors match flotilla.ErrInvalid.
+// float64, bool, UUID. So 2 comes before 1.0. Returned errors match flotilla.ErrInvalid.
 package tuple
 
 import (
@@ -115,6 +115,8 @@ func pack(element any, depth int) string {
 	}
 	if value := reflect.ValueOf(element); value.CanInt() {
 		return packInteger(big.NewInt(value.Int()))
+	} else if value.Kind() == reflect.String {
+		return pack(value.String(), depth)
 	} else if value.CanUint() {
 		return packInteger(new(big.Int).SetUint64(value.Uint()))
 	}
