@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """A follower that is stuck gives way to the spare, and followers that are only slow get through."""
 
-# Takes about 120 s.
+# Takes about 70 s.
 # Only in CI: it waits for several takeovers.
 
 import json

@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """What the gateway has stored comes back from a backup: revisions, the largest values, leases."""
 
+# Only in CI: it needs several seconds of processor time.
+
 import json
 import os
 import subprocess

@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """Large and busy deletions through etcd's API, and its limit on a Txn."""
 
+# Only in CI: it needs several seconds of processor time.
+
 import concurrent.futures
 import contextlib
 import os

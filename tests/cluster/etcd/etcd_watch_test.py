@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """etcd's Watch service, message by message, over several ranges."""
 
+# Only in CI: it needs several seconds of processor time.
+
 import importlib
 import queue
 import subprocess

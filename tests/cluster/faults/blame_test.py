@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """Of two ranges, one has lost its majority. Every error names that one, and none the other."""
 
+# Only in CI: it needs several seconds of processor time.
+
 import re
 import signal
 import subprocess

@@ -2,6 +2,8 @@
 """A follower that comes back behind the log catches up under steady writes, although its snapshot takes longer than the log
 is kept otherwise: one snapshot is enough, and who is not caught up is shown meanwhile."""
 
+# Only in CI: it needs several seconds of processor time.
+
 import json
 import sys
 import unittest

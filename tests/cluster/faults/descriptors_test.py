@@ -4,6 +4,8 @@
 In plaintext: with TLS those who have not authenticated get only half of the descriptors, and never
 fill them (rpc/replaced_functions/recvmsg.h)."""
 
+# Only in CI: it needs several seconds of processor time.
+
 import contextlib
 import os
 import resource

@@ -4,6 +4,7 @@ tail. They have forgotten what they promised, so they are refused, with the way 
 that was acknowledged is lost. And birth: ranges are born on nodes that live."""
 
 # Takes about 25 s.
+# Only in CI: it needs several seconds of processor time.
 
 import os
 import re

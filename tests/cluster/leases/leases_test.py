@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """Leases, holds and locks from the command line, on a cluster with TLS."""
 
+# Only in CI: it needs several seconds of processor time.
+
 import json
 import pathlib
 import subprocess

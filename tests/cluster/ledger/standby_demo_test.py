@@ -2,6 +2,7 @@
 """`./dev demo --standby` plays to its end."""
 
 # Takes about 40 s.
+# Only in CI: it needs several seconds of processor time.
 
 import contextlib
 import io

@@ -2,6 +2,8 @@
 """Three members of placement: one is killed, frozen, lost, removed, and the cluster goes on.
 The benchmarks `placement members` and `waits` bound the gap between writes."""
 
+# Only in CI: it needs several seconds of processor time.
+
 import json
 import shutil
 import sys

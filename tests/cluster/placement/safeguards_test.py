@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """What `flotilla admin` refuses, warns of and waits for. Arguments name the tests to run."""
 
+# Only in CI: it needs several seconds of processor time.
+
 import sys
 
 import cluster

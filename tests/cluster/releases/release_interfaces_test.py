@@ -2,6 +2,8 @@
 """What was written against a release works with this build: its flags, protos, library, metrics,
 routes and JSON fields are held against the records in tests/releases/."""
 
+# Only in CI: it needs several seconds of processor time.
+
 import pathlib
 import sys
 import tempfile

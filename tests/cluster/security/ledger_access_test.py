@@ -3,6 +3,7 @@
 a/ and z/, which lie in different ranges. Tess and Tom may back up t/."""
 
 # Takes about 10 s.
+# Only in CI: it needs several seconds of processor time.
 
 import json
 import os
