@@ -122,7 +122,12 @@ func behindProxy(t *testing.T, status func() int) *flotilla.Client {
 		}
 		server.ServeHTTP(w, r)
 	}
-	proxy := httptest.NewUnstartedServer(http.HandlerFunc(handle))
+	return secureClient(t, http.HandlerFunc(handle))
+}
+
+// secureClient logs in at the handler, over TLS.
+func secureClient(t *testing.T, handler http.Handler) *flotilla.Client {
+	proxy := httptest.NewUnstartedServer(handler)
 	proxy.EnableHTTP2 = true
 	proxy.StartTLS()
 	t.Cleanup(proxy.Close)
