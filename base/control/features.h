@@ -12,7 +12,7 @@
 #define CLUSTER_VERSION_UNKNOWN 0U /* a process has not heard from placement since its start */
 #define CLUSTER_VERSION_FIRST 1U
 #define CLUSTER_VERSION_AUTOMATIC 4U /* the last that needs no `admin upgrade finalize` */
-#define CLUSTER_VERSION_NEWEST 7U
+#define CLUSTER_VERSION_NEWEST 8U
 
 /* Enumerator, first cluster version, and what a refusal calls it. */
 #define FEATURES(X)                                                                  \
@@ -70,7 +70,9 @@
     X(STAGED_TABLES, 7, "staged tables, and restores that processes share")          \
     X(LONG_SCANS, 7, "history holds of scans, and positions in the scans of feeds")  \
     X(STANDBYS, 7, "standby clusters")                                               \
-    X(LARGE_GROUPS, 7, "large groups of writes, and releases with their own fates")
+    X(LARGE_GROUPS, 7, "large groups of writes, and releases with their own fates")  \
+    X(CONFINED_EVALUATION, 8, "commands that see only the locks of their own range") \
+    X(HOLD_GIVE_BACKS, 8, "give-backs that are dropped if their key is gone")
 
 #define FEATURE_ENUMERATOR(name, version, what) FEATURE_##name,
 enum feature { FEATURES(FEATURE_ENUMERATOR) };
