@@ -1,9 +1,10 @@
 #!/usr/bin/python3
 """Runs each language's linter on the files that are newer than release 747247ff.
 
-    lint_new.py BUILD     BUILD is an up-to-date build directory, for clang-tidy
+    lint_new.py BUILD             BUILD is an up-to-date build directory, for clang-tidy
+    lint_new.py BUILD --changed   only those of them that have changed since the last release
 
-A file of that release is left alone, also when it has moved. Python, TypeScript and JavaScript
+A file of 747247ff is left alone, also when it has moved. Python, TypeScript and JavaScript
 outside of the tests must pass a type checker too, for which clients/node must be built. The
 layering, the links and the patches of tests/mutations are checked in all files. Prints the
 findings, and ends with exit code 1 if there is one."""
@@ -17,6 +18,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 RELEASE = "747247ff"
+LAST_RELEASE = "72be4605"
 FLAKE8 = ["/usr/bin/python3", "-m", "flake8", "--max-line-length=100"]
 MYPY = ["/usr/bin/python3", "-m", "mypy", "--strict", "--allow-untyped-calls",
         "--follow-imports=silent"]
@@ -38,11 +40,21 @@ def git_names(root: pathlib.Path, *arguments: str) -> list[str]:
     return [name for name in done.stdout.split("\0") if name]
 
 
+def untracked_files(root: pathlib.Path) -> list[str]:
+    return git_names(root, "ls-files", "-z", "--others", "--exclude-standard")
+
+
 def new_files(root: pathlib.Path, release: str) -> list[str]:
     """Paths from the root, of committed files and of those that git has not heard of yet."""
     added = git_names(root, "diff", "-z", "--name-only", "--diff-filter=A", "--find-renames=30%",
                       "-l0", release)
-    return sorted(added + git_names(root, "ls-files", "-z", "--others", "--exclude-standard"))
+    return sorted(added + untracked_files(root))
+
+
+def changed_since(root: pathlib.Path, release: str, names: list[str]) -> list[str]:
+    """Those of the names that the release lacks, or has with other content."""
+    changed = git_names(root, "diff", "-z", "--name-only", "--no-renames", release)
+    return sorted(set(names).intersection(changed + untracked_files(root)))
 
 
 def language_of(path: pathlib.Path) -> str:
@@ -64,6 +76,11 @@ def by_folder(names: list[str]) -> list[list[str]]:
     return list(folders.values())
 
 
+def on_files(command: list[str], names: list[str]) -> list[list[str]]:
+    """No command if there is no file, because a linter would then read the whole tree, or fail."""
+    return [[*command, *names]] if names else []
+
+
 def mypy(*arguments: str) -> list[str]:
     """Runs overlap, and mypy does not lock its cache, so each has its own."""
     return [*MYPY, f"--cache-dir=build/mypy/{os.path.dirname(arguments[-1]).replace('/', '-')}",
@@ -73,7 +90,8 @@ def mypy(*arguments: str) -> list[str]:
 def python_commands(names: list[str]) -> list[list[str]]:
     """The client is a package, and is checked as one."""
     scripts = [name for name in names if not is_test(name) and not name.startswith(PYTHON_CLIENT)]
-    return [[*FLAKE8, *(name for name in names if not name.startswith(GENERATED))],
+    written = [name for name in names if not name.startswith(GENERATED)]
+    return [*on_files(FLAKE8, written),
             mypy("--ignore-missing-imports", f"--config-file={PYTHON_CLIENT}pyproject.toml",
                  f"{PYTHON_CLIENT}flotilla"),
             *(mypy("--config-file=.dev/mypy.ini", *folder) for folder in by_folder(scripts))]
@@ -97,17 +115,24 @@ def is_clean(command: list[str]) -> bool:
 
 
 def main() -> int:
-    if len(sys.argv) != 2:
+    if len(sys.argv) < 2 or sys.argv[2:] not in ([], ["--changed"]):
         sys.exit(__doc__)
+    covered = new_files(ROOT, RELEASE)
+    chosen = changed_since(ROOT, LAST_RELEASE, covered) if sys.argv[2:] else covered
     files: dict[str, list[str]] = {}
-    for name in new_files(ROOT, RELEASE):
+    for name in chosen:
         files.setdefault(language_of(ROOT / name), []).append(name)
     scripts = [name for suffix in (".js", ".mjs", ".ts", ".mts") for name in files.get(suffix, [])]
-    commands = [[".dev/tidy.py", os.path.abspath(sys.argv[1]), "--only", *files.get(".c", []),
-                 *files.get(".h", [])], *WHOLE_TREE]
-    commands += [[".dev/vet_go.sh", *package] for package in by_folder(files.get(".go", []))]
+    commands = on_files([".dev/tidy.py", os.path.abspath(sys.argv[1]), "--only"],
+                        files.get(".c", []) + files.get(".h", []))
+    commands += WHOLE_TREE
+    # Go's files compile only together with the rest of their package.
+    commands += [[".dev/vet_go.sh", *package]
+                 for package in by_folder([name for name in covered if name.endswith(".go")])
+                 if not set(package).isdisjoint(chosen)]
     commands += [[*SHELLCHECK, name] for name in files.get(".sh", [])]
-    commands += [[*ESLINT, *scripts], [*TSC, "--project", "clients/node/tsconfig.scripts.json"]]
+    commands += on_files(ESLINT, scripts)
+    commands += [[*TSC, "--project", "clients/node/tsconfig.scripts.json"]]
     commands += python_commands(files.get(".py", []))
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         verdicts = list(pool.map(is_clean, commands))

@@ -51,15 +51,24 @@ hardening_all() (
         tests/clients/c/symbols.py "build/release/$library" "$flotilla"
 )
 
+lint_new_files() ( # options of lint_new.py...
+    { configure_debug && ninja -C build/debug; } >&2 || die "the build failed; see above"
+    build_node_client
+    .dev/lint_new.py build/debug "$@"
+)
+
 run_lint() {
     if [[ $* == --new ]]; then
-        { configure_debug && ninja -C build/debug; } >&2 || die "the build failed; see above"
-        build_node_client
-        .dev/lint_new.py build/debug
+        lint_new_files
+        return
+    fi
+    if [[ $* == --changed ]]; then
+        lint_new_files --changed
         return
     fi
     [[ $# -eq 0 ]] || die "lint: unknown option '$1'; see ./dev lint --help"
-    local start=$EPOCHREALTIME tidy cpp shell layering mutations prose links manual hardening total lint_build_failed=0
+    local start=$EPOCHREALTIME tidy cpp shell layering mutations prose links manual hardening new total
+    local lint_build_failed=0
     mkdir -p build/logs
     say "Static checks"
     lint_step layering '^[^ ]*: ' tests/layering.sh
@@ -86,25 +95,27 @@ run_lint() {
     if [[ $lint_build_failed -ne 0 ]]; then
         say "    the clang build failed, so some files could not be judged: see build/logs/lint_build.log"
     fi
-    total=$((layering + mutations + prose + links + manual + hardening + shell + cpp + tidy + lint_build_failed))
-    echo "{\"layering\":$layering,\"mutations\":$mutations,\"prose\":$prose,\"links\":$links,\"manual\":$manual,\"hardening\":$hardening,\"shellcheck\":$shell,\"cppcheck\":$cpp,\"clang_tidy\":$tidy,\"wall_s\":$(seconds_since "$start")}"
+    lint_step new_files '^lint: ' lint_new_files
+    new=$findings
+    total=$((layering + mutations + prose + links + manual + hardening + shell + cpp + tidy + new + lint_build_failed))
+    echo "{\"layering\":$layering,\"mutations\":$mutations,\"prose\":$prose,\"links\":$links,\"manual\":$manual,\"hardening\":$hardening,\"shellcheck\":$shell,\"cppcheck\":$cpp,\"clang_tidy\":$tidy,\"new_files\":$new,\"wall_s\":$(seconds_since "$start")}"
     [[ $total -eq 0 ]]
 }
 
 command_help() {
     cat <<'TEXT'
-./dev lint [--new]
+./dev lint [--new | --changed]
 
-With --new it does what continuous integration does. It checks the layering, the links, the manual
-and the patches of tests/mutations. It runs clang-tidy, flake8, eslint, shellcheck, go vet, mypy and
-tsc on the files newer than release 747247ff.
+With --new it checks the layering, the links, the manual and the patches of tests/mutations. It runs
+clang-tidy, flake8, eslint, shellcheck, go vet, mypy and tsc on the files newer than release
+747247ff. With --changed it reads only those of them that have changed since the last release, as
+continuous integration does.
 
-Without --new it runs clang-tidy, cppcheck and shellcheck, checks the folders' layering, and checks
-that every patch of tests/mutations still applies. Markdown must keep to 100 columns. Its links, and
-the paths that code and documents cite, must exist. The manual must name only commands and flags
-that exist, and keep to its length. Builds the release binary and checks its hardening, and that of
-the systemd units. Fails on any finding. clang-tidy reads only files that have changed since it
-found them clean; remove ~/.cache/flotilla/tidy to read all.
+Without an option it does all that --new does, and runs clang-tidy, cppcheck and shellcheck on the
+whole tree. Markdown must keep to 100 columns. Its links, and the paths that code and documents
+cite, must exist. The manual must name only commands and flags that exist. Builds the release binary
+and checks its hardening, and that of the systemd units. Fails on any finding. clang-tidy reads only
+files that have changed since it found them clean; remove ~/.cache/flotilla/tidy to read all.
 TEXT
 }
 

@@ -27,7 +27,8 @@ long_simulation() {
 }
 
 linters() {
-    if [[ linters == *"$filter"* ]]; then stage linters nice .dev/lint_new.py build/debug; fi
+    [[ linters == *"$filter"* ]] || return 0
+    stage linters nice .dev/lint_new.py build/debug --changed
 }
 
 run_stages() {
@@ -109,7 +110,7 @@ line of text.
     --sanitizers     then the unit tests again, under clang's address and undefined-behaviour
                      sanitizers, and those with threads under its thread sanitizer
     --ci             that, more seeds, the long cluster tests, some with TLS or on sanitized servers,
-                     and ./dev lint --new; a skip fails, unless .dev/test/allowed_skips.txt has it
+                     and ./dev lint --changed; a skip fails, unless .dev/test/allowed_skips.txt has it
     --production     only the tests of storage and of real clusters, on the build that is shipped
                      (./dev libraries); --ci then adds only the long tests and those with TLS
     --secure         clusters use TLS, unless their test is about plaintext

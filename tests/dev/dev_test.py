@@ -169,6 +169,11 @@ class NewFiles(unittest.TestCase):
         git("commit", "-m", "later")
         (root / "untracked.py").write_text("pass\n")
         self.assertEqual(lint_new.new_files(root, "HEAD^"), ["added.c", "untracked.py"])
+        covered = lint_new.new_files(root, "HEAD^")
+        self.assertEqual(lint_new.changed_since(root, "HEAD", covered), ["untracked.py"])
+        for name in "added.c", "moved.c":
+            (root / name).write_text(old + "edited\n" if name == "moved.c" else "int edited;\n")
+        self.assertEqual(lint_new.changed_since(root, "HEAD", covered), ["added.c", "untracked.py"])
 
 
 class FaultyRocksdb(unittest.TestCase):
