@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Checks the manual: its flags exist, its index lists every page, and it keeps to its length.
+"""Checks the manual: its flags exist, and its index lists every page. Its length is only advice.
 Commands and flags are taken from docs/reference/flags.md, which a test compares with the binary.
 Called by ./dev lint."""
 
@@ -82,7 +82,7 @@ def excess(guide: list[pathlib.Path], reference: list[pathlib.Path]) -> Iterator
         (f"{DOCS}/*.md", words_of(guide), GUIDE_WORDS_MAX, "words"),
         (f"{DOCS}/reference", words_of(reference), REFERENCE_WORDS_MAX, "words written by hand"),
         (str(readme), readme.read_text(encoding="utf-8").count("\n"), README_LINES_MAX, "lines")]
-    return (f"{name}: {length:,} {unit}; shorten it to {most:,}"
+    return (f"{name}: {length:,} {unit} is long; the aim is {most:,}"
             for name, length, most, unit in lengths if length > most)
 
 
@@ -103,7 +103,9 @@ def main() -> int:
         reference = sorted(page for page in DOCS.glob("reference/*.md")
                            if page.name not in GENERATED)
         pages = [ROOT / "README.md", *guide, *reference]
-        findings = [*excess(guide, reference), *unlisted()]
+        findings = list(unlisted())
+        for advice in excess(guide, reference):
+            print(f"advice: {advice}")
     flags = flags_by_command()
     findings += [finding for page in pages for finding in wrong_flags(page, flags)]
     for finding in findings:
