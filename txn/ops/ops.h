@@ -32,6 +32,9 @@ struct txn_op {
     bool must_exist; /* an absent key is refused as MISSING */
     bool wide;       /* its amounts, and the key's number, may have 128 bits */
     bool journal;    /* it leaves an entry in the key's journal (txn/journal/entry.h) */
+    /* ADD of a hold: its give-back is dropped if the key is gone. Only leases/ reads and stores
+     * this; a command's bytes do not have it. */
+    bool give_back_if_exists;
     struct slice key;
     struct slice value; /* PUT, INSERT; of an ADD, the note of its entry */
     union {

@@ -45,9 +45,10 @@ REFUSAL_TOO_OLD: Refusal
 REFUSAL_WORK: Refusal
 
 class Add(_message.Message):
-    __slots__ = ["delta", "escrow", "journal", "maximum", "minimum", "must_exist", "note", "wide_delta"]
+    __slots__ = ["delta", "escrow", "give_back_if_exists", "journal", "maximum", "minimum", "must_exist", "note", "wide_delta"]
     DELTA_FIELD_NUMBER: _ClassVar[int]
     ESCROW_FIELD_NUMBER: _ClassVar[int]
+    GIVE_BACK_IF_EXISTS_FIELD_NUMBER: _ClassVar[int]
     JOURNAL_FIELD_NUMBER: _ClassVar[int]
     MAXIMUM_FIELD_NUMBER: _ClassVar[int]
     MINIMUM_FIELD_NUMBER: _ClassVar[int]
@@ -56,13 +57,14 @@ class Add(_message.Message):
     WIDE_DELTA_FIELD_NUMBER: _ClassVar[int]
     delta: int
     escrow: bool
+    give_back_if_exists: bool
     journal: bool
     maximum: Bound
     minimum: Bound
     must_exist: bool
     note: bytes
     wide_delta: str
-    def __init__(self, delta: _Optional[int] = ..., minimum: _Optional[_Union[Bound, _Mapping]] = ..., maximum: _Optional[_Union[Bound, _Mapping]] = ..., escrow: bool = ..., wide_delta: _Optional[str] = ..., journal: bool = ..., note: _Optional[bytes] = ..., must_exist: bool = ...) -> None: ...
+    def __init__(self, delta: _Optional[int] = ..., minimum: _Optional[_Union[Bound, _Mapping]] = ..., maximum: _Optional[_Union[Bound, _Mapping]] = ..., escrow: bool = ..., wide_delta: _Optional[str] = ..., journal: bool = ..., note: _Optional[bytes] = ..., must_exist: bool = ..., give_back_if_exists: bool = ...) -> None: ...
 
 class Amount(_message.Message):
     __slots__ = ["delta", "key", "wide_delta"]
@@ -261,14 +263,16 @@ class GetResponse(_message.Message):
     def __init__(self, found: bool = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., as_of: _Optional[int] = ...) -> None: ...
 
 class GiveBack(_message.Message):
-    __slots__ = ["delta", "key", "wide_delta"]
+    __slots__ = ["delta", "if_exists", "key", "wide_delta"]
     DELTA_FIELD_NUMBER: _ClassVar[int]
+    IF_EXISTS_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     WIDE_DELTA_FIELD_NUMBER: _ClassVar[int]
     delta: int
+    if_exists: bool
     key: bytes
     wide_delta: str
-    def __init__(self, key: _Optional[bytes] = ..., delta: _Optional[int] = ..., wide_delta: _Optional[str] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., delta: _Optional[int] = ..., wide_delta: _Optional[str] = ..., if_exists: bool = ...) -> None: ...
 
 class Guard(_message.Message):
     __slots__ = ["anchor", "equals", "exists", "key", "unchanged", "version"]
@@ -337,7 +341,7 @@ class JournalEntry(_message.Message):
     def __init__(self, version: _Optional[int] = ..., position: _Optional[int] = ..., delta: _Optional[str] = ..., sum: _Optional[str] = ..., note: _Optional[bytes] = ..., gap: bool = ..., rewritten: bool = ...) -> None: ...
 
 class Lease(_message.Message):
-    __slots__ = ["give_back", "id", "left_ms", "on_confirm", "on_lapse", "on_release", "refusal", "ttl_ms"]
+    __slots__ = ["give_back", "id", "left_ms", "on_confirm", "on_lapse", "on_release", "refusal", "refused_key", "ttl_ms"]
     GIVE_BACK_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     LEFT_MS_FIELD_NUMBER: _ClassVar[int]
@@ -345,6 +349,7 @@ class Lease(_message.Message):
     ON_LAPSE_FIELD_NUMBER: _ClassVar[int]
     ON_RELEASE_FIELD_NUMBER: _ClassVar[int]
     REFUSAL_FIELD_NUMBER: _ClassVar[int]
+    REFUSED_KEY_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
     give_back: _containers.RepeatedCompositeFieldContainer[GiveBack]
     id: int
@@ -353,8 +358,9 @@ class Lease(_message.Message):
     on_lapse: _containers.RepeatedCompositeFieldContainer[Operation]
     on_release: _containers.RepeatedCompositeFieldContainer[Operation]
     refusal: str
+    refused_key: bytes
     ttl_ms: int
-    def __init__(self, id: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., left_ms: _Optional[int] = ..., give_back: _Optional[_Iterable[_Union[GiveBack, _Mapping]]] = ..., refusal: _Optional[str] = ..., on_confirm: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., on_release: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., on_lapse: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., left_ms: _Optional[int] = ..., give_back: _Optional[_Iterable[_Union[GiveBack, _Mapping]]] = ..., refusal: _Optional[str] = ..., on_confirm: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., on_release: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., on_lapse: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., refused_key: _Optional[bytes] = ...) -> None: ...
 
 class LeaseRequest(_message.Message):
     __slots__ = ["give_back_ignores_bounds", "id", "keep", "keep_amount", "on_confirm", "on_lapse", "on_release", "step_amounts", "ttl_ms", "with_keys", "write"]
