@@ -76,13 +76,14 @@ static uint64_t env_random(void *loop) {
     return prng_seed_from_system();
 }
 
-static enum router_code authorize(const struct kv_caller *caller, struct slice key,
-                                  struct buf *error) {
-    struct txn_guard absent = {.kind = TXN_GUARD_ABSENT, .key = key};
-    struct txn_op put = {.kind = TXN_OP_PUT, .key = key};
+static enum router_code authorize(const struct kv_caller *caller,
+                                  const struct lease_lock_request *request, struct buf *error) {
+    struct txn_guard absent = {.kind = TXN_GUARD_ABSENT, .key = request->key};
+    struct txn_op put = {
+        .kind = TXN_OP_PUT, .tracked = true, .key = request->key, .lease = request->lease};
     const struct txn_command command = {
         .guard_count = 1, .guards = &absent, .op_count = 1, .ops = &put};
-    return kv_access_check_lock(caller, &command, error);
+    return kv_access_check_write(caller, &command, error);
 }
 
 static enum router_code begin(struct lock_call *call, const Flotilla__V1__LockRequest *message,
@@ -96,7 +97,7 @@ static enum router_code begin(struct lock_call *call, const Flotilla__V1__LockRe
                                                .waiter = rpc_slice_from_bytes(message->waiter),
                                                .wait_ms = message->wait_ms,
                                                .keeps_place = message->keep_place};
-    enum router_code code = authorize(&caller, request.key, error);
+    enum router_code code = authorize(&caller, &request, error);
     if (code != ROUTER_OK) return code;
     struct account *account = rpc_stream_account(call->stream);
     size_t bytes = WATCH_BYTES + request.key.len + request.value.len;
