@@ -123,11 +123,14 @@ enum status router_once_check(const struct router_once *once, const struct txn_c
 
 #define ROUTER_HOLD_ENDS_MAX 16U
 
+struct range_auditor;
+
 /* Holds that end atomically with a write. A router refuses them: lease_end_holds (leases/write.h)
  * turns them into guards and operations. Since cluster version 7. */
 struct router_hold_ends {
-    uint32_t count; /* not 0 */
-    bool admin;     /* as in lease_request */
+    uint32_t count;                      /* not 0 */
+    bool admin;                          /* as in lease_request */
+    const struct range_auditor *auditor; /* likewise */
     struct router_hold_end {
         int64_t id;
         bool release;      /* else it is confirmed */
@@ -217,8 +220,9 @@ struct router_reply {
      * its own); 0: no more than that. */
     uint64_t as_of;
     const struct txn_outcome *outcome; /* WRITE, OK: done or refused */
-    bool released;       /* WRITE, OK: the router releases the claims of `claim_age` */
-    struct slice anchor; /* WRITE, OK or UNKNOWN, from a router itself: for Status */
+    bool released;         /* WRITE, OK: the router releases the claims of `claim_age` */
+    struct slice anchor;   /* WRITE, OK or UNKNOWN, from a router itself: for Status */
+    struct slice hold_key; /* WRITE, OK: of the step or give-back that refused it, if known */
     const struct router_once_reply *once;     /* WRITE, OK; NULL: it has nothing to tell */
     const struct range_replicas *replicas;    /* DESCRIBE, OK */
     const struct range_descriptor *right;     /* SPLIT, MERGE, OK: the range that has the key now */
