@@ -12,6 +12,8 @@ import urllib.request
 import cluster
 import etcd_api
 import http_port
+import standbys
+from backups import Backup
 from servers import Servers, address_for, has
 
 # In this order, on four nodes. SPARE has no replica of range 1, LEADER leads it, FOLLOWER does not.
@@ -24,6 +26,7 @@ ADMIN = """
     rules get; rules check; user add ada; role add clerk; role grant clerk read a/
     user limit ada --requests-per-s 100 --bytes-per-s 1MiB
     user grant ada clerk; user list; role list; user revoke ada clerk; role revoke clerk read a/
+    audit add a/; audit list; audit remove a/
     user password ada --none; user remove ada; role remove clerk
     transfer --range 1 --to-node FOLLOWER; add-replica --range 1 --node SPARE
     remove-replica --range 1 --node LEADER; move-replica --range 1 --from SPARE --to LEADER
@@ -40,6 +43,18 @@ TIMERS = """
     hold confirm ID --put sold_1; hold reserve 1h --add n_2; hold release ID
     hold reserve 1h --add n_3 --on-confirm add_m_3 --idempotency-key h --result r
     hold extend ID 2h; hold show ID; hold confirm ID --keep n_2 --step-amount m_2; hold show ID"""
+# A line is the name of its record, so options keep these holds apart from those above.
+LEDGERS = """
+    write --add book_5_note_rent --add wide_1000000000000000000000_wide --max high_1 --min low_1
+    write --add wide_1_max_1000000000000000000000_wide; write --add typo_1_must-exist
+    write --add book_1_journal --idempotency-key f --fingerprint a --result r
+    write --add book_1_journal --idempotency-key f --fingerprint b
+    ledger statement book; ledger statement book --limit 1; ledger balance book
+    ledger look-up f; ledger look-up never
+    hold reserve 1h --add book_-2_note_held --on-release insert_book_1 --on-lapse add_m_1_note_late
+    hold show ID --hex; hold release ID --hex; hold show ID --timeout-ms 10000
+    hold reserve 1h --add book_-2 --give-back-ignores-bounds; hold confirm ID --keep-amount 1
+    hold reserve 1h --add book_-1; write --confirm ID; write --release ID"""
 COPIES = """
     backup run --to BACKUP --keep-history; put fed/a 1; put fed/a 2; delete fed/a
     backup run --to BACKUP --keep-history; backup list --from BACKUP; backup verify --from BACKUP
@@ -110,7 +125,7 @@ class Observer:
         return json.loads(self.command("admin hot", "--json"))["ranges"]
 
     def timers_and_copies(self):
-        for line in _lines(TIMERS):
+        for line in _lines(TIMERS) + (_lines(LEDGERS) if has("ledger") else []):
             out = self.command(line, "--json")
             if line.startswith(("lease grant", "hold reserve")) and out:
                 self.words["ID"] = json.loads(out).get("id")
@@ -122,6 +137,29 @@ class Observer:
         with Servers(nodes=1, ranges=1) as empty:
             out = empty.must("restore", "--from", self.words["BACKUP"], "--json")
         self.note("json `restore --from BACKUP` ", json.loads(out))
+
+    def standby(self):
+        """A switch ends its primary, so both clusters are made for this."""
+        with Servers(nodes=1, ranges=1) as primary, Servers(nodes=1, ranges=1) as second:
+            backup = Backup(primary.path("backup"))
+            standby = standbys.Standby(second, backup)
+            agent = backup.agent(primary, "--continuous", "--interval", "100ms").launch()
+            follower = standby.follower("--json")
+            try:
+                backup.wait_restorable(agent)
+                standby.wait_moment(follower.launch())
+                cluster.wait_until("the follower prints a moment", lambda: "}\n" in follower.log())
+                line = re.search(r"(?m)^\{.*\}$", follower.log())[0]
+                self.note("json `standby follow` ", json.loads(line))
+                self.note("json `admin status` of a standby .standby", standby.state())
+                self.metrics("standby", cluster.run(
+                    ["admin", "metrics", "--address", second.placement_address])[1])
+                self.note("json `standby switch` ", standbys.switch(primary, backup))
+                self.note("json `standby promote` ", standby.promote("--planned"))
+            finally:
+                for process in agent, follower:
+                    if process.running():
+                        process.kill()
 
     def etcd(self, gateway):
         for method in gateway.methods():
@@ -202,6 +240,8 @@ def observe():
         observer.ports(with_http)
         if has("cert"):
             observer.certificates()
+    if has("standby"):
+        observer.standby()
     return {key: sorted(types) for key, types in observer.found.items()}
 
 

@@ -1,4 +1,4 @@
-"""The public API of the Python and TypeScript clients. Each is read by a program in its language.
+"""The public API of the Python, TypeScript and Go clients. A program in its language reads each.
 
 A fact whose name ends in " needs" lists what a caller must give, and may shrink. All others stay.
 """
@@ -10,7 +10,8 @@ import sys
 import catalog
 
 READERS = {"python": [sys.executable, "-B", catalog.HERE / "python_api.py"],
-           "node": ["node", catalog.HERE / "node_api.mjs"]}
+           "node": ["node", catalog.HERE / "node_api.mjs"],
+           "go": [catalog.HERE.parents[1] / ".dev/go.sh", "run", catalog.HERE / "go_api.go"]}
 
 
 def observe(client, directory):

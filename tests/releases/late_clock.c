@@ -1,5 +1,5 @@
-/* Preloaded into a release's placement while its stored cluster is founded: the program's own wall
- * clock shows the year 2200. Shared libraries keep the true one. */
+/* Preloaded into a stored cluster's placement: the program's own wall clock stands at CLOCK_S, a
+ * Unix time that the compiler is given. Shared libraries keep the true one. */
 #include <dlfcn.h>
 #include <stdbool.h>
 #include <sys/auxv.h>
@@ -7,7 +7,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#define YEAR_2200_S 7258118400
+#ifndef CLOCK_S
+#define CLOCK_S 7258118400 /* the year 2200 */
+#endif
 
 static bool is_in_program(const void *address) {
     Dl_info caller, program;
@@ -19,6 +21,6 @@ static bool is_in_program(const void *address) {
 int clock_gettime(clockid_t clock_id, struct timespec *tp) {
     int result = (int)syscall(SYS_clock_gettime, clock_id, tp);
     if (result == 0 && clock_id == CLOCK_REALTIME && is_in_program(__builtin_return_address(0)))
-        tp->tv_sec = YEAR_2200_S;
+        tp->tv_sec = CLOCK_S;
     return result;
 }

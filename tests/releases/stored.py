@@ -2,7 +2,8 @@
 
 The archive holds the data directories, the ledgers of `flotilla bench`, and contents.json: every
 row, and every request with the answer that the release itself gave to its repetition. A
-second archive holds the backups, the feed's files and the export of the same cluster."""
+second archive holds the backups, the feed's files and the export of the same cluster, and a third
+the data directories of its standby."""
 
 import contextlib
 import io
@@ -22,10 +23,13 @@ import copies
 import timers
 from servers import Servers, has
 from spreading import split_reserved
+from standbys import Standby
 
 PASSWORD = "a password of the stored cluster"
-FOUNDED_MS = 7258118400000  # as in late_clock.c
+FOUNDED_MS = 7258118400000  # the year 2200
 TIMESTAMP_COUNTER_BITS = 18
+AUDITED_PREFIX = "z/"
+STANDBY = "standby"  # its folder in the cluster's
 ANSWER_FIELDS = ("refusal", "replayed", "version", "numbers")
 TRANSACTION = "get a/balance\nadd a/balance -7\nadd z/balance 7\ncommit\n"
 
@@ -91,13 +95,31 @@ def answers(servers, requests):
             for request in requests]
 
 
+def _advance_timestamps(directory, unix_ms, *options):
+    """Request ids expire by timestamps, and these never go back. So once placement has stored a
+    bound in the year 2200, no id expires before then, whatever the date of a test. Placement runs
+    alone and in plaintext meanwhile, because it would take every certificate for expired."""
+    shim = os.path.join(directory, "late_clock.so")
+    subprocess.run(["cc", "-D_GNU_SOURCE", f"-DCLOCK_S={unix_ms // 1000}", "-shared", "-fPIC",
+                    "-o", shim, catalog.HERE / "late_clock.c"], check=True)
+    alone = Servers(directory=directory)
+    alone.placement.wrapper = ["env", f"LD_PRELOAD={shim}"]
+    alone.placement.launch(options).wait_ready()
+    cluster.wait_until("a bound is stored", lambda: int(
+        (alone.status() or {}).get("timestamp_bound", 0)) >> TIMESTAMP_COUNTER_BITS >= unix_ms)
+    assert alone.placement.stop() == 0
+
+
 @contextlib.contextmanager
-def unpacked(release):
-    """(servers that have not started, contents.json). They get free ports and new certificates."""
+def unpacked(release, age_ms=0):
+    """(servers that have not started, contents.json). They get free ports and new certificates.
+    With an age, that much time has passed in the cluster."""
     directory = tempfile.mkdtemp(prefix="flotilla-release-")
     for path in (catalog.HERE / release).glob("*.tar.xz"):
         with tarfile.open(path) as archive:
             archive.extractall(directory)
+    if age_ms:
+        _advance_timestamps(directory, FOUNDED_MS + age_ms, "--trust-clock")
     contents = json.loads(pathlib.Path(directory, "contents.json").read_text())
     servers = Servers(directory=directory, secure=contents["secure"])
     try:
@@ -107,6 +129,22 @@ def unpacked(release):
         raise
     finally:
         servers.close()
+
+
+def standby_of(servers):
+    """It follows the plain backup. Its servers have not started."""
+    os.makedirs(servers.path(STANDBY), exist_ok=True)
+    second = Servers(directory=servers.path(STANDBY), nodes=1, secure=True, kept=True)
+    return Standby(second, copies.backups_of(servers)[0])
+
+
+def follow(standby):
+    """Runs the follower until the standby has all that the backup has."""
+    follower = standby.follower().launch()
+    try:
+        standby.wait_moment(follower, standby.backup.newest())
+    finally:
+        follower.kill()
 
 
 # ---- recording ----
@@ -167,7 +205,20 @@ class Recorder:
         for prefix in ("a/", "z/"):
             servers.admin("role", "grant", "clerk", "read,write", prefix)
         servers.admin("user", "grant", "ada", "clerk")
+        if has("admin", "audit"):
+            servers.admin("audit", "add", AUDITED_PREFIX)
+            self.contents["audited_prefix"] = AUDITED_PREFIX
         wait_for_user(servers)
+
+    def leave_standby(self):
+        """It is killed while it follows, and misses all that the backup gets later."""
+        standby = standby_of(self.servers)
+        with standby.servers as second:
+            follow(standby)
+            self.contents["standby"] = {
+                "rows": Client(second).rows(),
+                "directories": [f"{STANDBY}/{name}" for name in second.data_directories()]}
+        assert self.contents["standby"]["rows"] == self.client.rows()
 
     def fill(self, midway=lambda: None):
         """A crash in between leaves half of it in table files, and half in the write-ahead log."""
@@ -196,8 +247,13 @@ class Recorder:
             for backup in copies.backups_of(servers):
                 copies.run_backup(servers, backup)
             copies.run_feeds(servers, feed)
+
+        def midway():
+            copy()
+            if has("standby"):
+                self.leave_standby()
         contents["timers"] = timers.leave_open(servers)
-        self.fill(midway=copy)
+        self.fill(midway)
         timers.expect_open(servers, contents["timers"])
         copy()
         shutil.move(feed, servers.path(copies.FEED_FILES))
@@ -220,20 +276,6 @@ class Recorder:
         return ["contents.json", *contents["ledgers"], *self.servers.data_directories()]
 
 
-def _found_in_the_future(directory):
-    """Request ids expire by timestamps, and these never go back. So once placement has stored a
-    bound in the year 2200, no id expires before then, whatever the date of a test."""
-    shim = os.path.join(directory, "late_clock.so")
-    subprocess.run(["cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", shim,
-                    catalog.HERE / "late_clock.c"], check=True)
-    founder = Servers(directory=directory)
-    founder.placement.wrapper = ["env", f"LD_PRELOAD={shim}"]
-    founder.placement.start()
-    cluster.wait_until("a bound is stored", lambda: int(
-        (founder.status() or {}).get("timestamp_bound", 0)) >> TIMESTAMP_COUNTER_BITS >= FOUNDED_MS)
-    assert founder.placement.stop() == 0
-
-
 def _pack(directory, names, path):
     """Without owners, dates, or RocksDB's logs, which name this machine's paths."""
     with tarfile.open(path, "w:xz") as archive:
@@ -252,11 +294,13 @@ def _pack(directory, names, path):
 
 def record(release):
     directory = tempfile.mkdtemp(prefix="flotilla-release-")
-    _found_in_the_future(directory)
+    _advance_timestamps(directory, FOUNDED_MS)
     with Servers(directory=directory, secure=has("cert")) as servers:
         recorder = Recorder(servers)
         if has("backup"):
             _pack(directory, recorder.fill_and_copy(), catalog.HERE / release / "copies.tar.xz")
         else:
             recorder.fill()
+        if standby := recorder.contents.get("standby"):
+            _pack(directory, standby["directories"], catalog.HERE / release / "standby.tar.xz")
         _pack(directory, recorder.finish(), catalog.HERE / release / "cluster.tar.xz")

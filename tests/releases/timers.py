@@ -3,6 +3,7 @@
 import json
 
 import cluster
+import journals
 from servers import has, must
 
 TTL = "1000h"
@@ -59,9 +60,10 @@ def leave_open(servers):
         must(servers, "put", PAYER, 100)
         payment = _authorize(servers)["id"]
         must(servers, "hold", "extend", payment, "2000h")
+    books = journals.leave_open(servers) if has("ledger") else None
     listed = _listed(servers, lease)
     assert {lease, *holds[1:]} <= {line.get("id") for line in listed}, listed
-    return {"lease": lease, "holds": holds, "payment": payment, "listed": listed}
+    return {"lease": lease, "holds": holds, "payment": payment, "journals": books, "listed": listed}
 
 
 def expect_open(servers, opened):
@@ -75,6 +77,8 @@ def expect_open(servers, opened):
         again = _authorize(servers)
         assert again["replayed"] and again["id"] == opened["payment"], again
         assert _lines(servers, "hold", "show", opened["holds"][0])[0]["state"] == "confirmed"
+    if opened.get("journals"):
+        journals.expect_open(servers, opened["journals"])
 
 
 def settle(servers, opened):
@@ -82,6 +86,8 @@ def settle(servers, opened):
     expect_open(servers, opened)
     if opened.get("payment"):
         _capture(servers, opened["payment"])
+    if opened.get("journals"):
+        journals.settle(servers, opened["journals"])
     _, confirmed, released = opened["holds"]
     must(servers, "hold", "confirm", confirmed, "--insert", f"{TICKET} paid")
     must(servers, "hold", "release", released)

@@ -25,7 +25,7 @@ from metrics import metric
 from spread import spread
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-CLUSTER_VERSIONS = {"747247ff": 4, "019a49df": 5, "3931f12e": 6}
+CLUSTER_VERSIONS = {"747247ff": 4, "019a49df": 5, "3931f12e": 6, "72be4605": 7}
 LEASES_VERSION = 5
 PATIENCE_S = 120
 NEW = cluster.BIN

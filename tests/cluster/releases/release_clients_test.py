@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""clients/python and clients/node keep the public API of every release."""
+"""clients/python, clients/node and clients/go keep the public API of every release."""
 
-# Takes about 5 s.
+# Takes about 15 s.
 # Only in CI: it needs several seconds of processor time.
 
 import pathlib
@@ -23,22 +23,22 @@ class Clients(unittest.TestCase):
     def test_each_release(self):
         for client in bindings.READERS:
             releases = catalog.having(f"{client}.json")
-            self.assertIn("019a49df", releases)
+            self.assertIn("72be4605", releases)
             new = bindings.observe(client, CLIENTS / client)
             for release in releases:
                 with self.subTest(client=client, release=release):
                     found = list(bindings.breaks(catalog.load(release, client), new))
                     self.assertFalse(found, "\n" + "\n".join(found))
 
-    def breaks_after(self, client, folder, edits):
+    def breaks_after(self, client, folder, edits, release="019a49df"):
         copy = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        shutil.copytree(CLIENTS / client / folder, copy / folder)
+        shutil.copytree(CLIENTS / client / folder, copy / folder, dirs_exist_ok=True)
         (copy / "node_modules").symlink_to(CLIENTS / "node/node_modules")
         for file, before, after in edits:
             path = copy / folder / file
             self.assertIn(before, path.read_text())
             path.write_text(path.read_text().replace(before, after))
-        return list(bindings.breaks(catalog.load("019a49df", client),
+        return list(bindings.breaks(catalog.load(release, client),
                                     bindings.observe(client, copy)))
 
     def test_the_check_of_python_tells_breaks_from_additions(self):
@@ -56,6 +56,18 @@ class Clients(unittest.TestCase):
             ("values.d.ts", "Data = string", "Data = number | string"),
             ("errors.d.ts", "string, requestId?: Buffer", "string, requestId: Buffer"),
         )), ["Hold.id is number instead of bigint", "new Unknown needs argument 1 too"])
+
+    def test_the_check_of_go_tells_breaks_from_additions(self):
+        self.assertCountEqual(self.breaks_after("go", ".", (
+            ("journal.go", "type Entry struct {", "type Amounts []int\ntype Entry struct {"),
+            ("journal.go", "type StatementQuery struct {", "type StatementQuery struct { A []int"),
+            ("steps.go", "func Delete(key string)", "func Delete(key string, _ ...int)"),
+            ("steps.go", "func ReleaseHold(id HoldID) Step {",
+             "func ReleaseHold(hold HoldID) Step { id := hold;"),
+        ), "72be4605"), [
+            "flotilla.StatementQuery is comparable is gone",
+            "flotilla.Delete is func(string, []int...) (flotilla.Operation) instead of "
+            "func(string) (flotilla.Operation)"])
 
 
 if __name__ == "__main__":

@@ -1,7 +1,8 @@
 #!/usr/bin/python3
-"""The backups of every release restore and continue, its feeds continue, and its export imports."""
+"""The backups of every release restore and continue, its feeds continue, its export imports, and
+its standby follows and takes over."""
 
-# Takes about 15 s.
+# Takes about 30 s.
 # Only in CI: it needs several seconds of processor time.
 
 import sys
@@ -22,9 +23,9 @@ except ModuleNotFoundError as missing:
 
 
 class StoredCopies(unittest.TestCase):
-    def for_each_release(self, check):
-        releases = catalog.having("copies.tar.xz")
-        self.assertIn("019a49df", releases)
+    def for_each_release(self, check, archive="copies.tar.xz"):
+        releases = catalog.having(archive)
+        self.assertIn("72be4605", releases)
         for release in releases:
             with self.subTest(release), stored.unpacked(release) as (servers, contents):
                 check(servers, contents)
@@ -58,6 +59,23 @@ class StoredCopies(unittest.TestCase):
             new.must("import", servers.path(copies.EXPORT))
             self.assertEqual([row[:2] for row in stored.Client(new).rows()],
                              [row[:2] for row in contents["copied_rows"]])
+
+    def expect_taken_over(self, servers, contents):
+        standby = stored.standby_of(servers)
+        with standby.servers as second:
+            self.assertEqual(stored.Client(second).rows(), contents["standby"]["rows"])
+            code, _, error = cluster.run(["put", "k", "v", "--router", second.router_address])
+            self.assertEqual(code, 2, error)
+            stored.follow(standby)
+            self.assertEqual(stored.Client(second).rows(), contents["copied_rows"])
+            standby.promote()
+            stored.wait_for_user(second)
+            self.assertEqual(stored.answers(second, contents["requests"]), contents["answers"])
+            self.assertIn(contents["audited_prefix"], str(second.admin("audit", "list")))
+            timers.settle(second, contents["timers"])
+
+    def test_the_standby_serves_its_moment_follows_and_takes_over(self):
+        self.for_each_release(self.expect_taken_over, "standby.tar.xz")
 
     def test_backups_restore_with_request_ids_leases_and_holds(self):
         self.for_each_release(self.expect_restored)

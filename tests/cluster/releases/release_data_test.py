@@ -14,10 +14,13 @@ import zones
 sys.path.append(f"{cluster.ROOT}/tests/releases")
 try:
     import catalog
+    import journals
     import stored
     import timers
 except ModuleNotFoundError as missing:
     cluster.skip(str(missing))
+
+YEAR_MS = 365 * 24 * 3600 * 1000
 
 
 class StoredClusters(unittest.TestCase):
@@ -52,6 +55,14 @@ class StoredClusters(unittest.TestCase):
             self.assertEqual(list(client.call("Write", request).numbers)[0], before + 5)
         self.assertEqual(int(servers.must("get", "a/total")), before + 5)
 
+    def expect_audited(self, servers, prefix):
+        def is_recorded():
+            servers.must("put", f"{prefix}audited", "1")
+            text = pathlib.Path(servers.path("audit")).read_text()
+            return any({"kind": "data", "action": "put", "key": f"{prefix}audited"}.items()
+                       <= json.loads(line).items() for line in text.split("\n")[:-1])
+        cluster.wait_until("a put under the stored rule is audited", is_recorded)
+
     def expect_loss_is_seen(self, servers, contents):
         ledger = servers.path(next(iter(contents["ledgers"])))
         run = pathlib.Path(ledger).read_text().split()[2]
@@ -66,6 +77,9 @@ class StoredClusters(unittest.TestCase):
         for release in catalog.RELEASES:
             with self.subTest(release), stored.unpacked(release) as (servers, contents):
                 servers.drop_security_options()
+                if "audited_prefix" in contents:
+                    servers.router.arguments += ["--audit-log", servers.path("audit"),
+                                                 "--audit-keys"]
                 starts = [r["start"] for r in servers.start().wait_led()["ranges"]]
                 self.assertEqual(starts, contents["starts"])
                 self.expect_unchanged(servers, contents)
@@ -77,8 +91,17 @@ class StoredClusters(unittest.TestCase):
                     self.expect_user(servers)
                 if "timers" in contents:
                     timers.settle(servers, contents["timers"])
+                if "audited_prefix" in contents:
+                    self.expect_audited(servers, contents["audited_prefix"])
                 self.expect_new_write_once(servers)
                 self.expect_loss_is_seen(servers, contents)
+
+    def test_stored_holds_lapse_with_their_steps_a_year_later(self):
+        with stored.unpacked("72be4605", age_ms=YEAR_MS) as (servers, _):
+            servers.start()
+            cluster.wait_until("no hold is open",
+                               lambda: not servers.must("hold", "list", "--json"), 120, 0.2)
+            journals.expect_lapsed(servers)
 
 
 if __name__ == "__main__":
