@@ -115,6 +115,7 @@ range_sources = files(
   'replica/work.c',
   'requests/admin.c',
   'requests/authorize.c',
+  'requests/journal_check.c',
   'requests/client.c',
   'requests/company.c',
   'requests/congestion.c',

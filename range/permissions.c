@@ -118,6 +118,13 @@ bool range_permits_command(struct range_permission_check *check,
 }
 
 void range_denial_describe(const struct range_permission_check *check, struct buf *out) {
+    if (check->took_too_much_work) {
+        buf_printf(out,
+                   "user %.*s has only `append`, and checking that no key lies in a journal takes "
+                   "more than the limit of work; send fewer keys with zero bytes in one write",
+                   (int)check->user.len, (const char *)check->user.data);
+        return;
+    }
     buf_printf(out, "user %.*s lacks the permission %s on ", (int)check->user.len,
                (const char *)check->user.data, access_permission_name(check->missing));
     if (!check->is_span)

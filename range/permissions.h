@@ -21,6 +21,7 @@ struct range_permission_check {
     enum access_permission missing;
     bool is_span; /* on [key, end), else on the key */
     struct slice key, end;
+    bool took_too_much_work; /* a node has given up checking the keys that rely on `append` */
 };
 
 bool range_permits_key(struct range_permission_check *check, enum access_permission permission,

@@ -16,8 +16,7 @@
 #include "range/audit_rules.h"
 #include "range/metrics.h"
 #include "range/permissions.h"
-#include "storage/mvcc.h"
-#include "txn/journal/entry.h"
+#include "range/requests/journal_check.h"
 #include "txn/reserved.h"
 
 #define AUDIT_AGAIN_US 60000000U
@@ -62,43 +61,6 @@ static bool permits_direct(struct range_permission_check *check,
     return permits_everywhere(check, ACCESS_MONITOR);
 }
 
-static bool stop_at_first(void *ctx, struct slice key, const struct mvcc_version *newest) {
-    *(bool *)ctx = txn_journal_counter_of(key).len < key.len;
-    return false;
-}
-
-/* The older entries of a journal may lie on other nodes than their counter. */
-static bool has_entries(const struct mvcc_reader *reader, struct arena *arena,
-                        struct slice counter) {
-    const struct txn_journal_head all = txn_journal_head(arena, counter, 0);
-    bool found = false;
-    return mvcc_each_newest(reader, all.names, all.end, stop_at_first, &found) != STATUS_OK ||
-           found;
-}
-
-/* Whether the key lies where a counter has its journal, or would have. The key alone cannot tell,
- * since binary keys and tuples have zero bytes too. A failed read counts as a counter. */
-static bool lies_in_journal(struct range_worker *worker, struct slice key) {
-    const struct mvcc_reader reader = {.engine = worker->store->engine};
-    struct slice counter = {0};
-    struct buf value = {0};
-    bool found = false;
-    while (!found && txn_journal_next_counter(key, 0, &counter)) {
-        struct mvcc_version version;
-        txn_amount number;
-        enum status status = mvcc_get(&reader, counter, UINT64_MAX, &value, &version);
-        found = status == STATUS_OK
-                    ? version.kind != MVCC_DELETE && txn_amount_parse(version.value, &number)
-                    : status != STATUS_NOT_FOUND;
-        bool is_among_names =
-            slice_has_prefix(slice_make(key.data + counter.len, key.len - counter.len),
-                             SLICE_LITERAL(TXN_JOURNAL_MARK));
-        found = found || (is_among_names && has_entries(&reader, &worker->arena, counter));
-    }
-    buf_done(&value);
-    return found;
-}
-
 static bool permits_write(struct range_permission_check *check, struct slice encoded,
                           struct range_worker *worker) {
     struct txn_command command;
@@ -106,11 +68,13 @@ static bool permits_write(struct range_permission_check *check, struct slice enc
         (command.part && command.part->phase != TXN_PREWRITE))
         return permits_everywhere(check, ACCESS_WRITE); /* its keys are not known */
     if (!range_permits_command(check, &command)) return false;
+    struct range_journal_check journals = {.engine = worker->store->engine};
     for (uint32_t i = 0; check->relies_on_append && i < command.op_count; i++) {
         const struct slice key = command.ops[i].key;
-        if (!txn_key_is_reserved(key) && !range_permits_key(check, ACCESS_WRITE, key) &&
-            lies_in_journal(worker, key))
-            return false;
+        if (txn_key_is_reserved(key) || range_permits_key(check, ACCESS_WRITE, key)) continue;
+        enum range_journal_verdict verdict = range_journal_check_key(&journals, key);
+        check->took_too_much_work = verdict == RANGE_JOURNAL_TOO_MUCH_WORK;
+        if (verdict != RANGE_JOURNAL_OUTSIDE) return false;
     }
     return true;
 }

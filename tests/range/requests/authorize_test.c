@@ -1,7 +1,11 @@
 /* A node checks a user's request itself. Ada may read and write a*, read b*, and write c*. */
 #include "base/access/access_change.h"
+#include "base/prng.h"
 #include "range/locks/internal.h"
+#include "range/requests/journal_check.h"
+#include "storage/mvcc.h"
 #include "tests/range/harness/solo.h"
+#include "txn/journal/entry.h"
 #include "txn/reserved.h"
 #include "txn/status_probe.h"
 
@@ -262,4 +266,110 @@ Test(range_authorize, reserved_keys_need_no_grant_but_those_beside_them_do) {
     PERMITTED(get("q"));
     DENIED(read);
     DENIED(scan);
+}
+
+/* ---- the keys of a user who may only append ---- */
+
+static void store(struct slice key, const char *value) {
+    struct txn_op op = {.kind = value ? TXN_OP_PUT : TXN_OP_DELETE, .key = key};
+    if (value) op.value = S(value);
+    SOLO_EXPECT(solo_ask(solo_command((struct txn_command){.op_count = 1, .ops = &op})),
+                RANGE_REPLY_OK);
+}
+
+static struct range_request inserts(struct arena *arena, uint32_t count, struct slice padding) {
+    struct txn_op *ops = ARENA_NEW_ARRAY(arena, struct txn_op, count);
+    for (uint32_t i = 0; i < count; i++) {
+        uint8_t *key = arena_alloc(arena, 2 + padding.len);
+        key[0] = 'b';
+        key[1] = (uint8_t)('0' + i);
+        memcpy(key + 2, padding.data, padding.len);
+        ops[i] = (struct txn_op){.kind = TXN_OP_INSERT, .key = {key, 2 + padding.len}};
+    }
+    return solo_command((struct txn_command){.op_count = count, .ops = ops});
+}
+
+Test(range_authorize, zero_bytes_cost_no_reads) {
+    static const uint8_t key[4000] = "b";
+    struct range_journal_check check = {.engine = solo.store->engine};
+    store(slice_make(key, 2000), "text");
+    cr_assert_eq(range_journal_check_key(&check, slice_make(key, sizeof(key))),
+                 RANGE_JOURNAL_OUTSIDE);
+    cr_assert_lt(check.steps, 20);
+    struct arena arena = {0};
+    grant("b", ACCESS_APPEND);
+    PERMITTED(inserts(&arena, 50, slice_make(key + 1, sizeof(key) - 1)));
+    arena_done(&arena);
+}
+
+/* Each of these marks needs a read of its own. */
+Test(range_authorize, the_reads_for_append_count_against_the_limit_of_work) {
+    uint8_t marks[3999];
+    for (size_t i = 0; i < sizeof(marks); i++)
+        marks[i] = (uint8_t) "\0j0"[i % 3];
+    struct arena arena = {0};
+    grant("b", ACCESS_APPEND);
+    PERMITTED(inserts(&arena, 1, slice_make(marks, sizeof(marks))));
+    const struct range_reply *reply =
+        as("ada", inserts(&arena, 50, slice_make(marks, sizeof(marks))));
+    SOLO_EXPECT(reply, RANGE_REPLY_DENIED);
+    cr_assert(strstr(arena_copy_text(&arena, reply->text), "limit of work"));
+    arena_done(&arena);
+}
+
+static struct slice draw_key(struct prng *prng, struct arena *arena) {
+    static const char *const pieces[] = {
+        "", "", "", "a", "j", "jff", "jg", "k", "jffffffffffffffffffff"};
+    struct buf key = buf_from_slice(S("b"));
+    for (uint64_t count = prng_below(prng, 5); count > 0; count--) {
+        if (prng_below(prng, 4) > 0) buf_append_byte(&key, 0);
+        buf_append(&key, S(pieces[prng_below(prng, SOLO_COUNT(pieces))]));
+    }
+    struct slice kept = arena_copy(arena, slice_from_buf(&key));
+    buf_done(&key);
+    return kept;
+}
+
+static bool note_entry(void *ctx, struct slice key, const struct mvcc_version *newest) {
+    *(bool *)ctx = txn_journal_counter_of(key).len < key.len;
+    return false;
+}
+
+/* By reading every prefix. */
+static bool lies_in_journal(struct slice key, struct arena *arena) {
+    const struct mvcc_reader reader = {.engine = solo.store->engine};
+    struct buf value = {0};
+    bool found = false;
+    for (struct slice counter = {0}; !found && txn_journal_next_counter(key, 0, &counter);) {
+        const struct txn_journal_head head = txn_journal_head(arena, counter, 0);
+        struct mvcc_version version;
+        if (slice_has_prefix(key, head.names))
+            cr_assert_eq(mvcc_each_newest(&reader, head.names, head.end, note_entry, &found),
+                         STATUS_OK);
+        if (mvcc_get(&reader, counter, UINT64_MAX, &value, &version) == STATUS_OK)
+            found |= version.kind == MVCC_PUT && slice_equal(version.value, S("1"));
+    }
+    buf_done(&value);
+    return found;
+}
+
+Test(range_authorize, no_journal_is_skipped_with_the_prefixes_that_are_not_read) {
+    static const char *const values[] = {"1", "text", "text", "text", NULL};
+    struct prng prng;
+    struct arena arena = {0};
+    uint32_t inside = 0;
+    prng_init(&prng, 1);
+    for (uint32_t round = 0; round < 100; round++) {
+        store(draw_key(&prng, &arena), values[prng_below(&prng, SOLO_COUNT(values))]);
+        struct range_journal_check check = {.engine = solo.store->engine};
+        for (uint32_t i = 0; i < 200; i++) {
+            struct slice key = draw_key(&prng, &arena);
+            bool expected = lies_in_journal(key, &arena);
+            cr_assert_eq(range_journal_check_key(&check, key),
+                         expected ? RANGE_JOURNAL_INSIDE : RANGE_JOURNAL_OUTSIDE);
+            inside += expected;
+        }
+    }
+    cr_assert(inside > 1000 && inside < 19000, "%u", inside);
+    arena_done(&arena);
 }
