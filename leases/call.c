@@ -3,6 +3,8 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/resources/account.h"
+#include "leases/audit.h"
+#include "range/audit_rules.h"
 
 #define ARENA_BLOCK_BYTES 16384U
 
@@ -74,6 +76,10 @@ void lease_call_fail_unreadable(struct lease_call *call) {
                     SLICE_LITERAL("a lease or hold has an unknown format; upgrade this program"));
 }
 
+void lease_call_fail_unaudited(struct lease_call *call) {
+    lease_call_fail(call, ROUTER_BUSY, SLICE_LITERAL(RANGE_NO_AUDIT_ROOM));
+}
+
 static void replied(void *ctx, const struct router_reply *reply) {
     struct lease_call *call = ctx;
     if (!call->has_result) call->reply.retry_after_us = reply->retry_after_us;
@@ -107,6 +113,11 @@ void lease_call_send(struct lease_call *call, struct router_request request, lea
 void lease_call_write(struct lease_call *call, struct txn_command command, struct slice user,
                       lease_reply_fn *then) {
     ASSERT_CMP(command.guard_count, >, 0); /* so a slow or deposed writer is harmless */
+    const struct txn_command *own = call->request.command;
+    if (!lease_audit_write(call->request.auditor, &command, own ? own->op_count : 0)) {
+        lease_call_fail_unaudited(call);
+        return;
+    }
     /* With a request id or an idempotency key, the router sees it through an election. */
     if (command.request_id.len == 0 && !call->request.once) {
         /* What follows a guess has its id, and so settles what became of it. */

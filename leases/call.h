@@ -56,7 +56,8 @@ struct lease_call {
     size_t item_bytes;
     uint32_t own_guard_count;   /* of a write */
     struct txn_outcome refusal; /* of a give-back */
-    struct lease_waiver waiver; /* likewise */
+    uint32_t refused_add;       /* its position in the timer, or LEASE_NO_ADD */
+    struct lease_waiver waiver; /* of a give-back, also of the rest after a confirmation */
     struct txn_command sent;    /* a confirmation or a give-back, in `scratch` */
 };
 
@@ -66,6 +67,7 @@ struct lease_call *lease_call_new(const struct lease_env *env, const struct leas
 void lease_call_answer(struct lease_call *call, enum lease_result result);
 void lease_call_fail(struct lease_call *call, enum router_code code, struct slice text);
 void lease_call_fail_unreadable(struct lease_call *call);
+void lease_call_fail_unaudited(struct lease_call *call); /* the audit log has no room */
 /* `then` gets a reply that is OK. Any other ends the call. */
 void lease_call_submit(struct lease_call *call, struct router_request request,
                        lease_reply_fn *then);

@@ -65,8 +65,11 @@ static bool make_command(struct lease_call *call, uint64_t marker_version, struc
     }
     *guard = marker_guard(call, marker_version);
     command->op_count = own->op_count; /* the end replaces the legacy command's two deletes */
-    return lease_ending_confirm(command, &call->scratch, call->name.id, &call->timer,
-                                &call->request, error);
+    if (!lease_ending_confirm(command, &call->scratch, call->name.id, &call->timer, &call->request,
+                              &call->waiver, error))
+        return false;
+    lease_ending_tell_missing(&call->env, command);
+    return true;
 }
 
 /* ---- the outcome ---- */
@@ -88,7 +91,9 @@ static void attribute_refusal(struct lease_call *call, struct txn_outcome *outco
         outcome->result = TXN_REFUSED_EXISTS;
         outcome->index = own->op_count;
     } else if (of_op && index >= own->op_count) {
-        if (index < sent->op_count && txn_op_traits(sent->ops[index].kind)->computes)
+        /* The attempt that was refused may have dropped other give-backs than this one. */
+        bool is_same = !outcome->replayed || !lease_timer_may_drop(&call->timer);
+        if (is_same && index < sent->op_count && txn_op_traits(sent->ops[index].kind)->computes)
             call->reply.refused_key = sent->ops[index].key;
         outcome->index = own->op_count;
     }
@@ -109,6 +114,32 @@ static void written(struct lease_call *call, const struct router_reply *reply) {
 
 /* ---- reading the timer first ---- */
 
+static void send_confirmation(struct lease_call *call, uint64_t marker_version) {
+    struct buf error = {0};
+    if (make_command(call, marker_version, &error))
+        lease_call_write(call, call->sent, call->request.user, written);
+    else
+        lease_call_fail(call, ROUTER_INVALID, slice_from_buf(&error));
+    buf_done(&error);
+}
+
+static void droppable_read(struct lease_call *call, const struct router_reply *reply) {
+    uint32_t row = 0;
+    lease_ending_drop_absent(&call->waiver, &call->timer, reply, &row);
+    send_confirmation(call, 0); /* such a timer is not plain */
+}
+
+static void read_droppable(struct lease_call *call) {
+    struct slice keys[LEASE_HOLD_ADDS_MAX];
+    const struct router_request request = {.op = ROUTER_GET,
+                                           .read_mode = RANGE_READ_LINEARIZABLE,
+                                           .per_range = true,
+                                           .key_count =
+                                               lease_ending_droppable_keys(&call->timer, keys),
+                                           .keys = keys};
+    lease_call_submit(call, request, droppable_read);
+}
+
 /* It writes even if the hold is gone: an earlier attempt may have confirmed it (C2). */
 static void rows_read(struct lease_call *call, const struct router_reply *reply) {
     if (!lease_call_take_timer(call, reply)) {
@@ -116,16 +147,14 @@ static void rows_read(struct lease_call *call, const struct router_reply *reply)
         lease_call_fail_unreadable(call);
         return;
     }
-    struct buf error = {0};
     call->guess_is_void = !lease_timer_is_plain(&call->timer) || call->timer.closed;
     uint64_t marker_version = lease_confirms_part(&call->request) ? reply->rows[1].version : 0;
     if (call->version != 0 && !lease_call_owns(call, &call->timer))
         lease_call_deny(call);
-    else if (make_command(call, marker_version, &error))
-        lease_call_write(call, call->sent, call->request.user, written);
+    else if (lease_confirms_part(&call->request) && lease_timer_may_drop(&call->timer))
+        read_droppable(call);
     else
-        lease_call_fail(call, ROUTER_INVALID, slice_from_buf(&error));
-    buf_done(&error);
+        send_confirmation(call, marker_version);
 }
 
 /* The read needs no timestamp, and so no round trip to placement. */

@@ -1,4 +1,5 @@
-/* A write that also confirms or releases holds. It reads their timers, and sends one command:
+/* A write that also confirms or releases holds. It reads their timers, then the keys of
+ * give-backs that may be dropped, and sends one command:
  *
  *   guards      the user's ‖ one for each hold's marker ‖ ABSENT for each insert among the steps
  *   operations  the user's ‖ for each hold its end, its give-back and its steps
@@ -11,16 +12,26 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/resources/account.h"
+#include "leases/audit.h"
 #include "leases/call.h"
 #include "leases/write.h"
+#include "range/audit_rules.h"
 
 enum { TIMER, MARKER, ROWS }; /* that are read of each hold */
+
+struct hold {
+    struct lease_timer timer;
+    uint64_t marker_version;
+    struct lease_waiver waiver;
+};
 
 struct write {
     struct lease_env env;
     struct arena arena;
     struct router_request request; /* without its command */
-    struct txn_command own;
+    struct txn_command own, sent;
+    struct hold *holds;       /* one for each end, once they are read */
+    struct slice refused_key; /* of the step or give-back that has refused `sent` */
     struct router_once once;
     struct router_hold_ends ends;
     router_done_fn *done;
@@ -32,6 +43,10 @@ static void finish(struct write *write, const struct router_reply *reply) {
     account_unref(write->request.account);
     arena_done(&write->arena);
     memory_free(write);
+}
+
+static void fail(struct write *write, enum router_code code, struct slice text) {
+    finish(write, &(struct router_reply){.code = code, .text = text});
 }
 
 static void submit(struct write *write, const struct router_request *request,
@@ -61,14 +76,17 @@ static struct slice encode_request(struct write *write, const struct txn_command
 /* ---- the outcome ---- */
 
 static void explain(void *ctx, struct txn_outcome *outcome) {
-    const struct write *write = ctx;
-    const struct txn_command *own = &write->own;
+    struct write *write = ctx;
+    const struct txn_command *own = &write->own, *sent = &write->sent;
     if (outcome->result == TXN_REFUSED_GUARD && outcome->index >= own->guard_count) {
         uint32_t hold = outcome->index - own->guard_count;
         bool ended = hold < write->ends.count;
+        if (!ended && outcome->index < sent->guard_count)
+            write->refused_key = sent->guards[outcome->index].key;
         outcome->result = ended ? TXN_REFUSED_HOLD_ENDED : TXN_REFUSED_EXISTS;
         outcome->index = ended ? hold : own->op_count;
     } else if (lease_refusal_is_of_op(outcome->result) && outcome->index > own->op_count) {
+        if (outcome->index < sent->op_count) write->refused_key = sent->ops[outcome->index].key;
         outcome->index = own->op_count;
     }
 }
@@ -84,59 +102,46 @@ static void written(void *ctx, const struct router_reply *reply) {
         told.outcome = &outcome;
         if (outcome.other_attempt && outcome.result == TXN_REFUSED_GUARD) outcome.index = 0;
         if (!write->request.once && !outcome.other_attempt) explain(write, &outcome);
+        if (!outcome.replayed) told.hold_key = write->refused_key; /* else the holds may differ */
     }
     finish(write, &told);
 }
 
 /* ---- the command ---- */
 
-static bool add_end(struct write *write, struct txn_command *command,
-                    const struct router_hold_end *end, const struct lease_timer *timer,
+static bool add_end(struct write *write, const struct router_hold_end *end, const struct hold *hold,
                     struct buf *error) {
+    struct txn_command *command = &write->sent;
+    const struct lease_timer *timer = &hold->timer;
     const struct lease_request part = {.keeps_amount = end->keeps_amount,
                                        .keep_amount = end->keep_amount};
     if (!end->release)
-        return lease_ending_confirm(command, &write->arena, end->id, timer, &part, error);
+        return lease_ending_confirm(command, &write->arena, end->id, timer, &part, &hold->waiver,
+                                    error);
     const struct lease_steps earlier = {command->op_count, command->ops};
     lease_hold_add_end(command, &write->arena, end->id, timer, LEASE_HOLD_RELEASED, false);
-    lease_ending_add_give_back(command, timer, &(struct lease_waiver){0}, true);
+    lease_ending_add_give_back(command, timer, &hold->waiver, true);
     lease_ending_add_steps(command, timer->on_release);
     return lease_ending_may_follow(earlier, timer->on_release, error);
 }
 
-/* A hold that is absent gets a closed timer. */
-static enum router_code take_timer(struct write *write, const struct range_row *row,
-                                   struct lease_timer *ret_timer, struct buf *error) {
-    struct slice user = write->request.user;
-    *ret_timer = (struct lease_timer){.closed = true, .owner = user};
-    if (row->version > 0 && !lease_timer_decode(row->value, &write->arena, ret_timer)) {
-        buf_printf(error, "a hold has an unknown format; upgrade this program");
-        return ROUTER_UNAVAILABLE;
-    }
-    if (write->ends.admin || user.len == 0 || slice_equal(user, ret_timer->owner)) return ROUTER_OK;
-    buf_printf(error, "a hold belongs to another user; log in as that user");
-    return ROUTER_DENIED;
-}
-
-static enum router_code make_command(struct write *write, const struct range_row *rows,
-                                     struct txn_command *command, struct buf *error) {
+/* Makes `write->sent`. False: the request does not fit its holds. */
+static bool make_command(struct write *write, struct buf *error) {
     const struct router_hold_ends *ends = &write->ends;
-    struct lease_timer timers[ROUTER_HOLD_ENDS_MAX] = {0};
+    struct txn_command *command = &write->sent;
     uint32_t room = 0;
-    for (size_t i = 0; i < ends->count; i++) {
-        enum router_code code = take_timer(write, &rows[i * ROWS + TIMER], &timers[i], error);
-        if (code != ROUTER_OK) return code;
-        room += lease_ending_room(&timers[i]);
-    }
+    for (size_t i = 0; i < ends->count; i++)
+        room += lease_ending_room(&write->holds[i].timer);
     *command = write->own;
     command->fingerprint = checksum64(encode_request(write, &write->own)) | 1;
     command->reserved = true;
     lease_command_grow(command, &write->arena, room);
     command->guard_count += ends->count;
     for (size_t i = 0; i < ends->count; i++) {
+        const struct hold *hold = &write->holds[i];
         int64_t id = ends->items[i].id;
         struct txn_guard *guard = &command->guards[write->own.guard_count + i];
-        if (timers[i].closed) {
+        if (hold->timer.closed) {
             *guard =
                 lease_guard_version(row_key(write, LEASE_ROW_MARKER, id), LEASE_IMPOSSIBLE_VERSION);
             /* It may be the anchor, as it is when the hold ends. */
@@ -144,10 +149,77 @@ static enum router_code make_command(struct write *write, const struct range_row
                 lease_op_delete(row_key(write, LEASE_ROW_TIMER, id));
             continue;
         }
-        *guard = lease_ending_guard(&write->arena, id, &timers[i], rows[i * ROWS + MARKER].version);
-        if (!add_end(write, command, &ends->items[i], &timers[i], error)) return ROUTER_INVALID;
+        *guard = lease_ending_guard(&write->arena, id, &hold->timer, hold->marker_version);
+        if (!add_end(write, &ends->items[i], hold, error)) return false;
     }
-    return ROUTER_OK;
+    lease_ending_tell_missing(&write->env, command);
+    return true;
+}
+
+static void send_command(struct write *write) {
+    struct buf error = {0};
+    struct router_request request = write->request;
+    request.command = &write->sent;
+    if (!make_command(write, &error))
+        fail(write, ROUTER_INVALID, slice_from_buf(&error));
+    else if (!lease_audit_write(write->ends.auditor, &write->sent, write->own.op_count))
+        fail(write, ROUTER_BUSY, SLICE_LITERAL(RANGE_NO_AUDIT_ROOM));
+    else
+        submit(write, &request, written);
+    buf_done(&error);
+}
+
+/* ---- reading first ---- */
+
+static bool gives_back(const struct router_hold_end *end) {
+    return end->release || end->keeps_amount;
+}
+
+static void droppable_read(void *ctx, const struct router_reply *reply) {
+    struct write *write = ctx;
+    if (reply->code != ROUTER_OK) {
+        finish(write, reply);
+        return;
+    }
+    uint32_t row = 0;
+    for (size_t i = 0; i < write->ends.count; i++)
+        if (gives_back(&write->ends.items[i]))
+            lease_ending_drop_absent(&write->holds[i].waiver, &write->holds[i].timer, reply, &row);
+    send_command(write);
+}
+
+static void read_droppable(struct write *write) {
+    struct slice keys[ROUTER_HOLD_ENDS_MAX * LEASE_HOLD_ADDS_MAX];
+    struct router_request read = {.op = ROUTER_GET,
+                                  .deadline_us = write->request.deadline_us,
+                                  .account = write->request.account,
+                                  .per_range = true,
+                                  .keys = keys};
+    for (size_t i = 0; i < write->ends.count; i++)
+        if (gives_back(&write->ends.items[i]))
+            read.key_count +=
+                lease_ending_droppable_keys(&write->holds[i].timer, &keys[read.key_count]);
+    if (read.key_count > 0)
+        submit(write, &read, droppable_read);
+    else
+        send_command(write);
+}
+
+/* A hold that is absent gets a closed timer. */
+static enum router_code take_hold(struct write *write, const struct range_row *rows,
+                                  struct hold *ret_hold, struct buf *error) {
+    struct slice user = write->request.user;
+    struct lease_timer *timer = &ret_hold->timer;
+    *ret_hold = (struct hold){.timer = {.closed = true, .owner = user},
+                              .marker_version = rows[MARKER].version};
+    if (rows[TIMER].version > 0 &&
+        !lease_timer_decode(arena_copy(&write->arena, rows[TIMER].value), &write->arena, timer)) {
+        buf_printf(error, "a hold has an unknown format; upgrade this program");
+        return ROUTER_UNAVAILABLE;
+    }
+    if (write->ends.admin || user.len == 0 || slice_equal(user, timer->owner)) return ROUTER_OK;
+    buf_printf(error, "a hold belongs to another user; log in as that user");
+    return ROUTER_DENIED;
 }
 
 static void rows_read(void *ctx, const struct router_reply *reply) {
@@ -157,20 +229,18 @@ static void rows_read(void *ctx, const struct router_reply *reply) {
         return;
     }
     struct buf error = {0};
-    struct txn_command command;
     enum router_code code = router_check_feature(write->env.router, FEATURE_HOLD_ENDS, &error);
     if (code == ROUTER_OK && reply->row_count < write->ends.count * ROWS) {
         buf_printf(&error, "the holds are too large for one write; end fewer at a time");
         code = ROUTER_INVALID;
     }
-    if (code == ROUTER_OK) code = make_command(write, reply->rows, &command, &error);
-    if (code == ROUTER_OK) {
-        struct router_request request = write->request;
-        request.command = &command;
-        submit(write, &request, written);
-    } else {
-        finish(write, &(struct router_reply){.code = code, .text = slice_from_buf(&error)});
-    }
+    write->holds = ARENA_NEW_ARRAY(&write->arena, struct hold, write->ends.count);
+    for (size_t i = 0; code == ROUTER_OK && i < write->ends.count; i++)
+        code = take_hold(write, &reply->rows[i * ROWS], &write->holds[i], &error);
+    if (code == ROUTER_OK)
+        read_droppable(write);
+    else
+        fail(write, code, slice_from_buf(&error));
     buf_done(&error);
 }
 

@@ -120,7 +120,8 @@ static bool take_part(struct txn_op *kept, struct txn_op *steps, const struct le
  * reservation's adds negated and in reverse order, so they are turned back to match the amounts. */
 static bool add_rest(struct txn_command *command, struct arena *arena,
                      const struct lease_timer *timer, const struct lease_request *request,
-                     struct lease_steps *steps, struct buf *error) {
+                     const struct lease_waiver *waiver, struct lease_steps *steps,
+                     struct buf *error) {
     uint32_t count = timer->add_count;
     struct txn_op *kept = ARENA_NEW_ARRAY(arena, struct txn_op, count);
     struct txn_op *scaled = ARENA_NEW_ARRAY(arena, struct txn_op, timer->step_count);
@@ -132,6 +133,7 @@ static bool add_rest(struct txn_command *command, struct arena *arena,
         scaled[i] = timer->steps[i];
     if (!take_part(kept, scaled, timer, request, error)) return false;
     for (uint32_t i = 0; i < count; i++) {
+        if (waiver->adds[i]) continue;
         struct txn_op rest = timer->adds[i];
         rest.delta += kept[count - 1 - i].delta;
         rest.escrow = rest.needs_key = true;
@@ -146,11 +148,12 @@ static bool add_rest(struct txn_command *command, struct arena *arena,
 
 bool lease_ending_confirm(struct txn_command *command, struct arena *arena, int64_t id,
                           const struct lease_timer *timer, const struct lease_request *request,
-                          struct buf *error) {
+                          const struct lease_waiver *waiver, struct buf *error) {
     const struct lease_steps earlier = {command->op_count, command->ops};
     struct lease_steps steps = {timer->step_count, timer->steps};
     lease_hold_add_end(command, arena, id, timer, LEASE_HOLD_CONFIRMED, false);
-    if (lease_confirms_part(request) && !add_rest(command, arena, timer, request, &steps, error))
+    if (lease_confirms_part(request) &&
+        !add_rest(command, arena, timer, request, waiver, &steps, error))
         return false;
     lease_ending_add_steps(command, steps);
     return lease_ending_may_follow(earlier, steps, error);
@@ -161,6 +164,7 @@ bool lease_ending_confirm(struct txn_command *command, struct arena *arena, int6
 void lease_ending_add_give_back(struct txn_command *command, const struct lease_timer *timer,
                                 const struct lease_waiver *waiver, bool escrow) {
     for (uint32_t i = 0; i < timer->add_count; i++) {
+        if (waiver->adds[i]) continue;
         struct txn_op add = timer->adds[i];
         add.needs_key = true;
         add.escrow = escrow;
@@ -172,17 +176,77 @@ void lease_ending_add_give_back(struct txn_command *command, const struct lease_
     }
 }
 
-bool lease_ending_waive(struct lease_waiver *waiver, const struct lease_timer *timer,
-                        struct lease_steps steps, uint32_t first_add,
-                        const struct txn_outcome *refusal) {
-    enum txn_result result = refusal->result;
-    uint32_t add = refusal->index - first_add;
-    bool *waived = NULL;
-    if (!lease_refusal_is_of_op(result) || add >= timer->add_count)
-        waived = steps.count > 0 ? &waiver->steps : NULL;
-    else if (result == TXN_REFUSED_JOURNAL_KEYS || result == TXN_REFUSED_JOURNAL_BOUND)
-        waived = &waiver->entries[add];
-    if (!waived || *waived) return false;
-    *waived = true;
+void lease_ending_tell_missing(const struct lease_env *env, struct txn_command *command) {
+    bool has_ledgers = router_has(env->router, FEATURE_LEDGERS);
+    for (uint32_t i = 0; i < command->op_count; i++) {
+        struct txn_op *op = &command->ops[i];
+        /* Such an add proves the cluster version to a router that has not heard of it yet. */
+        if (op->needs_key && (has_ledgers || op->give_back_if_exists)) op->must_exist = true;
+    }
+}
+
+/* ---- refusals ---- */
+
+uint32_t lease_ending_add_at(const struct lease_timer *timer, const struct lease_waiver *waiver,
+                             uint32_t index) {
+    for (uint32_t add = 0, sent = 0; add < timer->add_count; add++) {
+        if (waiver->adds[add]) continue;
+        if (sent == index) return add;
+        sent++;
+    }
+    return LEASE_NO_ADD;
+}
+
+struct lease_refusal lease_ending_refusal(const struct lease_env *env,
+                                          const struct lease_timer *timer, uint32_t add,
+                                          enum txn_result result) {
+    bool names_key = add != LEASE_NO_ADD && router_has(env->router, FEATURE_HOLD_GIVE_BACKS);
+    return (struct lease_refusal){result, names_key ? timer->adds[add].key : SLICE_EMPTY};
+}
+
+bool lease_ending_drop(struct lease_waiver *waiver, const struct lease_timer *timer, uint32_t add,
+                       enum txn_result result) {
+    if (add == LEASE_NO_ADD || result != TXN_REFUSED_MISSING ||
+        !timer->adds[add].give_back_if_exists)
+        return false;
+    ASSERT(!waiver->adds[add]);
+    waiver->adds[add] = true;
     return true;
+}
+
+/* A step may be what blocks a journal, so an entry is waived only if a write without steps was
+ * refused for it. The steps then get another try. */
+enum lease_waived lease_ending_waive(struct lease_waiver *waiver, const struct lease_timer *timer,
+                                     struct lease_steps steps, uint32_t add,
+                                     enum txn_result result) {
+    bool is_of_journal = result == TXN_REFUSED_JOURNAL_KEYS || result == TXN_REFUSED_JOURNAL_BOUND;
+    if (lease_ending_drop(waiver, timer, add, result)) return LEASE_WAIVED_ADD;
+    if (add != LEASE_NO_ADD && !is_of_journal) return LEASE_WAIVED_NOTHING;
+    if (steps.count > 0 && !waiver->steps) {
+        waiver->steps = true;
+        return LEASE_WAIVED_STEPS;
+    }
+    if (add == LEASE_NO_ADD) return LEASE_WAIVED_NOTHING;
+    ASSERT(!waiver->entries[add]); /* an add without an entry looks at no journal */
+    waiver->entries[add] = true;
+    waiver->steps = false;
+    return LEASE_WAIVED_ENTRY;
+}
+
+/* ---- keys that are read first ---- */
+
+uint32_t lease_ending_droppable_keys(const struct lease_timer *timer, struct slice *ret_keys) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < timer->add_count; i++)
+        if (timer->adds[i].give_back_if_exists) ret_keys[count++] = timer->adds[i].key;
+    return count;
+}
+
+void lease_ending_drop_absent(struct lease_waiver *waiver, const struct lease_timer *timer,
+                              const struct router_reply *reply, uint32_t *row) {
+    for (uint32_t i = 0; i < timer->add_count; i++) {
+        if (!timer->adds[i].give_back_if_exists) continue;
+        waiver->adds[i] = *row < reply->row_count && reply->rows[*row].version == 0;
+        (*row)++;
+    }
 }

@@ -8,6 +8,17 @@
 
 #define LEASE_IMPOSSIBLE_VERSION 1U /* no row has it */
 
+#define LEASE_NO_ADD UINT32_MAX /* in place of the position of a timer's add */
+
+/* What a give-back goes without. The arrays follow the timer's adds. */
+struct lease_waiver {
+    bool steps;
+    bool entries[LEASE_HOLD_ADDS_MAX]; /* in the journal */
+    /* The add has `give_back_if_exists`, and its key was absent after the reservation. The amount
+     * went with that key, so it stays dropped even if the key comes back. */
+    bool adds[LEASE_HOLD_ADDS_MAX];
+};
+
 static inline uint32_t lease_ending_room(const struct lease_timer *timer) {
     return LEASE_HOLD_END_OPS + timer->add_count + timer->step_count + timer->on_release.count +
            timer->on_lapse.count;
@@ -32,7 +43,7 @@ struct txn_guard lease_ending_guard(struct arena *arena, int64_t id,
  * key that a step inserts. */
 bool lease_ending_confirm(struct txn_command *command, struct arena *arena, int64_t id,
                           const struct lease_timer *timer, const struct lease_request *request,
-                          struct buf *error);
+                          const struct lease_waiver *waiver, struct buf *error);
 
 /* An insert would become the anchor, so it is appended as a put with a guard. The adds are escrows,
  * so that they leave no numbers in the outcome. */
@@ -41,12 +52,6 @@ void lease_ending_add_steps(struct txn_command *command, struct lease_steps step
  * sentence is appended to `error`, unless that is NULL. */
 bool lease_ending_may_follow(struct lease_steps earlier, struct lease_steps steps,
                              struct buf *error);
-
-/* What a give-back goes without, because it was refused for that. */
-struct lease_waiver {
-    bool steps;
-    bool entries[LEASE_HOLD_ADDS_MAX]; /* in the journal, by add */
-};
 
 /* In whose name a give-back is sent. Steps go in the owner's, since only their nodes can tell
  * whether they would block a journal. Without steps it is the router's, which nobody denies. */
@@ -61,10 +66,40 @@ static inline struct slice lease_ending_user(const struct lease_env *env,
  * that is cancelled. */
 void lease_ending_add_give_back(struct txn_command *command, const struct lease_timer *timer,
                                 const struct lease_waiver *waiver, bool escrow);
-/* A write that ends one hold with these steps was refused, though not for the timer's version. Its
- * give-back begins at operation `first_add`. True: more is waived now, so it is worth another. */
-bool lease_ending_waive(struct lease_waiver *waiver, const struct lease_timer *timer,
-                        struct lease_steps steps, uint32_t first_add,
-                        const struct txn_outcome *refusal);
+/* Lets the command's give-backs tell a MISSING key from one that holds no number, as far as the
+ * cluster version allows. */
+void lease_ending_tell_missing(const struct lease_env *env, struct txn_command *command);
+/* The position of the add that a give-back has as its operation `index`; or LEASE_NO_ADD. */
+uint32_t lease_ending_add_at(const struct lease_timer *timer, const struct lease_waiver *waiver,
+                             uint32_t index);
+/* What to store of the refusal of an add, or of LEASE_NO_ADD. */
+struct lease_refusal lease_ending_refusal(const struct lease_env *env,
+                                          const struct lease_timer *timer, uint32_t add,
+                                          enum txn_result result);
+
+enum lease_waived {
+    LEASE_WAIVED_NOTHING,
+    LEASE_WAIVED_ADD,
+    LEASE_WAIVED_STEPS,
+    LEASE_WAIVED_ENTRY
+};
+
+/* A write that ends one hold with these steps was refused, though not for the timer's version: by
+ * an add of its give-back, or by LEASE_NO_ADD. If anything is waived now, it is worth another. A
+ * waived ENTRY must be audited first (audit.h). */
+enum lease_waived lease_ending_waive(struct lease_waiver *waiver, const struct lease_timer *timer,
+                                     struct lease_steps steps, uint32_t add,
+                                     enum txn_result result);
+/* The part of that which holds for all timers of one shape. True: the add is dropped now. */
+bool lease_ending_drop(struct lease_waiver *waiver, const struct lease_timer *timer, uint32_t add,
+                       enum txn_result result);
+
+/* A write under the user's request id gets only one verdict, so it cannot try a give-back and then
+ * drop it. It reads these keys first. Returns their count, at most the timer's `add_count`. */
+uint32_t lease_ending_droppable_keys(const struct lease_timer *timer, struct slice *ret_keys);
+/* The reply has the rows of those keys from `*row` on, which is moved behind them. A key that a
+ * short reply lacks counts as present. */
+void lease_ending_drop_absent(struct lease_waiver *waiver, const struct lease_timer *timer,
+                              const struct router_reply *reply, uint32_t *row);
 
 #endif

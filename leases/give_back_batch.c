@@ -7,9 +7,10 @@
 #define ITEMS_MAX 512U
 #define ITEM_BYTES_MAX (256U << 10)
 #define SHAPE_HAS_OWNER 4U
+#define SHAPE_MAY_DROP 8U
 
 static bool is_itemized(const struct lease_timer *timer) {
-    return lease_timer_format(timer) == LEASE_TIMER_LEDGER;
+    return lease_timer_format(timer) >= LEASE_TIMER_LEDGER;
 }
 
 void lease_batch_encode_shape(struct buf *out, const struct lease_timer *timer) {
@@ -18,7 +19,8 @@ void lease_batch_encode_shape(struct buf *out, const struct lease_timer *timer) 
         encode_bytes(out, timer->adds[i].key);
         bool has_owner = i == 0 && timer->on_lapse.count > 0;
         encode_u8(out, (uint8_t)((timer->adds[i].delta < 0) | itemized << 1 |
-                                 (has_owner ? SHAPE_HAS_OWNER : 0)));
+                                 (has_owner ? SHAPE_HAS_OWNER : 0) |
+                                 (timer->adds[i].give_back_if_exists ? SHAPE_MAY_DROP : 0)));
         if (has_owner) encode_bytes(out, timer->owner);
     }
 }
@@ -147,7 +149,7 @@ struct txn_command lease_batch_give_back(const struct lease_batch *batch) {
 }
 
 struct txn_command lease_batch_store_refusal(const struct lease_batch *batch,
-                                             enum txn_result refusal) {
+                                             struct lease_refusal refusal) {
     struct txn_command command = guard_versions(batch, LEASE_HOLD_REFUSAL_OPS);
     for (uint32_t i = 0; i < batch->count; i++)
         lease_hold_add_refusal(&command, batch->arena, batch->members[i].hold.id,
@@ -155,10 +157,20 @@ struct txn_command lease_batch_store_refusal(const struct lease_batch *batch,
     return command;
 }
 
-bool lease_batch_waive(struct lease_batch *batch, const struct txn_outcome *outcome) {
+uint32_t lease_batch_refused_add(const struct lease_batch *batch,
+                                 const struct txn_outcome *outcome) {
+    uint32_t index = outcome->index - batch->count * (LEASE_HOLD_END_OPS - !batch->records_ends);
+    if (!lease_refusal_is_of_op(outcome->result)) return LEASE_NO_ADD;
+    return lease_ending_add_at(&batch->members->timer, &batch->waiver, index);
+}
+
+enum lease_waived lease_batch_waive(struct lease_batch *batch, uint32_t add,
+                                    enum txn_result result) {
     const struct lease_timer *timer = &batch->members->timer;
-    return batch->count == 1 &&
-           lease_ending_waive(&batch->waiver, timer, timer->on_lapse, LEASE_HOLD_END_OPS, outcome);
+    if (batch->count == 1)
+        return lease_ending_waive(&batch->waiver, timer, timer->on_lapse, add, result);
+    return lease_ending_drop(&batch->waiver, timer, add, result) ? LEASE_WAIVED_ADD
+                                                                 : LEASE_WAIVED_NOTHING;
 }
 
 enum txn_result lease_batch_refusal_of(const struct lease_batch *batch, uint32_t member,
@@ -166,9 +178,11 @@ enum txn_result lease_batch_refusal_of(const struct lease_batch *batch, uint32_t
     const struct lease_timer *timer = &batch->members[member].timer;
     if (batch->itemized && batch->count > 1) return TXN_DONE;
     if (outcome->result == TXN_REFUSED_GUARD) return TXN_REFUSED_NOT_A_NUMBER;
-    if (batch->count == 1 || outcome->result == TXN_REFUSED_NOT_A_NUMBER) return outcome->result;
-    uint32_t position = outcome->index - batch->count * (LEASE_HOLD_END_OPS - !batch->records_ends);
-    if (outcome->result != TXN_REFUSED_BOUND || position >= timer->add_count) return TXN_DONE;
+    if (batch->count == 1 || outcome->result == TXN_REFUSED_NOT_A_NUMBER ||
+        outcome->result == TXN_REFUSED_MISSING)
+        return outcome->result;
+    uint32_t position = lease_batch_refused_add(batch, outcome);
+    if (outcome->result != TXN_REFUSED_BOUND || position == LEASE_NO_ADD) return TXN_DONE;
     const struct txn_op *add = &timer->adds[position];
     int64_t sum;
     if (__builtin_add_overflow(outcome->number, add->delta, &sum)) return TXN_DONE;

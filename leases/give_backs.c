@@ -23,6 +23,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "leases/audit.h"
 #include "leases/give_back_batch.h"
 
 #define BATCH_HOLDS_MAX 256U          /* its locks fit into the row of their part */
@@ -77,7 +78,7 @@ struct job {
     struct list_node holds; /* while a write is under way, in the order of the batch's members */
     uint32_t first_count;   /* of holds, when it began */
     struct lease_batch batch;
-    enum txn_result refusal; /* that its write stores; DONE: it gives back */
+    struct lease_refusal refusal; /* that its write stores; with the result DONE, it gives back */
 };
 
 struct lease_give_backs {
@@ -128,9 +129,12 @@ static void move_all_before(struct list_node *next, struct list_node *from) {
 }
 
 static void settle(struct lease_give_backs *all, struct hold *hold, enum lease_give_back_fate fate,
-                   enum txn_result refusal) {
-    const struct lease_give_back_report report = {
-        {(int64_t)hold->by_id.id, hold->version}, fate, refusal};
+                   const struct lease_refusal *refusal) {
+    struct lease_give_back_report report = {{(int64_t)hold->by_id.id, hold->version}, fate};
+    if (fate == LEASE_GIVE_BACK_REFUSED) {
+        report.refusal = refusal->result;
+        report.refused_key = refusal->key;
+    }
     ASSERT(idmap_remove(&all->holds, hold->by_id.id));
     list_remove(&hold->link);
     memory_free(hold);
@@ -146,7 +150,7 @@ static bool take_timer(struct job *job, struct hold *hold, const struct range_ro
         else if (!ret_timer->closed)
             return true;
     }
-    settle(job->owner, hold, LEASE_GIVE_BACK_STALE, TXN_DONE);
+    settle(job->owner, hold, LEASE_GIVE_BACK_STALE, NULL);
     return false;
 }
 
@@ -227,7 +231,7 @@ static void release(struct lease_give_backs *all) {
     for (uint32_t kind = 0; kind < JOB_KINDS; kind++)
         if (all->jobs[kind] > 0) return;
     LIST_FOR_EACH_SAFE (link, &all->withdrawn)
-        settle(all, hold_of(link), LEASE_GIVE_BACK_WITHDRAWN, TXN_DONE);
+        settle(all, hold_of(link), LEASE_GIVE_BACK_WITHDRAWN, NULL);
     ASSERT(all->holds.count == 0 && all->queues.count == 0);
     idmap_done(&all->holds);
     bytesmap_done(&all->queues);
@@ -331,7 +335,9 @@ static struct slice user_of(const struct job *job) {
 }
 
 static void give_back(struct job *job) {
-    write_batch(job, lease_batch_give_back(&job->batch), user_of(job));
+    struct txn_command command = lease_batch_give_back(&job->batch);
+    lease_ending_tell_missing(&job->owner->env, &command);
+    write_batch(job, command, user_of(job));
 }
 
 static void halve(struct job *job) {
@@ -345,7 +351,7 @@ static void fail_batch(struct job *job) {
 }
 
 /* Keeps the holds that would have been refused by themselves. The others go back. */
-static void keep_refused(struct job *job, const struct txn_outcome *outcome) {
+static void keep_refused(struct job *job, const struct txn_outcome *outcome, uint32_t add) {
     struct lease_batch *batch = &job->batch;
     struct list_node *next = job->queue->holds.next;
     uint32_t member = 0;
@@ -356,12 +362,36 @@ static void keep_refused(struct job *job, const struct txn_outcome *outcome) {
             list_remove(link);
             list_insert_before(next, link);
         } else {
-            job->refusal = refusal;
+            job->refusal =
+                lease_ending_refusal(&job->owner->env, &batch->members[member].timer, add, refusal);
             batch->members[kept++] = batch->members[member];
         }
         member++;
     }
     batch->count = kept;
+}
+
+/* The give-back was refused, though not for a version. */
+static void give_back_with_less(struct job *job, const struct txn_outcome *outcome) {
+    struct lease_batch *batch = &job->batch;
+    uint32_t add = lease_batch_refused_add(batch, outcome);
+    enum lease_waived waived = lease_batch_waive(batch, add, outcome->result);
+    if (waived == LEASE_WAIVED_ENTRY &&
+        !lease_audit_lost_entry(batch->members->hold.id, &batch->members->timer, add)) {
+        fail_batch(job);
+        return;
+    }
+    if (waived != LEASE_WAIVED_NOTHING) {
+        give_back(job);
+        return;
+    }
+    keep_refused(job, outcome, add);
+    if (batch->count > 0) {
+        write_batch(job, lease_batch_store_refusal(batch, job->refusal), SLICE_EMPTY);
+        return;
+    }
+    halve(job);
+    end_job(job, job->queue->holds.next);
 }
 
 static void written(void *ctx, const struct router_reply *reply) {
@@ -377,27 +407,20 @@ static void written(void *ctx, const struct router_reply *reply) {
     }
     if (outcome->result == TXN_DONE) {
         enum lease_give_back_fate fate =
-            job->refusal == TXN_DONE ? LEASE_GIVE_BACK_DONE : LEASE_GIVE_BACK_REFUSED;
+            job->refusal.result == TXN_DONE ? LEASE_GIVE_BACK_DONE : LEASE_GIVE_BACK_REFUSED;
         LIST_FOR_EACH_SAFE (link, &job->holds)
-            settle(job->owner, hold_of(link), fate, job->refusal);
+            settle(job->owner, hold_of(link), fate, &job->refusal);
         queue->batch_max = (uint32_t)min_u64(2 * (uint64_t)queue->batch_max, BATCH_HOLDS_MAX);
     } else if (outcome->result == TXN_REFUSED_GUARD && outcome->index < job->batch.count) {
         uint64_t id = (uint64_t)job->batch.members[outcome->index].hold.id;
         settle(job->owner, CONTAINER_OF(idmap_get(&job->owner->holds, id), struct hold, by_id),
-               LEASE_GIVE_BACK_STALE, TXN_DONE);
-    } else if (job->refusal != TXN_DONE) {
+               LEASE_GIVE_BACK_STALE, NULL);
+    } else if (job->refusal.result != TXN_DONE) {
         fail_batch(job); /* it took too many steps */
         return;
-    } else if (!is_withdrawn(job) && lease_batch_waive(&job->batch, outcome)) {
-        give_back(job);
-        return;
     } else if (!is_withdrawn(job)) {
-        keep_refused(job, outcome);
-        if (job->batch.count > 0) {
-            write_batch(job, lease_batch_store_refusal(&job->batch, job->refusal), SLICE_EMPTY);
-            return;
-        }
-        halve(job);
+        give_back_with_less(job, outcome);
+        return;
     }
     end_job(job, queue->holds.next);
 }
@@ -533,8 +556,7 @@ static void start_jobs(struct lease_give_backs *all) {
 
 void lease_give_backs_turn(struct lease_give_backs *give_backs) {
     for (uint32_t i = 0; i < TURN_REPORTS_MAX && !list_empty(&give_backs->withdrawn); i++)
-        settle(give_backs, hold_of(give_backs->withdrawn.next), LEASE_GIVE_BACK_WITHDRAWN,
-               TXN_DONE);
+        settle(give_backs, hold_of(give_backs->withdrawn.next), LEASE_GIVE_BACK_WITHDRAWN, NULL);
     give_backs->sort_failed = false;
     move_all_before(&give_backs->suspects, &give_backs->failed);
     if (give_backs->doubted_bytes == 0)

@@ -63,7 +63,8 @@ static void got(struct lease_call *call, const struct router_reply *reply) {
         .step_count = timer.step_count,
         .steps = timer.steps,
         .on_release = timer.on_release,
-        .on_lapse = timer.on_lapse};
+        .on_lapse = timer.on_lapse,
+        .refused_key = timer.refused_key};
     lease_call_answer(call, state == LEASE_HOLD_UNKNOWN ? LEASE_NOT_FOUND : LEASE_DONE);
 }
 

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/numbers.h"
+#include "leases/audit.h"
 
 /* ---- reserving ---- */
 
@@ -30,7 +31,8 @@ static struct txn_op undo(const struct txn_op *add, bool bounded) {
                           .journal = add->journal,
                           .key = add->key,
                           .value = add->value,
-                          .delta = -add->delta};
+                          .delta = -add->delta,
+                          .give_back_if_exists = add->give_back_if_exists};
     back.minimum = bounded && add->delta > 0 ? add->minimum : txn_add_least(&back);
     back.maximum = bounded && add->delta < 0 ? add->maximum : txn_add_most(&back);
     return back;
@@ -86,16 +88,22 @@ static void refusal_stored(struct lease_call *call, const struct router_reply *r
         return;
     }
     call->reply.lease.refusal = call->refusal.result;
+    if (call->refused_add != LEASE_NO_ADD)
+        call->reply.refused_key = call->reply.lease.refused_key =
+            call->timer.adds[call->refused_add].key;
     lease_hold_answer(call, &call->refusal, LEASE_HOLD_GIVE_BACK_REFUSED);
 }
 
-static void store_refusal(struct lease_call *call, const struct txn_outcome *outcome) {
+static void store_refusal(struct lease_call *call, const struct txn_outcome *outcome,
+                          uint32_t add) {
+    call->refused_add = add;
     call->refusal = (struct txn_outcome){
         .result = outcome->result, .index = outcome->index, .number = outcome->number};
     struct txn_guard guard = lease_guard_version(call->timer_key, call->version);
     struct txn_op ops[LEASE_HOLD_REFUSAL_OPS];
     struct txn_command command = {.guard_count = 1, .guards = &guard, .ops = ops};
-    lease_hold_add_refusal(&command, &call->scratch, call->name.id, &call->timer, outcome->result);
+    lease_hold_add_refusal(&command, &call->scratch, call->name.id, &call->timer,
+                           lease_ending_refusal(&call->env, &call->timer, add, outcome->result));
     lease_call_write(call, command, SLICE_EMPTY, refusal_stored);
 }
 
@@ -109,6 +117,21 @@ static struct lease_steps steps_of_give_back(const struct lease_call *call) {
 }
 
 static void give_back(struct lease_call *call);
+
+static void give_back_with_less(struct lease_call *call, const struct txn_outcome *refusal) {
+    uint32_t add = lease_refusal_is_of_op(refusal->result)
+                       ? lease_ending_add_at(&call->timer, &call->waiver, refusal->index)
+                       : LEASE_NO_ADD;
+    enum lease_waived waived = lease_ending_waive(&call->waiver, &call->timer,
+                                                  steps_of_give_back(call), add, refusal->result);
+    if (waived == LEASE_WAIVED_NOTHING)
+        store_refusal(call, refusal, add);
+    else if (waived == LEASE_WAIVED_ENTRY &&
+             !lease_audit_lost_entry(call->name.id, &call->timer, add))
+        lease_call_fail_unaudited(call);
+    else
+        give_back(call);
+}
 
 /* Before cluster version 6, guards on the keys stand before the timer's. */
 static void given_back(struct lease_call *call, const struct router_reply *reply) {
@@ -129,11 +152,8 @@ static void given_back(struct lease_call *call, const struct router_reply *reply
         lease_hold_answer(call, reply->outcome, end_of_give_back(call));
     } else if (guard && guard->kind == TXN_GUARD_VERSION) {
         lease_call_read(call);
-    } else if (lease_ending_waive(&call->waiver, &call->timer, steps_of_give_back(call), 0,
-                                  &outcome)) {
-        give_back(call);
     } else {
-        store_refusal(call, &outcome);
+        give_back_with_less(call, &outcome);
     }
 }
 
@@ -153,6 +173,7 @@ static void give_back(struct lease_call *call) {
                        end_of_give_back(call), call->waiver.steps);
     if (!records_end) command.op_count--; /* the last one records it */
     if (!call->waiver.steps) lease_ending_add_steps(&command, steps_of_give_back(call));
+    lease_ending_tell_missing(&call->env, &command);
     call->sent = command;
     const struct slice user =
         lease_ending_user(&call->env, &call->timer, steps_of_give_back(call), &call->waiver);
@@ -270,6 +291,13 @@ static bool check_steps(struct lease_call *call, struct lease_steps given, const
                        traits->name);
             return false;
         }
+        if (steps.ops[i].give_back_if_exists) {
+            buf_printf(error,
+                       "the step on key %s is never given back, so it takes no "
+                       "give_back_if_exists; put that on an add of the reservation",
+                       log_bytes(steps.ops[i].key));
+            return false;
+        }
         if (traits->inserts && !check_insert(&steps, i, error)) return false;
     }
     return true;
@@ -327,6 +355,9 @@ static bool adopt(struct lease_call *call, struct buf *error) {
 
 static enum router_code check_features(const struct lease_call *call, struct buf *error) {
     const struct lease_request *request = &call->request;
+    for (uint32_t i = 0; request->op == LEASE_HOLD_RESERVE && i < request->command->op_count; i++)
+        if (request->command->ops[i].give_back_if_exists)
+            return router_check_feature(call->env.router, FEATURE_HOLD_GIVE_BACKS, error);
     if (request->keeps_amount || request->give_back_ignores_bounds ||
         lease_timer_format(&call->timer) == LEASE_TIMER_LEDGER)
         return router_check_feature(call->env.router, FEATURE_HOLD_ENDS, error);

@@ -35,6 +35,8 @@ static uint64_t fingerprint_of(struct lease_call *call, struct router_once *once
                                      .on_lapse = request->on_lapse};
     if (!lease_timer_is_plain(&ends)) buf_append(&asked, lease_timer_encode(&call->scratch, &ends));
     if (request->give_back_ignores_bounds) encode_u8(&asked, 1);
+    for (uint32_t i = 0; i < request->command->op_count; i++) /* a command's bytes lack this */
+        if (request->command->ops[i].give_back_if_exists) encode_u32(&asked, i);
     uint64_t fingerprint = checksum64(slice_from_buf(&asked)) | 1;
     if (once->same_steps) {
         txn_command_encode(&asked, request->command);

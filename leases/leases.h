@@ -31,7 +31,8 @@ enum lease_op {
     LEASE_LIST,         /* those behind `id`, in unsigned order */
     LEASE_WRITE,        /* id, command: the key of each put is attached to the lease */
     /* ttl_ms, command, steps; id, or 0 for one derived from the command's request id, or a random
-     * one. Each add of the command is undone when the hold lapses; its other operations stay. */
+     * one. Each add of the command is undone when the hold lapses; its other operations stay. An
+     * add's `give_back_if_exists` needs cluster version 8. */
     LEASE_HOLD_RESERVE,
     LEASE_HOLD_CONFIRM, /* id, keep, step_amounts; `command`, if any, joins the transaction */
     LEASE_HOLD_RELEASE, /* id: gives back now. Also tries a refused give-back again. */
@@ -79,6 +80,9 @@ struct lease_request {
      * its keys, unless `user` is empty or `admin` is set. */
     struct slice user;
     bool admin;
+    /* Hears of the steps, give-backs and deletions that the call adds to `command`. It is borrowed
+     * until the reply. NULL: none. */
+    const struct range_auditor *auditor;
     struct account *account; /* as in router_request */
     uint64_t deadline_us;    /* 0: in 5 s */
     int64_t id;
@@ -119,6 +123,7 @@ struct lease_info {
     uint32_t step_count; /* HOLD_GET */
     const struct txn_op *steps;
     struct lease_steps on_release, on_lapse; /* likewise */
+    struct slice refused_key;                /* with `refusal`, as in the timer (rows.h) */
 };
 
 /* Valid during the callback. */
@@ -140,7 +145,8 @@ struct lease_reply {
     enum lease_hold_state state;
     bool steps_skipped; /* RELEASED, LAPSED: the amounts have returned without that end's steps */
     /* CONFIRM, REFUSED by a step or by the give-back of the rest: its key, if the hold was still
-     * there. The outcome's index is then the number of the command's operations. */
+     * there. The outcome's index is then the number of the command's operations.
+     * RELEASE, REFUSED: the key of the give-back. */
     struct slice refused_key;
     struct router_once_reply once; /* with `outcome`, under an idempotency key; it has no label */
 };

@@ -28,7 +28,8 @@ static bool take_row(struct lease_call *call, const struct range_row *row) {
                                     .renewed_ts = row->version,
                                     .refusal = timer.refusal,
                                     .add_count = timer.add_count,
-                                    .adds = adds};
+                                    .adds = adds,
+                                    .refused_key = arena_copy(&call->arena, timer.refused_key)};
     buf_append(&call->items, slice_make(&info, sizeof(info)));
     return true;
 }

@@ -1,5 +1,6 @@
 leases_sources = files(
   'attachments.c',
+  'audit.c',
   'call.c',
   'confirm.c',
   'end_holds.c',

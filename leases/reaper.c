@@ -31,8 +31,9 @@ static void given_back(void *ctx, const struct lease_give_back_report *report) {
     struct lease_reaper *reaper = ctx;
     if (report->fate == LEASE_GIVE_BACK_DONE) metric_add(&metric_lease_expired_total, 1);
     if (report->fate == LEASE_GIVE_BACK_REFUSED)
-        log_warn("give_back_refused", "hold=%" PRId64 " reason=\"%s\"", report->hold.id,
-                 txn_result_text(report->refusal));
+        log_warn("give_back_refused", "hold=%" PRId64 " reason=\"%s\"%s%s", report->hold.id,
+                 txn_result_text(report->refusal), report->refused_key.len > 0 ? " key=" : "",
+                 report->refused_key.len > 0 ? log_key(report->refused_key) : "");
     LIST_FOR_EACH (link, &reaper->spans)
         lease_span_given_back(span_of(link), report);
 }

@@ -56,7 +56,14 @@ static bool has_add_of_ledger(const struct txn_op *ops, uint32_t count) {
     return false;
 }
 
+bool lease_timer_may_drop(const struct lease_timer *timer) {
+    for (uint32_t i = 0; i < timer->add_count; i++)
+        if (timer->adds[i].give_back_if_exists) return true;
+    return false;
+}
+
 enum lease_timer_format lease_timer_format(const struct lease_timer *timer) {
+    if (timer->refused_key.len > 0 || lease_timer_may_drop(timer)) return LEASE_TIMER_GIVE_BACKS;
     if (timer->on_release.count + timer->on_lapse.count > 0 ||
         has_add_of_ledger(timer->adds, timer->add_count) ||
         has_add_of_ledger(timer->steps, timer->step_count))
@@ -65,7 +72,7 @@ enum lease_timer_format lease_timer_format(const struct lease_timer *timer) {
 }
 
 static bool has_options(unsigned format, enum txn_op_kind kind) {
-    return format == LEASE_TIMER_LEDGER && txn_op_traits(kind)->adds;
+    return format >= LEASE_TIMER_LEDGER && txn_op_traits(kind)->adds;
 }
 
 static void encode_op(struct buf *out, unsigned format, const struct txn_op *op) {
@@ -115,11 +122,31 @@ struct slice lease_timer_encode(struct arena *arena, const struct lease_timer *t
         encode_op(&out, format, &timer->adds[i]);
     if (format != LEASE_TIMER_PLAIN)
         encode_steps(&out, format, (struct lease_steps){timer->step_count, timer->steps});
-    if (format == LEASE_TIMER_LEDGER) {
+    if (format >= LEASE_TIMER_LEDGER) {
         encode_steps(&out, format, timer->on_release);
         encode_steps(&out, format, timer->on_lapse);
     }
+    if (format == LEASE_TIMER_GIVE_BACKS) {
+        encode_bytes(&out, timer->refused_key);
+        for (uint32_t i = 0; i < timer->add_count; i++)
+            encode_u8(&out, timer->adds[i].give_back_if_exists);
+    }
     return keep_take(arena, &out);
+}
+
+static void decode_give_backs(struct decoder *in, struct lease_timer *timer) {
+    timer->refused_key = decode_bytes(in);
+    for (uint32_t i = 0; i < timer->add_count; i++) {
+        uint8_t if_exists = decode_u8(in);
+        if (if_exists > 1) in->failed = true;
+        timer->adds[i].give_back_if_exists = if_exists;
+    }
+}
+
+static bool has_sound_refusal(const struct lease_timer *timer) {
+    if (timer->refused_key.len == 0) return timer->refusal <= TXN_REFUSED_TOO_OLD;
+    return timer->closed && timer->refusal != TXN_DONE &&
+           (timer->refusal <= TXN_REFUSED_TOO_OLD || timer->refusal == TXN_REFUSED_MISSING);
 }
 
 bool lease_timer_decode(struct slice bytes, struct arena *arena, struct lease_timer *ret_timer) {
@@ -127,7 +154,7 @@ bool lease_timer_decode(struct slice bytes, struct arena *arena, struct lease_ti
     uint8_t format = decode_u8(&in);
     uint8_t closed = decode_u8(&in);
     uint8_t refusal = decode_u8(&in);
-    if (closed > 1 || refusal > TXN_REFUSED_TOO_OLD) return false;
+    if (closed > 1 || refusal > TXN_RESULT_LAST) return false;
     struct lease_timer timer = {.closed = closed, .refusal = (enum txn_result)refusal};
     timer.ttl_ms = decode_varint(&in);
     timer.owner = decode_bytes(&in);
@@ -139,11 +166,14 @@ bool lease_timer_decode(struct slice bytes, struct arena *arena, struct lease_ti
         timer.adds[i] = decode_op(&in, format, TXN_OP_ADD);
     if (format != LEASE_TIMER_PLAIN)
         timer.steps = decode_steps(&in, format, arena, &timer.step_count);
-    if (format == LEASE_TIMER_LEDGER) {
+    if (format >= LEASE_TIMER_LEDGER) {
         timer.on_release.ops = decode_steps(&in, format, arena, &timer.on_release.count);
         timer.on_lapse.ops = decode_steps(&in, format, arena, &timer.on_lapse.count);
     }
-    if (!decoder_finished(&in) || format != lease_timer_format(&timer)) return false;
+    if (format == LEASE_TIMER_GIVE_BACKS) decode_give_backs(&in, &timer);
+    if (!decoder_finished(&in) || format != lease_timer_format(&timer) ||
+        !has_sound_refusal(&timer))
+        return false;
     *ret_timer = timer;
     return true;
 }
@@ -190,10 +220,14 @@ void lease_hold_add_end(struct txn_command *command, struct arena *arena, int64_
 }
 
 void lease_hold_add_refusal(struct txn_command *command, struct arena *arena, int64_t id,
-                            const struct lease_timer *timer, enum txn_result refusal) {
+                            const struct lease_timer *timer, struct lease_refusal refusal) {
     struct lease_timer closed = *timer;
     closed.closed = true;
-    closed.refusal = refusal;
+    closed.refusal = refusal.result;
+    closed.refused_key = refusal.key;
+    if (refusal.result == TXN_REFUSED_MISSING && refusal.key.len == 0)
+        closed.refusal = TXN_REFUSED_NOT_A_NUMBER;
+    ASSERT(has_sound_refusal(&closed));
     add_op(command, TXN_OP_PUT, hold_key(arena, LEASE_ROW_TIMER, id),
            lease_timer_encode(arena, &closed));
     add_op(command, TXN_OP_DELETE, lease_hold_marker_key(arena, id, timer), SLICE_EMPTY);

@@ -21,10 +21,16 @@
  * lists of steps, which may be empty: on confirmation, release and lapse. Each add has its options
  * (txn/ops/ops.h) before its key, and with a journal its note (bytes) at its end.
  *
+ * Format 4 is for a hold with an add that has `give_back_if_exists`, or with a refusal that names
+ * its key. It is format 3, and goes on:
+ *
+ *          refused key (bytes) ‖ (give_back_if_exists u8)*, one for each add
+ *
  * A timer has the least format that can say it, and is *plain* with format 1. Release 0.2.0 would
  * skip the steps of format 2, and 0.3.0 the steps and entries of format 3. They refuse those
  * formats, and the marker that guards the confirmations which they send unread is absent. Steps,
- * ends and stretches are written from cluster version 6 on, and format 3 from version 7 on. */
+ * ends and stretches are written from cluster version 6 on, format 3 from version 7 on, and format
+ * 4 from version 8 on. */
 #ifndef FLOTILLA_LEASES_ROWS_H
 #define FLOTILLA_LEASES_ROWS_H
 
@@ -47,6 +53,8 @@ struct lease_name {
 struct lease_timer {
     bool closed; /* a lease whose keys are being deleted, or a hold with a refusal */
     enum txn_result refusal;
+    /* Of the add that was refused. Without it, NOT_A_NUMBER also stands for MISSING. */
+    struct slice refused_key;
     uint64_t ttl_ms;
     struct slice owner;
     uint32_t add_count; /* a hold's give-back */
@@ -56,7 +64,17 @@ struct lease_timer {
     struct lease_steps on_release, on_lapse;
 };
 
-enum lease_timer_format { LEASE_TIMER_PLAIN = 1, LEASE_TIMER_STEPS, LEASE_TIMER_LEDGER };
+enum lease_timer_format {
+    LEASE_TIMER_PLAIN = 1,
+    LEASE_TIMER_STEPS,
+    LEASE_TIMER_LEDGER,
+    LEASE_TIMER_GIVE_BACKS
+};
+
+struct lease_refusal {
+    enum txn_result result;
+    struct slice key; /* empty: it is not known, or may not be stored */
+};
 
 struct lease_hold_end {
     enum lease_hold_state state; /* CONFIRMED, RELEASED or LAPSED */
@@ -76,6 +94,7 @@ static inline int lease_compare_ids(const void *a, const void *b) {
     return (left > right) - (left < right);
 }
 
+bool lease_timer_may_drop(const struct lease_timer *timer); /* an add has `give_back_if_exists` */
 enum lease_timer_format lease_timer_format(const struct lease_timer *timer);
 static inline bool lease_timer_is_plain(const struct lease_timer *timer) {
     return lease_timer_format(timer) == LEASE_TIMER_PLAIN;
@@ -98,9 +117,10 @@ void lease_hold_add_end(struct txn_command *command, struct arena *arena, int64_
                         const struct lease_timer *timer, enum lease_hold_state state,
                         bool steps_skipped);
 #define LEASE_HOLD_REFUSAL_OPS 2U
-/* Likewise for a give-back that was refused: they close the timer, and delete the marker. */
+/* Likewise for a give-back that was refused: they close the timer, and delete the marker. The
+ * key must be empty before cluster version 8. */
 void lease_hold_add_refusal(struct txn_command *command, struct arena *arena, int64_t id,
-                            const struct lease_timer *timer, enum txn_result refusal);
+                            const struct lease_timer *timer, struct lease_refusal refusal);
 struct slice lease_hold_end_encode(struct arena *arena, const struct lease_hold_end *end);
 /* The result borrows from `bytes`. */
 bool lease_hold_end_decode(struct slice bytes, struct lease_hold_end *ret_end);

@@ -11,6 +11,8 @@
 #include "base/access/audit.h"
 #include "txn/command.h"
 
+#define RANGE_NO_AUDIT_ROOM "the audit log has no room for this request; retry after a pause"
+
 struct range_auditor {
     struct access_rows rules;
     /* Adds the caller, and hands it to the log. */

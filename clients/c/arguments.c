@@ -16,7 +16,7 @@ ENDS_WITH(struct flotilla_write_options, same_steps);
 ENDS_WITH(struct flotilla_watch_options, ordered);
 ENDS_WITH(struct flotilla_span_options, as_of);
 ENDS_WITH(struct flotilla_txn_options, same_steps);
-ENDS_WITH(struct flotilla_add_options, note);
+ENDS_WITH(struct flotilla_add_options, give_back_if_exists);
 ENDS_WITH(struct flotilla_statement_options, cursor);
 ENDS_WITH(struct flotilla_hold_options, give_back_ignores_bounds);
 
@@ -81,6 +81,7 @@ const char *library_add_op_with(struct flotilla_bytes key, const char *delta,
     *op = (struct txn_op){.kind = TXN_OP_ADD,
                           .escrow = own.escrow,
                           .must_exist = own.must_exist,
+                          .give_back_if_exists = own.give_back_if_exists != 0,
                           .wide = own.wide,
                           .journal = own.journal || own.note.len > 0,
                           .key = library_slice(key),

@@ -318,6 +318,9 @@ struct flotilla_add_options {
     bool wide;                     /* the amounts, and the key's number, may have 128 bits */
     bool must_exist;               /* an absent key is REFUSED as MISSING */
     struct flotilla_bytes note;    /* of that entry, up to 1,024 bytes; it implies `journal` */
+    /* If true, a hold drops this add's give-back if the key has been deleted, and ends all the
+     * same. It has no effect outside a reservation, and needs cluster version 8. */
+    uint64_t give_back_if_exists;
 };
 
 /* As flotilla_command_add. If an argument is wrong, every call with the command is INVALID. */

@@ -332,6 +332,14 @@ func TestHolds(t *testing.T) {
 	equal(t, []any{valueOf("held"), must(db.HoldStatus(ctx, hold.ID)).State}, "[-7 confirmed]")
 }
 
+func TestAGiveBackIsDroppedWithItsKey(t *testing.T) {
+	hold := must(db.Hold(ctx, flotilla.Reservation{
+		Steps: steps{flotilla.Add("spent", 5, flotilla.GiveBackIfExists())}, TTL: time.Hour}))
+	must(db.Write(ctx, steps{flotilla.Delete("spent")}))
+	must(db.Write(ctx, steps{flotilla.ReleaseHold(hold.ID)}))
+	equal(t, valueOf("spent"), "")
+}
+
 func TestCloseEndsCallsAndWatches(t *testing.T) {
 	own := must(flotilla.New(cluster.Config))
 	watch := must(own.Watch(ctx, flotilla.Key("never"), nil))

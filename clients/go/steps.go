@@ -94,6 +94,10 @@ func Escrow() AddOption { return func(a *kv.Add) { a.Escrow = true } }
 // MustExist refuses the write if the key has no value.
 func MustExist() AddOption { return func(a *kv.Add) { a.MustExist = true } }
 
+// GiveBackIfExists lets a hold end although the key has been deleted: this add's give-back is then
+// dropped. It has no effect outside a Reservation, and needs cluster version 8.
+func GiveBackIfExists() AddOption { return func(a *kv.Add) { a.GiveBackIfExists = true } }
+
 // Journal leaves an entry for Client.Statement. The note may be empty.
 func Journal(note string) AddOption {
 	return func(a *kv.Add) { a.Journal, a.Note = true, []byte(note) }

@@ -227,7 +227,7 @@ static bool note_has_condition(const struct reader *in) {
     for (struct slice word = take_word(&ahead); word.len > 0;) {
         struct slice next = take_word(&ahead);
         txn_amount bound;
-        if (word_is(word, "must-exist") ||
+        if (word_is(word, "must-exist") || word_is(word, "give-back-if-exists") ||
             ((word_is(word, "min") || word_is(word, "max")) && parse_amount(next, &bound)))
             return true;
         word = next;
@@ -244,10 +244,14 @@ static bool read_add_option(struct reader *in, struct slice word, struct txn_op 
         op->wide = true;
     else if (word_is(word, "must-exist"))
         op->must_exist = true;
+    else if (word_is(word, "give-back-if-exists"))
+        op->give_back_if_exists = true;
     else if (word_is(word, "journal") || word_is(word, "note"))
         op->journal = true;
     else
-        return refuse(in, "expected min, max, escrow, wide, must-exist, journal or note");
+        return refuse(
+            in,
+            "expected min, max, escrow, wide, must-exist, give-back-if-exists, journal or note");
     if (!word_is(word, "note")) return true;
     if (!note_has_condition(in)) return take_value(in, &op->value);
     return refuse(in, "a note takes the rest, so put min, max and must-exist before it; if they "

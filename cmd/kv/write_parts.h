@@ -14,8 +14,9 @@
 #include "router/router.h"
 #include "txn/command.h"
 
-#define WRITE_PARTS_ADD \
-    "KEY DELTA [min N] [max N] [escrow] [wide] [must-exist] [journal] [note TEXT]"
+#define WRITE_PARTS_ADD                                                                       \
+    "KEY DELTA [min N] [max N] [escrow] [wide] [must-exist] [give-back-if-exists] [journal] " \
+    "[note TEXT]"
 
 /* The flags of the operations, which are named as in txn_op_traits. */
 #define WRITE_PARTS_FLAGS(FLAG)                                                                    \

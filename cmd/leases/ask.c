@@ -115,6 +115,7 @@ static void append_refusal(struct buf *text, const struct lease_asker *asker,
     struct slice own_key = question->command && !answer->once.steps_differed
                                ? library_refused_key(question->command, outcome)
                                : SLICE_EMPTY;
+    if (question->op == LEASE_HOLD_RELEASE) own_key = answer->refused_key;
     buf_printf(text, "refused%s: ", kv_decided_by(outcome->replayed, &answer->once));
     if (own_key.len > 0) {
         kv_append_word(text, own_key, hex);
@@ -124,7 +125,7 @@ static void append_refusal(struct buf *text, const struct lease_asker *asker,
                outcome->result == TXN_REFUSED_REQUEST_ID_REUSED
                    ? kv_refusal_text(asker->session, outcome->result)
                    : answer->refusal);
-    if (answer->refused_key.len == 0) return;
+    if (answer->refused_key.len == 0 || question->op == LEASE_HOLD_RELEASE) return;
     buf_printf(text, " (the hold's own step on key ");
     kv_append_word(text, answer->refused_key, hex);
     buf_printf(text, ")");
@@ -134,7 +135,10 @@ static void say_refusal(const struct lease_asker *asker, const struct lease_ques
     const struct kv_lease_answer *answer = asker->answer;
     struct buf text = {0};
     append_refusal(&text, asker, question);
-    if (question->op == LEASE_HOLD_RELEASE)
+    if (question->op == LEASE_HOLD_RELEASE && answer->refused_key.len > 0)
+        buf_printf(&text, "; put a number there that can take the give-back (see `flotilla hold "
+                          "show`), and release the hold again");
+    else if (question->op == LEASE_HOLD_RELEASE)
         buf_printf(&text, "; `flotilla hold list` shows the keys to correct");
     else if (answer->state == LEASE_HOLD_OPEN)
         buf_printf(&text, "; the hold is still open");

@@ -60,7 +60,7 @@ static bool parse_amount(struct hold_flags *flags, const struct config_list_item
     }
     if (parse_op(flags, (struct config_list_item){.option = "add", .text = item->text}, &add) &&
         add.minimum == txn_add_least(&add) && add.maximum == txn_add_most(&add) && !add.escrow &&
-        !add.journal && !add.must_exist) {
+        !add.journal && !add.must_exist && !add.give_back_if_exists) {
         items[(*count)++] = (struct lease_amount){add.key, add.delta};
         return true;
     }
@@ -240,7 +240,8 @@ LEASE_SUBCOMMAND(
     reserve, "hold", "reserve", "take an amount for a time, and print the hold's id",
     .synopsis =
         "Applies a write and prints the id of its hold. Unless the hold is confirmed, each --add "
-        "is undone after TTL; other operations stay. Exit codes are those of `flotilla write`.",
+        "is undone after TTL; other operations stay. With give-back-if-exists, an add is not "
+        "undone if its key has been deleted. Exit codes are those of `flotilla write`.",
     .examples = "  flotilla hold reserve 10m --add 'seats -2 min 0'\n"
                 "  flotilla hold reserve 1h --add 'ada -100 min 0' --on-confirm 'add bob +100'\n",
     TABLE_OPTIONS(reserving), LEASE_OPERAND("TTL"));

@@ -59,12 +59,16 @@ static cJSON *lease_json(struct lease_asker *asker, const struct kv_lease *lease
     json_add_u64(object, "ttl_ms", lease->ttl_ms);
     json_add_u64(object, "left_ms", lease->left_ms);
     if (lease->refusal[0]) json_add_text(object, "refusal", lease->refusal);
+    if (lease->refused_key.len > 0)
+        json_add_bytes(object, "refused_key", lease->refused_key,
+                       kv_session_options(asker->session)->hex);
     cJSON *adds = lease->give_back_count > 0 ? json_add_array(object, "give_back") : NULL;
     for (size_t i = 0; i < lease->give_back_count; i++) {
         cJSON *add = json_add_object(adds, NULL);
         json_add_bytes(add, "key", lease->give_back[i].key,
                        kv_session_options(asker->session)->hex);
         kv_add_amount_json(add, "delta", lease->give_back[i].delta);
+        if (lease->give_back[i].give_back_if_exists) json_add_bool(add, "if_exists", true);
     }
     return object;
 }
@@ -86,6 +90,7 @@ void lease_print(struct lease_asker *asker, const struct kv_lease *lease) {
         kv_append_word(&out, lease->give_back[i].key, options->hex);
         buf_printf(&out, " ");
         kv_append_delta(&out, lease->give_back[i].delta);
+        if (lease->give_back[i].give_back_if_exists) buf_printf(&out, " if it exists");
     }
     buf_printf(&out, "%s%s\n", lease->refusal[0] ? "\trefused: " : "", lease->refusal);
     (void)kv_print_take(asker->session, &out); /* kv_main tells */

@@ -64,8 +64,6 @@ struct gateway_error gateway_error_from_router(struct arena *arena, enum router_
 Etcdserverpb__ResponseHeader gateway_header(const struct gateway *gateway, int64_t revision);
 struct etcd_caller gateway_caller(struct gateway *gateway, const struct etcd_io *io, void *ctx);
 struct lease_env gateway_lease_env(struct gateway *gateway);
-void gateway_lease_set_user(const struct gateway *gateway, struct slice user,
-                            struct lease_request *request);
 
 /* Each adds its methods to the gateway's server. */
 void gateway_serve_auth(struct gateway *gateway);

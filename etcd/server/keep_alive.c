@@ -96,10 +96,21 @@ static bool try_again(struct keeper *keeper, const struct lease_reply *failure) 
     return true;
 }
 
+static struct kv_caller caller_of(const struct keeper *keeper) {
+    return kv_caller_of_stream(&keeper->all->gateway->backend, keeper->stream);
+}
+
+static void note_denial(struct keeper *keeper) {
+    keeper->denied = true;
+    if (!keeper->stream) return;
+    const struct kv_caller caller = caller_of(keeper);
+    kv_access_note_denial(&caller);
+}
+
 static void renewed(void *ctx, const struct lease_reply *reply) {
     struct keeper *keeper = ctx;
     if (reply->code == ROUTER_DENIED)
-        keeper->denied = true;
+        note_denial(keeper);
     else if (keeper->stream && reply->code == ROUTER_OK)
         send_answer(keeper, reply);
     else if (keeper->stream && try_again(keeper, reply))
@@ -110,20 +121,19 @@ static void renewed(void *ctx, const struct lease_reply *reply) {
 
 /* ---- sending ---- */
 
-static struct slice user_of(const struct keeper *keeper) {
-    return kv_caller_of_stream(&keeper->all->gateway->backend, keeper->stream).user;
-}
-
 struct user_renewals {
     struct bytesmap_node by_user;
+    bool admin;
     struct buf renewals;
 };
 
-static void send_as(struct gateway *gateway, struct slice user, struct buf *renewals) {
+static void send_as(struct gateway *gateway, struct user_renewals *of_user) {
+    struct buf *renewals = &of_user->renewals;
     const struct lease_env env = gateway_lease_env(gateway);
-    struct lease_request request = {.op = LEASE_KEEP_ALIVE,
-                                    .deadline_us = env.now_us(env.ctx) + ATTEMPT_US};
-    gateway_lease_set_user(gateway, user, &request);
+    const struct lease_request request = {.op = LEASE_KEEP_ALIVE,
+                                          .user = of_user->by_user.key,
+                                          .admin = of_user->admin,
+                                          .deadline_us = env.now_us(env.ctx) + ATTEMPT_US};
     lease_renew(&env, &request, (void *)renewals->data,
                 (uint32_t)(renewals->len / sizeof(struct lease_renewal)), renewed);
     buf_done(renewals);
@@ -137,21 +147,20 @@ static void send_all(struct rpc_timer *timer) {
     all->next_us = rpc_loop_now_us(loop_of(all)) + GATHER_US;
     while ((link = list_pop_front(&all->waiting)) != NULL) {
         struct keeper *keeper = CONTAINER_OF(link, struct keeper, in_waiting);
-        struct slice user = user_of(keeper);
-        struct bytesmap_node *node = bytesmap_get(&users, user);
+        const struct kv_caller caller = caller_of(keeper);
+        struct bytesmap_node *node = bytesmap_get(&users, caller.user);
         if (!node) {
             struct user_renewals *added = ARENA_NEW_ARRAY(&arena, struct user_renewals, 1);
-            *added = (struct user_renewals){0};
+            *added = (struct user_renewals){.admin = kv_access_is_admin(&caller)};
             node = &added->by_user;
-            bytesmap_put(&users, node, arena_copy(&arena, user));
+            bytesmap_put(&users, node, arena_copy(&arena, caller.user));
         }
         buf_append(&CONTAINER_OF(node, struct user_renewals, by_user)->renewals,
                    slice_from_buf(&keeper->unsent));
         buf_done(&keeper->unsent);
     }
     for (struct bytesmap_node *node = NULL; (node = bytesmap_next(&users, node)) != NULL;)
-        send_as(all->gateway, node->key,
-                &CONTAINER_OF(node, struct user_renewals, by_user)->renewals);
+        send_as(all->gateway, CONTAINER_OF(node, struct user_renewals, by_user));
     bytesmap_done(&users);
     arena_done(&arena);
 }

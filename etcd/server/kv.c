@@ -37,15 +37,17 @@ static void note_read(void *ctx, struct slice key, int64_t revision) {
 }
 
 static bool may_write(void *ctx, const struct router_interval *interval) {
-    const struct kv_caller *caller = &((const struct gateway_call *)ctx)->caller;
-    return caller->user.len == 0 || access_allows_span(caller->policy, caller->user, ACCESS_WRITE,
-                                                       interval->start, interval->end);
+    const struct gateway_call *call = ctx;
+    return kv_access_may_write(&call->caller, interval);
 }
 
-/* Compact hides the history of every user's keys, so it needs the permission to write them all. */
-static bool may_compact(const struct kv_caller *caller) {
-    return caller->user.len == 0 ||
-           access_allows_span(caller->policy, caller->user, ACCESS_WRITE, SLICE_EMPTY, SLICE_EMPTY);
+/* Compact hides the history of every user's keys. False: the call has been refused. */
+static bool admit_compaction(struct gateway_call *call) {
+    struct buf error = {0};
+    enum router_code code = kv_access_check_all_keys(&call->caller, &error);
+    if (code != ROUTER_OK) gateway_fail_router(call, code, slice_from_buf(&error));
+    buf_done(&error);
+    return code == ROUTER_OK;
 }
 
 static void serve(struct gateway *gateway, struct rpc_call *rpc,
@@ -57,16 +59,14 @@ static void serve(struct gateway *gateway, struct rpc_call *rpc,
     const struct etcd_kv_limits limits = {.txn_ops_max = gateway->config.txn_ops_max,
                                           .deletes_in_portions =
                                               gateway->config.deletes_in_portions};
-    if (type == &etcdserverpb__compaction_request__descriptor && !may_compact(&call->caller))
-        gateway_fail_router(call, ROUTER_DENIED, SLICE_EMPTY);
-    else
-        gateway_run_kv(call, (struct etcd_kv_call){.caller = gateway_caller(gateway, &io, call),
-                                                   .counts = gateway->counts,
-                                                   .account = rpc_call_account(rpc),
-                                                   .deadline_us = call->deadline_us,
-                                                   .limits = limits,
-                                                   .may_write = may_write,
-                                                   .request = call->request});
+    if (type == &etcdserverpb__compaction_request__descriptor && !admit_compaction(call)) return;
+    gateway_run_kv(call, (struct etcd_kv_call){.caller = gateway_caller(gateway, &io, call),
+                                               .counts = gateway->counts,
+                                               .account = rpc_call_account(rpc),
+                                               .deadline_us = call->deadline_us,
+                                               .limits = limits,
+                                               .may_write = may_write,
+                                               .request = call->request});
 }
 
 #define SERVE(type)                                                                 \

@@ -21,14 +21,6 @@ struct lease_env gateway_lease_env(struct gateway *gateway) {
         .router = gateway->backend.router, .ctx = gateway, .now_us = now_us, .random = draw};
 }
 
-void gateway_lease_set_user(const struct gateway *gateway, struct slice user,
-                            struct lease_request *request) {
-    const struct access_policy *policy = rpc_server_policy(gateway->backend.server);
-    request->user = user;
-    request->admin =
-        user.len > 0 && access_allows_span(policy, user, ACCESS_ADMIN, SLICE_EMPTY, SLICE_EMPTY);
-}
-
 static Etcdserverpb__ResponseHeader header_of(const struct gateway *gateway,
                                               const struct lease_reply *reply) {
     return gateway_header(gateway, etcd_revision_from_ts(reply->ts));
@@ -36,10 +28,8 @@ static Etcdserverpb__ResponseHeader header_of(const struct gateway *gateway,
 
 static void submit(struct gateway_call *call, struct lease_request request, lease_done_fn *done) {
     request.deadline_us = call->deadline_us;
-    request.account = rpc_call_account(call->caller.call);
-    gateway_lease_set_user(call->gateway, call->caller.user, &request);
     const struct lease_env env = gateway_lease_env(call->gateway);
-    lease_submit(&env, &request, done, call);
+    kv_access_submit_lease(&call->caller, &env, &request, done, call);
 }
 
 /* True: the call has been answered with an error. */

@@ -61,7 +61,8 @@ static bool is_denied(const struct kv_caller *caller, const struct etcd_lock_key
     const struct txn_command entry = {.op_count = 1, .ops = &put};
     struct buf error = {0};
     enum router_code code = kv_access_check_watch(caller, &keys->queue, 1, &error);
-    if (code == ROUTER_OK && keys->own.len > 0) code = kv_access_check_lock(caller, &entry, &error);
+    if (code == ROUTER_OK && keys->own.len > 0)
+        code = kv_access_check_permissions(caller, &entry, &error);
     buf_done(&error);
     return code == ROUTER_DENIED;
 }

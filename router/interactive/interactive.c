@@ -592,7 +592,8 @@ static bool has_lease_ended(const struct router_txn *txn, const struct txn_outco
            txn_command_uses_meta(&txn->command);
 }
 
-static void end_refused(struct router_txn *txn, const struct txn_outcome *outcome) {
+static void end_refused(struct router_txn *txn, const struct router_reply *reply) {
+    const struct txn_outcome *outcome = reply->outcome;
     const struct txn_command *command = &txn->command;
     enum router_txn_state state = ROUTER_TXN_REFUSED;
     struct buf text = {0};
@@ -630,6 +631,7 @@ static void end_refused(struct router_txn *txn, const struct txn_outcome *outcom
     } else if (outcome->index >= command->op_count && hold_end_count(txn) > 0) {
         buf_printf(&text, "a step or the give-back of a hold: %s",
                    txn_result_text(outcome->result));
+        if (reply->hold_key.len > 0) buf_printf(&text, " (key %s)", log_bytes(reply->hold_key));
     } else {
         if (outcome->index < command->op_count) txn->outcome.key = command->ops[outcome->index].key;
         buf_printf(&text, "key %s: %s", log_bytes(txn->outcome.key),
@@ -650,13 +652,14 @@ static bool is_validated(const struct router_txn *txn) {
     return txn->writes.count > 0 || txn->validates || hold_end_count(txn) > 0;
 }
 
-static void end_decided(struct router_txn *txn, const struct txn_outcome *outcome) {
+static void end_decided(struct router_txn *txn, const struct router_reply *reply) {
+    const struct txn_outcome *outcome = reply->outcome;
     /* Attempts that have read nothing may be the same command. */
     bool replayed = outcome->other_attempt ||
                     (outcome->replayed && txn->start_ts == 0 && !txn->options.fresh_id);
     txn->outcome = (struct router_txn_outcome){.replayed = replayed};
     if (outcome->result != TXN_DONE)
-        end_refused(txn, outcome);
+        end_refused(txn, reply);
     else
         end_committed(txn, replayed || is_validated(txn) ? outcome->commit_ts : txn->start_ts);
 }
@@ -681,7 +684,7 @@ static void end_under_key(struct router_txn *txn, const struct router_reply *rep
     if (outcome->result == TXN_DONE) {
         end_committed(txn, outcome->commit_ts);
     } else if (text.len == 0) {
-        end_refused(txn, outcome);
+        end_refused(txn, reply);
     } else {
         txn->outcome.refusal = outcome->result;
         end(txn, ROUTER_TXN_REFUSED, slice_from_buf(&text));
@@ -714,7 +717,7 @@ static void on_commit(void *ctx, const struct router_reply *reply) {
     if (code == ROUTER_OK && has_key(txn))
         end_under_key(txn, reply);
     else if (code == ROUTER_OK)
-        end_decided(txn, reply->outcome);
+        end_decided(txn, reply);
     else if (code == ROUTER_UNKNOWN && is_open(txn))
         end(txn, ROUTER_TXN_UNKNOWN, reply->text);
     else if (goes_on(txn))

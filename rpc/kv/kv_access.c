@@ -1,4 +1,5 @@
 #include "base/assert.h"
+#include "base/memory.h"
 #include "range/audit_rules.h"
 #include "range/permissions.h"
 #include "rpc/kv/kv_messages.h"
@@ -105,11 +106,110 @@ enum router_code kv_access_check_watch(const struct kv_caller *caller,
     return ROUTER_OK;
 }
 
-enum router_code kv_access_check_lock(const struct kv_caller *caller,
-                                      const struct txn_command *command, struct buf *error) {
+enum router_code kv_access_check_permissions(const struct kv_caller *caller,
+                                             const struct txn_command *command, struct buf *error) {
     struct range_permission_check check = check_of(caller);
     if (caller->user.len == 0 || range_permits_command(&check, command)) return ROUTER_OK;
     return deny(caller, &check, error);
+}
+
+enum router_code kv_access_check_all_keys(const struct kv_caller *caller, struct buf *error) {
+    struct range_permission_check check = check_of(caller);
+    if (caller->user.len == 0 || range_permits_span(&check, ACCESS_WRITE, SLICE_EMPTY, SLICE_EMPTY))
+        return ROUTER_OK;
+    return deny(caller, &check, error);
+}
+
+bool kv_access_may_write(const struct kv_caller *caller, const struct router_interval *interval) {
+    struct range_permission_check check = check_of(caller);
+    return caller->user.len == 0 ||
+           range_permits_span(&check, ACCESS_WRITE, interval->start, interval->end);
+}
+
+/* A node's text may name a key, which a record's detail must not. */
+void kv_access_note_denial(const struct kv_caller *caller) {
+    record(caller, &(struct audit_event){
+                       .kind = AUDIT_REFUSAL,
+                       .detail = SLICE_LITERAL(
+                           "being the owner of the lease or hold, or a permission on its keys")});
+}
+
+/* ---- calls on leases and holds ---- */
+
+/* Only leases/ learns whose lease or hold a call names, and which keys its end writes. A witness
+ * keeps the caller until the reply, so that these are audited too. */
+struct witness {
+    struct kv_caller caller; /* with references to its stream and its policy */
+    struct range_auditor auditor;
+    union {
+        lease_done_fn *lease_done;
+        router_done_fn *write_done;
+    };
+    void *ctx;
+};
+
+static struct witness *witness_new(const struct kv_caller *caller, void *ctx) {
+    struct witness *witness = MEMORY_NEW(struct witness);
+    *witness = (struct witness){.caller = *caller, .ctx = ctx};
+    if (caller->stream) rpc_stream_ref(caller->stream);
+    witness->caller.policy = access_policy_ref(
+        caller->call ? caller->policy : rpc_server_policy(caller->backend->server));
+    witness->auditor = (struct range_auditor){access_audit_rules(witness->caller.policy), record,
+                                              &witness->caller};
+    return witness;
+}
+
+static void witness_free(struct witness *witness) {
+    access_policy_unref(witness->caller.policy);
+    rpc_stream_unref(witness->caller.stream);
+    memory_free(witness);
+}
+
+static void on_lease_reply(void *ctx, const struct lease_reply *reply) {
+    struct witness *witness = ctx;
+    if (reply->code == ROUTER_DENIED) kv_access_note_denial(&witness->caller);
+    witness->lease_done(witness->ctx, reply);
+    witness_free(witness);
+}
+
+static void on_holds_ended(void *ctx, const struct router_reply *reply) {
+    struct witness *witness = ctx;
+    if (reply->code == ROUTER_DENIED) kv_access_note_denial(&witness->caller);
+    witness->write_done(witness->ctx, reply);
+    witness_free(witness);
+}
+
+static struct account *account_of(const struct kv_caller *caller) {
+    return caller->call ? rpc_call_account(caller->call) : rpc_stream_account(caller->stream);
+}
+
+/* Other calls may finish deleting the keys of a lease that has ended, but that is not their doing.
+ */
+static bool ends_its_subject(enum lease_op op) {
+    return op == LEASE_REVOKE || op == LEASE_HOLD_CONFIRM || op == LEASE_HOLD_RELEASE;
+}
+
+void kv_access_submit_lease(const struct kv_caller *caller, const struct lease_env *env,
+                            const struct lease_request *request, lease_done_fn *done, void *ctx) {
+    struct witness *witness = witness_new(caller, ctx);
+    witness->lease_done = done;
+    struct lease_request named = *request;
+    named.user = caller->user;
+    named.admin = kv_access_is_admin(caller);
+    named.account = account_of(caller);
+    named.auditor = ends_its_subject(request->op) ? &witness->auditor : NULL;
+    lease_submit(env, &named, on_lease_reply, witness);
+}
+
+static void submit_hold_ends(const struct kv_caller *caller, struct router_request request,
+                             router_done_fn *done, void *ctx) {
+    struct witness *witness = witness_new(caller, ctx);
+    witness->write_done = done;
+    struct router_hold_ends ends = *request.hold_ends;
+    ends.admin = kv_access_is_admin(caller);
+    ends.auditor = &witness->auditor;
+    request.hold_ends = &ends;
+    kv_request_ids_submit(caller, &request, on_holds_ended, witness);
 }
 
 /* ---- requests ---- */
@@ -142,7 +242,7 @@ static enum router_code admit(const struct kv_caller *caller, const struct route
     if (request->op == ROUTER_SCAN ? audit_scan(&auditor, &check, request)
                                    : range_audit_command(&auditor, request->command))
         return ROUTER_OK;
-    buf_printf(error, "the audit log has no room for this request; retry after a pause");
+    buf_printf(error, RANGE_NO_AUDIT_ROOM);
     return ROUTER_BUSY;
 }
 
@@ -161,15 +261,11 @@ void kv_access_submit(const struct kv_caller *caller, const struct router_reques
         return;
     }
     struct router_request charged = *request;
-    charged.account =
-        caller->call ? rpc_call_account(caller->call) : rpc_stream_account(caller->stream);
-    struct router_hold_ends ends;
-    if (request->hold_ends) {
-        ends = *request->hold_ends;
-        ends.admin = kv_access_is_admin(caller);
-        charged.hold_ends = &ends;
-    }
-    kv_request_ids_submit(caller, &charged, done, ctx);
+    charged.account = account_of(caller);
+    if (request->hold_ends)
+        submit_hold_ends(caller, charged, done, ctx);
+    else
+        kv_request_ids_submit(caller, &charged, done, ctx);
 }
 
 static void port_submit(void *ctx, const struct router_request *request, router_done_fn *done,

@@ -50,6 +50,7 @@ static Flotilla__V1__Add *write_add(struct arena *arena, const struct txn_op *fr
     Flotilla__V1__Add *add = KV_NEW(arena, Flotilla__V1__Add, flotilla__v1__add);
     add->escrow = from->escrow;
     add->must_exist = from->must_exist;
+    add->give_back_if_exists = from->give_back_if_exists;
     add->journal = from->journal;
     if (from->journal) add->note = rpc_bytes_from_slice(from->value);
     if (from->wide)

@@ -232,6 +232,7 @@ static bool read_add(const Flotilla__V1__Add *add, struct txn_op *op, struct buf
     op->kind = TXN_OP_ADD;
     op->escrow = add->escrow;
     op->must_exist = add->must_exist;
+    op->give_back_if_exists = add->give_back_if_exists;
     op->wide = add->wide_delta[0] != 0;
     op->journal = add->journal;
     op->value = rpc_slice_from_bytes(add->note);
@@ -501,6 +502,17 @@ static Flotilla__V1__WriteResponse *write_outcome(struct arena *arena,
     return response;
 }
 
+/* `index` cannot point to the steps and give-backs of holds, so the text names their key. */
+static void name_hold_key(struct arena *arena, struct slice key,
+                          Flotilla__V1__WriteResponse *response) {
+    struct buf text = {0};
+    buf_printf(&text, "%s (key ", response->text);
+    buf_append(&text, key);
+    buf_append_byte(&text, ')');
+    response->text = kv_printable(arena, slice_from_buf(&text));
+    buf_done(&text);
+}
+
 /* Put and Delete can be refused in one way only, so their answers have no place for a refusal. */
 static bool write_simple(struct arena *arena, const struct txn_outcome *outcome,
                          Flotilla__V1__PipeReply *reply) {
@@ -572,6 +584,7 @@ void kv_reply_to_proto(struct arena *arena, kv_request_case request_case,
         break;
     case FLOTILLA__V1__PIPE_CALL__REQUEST_WRITE:
         ret_reply->write = write_outcome(arena, reply->outcome);
+        if (reply->hold_key.len > 0) name_hold_key(arena, reply->hold_key, ret_reply->write);
         ret_reply->write->released = reply->released;
         ret_reply->write->anchor = rpc_bytes_from_slice(reply->anchor);
         if (!reply->once) break;

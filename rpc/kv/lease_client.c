@@ -109,11 +109,13 @@ static bool read_lease(struct arena *arena, const Flotilla__V1__Lease *from, str
         const Flotilla__V1__GiveBack *add = from->give_back[i];
         adds[i] = (struct txn_op){.kind = TXN_OP_ADD,
                                   .wide = add->wide_delta[0] != 0,
+                                  .give_back_if_exists = add->if_exists,
                                   .key = rpc_slice_from_bytes(add->key)};
         if (!kv_amount_from_proto(add->delta, add->wide_delta, &adds[i].delta, error)) return false;
     }
     *lease = (struct kv_lease){from->id,      from->ttl_ms,      from->left_ms,
                                from->refusal, from->n_give_back, adds};
+    lease->refused_key = rpc_slice_from_bytes(from->refused_key);
     return from->n_on_confirm + from->n_on_release + from->n_on_lapse == 0 ||
            read_steps(arena, from, lease, error);
 }

@@ -13,6 +13,7 @@ struct kv_lease {
     size_t step_count;
     struct txn_op *steps;
     struct lease_steps on_release, on_lapse;
+    struct slice refused_key; /* with `refusal`; empty: not known */
 };
 
 struct kv_lease_answer {

@@ -40,9 +40,18 @@ struct lease_service {
 
 /* ---- replies ---- */
 
-static const char *give_back_refusal(enum txn_result result) {
-    if (result == TXN_REFUSED_NOT_A_NUMBER) return "a key is deleted, or its value is not a number";
-    return result == TXN_DONE ? "" : txn_result_text(result);
+static char *give_back_refusal(struct arena *arena, const struct lease_info *info) {
+    struct buf text = {0};
+    buf_append(&text, info->refused_key);
+    if (info->refused_key.len > 0)
+        buf_printf(&text, ": %s", txn_result_text(info->refusal));
+    else if (info->refusal == TXN_REFUSED_NOT_A_NUMBER)
+        buf_printf(&text, "a key is deleted, or its value is not a number");
+    else if (info->refusal != TXN_DONE)
+        buf_printf(&text, "%s", txn_result_text(info->refusal));
+    char *printable = kv_printable(arena, slice_from_buf(&text));
+    buf_done(&text);
+    return printable;
 }
 
 static Flotilla__V1__Lease *lease_to_proto(struct arena *arena, const struct lease_info *info) {
@@ -50,12 +59,14 @@ static Flotilla__V1__Lease *lease_to_proto(struct arena *arena, const struct lea
     lease->id = info->id;
     lease->ttl_ms = info->ttl_ms;
     lease->left_ms = info->left_ms;
-    lease->refusal = kv_printable(arena, slice_from_text(give_back_refusal(info->refusal)));
+    lease->refusal = give_back_refusal(arena, info);
+    lease->refused_key = rpc_bytes_from_slice(info->refused_key);
     lease->n_give_back = info->add_count;
     lease->give_back = ARENA_NEW_ARRAY(arena, Flotilla__V1__GiveBack *, info->add_count);
     for (uint32_t i = 0; i < info->add_count; i++) {
         lease->give_back[i] = KV_NEW(arena, Flotilla__V1__GiveBack, flotilla__v1__give_back);
         lease->give_back[i]->key = rpc_bytes_from_slice(info->adds[i].key);
+        lease->give_back[i]->if_exists = info->adds[i].give_back_if_exists;
         kv_amount_to_proto(arena, info->adds[i].delta, &lease->give_back[i]->delta,
                            &lease->give_back[i]->wide_delta);
     }
@@ -161,7 +172,7 @@ struct lease_env kv_lease_env(const struct kv_backend *backend) {
 }
 
 /* The user's keys are checked here, before the command may name reserved ones. */
-static enum router_code read_command(const struct kv_caller *caller,
+static enum router_code read_command(const struct kv_caller *caller, enum lease_op op,
                                      Flotilla__V1__WriteRequest *write, struct arena *arena,
                                      struct buf *error, struct txn_command *command) {
     if (!write) return ROUTER_OK;
@@ -179,6 +190,8 @@ static enum router_code read_command(const struct kv_caller *caller,
         buf_printf(error, "this method takes no anchor guard, claim_age or priority");
         return ROUTER_INVALID;
     }
+    if (op == LEASE_WRITE) /* it is audited with its lease */
+        return kv_access_check_permissions(caller, command, error);
     return kv_access_check_write(caller, command, error);
 }
 
@@ -274,7 +287,7 @@ static enum router_code begin(const struct question *question, struct arena *are
         return ROUTER_INVALID;
     }
     struct txn_command command = {0};
-    enum router_code code = read_command(&caller, message->write, arena, error, &command);
+    enum router_code code = read_command(&caller, op, message->write, arena, error, &command);
     if (code != ROUTER_OK) return code;
     /* Its first attempt may have come in plaintext, and so under another request id. */
     if (op == LEASE_HOLD_RESERVE && caller.user.len > 0 && command.request_id.len > 0 &&
@@ -286,9 +299,6 @@ static enum router_code begin(const struct question *question, struct arena *are
     uint64_t timeout_us = question->timeout_us;
     struct lease_request request = {
         .op = op,
-        .user = caller.user,
-        .admin = kv_access_is_admin(&caller),
-        .account = caller.call ? rpc_call_account(caller.call) : rpc_stream_account(caller.stream),
         .deadline_us = timeout_us ? rpc_loop_now_us(backend->loop) + timeout_us : 0,
         .id = message->id,
         .ttl_ms = message->ttl_ms,
@@ -300,7 +310,7 @@ static enum router_code begin(const struct question *question, struct arena *are
     if (op == LEASE_WRITE) return attach(&caller, request, arena, error);
     command.request_id = kv_request_ids_scope(&caller, command.request_id, arena);
     const struct lease_env env = kv_lease_env(backend);
-    lease_submit(&env, &request, question->done, question->ctx);
+    kv_access_submit_lease(&caller, &env, &request, question->done, question->ctx);
     return ROUTER_OK;
 }
 

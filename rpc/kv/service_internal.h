@@ -46,8 +46,10 @@ void kv_request_ids_submit(const struct kv_caller *caller, const struct router_r
 struct slice kv_request_ids_scope(const struct kv_caller *caller, struct slice id,
                                   struct arena *arena);
 
-/* kv_access.c: access control of flotilla.v1.KeyValue. Every read and write of a client reaches the
- * router through kv_access_submit, which checks it, and names the user for the node's check.
+/* kv_access.c: the one place where a router decides on permissions and audit rules, for
+ * flotilla.v1.KeyValue and for etcd's API. Every read and write of a client reaches the router
+ * through kv_access_submit or kv_access_submit_lease, which check it, and name the user for the
+ * node's check. Watches and waits for locks ask first. No service looks at the policy itself.
  *
  * Threads: the loop thread. */
 
@@ -70,16 +72,29 @@ struct kv_caller kv_caller_of_stream(const struct kv_backend *backend, struct rp
  * policy is known. */
 void kv_access_submit(const struct kv_caller *caller, const struct router_request *request,
                       router_done_fn *done, void *ctx);
-/* The same as a port, which borrows the caller for as long as it is used. */
+/* As lease_submit, in the caller's name. The request's own command and steps must have passed
+ * kv_access_check_write. The audit rules see what the call adds to them, and a denial is audited.
+ */
+void kv_access_submit_lease(const struct kv_caller *caller, const struct lease_env *env,
+                            const struct lease_request *request, lease_done_fn *done, void *ctx);
+/* kv_access_submit as a port, which borrows the caller for as long as it is used. */
 struct router_port kv_access_port(struct kv_caller *caller);
 /* OK, or one of those two codes with a sentence in `error`. */
 enum router_code kv_access_check_watch(const struct kv_caller *caller,
                                        const struct router_interval *intervals, uint32_t count,
                                        struct buf *error);
-/* Whether the caller might write this. Nothing is written, so audit rules do not apply. */
-enum router_code kv_access_check_lock(const struct kv_caller *caller,
-                                      const struct txn_command *command, struct buf *error);
-/* For a write that does not go through kv_access_submit. Audit rules apply. */
+/* Permissions alone, for a write that the audit rules have seen or will see. */
+enum router_code kv_access_check_permissions(const struct kv_caller *caller,
+                                             const struct txn_command *command, struct buf *error);
+/* For a call that affects the keys of all users, and so needs the permission to write them all. */
+enum router_code kv_access_check_all_keys(const struct kv_caller *caller, struct buf *error);
+/* For a choice between two ways to serve a call, so a no is not audited. */
+bool kv_access_may_write(const struct kv_caller *caller, const struct router_interval *interval);
+/* Whether the caller is a user who may act on the leases and holds of others. */
+bool kv_access_is_admin(const struct kv_caller *caller);
+/* Audits a denial that leases/ has answered to a renewal. */
+void kv_access_note_denial(const struct kv_caller *caller);
+/* For a write that leases/ sends. Audit rules apply. */
 enum router_code kv_access_check_write(const struct kv_caller *caller,
                                        const struct txn_command *command, struct buf *error);
 
@@ -137,8 +152,6 @@ void watch_service_free(struct watch_service *service);
 /* New watches are refused with this status, which is borrowed. NULL: no longer. */
 void watch_service_refuse(struct watch_service *service, const struct rpc_status *why);
 
-/* Whether the caller is a user who may act on the leases and holds of others. */
-bool kv_access_is_admin(const struct kv_caller *caller);
 /* lease_service.c */
 struct lease_env kv_lease_env(const struct kv_backend *backend);
 

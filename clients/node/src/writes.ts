@@ -31,6 +31,8 @@ export interface AddOptions extends Bounds {
   wide?: boolean;
   /** Refuses the write if the key has no value. */
   mustExist?: boolean;
+  /** A hold drops this add's give-back if the key has been deleted, and ends all the same. */
+  giveBackIfExists?: boolean;
 }
 
 /** With either, another request under the same `idempotencyKey` is refused as a "mismatch". */
@@ -101,8 +103,9 @@ export function remove(key: Data): OperationStep {
 /** Adds to a number, and refuses the write if the sum is out of bounds. No value counts as 0. */
 export function add(key: Data, delta: bigint | number, options: AddOptions = {}): OperationStep {
   checkCount("add", arguments, 3);
-  checkOptions(options, "minimum", "maximum", "escrow", "journal", "note", "wide", "mustExist");
-  const { escrow, journal, note, wide, mustExist } = options;
+  checkOptions(options, "minimum", "maximum", "escrow", "journal", "note", "wide", "mustExist",
+    "giveBackIfExists");
+  const { escrow, journal, note, wide, mustExist, giveBackIfExists } = options;
   const toBound = (bound: bigint): { value: string } | { wideValue: string } => (
     wide ? { wideValue: toInt128(bound) } : { value: toInt64(bound, WIDE) });
   // A bound that is named but undefined, such as a missing limit, must not mean "no limit".
@@ -113,6 +116,7 @@ export function add(key: Data, delta: bigint | number, options: AddOptions = {})
     minimum, maximum, escrow,
     ...(journal || note !== undefined) && { journal: true, note: toBytes(note ?? "") },
     ...mustExist && { mustExist: true },
+    ...giveBackIfExists && { giveBackIfExists: true },
   };
   return { operation: { key: toBytes(key), add: action } };
 }
@@ -193,6 +197,7 @@ function isOperation(step: unknown): step is OperationStep {
 
 /** The cluster version that has all of the write's fields, or 0 if every release has them. */
 export function versionNeeded(write: NonNullable<PipeCall["write"]>): number {
+  if (write.operations?.some(({ add }) => add?.giveBackIfExists)) return 8;
   const hasLedgerAdd = write.operations?.some(
     ({ add }) => add?.wideDelta || add?.journal || add?.mustExist);
   if (hasLedgerAdd || write.fingerprint || write.sameSteps || write.holdEnds?.length) return 7;

@@ -36,15 +36,18 @@ def delete(key: Data) -> kv.Operation:
 
 def add(key: Data, delta: int, minimum: int | None = None, maximum: int | None = None,
         escrow: bool = False, *, journal: bool = False, note: Data | None = None,
-        wide: bool = False, must_exist: bool = False) -> kv.Operation:
+        wide: bool = False, must_exist: bool = False,
+        give_back_if_exists: bool = False) -> kv.Operation:
     """Adds to a number, and refuses the write if the sum is out of bounds. A missing key counts as
     0, unless it `must_exist`. With `escrow` it returns no sum, and writes over several ranges can
     share the key. With `journal` or a `note`, it leaves an entry for `statement`. With `wide`, all
-    numbers may have 128 bits instead of 64."""
+    numbers may have 128 bits instead of 64. With `give_back_if_exists`, a hold drops this add's
+    give-back if the key has been deleted, and ends all the same."""
     wide = to_flag(wide)
     action = kv.Add(minimum=to_bound(minimum, wide), maximum=to_bound(maximum, wide),
                     escrow=to_flag(escrow), journal=to_flag(journal) or note is not None,
-                    note=b"" if note is None else to_bytes(note), must_exist=to_flag(must_exist))
+                    note=b"" if note is None else to_bytes(note), must_exist=to_flag(must_exist),
+                    give_back_if_exists=to_flag(give_back_if_exists))
     if wide:
         action.wide_delta = to_wide(delta)
     else:
@@ -139,6 +142,8 @@ def write_request(steps: Iterable[Step], request_id: Data | None,
 
 def cluster_version_for(write: kv.WriteRequest) -> int:
     """The first whose servers know all its fields, or 0 if every server does."""
+    if any(operation.add.give_back_if_exists for operation in write.operations):
+        return 8
     if write.fingerprint or write.same_steps or write.hold_ends:
         return 7
     for operation in write.operations:

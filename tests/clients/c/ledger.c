@@ -162,6 +162,19 @@ Test(ledger, a_hold_returns_beyond_its_bound_and_without_a_refused_step) {
     cr_assert_str_eq(value_of("cap"), "50");
 }
 
+Test(ledger, a_deleted_key_refuses_a_give_back_unless_that_may_be_dropped) {
+    int64_t holds[2] = {0};
+    for (size_t drops = 0; drops < 2; drops++)
+        OK(flotilla_hold_reserve_with(db, 600000,
+                                      add("spent", "5", ADD(.give_back_if_exists = drops)), NULL,
+                                      NULL, &holds[drops]));
+    OK(flotilla_delete(db, T("spent"), NULL));
+    OK(flotilla_hold_release(db, holds[1], 0));
+    EXPECT(flotilla_hold_release(db, holds[0], 0), FLOTILLA_REFUSED);
+    cr_assert_eq(flotilla_last(db)->refusal, FLOTILLA_REFUSAL_MISSING);
+    cr_assert_str_eq(flotilla_last(db)->key.data, "spent");
+}
+
 Test(ledger, holds_end_in_writes_and_transactions) {
     const struct flotilla_hold_options ends = {.size = sizeof(ends),
                                                .on_confirm = add("z/shop", "100", NULL)};

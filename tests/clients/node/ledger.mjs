@@ -152,6 +152,14 @@ withKeys("a hold does its steps at each end, or says so", async ({ db, key, paye
   assert.deepEqual(await numbers(), [1n, 11n]);
 });
 
+withKeys("a deleted key refuses a give-back, unless that may be dropped", async ({ db, key }) => {
+  const stuck = await db.hold([add(key, 5)], { ttlMs });
+  const dropping = await db.hold([add(key, 5, { giveBackIfExists: true })], { ttlMs });
+  await db.delete(key);
+  await db.release(dropping.id);
+  await assert.rejects(db.release(stuck.id), { reason: "missing", key: Buffer.from(key) });
+});
+
 withKeys("wide holds are listed, and confirmed in part", async ({ db, key, payee, numbers }) => {
   const reserve = () => db.hold([add(key, -3n * WIDE, { wide: true })],
     { ttlMs, onConfirm: [add(payee, 3n * WIDE, { wide: true })] });

@@ -216,6 +216,18 @@ class HoldEnds(Case):
         self.assertTrue(listed[minding.name].refusal)
         self.assertEqual(listed[minding.name].give_back, ((self.key.encode(), 10),))
 
+    def test_a_deleted_key_refuses_a_give_back_unless_that_may_be_dropped(self):
+        stuck, dropping = (self.db.hold(add(self.key, 5, give_back_if_exists=flag), ttl=600)
+                           for flag in (False, True))
+        self.db.delete(self.key)
+        self.assertEqual(self.db.release(dropping.id).state, "released")
+        error = self.refusal(self.db.write, hold_ends=[flotilla.release(stuck.id)])
+        self.assertIn(f"does not exist (key {self.key})", str(error))
+        error = self.refusal(self.db.release, stuck.id)
+        self.assertEqual((error.reason, error.key), ("missing", self.key.encode()))
+        self.assertIn(f"{self.key}: the key does not exist",
+                      [hold.refusal for hold in self.db.holds()])
+
     def test_a_write_and_a_transaction_end_holds(self):
         def by_write(paid, void):
             self.db.write(add(self.payee, 100),

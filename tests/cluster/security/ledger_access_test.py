@@ -74,6 +74,10 @@ def audited(server: str) -> list[tuple[str, str, str]]:
     return [(r["principal"], r["action"], r.get("key", "")) for r in map(json.loads, lines)]
 
 
+def has_put(server: str) -> bool:
+    return any(action == "put" for _, action, _ in audited(server))
+
+
 class Append(unittest.TestCase):
     def test_it_runs_a_wallet(self) -> None:
         self.assertEqual(write(clerk, {"key": b"a/w", "insert": b"100"}), 0)
@@ -163,6 +167,17 @@ class Append(unittest.TestCase):
 
 
 class Audit(unittest.TestCase):
+    def test_a_give_back_without_its_entry_is_recorded_under_no_rule(self) -> None:
+        for server, key, ttl_ms in ("router", b"z/released", 600_000), ("node", b"z/lapsed", 1000):
+            blocking = [add(key, -1), {"key": key + b"\0a", "insert": b""}]
+            hold = root.ReserveHold(kv.LeaseRequest(ttl_ms=ttl_ms, write={"operations": blocking}),
+                                    timeout=30).lease.id
+            if server == "router":
+                root.ReleaseHold(kv.LeaseRequest(id=hold), timeout=30)
+            wait_until("the amount is back", lambda: get(key) == b"0")
+            wait_until("that is audited", lambda: ("server", "give-back without entry") in
+                       [record[:2] for record in audited(server)])
+
     def test_a_rule_records_all_but_appends(self) -> None:
         c.admin("audit", "add", "a/audited/")
         self.assertIn("'a/audited/'", run("root", "admin", "audit", "list").stdout)
@@ -170,8 +185,8 @@ class Audit(unittest.TestCase):
         probe = {"key": b"a/audited/0", "put": b""}
         node = services.KeyValueStub(
             example.connect(f"127.0.0.1:{c.nodes[0].port}", c.certs("root")))
-        wait_until("the router has the rule", lambda: not write(root, probe) and audited("router"))
-        wait_until("the node has it", lambda: not write(node, probe) and audited("node"))
+        wait_until("the router has the rule", lambda: not write(root, probe) and has_put("router"))
+        wait_until("the node has it", lambda: not write(node, probe) and has_put("node"))
         write(clerk, {"key": b"a/audited/1", "insert": b"1"}, add(b"a/audited/1", 1))
         write(root, {"key": b"a/other", "put": b""}, {"key": b"a/audited/2", "add": {"delta": 1}})
         clerk.Statement(kv.StatementRequest(key=b"a/audited/1"), timeout=30)
@@ -184,7 +199,8 @@ class Audit(unittest.TestCase):
         expected = [("user:root", "add", "a/audited/2"), ("user:clerk", "export", "a/"),
                     ("user:root", "export", "a/audited/1"), ("user:root", "delete", "a/audited/2")]
         wait_until("all is written", lambda: expected[-1] in audited("router"))
-        self.assertEqual([r for r in audited("router") if r[2] != "a/audited/0"], expected)
+        self.assertEqual([r for r in audited("router") if r[2] not in ("a/audited/0", "z/released")],
+                         expected)
         self.assertEqual(feed("root", "all", "").returncode, 0)
         self.assertEqual(run("root", "backup", "run", "--to", c.path("backup")).returncode, 0)
         wait_until("the node has audited", lambda: {r[:2] for r in audited("node")} >=

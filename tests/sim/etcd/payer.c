@@ -19,8 +19,8 @@
 #define RULE_RETURN "a give-back has its steps, or says that it has skipped them"
 #define RULE_ENTRIES "a hold's reservation and give-back each leave their entry"
 
-enum { PAYER, PAYEE, RETURNS, KEYS };
-static const char *const keys[KEYS] = {"a-payer", "sum-payee", "sum-returns"};
+enum { PAYER, PAYEE, RETURNS, LIMIT, KEYS };
+static const char *const keys[KEYS] = {"a-payer", "sum-payee", "sum-returns", "sum-limit"};
 
 /* Each step is repeated until it is answered. */
 enum step { RESERVE, EXTEND, CONFIRM, RELEASE, ASK, AUDIT, COUNT, DONE };
@@ -38,7 +38,8 @@ struct payer {
     int64_t paid;              /* by all holds */
     bool of_ledger;            /* the hold has a journal, and steps on release and lapse */
     bool doomed;               /* one of those is refused */
-    bool in_write;             /* a write ends it, by `hold_ends` */
+    bool of_limit; /* it also adds to a key that is gone by its end, and drops that give-back */
+    bool in_write; /* a write ends it, by `hold_ends` */
     uint64_t entries, returns; /* that all holds should have left, and counted by those steps */
 };
 
@@ -131,6 +132,8 @@ static void on_balances(void *ctx, const struct router_reply *reply) {
         sim_broken(payer->sim, RULE_STEPS,
                    "the balances are %" PRId64 " and %" PRId64 " after payments of %" PRId64, from,
                    to, payer->paid);
+    if (reply->rows[LIMIT].version != 0)
+        sim_broken(payer->sim, RULE_STEPS, "a give-back has brought back a deleted key");
     bool confirmed = payer->end == LEASE_HOLD_CONFIRMED;
     payer->returns += payer->of_ledger && !payer->doomed && !confirmed;
     if (payer->of_ledger) payer->entries += confirmed && payer->amount == WHOLE ? 1 : 2;
@@ -151,6 +154,7 @@ static void on_entries(void *ctx, const struct router_reply *reply) {
                    payer->entries);
     payer->of_ledger = sim_chance(payer->sim, 700);
     payer->doomed = payer->of_ledger && sim_chance(payer->sim, 300);
+    payer->of_limit = sim_chance(payer->sim, 400);
     payer->holds++;
     payer->end = LEASE_HOLD_UNTOLD;
     payer->may_be_released = false;
@@ -192,17 +196,22 @@ static void send_to_holds(struct payer *payer, struct sim_router *router) {
     (void)snprintf(id, sizeof(id), "paid/%u/%d", payer->holds, payer->step); /* it fits */
     bool reserves = payer->step == RESERVE;
     bool partial = payer->step == CONFIRM && payer->amount != WHOLE;
-    struct txn_op debit = add(keys[PAYER], -WHOLE);
-    debit.journal = payer->of_ledger;
+    struct txn_op taken[] = {add(keys[PAYER], -WHOLE),
+                             add(keys[LIMIT], WHOLE),
+                             {.kind = TXN_OP_DELETE, .key = slice_from_text(keys[LIMIT])}};
+    taken[0].journal = payer->of_ledger;
+    taken[1].give_back_if_exists = true;
+    const uint32_t add_count = payer->of_limit ? 2 : 1, op_count = payer->of_limit ? 3 : 1;
     struct txn_op on_return[] = {add(keys[RETURNS], 1), add("a-nobody", 1)};
     on_return[1].must_exist = true;
     const struct lease_steps returning = {reserves ? payer->of_ledger + payer->doomed : 0,
                                           on_return};
     const struct txn_op steps[] = {add(keys[PAYEE], WHOLE),
                                    {.kind = TXN_OP_INSERT, .key = slice_from_text(id)}};
-    const struct lease_amount kept = {debit.key, -PART}, credited = {steps[0].key, PART};
+    const struct lease_amount kept[] = {{taken[0].key, -PART}, {taken[1].key, PART}};
+    const struct lease_amount credited = {steps[0].key, PART};
     const struct txn_command command = {
-        .request_id = slice_from_text(id), .op_count = reserves, .ops = &debit};
+        .request_id = slice_from_text(id), .op_count = reserves ? op_count : 0, .ops = taken};
     const struct lease_env env = tenant_env(router);
     if (payer->in_write && (payer->step == CONFIRM || payer->step == RELEASE)) {
         end_in_write(payer, &env, command.request_id);
@@ -217,7 +226,7 @@ static void send_to_holds(struct payer *payer, struct sim_router *router) {
         .steps = steps,
         .on_release = returning,
         .on_lapse = returning,
-        .keep = {partial, &kept},
+        .keep = {partial ? add_count : 0, kept},
         .step_amounts = {partial, &credited}};
     lease_submit(&env, &request, on_hold, payer);
 }
@@ -263,6 +272,7 @@ struct payer *payer_new(struct sim *sim) {
     payer->sim = sim;
     payer->timer.fire = act;
     payer->of_ledger = sim_chance(sim, 700);
+    payer->of_limit = sim_chance(sim, 400);
     go(payer, RESERVE, prng_below(&sim->prng, TTL_US / 2));
     return payer;
 }
