@@ -149,7 +149,8 @@ void range_closing_begin(struct range_worker *worker, struct range_client *clien
     closing->session = client->session;
     closing->session->retain(closing->session);
     closing->call_id = request->call_id;
-    closing->deadline_us = min_u64(deadline_us, worker->now_us + RANGE_CLOSING_US_MAX);
+    uint64_t patience_us = RANGE_CLOSING_US_MAX + range_propose_oracle_allowance_us(worker);
+    closing->deadline_us = min_u64(deadline_us, worker->now_us + patience_us);
     closing->count = close->count;
     closing->questions = memory_zalloc(close->count * sizeof(*closing->questions));
     closing->results = memory_zalloc(close->count * sizeof(*closing->results));

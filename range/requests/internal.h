@@ -122,8 +122,9 @@ struct range_worker_commands {
     struct range_ask asks[RANGE_ORACLE_ASKS_MAX]; /* those under way, by number */
     bool has_lost_passer;                         /* range_propose_take_lost_passer */
     struct round_trip oracle_trip;
-    uint64_t expecting_us; /* when a group last lined up for a key (company.c) */
-    uint64_t next_due_us;  /* of the commands that wait for company */
+    uint64_t last_answer_took_us; /* of the oracle; 0: unknown, or it ended an outage */
+    uint64_t expecting_us;        /* when a group last lined up for a key (company.c) */
+    uint64_t next_due_us;         /* of the commands that wait for company */
     struct range_distance nodes[RANGE_DISTANCES]; /* by node id; one may displace another */
 };
 

@@ -25,6 +25,9 @@
 #include "range/formats/entry.h"
 #include "range/metrics.h"
 
+/* An answer that takes longer has waited out an outage, and says nothing about the next one. */
+#define ORACLE_OUTAGE_US 2000000U
+
 /* Commands wait out a transfer of leadership. It ends soon, and a refusal would reach their clients
  * as overload. */
 static bool takes_commands(const struct range_replica *replica) {
@@ -73,11 +76,16 @@ uint64_t range_propose_oracle_wait_us(const struct range_worker *worker) {
     return worker->now_us - range_ask_of(worker, worker->oracle.answered + 1)->asked_us;
 }
 
+uint64_t range_propose_oracle_allowance_us(const struct range_worker *worker) {
+    return 2 * worker->commands->last_answer_took_us;
+}
+
+/* A refused request loses the answer that is on its way, and its next attempt needs a new one. So
+ * under a fixed patience, a placement that is merely slow would never be in time for anybody. */
 bool range_propose_oracle_late(const struct range_worker *worker, struct buf *why) {
-    if (worker->oracle.answered == worker->oracle.asked) return false;
-    uint64_t waited_us =
-        worker->now_us - range_ask_of(worker, worker->oracle.answered + 1)->asked_us;
-    if (waited_us < RANGE_TIMESTAMP_PATIENCE_US) return false;
+    uint64_t waited_us = range_propose_oracle_wait_us(worker);
+    if (waited_us < RANGE_TIMESTAMP_PATIENCE_US + range_propose_oracle_allowance_us(worker))
+        return false;
     buf_printf(why, "no timestamp from placement for %" PRIu64 " ms; is it running?",
                waited_us / 1000);
     return true;
@@ -307,7 +315,9 @@ bool range_propose_timestamps(struct range_worker *worker, uint64_t first, uint3
     worker->oracle.answered++;
     uint64_t asked_us = range_ask_of(worker, worker->oracle.answered)->asked_us;
     round_trip_note(&worker->commands->oracle_trip, asked_us, worker->now_us);
-    metric_observe(&metric_range_timestamp_latency_us, worker->now_us - asked_us);
+    uint64_t took_us = worker->now_us - asked_us;
+    metric_observe(&metric_range_timestamp_latency_us, took_us);
+    worker->commands->last_answer_took_us = took_us < ORACLE_OUTAGE_US ? took_us : 0;
     if (count == 0) {
         refuse_all_waiting(worker);
         return false;

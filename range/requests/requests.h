@@ -231,6 +231,8 @@ struct slice range_phase_closed_text(const struct range_store *store);
 void range_propose_enqueue(struct range_pending *pending);
 /* For how long the oldest ask of the oracle has had no answer; 0: none is under way. */
 uint64_t range_propose_oracle_wait_us(const struct range_worker *worker);
+/* What a slow or distant oracle adds to any patience with it: twice the time of its last answer. */
+uint64_t range_propose_oracle_allowance_us(const struct range_worker *worker);
 void range_propose_ask(struct range_worker *worker);
 /* Whether the oracle's answer is overdue. If so, appends to `why` what clients are told. */
 bool range_propose_oracle_late(const struct range_worker *worker, struct buf *why);

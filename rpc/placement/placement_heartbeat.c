@@ -285,6 +285,7 @@ static void send_heartbeat(struct placement_client *client, bool leaving) {
     range_store_status(heartbeats->node.store, report_range, &list);
     forget_gone(heartbeats, &list);
     heartbeats->leaders_told = list.leaders;
+    heartbeats->sent_us = rpc_loop_now_us(client->loop);
     request.cluster_id = client->identity.cluster_id;
     request.node_id = client->identity.node_id;
     request.incarnation = client->incarnation;
@@ -414,6 +415,8 @@ static void follow_answer(struct placement_client *client,
     struct placement_heartbeats *heartbeats = &client->heartbeats;
     uint32_t next_ms = response->next_heartbeat_ms ? response->next_heartbeat_ms : NEXT_MS_DEFAULT;
     heartbeats->answered_us = rpc_loop_now_us(client->loop);
+    heartbeats->took_us =
+        min_u64(heartbeats->answered_us - heartbeats->sent_us, (uint64_t)client->timeout_ms * 1000);
     heartbeats->backoff = (struct placement_backoff){0};
     heartbeats->logged_us = 0;
     if (response->want_complete) heartbeats->want_complete = true;

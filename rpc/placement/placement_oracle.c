@@ -12,8 +12,8 @@
 #include "placement/oracle/timestamps.h"
 #include "rpc/placement/placement_client_internal.h"
 
-/* A member that keeps an ask for so long may be frozen: by then the others have elected. Seen at
- * the latest one look later. */
+/* A nearby member that keeps an ask for so long may be frozen: by then the others have elected.
+ * Seen at the latest one look later. */
 #define SILENT_US 300000u
 #define LOOK_US 100000u
 /* The longest pause while there are members to choose from: one of them will lead in a moment. */
@@ -280,6 +280,12 @@ static void probe(struct placement_client *client) {
     mutex_unlock(&oracle->mutex);
 }
 
+/* Leaving a member drops the grants that are on their way, so those cannot show that it is only far
+ * away. Heartbeats are more patient, and do show it. */
+static uint64_t patience_us(const struct placement_client *client) {
+    return SILENT_US + 2 * client->heartbeats.took_us;
+}
+
 /* A stream to a frozen process stays open until its keepalive fails: seconds. */
 static void look(struct rpc_timer *timer) {
     struct placement_client *client = CONTAINER_OF(timer, struct placement_client, oracle.look);
@@ -287,7 +293,7 @@ static void look(struct rpc_timer *timer) {
     uint64_t now_us = rpc_loop_now_us(client->loop);
     if (client->heartbeats.in_flight) probe(client);
     if (has_old_ask(oracle, now_us) && placement_client_choices(client) > 1 && !oracle->silent &&
-        now_us - oracle->seen_us >= SILENT_US) {
+        now_us - oracle->seen_us >= patience_us(client)) {
         oracle->silent = true;
         rpc_stream_close(oracle->stream, RPC_CANCELLED, "the member does not answer");
     }

@@ -121,6 +121,23 @@ Test(range_closing, a_timestamp_that_the_worker_knows_needs_no_oracle) {
     cr_assert_eq(closed_of(reply), 0);
 }
 
+static const struct range_reply *close_with_slow_oracle(void) {
+    solo.oracle_held = true;
+    const struct range_reply *reply = ask_to_close(0);
+    solo_run_us(RANGE_CLOSING_US_MAX + SOLO_TICK_US);
+    solo_resume();
+    return reply;
+}
+
+Test(range_closing, a_slow_oracle_is_waited_for_once_it_has_answered) {
+    start_watching();
+    cr_assert_eq(closed_of(close_with_slow_oracle()), 0);
+    const struct range_reply *reply = close_with_slow_oracle();
+    SOLO_EXPECT(reply, SOLO_WAITS);
+    vouch(2, probe_at(2).id, 1);
+    cr_assert_gt(closed_of(reply), last_ts);
+}
+
 Test(range_closing, a_timestamp_that_the_request_brings_needs_no_oracle) {
     start_watching();
     uint64_t brought_ts = solo.next_ts++, asked = solo.worker->oracle.asked;

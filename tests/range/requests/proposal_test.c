@@ -127,6 +127,37 @@ Test(range_proposal, a_read_waits_for_a_timestamp_as_long_as_a_write) {
     SOLO_EXPECT(solo_ask(solo_get_at("a", RANGE_AT_NOW)), RANGE_REPLY_OK);
 }
 
+/* The oracle answers a write after so long. */
+static const struct range_reply *write_with_slow_oracle(uint64_t took_us) {
+    solo.oracle_held = true;
+    const struct range_reply *reply = solo_ask(solo_put("a", "1"));
+    solo_run_us(took_us);
+    solo_resume();
+    return reply;
+}
+
+/* A fixed patience would refuse every attempt just before its timestamp comes. */
+Test(range_proposal, a_slow_oracle_is_waited_for_once_it_has_answered) {
+    const uint64_t slow_us = RANGE_TIMESTAMP_PATIENCE_US + 10 * SOLO_TICK_US;
+    solo_start();
+    SOLO_EXPECT(write_with_slow_oracle(slow_us), RANGE_REPLY_UNAVAILABLE);
+    SOLO_EXPECT(write_with_slow_oracle(slow_us), RANGE_REPLY_OK);
+    solo.oracle_held = true;
+    const struct range_reply *read = solo_ask(solo_get_at("a", RANGE_AT_NOW));
+    solo_run_us(slow_us);
+    solo_resume();
+    SOLO_EXPECT(read, RANGE_REPLY_OK);
+    SOLO_EXPECT(write_with_slow_oracle(4 * slow_us), RANGE_REPLY_UNAVAILABLE);
+}
+
+Test(range_proposal, neither_an_outage_nor_a_slow_past_delays_the_refusal) {
+    solo_start();
+    SOLO_EXPECT(write_with_slow_oracle(3 * SOLO_SECOND_US), RANGE_REPLY_UNAVAILABLE);
+    SOLO_EXPECT(write_with_slow_oracle(RANGE_TIMESTAMP_PATIENCE_US), RANGE_REPLY_UNAVAILABLE);
+    SOLO_EXPECT(write_with_slow_oracle(0), RANGE_REPLY_OK);
+    SOLO_EXPECT(write_with_slow_oracle(RANGE_TIMESTAMP_PATIENCE_US), RANGE_REPLY_UNAVAILABLE);
+}
+
 Test(range_proposal, an_answer_without_a_timestamp_refuses_the_reads_that_waited_for_it) {
     solo_start();
     solo.oracle_held = true;

@@ -357,6 +357,28 @@ Test(rpc_scripted_placement, a_member_that_does_not_answer_is_left) {
     cr_assert_eq(client->oracle.cursor.at, 2);
 }
 
+/* No other member would be any quicker, so leaving it would leave the node without timestamps. */
+Test(rpc_scripted_placement, a_member_that_is_as_slow_with_heartbeats_is_waited_for) {
+    const uint64_t slow_us = 600000;
+    restart_with_three_members();
+    hold_beats = true;
+    WAIT(held_beat);
+    client->heartbeats.sent_us -= slow_us; /* waiting would make it leave the member right now */
+    answer_beat(held_beat, NULL);
+    held_beat = NULL;
+    WAIT(held_beat); /* the next one, so the answer has arrived */
+    ask(0, 4);
+    WAIT(ask_count == 1);
+    uint64_t asked_us = rpc_loop_now_us(loop);
+    WAIT(rpc_loop_now_us(loop) >= asked_us + slow_us);
+    cr_assert_eq(client->oracle.cursor.at, 0);
+    send_grant(ask_ids[0], 700, 4);
+    WAIT(fake_store_answers(&store, 0) == 1);
+    answer_beat(held_beat, NULL);
+    held_beat = NULL;
+    hold_beats = false;
+}
+
 /* Grants that fit no ask: for no worker, for one that did not ask, of another number of timestamps,
  * beyond the end of the numbers. The node lives, and asks again. */
 Test(rpc_scripted_placement, grants_that_make_no_sense_are_ignored) {
