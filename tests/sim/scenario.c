@@ -197,6 +197,9 @@ static const struct scenario scenarios[] = {
     {.name = "bulk",
      .what = "large writes over links of 32 to 100 Mbit/s, and no other fault",
      .programs = SIM_PROGRAMS_BULK},
+    {.name = "distance",
+     .what = "placement's answers take up to 800 ms, and no other fault",
+     .programs = SIM_PROGRAMS_DISTANCE},
     {"oracle", "trouble at placement and with its clocks",
      BIT(PLACEMENT) | BIT(MOVE) | BIT(CLOCK) | BIT(PAUSE) | BIT(KILL) | BIT(SYNC_FAILURE) |
          BIT(DISK_FULL) | BIT(READ_ERROR),
@@ -502,6 +505,17 @@ static void choose_bulk(struct sim *sim) {
     config->log_entries_kept = 20000;
 }
 
+/* Requests take seconds, so their ids must last. Asks for timestamps keep their order, as they do
+ * on a stream, if all messages take equally long. */
+static void choose_distance(struct sim *sim) {
+    struct sim_config *config = &sim->config;
+    config->finalized_us = 0;
+    config->request_window_ms = TXN_REQUEST_WINDOW_MS;
+    config->attempt_life_ms = TXN_ATTEMPT_LIFE_MS;
+    config->log_work_min = 0;
+    config->delay_max_us = config->delay_min_us;
+}
+
 static void choose_member_changes(struct sim *sim, const struct scenario *scenario) {
     struct sim_config *config = &sim->config;
     config->order_pause_us = prng_between(&sim->prng, 10000, 200000);
@@ -578,6 +592,7 @@ void sim_config_make(struct sim *sim) {
     if (scenario->programs == SIM_PROGRAMS_OVERLOAD) choose_overload(sim);
     if (scenario->programs == SIM_PROGRAMS_JOURNALS) config->finalized_us = 0;
     if (scenario->programs == SIM_PROGRAMS_BULK) choose_bulk(sim);
+    if (scenario->programs == SIM_PROGRAMS_DISTANCE) choose_distance(sim);
     if (scenario->plans) choose_fates(sim);
     if (scenario->commands) choose_commands(sim);
     if (scenario->spikes) sim_spikes_configure(sim);

@@ -24,6 +24,7 @@
 #include "tests/sim/clients/transactions.h"
 #include "tests/sim/etcd/etcd.h"
 #include "tests/sim/faults/copies.h"
+#include "tests/sim/faults/distance.h"
 #include "tests/sim/faults/full.h"
 #include "tests/sim/faults/spikes.h"
 #include "tests/sim/faults/unfit.h"
@@ -456,6 +457,8 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result) {
         ret_result->operations = sim_journals_run(sim);
     else if (sim->config.programs == SIM_PROGRAMS_BULK)
         ret_result->operations = sim_bulk_run(sim);
+    else if (sim->config.programs == SIM_PROGRAMS_DISTANCE)
+        ret_result->operations = sim_distance_run(sim);
     else
         run_phases(sim, ret_result);
     ret_result->trace_hash = sim->trace_hash;

@@ -91,11 +91,20 @@ static void send_heartbeat(struct sim_node *node) {
     node->next_heartbeat_us = node->beat_us + BEAT_PATIENCE_US;
 }
 
+/* The real client learns this from the time that its heartbeats take. */
+static uint64_t round_trip_us(const struct sim_node *node, uint32_t member) {
+    const struct sim *sim = node->host.sim;
+    uint32_t here = node->host.index;
+    uint32_t there = sim->members[member].host.index;
+    return sim->slow_us[here][there] + sim->slow_us[there][here];
+}
+
 static void send_ask(struct sim_node *node, uint32_t worker, struct sim_ask *ask) {
     struct sim_body *body = sim_body_new();
     ask->first = 0;
     ask->number = ++node->last_number;
-    ask->retry_us = node->host.sim->now_us + RETRY_US;
+    ask->retry_us =
+        node->host.sim->now_us + RETRY_US + 2 * round_trip_us(node, node->oracle_member);
     ask->member = node->oracle_member;
     body->count = ask->count;
     body->number = ask->number;
