@@ -16,8 +16,8 @@ struct range_store;
 
 struct range_link {
     uint64_t node_id;
-    /* Seconds of the window in which its beats paused for an election time-out. One pause counts
-     * for two seconds at most, however long it is. */
+    /* Seconds of the window in which its beats paused for an election time-out, or were held up on
+     * the way (node/fitness.c). One pause counts for two seconds at most, however long it is. */
     uint32_t late_s;
 };
 

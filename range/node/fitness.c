@@ -1,20 +1,30 @@
 /* The node's symptoms and placement's verdict, between the workers and the heartbeats.
  *
- * A link is measured where beats arrive, before any queue of this node. Over TCP a lost packet
- * shows as a pause of the stream, and so does a broken stream or a peer that is starved of time. */
+ * A link is measured where beats arrive, before any queue of this node. Two signs make a second
+ * count as late:
+ *
+ *   - The beats pause for an election time-out. The stream is broken, the peer is starved of time,
+ *     or the kernel is slow to repeat a lost packet.
+ *   - A beat is *held up*: it comes late, and its successor right behind it. A kernel that repeats
+ *     a lost packet soon causes no election, but each loss still delays all writes on the stream.
+ *     A busy peer looks different, because it skips the beats that it has missed. */
 #include "range/node/internal.h"
 
 #include "base/memory.h"
 #include "base/mutex.h"
+#include "base/numbers.h"
 
 #define SECOND_US UINT64_C(1000000)
 #define WINDOW_BITS ((1u << RANGE_LINK_WINDOW_S) - 1)
 #define LINKS_KEPT_MAX 4096u
+/* Less than TCP waits before it repeats a packet (rpc/replaced_functions/connect.c). */
+#define HELD_UP_US 40000U
 
 struct link {
     struct idmap_node by_node;
     uint64_t incarnation, heard_us; /* of its last beat */
     uint32_t late;                  /* bit i: the second i before that of `heard_us` */
+    bool was_delayed;               /* its last beat came HELD_UP_US too late, or more */
 };
 
 void range_fitness_init(struct range_fitness *fitness) {
@@ -44,14 +54,24 @@ static struct link *link_of(struct range_fitness *fitness, uint64_t node_id) {
     return link;
 }
 
+static void note_pause(struct link *link, const struct range_store_config *config,
+                       uint64_t now_us) {
+    uint64_t pause_us = now_us - link->heard_us;
+    uint64_t interval_us = config->heartbeat_ticks * config->tick_us;
+    if (pause_us >= config->election_ticks * config->tick_us)
+        link->late |= pause_us >= SECOND_US ? 3 : 1;
+    /* A beat that is on time follows a delayed one sooner by that delay, or at once. */
+    bool catches_up = pause_us + HELD_UP_US <= max_u64(interval_us, HELD_UP_US + config->tick_us);
+    if (link->was_delayed && catches_up) link->late |= 1;
+    link->was_delayed = pause_us >= interval_us + HELD_UP_US;
+}
+
 /* The time for which a node was stopped says nothing about its link. */
 static void note_beat(struct link *link, const struct range_store_config *config,
                       uint64_t incarnation, uint64_t now_us) {
     bool same_run = link->incarnation == incarnation;
-    uint64_t pause_us = now_us - link->heard_us;
     link->late = same_run ? late_as_of(link, now_us) : 0;
-    if (same_run && pause_us >= config->election_ticks * config->tick_us)
-        link->late |= pause_us >= SECOND_US ? 3 : 1;
+    if (same_run) note_pause(link, config, now_us);
     link->incarnation = incarnation;
     link->heard_us = now_us;
 }

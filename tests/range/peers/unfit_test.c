@@ -67,6 +67,25 @@ Test(range_unfit, a_long_pause_counts_for_two_seconds_and_a_restart_for_none) {
     cr_assert_eq(late_s(third, first), 0);
 }
 
+/* Stops the node for less than an election time-out, again and again. Its peers' beats pile up in
+ * its sockets, as they do behind a lost packet. Its own beats are only skipped. */
+static void stall(uint64_t node) {
+    const uint64_t every_us = 333000;
+    const uint64_t stall_us = 95000;
+    for (uint64_t us = 0; us < RANGE_LINK_WINDOW_S * SECOND; us += every_us) {
+        cluster_pause(cluster, node, true);
+        cluster_run_us(cluster, stall_us);
+        cluster_pause(cluster, node, false);
+        cluster_run_us(cluster, every_us - stall_us);
+    }
+}
+
+Test(range_unfit, beats_that_are_held_up_count_but_those_of_a_busy_peer_do_not) {
+    stall(third);
+    cr_assert_geq(late_s(first, third), RANGE_LINK_WINDOW_S - 2);
+    cr_assert_eq(late_s(third, first), 0);
+}
+
 Test(range_unfit, it_hands_over_and_is_offered_nothing_until_the_verdict_is_old) {
     tell_all((struct range_unfit_nodes){.count = 1, .node_ids = {first}});
     cr_assert_neq(cluster_leader(cluster, 1), first);

@@ -1,7 +1,8 @@
 /* One node has a full disk or a lossy link, or all links are lossy, and nothing else is hurt.
  *
  * A lossy link is shown as TCP shows it: nothing is missing, but each stream stalls now and then
- * until a packet is sent again. */
+ * until a packet is sent again. That takes 200 ms or more in some seeds, as before Linux 6.15. In
+ * the others it takes about 50 ms (rpc/replaced_functions/connect.c), and causes no election. */
 #include "tests/sim/faults/unfit.h"
 
 #include "placement/driver.h"
@@ -19,7 +20,15 @@ struct trial {
     struct sim *sim;
     enum fault fault;
     struct sim_node *victim;
+    bool resends_soon;
 };
+
+/* From the start of a step. The beat that is lost leaves within the first 50 ms of it. */
+static uint64_t stall_us(const struct trial *trial) {
+    struct prng *prng = &trial->sim->prng;
+    return trial->resends_soon ? prng_between(prng, 85000, 95000)
+                               : prng_between(prng, 200000, 400000);
+}
 
 static void stall_streams(const struct trial *trial) {
     struct sim *sim = trial->sim;
@@ -29,7 +38,7 @@ static void stall_streams(const struct trial *trial) {
             bool lossy = trial->fault == ALL_LINKS_LOSSY || from == victim || to == victim;
             uint64_t *until_us = &sim->clogged_until_us[from][to];
             if (lossy && *until_us + STEP_US <= sim->now_us && sim_chance(sim, STALL_PER_MILLE))
-                *until_us = sim->now_us + prng_between(&sim->prng, 200000, 400000);
+                *until_us = sim->now_us + stall_us(trial);
         }
     }
 }
@@ -106,6 +115,7 @@ void sim_unfit_run(struct sim *sim) {
     sim_run_until(sim, is_upgraded, "the cluster reaches the newest version");
     struct trial trial = {.sim = sim, .fault = (enum fault)prng_below(&sim->prng, FAULTS)};
     trial.victim = sim_rules_leader(sim, sim_some_range(sim));
+    trial.resends_soon = sim->options.seed % 2 == 0;
     sim_note(sim, "node %u: half fails in way %d", trial.victim->host.number, (int)trial.fault);
     if (trial.fault == FULL_DISK) set_room(trial.victim, RANGE_ROOM_SCARCE);
     suffer(&trial, trial.fault == FULL_DISK ? NOTICE_US / 3 : NOTICE_US, false);
