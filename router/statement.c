@@ -7,6 +7,10 @@
 #include "base/numbers.h"
 #include "storage/mvcc.h"
 
+/* A wait leaves so much time for the reads that follow it, or half of what there is. */
+#define READS_US 500000U
+#define PAUSE_US_MIN UINT64_C(1000)
+
 /* ---- the request ---- */
 
 /* A cursor is an entry's name, and a tag that ties it to its key and direction. */
@@ -69,6 +73,7 @@ enum status router_statement_init(struct router_statement *statement,
     own->cursor = arena_copy(&statement->arena, request->cursor);
     if (own->limit == 0) own->limit = ROUTER_STATEMENT_ENTRIES_DEFAULT;
     if (own->balance_only) own->limit = 0;
+    if (own->until == RANGE_AT_NOW) own->until = 0;
     own->newest_first |= own->balance_only;
     statement->entries =
         ARENA_NEW_ARRAY(&statement->arena, struct router_statement_entry, own->limit + 1);
@@ -149,6 +154,7 @@ static void finish(struct router_statement *statement) {
     if (statement->has_closing)
         statement->closing = balance_between(statement, entry_at(statement, newest),
                                              entry_at(statement, newest - older));
+    if (statement->ends_early) statement->closing.exact = false;
     statement->finished = true;
 }
 
@@ -213,6 +219,21 @@ static struct slice edge_of_page(struct router_statement *statement) {
     return slice_compare(edge, oldest) > 0 ? oldest : edge;
 }
 
+/* How long to wait for the cluster to reach `until`; 0: it has, or would not in time. The least
+ * pause doubles, so a standby that stands still is asked only a few times. Later pages do not wait
+ * again. */
+static uint64_t pause_for_until_us(const struct router_statement *statement, uint64_t as_of,
+                                   uint64_t left_us) {
+    const struct router_statement_request *request = &statement->request;
+    if (request->until <= as_of || request->cursor.len > 0) return 0;
+    uint64_t ahead_ms = (request->until >> MVCC_TS_COUNTER_BITS) - (as_of >> MVCC_TS_COUNTER_BITS);
+    uint64_t needed_us = (ahead_ms + 1) * 1000;
+    uint64_t allowed_us = min_u64(ROUTER_STATEMENT_WAIT_US_MAX - statement->waited_us,
+                                  left_us - min_u64(left_us / 2, READS_US));
+    if (needed_us > allowed_us) return 0;
+    return min_u64(max_u64(needed_us, PAUSE_US_MIN << statement->pauses), allowed_us);
+}
+
 static void take_counter(struct router_statement *statement, const struct router_reply *reply) {
     struct router_statement_request *request = &statement->request;
     struct slice value = reply->rows->value;
@@ -220,6 +241,7 @@ static void take_counter(struct router_statement *statement, const struct router
     statement->counter = (struct range_row){.value = arena_copy(&statement->arena, value),
                                             .version = reply->rows->version};
     statement->as_of = reply->as_of;
+    statement->ends_early = request->until > reply->as_of;
     request->until = request->until > 0 ? min_u64(request->until, reply->as_of) : reply->as_of;
     request->after = min_u64(request->after, request->until);
     statement->top = key_of_version(statement, reply->as_of);
@@ -258,11 +280,21 @@ static bool take_rows(struct router_statement *statement, const struct router_re
     return true;
 }
 
-void router_statement_take(struct router_statement *statement, const struct router_reply *reply) {
+uint64_t router_statement_take(struct router_statement *statement, const struct router_reply *reply,
+                               uint64_t left_us) {
     ASSERT_CMP(reply->code, ==, ROUTER_OK);
-    if (statement->phase == STATEMENT_COUNTER)
-        take_counter(statement, reply);
-    else if (take_rows(statement, reply))
-        return;
+    if (statement->phase != STATEMENT_COUNTER) {
+        if (!take_rows(statement, reply)) advance(statement);
+        return 0;
+    }
+    uint64_t pause_us = pause_for_until_us(statement, reply->as_of, left_us);
+    if (pause_us > 0) {
+        statement->pauses++;
+        statement->waited_us += pause_us;
+        ASSERT_CMP(statement->waited_us, <=, ROUTER_STATEMENT_WAIT_US_MAX);
+        return pause_us;
+    }
+    take_counter(statement, reply);
     advance(statement);
+    return 0;
 }

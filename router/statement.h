@@ -3,7 +3,11 @@
  *
  * All reads of a page are of one snapshot. Beside the page's entries they fetch the neighbours on
  * both sides, or the counter itself, because a gap shows between two of those. A journal only grows
- * at its head, so pages of different snapshots fit together. */
+ * at its head, so pages of different snapshots fit together.
+ *
+ * The cluster may not have reached `until`: the caller's clock is ahead, or a standby lags. The
+ * first page then waits a little. If that is not enough, the statement ends at the moment that was
+ * reached, and its closing balance is not exact. */
 #ifndef FLOTILLA_ROUTER_STATEMENT_H
 #define FLOTILLA_ROUTER_STATEMENT_H
 
@@ -12,6 +16,7 @@
 
 #define ROUTER_STATEMENT_ENTRIES_DEFAULT 100U
 #define ROUTER_STATEMENT_ENTRIES_MAX 1000U
+#define ROUTER_STATEMENT_WAIT_US_MAX 5000000U /* of all pauses together */
 
 /* The fields of these three are those of kv.proto. */
 struct router_statement_request {
@@ -42,11 +47,14 @@ struct router_statement {
     struct slice cursor; /* text that ends with a zero byte; empty: this is the last page */
     bool has_closing;
     struct router_balance closing;
+    bool ends_early; /* at `closing.at`, because the cluster has not reached `until` */
     /* ---- private ---- */
     struct router_statement_request request;
     enum { STATEMENT_COUNTER, STATEMENT_PAGE, STATEMENT_BACK } phase;
     struct arena arena;
     uint64_t as_of;
+    uint64_t waited_us;              /* for the cluster to reach `until` */
+    uint32_t pauses;                 /* of that wait */
     struct txn_journal_name resumed; /* of the request's cursor */
     struct slice top, edge, bottom;  /* the journal's bounds, and where the page begins */
     struct slice start, end;         /* what the phase has yet to scan */
@@ -63,7 +71,9 @@ void router_statement_done(struct router_statement *statement);
 /* A GET or a SCAN without a deadline, which borrows from the statement. After a failure the same
  * request may be sent again. */
 struct router_request router_statement_next(const struct router_statement *statement);
-/* Takes the answer to that request, which is OK. */
-void router_statement_take(struct router_statement *statement, const struct router_reply *reply);
+/* Takes the answer to that request, which is OK. `left_us` is the time that the owner has left for
+ * the page. Returns how many microseconds the owner must pause before the next request. */
+uint64_t router_statement_take(struct router_statement *statement, const struct router_reply *reply,
+                               uint64_t left_us) MUST_CHECK;
 
 #endif

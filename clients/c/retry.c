@@ -157,6 +157,8 @@ bool library_scan_after(struct router_request *scan, struct slice after, struct 
 
 struct statement_reads {
     struct router_statement *statement;
+    uint64_t left_us;  /* for pauses */
+    uint64_t pause_us; /* before the next read */
     enum router_code code;
     struct buf *error;
 };
@@ -164,8 +166,9 @@ struct statement_reads {
 static void on_statement_read(void *ctx, const struct router_reply *reply) {
     struct statement_reads *reads = ctx;
     reads->code = reply->code;
+    reads->pause_us = 0;
     if (reply->code == ROUTER_OK)
-        router_statement_take(reads->statement, reply);
+        reads->pause_us = router_statement_take(reads->statement, reply, reads->left_us);
     else
         buf_append(reads->error, reply->text);
 }
@@ -173,10 +176,14 @@ static void on_statement_read(void *ctx, const struct router_reply *reply) {
 enum router_code library_statement(struct library_client *client,
                                    struct router_statement *statement, uint64_t timeout_us,
                                    struct buf *error) {
-    struct statement_reads reads = {.statement = statement, .code = ROUTER_OK, .error = error};
+    struct statement_reads reads = {
+        .statement = statement, .left_us = timeout_us, .code = ROUTER_OK, .error = error};
     while (reads.code == ROUTER_OK && !statement->finished) {
         const struct router_request request = router_statement_next(statement);
         library_read(client, &request, timeout_us, on_statement_read, &reads);
+        (void)library_client_pause(client,
+                                   reads.pause_us); /* if interrupted, the next read fails */
+        reads.left_us -= reads.pause_us;
     }
     return reads.code;
 }

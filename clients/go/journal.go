@@ -21,9 +21,9 @@ type Entry struct {
 // A Balance is what a counter held at a version.
 type Balance struct {
 	Sum *big.Int
-	At  Version
-	// Gap says that the journal misses a change near that moment. Unless the sum is Exact all the
-	// same, it is that of the entry before, or 0.
+	At  Version // earlier than the one asked for, if the cluster has not reached that
+	// Gap says that the journal misses a change near that moment, so the sum may only be that of
+	// the entry before, or 0. Exact says that the counter held it at the moment that was asked for.
 	Gap, Exact bool
 }
 

@@ -40,8 +40,9 @@ static const struct config_table statement_table = {
         "delta, the sum after it, and the note, with tabs between them. A further field `gap` says "
         "that the counter was changed without an entry before this one, and `rewritten` that "
         "somebody has put this entry. The closing balance follows on standard error, and so does "
-        "a cursor if entries are left; with --json they are a last object. Exit codes: 0 done, 2 "
-        "usage error, 3 timed out, 5 permission denied.",
+        "a cursor if entries are left; with --json they are a last object. A warning says if the "
+        "cluster has not reached --until. Exit codes: 0 done, 2 usage error, 3 timed out, 5 "
+        "permission denied.",
     .examples = "  flotilla ledger statement acct/ada --newest-first --limit 10\n"
                 "  flotilla ledger statement acct/ada --after '2026-11-01 00:00' --until -1d\n",
     TABLE_OPTIONS(statement_option_table),
@@ -59,8 +60,9 @@ static const struct config_table balance_table = {
     .synopsis =
         "Prints what a counter held at any past moment, by its journal. If the counter was "
         "changed without an entry around then, a warning follows on standard error. Exit "
-        "codes: 0 exact, 1 the journal cannot tell and the sum is that of the entry before, "
-        "2 usage error, 3 timed out, 5 permission denied.",
+        "codes: 0 exact, 1 the journal cannot tell and the sum is that of the entry before, or "
+        "the cluster has not reached the moment after up to 5 seconds, 2 usage error, 3 timed "
+        "out, 5 permission denied.",
     .examples = "  flotilla ledger balance acct/ada --at '2026-12-01 00:00 UTC'\n",
     TABLE_OPTIONS(balance_option_table),
     KEY_OPERAND,
@@ -75,6 +77,7 @@ struct reading {
     uint64_t count;
     bool has_closing;
     struct router_balance closing;
+    bool ends_early; /* that balance is of an earlier moment than the one asked for */
 };
 
 static void append_entry(struct buf *out, const struct router_statement_entry *told,
@@ -111,7 +114,10 @@ static int take_page(struct reading *reading, const struct router_statement *pag
     reading->count += page->count;
     buf_assign(&reading->cursor, page->cursor);
     reading->has_closing |= page->has_closing;
-    if (page->has_closing) reading->closing = page->closing;
+    if (page->has_closing) {
+        reading->closing = page->closing;
+        reading->ends_early = page->ends_early;
+    }
     return kv_print_take(reading->session, &out) ? CMD_OK : CMD_FAILED;
 }
 
@@ -144,6 +150,14 @@ static void warn_of_gap(const struct reading *reading) {
     common_complain_text(reading->command, "gap: the counter was changed without an entry, %s",
                          reading->closing.exact ? "but the balance is exact"
                                                 : "so it may have held another sum then");
+}
+
+static void warn_of_early_end(const struct reading *reading) {
+    if (!reading->ends_early) return;
+    common_complain_text(reading->command,
+                         "the cluster has only reached %s, so more entries may follow before the "
+                         "given moment; ask again later, or ask the primary if this is a standby",
+                         moment_format(reading->closing.at).text);
 }
 
 static void print_end(struct reading *reading) {
@@ -183,8 +197,10 @@ static int print_statement(struct reading *reading, const struct statement_optio
         request->limit = (uint32_t)min_u64(limit - reading->count, ROUTER_STATEMENT_ENTRIES_MAX);
         exit_code = read_page(reading);
     } while (exit_code == CMD_OK && reading->cursor.len > 0 && reading->count < limit);
-    if (exit_code == CMD_OK) print_end(reading);
-    return exit_code;
+    if (exit_code != CMD_OK) return exit_code;
+    print_end(reading);
+    warn_of_early_end(reading);
+    return CMD_OK;
 }
 
 static int print_balance(struct reading *reading) {
@@ -194,13 +210,14 @@ static int print_balance(struct reading *reading) {
     if (exit_code != CMD_OK) return exit_code;
     if (kv_session_options(reading->session)->json) {
         kv_print_json_take(reading->session, add_balance(json_object(), &reading->closing));
-    } else {
+    } else if (!reading->ends_early) {
         struct buf out = {0};
         txn_amount_append(&out, reading->closing.sum);
         buf_append_byte(&out, '\n');
         (void)kv_print_take(reading->session, &out); /* kv_main tells */
         warn_of_gap(reading);
     }
+    warn_of_early_end(reading);
     return reading->closing.exact ? CMD_OK : CMD_FAILED;
 }
 

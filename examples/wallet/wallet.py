@@ -116,6 +116,8 @@ class Wallet:
     def balance(self, name: str, at: Moment | None = None) -> tuple[int, int]:
         """What was available and what was held, at any moment of the past."""
         available = self.db.balance(available_key(name), at)
+        if not available.exact:
+            raise ValueError("the balance at that moment is not known, or not yet")
         return available.sum, self.db.balance(held_key(name), available.at).sum
 
     def statement(self, key: bytes, after: Moment | None = None,
@@ -126,6 +128,8 @@ class Wallet:
         while page.cursor:
             page = self.db.statement(key, after=after, until=until, limit=1000, cursor=page.cursor)
             yield from page.entries
+        if page.closing and not page.closing.exact and not page.closing.gap:
+            raise ValueError("the statement ends early: the cluster has not reached that moment")
 
     def relay(self, deliver: Callable[[Event], None]) -> int:
         """Hands over what the outbox has, and returns how much that was. After a crash an event may

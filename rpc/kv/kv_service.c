@@ -11,6 +11,7 @@
 #include "rpc/kv/hinter.h"
 #include "rpc/kv/intake.h"
 #include "rpc/kv/kv_messages.h"
+#include "rpc/kv/ledger/statement_service.h"
 #include "rpc/kv/service_internal.h"
 #include "rpc/link/other_protocol.h"
 
@@ -68,9 +69,7 @@ static const struct {
     const char *path;
     chain_fn *serve;
 } chain_methods[] = {{KV_METHOD("DeleteSpan"), kv_delete_span},
-                     {KV_METHOD("LookUp"), kv_serve_look_up},
-                     {KV_METHOD("Statement"), kv_serve_statement},
-                     {KV_METHOD("Balance"), kv_serve_balance}};
+                     {KV_METHOD("LookUp"), kv_serve_look_up}};
 #define CHAIN_METHOD_COUNT (sizeof(chain_methods) / sizeof(*chain_methods))
 
 struct kv_service {
@@ -89,6 +88,7 @@ struct kv_service {
     struct txn_service *transactions;
     struct lease_service *leases;
     struct lock_service *locks;
+    struct statement_service *statements;
     struct role_service *role;
     struct list_node pipes;
     struct list_node dirty;
@@ -501,6 +501,7 @@ struct kv_service *kv_service_new(struct rpc_loop *loop, struct rpc_server *serv
     service->transactions = txn_service_new(loop, server, router);
     service->leases = lease_service_new(&service->backend, &service->ready);
     service->locks = lock_service_new(&service->backend, &service->ready);
+    service->statements = statement_service_new(&service->backend, &service->ready);
     service->watches = watch_service_new(loop, server, router);
     rpc_loop_add_hook(loop, &service->hook);
     return service;
@@ -536,6 +537,7 @@ void kv_service_free(struct kv_service *service) {
     txn_service_free(service->transactions);
     lease_service_free(service->leases);
     lock_service_free(service->locks);
+    statement_service_free(service->statements);
     role_service_free(service->role);
     watch_service_free(service->watches);
     while (service->spare) {

@@ -125,11 +125,6 @@ void kv_delete_span(const struct kv_backend *backend, struct rpc_call *call, str
 /* ledger/look_up_service.c: likewise for KeyValue.LookUp. */
 void kv_serve_look_up(const struct kv_backend *backend, struct rpc_call *call, struct slice bytes);
 
-/* ledger/statement_service.c: likewise for KeyValue.Statement and Balance. */
-void kv_serve_statement(const struct kv_backend *backend, struct rpc_call *call,
-                        struct slice bytes);
-void kv_serve_balance(const struct kv_backend *backend, struct rpc_call *call, struct slice bytes);
-
 /* txn_service.c: Transact and Status of flotilla.v1.KeyValue: a part of kv_service.h, with its
  * threads and its order at stop. */
 

@@ -8,6 +8,7 @@ test_sources = files(
   'router_users_test.c',
   'router_watch_test.c',
   'span_delete_test.c',
+  'statement_test.c',
   'coordinator/admission_test.c',
   'coordinator/coordinator_conflicts_test.c',
   'coordinator/coordinator_stall_test.c',

@@ -2689,14 +2689,15 @@ func (m *BalanceRequest) GetAt() uint64 {
 }
 
 type BalanceResponse struct {
-	// Decimal text. Unless it is `exact`, it is the sum of the newest entry up to `at`, or 0.
+	// Decimal text. In a gap, it may only be the sum of the newest entry up to `at`, or 0.
 	Sum string `protobuf:"bytes,1,opt,name=sum,proto3" json:"sum,omitempty"`
 	// The counter was changed otherwise between that entry and the next one, or now; or entries are
 	// deleted there.
 	Gap bool `protobuf:"varint,2,opt,name=gap,proto3" json:"gap,omitempty"`
-	// The counter is known to have held `sum` at that moment. Always true without a gap.
+	// The counter is known to have held `sum` at the moment that was asked for.
 	Exact bool `protobuf:"varint,3,opt,name=exact,proto3" json:"exact,omitempty"`
-	// The moment, which is no later than now.
+	// That moment. If the cluster has not reached it, the call waits for up to 5 seconds, within its
+	// deadline. After that, this is the moment that was reached, and the sum is not `exact`.
 	At                   uint64   `protobuf:"varint,4,opt,name=at,proto3" json:"at,omitempty"`
 	XXX_NoUnkeyedLiteral struct{} `json:"-"`
 	XXX_unrecognized     []byte   `json:"-"`

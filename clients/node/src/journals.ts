@@ -37,12 +37,13 @@ export interface Entry {
 
 /** What a counter held at the version `at`. */
 export interface Balance {
-  /** Unless it is `exact`, it is the sum of the newest entry up to that moment, or 0. */
+  /** In a gap, it may only be the sum of the newest entry up to that moment, or 0. */
   sum: bigint;
   /** The counter was changed otherwise after that entry, or entries are deleted there. */
   gap: boolean;
-  /** Always true without a gap. */
+  /** The counter is known to have held `sum` at the moment that was asked for. */
   exact: boolean;
+  /** That moment, or an earlier one if the cluster has not reached it. */
   at: bigint;
 }
 

@@ -35,7 +35,10 @@ class Entry:
 @dataclasses.dataclass(frozen=True, slots=True)
 class Balance:
     """What a counter held at the version `at`. With `gap`, the journal misses a change near that
-    moment. Unless it is `exact` all the same, `sum` is that of the entry before, or 0."""
+    moment, and `sum` may only be that of the entry before, or 0.
+
+    It is `exact` if the counter is known to have held `sum` at the moment that was asked for. If
+    the cluster has not reached that, it is not, and `at` is the moment that was reached."""
 
     sum: int
     gap: bool

@@ -1,16 +1,25 @@
-/* KeyValue.Statement and Balance: they send the reads of router/statement.h in the caller's name.
- */
+#include "rpc/kv/ledger/statement_service.h"
+
 #include "base/memory.h"
+#include "base/numbers.h"
 #include "base/resources/account.h"
 #include "router/statement.h"
 #include "rpc/kv/kv_messages.h"
 #include "rpc/kv/ledger/amounts.h"
-#include "rpc/kv/service_internal.h"
 
-#define TIMEOUT_US_DEFAULT 5000000U
+#define TIMEOUT_US_DEFAULT (5000000U + ROUTER_STATEMENT_WAIT_US_MAX)
+
+struct statement_service {
+    const struct kv_backend *backend;
+    const bool *ready;
+    struct list_node paused; /* the server bounds its calls */
+};
 
 struct statement_call {
+    struct statement_service *service;
     struct kv_caller caller;
+    struct list_node link; /* service.paused, until the timer fires */
+    struct rpc_timer timer;
     struct router_statement statement;
     uint64_t deadline_us;
     size_t charged_bytes; /* for the entries so far */
@@ -78,6 +87,26 @@ static void read_on(struct statement_call *call) {
     kv_access_submit(&call->caller, &request, on_reply, call);
 }
 
+static void end_pause(struct statement_call *call) {
+    rpc_timer_stop(call->service->backend->loop, &call->timer);
+    list_remove(&call->link);
+}
+
+static void fail_cut_off(struct statement_call *call) {
+    charge(call, 0);
+    rpc_call_fail(call->caller.call, RPC_UNAVAILABLE, "the server has ended the call; ask again");
+    statement_call_free(call);
+}
+
+static void on_pause_over(struct rpc_timer *timer) {
+    struct statement_call *call = CONTAINER_OF(timer, struct statement_call, timer);
+    end_pause(call);
+    if (rpc_call_is_cut_off(call->caller.call))
+        fail_cut_off(call);
+    else
+        read_on(call);
+}
+
 static void on_reply(void *ctx, const struct router_reply *reply) {
     struct statement_call *call = ctx;
     struct router_statement *statement = &call->statement;
@@ -90,7 +119,16 @@ static void on_reply(void *ctx, const struct router_reply *reply) {
         statement_call_free(call);
         return;
     }
-    router_statement_take(statement, reply);
+    struct rpc_loop *loop = call->service->backend->loop;
+    uint64_t now_us = rpc_loop_now_us(loop);
+    uint64_t left_us = call->deadline_us - min_u64(now_us, call->deadline_us);
+    uint64_t pause_us = router_statement_take(statement, reply, left_us);
+    if (pause_us > 0) {
+        charge(call, statement->arena.used_bytes);
+        list_push_back(&call->service->paused, &call->link);
+        rpc_timer_start(loop, &call->timer, now_us + pause_us);
+        return;
+    }
     if (!statement->finished) {
         read_on(call);
         return;
@@ -101,10 +139,13 @@ static void on_reply(void *ctx, const struct router_reply *reply) {
 
 /* ---- requests ---- */
 
-static void begin(const struct kv_backend *backend, struct rpc_call *rpc,
+static void begin(struct statement_service *service, struct rpc_call *rpc,
                   const struct router_statement_request *request, struct buf *error) {
+    const struct kv_backend *backend = service->backend;
     uint64_t timeout_us = kv_call_timeout_us(rpc);
     struct statement_call *call = MEMORY_NEW(struct statement_call);
+    call->service = service;
+    call->timer.fire = on_pause_over;
     call->caller = kv_caller_of_call(backend, rpc);
     access_policy_ref(call->caller.policy);
     call->deadline_us =
@@ -130,25 +171,49 @@ static struct router_statement_request read_request(const ProtobufCMessage *mess
                                              .cursor = slice_from_text(page->cursor)};
 }
 
-static void serve(const struct kv_backend *backend, struct rpc_call *call, struct slice bytes,
+static void serve(struct statement_service *service, struct rpc_call *call, struct slice bytes,
                   const ProtobufCMessageDescriptor *descriptor) {
+    if (!*service->ready) {
+        rpc_call_fail_status(call, &kv_not_ready);
+        return;
+    }
     struct arena arena = {0};
     struct buf error = {0};
     ProtobufCMessage *message = NULL;
     if (rpc_message_unpack_request(&arena, descriptor, bytes, &error, &message) == STATUS_OK) {
         const struct router_statement_request request = read_request(message);
-        begin(backend, call, &request, &error);
+        begin(service, call, &request, &error);
     }
     if (error.len > 0) rpc_call_fail(call, RPC_INVALID_ARGUMENT, "%s", buf_text(&error));
     buf_done(&error);
     arena_done(&arena);
 }
 
-void kv_serve_statement(const struct kv_backend *backend, struct rpc_call *call,
-                        struct slice bytes) {
-    serve(backend, call, bytes, &flotilla__v1__statement_request__descriptor);
+static void serve_statement(void *service, struct rpc_call *call, struct slice bytes) {
+    serve(service, call, bytes, &flotilla__v1__statement_request__descriptor);
 }
 
-void kv_serve_balance(const struct kv_backend *backend, struct rpc_call *call, struct slice bytes) {
-    serve(backend, call, bytes, &flotilla__v1__balance_request__descriptor);
+static void serve_balance(void *service, struct rpc_call *call, struct slice bytes) {
+    serve(service, call, bytes, &flotilla__v1__balance_request__descriptor);
+}
+
+struct statement_service *statement_service_new(const struct kv_backend *backend,
+                                                const bool *ready) {
+    static const struct rpc_method methods[] = {
+        {RPC_METHOD(KV_METHOD("Statement"), RPC_ROLE_USER), .unary = serve_statement},
+        {RPC_METHOD(KV_METHOD("Balance"), RPC_ROLE_USER), .unary = serve_balance}};
+    struct statement_service *service = MEMORY_NEW(struct statement_service);
+    *service = (struct statement_service){.backend = backend, .ready = ready};
+    list_init(&service->paused);
+    rpc_server_add(backend->server, methods, sizeof(methods) / sizeof(*methods), service);
+    return service;
+}
+
+void statement_service_free(struct statement_service *service) {
+    LIST_FOR_EACH_SAFE (link, &service->paused) {
+        struct statement_call *call = CONTAINER_OF(link, struct statement_call, link);
+        end_pause(call);
+        fail_cut_off(call);
+    }
+    memory_free(service);
 }

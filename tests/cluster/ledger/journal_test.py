@@ -50,6 +50,17 @@ class Journals(unittest.TestCase):
         told = self.store.Balance(self.kv.BalanceRequest(key=key, at=at), timeout=30)
         return int(told.sum), told.gap, told.exact
 
+    def test_a_moment_that_is_not_reached_is_waited_for_or_not_exact(self):
+        millisecond = 1 << 18
+        version = self.write(self.add(b"till", 5)).version
+        tomorrow = version + 86_400_000 * millisecond
+        self.assertEqual(self.balance(b"till", tomorrow), (5, False, False))
+        closing = self.page(b"till", until=tomorrow).closing
+        self.assertTrue(version <= closing.at < tomorrow and not closing.exact, closing)
+        soon = closing.at + 500 * millisecond
+        closing = self.page(b"till", until=soon).closing
+        self.assertEqual((closing.at, closing.exact), (soon, True))
+
     def shell(self, *words):
         code, out, error = cluster.run([*words, "--router", self.servers.router_address])
         self.assertEqual(code, 0, error)

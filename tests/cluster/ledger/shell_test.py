@@ -96,6 +96,20 @@ class Shell(unittest.TestCase):
         for other in ["wide"], ["book", "--newest-first"]:
             self.shell("ledger", "statement", *other, "--cursor", cursor, code=2)
 
+    def test_a_moment_that_is_not_reached_is_waited_for_or_not_exact(self):
+        version = int(self.one("write", "--add", "till 5 journal")["version"])
+        tomorrow = time_of(version + 86_400_000 * MILLISECOND)
+        failed = self.shell("ledger", "balance", "till", "--at", tomorrow, code=1)
+        self.assertEqual(failed.stdout, "")
+        self.assertIn("has only reached", failed.stderr)
+        self.assertIn("has only reached",
+                      self.shell("ledger", "statement", "till", "--until", tomorrow).stderr)
+        closing = self.objects("ledger", "statement", "till", "--until", tomorrow)[-1]["closing"]
+        self.assertEqual((closing["sum"], closing["gap"], closing["exact"]), (5, False, False))
+        soon = int(self.one("ledger", "balance", "till")["at"]) + 500 * MILLISECOND
+        told = self.one("ledger", "balance", "till", "--at", str(soon))
+        self.assertEqual((told["exact"], int(told["at"])), (True, soon))
+
     def test_a_note_swallows_no_condition(self):
         for tail in "min 0", "must-exist":
             self.shell("write", "--add", f"noted -50 note coffee {tail}", code=2)

@@ -33,6 +33,7 @@ struct journal_sight {
     const char *how;
     uint64_t newest;               /* the version of the newest entry; 0: none */
     struct router_statement *page; /* if not NULL, in place of that */
+    uint64_t until;                /* as it was asked of that page */
 };
 
 struct journal_client {

@@ -136,6 +136,12 @@ static void judge_closing(struct sim *sim, const struct account *account,
     bool bypassed = last && (!entry || last->entry.name.version != entry->entry.name.version ||
                              last->entry.sum != entry->entry.sum);
     const struct change *told = closing->exact ? last : entry;
+    if (closing->at < sight->until) {
+        if (closing->exact || (closing->sum != (entry ? entry->entry.sum : 0) && !closing->gap))
+            sim_broken(sim, RULE_SUMS, "account %u, the balance at %" PRIu64 " for %" PRIu64,
+                       sight->account, closing->at, sight->until);
+        return;
+    }
     if (closing->sum != (told ? told->entry.sum : 0) || (bypassed && !closing->gap) ||
         (closing->gap ? sight->account != JOURNAL_SLOPPY_ACCOUNT : !closing->exact))
         sim_broken(sim, RULE_SUMS, "account %u, the balance at %" PRIu64, sight->account,

@@ -1,10 +1,12 @@
 /* Readers of statements; and others that look at a journal without its counter, so that only the
  * lock's claim to the head holds them up. */
 #include "base/memory.h"
+#include "storage/mvcc.h"
 #include "tests/sim/journals/journals.h"
 #include "tests/sim/rules/rules.h"
 
 #define THINK_US 20000U
+#define AHEAD_MS_MAX 1500U
 
 static void keep(struct journals *all, const struct journal_sight *sight) {
     MEMORY_RESERVE(all->sights, all->sight_cap, all->sight_count + 1);
@@ -35,18 +37,22 @@ static void note_row(uint64_t *newest, struct slice key, struct slice value) {
 
 static void on_page(void *ctx, const struct router_reply *reply) {
     struct journal_client *reader = ctx;
-    if (reply->code == ROUTER_OK) router_statement_take(reader->sight.page, reply);
+    struct sim *sim = reader->all->sim;
+    uint64_t pause_us = 0;
+    if (reply->code == ROUTER_OK)
+        pause_us = router_statement_take(reader->sight.page, reply, SIM_SECOND_US);
     if (reply->code != ROUTER_OK || reader->sight.page->finished)
         end_reading(reader, reply->code == ROUTER_OK);
     else
-        go_on(reader);
+        sim_timer_start(sim, &reader->timer, sim->now_us + pause_us);
 }
 
 void journals_read_page(struct journal_client *reader, uint32_t account,
                         const struct router_statement_request *request) {
     struct router_statement *page = arena_alloc(&reader->all->arena, sizeof(*page));
     ASSERT_CMP(router_statement_init(page, request, &(struct buf){0}), ==, STATUS_OK);
-    reader->sight = (struct journal_sight){.account = account, .how = "a statement", .page = page};
+    reader->sight = (struct journal_sight){
+        .account = account, .how = "a statement", .page = page, .until = request->until};
     reader->busy = true;
     go_on(reader);
 }
@@ -61,6 +67,9 @@ static void begin_statement(struct journal_client *reader, uint32_t account) {
     struct router_statement_request request = {.key = all->keys[account]};
     request.after = some_version(all);
     request.until = some_version(all);
+    if (request.until > 0 && sim_chance(all->sim, 150)) /* the cluster may not have reached this */
+        request.until = all->told[account] +
+                        (prng_between(&all->sim->prng, 1, AHEAD_MS_MAX) << MVCC_TS_COUNTER_BITS);
     if (request.until > 0 && request.after > request.until) request.after = 0;
     request.newest_first = sim_chance(all->sim, 500);
     request.limit = (uint32_t)prng_between(&all->sim->prng, 1, 9);

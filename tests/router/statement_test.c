@@ -1,0 +1,87 @@
+/* A statement up to a moment that the cluster has not reached. The counter has no entries. */
+#include "router/statement.h"
+
+#include <criterion/criterion.h>
+
+#include "storage/mvcc.h"
+
+#define MILLISECOND (UINT64_C(1) << MVCC_TS_COUNTER_BITS) /* in versions */
+#define START (UINT64_C(1798293901000) * MILLISECOND)
+#define TIMEOUT_US 10000000U
+
+struct trial {
+    uint64_t until;
+    uint64_t timeout_us;
+    bool stands_still; /* as a standby does when its backup has stopped */
+    /* ---- what came of it ---- */
+    struct router_balance closing;
+    bool ends_early;
+    uint64_t waited_us;
+    uint32_t gets;
+};
+
+static struct trial run(struct trial trial) {
+    const struct router_statement_request request = {.key = SLICE_LITERAL("account"),
+                                                     .until = trial.until};
+    const struct range_row absent = {0};
+    struct router_statement statement;
+    cr_assert_eq(router_statement_init(&statement, &request, &(struct buf){0}), STATUS_OK);
+    while (!statement.finished) {
+        const struct router_request read = router_statement_next(&statement);
+        struct router_reply reply = {.as_of = read.at};
+        if (read.op == ROUTER_GET) {
+            uint64_t passed_ms = trial.stands_still ? 0 : trial.waited_us / 1000;
+            reply = (struct router_reply){
+                .row_count = 1, .rows = &absent, .as_of = START + passed_ms * MILLISECOND};
+            trial.gets++;
+        }
+        trial.waited_us +=
+            router_statement_take(&statement, &reply, trial.timeout_us - trial.waited_us);
+        cr_assert_lt(trial.waited_us, trial.timeout_us);
+    }
+    cr_assert(statement.has_closing);
+    trial.closing = statement.closing;
+    trial.ends_early = statement.ends_early;
+    router_statement_done(&statement);
+    return trial;
+}
+
+static void expect_early_end(const struct trial *trial) {
+    cr_assert(trial->ends_early && !trial->closing.exact && !trial->closing.gap);
+    cr_assert_eq(trial->closing.at, START);
+}
+
+Test(statement, the_present_and_the_past_are_exact_at_once) {
+    const uint64_t moments[] = {0, RANGE_AT_NOW, START, START - 1};
+    for (size_t i = 0; i < sizeof(moments) / sizeof(*moments); i++) {
+        const struct trial trial = run((struct trial){moments[i], TIMEOUT_US});
+        cr_assert(trial.closing.exact && !trial.ends_early && trial.waited_us == 0, "%zu", i);
+    }
+}
+
+Test(statement, a_clock_that_is_ahead_gets_its_moment_after_one_pause) {
+    const uint64_t leads[] = {1, MILLISECOND - 1, 4000 * MILLISECOND};
+    for (size_t i = 0; i < sizeof(leads) / sizeof(*leads); i++) {
+        const struct trial trial = run((struct trial){START + leads[i], TIMEOUT_US});
+        cr_assert(trial.closing.exact && !trial.ends_early && trial.gets == 2, "%zu", i);
+        cr_assert_eq(trial.closing.at, trial.until);
+    }
+}
+
+Test(statement, a_far_moment_is_not_exact_and_not_waited_for) {
+    const uint64_t moments[] = {START + 86400000 * MILLISECOND, RANGE_AT_NOW - 1};
+    for (size_t i = 0; i < sizeof(moments) / sizeof(*moments); i++) {
+        const struct trial trial = run((struct trial){moments[i], TIMEOUT_US});
+        expect_early_end(&trial);
+        cr_assert_eq(trial.waited_us, 0);
+    }
+}
+
+Test(statement, a_standby_that_stands_still_is_asked_a_few_times_within_the_deadline) {
+    for (uint64_t timeout_us = 1000; timeout_us <= TIMEOUT_US; timeout_us *= 10) {
+        const struct trial trial = run((struct trial){START + 1, timeout_us, .stands_still = true});
+        expect_early_end(&trial);
+        cr_assert_leq(trial.waited_us, ROUTER_STATEMENT_WAIT_US_MAX);
+        cr_assert_leq(trial.gets, 24);
+    }
+}
