@@ -260,7 +260,7 @@ enum flotilla_code flotilla_look_up(struct flotilla *db, struct flotilla_bytes i
 struct flotilla_span_options {
     size_t size;
     uint32_t timeout_ms; /* of each portion; default: 10 s */
-    bool to_last_key;    /* allows an empty end or an empty prefix */
+    bool to_last_key;    /* allows an empty end, an empty prefix, or the empty tuple's keys */
     uint64_t as_of; /* keys written after this version are kept; default: after the call began */
 };
 
@@ -342,10 +342,10 @@ struct flotilla_entry {
 };
 
 struct flotilla_balance {
-    const char *sum; /* unless it is `exact`, that of the newest entry up to `at`, or 0 */
+    const char *sum; /* in a gap, it may only be that of the newest entry up to `at`, or 0 */
     bool gap;        /* as for an entry, between that entry and the next one, or now */
-    bool exact;      /* the counter is known to have held `sum`; always true without a gap */
-    uint64_t at;     /* the moment, which is no later than now */
+    bool exact;      /* the counter is known to have held `sum` at the moment that was asked for */
+    uint64_t at;     /* that moment, or an earlier one if the cluster has not reached it */
 };
 
 struct flotilla_statement_options {
@@ -634,13 +634,16 @@ struct flotilla_tuple {
     struct flotilla_bytes key;
     const struct flotilla_element *elements;
     size_t count;
-    struct flotilla_interval prefix; /* the longer tuples that begin with these elements */
+    struct flotilla_interval prefix; /* as flotilla_tuple_span, but without the tuple's own key */
 };
 
 /* NULL: an element is not as described above, or an OPEN or CLOSE lacks its match. */
 struct flotilla_tuple *flotilla_tuple_pack(const struct flotilla_element *elements, size_t count);
 struct flotilla_tuple *flotilla_tuple_unpack(struct flotilla_bytes key); /* NULL: it is no tuple */
 void flotilla_tuple_free(struct flotilla_tuple *tuple);                  /* NULL is fine */
+/* This tuple and all that begin with its elements, as the `prefix` of the other clients. That of
+ * the empty tuple has every key. It is valid as long as the tuple. */
+const struct flotilla_interval *flotilla_tuple_span(const struct flotilla_tuple *tuple);
 
 #ifdef __cplusplus
 }

@@ -75,6 +75,10 @@ const char *library_amount_text(struct arena *arena, txn_amount amount);
 /* Hands the rows of a page to a program. False: it wants no more. */
 bool library_deliver_rows(const struct router_reply *page, flotilla_row_fn *each, void *ctx);
 
+/* ---- tuple.c ---- */
+/* Whether this is the end of the empty tuple's `prefix`. */
+bool library_is_behind_all_tuples(struct flotilla_bytes end);
+
 /* ---- write.c ---- */
 bool library_check_command(struct flotilla *db, const struct txn_command *command); /* or reports */
 /* Gives the command its request id, which is `fresh` by default, or else fills in `ret_once`, whose

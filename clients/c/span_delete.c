@@ -41,10 +41,12 @@ enum flotilla_code flotilla_delete_span(struct flotilla *db,
                                         uint64_t *ret_deleted) {
     struct flotilla_span_options own = {0};
     const char *problem = library_copy_sized(&own, sizeof(own), options);
-    bool endless = (interval->prefix ? interval->start : interval->end).len == 0;
+    const struct flotilla_bytes limit = interval->prefix ? interval->start : interval->end;
+    bool endless = limit.len == 0 || library_is_behind_all_tuples(limit);
     if (ret_deleted) *ret_deleted = 0;
     if (!problem && endless && !own.to_last_key)
-        problem = "the span has no end or prefix; to delete up to the last key, set `to_last_key`";
+        problem = "the span has no end or prefix, or is that of the empty tuple; to delete up to "
+                  "the last key, set `to_last_key`";
     if (!problem && (interval->reverse || interval->row_limit > 0))
         problem = "`reverse` and `row_limit` are for scans; a deletion takes the whole span";
     if (problem) return library_report_invalid(db, problem);

@@ -30,8 +30,12 @@ enum {
 #define WORD_BYTES 8U
 #define ARENA_BLOCK_BYTES 256U
 
+/* The end of the empty tuple's `prefix`. A deletion knows it by its address. */
+static const uint8_t behind_all_tuples[] = {CODE_ESCAPE};
+
 struct tuple {
     struct flotilla_tuple told;
+    struct flotilla_interval span;
     struct arena arena;
     struct buf elements; /* an array of struct flotilla_element */
 };
@@ -275,9 +279,21 @@ struct flotilla_tuple *flotilla_tuple_unpack(struct flotilla_bytes key) {
         .elements = (const void *)tuple->elements.data,
         .count = tuple->elements.len / sizeof(struct flotilla_element),
         .prefix = {extended(&tuple->arena, key, 0), extended(&tuple->arena, key, CODE_ESCAPE)}};
+    if (key.len == 0)
+        tuple->told.prefix.end.data = behind_all_tuples;
+    else
+        tuple->span = (struct flotilla_interval){tuple->told.key, tuple->told.prefix.end};
     if (!in.failed) return &tuple->told;
     flotilla_tuple_free(&tuple->told);
     return NULL;
+}
+
+const struct flotilla_interval *flotilla_tuple_span(const struct flotilla_tuple *tuple) {
+    return &((const struct tuple *)tuple)->span; /* `told` is its first member */
+}
+
+bool library_is_behind_all_tuples(struct flotilla_bytes end) {
+    return end.data == behind_all_tuples;
 }
 
 void flotilla_tuple_free(struct flotilla_tuple *tuple) {

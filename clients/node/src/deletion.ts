@@ -1,11 +1,11 @@
 // Deleting all keys of a span, a portion at a time.
 import { Invalid, NotDone, Unknown } from "./errors";
 import type { Session } from "./session";
-import { toSpan, type CallOptions, type Span } from "./values";
+import { BEHIND_ALL_TUPLES, toSpan, type CallOptions, type Span } from "./values";
 import { KEY_VALUE } from "./wire";
 
 export interface DeleteSpanOptions extends CallOptions {
-  /** Allows the span "", which has every key. */
+  /** Allows the span "" or the prefix of the empty tuple, which have every key. */
   everything?: boolean;
 }
 
@@ -16,7 +16,8 @@ function toDoomedSpan(span: Span, everything = false): { start: Buffer; end: Buf
       throw new TypeError(`the span's ${name} has no value; leave it out to have no ${name}`);
     }
   }
-  if ((start.length === 0 && end.length === 0) !== Boolean(everything)) {
+  const isEndless = end.length === 0 || BEHIND_ALL_TUPLES.has((span as { end: Buffer }).end);
+  if ((start.length === 0 && isEndless) !== Boolean(everything)) {
     throw new Invalid(everything
       ? 'with everything, the span must be ""'
       : "this span has every key; to delete them all, give { everything: true }");

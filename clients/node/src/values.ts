@@ -296,6 +296,9 @@ function isInterval(span: Span): span is Exclude<Span, Data> {
 }
 
 /** An empty end lies behind the last key. */
+/** The ends of the empty tuple's prefix. A deletion takes them for the end of all keys. */
+export const BEHIND_ALL_TUPLES = new WeakSet<object>();
+
 export function toSpan(span: Span): { start: Buffer; end: Buffer } {
   if (isInterval(span)) {
     checkOptions(span, "start", "end");

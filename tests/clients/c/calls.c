@@ -93,6 +93,14 @@ Test(calls, a_follower_read_sees_what_was_acknowledged) {
     EXPECT(flotilla_get(db, T("near"), &options, &(struct flotilla_row){0}), FLOTILLA_INVALID);
 }
 
+Test(calls, deleting_the_empty_tuples_keys_needs_consent) {
+    struct flotilla_tuple *empty = flotilla_tuple_pack(NULL, 0);
+    const struct flotilla_interval copy = empty->prefix;
+    EXPECT(flotilla_delete_span(db, &copy, NULL, NULL), FLOTILLA_INVALID);
+    EXPECT(flotilla_delete_span(db, flotilla_tuple_span(empty), NULL, NULL), FLOTILLA_INVALID);
+    flotilla_tuple_free(empty);
+}
+
 Test(calls, a_span_is_deleted_but_for_later_writes) {
     const struct flotilla_interval span = {.start = T("span/"), .prefix = true};
     struct flotilla_span_options options = {.size = sizeof(options)};

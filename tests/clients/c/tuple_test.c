@@ -110,6 +110,10 @@ Test(tuple, keys_sort_as_elements_and_a_prefix_has_the_longer_tuples) {
         cr_assert_eq(compare_bytes(first->prefix.start, second->key) <= 0 &&
                          compare_bytes(second->key, first->prefix.end) < 0,
                      continues);
+        const struct flotilla_interval *span = flotilla_tuple_span(first);
+        cr_assert_eq(compare_bytes(span->start, second->key) <= 0 &&
+                         (span->end.len == 0 || compare_bytes(second->key, span->end) < 0),
+                     order == 0);
         flotilla_tuple_free(first);
         flotilla_tuple_free(second);
     }

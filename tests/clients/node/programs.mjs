@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import {
   Aborted, add, Client, ifAbsent, ifEquals, ifExists, ifUnchanged, ifVersion, insert, Invalid, put,
-  Unknown,
+  tuples, Unknown,
 } from "../../../clients/node/dist/index.js";
 
 const range = (count) => [...Array(count).keys()];
@@ -71,7 +71,9 @@ withClient("no mistaken argument means every key, or none", async (db, key) => {
 
 withClient("a span is deleted, and nothing beside it", async (db, key) => {
   await db.write([...range(1100).map((at) => put(`${key}a${at}`, "")), put(`${key}b`, "")]);
-  for (const span of ["", {}, { start: "" }]) await assert.rejects(db.deleteSpan(span), Invalid);
+  for (const span of ["", {}, { start: "" }, tuples.prefix([]), { ...tuples.prefix([]) }]) {
+    await assert.rejects(db.deleteSpan(span), Invalid);
+  }
   await assert.rejects(db.deleteSpan(key, { everything: true }), Invalid);
   assert.equal(await db.deleteSpan(`${key}a`), 1100);
   assert.deepEqual(await keysOf(db, key), ["b"]);

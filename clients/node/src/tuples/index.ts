@@ -11,7 +11,7 @@
 import { isUtf8 } from "node:buffer";
 
 import { Invalid } from "../errors";
-import { isBytes, kindOf, toBytes } from "../values";
+import { BEHIND_ALL_TUPLES, isBytes, kindOf, toBytes } from "../values";
 
 const Code = {
   NULL: 0x00, BYTES: 0x01, TEXT: 0x02, NESTED: 0x05, LONG_NEGATIVE: 0x0b, ZERO: 0x14,
@@ -77,10 +77,15 @@ export function unpack(key: Uint8Array): Element[] {
   return new Reader(Buffer.from(key)).tuple();
 }
 
-/** The span of this tuple and all that begin with its elements, to scan, watch or delete. */
+/**
+ * The span of this tuple and all that begin with its elements, to scan, watch or delete. Deleting
+ * that of the empty tuple needs the option `everything`.
+ */
 export function prefix(tuple: Tuple): { start: Buffer; end: Buffer } {
   const key = pack(tuple);
-  return { start: key, end: Buffer.from([...key, ESCAPE]) };
+  const end = Buffer.from([...key, ESCAPE]);
+  if (key.length === 0) BEHIND_ALL_TUPLES.add(end);
+  return { start: key, end };
 }
 
 function flipped(bytes: Buffer): Buffer {
