@@ -1,5 +1,6 @@
 #include "clients/c/lease_caller.h"
 
+#include "base/assert.h"
 #include "base/numbers.h"
 #include "base/prng.h"
 #include "rpc/grpc/client.h"
@@ -10,13 +11,28 @@
 #define LOOK_US 20000U /* for an interruption */
 #define RETRY_PAUSE_US 50000U
 
+#define ATTEMPTS_MAX 8U /* at once */
+
 struct attempt {
     struct library_lease_caller *caller;
+    struct race *race;
+    struct rpc_client *connection; /* once it is overdue; until then it has the caller's */
+    uint32_t turn;                 /* of that connection */
+    uint64_t began_us;
     bool ended;
     uint64_t login; /* the generation of its token */
     enum router_code code;
     bool not_written; /* for certain */
     uint32_t retry_after_us;
+};
+
+/* An attempt that is overdue goes on, while the next one asks the next router. */
+struct race {
+    struct attempt attempts[ATTEMPTS_MAX]; /* those that were overdue, and then the newest */
+    uint32_t overdue;
+    bool has_news;                /* an attempt has ended */
+    const struct attempt *winner; /* has an answer or a final failure, which `caller` tells */
+    bool is_over;                 /* the rest are being cancelled */
 };
 
 static bool is_interrupted(const struct library_lease_caller *caller,
@@ -43,17 +59,20 @@ static enum router_code code_of(const struct attempt *attempt, enum rpc_code cod
 static void on_answer(void *ctx, const struct rpc_status *status, struct slice bytes) {
     struct attempt *attempt = ctx;
     struct library_lease_caller *caller = attempt->caller;
-    attempt->ended = true;
-    attempt->code = code_of(attempt, status->code);
+    attempt->ended = attempt->race->has_news = true;
     attempt->not_written = status->reason == REASON_NOT_WRITTEN;
+    if (attempt->race->winner || attempt->race->is_over) return;
+    attempt->code = code_of(attempt, status->code);
     attempt->retry_after_us = status->retry_after_us;
     buf_assign(&caller->text, status->text);
     caller->met_standby = status->reason == REASON_STANDBY;
     caller->is_too_old = status->code == RPC_UNIMPLEMENTED && status->reason != REASON_WRONG_PORT;
     if (caller->is_too_old) buf_printf(&caller->text, "; upgrade the cluster to use this call");
-    if (status->code != RPC_OK) return;
-    caller->answer = kv_lease_unpack(&caller->arena, bytes, &caller->text);
-    if (!caller->answer) attempt->code = ROUTER_UNAVAILABLE;
+    if (status->code == RPC_OK) {
+        caller->answer = kv_lease_unpack(&caller->arena, bytes, &caller->text);
+        if (!caller->answer) attempt->code = ROUTER_UNAVAILABLE;
+    }
+    if (attempt->code != ROUTER_UNAVAILABLE) attempt->race->winner = attempt;
 }
 
 static uint32_t router_count(const struct library_lease_caller *caller) {
@@ -78,11 +97,26 @@ void library_lease_caller_disconnect(struct library_lease_caller *caller) {
     caller->turn++;
 }
 
+/* Until *ended, an attempt has won, it is `until_us`, or the call is interrupted. */
+static void await_race(struct library_lease_caller *caller, struct race *race,
+                       const struct library_lease_call *call, const bool *ended,
+                       uint64_t until_us) {
+    while (!*ended && !race->winner && !is_interrupted(caller, call)) {
+        uint64_t at_us = rpc_loop_now_us(caller->loop);
+        if (at_us >= until_us) return;
+        race->has_news = false;
+        (void)rpc_loop_run_until(caller->loop, &race->has_news,
+                                 min_u64(LOOK_US, until_us - at_us)); /* the loop looks again */
+    }
+}
+
+/* It returns without an end if the attempt is overdue at `overdue_at_us`. */
 static void try_router(struct attempt *attempt, const struct library_lease_call *call,
-                       uint64_t timeout_us) {
+                       uint64_t timeout_us, uint64_t overdue_at_us) {
     struct library_lease_caller *caller = attempt->caller;
     const struct rpc_call_options options = {.timeout_us = timeout_us};
     if (!caller->connection) connect_in_turn(caller);
+    attempt->turn = caller->turn;
     attempt->login = rpc_login_generation(rpc_loop_login(caller->loop));
     if (call->lock)
         rpc_client_call(caller->connection, KV_LOCK_METHOD,
@@ -91,12 +125,17 @@ static void try_router(struct attempt *attempt, const struct library_lease_call 
         rpc_client_call(caller->connection, kv_lease_method(call->request.op),
                         kv_lease_pack(&caller->arena, &call->request), &options, on_answer,
                         attempt);
-    while (!attempt->ended && !is_interrupted(caller, call))
-        (void)rpc_loop_run_until(caller->loop, &attempt->ended, LOOK_US); /* `ended` tells */
-    if (call->lock && caller->is_too_old && (call->resumes || caller->in_doubt))
+    await_race(caller, attempt->race, call, &attempt->ended, overdue_at_us);
+    if (call->lock && caller->is_too_old && (call->resumes || caller->in_doubt)) {
         attempt->code = ROUTER_UNAVAILABLE;
-    if (!attempt->ended || attempt->code == ROUTER_UNAVAILABLE)
-        library_lease_caller_disconnect(caller);
+        attempt->race->winner = NULL;
+    }
+    if (!attempt->ended) {
+        attempt->connection = caller->connection;
+        caller->connection = NULL;
+        attempt->race->overdue++;
+    }
+    if (attempt != attempt->race->winner) library_lease_caller_disconnect(caller);
 }
 
 /* ---- with a router of its own, which only flotilla.h has; it asks for no lists ---- */
@@ -203,52 +242,109 @@ static void lock_itself(struct attempt *attempt, const struct lease_lock_request
 
 /* ---- the call ---- */
 
-static struct attempt try_once(struct library_lease_caller *caller,
-                               const struct library_lease_call *call, uint64_t timeout_us) {
-    struct attempt attempt = {.caller = caller};
+/* A lease that was granted in vain just expires, and a renewal harms nobody. */
+static bool may_have_changed(const struct attempt *attempt, const struct library_lease_call *call) {
+    enum lease_op op = call->request.op;
+    bool changes = call->lock || op == LEASE_REVOKE || op == LEASE_HOLD_RELEASE ||
+                   op == LEASE_HOLD_EXTEND || lease_op_takes_command(op);
+    return changes && !attempt->not_written;
+}
+
+/* After so long, an attempt is overdue. A silent router must not take all the time, but while all
+ * answers are slow, a second attempt would only add work. */
+static uint64_t share_of_us(const struct library_lease_caller *caller,
+                            const struct library_lease_call *call) {
+    return max_u64(call->timeout_us / router_count(caller) + 1, 2 * caller->usual_us);
+}
+
+/* Calls for a lock run one at a time: cancelling one of two would take the waiter out of the line.
+ */
+static const struct attempt *try_once(struct library_lease_caller *caller, struct race *race,
+                                      const struct library_lease_call *call, uint64_t left_us) {
+    struct attempt *attempt = &race->attempts[race->overdue];
     struct library_route *route = library_client_route(caller->client);
+    const bool has_own_router = route && library_route_router(route);
+    const uint64_t share_us = share_of_us(caller, call);
+    const bool may_be_overdue = share_us + RETRY_PAUSE_US < left_us &&
+                                race->overdue + 1 < min_u64(router_count(caller), ATTEMPTS_MAX);
+    *attempt = (struct attempt){.caller = caller,
+                                .race = race,
+                                .began_us = now_us(caller->client),
+                                .code = ROUTER_UNAVAILABLE};
     arena_reset(&caller->arena);
     caller->is_too_old = caller->met_standby = false;
-    if (route && library_route_router(route) && call->lock)
-        lock_itself(&attempt, call->lock);
-    else if (route && library_route_router(route))
-        try_itself(&attempt, call->request, timeout_us);
+    if (has_own_router && call->lock)
+        lock_itself(attempt, call->lock);
+    else if (has_own_router)
+        try_itself(attempt, call->request, left_us);
+    else if (call->lock)
+        try_router(attempt, call, min_u64(share_us, left_us) + call->lock->wait_ms * UINT64_C(1000),
+                   UINT64_MAX);
     else
-        try_router(&attempt, call, timeout_us);
+        try_router(attempt, call, left_us,
+                   may_be_overdue ? attempt->began_us + share_us : UINT64_MAX);
+    if (has_own_router && attempt->code != ROUTER_UNAVAILABLE) race->winner = attempt;
     return attempt;
 }
 
-/* A lease that was granted in vain just expires, and a renewal harms nobody. */
-static bool changes(enum lease_op op) {
-    return op == LEASE_REVOKE || op == LEASE_HOLD_RELEASE || op == LEASE_HOLD_EXTEND ||
-           lease_op_takes_command(op);
+/* The overdue attempts have until the deadline, unless one has won. Later calls take the winner's
+ * connection. */
+static void end_race(struct library_lease_caller *caller, struct race *race,
+                     const struct library_lease_call *call) {
+    for (uint32_t i = 0; i < race->overdue; i++)
+        await_race(caller, race, call, &race->attempts[i].ended, UINT64_MAX);
+    race->is_over = true;
+    for (struct attempt *attempt = race->attempts; attempt < race->attempts + race->overdue;
+         attempt++) {
+        if (attempt == race->winner) {
+            ASSERT(!caller->connection);
+            caller->connection = attempt->connection;
+            caller->turn = attempt->turn;
+        } else {
+            rpc_client_free(attempt->connection);
+            caller->in_doubt |= may_have_changed(attempt, call);
+        }
+    }
+    if (!race->winner || race->winner->code != ROUTER_OK || call->lock) return;
+    uint64_t took_us = now_us(caller->client) - race->winner->began_us;
+    caller->usual_us = caller->last_us > 0 ? min_u64(took_us, caller->last_us) : took_us;
+    caller->last_us = took_us;
+}
+
+/* False: an overdue attempt has won meanwhile, or no time is left for another. */
+static bool back_off(struct library_lease_caller *caller, struct race *race,
+                     const struct library_lease_call *call, uint64_t retry_after_us,
+                     uint64_t deadline_us) {
+    const bool never = false;
+    uint64_t at_us = now_us(caller->client);
+    if (at_us + retry_after_us >= deadline_us) return false;
+    await_race(caller, race, call, &never, at_us + max_u64(RETRY_PAUSE_US, retry_after_us));
+    return !race->winner && now_us(caller->client) + RETRY_PAUSE_US < deadline_us;
 }
 
 enum router_code library_lease_call(struct library_lease_caller *caller,
                                     const struct library_lease_call *call) {
-    const bool never = false;
+    struct race race = {0};
     uint64_t left_us = call->timeout_us;
     struct lease_lock_request lock = call->lock ? *call->lock : (struct lease_lock_request){0};
     struct library_lease_call own = *call;
     if (call->lock) own.lock = &lock;
     uint64_t deadline_us = now_us(caller->client) + left_us + lock.wait_ms * UINT64_C(1000);
-    uint64_t share_us = left_us / router_count(caller) + 1; /* a silent router must not take all */
     caller->in_doubt = false;
     buf_assign(&caller->text, SLICE_LITERAL("interrupted"));
     while (!is_interrupted(caller, call)) {
-        const struct attempt attempt =
-            try_once(caller, &own, min_u64(share_us, left_us) + lock.wait_ms * UINT64_C(1000));
+        const struct attempt *attempt = try_once(caller, &race, &own, left_us);
+        const bool goes_on = attempt->connection != NULL;
         lock.wait_ms = 0;
-        if (attempt.code != ROUTER_UNAVAILABLE) return attempt.code;
-        caller->in_doubt |= (call->lock || changes(call->request.op)) && !attempt.not_written;
-        uint64_t pause_us = max_u64(RETRY_PAUSE_US, attempt.retry_after_us);
-        if (now_us(caller->client) + attempt.retry_after_us >= deadline_us) break;
-        (void)rpc_loop_run_until(caller->loop, &never, pause_us); /* the time passes */
+        if (!goes_on && attempt != race.winner) caller->in_doubt |= may_have_changed(attempt, call);
+        if (race.winner) break;
+        if (!goes_on && !back_off(caller, &race, call, attempt->retry_after_us, deadline_us)) break;
         uint64_t at_us = now_us(caller->client);
-        if (at_us + RETRY_PAUSE_US >= deadline_us) break;
+        if (at_us >= deadline_us) break;
         left_us = deadline_us - at_us;
     }
-    return ROUTER_UNAVAILABLE;
+    end_race(caller, &race, call);
+    return race.winner ? race.winner->code : ROUTER_UNAVAILABLE;
 }
 
 void library_lease_caller_done(struct library_lease_caller *caller) {

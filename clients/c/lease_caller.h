@@ -24,7 +24,8 @@ struct library_lease_caller {
     /* ---- its own ---- */
     struct arena arena;
     struct rpc_client *connection;
-    uint32_t turn; /* which router that leads to */
+    uint32_t turn;              /* which router that leads to */
+    uint64_t last_us, usual_us; /* the time of the last answer; the shorter of the last two */
 };
 
 struct library_lease_call {
@@ -40,7 +41,7 @@ struct library_lease_call {
 /* OK, INVALID, DENIED or UNAVAILABLE. */
 enum router_code library_lease_call(struct library_lease_caller *caller,
                                     const struct library_lease_call *call);
-void library_lease_caller_disconnect(struct library_lease_caller *caller); /* ends an attempt */
+void library_lease_caller_disconnect(struct library_lease_caller *caller);
 void library_lease_caller_done(struct library_lease_caller *caller); /* before the loop is freed */
 
 #endif

@@ -4,15 +4,16 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "base/prng.h"
 
 #define READ_ATTEMPTS_MAX 3u
 /* The first page may have to be read twice. The others are about what a node reads in one turn. */
 #define FIRST_PAGE_ROWS 1000u
 #define PAGE_ROWS 4000u
-/* An attempt takes a part of the time, so that an unknown outcome can still be settled. */
-#define WRITE_ATTEMPTS_PLANNED 4u
-#define WRITE_ATTEMPT_US_MIN 100000u
+/* A write is overdue after such a part of its time. */
+#define OVERDUE_DIVISOR 4u
+#define OVERDUE_US_MIN 100000u
 #define PAUSE_US_MIN 20000u
 #define PAUSE_US_MAX 500000u
 
@@ -232,21 +233,30 @@ static void on_written(void *ctx, const struct router_reply *reply) {
     attempts->advice_offset = reply->advice_offset;
 }
 
+/* It has all the time that is left. A router repeats a write until it is decided, so a second
+ * attempt on the same connection would only add work. */
 static void submit_attempt(struct attempts *attempts) {
     const struct library_write *write = attempts->write;
-    uint64_t part_us = write->timeout_us / WRITE_ATTEMPTS_PLANNED;
-    if (part_us < WRITE_ATTEMPT_US_MIN) part_us = WRITE_ATTEMPT_US_MIN;
-    uint64_t end_us = library_client_now_us(attempts->client) + part_us;
-    const struct router_request request = {
-        .op = ROUTER_WRITE,
-        .command = write->command,
-        .once = write->once,
-        .hold_ends = write->hold_ends,
-        .priority = write->priority,
-        .deadline_us = end_us < attempts->deadline_us ? end_us : attempts->deadline_us};
+    const struct router_request request = {.op = ROUTER_WRITE,
+                                           .command = write->command,
+                                           .once = write->once,
+                                           .hold_ends = write->hold_ends,
+                                           .priority = write->priority,
+                                           .deadline_us = attempts->deadline_us};
     const struct router_port port = library_client_port(attempts->client);
     attempts->answered = false;
     port.submit(port.ctx, &request, on_written, attempts);
+}
+
+static void await_answer(struct attempts *attempts) {
+    struct library_client *client = attempts->client;
+    const struct library_write *write = attempts->write;
+    uint64_t overdue_us = max_u64(write->timeout_us / OVERDUE_DIVISOR, OVERDUE_US_MIN);
+    if (write->asks_again && !library_client_wait(client, &attempts->answered, overdue_us) &&
+        has_time(client, attempts->deadline_us) &&
+        library_route_ready(library_client_route(client)))
+        write->asks_again(write->ctx);
+    library_client_await(client, &attempts->answered);
 }
 
 /* May another attempt bring a decision? A router that nobody answers at is a wrong address, unless
@@ -308,7 +318,7 @@ void library_write_all(struct library_client *client, const struct library_write
     for (bool again = true; again;) {
         again = false;
         for (struct attempts *attempts = all; attempts < all + count; attempts++) {
-            library_client_await(client, &attempts->answered);
+            await_answer(attempts);
             attempts->over = attempts->over || !is_worth_repeating(attempts) || !back_off(attempts);
             if (!attempts->over) submit_attempt(attempts);
             again |= !attempts->over;

@@ -4,7 +4,7 @@
  *
  *   sent ──▶ done, refused                    decided
  *     │ ▲
- *     ▼ │ unknown; busy; not in time           again, after a pause, until the time is over
+ *     ▼ │ unknown; busy; no connection         again, after a pause, until the time is over
  *
  * Each function blocks, and calls back before it returns. Threads: the client's. */
 #ifndef FLOTILLA_RPC_LIBRARY_RETRY_H
@@ -59,7 +59,8 @@ struct library_write {
     /* Called once. OK: decided. UNKNOWN: an attempt may have been done. Any other code: none of
      * these attempts has changed anything. */
     router_done_fn *done;
-    void (*asks_again)(void *ctx); /* after an attempt whose outcome is unknown; may be NULL */
+    /* An attempt has ended unknown, or is overdue and left to its router to repeat. May be NULL. */
+    void (*asks_again)(void *ctx);
     void *ctx;
 };
 

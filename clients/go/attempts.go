@@ -24,7 +24,8 @@ type attempts struct {
 	client   *Client
 	ctx      context.Context
 	deadline time.Time
-	each     time.Duration // the time of one attempt
+	each     time.Duration // after which an attempt is overdue, unless all answers are so slow
+	alone    bool          // two attempts must not run at once, so each ends with its share
 	pauses   int
 
 	write         *kv.WriteRequest // nil if the call changes nothing
@@ -83,51 +84,81 @@ func (a *attempts) left() time.Duration {
 	return greater(time.Until(a.deadline), time.Millisecond)
 }
 
-func (a *attempts) share() time.Duration { return lesser(a.each, a.left()) }
-
-// pause returns false if no time is left for another attempt.
-func (a *attempts) pause(atLeast time.Duration) bool {
-	a.pauses++
-	d := atLeast + time.Duration(randomInt63())%(2*time.Millisecond<<lesser(a.pauses, 8))
-	return d+attemptTimeMin <= a.left() && sleep(a.ctx, d)
+func (a *attempts) patience() time.Duration {
+	return greater(a.each, 2*time.Duration(a.client.pace.usual.Load()))
 }
 
-// try makes one attempt.
-func (a *attempts) try(attempt func(*link) *failure) *failure {
-	c := a.client
-	if c.ctx.Err() != nil {
+func (a *attempts) share() time.Duration { return lesser(a.patience(), a.left()) }
+
+// limit is the time of an attempt in a race.
+func (a *attempts) limit() time.Duration {
+	if a.alone {
+		return a.share()
+	}
+	return lesser(a.left(), attemptTimeMax)
+}
+
+func (a *attempts) lengthen() { a.each = lesser(2*a.each, attemptTimeMax) }
+
+// inPortions is for a call whose server works until the attempt's time is nearly over.
+func (a *attempts) inPortions() *attempts {
+	a.alone, a.each = true, attemptTime
+	return a
+}
+
+// nextPause returns false if no time is left for another attempt.
+func (a *attempts) nextPause(atLeast time.Duration) (time.Duration, bool) {
+	a.pauses++
+	d := atLeast + time.Duration(randomInt63())%(2*time.Millisecond<<lesser(a.pauses, 8))
+	return d, d+attemptTimeMin <= a.left()
+}
+
+// obstacle returns why no attempt can begin, or nil.
+func (a *attempts) obstacle() *failure {
+	if a.client.ctx.Err() != nil {
 		return closed
 	} else if a.ctx.Err() != nil {
 		return cancelled(a.ctx)
 	}
-	cluster := c.cluster.Load()
-	f := cluster.use(a.ctx, a.share(), attempt)
-	if f != nil && f.code == codes.Unimplemented && a.lacking < len(cluster.addresses)-1 {
-		a.lacking++ // that is final only when all servers lack the method
+	return nil
+}
+
+// judge takes a method that one server lacks for a final failure only when all servers lack it.
+func (a *attempts) judge(cl *cluster, f *failure) *failure {
+	if f != nil && f.code == codes.Unimplemented && a.lacking < len(cl.addresses)-1 {
+		a.lacking++
 		return &failure{code: codes.Unavailable, text: f.text, inDoubt: f.inDoubt}
 	}
 	return f
 }
 
-// retry repeats the attempt until it succeeds, fails for good, or the time is up.
+func (a *attempts) note(f *failure) {
+	a.inDoubt = a.inDoubt || f.inDoubt && a.write != nil
+	if f.code == codes.DeadlineExceeded || f.code == codes.Unknown {
+		a.lengthen()
+	}
+	if f.ofProxy {
+		a.ofProxy = f
+	}
+	hidesConflict := a.last != nil && a.last.kind == ErrConflict && f.kind == ErrUnavailable
+	if a.last == nil || f.final() || a.ctx.Err() == nil && !hidesConflict {
+		a.last = f
+	}
+}
+
+// retry is like race for attempts that must run one at a time, in the caller's goroutine.
 func (a *attempts) retry(attempt func(*link) *failure) error {
 	for a.err == nil {
-		f := a.try(attempt)
+		f := a.obstacle()
+		if f == nil {
+			cluster := a.client.cluster.Load()
+			f = a.judge(cluster, cluster.use(a.ctx, a.share(), attempt))
+		}
 		if f == nil {
 			return nil
 		}
-		a.inDoubt = a.inDoubt || f.inDoubt && a.write != nil
-		if f.code == codes.DeadlineExceeded || f.code == codes.Unknown {
-			a.each = lesser(2*a.each, attemptTimeMax)
-		}
-		if f.ofProxy {
-			a.ofProxy = f
-		}
-		hidesConflict := a.last != nil && a.last.kind == ErrConflict && f.kind == ErrUnavailable
-		if a.last == nil || f.final() || a.ctx.Err() == nil && !hidesConflict {
-			a.last = f
-		}
-		if f.final() || !a.pause(f.pause) {
+		a.note(f)
+		if pause, hasTime := a.nextPause(f.pause); f.final() || !hasTime || !sleep(a.ctx, pause) {
 			return a.giveUp()
 		}
 	}
@@ -150,24 +181,36 @@ func (a *attempts) giveUp() error {
 
 // unary returns an empty answer with an error.
 func unary[Answer any](a *attempts, method string, request proto.Message) (*Answer, error) {
-	answer := new(Answer)
-	return answer, a.retry(func(l *link) *failure {
-		return l.call(a.ctx, keyValue+method, request, any(answer).(proto.Message), a.share())
+	answer, err := race(a, func(ctx context.Context, l *link,
+		limit time.Duration) (*Answer, *failure) {
+		answer := new(Answer)
+		return answer, l.call(ctx, keyValue+method, request, any(answer).(proto.Message), limit)
 	})
+	if err != nil {
+		answer = new(Answer)
+	}
+	return answer, err
 }
 
-func (a *attempts) piped(call *kv.PipeCall) (reply *kv.PipeReply, err error) {
+// beforeTheEnd puts the server's deadline before the call's, since only the server can say what was
+// late.
+func beforeTheEnd(limit time.Duration) time.Duration {
+	return limit - lesser(limit/8, attemptTimeMin)
+}
+
+func (a *attempts) piped(call *kv.PipeCall) (*kv.PipeReply, error) {
 	write := call.GetWrite()
 	steps := len(write.GetGuards()) + len(write.GetOperations()) + len(write.GetHoldEnds())
 	a.require(steps+len(call.GetBatchGet().GetKeys()) <= partsMax,
 		"the request has over 10,000 keys or steps; split it")
-	err = a.retry(func(l *link) (f *failure) {
-		if reply, f = l.openPipe().call(a.ctx, call, a.share()); f == nil && reply.Response == nil {
-			return l.failed(codes.Internal, "the reply is empty")
+	return race(a, func(ctx context.Context, l *link,
+		limit time.Duration) (*kv.PipeReply, *failure) {
+		reply, f := l.openPipe().call(ctx, call, beforeTheEnd(limit))
+		if f == nil && reply.Response == nil {
+			return nil, l.failed(codes.Internal, "the reply is empty")
 		}
-		return f
+		return reply, f
 	})
-	return reply, err
 }
 
 func (a *attempts) pipedWrite(write *kv.WriteRequest) (*kv.WriteResponse, error) {

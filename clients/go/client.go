@@ -55,6 +55,7 @@ type Client struct {
 	ctx     context.Context // ends with Close
 	stop    context.CancelFunc
 	cluster atomic.Pointer[cluster] // the one in use
+	pace    pace
 }
 
 // New checks the configuration and returns a client, which connects when it is first needed. With

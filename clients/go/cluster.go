@@ -70,11 +70,15 @@ func (c *Client) newCluster(addresses []string, logsIn bool) *cluster {
 	return cl
 }
 
-// use runs an attempt on a link that has answered, so a write to a server that is down is never in
-// doubt. A slow login goes on after the attempt, and its token serves later links.
 func (cl *cluster) use(ctx context.Context, timeout time.Duration,
 	attempt func(*link) *failure) *failure {
+	return cl.enter().use(ctx, timeout, attempt)
+}
+
+// enter returns the link for one attempt, whose use must follow.
+func (cl *cluster) enter() *link {
 	cl.mu.Lock()
+	defer cl.mu.Unlock()
 	if cl.link == nil {
 		l := &link{cluster: cl, address: cl.addresses[cl.turn], previous: cl.openedAt[cl.turn],
 			ready: make(chan struct{})}
@@ -83,15 +87,19 @@ func (cl *cluster) use(ctx context.Context, timeout time.Duration,
 		cl.link, cl.openedAt[cl.turn] = l, time.Now()
 		go l.run()
 	}
-	l := cl.link
-	l.users.Add(1)
-	cl.mu.Unlock()
+	cl.link.users.Add(1)
+	return cl.link
+}
+
+// use runs an attempt once the link has answered, so a write to a server that is down is never in
+// doubt. A slow login goes on after the attempt, and its token serves later links.
+func (l *link) use(ctx context.Context, timeout time.Duration,
+	attempt func(*link) *failure) *failure {
 	defer l.users.Done()
 	if !await(ctx, timeout, l.ready) {
 		f := l.unsent("no connection was made in time")
-		if f.code = codes.DeadlineExceeded; len(cl.addresses) > 1 {
-			l.blame(ctx, f)
-		}
+		f.code = codes.DeadlineExceeded
+		l.blameDelay(ctx)
 		return f
 	} else if l.failure != nil {
 		return l.failure
@@ -124,6 +132,13 @@ func (l *link) blame(ctx context.Context, f *failure) *failure {
 		l.retire()
 	}
 	return f
+}
+
+// blameDelay lets the only address go on connecting, since beginning again would take longer.
+func (l *link) blameDelay(ctx context.Context) {
+	if isClosed(l.ready) || len(l.cluster.addresses) > 1 {
+		l.blame(ctx, l.givenUp(ctx))
+	}
 }
 
 func (l *link) retire() {

@@ -99,10 +99,8 @@ func (r *runs) run(l *link) (f *failure) {
 	return f
 }
 
-// begin puts the server's deadline before the call's, since only the server can say what was late.
 func (r *runs) begin() *kv.TransactRequest {
-	w, left, step := r.write, r.left(), r.share()
-	timeout := lesser(left-lesser(left/8, attemptTimeMin), txnTimeMax)
+	w, timeout, step := r.write, lesser(beforeTheEnd(r.left()), txnTimeMax), r.share()
 	return &kv.TransactRequest{Step: &kv.TransactRequest_Begin{Begin: &kv.Begin{
 		RequestId: w.GetRequestId(), IdempotencyKey: w.GetIdempotencyKey(),
 		Fingerprint: w.GetFingerprint(), SameSteps: w.GetSameSteps(), ReadOnly: w == nil,

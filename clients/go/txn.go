@@ -175,9 +175,9 @@ func (t *Txn) exchange(ctx context.Context, step *kv.TransactRequest) *failure {
 	// A wait for a lock outlasts a step's time-out, and servers before 0.4.0 are silent meanwhile.
 	patience := greater(t.attempts.left(), time.Second)
 	if t.locks = t.locks || step.ForUpdate; !t.locks {
-		patience = lesser(patience, t.attempts.each)
+		patience = lesser(patience, t.attempts.patience())
 	} else if t.answer.SendsHeartbeats {
-		patience = lesser(patience, greater(t.attempts.each, attemptTime))
+		patience = lesser(patience, greater(t.attempts.patience(), attemptTime))
 	}
 	t.answer = &kv.TransactResponse{}
 	f := t.stream.exchange(ctx, step, t.answer, withGrace(patience))

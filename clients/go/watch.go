@@ -3,6 +3,7 @@ package flotilla
 import (
 	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -58,7 +59,7 @@ func (c *Client) Watch(ctx context.Context, span Span, options *WatchOptions) (*
 		w.advance(uint64(o.Since))
 	}
 	go func() {
-		if err := w.attempts.retry(w.read); inner.Err() == nil || ctx.Err() != nil {
+		if err := w.run(); inner.Err() == nil || ctx.Err() != nil {
 			w.err = err // Close has not ended it
 		}
 		stop()
@@ -87,18 +88,84 @@ func (w *Watch) Close() error {
 	return w.err
 }
 
+func (w *Watch) run() error {
+	if w.request.After == 0 {
+		first, err := w.openNow()
+		if err != nil {
+			return err
+		}
+		f := w.follow(first.stream, first.answer)
+		first.close()
+		if w.attempts.note(first.stream.link.blame(w.attempts.ctx, f)); f.final() {
+			return w.attempts.giveUp()
+		}
+	}
+	return w.attempts.retry(w.read)
+}
+
+// An opening is a stream with its first answer. It is a user of its link until it is closed.
+type opening struct {
+	stream *stream
+	answer *kv.WatchResponse
+}
+
+func (o *opening) close() {
+	o.stream.close()
+	o.stream.link.users.Done()
+}
+
+// openNow may open several streams at once. The first that answers stays.
+func (w *Watch) openNow() (*opening, error) {
+	var mu sync.Mutex
+	var answered []*opening
+	first, err := race(w.attempts, func(ctx context.Context, l *link,
+		limit time.Duration) (*opening, *failure) {
+		s, f := w.open(l)
+		if f != nil {
+			return nil, f
+		}
+		o := &opening{s, &kv.WatchResponse{}}
+		if f := s.exchange(ctx, w.request, o.answer, limit); f != nil {
+			s.close()
+			return nil, f
+		}
+		l.users.Add(1)
+		mu.Lock()
+		defer mu.Unlock()
+		answered = append(answered, o)
+		return o, nil
+	})
+	for _, o := range answered {
+		if o != first {
+			o.close()
+		}
+	}
+	return first, err
+}
+
+func (w *Watch) open(l *link) (*stream, *failure) {
+	return l.open(w.attempts.ctx, keyValue+"Watch", &grpc.StreamDesc{ServerStreams: true})
+}
+
 // read delivers the events of one stream. It stays on its link, even if other calls move on.
 func (w *Watch) read(l *link) *failure {
-	a := w.attempts
-	s, f := l.open(a.ctx, keyValue+"Watch", &grpc.StreamDesc{ServerStreams: true})
+	s, f := w.open(l)
 	if f != nil {
 		return f
 	}
 	defer s.close()
 	var answer kv.WatchResponse
-	for f = s.exchange(a.ctx, w.request, &answer, a.share()); f == nil; {
-		if f = w.deliver(&answer); f == nil {
-			f = s.exchange(a.ctx, nil, &answer, a.share())
+	if f := s.exchange(w.attempts.ctx, w.request, &answer, w.attempts.share()); f != nil {
+		return f
+	}
+	return w.follow(s, &answer)
+}
+
+// follow delivers this answer and all later ones.
+func (w *Watch) follow(s *stream, answer *kv.WatchResponse) (f *failure) {
+	for f == nil {
+		if f = w.deliver(answer); f == nil {
+			f = s.exchange(w.attempts.ctx, nil, answer, w.attempts.share())
 		}
 	}
 	return f

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
+	"time"
 
 	kv "example.org/flotilla/flotillav1"
 )
@@ -66,7 +67,8 @@ func (c *Client) DeleteSpan(ctx context.Context, span Span) (deleted uint64, _ e
 	request := &kv.DeleteSpanRequest{Start: []byte(span.Start), End: []byte(span.End),
 		ToLastKey: span.End == ""}
 	for hasBegun := false; ; hasBegun = true {
-		answer, err := unary[kv.DeleteSpanResponse](c.changing(ctx), "DeleteSpan", request)
+		a := c.changing(ctx).inPortions()
+		answer, err := unary[kv.DeleteSpanResponse](a, "DeleteSpan", request)
 		if hasBegun && errors.Is(err, ErrNotDone) {
 			err = unknown(err, nil, nil) // a part of the span is gone
 		}
@@ -84,18 +86,18 @@ func (c *Client) DeleteSpan(ctx context.Context, span Span) (deleted uint64, _ e
 // else that of its first operation. That of a transaction is its request id. With a wrong anchor,
 // the answer says nothing about the write.
 func (c *Client) Outcome(ctx context.Context, requestID, anchor string) (Version, error) {
-	a, answer := c.writing(ctx, nil, RequestID(requestID)), &kv.Outcome{}
+	a := c.writing(ctx, nil, RequestID(requestID))
 	a.require(anchor != "", "without an anchor, the outcome cannot be asked for; repeat the call")
 	a.anchor = []byte(anchor)
-	err := a.retry(func(l *link) *failure {
-		request := &kv.OutcomeRequest{RequestId: a.write.RequestId, Anchor: a.anchor}
-		f := l.call(ctx, keyValue+"Status", request, answer, a.share())
+	request := &kv.OutcomeRequest{RequestId: a.write.RequestId, Anchor: a.anchor}
+	return race(a, func(ctx context.Context, l *link, limit time.Duration) (Version, *failure) {
+		answer := &kv.Outcome{}
+		f := l.call(ctx, keyValue+"Status", request, answer, limit)
 		if f == nil && answer.State != kv.Outcome_COMMITTED && answer.State != kv.Outcome_ABORTED {
-			return failureOf(answer)
+			f = failureOf(answer)
 		}
-		return f
+		return Version(answer.Version), f
 	})
-	return Version(answer.Version), err
 }
 
 // LookUp returns what the first run under an idempotency key has written (without Numbers), or its

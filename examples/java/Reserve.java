@@ -13,7 +13,12 @@ import io.grpc.ManagedChannelBuilder;
 import io.grpc.Metadata;
 import io.grpc.Status.Code;
 import io.grpc.StatusRuntimeException;
+import java.util.HashSet;
 import java.util.Set;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
+import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ThreadLocalRandom;
 
 public final class Reserve {
@@ -37,19 +42,40 @@ public final class Reserve {
 
     /**
      * Repeats the request until it is done or refused, which its idempotency key makes safe.
-     * An interrupt leaves the outcome unknown.
+     * An attempt that is overdue goes on beside the next. An interrupt leaves the outcome unknown.
      */
-    static Kv.WriteResponse write(KeyValueGrpc.KeyValueBlockingStub store, Kv.WriteRequest request,
+    static Kv.WriteResponse write(KeyValueGrpc.KeyValueFutureStub store, Kv.WriteRequest request,
             long seconds) throws Unsettled, InterruptedException {
-        Deadline end = Deadline.after(seconds, SECONDS);
-        long attemptUs = SECONDS.toMicros(seconds) / 4; // one silent attempt must not take it all
+        Set<Future<Kv.WriteResponse>> running = new HashSet<>();
+        try {
+            return race(store, request, Deadline.after(seconds, SECONDS), running);
+        } finally {
+            running.forEach(attempt -> attempt.cancel(true));
+        }
+    }
+
+    private static Kv.WriteResponse race(KeyValueGrpc.KeyValueFutureStub store,
+            Kv.WriteRequest request, Deadline end, Set<Future<Kv.WriteResponse>> running)
+            throws Unsettled, InterruptedException {
+        BlockingQueue<Future<Kv.WriteResponse>> ended = new LinkedBlockingQueue<>();
+        long backOffUs = BACK_OFF_FIRST_US;
+        long waitUs = 0; // until the next attempt
         boolean inDoubt = false;
-        for (long backOffUs = BACK_OFF_FIRST_US; ;
-                backOffUs = Math.min(2 * backOffUs, BACK_OFF_MAX_US)) {
+        while (true) {
+            Future<Kv.WriteResponse> attempt = ended.poll(waitUs, MICROSECONDS);
+            if (attempt == null) {
+                var next = store.withDeadline(end).write(request);
+                next.addListener(() -> ended.add(next), Runnable::run);
+                running.add(next);
+                // One silent attempt must not take all the time, but two are enough.
+                waitUs = running.size() == 1 ? end.timeRemaining(MICROSECONDS) / 2 : Long.MAX_VALUE;
+                continue;
+            }
+            running.remove(attempt);
             try {
-                return store.withDeadline(end.minimum(Deadline.after(attemptUs, MICROSECONDS)))
-                        .write(request);
-            } catch (StatusRuntimeException failure) {
+                return attempt.get();
+            } catch (ExecutionException wrapped) {
+                var failure = (StatusRuntimeException) wrapped.getCause();
                 // Without a reason, the code is gRPC's or a proxy's, and says nothing about the
                 // write: a proxy's 404 arrives as UNIMPLEMENTED, and its 403 as PERMISSION_DENIED.
                 Code code = failure.getStatus().getCode();
@@ -62,10 +88,12 @@ public final class Reserve {
                 String asked = trailer(failure, "flotilla-retry-after-us");
                 long pauseUs = (asked.matches("[0-9]{1,18}") ? Long.parseLong(asked) : 0)
                         + ThreadLocalRandom.current().nextLong(backOffUs / 2, backOffUs);
-                if (rejected || loggedOut || pauseUs >= end.timeRemaining(MICROSECONDS)) {
-                    throw new Unsettled(inDoubt, failure);
+                boolean isTooLate = pauseUs >= end.timeRemaining(MICROSECONDS);
+                if (rejected || loggedOut || isTooLate && running.isEmpty()) {
+                    throw new Unsettled(inDoubt || !running.isEmpty(), failure);
                 }
-                MICROSECONDS.sleep(pauseUs);
+                waitUs = isTooLate ? Long.MAX_VALUE : pauseUs;
+                backOffUs = Math.min(2 * backOffUs, BACK_OFF_MAX_US);
             }
         }
     }
@@ -101,7 +129,7 @@ public final class Reserve {
         ManagedChannel channel = ManagedChannelBuilder.forTarget(args[0]).usePlaintext().build();
         try {
             Kv.WriteResponse answer =
-                    write(KeyValueGrpc.newBlockingStub(channel), request, Long.parseLong(seconds));
+                    write(KeyValueGrpc.newFutureStub(channel), request, Long.parseLong(seconds));
             return switch (answer.getRefusal()) {
                 case REFUSAL_NONE -> report(0, "reserved" + (answer.getReplayed() ? " before" : "")
                         + (answer.getNumbersCount() == 0 ? "" // a very late repeat may have none

@@ -137,6 +137,7 @@ struct kv_client *kv_client_new(struct rpc_loop *loop, const struct kv_client_co
     list_init(&client->sent);
     list_init(&client->unary_calls);
     list_init(&client->spare);
+    list_init(&client->returned);
     arena_init(&client->request_arena, 0);
     arena_init(&client->reply_arena, 0);
     rpc_loop_add_hook(loop, &client->hook);
@@ -176,6 +177,8 @@ void kv_client_free(struct kv_client *client) {
         buf_done(&pending->packed);
         memory_free(pending);
     }
+    ASSERT(list_empty(&client->returned)); /* the pipe has ended */
+    idmap_done(&client->returned_by_id);
     idmap_done(&client->sent_by_id);
     heap_done(&client->deadlines);
     arena_done(&client->request_arena);

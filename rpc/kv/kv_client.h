@@ -90,7 +90,7 @@ uint32_t kv_client_outstanding(const struct kv_client *client);
  *
  * A guest returns to its home when that pipe breaks or is silent, or when its server fails it
  * early. A write that may have been done returns only if it has a request id. It then ends decided
- * or UNKNOWN, whatever the second attempt is told. */
+ * or UNKNOWN, whatever the second attempt is told. If a silent pipe answers first, that counts. */
 void kv_client_submit_via(struct kv_client *home, struct kv_client *via,
                           const struct router_request *request, router_done_fn *done, void *ctx);
 /* Its pipe is open, has the newest credentials, and has answered since it was last silent. */

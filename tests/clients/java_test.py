@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Builds examples/java with the commands of its README, and runs it. Called by ./dev java-test."""
 
+import concurrent.futures
 import contextlib
 import itertools
 import pathlib
@@ -20,6 +21,7 @@ import h2.events
 from grpc import StatusCode
 
 import cluster
+from dropper import Dropper
 
 ROOT = pathlib.Path(cluster.ROOT)
 _, BUILD, RUN = re.findall(r"```sh\n(.*?)```", (ROOT / "examples/java/README.md").read_text(), re.S)
@@ -198,6 +200,15 @@ class Java(unittest.TestCase):
             self.expect(self.reserve("F", "F-1", 70, server), NOT_DONE, "^not done .*EXHAUSTED")
         first, second = server.times
         self.assertGreaterEqual(second - first, 1)
+
+    def test_an_overdue_attempt_goes_on_beside_the_next(self):
+        with (contextlib.closing(Dropper(self.c.router.port)) as late,
+              concurrent.futures.ThreadPoolExecutor(1) as pool):
+            late.hold_answers()
+            outcome = pool.submit(self.reserve, "G", "G-1", 70, late, seconds=20)
+            cluster.wait_until("a second attempt begins", lambda: late.requests_with("G-1") > 1, 60)
+            late.pass_answers()
+            self.assertEqual(outcome.result(), (DONE, "reserved; the exposure became 70\n"))
 
     def test_silence_is_unknown_at_the_deadline(self):
         with Failing(None) as server:

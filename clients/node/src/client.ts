@@ -154,9 +154,9 @@ export class Client {
     const attempts = this.session.reading(options);
     // Only a leader can tell that this lease does not exist.
     const request = { id: String(randomInt(1, 2 ** 48)) };
-    return this.session.retry(attempts, async (link) => {
+    return this.session.retry(attempts, async (link, race) => {
       const began = performance.now();
-      await link.call(KEY_VALUE.GetLease, request, attempts.shareMs());
+      await link.call(KEY_VALUE.GetLease, request, attempts.limitMs(), race);
       return performance.now() - began;
     });
   }

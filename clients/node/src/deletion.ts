@@ -34,10 +34,9 @@ export async function deleteSpan(
   const { start, end } = toDoomedSpan(span, options.everything);
   const request = { start, end, toLastKey: end.length === 0, asOf: "0" };
   for (let deleted = 0, begun = false; ; begun = true) {
-    const attempts = session.writing(options);
+    const attempts = session.writing(options).inPortions();
     try {
-      const answer = await session.retry(
-        attempts, (link) => link.call(KEY_VALUE.DeleteSpan, request, attempts.shareMs()));
+      const answer = await session.unary(KEY_VALUE.DeleteSpan, request, attempts);
       deleted += Number(answer.deleted);
       if (!answer.more) return deleted;
       [request.start, request.asOf] = [answer.resume, answer.asOf];

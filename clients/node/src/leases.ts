@@ -21,8 +21,7 @@ export async function askLease(
   session: Session, method: LeaseMethod, request: LeaseRequest, attempts: Attempts,
 ): Promise<LeaseResponse> {
   const urgent = method === "RenewLease"; // a crowd of calls must not cost the client its locks
-  const answer = await session.retry(
-    attempts, (link) => link.call(KEY_VALUE[method], request, attempts.shareMs()), urgent);
+  const answer = await session.unary(KEY_VALUE[method], request, attempts, urgent);
   if (answer.result === "NOT_FOUND") {
     throw new Refused("the lease has ended, or never existed", "ended");
   }

@@ -29,6 +29,11 @@ const OPTIONS: grpc.ChannelOptions = {
   "grpc.service_config_disable_resolution": 1,
 };
 
+/** What a call is an attempt of. At its end, a call that is still under way is withdrawn. */
+export interface Owner {
+  onEnd(withdraw: () => void): void;
+}
+
 /** One attempt has failed. With `inDoubt`, it may have written all the same. */
 export class Failure extends Error {
   readonly isFinal: boolean;
@@ -186,17 +191,22 @@ export class Link {
   }
 
   call<Request, Answer>(
-    method: Method<Request, Answer>, request: Request, timeoutMs: number,
+    method: Method<Request, Answer>, request: Request, timeoutMs: number, owner?: Owner,
   ): Promise<Answer> {
     return new Promise((resolve, reject) => {
-      this.start((client) => client.makeUnaryRequest(
+      let hasEnded = false;
+      const call = this.start((client) => client.makeUnaryRequest(
         method.path, asIs, method.responseDeserialize, encode(method, request), this.metadata(),
         { deadline: Date.now() + timeoutMs },
         (error, answer) => {
+          hasEnded = true;
           if (error) reject(this.failure(error.code, error.details, error.metadata));
           else resolve(promised(answer));
         },
       ));
+      owner?.onEnd(() => {
+        if (!hasEnded) call.cancel();
+      });
     });
   }
 

@@ -57,8 +57,9 @@ export async function askOutcome(
   session: Session, { requestId, anchor }: Question, attempts: Attempts,
 ): Promise<Outcome> {
   const key = anchor ?? requestId;
-  const answer = await session.retry(attempts, async (link) => {
-    const told = await link.call(KEY_VALUE.Status, { requestId, anchor: key }, attempts.shareMs());
+  const answer = await session.retry(attempts, async (link, race) => {
+    const question = { requestId, anchor: key };
+    const told = await link.call(KEY_VALUE.Status, question, attempts.limitMs(), race);
     if (["COMMITTED", "ABORTED", "REFUSED"].includes(told.state)) return told;
     if (told.state === "INVALID") throw new Invalid(told.text);
     if (told.state === "DENIED") throw new Denied(told.text);

@@ -1,5 +1,5 @@
 // Concurrent calls share one stream, and those that wait together share a message.
-import { asFailure, Code, encode, Failure, type Link, type Stream } from "./link";
+import { asFailure, Code, encode, Failure, type Link, type Owner, type Stream } from "./link";
 import { KEY_VALUE, type PipeCall, type PipeReply, type PipeResponse } from "./wire";
 
 // The server ends the stream at a message with over 65,536 list elements, or four times as many
@@ -71,7 +71,9 @@ export class Pipe {
     this.ended = this.receive();
   }
 
-  call(call: PipeCall, timeoutMs: number, onSize?: (bytes: number) => void): Promise<PipeReply> {
+  call(
+    call: PipeCall, timeoutMs: number, onSize?: (bytes: number) => void, owner?: Owner,
+  ): Promise<PipeReply> {
     const id = call.id = ++this.lastId;
     call.timeoutUs = timeoutMs * 1000;
     const encoded = encodeCall(call);
@@ -84,6 +86,9 @@ export class Pipe {
         this.fail(id, this.link.failure(Code.DEADLINE_EXCEEDED, "no answer came in time"));
       }, timeoutMs + GRACE_MS);
       this.waiting.set(id, { resolve, reject, timer });
+      owner?.onEnd(() => {
+        if (this.waiting.has(id)) this.fail(id, new Failure(Code.CANCELLED, "the call is over"));
+      });
     });
   }
 
@@ -96,10 +101,6 @@ export class Pipe {
   drain(): void {
     this.draining = true;
     if (this.waiting.size === 0) this.stream.close();
-  }
-
-  failAll(cause: Failure): void {
-    for (const id of this.waiting.keys()) this.fail(id, cause);
   }
 
   private take(id: number): Waiter | undefined {
@@ -145,7 +146,7 @@ export class Pipe {
       }
     } catch (error) {
       this.broken = true;
-      this.failAll(asFailure(error));
+      for (const id of this.waiting.keys()) this.fail(id, asFailure(error));
     }
   }
 }

@@ -1,13 +1,15 @@
 // Retries and fail-over. Calls go to one server until it fails them, and then to the next. A piped
-// call first tries its leader, if a pipe to that is open.
+// call first tries its leader, if a pipe to that is open. An attempt has all the time that is left.
+// If it is overdue after its share of that, the next one begins beside it.
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { aborted, onAbort } from "./abort";
 import { Unavailable, unknown, type Once } from "./errors";
 import type { Leaders } from "./leaders";
 import { Line } from "./line";
-import { asFailure, Code, Failure, within, type Link } from "./link";
+import { asFailure, Code, Failure, within, type Link, type Owner } from "./link";
 import { Places } from "./places";
+import { Pace, Race } from "./race";
 import type { Server } from "./server";
 import { Switches } from "./standby";
 import { toMs, type CallOptions } from "./values";
@@ -24,19 +26,21 @@ const ATTEMPT_MS_MIN = 50; // a shorter retry would only replace the real error 
  * The time of one call, and whether one of its attempts may have written.
  *
  * An abort releases the caller at once, and no further attempt begins. One that is under way keeps
- * its place and runs to its end, so that a server that fails it is still passed over.
+ * its place until it ends or is overdue, so that a server that fails it is still passed over.
  */
 export class Attempts {
   inDoubt = false;
-  private underWay = false; // an attempt is
+  /** Two attempts must not run at once, so each ends with its share. */
+  alone = false;
+  private unfailed = 0; // attempts that were sent, and are under way or have succeeded
   unimplementedAt?: Set<string>; // addresses
   private failures = 0;
   private share: number;
   private deadline: number;
 
   constructor(
-    readonly timeoutMs: number, readonly signal?: AbortSignal, private writes = false,
-    private once?: Once, private anchor?: Buffer,
+    readonly timeoutMs: number, readonly signal?: AbortSignal, private pace = new Pace(),
+    private writes = false, private once?: Once, private anchor?: Buffer,
   ) {
     this.deadline = performance.now() + timeoutMs;
     this.share = Math.min(ATTEMPT_MS, timeoutMs / 2); // a silent server must not take all of it
@@ -46,14 +50,56 @@ export class Attempts {
     return Math.max(Math.ceil(this.deadline - performance.now()), 1);
   }
 
-  shareMs(): number {
-    return Math.min(Math.ceil(this.share), this.leftMs());
+  /** For a call whose server works until the attempt's time is nearly over. */
+  inPortions(): this {
+    [this.alone, this.share] = [true, ATTEMPT_MS];
+    return this;
   }
 
-  /** Right before an attempt is sent. */
-  begin(): void {
+  shareMs(): number {
+    return Math.min(Math.ceil(Math.max(this.share, 2 * this.pace.usualMs)), this.leftMs());
+  }
+
+  /** The time of an attempt. */
+  limitMs(): number {
+    return this.alone ? this.shareMs() : Math.min(this.leftMs(), ATTEMPT_MS_MAX);
+  }
+
+  /** For an attempt that begins now. There is no timer if no other could follow it in time. */
+  whenOverdue(act: () => void): NodeJS.Timeout | undefined {
+    const shareMs = this.shareMs();
+    return shareMs + ATTEMPT_MS_MIN <= this.limitMs() ? setTimeout(act, shareMs) : undefined;
+  }
+
+  /** Sends an attempt, unless the call is aborted or has its answer. */
+  async answerOf<T>(race: Race<T>, attempt: () => Promise<T>): Promise<T> {
     this.checkSignal();
-    this.underWay = true;
+    if (race.over) throw new Failure(Code.CANCELLED, "the call is over");
+    const began = performance.now();
+    this.unfailed++;
+    try {
+      const answer = await attempt();
+      if (!this.alone) this.pace.note(performance.now() - began);
+      return answer;
+    } catch (error) {
+      this.unfailed--;
+      this.inDoubt ||= error instanceof Failure && error.inDoubt && this.writes;
+      throw error;
+    }
+  }
+
+  /** `begin` adds the first attempts. Those that are still under way at the end are in doubt. */
+  race<T>(begin: (race: Race<T>) => Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const race = new Race<T>((answer) => {
+        this.inDoubt ||= this.writes && this.unfailed > 1;
+        resolve(answer);
+      }, (error) => {
+        this.inDoubt ||= this.writes && this.unfailed > 0;
+        reject(error instanceof Failure ? this.error(error) : error as Error);
+      });
+      race.add(begin(race));
+    });
   }
 
   checkSignal(): void {
@@ -80,9 +126,8 @@ export class Attempts {
     throw new Unavailable("the call was not sent: its time ran out behind other calls");
   }
 
+  /** An attempt that has run out of time lengthens the next. */
   note(failure: Failure): void {
-    this.underWay = false;
-    this.inDoubt ||= failure.inDoubt && this.writes;
     if (failure.code === Code.DEADLINE_EXCEEDED || failure.code === Code.UNKNOWN) this.lengthen();
   }
 
@@ -104,18 +149,20 @@ export class Attempts {
 
   private abortError(): Error {
     const error = aborted(this.signal);
-    if (!this.inDoubt && !(this.writes && this.underWay)) return error;
+    if (!this.inDoubt && !(this.writes && this.unfailed > 0)) return error;
     return Object.assign(unknown(error.message, this.once, this.anchor), { cause: error.cause });
   }
 }
 
-type Try<T> = (link: Link, server: Server) => Promise<T>;
+/** Several may run at once. Each hands the race to its call, which that withdraws in the end. */
+type Try<T> = (link: Link, race: Owner, server: Server) => Promise<T>;
 
 export class Session {
   private closed = false;
   private provenVersion = 0; // the cluster has taken a write that needs it, so all nodes have it
   private readonly line = new Line(CALLS_MAX);
   readonly places = new Places();
+  readonly pace = new Pace();
   private servers: Server[];
   private leaders: Leaders;
   private readonly switches?: Switches;
@@ -134,7 +181,7 @@ export class Session {
   }
 
   reading({ timeoutMs = this.timeoutMs, signal }: CallOptions = {}): Attempts {
-    return new Attempts(toMs(timeoutMs), signal);
+    return new Attempts(toMs(timeoutMs), signal, this.pace);
   }
 
   /** The API names no anchor for the write of a lease or a hold, so that is not `anchored`. */
@@ -142,7 +189,7 @@ export class Session {
     { timeoutMs = this.timeoutMs, signal }: CallOptions, write?: WriteRequest, anchored = true,
   ): Attempts {
     const anchor = write && anchored ? anchorOf(write) : undefined;
-    return new Attempts(toMs(timeoutMs), signal, true, write, anchor);
+    return new Attempts(toMs(timeoutMs), signal, this.pace, true, write, anchor);
   }
 
   /** Of the server that gets the next call. */
@@ -152,18 +199,20 @@ export class Session {
     return this.servers[0].address;
   }
 
-  link(attempts: Attempts): Link | Promise<Link> {
+  link(attempts: Attempts, timeoutMs = attempts.shareMs()): Link | Promise<Link> {
     if (this.closed) throw new Failure(Code.INVALID_ARGUMENT, "the client is closed");
     attempts.checkSignal();
-    if (this.switches && !this.hasAsked) return this.firstLink(this.switches, attempts);
-    return this.servers[0].link(attempts.shareMs());
+    return this.firstRound(attempts)?.then(() => this.link(attempts))
+      ?? this.servers[0].link(timeoutMs);
   }
 
-  private async firstLink(switches: Switches, attempts: Attempts): Promise<Link> {
+  /** Undefined: it is known which cluster to use. */
+  private firstRound(attempts: Attempts): Promise<void> | undefined {
+    if (!this.switches || this.hasAsked || this.closed) return undefined;
     const waitMs = Math.min(FIRST_ROUND_MS, attempts.shareMs());
-    await within(waitMs, switches.start(), this.address()).catch(asFailure);
-    this.hasAsked = true;
-    return this.link(attempts);
+    return within(waitMs, this.switches.start(), this.address()).catch(asFailure).then(() => {
+      this.hasAsked = true;
+    });
   }
 
   /** With the link that has failed, it also gives up that connection. */
@@ -186,9 +235,11 @@ export class Session {
   }
 
   unary<Request, Answer>(
-    method: Method<Request, Answer>, request: Request, attempts: Attempts,
+    method: Method<Request, Answer>, request: Request, attempts: Attempts, urgent = false,
   ): Promise<Answer> {
-    return this.retry(attempts, (link) => link.call(method, request, attempts.shareMs()));
+    const attempt: Try<Answer> = (link, race) =>
+      link.call(method, request, attempts.limitMs(), race);
+    return this.retry(attempts, attempt, urgent);
   }
 
   piped(call: PipeCall, attempts: Attempts): Promise<PipeReply> {
@@ -205,65 +256,100 @@ export class Session {
   }
 
   /** It takes no place, so it is also for calls that wait at the server. */
-  async atHome<T>(attempts: Attempts, attempt: Try<T>): Promise<T> {
+  atHome<T>(attempts: Attempts, attempt: Try<T>): Promise<T> {
+    return attempts.race((race) => this.askHome(race, attempts, attempt));
+  }
+
+  /** Rejects with the last attempt's Failure. */
+  private async askHome<T>(race: Race<T>, attempts: Attempts, attempt: Try<T>): Promise<T> {
+    const firstRound = this.firstRound(attempts);
+    if (firstRound) await firstRound;
     for (;;) {
       const [address, server] = [this.address(), this.servers[0]];
       let link: Link | undefined;
+      let isOverdue = false;
+      const timer = attempts.whenOverdue(() => {
+        if (race.over) return;
+        isOverdue = true;
+        attempts.lengthen();
+        this.passOver(address, link);
+        race.add(this.askHome(race, attempts, attempt));
+      });
       try {
-        link = await this.link(attempts);
-        attempts.begin();
-        return await attempt(link, server);
+        const open = link = await this.link(attempts, attempts.limitMs());
+        return await attempts.answerOf(race, () => attempt(open, race, server));
       } catch (error) {
+        clearTimeout(timer);
         const failure = this.judge(asFailure(error), address, attempts);
+        if (failure.isFinal || isOverdue || race.over) throw failure;
         attempts.note(failure);
-        if (failure.isFinal) throw attempts.error(failure);
         if (failure.pauseMs === 0) this.passOver(address, failure.isBusy() ? undefined : link);
-        if (!await attempts.pause(failure.pauseMs)) throw attempts.error(failure);
+        if (!await attempts.pause(failure.pauseMs) || race.over) throw failure;
+      } finally {
+        clearTimeout(timer);
       }
     }
   }
 
   /**
-   * Without a reply the call goes home, at once. A busy leader is asked again, since the home would
+   * After a failure the call goes home, at once. A busy leader is asked again, since the home would
    * only forward the call to it.
    */
-  private async atLeader(call: PipeCall, attempts: Attempts): Promise<PipeReply | undefined> {
+  private async askLeader(
+    race: Race<PipeReply>, call: PipeCall, attempts: Attempts, atHome: Try<PipeReply>,
+  ): Promise<PipeReply> {
     for (;;) {
       const way = this.leaders.wayFor(call, this.address());
-      if (!way) return undefined;
-      attempts.begin();
+      if (!way) break;
+      let isOverdue = false;
+      const onSilent = (): void => {
+        if (!isOverdue && !race.over) race.add(this.askHome(race, attempts, atHome));
+        isOverdue = true;
+      };
+      const timer = attempts.whenOverdue(onSilent);
       try {
-        const reply = await way.call(call, attempts.shareMs());
+        const caller = { shareMs: attempts.shareMs(), race, onSilent };
+        const reply = await attempts.answerOf(
+          race, () => way.call(call, attempts.limitMs(), caller));
         if (reply.hint) this.leaders.learn(reply.hint);
         return reply;
       } catch (error) {
-        const failure = asFailure(error);
+        clearTimeout(timer);
+        let failure = asFailure(error);
+        if (failure.isFinal && !way.takesCalls()) { // that is about the way
+          failure = new Failure(Code.UNAVAILABLE, failure.message);
+        }
+        if (failure.isFinal || isOverdue || race.over) throw failure;
         attempts.note(failure);
-        const refused = way.takesCalls() && failure.isFinal;
-        if (refused || attempts.leftMs() < ATTEMPT_MS_MIN) throw attempts.error(failure);
-        if (failure.pauseMs === 0) return undefined;
-        if (!await attempts.pause(failure.pauseMs)) throw attempts.error(failure);
+        if (attempts.leftMs() < ATTEMPT_MS_MIN) throw failure;
+        if (failure.pauseMs === 0) break;
+        if (!await attempts.pause(failure.pauseMs)) throw failure;
+      } finally {
+        clearTimeout(timer);
       }
     }
+    return this.askHome(race, attempts, atHome);
   }
 
   private async pipedInLine(call: PipeCall, attempts: Attempts): Promise<PipeReply> {
     if (!this.line.tryEnter(false)) await attempts.waitIn(this.line);
     try {
       const needed = call.write ? versionNeeded(call.write) : 0;
-      const direct = needed > this.provenVersion ? undefined : await this.atLeader(call, attempts);
-      return direct ?? await this.atHome(attempts, async (link, server) => {
+      const atHome: Try<PipeReply> = async (link, race, server) => {
         if (needed > link.provenVersion) { // an older server would end the pipe of all calls
-          const write = await link.call(KEY_VALUE.Write, promised(call.write), attempts.shareMs());
+          const write = await link.call(
+            KEY_VALUE.Write, promised(call.write), attempts.limitMs(), race);
           link.provenVersion = Math.max(link.provenVersion, needed);
           this.provenVersion = Math.max(this.provenVersion, needed);
           return { write } as PipeReply;
         }
         const pipe = server.pipe(link);
-        const reply = await pipe.call(call, attempts.shareMs());
+        const reply = await pipe.call(call, attempts.limitMs(), undefined, race);
         this.leaders.heardAtHome(pipe, reply);
         return reply;
-      });
+      };
+      if (needed > this.provenVersion) return await this.atHome(attempts, atHome);
+      return await attempts.race((race) => this.askLeader(race, call, attempts, atHome));
     } finally {
       this.line.leave();
     }

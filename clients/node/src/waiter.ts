@@ -35,7 +35,8 @@ export class Waiter {
   private round(leftMs: number): Promise<LeaseResponse | undefined> {
     const keepPlace = leftMs > 0;
     let waitMs = keepPlace ? Math.ceil(leftMs) : 0;
-    const attempts = new Attempts(this.session.timeoutMs + waitMs, this.signal);
+    const attempts = new Attempts(this.session.timeoutMs + waitMs, this.signal, this.session.pace);
+    attempts.alone = true; // cancelling one of two would take the waiter out of the line
     return attempts.abortable(this.session.atHome(attempts, async (link) => {
       try {
         const request = { ...this.request, waitMs, keepPlace };

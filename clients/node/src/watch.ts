@@ -58,13 +58,7 @@ export class Watch implements AsyncIterable<Event> {
     const watch = new Watch(session, request, BigInt(toVersion(after)));
     const attempts = session.reading({ signal: whileBeginning });
     attempts.checkSignal();
-    while (watch.after === 0n) {
-      const read = (link: Link): Promise<void> => watch.read(link, attempts.shareMs());
-      await session.retry(attempts, read).catch((error: Error) => {
-        watch.close();
-        throw error;
-      });
-    }
+    if (watch.after === 0n) await watch.openNow(attempts);
     if (signal) watch.stopListening = onAbort(signal, () => watch.fail(aborted(signal)));
     return watch;
   }
@@ -104,6 +98,28 @@ export class Watch implements AsyncIterable<Event> {
       if (this.error) throw this.error;
     } finally {
       this.close();
+    }
+  }
+
+  /** Several attempts may run at once. The first that learns the present version stays. */
+  private async openNow(attempts: Attempts): Promise<void> {
+    const streams: Stream<WatchResponse>[] = [];
+    try {
+      const { stream, answers } = await this.session.retry(attempts, async (link) => {
+        const stream = link.open(KEY_VALUE.Watch);
+        streams.push(stream);
+        stream.sendLast(encode(KEY_VALUE.Watch, this.request));
+        for (const answers: WatchResponse[] = []; ;) {
+          const answer = await within(attempts.limitMs(), stream.receive(), link.address);
+          answers.push(answer);
+          const hasEnded = answer.historyBroken || answer.compacted !== "0";
+          if (hasEnded || answer.progress !== "0") return { stream, answers };
+        }
+      });
+      for (const answer of answers) this.take(answer);
+      this.stream = stream;
+    } finally {
+      for (const stream of streams) if (stream !== this.stream) stream.close();
     }
   }
 

@@ -1,5 +1,5 @@
 // A pipe to a node that leads ranges, beside that to the session's own server.
-import { asFailure, Code } from "./link";
+import { asFailure, Code, type Owner } from "./link";
 import type { Pipe } from "./pipe";
 import type { Server } from "./server";
 import type { PipeCall, PipeReply } from "./wire";
@@ -13,9 +13,17 @@ const BYTES_PER_MS = 1000;
 const REST_MS_MIN = 1000;
 const REST_MS_MAX = 32_000;
 
+interface Caller {
+  /** The node may be silent for so long at most. */
+  shareMs: number;
+  race?: Owner;
+  /** The call goes on. */
+  onSilent?: () => void;
+}
+
 /**
- * It is silent when it has served nothing for SILENCE_MS, although a call was sent. Its calls then
- * fail, and it takes no more until it has rested and its server has said something.
+ * It is silent when it has served nothing for SILENCE_MS, although a call was sent. It then tells
+ * its callers, and takes no more calls until it has rested and its server has said something.
  */
 export class Way {
   /** The node whose hints have this address. */
@@ -27,7 +35,7 @@ export class Way {
   pipe?: Pipe;
   private restMs = 0;
   private restUntil = 0;
-  private calls = 0;
+  private readonly callers = new Set<Caller>(); // of open calls
   private silentAt = 0; // unless it serves a call before; 0: none waits for that
   private carriedAt = new Map<PipeCall, number>(); // of open large calls; the first one counts
   private silentAfter = -1; // so many messages of the pipe
@@ -65,16 +73,19 @@ export class Way {
   }
 
   /** Only while it takes calls. */
-  async call(call: PipeCall, timeoutMs: number): Promise<PipeReply> {
+  async call(
+    call: PipeCall, timeoutMs: number, caller: Caller = { shareMs: timeoutMs },
+  ): Promise<PipeReply> {
     if (!this.pipe) throw new Error("the way is not open");
-    this.calls++;
+    const { shareMs, race } = caller;
+    this.callers.add(caller);
     if (this.silentAt === 0) {
-      this.silentAt = performance.now() + Math.min(SILENCE_MS, Math.max(timeoutMs, SILENCE_MIN_MS));
+      this.silentAt = performance.now() + Math.min(SILENCE_MS, Math.max(shareMs, SILENCE_MIN_MS));
       this.watch();
     }
     try {
-      const onSize = (bytes: number): void => this.allow(call, bytes, timeoutMs);
-      const reply = await this.pipe.call(call, timeoutMs, onSize);
+      const onSize = (bytes: number): void => this.allow(call, bytes, shareMs);
+      const reply = await this.pipe.call(call, timeoutMs, onSize, race);
       this.served();
       return reply;
     } catch (error) {
@@ -82,19 +93,19 @@ export class Way {
       if (isFinal || code === Code.RESOURCE_EXHAUSTED) this.served();
       throw error;
     } finally {
-      this.calls--;
+      this.callers.delete(caller);
       this.carriedAt.delete(call);
     }
   }
 
-  private allow(call: PipeCall, bytes: number, timeoutMs: number): void {
+  private allow(call: PipeCall, bytes: number, shareMs: number): void {
     if (bytes < LARGE_BYTES) return;
-    const allowanceMs = Math.min(SILENCE_MS + bytes / BYTES_PER_MS, timeoutMs);
+    const allowanceMs = Math.min(SILENCE_MS + bytes / BYTES_PER_MS, shareMs);
     this.carriedAt.set(call, performance.now() + allowanceMs);
   }
 
   private served(): void {
-    this.silentAt = this.calls > 1 && this.timer ? performance.now() + SILENCE_MS : 0;
+    this.silentAt = this.callers.size > 1 && this.timer ? performance.now() + SILENCE_MS : 0;
   }
 
   private waitOn(): void {
@@ -117,9 +128,9 @@ export class Way {
     this.silentAt = Math.max(this.silentAt, Math.min(carriedAt, now + SILENCE_MS));
     if (now < this.silentAt) return this.watch();
     this.silentAt = 0;
-    this.silentAfter = this.calls > 0 ? this.pipe.messages : -1;
+    this.silentAfter = this.callers.size > 0 ? this.pipe.messages : -1;
     this.rest();
     this.onSilent(this.pipe.node);
-    this.pipe.failAll(this.pipe.link.failure(Code.UNAVAILABLE, "the node does not answer"));
+    for (const caller of this.callers) caller.onSilent?.();
   }
 }

@@ -33,8 +33,9 @@ async def delete_span(session: Session, request: kv.DeleteSpanRequest,
     deleted, has_begun = 0, False
     while True:
         try:
+            attempts = session.writing(timeout).in_portions()
             answer = kv.DeleteSpanResponse.FromString(await session.unary(
-                "DeleteSpan", request.SerializeToString(), session.writing(timeout), False))
+                "DeleteSpan", request.SerializeToString(), attempts, False))
         except NotDone as error:
             if not has_begun:
                 raise
@@ -66,7 +67,7 @@ async def outcome(session: Session, request: kv.OutcomeRequest, timeout: float |
 
     async def ask(_: Server, link: Link) -> kv.Outcome:
         answer: kv.Outcome = kv.Outcome.FromString(await link.call(
-            KEY_VALUE + "Status", request.SerializeToString(), attempts.share_s()))
+            KEY_VALUE + "Status", request.SerializeToString(), attempts.limit_s()))
         if answer.state in (kv.Outcome.COMMITTED, kv.Outcome.ABORTED, kv.Outcome.REFUSED):
             return answer
         code = {kv.Outcome.DENIED: Code.PERMISSION_DENIED,
@@ -108,7 +109,7 @@ async def ping(session: Session, timeout: float | None) -> float:
 
     async def ask(_: Server, link: Link) -> float:
         began = time.perf_counter()
-        await link.call(KEY_VALUE + "GetLease", request, attempts.share_s())
+        await link.call(KEY_VALUE + "GetLease", request, attempts.limit_s())
         return time.perf_counter() - began
 
     return await session.retry(attempts, ask)

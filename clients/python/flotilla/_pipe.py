@@ -93,13 +93,10 @@ class Pipe:
         if not self._waiting[number].done():
             self._waiting[number].set_exception(failure)
 
-    def fail_all(self, cause: Failure) -> None:
-        for number in self._waiting:
-            self._fail(number, cause)
-
     def _break(self, cause: Failure) -> None:
         self.broken = True
-        self.fail_all(cause)
+        for number in self._waiting:
+            self._fail(number, cause)
         self._stream.close()
         for event in self._has_unsent, self._has_headers, self.ended:
             event.set()

@@ -1,9 +1,10 @@
 """A direct route to a node, so that calls reach a range's leader without being forwarded.
 
-If the node stops answering, the route fails its calls, which then go to the session's own server.
-It takes no more until it has backed off and the node has sent a message. _leaders.py dials it."""
+If the node stops answering, its calls go to the session's own server too. The route takes no more
+until it has backed off and the node has sent a message. _leaders.py dials it."""
 
 import asyncio
+import math
 import time
 from collections.abc import Callable
 
@@ -29,14 +30,15 @@ class Watchdog:
         self._uploads: list[float] = []  # by when each open large call has arrived; oldest first
         self._timer: asyncio.TimerHandle | None = None  # is not moved with the deadline
 
-    async def call(self, pipe: Pipe, call: kv.PipeCall, timeout_s: float) -> kv.PipeReply:
+    async def call(self, pipe: Pipe, call: kv.PipeCall, timeout_s: float,
+                   share_s: float) -> kv.PipeReply:
         self.calls += 1
         upload, served = 0.0, False
         if (size := call.ByteSize()) >= LARGE_BYTES:
-            upload = time.monotonic() + min(SILENCE_S + size * BYTE_S, timeout_s)
+            upload = time.monotonic() + min(SILENCE_S + size * BYTE_S, share_s)
             self._uploads.append(upload)
         if not self._deadline:
-            self._deadline = time.monotonic() + min(SILENCE_S, max(timeout_s, SILENCE_MIN_S))
+            self._deadline = time.monotonic() + min(SILENCE_S, max(share_s, SILENCE_MIN_S))
             self._start_timer()
         try:
             reply = await pipe.call(call, timeout_s)
@@ -91,6 +93,7 @@ class Route:
         self.pipe: Pipe | None = None
         self._on_silent = on_silent
         self._watchdog = Watchdog(self._give_up)
+        self._callers: dict[object, Callable[[], None]] = {}  # the on_silent of each open call
         self._backoff_s = self._backoff_until = 0.0
         self._silent_after = -1  # so many messages had come when the node left calls unanswered
 
@@ -117,13 +120,21 @@ class Route:
         return (pipe is not None and not pipe.broken and pipe.messages > self._silent_after
                 and pipe.link.is_open() and not self.is_backing_off())
 
-    async def call(self, call: kv.PipeCall, timeout_s: float) -> kv.PipeReply:
+    async def call(self, call: kv.PipeCall, timeout_s: float, share_s: float = math.inf,
+                   on_silent: Callable[[], None] = lambda: None) -> kv.PipeReply:
+        """The node may be silent for `share_s` at most. The call goes on after `on_silent`."""
         assert self.pipe
-        return await self._watchdog.call(self.pipe, call, timeout_s)
+        caller = object()
+        self._callers[caller] = on_silent
+        try:
+            return await self._watchdog.call(self.pipe, call, timeout_s, min(share_s, timeout_s))
+        finally:
+            del self._callers[caller]
 
     def _give_up(self) -> None:
         assert self.pipe
         self._silent_after = self.pipe.messages if self._watchdog.calls else -1
         self.back_off()
         self._on_silent(self.pipe.node)
-        self.pipe.fail_all(self.pipe.link.failure(Code.UNAVAILABLE, "the node does not answer"))
+        for on_silent in self._callers.values():
+            on_silent()

@@ -1,5 +1,6 @@
 """Retries and fail-over. Calls go to one server until it fails them, and then to the next. A piped
-call first tries its leader, if a pipe to that is open."""
+call first tries its leader, if a pipe to that is open. An attempt has all the time that is left.
+If it is overdue after its share of that, the next one begins beside it."""
 
 import asyncio
 import os
@@ -10,9 +11,11 @@ from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any
 
 from ._errors import Error, Unavailable, unknown
+from ._hedge import Hedge, Pace
 from ._leaders import Leaders
 from ._line import Line
 from ._link import KEY_VALUE, Code, Failure, Link
+from ._route import Route
 from ._server import Server
 from ._spans import anchor_of
 from ._standby import follow
@@ -31,23 +34,57 @@ class Attempts:
     """The time of one call, and whether one of its attempts may have written."""
 
     def __init__(self, timeout_s: float, writes: bool = False,
-                 write: kv.WriteRequest | None = None) -> None:
+                 write: kv.WriteRequest | None = None, pace: Pace | None = None) -> None:
         self.deadline = time.monotonic() + timeout_s
         self.writes, self._write = writes, write
-        self.in_doubt = False
         self.is_piped = False  # so the outcome of its write is kept at the write's own anchor
+        self.alone = False  # two attempts must not run at once, so each ends with its share
         self.unimplemented_at: tuple[str, ...] = ()  # addresses
         self._share_s = min(ATTEMPT_S, timeout_s / 2)  # a silent server must not take all of it
+        self._pace = pace or Pace()
         self._failures = 0
+        self._unanswered = 0  # attempts that are under way, or were cancelled
+        self._has_failed_in_doubt = False
+
+    @property
+    def in_doubt(self) -> bool:
+        return self.writes and (self._has_failed_in_doubt or self._unanswered > 0)
+
+    def in_portions(self) -> "Attempts":
+        """For a call whose server works until the attempt's time is nearly over."""
+        self.alone, self._share_s = True, ATTEMPT_S
+        return self
 
     def left_s(self) -> float:
         return max(self.deadline - time.monotonic(), 0.001)
 
     def share_s(self) -> float:
-        return min(self._share_s, self.left_s())
+        return min(max(self._share_s, 2 * self._pace.usual_s), self.left_s())
+
+    def limit_s(self) -> float:
+        """The time of an attempt."""
+        return self.share_s() if self.alone else min(self.left_s(), ATTEMPT_S_MAX)
+
+    def overdue_s(self) -> float | None:
+        """When the next attempt begins beside one that begins now, if ever."""
+        share_s = self.share_s()
+        return share_s if share_s + ATTEMPT_S_MIN <= self.limit_s() else None
+
+    async def answer_of(self, attempt: Awaitable[T]) -> T:
+        began = time.monotonic()
+        self._unanswered += 1
+        try:
+            answer = await attempt
+        except Failure:
+            self._unanswered -= 1
+            raise
+        self._unanswered -= 1
+        if not self.alone:
+            self._pace.note(time.monotonic() - began)
+        return answer
 
     def note(self, failure: Failure) -> None:
-        self.in_doubt |= failure.in_doubt and self.writes
+        self._has_failed_in_doubt |= failure.in_doubt
         if failure.code in (Code.DEADLINE_EXCEEDED, Code.UNKNOWN):
             self.lengthen()
 
@@ -129,6 +166,7 @@ class Session:
         SESSIONS.add(self)
         weakref.finalize(self, end_all, self._locals).atexit = False
         self._cluster_version = 0  # a write that needs it was taken, so all nodes know its fields
+        self.pace = Pace()
         self.closed = False
 
     def here(self) -> Local:
@@ -160,10 +198,10 @@ class Session:
         return self._timeout_s if given is None else to_seconds(given)
 
     def reading(self, timeout: float | None) -> Attempts:
-        return Attempts(self.timeout_s(timeout))
+        return Attempts(self.timeout_s(timeout), pace=self.pace)
 
     def writing(self, timeout: float | None, write: kv.WriteRequest | None = None) -> Attempts:
-        return Attempts(self.timeout_s(timeout), True, write)
+        return Attempts(self.timeout_s(timeout), True, write, self.pace)
 
     def address(self) -> str:
         return self.here().servers[0].address
@@ -175,12 +213,12 @@ class Session:
         return local.servers[0]
 
     async def link(self, attempts: Attempts) -> Link:
-        return await self._link_to(await self.home(attempts), attempts)
+        return await self._link_to(await self.home(attempts), attempts.share_s())
 
-    def _link_to(self, server: Server, attempts: Attempts) -> Awaitable[Link]:
+    def _link_to(self, server: Server, timeout_s: float) -> Awaitable[Link]:
         if self.closed:
             raise Failure(Code.INVALID_ARGUMENT, "the client is closed")
-        return server.link(attempts.share_s())
+        return server.link(timeout_s)
 
     def pass_over(self, address: str) -> None:
         local = self.here()
@@ -219,40 +257,75 @@ class Session:
     async def at_home(self, attempts: Attempts,
                       attempt: Callable[[Server, Link], Awaitable[T]]) -> T:
         """It takes no place, so it is also for calls that wait at the server."""
+        try:
+            return await self._ask_home(attempts, attempt)
+        except Failure as failure:
+            raise attempts.error(failure) from None
+
+    async def _ask_home(self, attempts: Attempts,
+                        attempt: Callable[[Server, Link], Awaitable[T]]) -> T:
+        """Raises the last attempt's Failure."""
+        def go_elsewhere() -> Coroutine[Any, Any, T]:
+            attempts.lengthen()
+            self.pass_over(server.address)
+            return self._ask_home(attempts, attempt)
+
         while True:
-            server = await self.home(attempts)
+            server, hedge = await self.home(attempts), Hedge(go_elsewhere)
             try:
-                return await attempt(server, await self._link_to(server, attempts))
-            except Failure as error:
-                failure = self.judge(error, server.address, attempts)
-                attempts.note(failure)
-                if not failure.is_final and not failure.pause_s:
+                return await hedge.run(self._try_at(server, attempts, attempt),
+                                       attempts.overdue_s())
+            except Failure as failure:
+                if failure.is_final or hedge.has_begun():
+                    raise
+                if not failure.pause_s:
                     self.blame(failure, server.address)
-                if failure.is_final or not await attempts.pause(failure.pause_s):
-                    raise attempts.error(failure) from None
+                if not await attempts.pause(failure.pause_s):
+                    raise
+
+    async def _try_at(self, server: Server, attempts: Attempts,
+                      attempt: Callable[[Server, Link], Awaitable[T]]) -> T:
+        try:
+            link = await self._link_to(server, attempts.limit_s())
+            return await attempts.answer_of(attempt(server, link))
+        except Failure as error:
+            failure = self.judge(error, server.address, attempts)
+            attempts.note(failure)
+            raise failure from None
+
+    async def _ask_leader(
+            self, local: Local, call: kv.PipeCall, attempts: Attempts,
+            ask_home: Callable[[], Coroutine[Any, Any, kv.PipeReply]]) -> kv.PipeReply:
+        """After a failure the call goes home, at once. A busy leader is asked again, since the home
+        would only forward the call to it."""
+        while route := local.leaders.route_for(call, local.servers[0].address):
+            hedge = Hedge(ask_home)
+            try:
+                return await hedge.run(self._try_route(local, route, call, attempts, hedge.begin),
+                                       attempts.overdue_s())
+            except Failure as failure:
+                if failure.is_final or hedge.has_begun() or attempts.left_s() < ATTEMPT_S_MIN:
+                    raise
+                if not failure.pause_s:
+                    break
+                if not await attempts.pause(failure.pause_s):
+                    raise
+        return await ask_home()
 
     @staticmethod
-    async def _at_leader(local: Local, call: kv.PipeCall,
-                         attempts: Attempts) -> kv.PipeReply | None:
-        """None: the call goes home, at once. A busy leader is asked again, since the home would
-        only forward the call to it."""
-        while route := local.leaders.route_for(call, local.servers[0].address):
-            try:
-                reply = await route.call(call, attempts.share_s())
-            except Failure as failure:
-                attempts.note(failure)
-                refused = route.takes_calls() and failure.is_final
-                if refused or attempts.left_s() < ATTEMPT_S_MIN:
-                    raise attempts.error(failure) from None
-                if not failure.pause_s:
-                    return None
-                if not await attempts.pause(failure.pause_s):
-                    raise attempts.error(failure) from None
-            else:
-                if reply.HasField("hint"):
-                    local.leaders.learn(reply.hint)
-                return reply
-        return None
+    async def _try_route(local: Local, route: Route, call: kv.PipeCall, attempts: Attempts,
+                         on_silent: Callable[[], None]) -> kv.PipeReply:
+        try:
+            reply = await attempts.answer_of(
+                route.call(call, attempts.limit_s(), attempts.share_s(), on_silent))
+        except Failure as failure:
+            attempts.note(failure)
+            if failure.is_final and not route.takes_calls():  # that is about the route
+                raise Failure(Code.UNAVAILABLE, str(failure)) from None
+            raise
+        if reply.HasField("hint"):
+            local.leaders.learn(reply.hint)
+        return reply
 
     @staticmethod
     async def _wait_in_line(line: Line, attempts: Attempts) -> None:
@@ -269,28 +342,31 @@ class Session:
         async def ask(server: Server, link: Link) -> kv.PipeReply:
             if needed > link.cluster_version:  # an older server would end the pipe of all calls
                 answer = await link.call(KEY_VALUE + "Write", call.write.SerializeToString(),
-                                         attempts.share_s())
+                                         attempts.limit_s())
                 link.cluster_version = max(link.cluster_version, needed)
                 self._cluster_version = max(self._cluster_version, needed)
                 return kv.PipeReply(write=kv.WriteResponse.FromString(answer))
             pipe = server.pipe(link)
-            reply = await pipe.call(call, attempts.share_s())
+            reply = await pipe.call(call, attempts.limit_s())
             local.leaders.heard_at_home(pipe, reply)
             return reply
 
         if not local.line.try_enter(False):
             await self._wait_in_line(local.line, attempts)
         try:
-            may_go_direct = needed <= self._cluster_version
-            reply = await self._at_leader(local, call, attempts) if may_go_direct else None
-            return await self.at_home(attempts, ask) if reply is None else reply
+            if needed > self._cluster_version:
+                return await self._ask_home(attempts, ask)
+            return await self._ask_leader(local, call, attempts,
+                                          lambda: self._ask_home(attempts, ask))
+        except Failure as failure:
+            raise attempts.error(failure) from None
         finally:
             local.line.leave()
 
     def unary(self, method: str, request: bytes, attempts: Attempts,
               urgent: bool) -> Awaitable[bytes]:
         return self.retry(
-            attempts, lambda _, link: link.call(KEY_VALUE + method, request, attempts.share_s()),
+            attempts, lambda _, link: link.call(KEY_VALUE + method, request, attempts.limit_s()),
             urgent)
 
     def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:

@@ -35,7 +35,9 @@ class Waiter:
         request = self._request
         request.keep_place = wait_s > 0
         request.wait_ms = math.ceil(wait_s * 1000) if request.keep_place else 0
-        attempts = Attempts(self._session.timeout_s(None) + request.wait_ms / 1000)
+        attempts = Attempts(self._session.timeout_s(None) + request.wait_ms / 1000,
+                            pace=self._session.pace)
+        attempts.alone = True  # cancelling one of two would take the waiter out of the line
 
         async def attempt(_: Server, link: Link) -> kv.LeaseResponse | None:
             try:

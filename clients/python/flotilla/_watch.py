@@ -7,6 +7,7 @@ import time
 
 from ._errors import Compacted, Error, HistoryBroken, Invalid
 from ._link import KEY_VALUE, Code, Failure, Link, Stream
+from ._server import Server
 from ._session import Attempts, Session
 from ._threads import cancel
 from ._values import Event, to_wait
@@ -40,11 +41,35 @@ class AsyncWatch:
         return self._progress_before if self._events else after
 
     async def __aenter__(self) -> "AsyncWatch":
-        attempts = self._session.reading(None)
-        while self._request.after == 0 and not self._closed:
-            await self._session.retry(attempts,
-                                      lambda _, link: self._read(link, attempts.share_s()))
+        if self._request.after == 0 and not self._closed:
+            await self._begin()
         return self
+
+    async def _begin(self) -> None:
+        """Several attempts may run at once. The first that learns the present version stays."""
+        attempts, request = self._session.reading(None), self._request.SerializeToString()
+        streams: list[Stream] = []
+
+        async def attempt(_: Server, link: Link) -> tuple[Stream, list[kv.WatchResponse]]:
+            stream = Stream(link, KEY_VALUE + "Watch", request)
+            streams.append(stream)
+            answers: list[kv.WatchResponse] = []
+            while True:
+                answer = kv.WatchResponse.FromString(await stream.receive(attempts.limit_s()))
+                answers.append(answer)
+                if answer.progress or answer.compacted or answer.history_broken:
+                    return stream, answers
+
+        try:
+            winner, answers = await self._session.retry(attempts, attempt)
+            if self._request.after == 0 and not self._closed:  # another task may have begun it
+                for answer in answers:
+                    self._take(answer)
+                self._stream = winner
+        finally:
+            for stream in streams:
+                if stream is not self._stream:
+                    stream.close()
 
     async def __aexit__(self, *_: object) -> None:
         await self.close()

@@ -13,7 +13,8 @@
  * refused at once (base/pace.h), which costs the connection nothing.
  *
  * A guest is in the lists of the client whose pipe it takes, and counts as outstanding at its home.
- * From either list it can return to the `unsent` of its home, once.
+ * From either list it can return to the `unsent` of its home, once. If it has left a silent pipe,
+ * a late answer from there still counts.
  *
  * Threads: the loop thread. */
 #ifndef FLOTILLA_RPC_KV_CLIENT_INTERNAL_H
@@ -31,11 +32,15 @@
 #define KV_PIPE_MESSAGE_BYTES (256U * 1024U)
 
 struct pending {
-    struct kv_client *client;  /* that carries it */
-    struct kv_client *home;    /* another one, if it is a guest */
-    struct list_node link;     /* client.unsent, client.sent, or client.unary */
-    struct idmap_node by_id;   /* client.sent_by_id, while sent */
-    struct heap_node deadline; /* client.deadlines; not for unary */
+    struct kv_client *client;     /* that carries it */
+    struct kv_client *home;       /* another one, if it is a guest */
+    struct list_node link;        /* client.unsent, client.sent, or client.unary */
+    struct idmap_node by_id;      /* client.sent_by_id, while sent */
+    struct heap_node deadline;    /* client.deadlines; not for unary */
+    struct kv_client *left;       /* whose silent pipe may still answer it; NULL: none */
+    struct list_node in_left;     /* left.returned */
+    struct idmap_node by_left_id; /* left.returned_by_id */
+    uint64_t left_id;
     kv_request_case request_case;
     bool is_write;
     bool repeatable; /* a read, or a write with a request id */
@@ -80,6 +85,8 @@ struct kv_client {
     struct arena request_arena, reply_arena;
     struct buf out;
     uint32_t guests_sent;
+    struct list_node returned; /* guests that the pipe has, and that have left it for its silence */
+    struct idmap returned_by_id;
     uint64_t silent_at_us; /* unless the pipe serves a request before; 0: no guest waits for that */
     bool silent;           /* and nothing has come since */
     struct rpc_timer silence_timer;
@@ -102,6 +109,7 @@ void kv_pending_finish_unconnected(struct pending *pending, enum router_code cod
 /* `may_have_run`: its server has it, or had it. False: it is no guest, or cannot return. */
 bool kv_guest_return(struct pending *pending, bool may_have_run);
 void kv_guests_return(struct list_node *pendings, bool were_sent);
+void kv_guests_forget_returned(struct kv_client *client); /* its pipe has ended */
 void kv_guest_note_sent(struct kv_client *client, struct pending *pending, uint64_t now_us);
 void kv_guests_note_served(struct kv_client *client);
 

@@ -1,4 +1,5 @@
 /* A request from its submission to its answer: its lists, its deadline, and a guest's way home. */
+#include "base/assert.h"
 #include "base/memory.h"
 #include "base/numbers.h"
 #include "range/lanes/lanes.h"
@@ -58,11 +59,19 @@ static void withdraw(struct pending *pending) {
     list_remove(&pending->link);
 }
 
+static void forget_left(struct pending *pending) {
+    if (!pending->left) return;
+    ASSERT(idmap_remove(&pending->left->returned_by_id, pending->left_id) == &pending->by_left_id);
+    list_remove(&pending->in_left);
+    pending->left = NULL;
+}
+
 void kv_pending_finish(struct pending *pending, const struct router_reply *reply) {
     static const char doubt[] = "the node that had the write did not say what became of it, and a "
                                 "second attempt has failed";
     struct kv_client *client = pending->home;
     withdraw(pending);
+    forget_left(pending);
     client->outstanding--;
     if (pending->in_doubt && reply->code != ROUTER_OK && reply->code != ROUTER_UNKNOWN)
         pending->done(pending->ctx,
@@ -110,6 +119,23 @@ void kv_guests_return(struct list_node *pendings, bool were_sent) {
     }
 }
 
+static void return_from_silence(struct kv_client *client) {
+    LIST_FOR_EACH_SAFE (link, &client->sent) {
+        struct pending *pending = CONTAINER_OF(link, struct pending, link);
+        uint64_t id = pending->id;
+        if (!kv_guest_return(pending, true)) continue;
+        pending->left = client;
+        pending->left_id = id;
+        list_push_back(&client->returned, &pending->in_left);
+        idmap_put(&client->returned_by_id, &pending->by_left_id, id);
+    }
+}
+
+void kv_guests_forget_returned(struct kv_client *client) {
+    while (!list_empty(&client->returned))
+        forget_left(CONTAINER_OF(client->returned.next, struct pending, in_left));
+}
+
 void kv_guest_note_sent(struct kv_client *client, struct pending *pending, uint64_t now_us) {
     uint64_t half_us = pending->deadline_us > now_us ? (pending->deadline_us - now_us) / 2 : 0;
     uint64_t at_us = now_us + min_u64(max_u64(half_us, RETURN_US_MIN), KV_CLIENT_SILENCE_US);
@@ -149,7 +175,7 @@ void kv_silence_fire(struct rpc_timer *timer) {
     client->silent_at_us = 0;
     client->silent = client->guests_sent > 0;
     client->events->on_silent(client->events_ctx);
-    kv_guests_return(&client->sent, true);
+    return_from_silence(client);
     kv_guests_return(&client->unsent, false);
 }
 

@@ -168,11 +168,24 @@ static void finish_hold(struct pending *pending, const Flotilla__V1__PipeReply *
     buf_done(&error);
 }
 
+/* Only a success counts. Any other reply leaves the call to the attempt at its home. */
+static void on_late_reply(struct kv_client *client, const Flotilla__V1__PipeReply *reply) {
+    struct idmap_node *node = idmap_get(&client->returned_by_id, reply->id);
+    if (!node || reply->code != RPC_OK) return;
+    struct pending *pending = CONTAINER_OF(node, struct pending, by_left_id);
+    struct router_reply answer;
+    kv_reply_from_proto(&client->reply_arena, pending->request_case, false, reply, &answer);
+    if (answer.code == ROUTER_OK) kv_pending_finish(pending, &answer);
+}
+
 /* False: it shows no sign that the server can serve. */
 static bool on_reply(struct kv_client *client, const Flotilla__V1__PipeReply *reply) {
     if (reply->hint && client->events) pass_on_hint(client, reply->hint);
     struct idmap_node *node = idmap_get(&client->sent_by_id, reply->id);
-    if (!node) return reply->code == RPC_OK; /* it is answered, or has returned to its home */
+    if (!node) { /* it is answered, or has returned to its home */
+        on_late_reply(client, reply);
+        return reply->code == RPC_OK;
+    }
     struct pending *pending = CONTAINER_OF(node, struct pending, by_id);
     if (kv_request_is_of_hold(pending->request_case) && reply->code == RPC_OK) {
         finish_hold(pending, reply);
@@ -265,6 +278,7 @@ static void on_pipe_close(void *ctx, struct rpc_stream *stream, const struct rpc
     client->pipe_open = client->silent = false;
     client->silent_at_us = 0;
     if (client->events && !client->closing) client->events->on_close(client->events_ctx);
+    kv_guests_forget_returned(client);
     kv_guests_return(&client->sent, true);
     kv_guests_return(&client->unsent, false);
     fail_sent(client, status->text);

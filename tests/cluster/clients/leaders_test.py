@@ -124,6 +124,24 @@ class Plain(unittest.TestCase):
             self.assertLessEqual(dropper.passed["request"], before + 1, driver.language)
         self.with_given_leader(scenario)
 
+    def test_a_late_answer_of_a_silent_leader_counts(self):
+        """The second attempt, at the home, never gets one."""
+        def scenario(language, home, leader):
+            with Driver(language, f"{home.address},{leader.address}", FAR_DEADLINE_MS) as driver:
+                go_through(driver, leader, UNADVERTISED)
+                key = fresh(UNADVERTISED) + "-late"
+                home.hold_answers()
+                leader.hold_answers()
+                driver.send(f"reserve {key} 9 -")
+                wait_until("the call goes home", lambda: home.requests_with(key))
+                leader.pass_answers()
+                self.assertEqual(driver.read(), "ok 1")
+                self.assertEqual((leader.requests_with(key), home.requests_with(key)), (1, 1))
+                home.pass_answers()
+                driver.expect(f"get {key}", "ok 1")
+        each(scenario, ROUTING, [self.dropper(HOME) for _ in ROUTING],
+             [self.dropper(UNADVERTISED) for _ in ROUTING])
+
     def test_no_call_waits_for_a_connection(self):
         hole = self.enterContext(socket.create_server(("127.0.0.1", free_port())))
         hole.setblocking(False)

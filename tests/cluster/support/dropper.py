@@ -1,13 +1,16 @@
-"""A plaintext gRPC proxy on loopback that loses one chosen message, and its connection with it."""
+"""A plaintext gRPC proxy on loopback that loses one chosen message, and its connection with it.
+It can also delay answers."""
 
 import contextlib
 import socket
 import threading
+import time
 
 import cluster
 
 PREFACE_BYTES = 24
 HEADER_BYTES = 9
+STREAM_ID = slice(5, 9)  # of a header; 0 is the connection itself
 DATA = 0
 
 
@@ -19,6 +22,9 @@ class Dropper:
         self.lock = threading.Lock()
         self.passed = {"request": 0, "answer": 0}
         self.swallows = False  # all messages vanish, while connections stay and answer pings
+        self.latency_s = 0  # of each answer
+        self.requests = []  # what has passed
+        self.held = None  # a list of (sink, frame), while answers are held
         self.drop(None, 0)
         threading.Thread(target=self._accept, daemon=True).start()
 
@@ -33,6 +39,21 @@ class Dropper:
         self.drop(None, 0)
         return dropped
 
+    def hold_answers(self):
+        """Connections stay, and answer pings."""
+        with self.lock:
+            self.held = []
+
+    def pass_answers(self):
+        with self.lock:
+            for sink, frame in self.held:
+                with contextlib.suppress(OSError):  # its client has left
+                    sink.sendall(frame)
+            self.held = None
+
+    def requests_with(self, text):
+        return sum(text.encode() in request for request in list(self.requests))
+
     def close(self):
         self.listener.shutdown(socket.SHUT_RDWR)
         self.listener.close()
@@ -45,6 +66,17 @@ class Dropper:
                 return False
             self.passed[kind] += 1
             return True
+
+    def _send(self, sink, kind, header, body):
+        if header[3] == DATA and kind == "request":
+            self.requests.append(body)
+        elif header[3] == DATA and self.latency_s:
+            time.sleep(self.latency_s)
+        with self.lock:
+            if self.held is not None and kind == "answer" and any(header[STREAM_ID]):
+                self.held.append((sink, header + body))
+                return
+        sink.sendall(header + body)
 
     def _accept(self):
         with contextlib.suppress(OSError):  # closed
@@ -70,7 +102,7 @@ class Dropper:
                 if header[3] == DATA and body and not self._passes(kind):
                     break
                 if not (header[3] == DATA and self.swallows):
-                    sink.sendall(header + body)
+                    self._send(sink, kind, header, body)
         for end in source, sink:
             with contextlib.suppress(OSError):
                 end.shutdown(socket.SHUT_RDWR)
