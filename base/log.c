@@ -41,7 +41,8 @@ void log_set_user_keys(bool shown) {
     user_keys_shown = shown;
 }
 
-/* "2026-11-21T03:04:05.678901Z info event " into the line; returns its length. */
+/* "2026-11-21T03:04:05.678901Z info event " into the line, after any priority for the journal;
+ * returns its length. */
 static size_t write_prefix(char *line, size_t size, enum log_level level, const char *event) {
     struct timespec now;
     struct tm utc;
@@ -49,7 +50,8 @@ static size_t write_prefix(char *line, size_t size, enum log_level level, const 
         now = (struct timespec){0};
         utc = (struct tm){.tm_mday = 1, .tm_year = 70};
     }
-    size_t len = strftime(line, size, "%Y-%m-%dT%H:%M:%S", &utc);
+    size_t len = (size_t)(stpcpy(line, log_output_priority(level)) - line);
+    len += strftime(line + len, size - len, "%Y-%m-%dT%H:%M:%S", &utc);
     int added = snprintf(line + len, size - len, ".%06ldZ %s %s ", now.tv_nsec / 1000,
                          level_names[level], event);
     return len + (added > 0 ? (size_t)added : 0);

@@ -124,7 +124,8 @@ int common_load(const struct config_table *table, const struct command_args *arg
 }
 
 void common_complain(const char *command, const struct buf *sentence) {
-    output_message("flotilla %s: %.*s", command, (int)sentence->len, (const char *)sentence->data);
+    output_message_at(LOG_ERROR, "flotilla %s: %.*s", command, (int)sentence->len,
+                      (const char *)sentence->data);
 }
 
 void common_complain_text(const char *command, const char *format, ...) {

@@ -34,6 +34,7 @@ static int leave(int code) {
 
 int main(int argument_count, char **arguments) {
     signals_block();
+    log_output_detect_journal();
     descriptors_raise();
     int code = commands_run(argument_count - 1, arguments + 1);
     security_log_out();

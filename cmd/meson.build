@@ -128,6 +128,7 @@ cmd_sources = files(
   'server/plaintext.c',
   'server/identity/roster_file.c',
   'server/router.c',
+  'server/systemd.c',
   'server/identity/security_past.c',
   'shell/shell.c',
   'shell/shell_child.c',

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "clients/c/flotilla.h"
+#include "cmd/cli/output.h"
 #include "cmd/cli/password.h"
 #include "cmd/server/cluster_age.h"
 #include "rpc/security/login/login.h"
@@ -58,10 +59,10 @@ static enum status check_age(const char *command, const char *option, const char
     enum cluster_age age = cluster_age_ask(addresses, AGE_PATIENCE_US, &why);
     if (age == CLUSTER_AGE_BEFORE_TLS) {
         applied.insecure = true;
-        fprintf(stderr,
-                "flotilla %s: WARNING: plaintext to %s, a cluster from before TLS, which the whole "
-                "network may read and write; see docs/security.md\n",
-                command, addresses);
+        output_message(
+            "flotilla %s: WARNING: plaintext to %s, a cluster from before TLS, which the whole "
+            "network may read and write; see docs/security.md",
+            command, addresses);
     } else {
         buf_printf(error,
                    "--%s %s is not a loopback address: give --certs-dir for TLS, or --insecure for "

@@ -24,12 +24,15 @@ struct signals {
     struct rpc_task task;
 };
 
+static void (*tell_of_hangup)(void); /* NULL: SIGHUP ends the process */
+
 static sigset_t watched_set(void) {
     sigset_t set;
     sigemptyset(&set);
     sigaddset(&set, SIGTERM);
     sigaddset(&set, SIGINT);
     sigaddset(&set, SIGNAL_END);
+    if (tell_of_hangup) sigaddset(&set, SIGHUP);
     return set;
 }
 
@@ -37,6 +40,12 @@ void signals_block(void) {
     sigset_t set = watched_set();
     ASSERT(pthread_sigmask(SIG_BLOCK, &set, NULL) == 0);
     ASSERT(signal(SIGPIPE, SIG_IGN) != SIG_ERR);
+}
+
+void signals_ignore_hangups(void (*tell)(void)) {
+    if (isatty(STDERR_FILENO)) return;
+    tell_of_hangup = tell;
+    signals_block();
 }
 
 void signals_unblock(void) {
@@ -72,6 +81,10 @@ static void *wait_for_signals(void *ctx) {
         ASSERT(sigwait(&set, &number) == 0);
         if (number == SIGNAL_END) {
             if (atomic_load(&signals->ending)) return NULL;
+            continue;
+        }
+        if (number == SIGHUP) {
+            tell_of_hangup();
             continue;
         }
         if (atomic_fetch_add(&signals->count, 1) + 1 >= SIGNALS_TO_INSIST) _exit(128 + number);

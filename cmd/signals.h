@@ -15,7 +15,11 @@ struct signals;
 /* Before any thread is started: blocks the two signals (threads inherit that) and ignores SIGPIPE,
  * so that a reader of the log who leaves does not end the process. */
 void signals_block(void);
-/* Where nobody watches them: the two signals end the process again, until signals_block. */
+/* For a command that runs as a service, before any thread is started: SIGHUP, which log rotation
+ * and certificate hooks send by habit, only calls `tell`, on the thread of signals_watch. If
+ * standard error is a terminal, the signal means that it has closed, and still ends the process. */
+void signals_ignore_hangups(void (*tell)(void));
+/* Where nobody watches them: SIGTERM and SIGINT end the process again, until signals_block. */
 void signals_unblock(void);
 /* One of the two has come and nobody has taken it: for waits before there is a loop. */
 bool signals_pending(void);

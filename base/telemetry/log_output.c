@@ -3,13 +3,14 @@
 #include "base/telemetry/log_output.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <poll.h>
 #include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
-
-#include "base/log.h"
 
 #define FLUSH_PATIENCE_S 1
 
@@ -20,6 +21,7 @@ struct metric metric_log_lines_dropped_total = {
     .kind = METRIC_COUNTER};
 
 static int log_fd = STDERR_FILENO;
+static bool is_journal;
 static _Thread_local bool is_writer; /* its notice of a gap must not be dropped */
 
 /* Callers fill one buffer while the thread writes the other. */
@@ -34,6 +36,28 @@ static struct {
 
 void log_set_fd(int fd) {
     log_fd = fd;
+}
+
+/* The variable is inherited by processes whose output goes elsewhere, so it names the stream by its
+ * device and inode (systemd.exec(5)). */
+void log_output_detect_journal(void) {
+    const char *journal = getenv("JOURNAL_STREAM");
+    struct stat file;
+    char stream[sizeof("18446744073709551615:18446744073709551615")];
+    is_journal = false;
+    if (!journal || fstat(log_fd, &file) != 0) return;
+    (void)snprintf(stream, sizeof(stream), "%" PRIu64 ":%" PRIu64, (uint64_t)file.st_dev,
+                   (uint64_t)file.st_ino); /* it fits */
+    is_journal = strcmp(journal, stream) == 0;
+}
+
+const char *log_output_priority(enum log_level level) {
+    static const char *const prefixes[] = {[LOG_DEBUG] = "<7>",
+                                           [LOG_INFO] = "<6>",
+                                           [LOG_WARN] = "<4>",
+                                           [LOG_ERROR] = "<3>",
+                                           [LOG_NONE] = ""};
+    return is_journal ? prefixes[level] : "";
 }
 
 /* One write(2) for each line, so that those of processes that share a pipe do not mix. */

@@ -6,6 +6,7 @@
 #ifndef FLOTILLA_BASE_TELEMETRY_LOG_OUTPUT_H
 #define FLOTILLA_BASE_TELEMETRY_LOG_OUTPUT_H
 
+#include "base/log.h"
 #include "base/slice.h"
 #include "base/status.h"
 #include "base/telemetry/metrics.h"
@@ -17,6 +18,11 @@ extern struct metric metric_log_lines_dropped_total;
 /* From now on, no caller waits for a reader. Call it once. IO with a sentence: the thread cannot
  * start. */
 enum status log_output_start(struct buf *error) MUST_CHECK;
+/* Finds out whether the log goes to systemd's journal. Call it before there are other threads. */
+void log_output_detect_journal(void);
+/* What a line of that level begins with: its priority for the journal, such as "<4>", or else "".
+ */
+const char *log_output_priority(enum log_level level);
 void log_output_line(struct slice line); /* with its line ending */
 /* Waits until the queue is written, but for a second at most. Call it before the process ends. */
 void log_output_flush(void);

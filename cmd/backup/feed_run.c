@@ -224,9 +224,9 @@ static uint64_t tick(void *ctx, uint64_t now_us) {
     const uint64_t due_us = backup_feed_tick(run->feed, now_us);
     const struct backup_feed_report report = backup_feed_report(run->feed);
     if (report.started && !run->announced)
-        common_complain_text(COMMAND, "feed %s %s after version %" PRIu64 " (%s)", run->config.name,
-                             report.resumed ? "continues" : "begins", report.start_ts,
-                             moment_format(report.start_ts).text);
+        job_inform(COMMAND, "feed %s %s after version %" PRIu64 " (%s)", run->config.name,
+                   report.resumed ? "continues" : "begins", report.start_ts,
+                   moment_format(report.start_ts).text);
     run->announced = report.started;
     run->progress.rows = report.event_count;
     run->progress.bytes = report.event_bytes;
@@ -285,6 +285,7 @@ static int run_feed(struct job *job, void *values) {
 
 static int cmd_feed_run(const struct command_args *args) {
     struct feed_options options = {0};
+    job_ignore_hangups();
     return job_main(args, &options, &options.job, run_feed);
 }
 

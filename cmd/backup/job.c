@@ -1,5 +1,8 @@
 #include "cmd/backup/job.h"
 
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "backup/io/control.h"
@@ -15,6 +18,7 @@
 #include "base/telemetry/log_output.h"
 #include "cmd/admin/admin.h"
 #include "cmd/backup/scratch.h"
+#include "cmd/cli/output.h"
 #include "cmd/signals.h"
 
 #define PATIENCE_US 30000000u
@@ -46,13 +50,23 @@ static struct running_job *running_of(struct job *job) {
 
 /* ---- the loop ---- */
 
+void job_inform(const char *command, const char *format, ...) {
+    char *sentence;
+    va_list arguments;
+    va_start(arguments, format);
+    if (vasprintf(&sentence, format, arguments) < 0) sentence = NULL;
+    va_end(arguments);
+    output_message_at(LOG_INFO, "flotilla %s: %s", command, sentence ? sentence : format);
+    free(sentence);
+}
+
 void job_warn_of_retry(struct job *job, const char *reason) {
     struct running_job *running = running_of(job);
     uint64_t now_us = rpc_loop_now_us(job->loop);
     if (reason) running->troubled_us = now_us;
     if (running->warn_at_us > 0 && now_us >= running->troubled_us + RECOVERED_US) {
         running->warn_at_us = 0;
-        common_complain_text(job->command, "working again");
+        job_inform(job->command, "working again");
     }
     if (!reason || now_us < running->warn_at_us) return;
     running->warn_at_us = now_us + WARN_EVERY_US;
@@ -94,6 +108,14 @@ static void caught(void *ctx, uint32_t number) {
     common_complain_text(running->job.command, "interrupted");
     log_output_flush();
     _exit(CMD_FAILED);
+}
+
+static void tell_of_hangup(void) {
+    output_message("flotilla: SIGHUP is ignored; restart the command to change its options");
+}
+
+void job_ignore_hangups(void) {
+    signals_ignore_hangups(tell_of_hangup);
 }
 
 /* ---- the cluster ---- */

@@ -91,6 +91,12 @@ struct backup_archive *job_archive_new(const struct job *job);
 /* The ports of a restore, which are the job's. The archive is NULL without an open target. */
 struct backup_restore_config job_restore_config(struct job *job);
 
+/* For a job that runs as a service: signals_ignore_hangups. Call it before job_main. */
+void job_ignore_hangups(void);
+
+/* As common_complain_text, for news that is no trouble: the journal does not get it as a warning.
+ */
+void job_inform(const char *command, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Tells the user now and then why the job makes no progress, and when it does again. NULL: it does.
  */
 void job_warn_of_retry(struct job *job, const char *reason);

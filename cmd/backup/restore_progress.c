@@ -1,6 +1,6 @@
 #include "cmd/backup/restore_progress.h"
 
-#include "cmd/common.h"
+#include "cmd/backup/job.h"
 
 void restore_progress_init(struct restore_progress *progress, const char *command, bool is_shared) {
     *progress = (struct restore_progress){command, is_shared};
@@ -28,8 +28,7 @@ void restore_progress_show(struct restore_progress *progress,
     if (report->over) return;
     count_checked(&progress->checking, report);
     if (report->spreading && !progress->told_of_spread)
-        common_complain_text(progress->command,
-                             "waiting while the empty ranges spread over the nodes");
+        job_inform(progress->command, "waiting while the empty ranges spread over the nodes");
     progress->told_of_spread |= report->spreading;
     bool checks = report->range_count == 0 && report->row_bytes == 0 && progress->checking.rows > 0;
     if (!report->spreading) progress_show(checks ? &progress->checking : importing);

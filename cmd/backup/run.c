@@ -103,16 +103,16 @@ static void print_moment(struct run *run, const struct backup_agent_report *repo
 
 static void tell_news(struct run *run, const struct backup_agent_report *report) {
     if (report->continues && !run->told_continues)
-        common_complain_text(run_table.command, "continuing the full copy that another run began");
+        job_inform(run_table.command, "continuing the full copy that another run began");
     if (report->awaits_others && !run->told_of_others)
-        common_complain_text(run_table.command,
-                             "waiting for the other processes; it takes over their ranges if they "
-                             "store nothing for three intervals");
+        job_inform(run_table.command,
+                   "waiting for the other processes; it takes over their ranges if they "
+                   "store nothing for three intervals");
     run->told_continues = report->continues;
     run->told_of_others |= report->awaits_others;
     if (backup_archive_is_new(run->archive) && !run->told_new && !report->continues)
-        common_complain_text(run_table.command, "beginning a new backup, because %s holds none",
-                             run->options->job.url);
+        job_inform(run_table.command, "beginning a new backup, because %s holds none",
+                   run->options->job.url);
     run->told_new = backup_archive_is_new(run->archive);
     if (report->history_ts && !run->told_gap)
         common_complain_text(run_table.command,
@@ -220,6 +220,7 @@ static int back_up(struct job *job, void *values) {
 
 static int run_command(const struct command_args *args) {
     struct run_options options = {0};
+    job_ignore_hangups();
     return job_main(args, &options, &options.job, back_up);
 }
 

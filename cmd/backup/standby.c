@@ -128,7 +128,7 @@ static void tell_progress(struct run *run, enum backup_activity before) {
         [BACKUP_UNDOING] = "removing half an increment, which reads all keys"};
     const struct backup_standby_report *report = &run->report;
     const enum backup_activity now = report->activity;
-    if (now != before && texts[now]) common_complain_text(run->job->command, "%s", texts[now]);
+    if (now != before && texts[now]) job_inform(run->job->command, "%s", texts[now]);
     if (now == BACKUP_COPYING || before == BACKUP_COPYING)
         restore_progress_show(&run->progress, &report->copy);
     if (before == BACKUP_COPYING && now != before && report->copy.status == STATUS_OK)
@@ -161,7 +161,7 @@ static uint64_t tick(void *ctx, uint64_t now_us) {
 
 static void print_promotion(const struct run *run) {
     const char *command = run->job->command;
-    if (run->report.was_promoted) common_complain_text(command, "it was promoted before");
+    if (run->report.was_promoted) job_inform(command, "it was promoted before");
     print_moment(run, "promoted; the cluster is open, as of");
     if (!run->options->json)
         puts(run->report.role.is_planned
@@ -232,7 +232,7 @@ static int conclude(const struct run *run) {
     if (task == BACKUP_PROMOTE) print_promotion(run);
     if (task >= BACKUP_SWITCH) print_switch(run->options, report);
     if (task == BACKUP_FOLLOW && report->own.over)
-        common_complain_text(run->job->command, "a promotion has taken over, so following ends");
+        job_inform(run->job->command, "a promotion has taken over, so following ends");
     return CMD_OK;
 }
 
@@ -280,6 +280,7 @@ static int run_command(const struct command_args *args) {
     struct options options = {.task = args->table == &follow_table    ? BACKUP_FOLLOW
                                       : args->table == &promote_table ? BACKUP_PROMOTE
                                                                       : BACKUP_SWITCH};
+    if (options.task == BACKUP_FOLLOW) job_ignore_hangups();
     return job_main(args, &options, &options.job, run_task);
 }
 

@@ -31,13 +31,14 @@ void output_append_id(struct buf *line, const char *id) {
         buf_append(line, slice_from_text(id));
 }
 
-void output_message(const char *format, ...) {
+void output_message_at(enum log_level level, const char *format, ...) {
     char *text = NULL;
     va_list arguments;
     va_start(arguments, format);
     if (vasprintf(&text, format, arguments) < 0) text = NULL;
     va_end(arguments);
     struct buf shown = {0};
+    buf_append(&shown, slice_from_text(log_output_priority(level)));
     printable_append(&shown, slice_from_text(text ? text : format));
     buf_append_byte(&shown, '\n');
     log_output_line(slice_from_buf(&shown));

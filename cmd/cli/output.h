@@ -3,6 +3,7 @@
 #ifndef FLOTILLA_CMD_CLI_OUTPUT_H
 #define FLOTILLA_CMD_CLI_OUTPUT_H
 
+#include "base/log.h"
 #include "base/slice.h"
 
 enum output_form {
@@ -15,7 +16,10 @@ bool output_data(struct slice data, enum output_form form);
 /* Appends an id to a line that is meant for standard output. */
 void output_append_id(struct buf *line, const char *id);
 /* Writes one line to standard error, and ends it. It is escaped in a file too, since people read
- * that file at a terminal later. */
-void output_message(const char *format, ...) __attribute__((format(printf, 1, 2)));
+ * that file at a terminal later. The level is only its priority in systemd's journal. */
+void output_message_at(enum log_level level, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* The same for a warning. */
+#define output_message(...) output_message_at(LOG_WARN, __VA_ARGS__)
 
 #endif

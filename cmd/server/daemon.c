@@ -1,11 +1,8 @@
 #include "cmd/server/daemon.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
@@ -17,6 +14,7 @@
 #include "cmd/server/client_loops.h"
 #include "cmd/server/isolation_watch.h"
 #include "cmd/server/startup.h"
+#include "cmd/server/systemd.h"
 #include "cmd/signals.h"
 #include "etcd/json/api.h"
 #include "etcd/server/gateway.h"
@@ -29,6 +27,8 @@
 #include "rpc/security/tls/loopback.h"
 #include "rpc/security/tls/tls.h"
 #include "rpc/standard/services.h"
+
+#define WAITING_LOOK_US 1000000u
 
 static struct trace_file *trace_file;
 
@@ -308,20 +308,11 @@ static enum status serve_etcd(struct daemon *daemon, struct buf *error) {
     return status == STATUS_OK ? serve_etcd_json(daemon, error) : status;
 }
 
-/* The protocol of sd_notify(3). The variable may be inherited from a service that has ended, so a
- * failure stops nothing. */
-static void notify_systemd(struct slice state) {
-    const char *name = getenv("NOTIFY_SOCKET");
-    struct sockaddr_un to = {.sun_family = AF_UNIX};
-    size_t len = name ? strnlen(name, sizeof(to.sun_path)) : 0;
-    if (len == 0) return;
-    memcpy(to.sun_path, name, len);
-    if (name[0] == '@') to.sun_path[0] = '\0'; /* an abstract socket */
-    socklen_t to_len = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len);
-    int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (fd < 0 || sendto(fd, state.data, state.len, 0, (struct sockaddr *)&to, to_len) < 0)
-        log_warn("systemd_not_notified", "socket=%s error=\"%s\"", name, strerror(errno));
-    if (fd >= 0) (void)close(fd); /* a datagram has left or not */
+static void note_waiting(struct rpc_timer *timer) {
+    struct daemon *daemon = CONTAINER_OF(timer, struct daemon, waiting_timer);
+    if (daemon->state != DAEMON_STARTING) return;
+    systemd_note_waiting();
+    rpc_timer_start(daemon->loop, timer, rpc_loop_now_us(daemon->loop) + WAITING_LOOK_US);
 }
 
 enum status daemon_ready(struct daemon *daemon, const char *fields, struct buf *error) {
@@ -332,7 +323,7 @@ enum status daemon_ready(struct daemon *daemon, const char *fields, struct buf *
     watch_isolation(daemon);
     log_info("ready", "%s%saddress=%s", fields, fields[0] ? " " : "", address);
     status = file[0] ? common_write_file(file, address, error) : STATUS_OK;
-    if (status == STATUS_OK) notify_systemd(SLICE_LITERAL("READY=1"));
+    if (status == STATUS_OK) systemd_tell_ready();
     return status;
 }
 
@@ -366,6 +357,10 @@ void daemon_drain(void *ctx) {
         gateway_drain(daemon->gateway, drain_native, daemon);
     else
         drain_native(daemon);
+}
+
+static void log_hangup(void) {
+    log_warn("sighup_ignored", "hint=\"restart the server to change its options\"");
 }
 
 static void signal_caught(void *ctx, uint32_t number) {
@@ -445,11 +440,15 @@ static void close_all(struct daemon *daemon) {
 int daemon_main(struct daemon *daemon, const struct command_args *args) {
     const struct config_table *table = daemon->role->table;
     struct buf error = {0};
+    signals_ignore_hangups(log_hangup);
     int loaded = common_load(table, args, daemon->common, daemon->common);
     if (loaded != COMMON_GO_ON) return loaded;
     enum status status = open_all(daemon, &error);
     if (status == STATUS_OK) {
+        daemon->waiting_timer.fire = note_waiting;
+        note_waiting(&daemon->waiting_timer);
         rpc_loop_run(daemon->loop);
+        rpc_timer_stop(daemon->loop, &daemon->waiting_timer);
     } else if (status != STATUS_SHUTDOWN) {
         common_complain(table->command, &error);
         daemon->exit_code = common_exit_code(status);

@@ -123,6 +123,7 @@ struct daemon {
     struct storage_engine *engine;
     struct rpc_loop *loop;
     struct signals *signals;
+    struct rpc_timer waiting_timer; /* runs from `begin` until the server is ready */
     struct rpc_server *server;
     struct rpc_health *health;
     struct rpc_reflection *reflection;

@@ -26,6 +26,7 @@
 #include "cmd/server/identity/roster_file.h"
 #include "cmd/server/node_options.h"
 #include "cmd/server/startup.h"
+#include "cmd/server/systemd.h"
 #include "cmd/signals.h"
 #include "leases/reaper.h"
 #include "placement/forgotten.h"
@@ -357,6 +358,12 @@ out:
 
 /* ---- opening ---- */
 
+/* Called before each attempt to get a certificate. */
+static bool is_join_interrupted(void) {
+    systemd_note_waiting();
+    return signals_pending();
+}
+
 /* SHUTDOWN: a signal came while it waited for placement. */
 static enum status obtain_certificate(const struct node_options *options, struct buf *error) {
     const struct join_config config = {
@@ -364,7 +371,7 @@ static enum status obtain_certificate(const struct node_options *options, struct
         .placement = options->placement,
         .address = options->advertise[0] ? options->advertise : options->daemon.listen,
         .certs_dir = options->common.security.certs_dir,
-        .interrupted = signals_pending,
+        .interrupted = is_join_interrupted,
     };
     if (!config.token[0]) return STATUS_OK;
     if (!config.certs_dir[0]) {

@@ -1,6 +1,7 @@
 #include "base/log.h"
 #include "cmd/server/cluster_age.h"
 #include "cmd/server/startup.h"
+#include "cmd/server/systemd.h"
 #include "cmd/signals.h"
 #include "rpc/metrics.h"
 #include "rpc/security/tls/loopback.h"
@@ -38,6 +39,7 @@ static enum cluster_age await_age(const char *placement) {
     struct buf why = {0};
     enum cluster_age age = cluster_age_ask(placement, 0, &why);
     while (age == CLUSTER_AGE_UNANSWERED && !signals_pending()) {
+        systemd_note_waiting();
         log_warn("placement_waiting",
                  "what=cluster_age members=%s reason=\"%.*s\" hint=\"only a cluster that predates "
                  "TLS may listen beyond loopback without --certs-dir or --insecure\"",

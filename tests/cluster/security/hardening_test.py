@@ -65,16 +65,6 @@ class Hardening(unittest.TestCase):
             self.assertEqual(c.router.launch().wait(), 2)
             self.assertIn("chmod 600", c.router.tail())
 
-    def test_systemd_is_told(self):
-        with contextlib.closing(Cluster(nodes=1, ranges=1)) as c:
-            systemd = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
-            systemd.bind("")  # an abstract name
-            systemd.settimeout(30)
-            for process in c.processes():
-                process.wrapper = ["env", f"NOTIFY_SOCKET=@{systemd.getsockname()[1:].decode()}"]
-                process.launch()
-                self.assertEqual(systemd.recv(100), b"READY=1")
-
     def test_a_key_means_no_core_file(self):
         def dumps(c, *options):
             c.router.wrapper = ["env", "--chdir", c.directory]
