@@ -7,7 +7,7 @@ source .dev/bare_roots.sh
 command_help() {
     cat <<'TEXT'
 ./dev package [--test [--by-hand]]
-./dev package --archive [--test]
+./dev package --archive [--test [--by-hand]]
 
 Builds flotilla, libflotilla1, libflotilla-dev and flotilla-bench into build/package/, from a copy
 of the tree, and runs lintian. Beside them it puts an archive of the same program, for any Linux
@@ -18,9 +18,11 @@ lintian finds no error and the tests, if asked for, pass. docs/deploy.md tells h
     --archive   builds only the archive, from build/production/, without debhelper and lintian
     --test      as root: installs, starts, upgrades, removes and purges the packages in a clean
                 Debian 12, which stays in build/package-root/. Runs the archive in a bare Debian 12
-                and 13, and with micromamba on glibc 2.34; these stay in ~/.cache/flotilla/.
-                Debian comes from this machine's apt sources.
-    --by-hand   starts the units' command lines without systemd, also where systemd-nspawn can run
+                and 13, and with micromamba on glibc 2.34. Follows the steps of `flotilla setup` in
+                containers that boot systemd, and reboots them. These systems stay in
+                ~/.cache/flotilla/. Debian comes from this machine's apt sources.
+    --by-hand   boots no container: starts the packages' command lines without systemd, and leaves
+                out the steps of `flotilla setup`. Use it where systemd-nspawn cannot run.
 TEXT
 }
 
@@ -82,16 +84,23 @@ test_archive() { # archive
         die "the test of the archive failed; see above"
 }
 
+test_under_systemd() { # archive
+    bootable_debian
+    say "Following the steps of flotilla setup under systemd"
+    tests/package/under_systemd.py "$1" "$cache/bare-systemd-bookworm/root" >&2 ||
+        die "the test under systemd failed; see above. Where no container can boot, add --by-hand"
+}
+
 command_run() {
     local version archive alone="" test="" tested=null
-    [[ $* =~ ^(--test( --by-hand)?|--archive( --test)?|--test\ --archive)?$ ]] ||
+    [[ $* =~ ^(--test( --by-hand)?|--archive( --test( --by-hand)?)?|--test\ --archive)?$ ]] ||
         die "package: unexpected arguments '$*'; see ./dev package --help"
     [[ $* != *--archive* ]] || alone=yes
     [[ $* != *--test* ]] || test=yes
     [[ -z $test || $(id -u) -eq 0 ]] || die "package: a clean root needs root; run sudo ./dev package $*"
     version=$(cmd/version.sh .)
     if [[ -n $alone ]]; then
-        need "$packages_build $packages_archive ${test:+debootstrap iproute2}"
+        need "$packages_build $packages_archive ${test:+$packages_package_test}"
         build_production cmd/flotilla
         archive=$(build_archive build/production/cmd/flotilla) || exit
     else
@@ -106,6 +115,11 @@ command_run() {
     fi
     if [[ -n $test ]]; then
         test_archive "$archive"
+        if [[ $* == *--by-hand* ]]; then
+            say "The steps of flotilla setup are not tried: that needs systemd"
+        else
+            test_under_systemd "$archive"
+        fi
         tested=true
     fi
     echo "{\"version\":\"$version\",\"directory\":\"build/package\",\"archive\":\"$archive\",\"tested\":$tested}"
