@@ -555,8 +555,10 @@ void router_txn_end_hold(struct router_txn *txn, const struct router_hold_end *h
         end(txn, ROUTER_TXN_TOO_LARGE, SLICE_LITERAL("a transaction can end at most 16 holds"));
         return;
     }
-    if (!txn->hold_ends) txn->hold_ends = arena_alloc(&txn->arena, sizeof(*txn->hold_ends));
-    txn->hold_ends->list.admin = false;
+    if (!txn->hold_ends) {
+        txn->hold_ends = arena_alloc(&txn->arena, sizeof(*txn->hold_ends));
+        *txn->hold_ends = (struct buffered_hold_ends){0};
+    }
     txn->hold_ends->list.items[count] = *hold_end;
     txn->hold_ends->list.count = count + 1;
     txn->hold_ends->serials[count] = ++txn->writes.serial;

@@ -288,12 +288,12 @@ class EveryCall(unittest.TestCase):
                 mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as program:
             known = {path.decode() for path in METHODS.findall(program)}
         known |= {OWN + name for name in kv.DESCRIPTOR.services_by_name["KeyValue"].methods_by_name}
-        self.assertEqual(
-            {call.path for call in CALLS} | REFUSED_TO_ALL | WITHOUT_LOGIN | DESCRIBE_THE_API, known)
-        for method, message, others in (("Pipe", kv.PipeCall, set()),
-                                        ("Transact", kv.TransactRequest, STEPS_WITHOUT_KEYS)):
-            self.assertEqual({call.part for call in CALLS if call.path == OWN + method} | others,
-                             {field.name for field in message.DESCRIPTOR.oneofs[0].fields})
+        listed = {call.path for call in CALLS}
+        self.assertEqual(listed | REFUSED_TO_ALL | WITHOUT_LOGIN | DESCRIBE_THE_API, known)
+        for method, message in ("Pipe", kv.PipeCall), ("Transact", kv.TransactRequest):
+            parts = {field.name for field in message.DESCRIPTOR.oneofs[0].fields}
+            self.assertEqual({call.part for call in CALLS if call.path == OWN + method},
+                             parts - STEPS_WITHOUT_KEYS)
 
     def test_a_caller_without_a_name_is_refused(self) -> None:
         for path in {call.path for call in CALLS} | REFUSED_TO_ALL:

@@ -199,8 +199,8 @@ class Audit(unittest.TestCase):
         expected = [("user:root", "add", "a/audited/2"), ("user:clerk", "export", "a/"),
                     ("user:root", "export", "a/audited/1"), ("user:root", "delete", "a/audited/2")]
         wait_until("all is written", lambda: expected[-1] in audited("router"))
-        self.assertEqual([r for r in audited("router") if r[2] not in ("a/audited/0", "z/released")],
-                         expected)
+        earlier = ("a/audited/0", "z/released")
+        self.assertEqual([r for r in audited("router") if r[2] not in earlier], expected)
         self.assertEqual(feed("root", "all", "").returncode, 0)
         self.assertEqual(run("root", "backup", "run", "--to", c.path("backup")).returncode, 0)
         wait_until("the node has audited", lambda: {r[:2] for r in audited("node")} >=
