@@ -7,6 +7,7 @@ under an idempotency key, in a subclass that prints, compares and pickles as its
 import copy
 import dataclasses
 import functools
+import inspect
 from typing import Any, TypeVar
 
 R = TypeVar("R", bound="Result")
@@ -35,6 +36,25 @@ def keyed(kind: type[R]) -> type[R]:
     return kind
 
 
+def keyed_shape_of(kind: Any) -> Any:
+    """A program's own subclass gets one too, unless its constructor takes these fields itself."""
+    if kind in KEYED or kind in PLAIN:
+        return KEYED.get(kind, kind)
+    parameters = inspect.signature(kind.__init__).parameters.values()
+    if any(each.name in RECORDED or each.kind is each.VAR_KEYWORD for each in parameters):
+        return kind
+
+    def initialize(self: Result, /, *arguments: Any, **named: Any) -> None:
+        self._set({name: named.pop(name, default) for name, default in RECORDED.items()})
+        kind.__init__(self, *arguments, **named)
+
+    fields = [(name, type(default), dataclasses.field(default=default, kw_only=True))
+              for name, default in RECORDED.items()]
+    return keyed(dataclasses.make_dataclass(
+        kind.__name__, fields, bases=(kind,), init=False, eq=False, frozen=True,
+        namespace={"__init__": initialize, "__module__": kind.__module__}))
+
+
 def names_of(kind: Any) -> list[str]:
     return [field.name for field in dataclasses.fields(kind)]
 
@@ -45,15 +65,17 @@ class Result:
     __slots__ = "result", "steps_differed", "state"
 
     def __new__(cls: type[R], *_: Any, **named: Any) -> R:
-        self: R = object.__new__(KEYED.get(cls, cls) if named.keys() & RECORDED else cls)
+        self: R = object.__new__(keyed_shape_of(cls) if named.keys() & RECORDED else cls)
         if type(self) not in PLAIN:
             self._set(RECORDED)
         return self
 
     def __eq__(self, other: object) -> bool:
+        """A hold without a state, such as one that was rebuilt from its fields, matches any."""
         if not isinstance(other, Result) or self._plain() is not other._plain():
             return NotImplemented
-        return self._compared() == other._compared()
+        states = {getattr(each, "state", None) for each in (self, other)} - {None}
+        return len(states) <= 1 and self._compared() == other._compared()
 
     def __hash__(self) -> int:
         return hash(self._compared())

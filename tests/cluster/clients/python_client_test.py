@@ -38,6 +38,9 @@ class Python(unittest.TestCase):
     def test_extras(self):
         self.run_program("extras.py")
 
+    def test_shapes(self):
+        self.run_program("shapes.py")
+
     def test_wire(self):
         self.run_program("wire.py")
 
