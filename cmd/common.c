@@ -58,11 +58,28 @@ static const char *given_text(const struct config_table *table, const void *valu
     return text && text[0] ? text : NULL;
 }
 
+static bool wants_json(const struct config_table *table, const void *values) {
+    const struct config_option *option = config_find_option(table, SLICE_LITERAL("json"));
+    return option && *(const bool *)(const void *)((const char *)values + option->offset);
+}
+
+/* CMD_UNKNOWN tells a script to repeat the command. This line tells it that repeats will fail. */
+static void print_denial(const char *id_field, const char *id) {
+    cJSON *object = json_object();
+    json_add_text(object, "outcome", "unknown");
+    json_add_bool(object, "denied", true);
+    json_add_text(object, "text", "the login failed, or a permission is missing");
+    json_add_text(object, id_field, id);
+    common_print_json_take(object);
+}
+
 int common_allow_for_earlier_runs(const struct config_table *table, const void *values, int code) {
     if (code != CMD_UNAVAILABLE && code != CMD_DENIED) return code;
     const char *key = given_text(table, values, "idempotency-key");
     const char *id = key ? key : given_text(table, values, "request-id");
     if (!id) return code;
+    if (code == CMD_DENIED && wants_json(table, values))
+        print_denial(key ? "idempotency_key" : "request_id", id);
     common_complain_text(table->command,
                          "unknown whether an earlier run is committed. Run it again with "
                          "%s '%s' to find out; it is never committed twice",

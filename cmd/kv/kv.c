@@ -577,6 +577,7 @@ static int say_undecided(const struct write_ctx *write, enum router_code code, c
     if (session->options->json) {
         cJSON *object = json_object();
         json_add_text(object, "outcome", unknown ? "unknown" : "not-done");
+        if (code == ROUTER_DENIED) json_add_bool(object, "denied", true);
         json_add_text(object, "text", why);
         add_identity(object, write);
         kv_print_json_take(write->session, object);

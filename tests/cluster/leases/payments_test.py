@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """What a payment needs of holds, from the command line and in a Pipe, on a cluster with TLS."""
 
+import itertools
 import json
 import pathlib
 import unittest
@@ -99,6 +100,27 @@ class Payments(unittest.TestCase):
         login = "put", "b", "1", "--user", "ada", "--password-file", str(password)
         self.shell(*login, code=5)
         self.shell(*login, "--request-id", "x", code=4)
+
+    def test_json_names_a_denial_that_the_exit_code_hides(self):
+        password = pathlib.Path(self.c.path("wrong-password"))
+        password.write_text("not her password")
+        password.chmod(0o600)
+        commands = (["put", "b", "1"], ["delete", "b"], ["write", "--add", "b 1"],
+                    ["put", "b", "1", "--ttl", "1m"], ["hold", "reserve", "1m", "--add", "b 1"],
+                    ["hold", "confirm", "1", "--put", "b 1"])
+        logins = [], ["--user", "ada", "--password-file", password]
+        flags = itertools.cycle(("--request-id", "--idempotency-key", "--idempotency-key"))
+        for (words, login), flag in zip(itertools.product(commands, logins), flags):
+            with self.subTest(words=words, login=bool(login), flag=flag):
+                code, out, _ = self.run_as("ada", *words, *login, flag, "x", "--json")
+                told = json.loads(out)
+                self.assertEqual(
+                    (code, told["outcome"], told["denied"], told[flag[2:].replace("-", "_")]),
+                    (4, "unknown", True, "x"))
+        self.assertEqual(self.run_as("ada", *commands[0], *logins[1], "--request-id", "x")[1], "")
+        code, out, _ = run([*commands[0], "--request-id", "x", "--json", "--timeout-ms", 100,
+                            "--router", f"127.0.0.1:{cluster.free_port()}"])
+        self.assertEqual((code, "denied" in json.loads(out)), (4, False))
 
     def test_bad_input_is_explained(self):
         reserve = "hold", "reserve", "1m", "--add", "k 1", "--on-confirm"
