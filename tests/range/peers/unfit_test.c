@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "range/fitness.h"
+#include "range/formats/raft_frame.h"
 #include "tests/range/harness/cluster.h"
 
 #define SECOND UINT64_C(1000000)
@@ -67,23 +68,30 @@ Test(range_unfit, a_long_pause_counts_for_two_seconds_and_a_restart_for_none) {
     cr_assert_eq(late_s(third, first), 0);
 }
 
-/* Stops the node for less than an election time-out, again and again. Its peers' beats pile up in
- * its sockets, as they do behind a lost packet. Its own beats are only skipped. */
-static void stall(uint64_t node) {
-    const uint64_t every_us = 333000;
-    const uint64_t stall_us = 95000;
-    for (uint64_t us = 0; us < RANGE_LINK_WINDOW_S * SECOND; us += every_us) {
-        cluster_pause(cluster, node, true);
-        cluster_run_us(cluster, stall_us);
-        cluster_pause(cluster, node, false);
-        cluster_run_us(cluster, every_us - stall_us);
+/* A new run of `third` beats to `first`, after each of these pauses. A negative one ends them. */
+static uint32_t late_s_after(const int *pauses_ms) {
+    const struct range_beat beat = {.incarnation = cluster_now_us(cluster), .workers = 1};
+    struct buf frame = {0};
+    range_raft_frame_begin(&frame);
+    range_raft_frame_add_beat(&frame, &beat);
+    cluster_isolate(cluster, third, true);
+    for (const int *pause_ms = pauses_ms; *pause_ms >= 0; pause_ms++) {
+        cluster_run_us(cluster, (uint64_t)*pause_ms * 1000);
+        cr_assert_eq(
+            range_store_raft_frame(cluster_store(cluster, first), third, slice_from_buf(&frame)),
+            STATUS_OK);
     }
+    buf_done(&frame);
+    return late_s(third, first);
 }
 
-Test(range_unfit, beats_that_are_held_up_count_but_those_of_a_busy_peer_do_not) {
-    stall(third);
-    cr_assert_geq(late_s(first, third), RANGE_LINK_WINDOW_S - 2);
-    cr_assert_eq(late_s(third, first), 0);
+/* Beats leave every 50 ms. None of these pauses is as long as an election time-out. */
+Test(range_unfit, a_beat_that_was_held_up_counts_but_one_that_was_skipped_does_not) {
+    cr_assert_eq(late_s_after((int[]){50, 50, 96, 4, 50, -1}), 1, "a packet was sent again");
+    cr_assert_eq(late_s_after((int[]){50, 50, 148, 0, 0, 52, -1}), 1, "it was sent twice more");
+    cr_assert_eq(late_s_after((int[]){50, 50, 140, 30, 50, -1}), 0, "the sender was busy");
+    cr_assert_eq(late_s_after((int[]){50, 50, 77, 23, 50, -1}), 0, "jitter");
+    cr_assert_eq(late_s_after((int[]){10, 10, 10, 10, -1}), 0, "the sender beats more often");
 }
 
 Test(range_unfit, it_hands_over_and_is_offered_nothing_until_the_verdict_is_old) {
