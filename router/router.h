@@ -28,6 +28,14 @@ struct router_lack {
     uint64_t range_id;
 };
 
+/* A page of a client's scan of a snapshot. Borrowed. */
+struct router_scan_page {
+    uint64_t version;
+    struct slice user;
+    struct slice goal; /* the bound at which the scan ends */
+    bool is_last;
+};
+
 struct router_io {
     void *ctx;
     /* One frame of requests to a node (borrowed). UNAVAILABLE: no connection; BUSY: queue full;
@@ -37,8 +45,8 @@ struct router_io {
      * answer comes by router_set_ranges or router_no_range (or nothing, and the router asks again
      * with back-off). */
     void (*refresh)(void *ctx, const struct router_lack *lack);
-    /* A client's scan has more pages at this version, and so needs its history. May be NULL. */
-    void (*scan_goes_on)(void *ctx, uint64_t version, struct slice user);
+    /* Such a page is served. Those that follow need the history of its version. May be NULL. */
+    void (*scanned)(void *ctx, const struct router_scan_page *page);
 };
 
 struct router_config {
@@ -148,6 +156,9 @@ struct router_request {
      * reference. Without room a request is BUSY, a page shrinks, and an answer waits. NULL: none.
      */
     struct account *account;
+    /* It continues work that was admitted before, or keeps or ends a lease. So a full account does
+     * not refuse it, and a full router has a reserve for it (core/bounds.c). */
+    bool is_admitted;
     enum range_read_mode read_mode;
     /* LINEARIZABLE: each range is read at its own instant. Without it, a SCAN, and a GET
      * that needs several answers, are read as by READ_AT with RANGE_AT_NOW. */

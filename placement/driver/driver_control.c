@@ -143,6 +143,7 @@ static void change_hold(struct control_call *call) {
         buf_printf(&call->text, "the cluster is a standby: run backups and feeds at its primary");
         status = STATUS_INVALID;
     }
+    placement_history_limit_ended_scan(&call->control);
     if (status != STATUS_OK ||
         placement_history_can_skip(&driver->state.history, &call->control, driver->young_scan_ms))
         answer_take(call, status);

@@ -34,13 +34,17 @@ uint64_t placement_holds_backup_age_ms(const struct placement_holds *holds) {
     return placement_holds_age_ms(holds, newest_ts);
 }
 
+static uint64_t left_ms(const struct placement_holds *holds, uint64_t since_ts, uint64_t span_ms) {
+    return span_ms - min_u64(span_ms, placement_holds_age_ms(holds, since_ts));
+}
+
 /* UINT64_MAX: it has ended. */
 static uint64_t expires_in_ms(const struct placement_holds *holds,
                               const struct history_hold *hold) {
     if (hold->state != HISTORY_HOLD_ACTIVE) return UINT64_MAX;
-    uint64_t lifetime_ms =
-        history_hold_is_of_scan(hold) ? HISTORY_HOLD_SCAN_IDLE_MS : hold->lifetime_ms;
-    return lifetime_ms - min_u64(lifetime_ms, placement_holds_age_ms(holds, hold->moved_ts));
+    if (!history_hold_is_of_scan(hold)) return left_ms(holds, hold->moved_ts, hold->lifetime_ms);
+    return min_u64(left_ms(holds, hold->moved_ts, HISTORY_HOLD_SCAN_IDLE_MS),
+                   left_ms(holds, hold->ts, hold->lifetime_ms));
 }
 
 static void print_duration(uint64_t ms, struct buf *out) {

@@ -8,6 +8,7 @@
 #include "storage/mvcc.h"
 
 #define SCAN_RENEWAL_MS 10000U
+_Static_assert(2 * SCAN_RENEWAL_MS < PLACEMENT_SCAN_END_MS, "a skipped request leaves most of it");
 #define NAME_OF(hold) (int)(hold)->name.len, (const char *)(hold)->name.data
 
 /* ---- the table ---- */
@@ -157,12 +158,26 @@ static bool has_share(const struct placement_history *history, const struct hist
     return own < HISTORY_HOLDS_OF_TENANT_MAX && all < HISTORY_HOLDS_OF_ALL_TENANTS_MAX;
 }
 
+void placement_history_limit_ended_scan(struct placement_control *control) {
+    struct history_hold *asked = &control->request.hold;
+    if (control->request.op != CONTROL_ACQUIRE || !is_of_scan(asked) || !asked->progress_ts) return;
+    asked->progress_ts = 0;
+    asked->lifetime_ms = min_u64(age_ms(asked->ts, control->now_ts) + PLACEMENT_SCAN_END_MS,
+                                 HISTORY_HOLD_LIFETIME_MS);
+}
+
+static bool has_short_life(const struct history_hold *hold) {
+    return hold->lifetime_ms > 0 && hold->lifetime_ms < HISTORY_HOLD_LIFETIME_MS;
+}
+
 bool placement_history_can_skip(const struct placement_history *history,
                                 const struct placement_control *control, uint64_t young_ms) {
     const struct history_hold *asked = &control->request.hold;
     if (control->request.op != CONTROL_ACQUIRE || !is_of_scan(asked)) return false;
     const struct history_hold *hold = placement_history_find(history, asked->name);
-    if (hold) return age_ms(hold->moved_ts, control->now_ts) < SCAN_RENEWAL_MS;
+    if (hold)
+        return age_ms(hold->moved_ts, control->now_ts) < SCAN_RENEWAL_MS &&
+               has_short_life(hold) == has_short_life(asked);
     uint64_t age = age_ms(asked->ts, control->now_ts);
     return age < young_ms || age >= HISTORY_HOLD_LIFETIME_MS || asked->ts < history->permitted_ts ||
            !has_share(history, asked);

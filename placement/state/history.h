@@ -11,6 +11,9 @@
 
 #include "base/control/control.h"
 
+/* A scan's hold lasts so long after its last page, whose answer may have been lost. */
+#define PLACEMENT_SCAN_END_MS 30000U
+
 struct placement_history {
     uint64_t permitted_ts; /* 0 until the first command */
     uint64_t last_generation;
@@ -77,7 +80,10 @@ void placement_history_permit(struct placement_history *history, struct placemen
 /* The checks of ACQUIRE, MOVE, RELEASE and DROP that need no state. INVALID, with a sentence. */
 enum status placement_history_check_request(const struct placement_control *control,
                                             struct buf *why) MUST_CHECK;
-/* Whether it is a scan's ACQUIRE that is not worth an entry of the log: the hold was just renewed,
+/* For the leader, before it proposes. If this is the ACQUIRE of a scan that has ended, it gets a
+ * lifetime that ends PLACEMENT_SCAN_END_MS from now. Members of every release apply that alike. */
+void placement_history_limit_ended_scan(struct placement_control *control);
+/* Whether it is a scan's ACQUIRE that is not worth an entry of the log: it repeats a recent one,
  * or its timestamp is younger than `young_ms`, or too old to be kept, or its user has no room. */
 bool placement_history_can_skip(const struct placement_history *history,
                                 const struct placement_control *control, uint64_t young_ms);

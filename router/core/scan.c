@@ -165,8 +165,12 @@ static void answer(struct router_call *call, const struct range_row *rows, uint3
     if (more) done.resume = call->reverse ? call->end : call->start;
     if (more) done.ranges_left = ranges_left(call);
     const struct router_io *io = &call->router->io;
-    if (more && call->narrowed && call->read_mode == RANGE_READ_AT && io->scan_goes_on)
-        io->scan_goes_on(io->ctx, call->at, call->user);
+    const struct router_scan_page page = {.version = call->at,
+                                          .user = call->user,
+                                          .goal = call->reverse ? call->start : call->end,
+                                          .is_last = !more};
+    if (call->narrowed && call->read_mode == RANGE_READ_AT && io->scanned)
+        io->scanned(io->ctx, &page);
     router_call_finish(call, &done);
 }
 

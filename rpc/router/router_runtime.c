@@ -140,12 +140,26 @@ static void refresh(void *ctx, const struct router_lack *lack) {
     placement_client_ranges(runtime->placement, &query, came, runtime);
 }
 
-static void scan_goes_on(void *ctx, uint64_t version, struct slice user) {
+static void scan_hold_answered(void *ctx, const struct control_reply *reply) {
+    /* The next page asks again, and a hold ends by itself. */
+}
+
+static void ask_for_scan_hold(void *ctx, const struct control_request *request) {
     struct router_runtime *runtime = ctx;
-    if (!runtime->config.has_own_hold &&
-        feature_is_on(FEATURE_LONG_SCANS, router_cluster_version(runtime->router)))
-        rpc_scan_holds_note_page(&runtime->scan_holds, runtime->placement, version, user,
-                                 rpc_loop_now_us(runtime->loop));
+    placement_client_control(runtime->placement, request, scan_hold_answered, NULL);
+}
+
+static void scan_timer_fired(struct rpc_timer *timer) {
+    struct router_runtime *runtime = CONTAINER_OF(timer, struct router_runtime, scan_timer);
+    uint64_t due_us = rpc_scan_holds_tick(&runtime->scan_holds, rpc_loop_now_us(runtime->loop));
+    if (due_us != UINT64_MAX) rpc_timer_start(runtime->loop, timer, due_us);
+}
+
+static void scanned(void *ctx, const struct router_scan_page *page) {
+    struct router_runtime *runtime = ctx;
+    if (!runtime->config.has_own_hold && router_has(runtime->router, FEATURE_LONG_SCANS) &&
+        rpc_scan_holds_note_page(&runtime->scan_holds, page, rpc_loop_now_us(runtime->loop)))
+        scan_timer_fired(&runtime->scan_timer);
 }
 
 /* The router asks only when a request needs the map; but whoever balances load over routers waits
@@ -214,10 +228,12 @@ enum status router_runtime_new(struct rpc_loop *loop, const struct router_runtim
     runtime->placement = placement;
     runtime->owns_placement = !config->client;
     runtime->nodes = rpc_node_client_new(loop);
-    struct router_io io = {
-        .ctx = runtime, .send = send, .refresh = refresh, .scan_goes_on = scan_goes_on};
+    struct router_io io = {.ctx = runtime, .send = send, .refresh = refresh, .scanned = scanned};
     runtime->router = router_new(&runtime->config.router, &io);
     rpc_node_client_set_router(runtime->nodes, runtime->router);
+    runtime->scan_holds.ask = ask_for_scan_hold;
+    runtime->scan_holds.ctx = runtime;
+    runtime->scan_timer.fire = scan_timer_fired;
     runtime->first_timer.fire = first_timer_fired;
     runtime->first_pause_us = FIRST_MAP_PAUSE_US_MIN;
     runtime->members_timer.fire = members_timer_fired;
@@ -234,6 +250,7 @@ void router_runtime_free(struct router_runtime *runtime) {
     rpc_timer_stop(runtime->loop, &runtime->version_timer);
     rpc_node_client_free(runtime->nodes);
     router_free(runtime->router);
+    rpc_timer_stop(runtime->loop, &runtime->scan_timer);
     router_record_gc_free(runtime->record_gc);
     if (runtime->owns_placement) placement_client_free(runtime->placement);
     buf_done(&runtime->failure);

@@ -7,6 +7,7 @@
 
 #include "base/prng.h"
 #include "range/orphans.h"
+#include "rpc/placement/placement_client.h"
 #include "rpc/router/router_runtime.h"
 #include "rpc/router/scan_holds.h"
 
@@ -30,6 +31,7 @@ struct router_runtime {
     bool news_asked;
     uint64_t news_version; /* that the news under way lead to; 0: no page of them came yet */
     struct rpc_scan_holds scan_holds;
+    struct rpc_timer scan_timer; /* for their requests that have to wait */
     /* ---- beside a store ---- */
     struct range_store *store;
     struct rpc_timer version_timer; /* until the store has the newest cluster version */

@@ -2,44 +2,82 @@
 
 #include <inttypes.h>
 
-#include "base/access/access.h"
+#include "base/numbers.h"
 #include "storage/mvcc.h"
 
 #define YOUNG_MS 250 /* most scans end sooner, and cost no request */
 #define PAUSE_US 1000000U
 
-static void ignore_reply(void *ctx, const struct control_reply *reply) {}
+static struct slice user_of(const struct rpc_scan_hold_slot *slot) {
+    return slice_make(slot->user, slot->user_len);
+}
 
-static void ask(struct placement_client *placement, uint64_t version, struct slice user) {
+static void ask(const struct rpc_scan_holds *holds, struct rpc_scan_hold_slot *slot,
+                uint64_t now_us) {
+    const struct slice user = user_of(slot);
     struct buf name = {0};
-    buf_printf(&name, HISTORY_HOLD_SCAN_PREFIX "%" PRIu64 "/", version);
+    buf_printf(&name, HISTORY_HOLD_SCAN_PREFIX "%" PRIu64 "/", slot->version);
     for (size_t i = 0; i < user.len; i++) /* no hold's name has the one, and no user's the other */
         buf_append_byte(&name, user.data[i] == '@' ? '/' : user.data[i]);
     const struct control_request request = {.op = CONTROL_ACQUIRE,
                                             .hold = {.name = slice_from_buf(&name),
                                                      .kind = HISTORY_HOLD_BACKUP,
                                                      .owner = 1, /* all routers renew it alike */
-                                                     .ts = version,
+                                                     .ts = slot->version,
+                                                     .progress_ts = slot->open ? 0 : slot->version,
                                                      .tenant = user}};
-    placement_client_control(placement, &request, ignore_reply, NULL);
+    slot->due_us = now_us + PAUSE_US;
+    slot->is_owed = false;
+    holds->ask(holds->ctx, &request);
     buf_done(&name);
 }
 
-void rpc_scan_holds_note_page(struct rpc_scan_holds *holds, struct placement_client *placement,
-                              uint64_t version, struct slice user, uint64_t now_us) {
+static bool is_young(struct rpc_scan_holds *holds, uint64_t version, uint64_t now_us) {
     const int64_t lead_ms = (int64_t)(version >> MVCC_TS_COUNTER_BITS) - (int64_t)(now_us / 1000);
     if (lead_ms > holds->lead_ms) holds->lead_ms = lead_ms;
-    if (holds->lead_ms - lead_ms < YOUNG_MS) return;
-    const uint64_t scan = checksum64_seeded(user, version);
-    struct rpc_scan_hold_slot *slot = holds->slots;
-    while (slot < holds->slots + RPC_SCAN_HOLD_SLOTS && slot->scan != scan)
-        slot++;
-    if (slot == holds->slots + RPC_SCAN_HOLD_SLOTS) { /* many readers want one page only */
-        holds->slots[holds->next_slot++ % RPC_SCAN_HOLD_SLOTS] =
-            (struct rpc_scan_hold_slot){scan, 0};
-        return;
+    return holds->lead_ms - lead_ms < YOUNG_MS;
+}
+
+static struct rpc_scan_hold_slot *find(struct rpc_scan_holds *holds, uint64_t version,
+                                       struct slice user) {
+    for (uint32_t i = 0; i < RPC_SCAN_HOLD_SLOTS; i++)
+        if (holds->slots[i].version == version && slice_equal(user_of(&holds->slots[i]), user))
+            return &holds->slots[i];
+    return NULL;
+}
+
+static struct rpc_scan_hold_slot *add(struct rpc_scan_holds *holds, uint64_t version,
+                                      struct slice user, uint64_t now_us) {
+    struct rpc_scan_hold_slot *slot = &holds->slots[holds->next_slot++ % RPC_SCAN_HOLD_SLOTS];
+    if (slot->is_owed) ask(holds, slot, now_us);
+    *slot = (struct rpc_scan_hold_slot){.version = version, .user_len = (uint8_t)user.len};
+    memcpy(slot->user, user.data, user.len);
+    return slot;
+}
+
+bool rpc_scan_holds_note_page(struct rpc_scan_holds *holds, const struct router_scan_page *page,
+                              uint64_t now_us) {
+    const struct slice user = page->user.len > 0 ? page->user : SLICE_LITERAL(ACCESS_ROOT);
+    if (is_young(holds, page->version, now_us) || user.len > ACCESS_NAME_BYTES_MAX) return false;
+    const uint64_t scan = UINT64_C(1) << checksum64(page->goal) % 64;
+    struct rpc_scan_hold_slot *slot = find(holds, page->version, user);
+    if (!slot) { /* many readers want one page only */
+        if (!page->is_last) add(holds, page->version, user, now_us)->open = scan;
+        return false;
     }
-    if (now_us < slot->due_us) return;
-    slot->due_us = now_us + PAUSE_US;
-    ask(placement, version, user.len > 0 ? user : SLICE_LITERAL(ACCESS_ROOT));
+    const bool had_ended = slot->open == 0;
+    slot->open = page->is_last ? slot->open & ~scan : slot->open | scan;
+    slot->is_owed |= had_ended != (slot->open == 0);
+    if (now_us >= slot->due_us) ask(holds, slot, now_us);
+    return slot->is_owed;
+}
+
+uint64_t rpc_scan_holds_tick(struct rpc_scan_holds *holds, uint64_t now_us) {
+    uint64_t due_us = UINT64_MAX;
+    for (uint32_t i = 0; i < RPC_SCAN_HOLD_SLOTS; i++) {
+        struct rpc_scan_hold_slot *slot = &holds->slots[i];
+        if (slot->is_owed && now_us >= slot->due_us) ask(holds, slot, now_us);
+        if (slot->is_owed) due_us = min_u64(due_us, slot->due_us);
+    }
+    return due_us;
 }

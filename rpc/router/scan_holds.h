@@ -4,27 +4,40 @@
  * while. Nobody waits for the answer: the next page asks again, and a scan without a hold fails
  * only as any read that is too old.
  *
+ * A user's scans of one version share a hold. When all of them have had their last page, placement
+ * hears so, and keeps the hold only long enough for that page to be asked for again.
+ *
  * Threads: the loop thread. */
 #ifndef FLOTILLA_RPC_ROUTER_SCAN_HOLDS_H
 #define FLOTILLA_RPC_ROUTER_SCAN_HOLDS_H
 
-#include "rpc/placement/placement_client.h"
+#include "base/access/access.h"
+#include "base/control/control.h"
+#include "router/router.h"
 
 #define RPC_SCAN_HOLD_SLOTS 256U
 
-/* A zeroed one is valid. */
+/* Its owner zeroes it, and sets the first two fields. */
 struct rpc_scan_holds {
+    void (*ask)(void *ctx, const struct control_request *request); /* of placement; borrowed */
+    void *ctx;
     /* The greatest lead of a version's time over the loop's clock. It tells a version's age. */
     int64_t lead_ms;
     struct rpc_scan_hold_slot {
-        uint64_t scan;   /* a hash of its user and version */
-        uint64_t due_us; /* of its next request */
+        uint64_t version; /* 0: the slot is unused */
+        uint64_t open;    /* a bit for each scan that has more pages, by a hash of its goal */
+        uint64_t due_us;  /* of its next request */
+        bool is_owed;     /* placement has yet to hear that the scans have ended, or go on again */
+        uint8_t user_len;
+        uint8_t user[ACCESS_NAME_BYTES_MAX];
     } slots[RPC_SCAN_HOLD_SLOTS];
     uint32_t next_slot; /* for a scan that is not among them */
 };
 
-/* `user` is as in router_request. */
-void rpc_scan_holds_note_page(struct rpc_scan_holds *holds, struct placement_client *placement,
-                              uint64_t version, struct slice user, uint64_t now_us);
+/* True: a request has to wait, so rpc_scan_holds_tick is due. */
+bool rpc_scan_holds_note_page(struct rpc_scan_holds *holds, const struct router_scan_page *page,
+                              uint64_t now_us);
+/* Returns when it is due again; UINT64_MAX: no request waits. */
+uint64_t rpc_scan_holds_tick(struct rpc_scan_holds *holds, uint64_t now_us);
 
 #endif

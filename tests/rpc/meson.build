@@ -1,6 +1,6 @@
 # Real connections have time-outs: ./dev test runs this suite ahead of tests that only compute.
 realtime = {'suite': 'realtime', 'timeout': 300}
-test_sources = files('grpc/abuse_test.c', 'replaced_functions/accept4_test.c', 'grpc/admission_test.c', 'grpc/branch_test.c', 'grpc/cork_test.c', 'harness/echo.c', 'harness/certified.c', 'harness/echo_server.c', 'link/handshake_test.c', 'link/link_test.c', 'router/local_session_test.c', 'grpc/loop_test.c',
+test_sources = files('grpc/abuse_test.c', 'replaced_functions/accept4_test.c', 'grpc/admission_test.c', 'grpc/branch_test.c', 'grpc/cork_test.c', 'harness/echo.c', 'harness/certified.c', 'harness/echo_server.c', 'link/handshake_test.c', 'link/link_test.c', 'router/local_session_test.c', 'router/scan_holds_test.c', 'grpc/loop_test.c',
                      'harness/slow_port.c', 'standard/standard_test.c', 'grpc/stream_test.c', 'grpc/unary_test.c', 'replaced_functions/recvmsg_test.c')
 # A peer that tests can kill; it lies next to the test program.
 rpc_echo_child = executable('rpc_echo_child', files('harness/echo_child.c', 'harness/certified.c', 'harness/echo_server.c'),

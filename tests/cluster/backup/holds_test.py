@@ -91,6 +91,8 @@ class Holds(unittest.TestCase):
         hold, = c.admin("holds", "list")["holds"]
         self.assertEqual((hold["name"], hold["kind"]), (f"scan/{page.as_of}/a/b", "scan"))
         self.assertFalse(forgotten(page.as_of))
+        wait_until("the hold is about to end", lambda: store.Scan(request, timeout=30) and
+                   c.admin("holds", "list")["holds"][0]["expires_in_ms"] <= 30_000)
         c.admin("holds", "drop", hold["name"], "--yes")
         wait_until("the history goes", lambda: forgotten(page.as_of), poll_s=0.1)
 

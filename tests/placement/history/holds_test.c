@@ -237,6 +237,22 @@ Test(placement_holds, a_scan_is_held_from_when_it_gets_old_until_it_is_idle) {
     cr_assert(on_hold(CONTROL_LIST, feed("a")) == STATUS_OK && reply.hold_count == 0);
 }
 
+Test(placement_holds, a_scan_that_has_ended_is_held_briefly_unless_it_goes_on) {
+    const struct history_hold hold = scan_of("tess");
+    struct history_hold ended = hold;
+    ended.progress_ts = hold.ts;
+    beat_for_ms(RETENTION_MS / 4);
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, ended), STATUS_OK);
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, hold), STATUS_OK);
+    cr_assert_leq(beat_for_ms(RETENTION_MS + 2 * PLACEMENT_SCAN_END_MS), hold.ts);
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, hold), STATUS_OK);
+    cr_assert_eq(on_hold(CONTROL_ACQUIRE, ended), STATUS_OK);
+    crash_all();
+    cr_assert_leq(beat_for_ms(PLACEMENT_SCAN_END_MS / 2), hold.ts);
+    cr_assert_gt(beat_for_ms(PLACEMENT_SCAN_END_MS), hold.ts);
+    cr_assert(on_hold(CONTROL_LIST, feed("a")) == STATUS_OK && reply.hold_count == 0);
+}
+
 Test(placement_holds, scans_keep_no_feed_out) {
     struct history_hold scan = scan_of("tess");
     char name[16];
