@@ -54,6 +54,7 @@ static void batch_free(struct batch *batch) {
 static void send(struct batch *batch, struct router_request request, router_done_fn *done) {
     request.user = batch->request.user;
     request.deadline_us = batch->request.deadline_us;
+    request.is_admitted = true; /* a refusal would end the leases */
     router_submit(batch->env.router, &request, batch->env.now_us(batch->env.ctx), done, batch);
 }
 

@@ -10,6 +10,7 @@ void router_fence_raise(struct router *router, struct router_fence *fence,
     ASSERT(!fence->call && fence->settled && intervals->op_count == 0);
     const struct router_request request = {.op = ROUTER_WRITE,
                                            .command = intervals,
+                                           .is_admitted = true, /* its work has read before */
                                            .deadline_us =
                                                min_u64(deadline_us, now_us + ROUTER_FENCE_LIFE_US)};
     bool outermost = router_enter(router, now_us);

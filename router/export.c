@@ -2,13 +2,10 @@
 
 #include <inttypes.h>
 
+#include "base/numbers.h"
 #include "router/core/core.h"
 #include "router/entry.h"
 #include "txn/reserved.h"
-
-/* A page that a slow disk delays must not be given up for ever, so each timeout in a row doubles
- * the next deadline, this often at most. */
-#define DOUBLINGS_MAX 3U
 
 struct router_export {
     struct router *router;
@@ -117,7 +114,7 @@ static void ask_if_due(struct router_export *export, uint64_t now_us) {
     struct router *router = export->router;
     if (export->state != ROUTER_EXPORT_WAITING || export->call || export->retry_us > now_us) return;
     bool outermost = router_enter(router, now_us);
-    uint32_t doublings = export->failures < DOUBLINGS_MAX ? export->failures : DOUBLINGS_MAX;
+    uint32_t doublings = (uint32_t)min_u64(export->failures, ROUTER_DEADLINE_DOUBLINGS_MAX);
     export->question.within = slice_from_buf(&export->within);
     const struct router_request request = {
         .op = ROUTER_EXPORT,

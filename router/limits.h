@@ -62,7 +62,7 @@
 /* From the answer to a heartbeat until the next one. */
 #define ROUTER_HEARTBEAT_US (TXN_LOCK_TTL_MS * 1000u / 4)
 
-/* What a client is told to wait when the router's own bounds are reached. */
+/* What a client is told to wait after BUSY, unless a pace (base/pace.h) says otherwise. */
 #define ROUTER_RETRY_AFTER_US 10000u
 
 /* A node is given less time than the client by a sixteenth, at most by this: so that it can still
@@ -76,6 +76,11 @@
 #define ROUTER_WATCH_WAIT_US_MIN 1000000u
 #define ROUTER_WATCH_WAIT_US_MAX 16000000u
 #define ROUTER_WATCH_MARGIN_US 3000000u
+/* Where answers are slow it waits longer still, by a piece's slack (watching/pieces.c). */
+#define ROUTER_WATCH_SLACK_US_MAX UINT64_C(3600000000)
+/* Whoever asks until there is an answer doubles the deadline after each failure, so often at most.
+ */
+#define ROUTER_DEADLINE_DOUBLINGS_MAX 10U
 /* After a failure it asks again after so long at most. */
 #define ROUTER_WATCH_PAUSE_US_MAX 500000u
 #define ROUTER_WATCH_PROGRESS_US 50000u /* how often it tells its progress, at most */

@@ -31,6 +31,7 @@ router_sources = files(
   'core/admit/queues.c',
   'core/admit/user_limits.c',
   'core/attempts.c',
+  'core/bounds.c',
   'core/cache.c',
   'core/calls.c',
   'core/close.c',

@@ -2,7 +2,10 @@
 
 #include "base/memory.h"
 #include "base/numbers.h"
+#include "router/limits.h"
 #include "router/watch.h"
+
+#define PAGE_TIMEOUT_US UINT64_C(10000000)
 
 /* The router answers every call, so this may outlive its source. */
 struct backup_scan_call {
@@ -155,6 +158,7 @@ static void on_page(void *ctx, const struct router_reply *reply) {
     memory_free(ctx);
     if (!source) return;
     source->scan_call = NULL;
+    source->scan_failures = reply->code == ROUTER_OK ? 0 : source->scan_failures + 1;
     if (reply->code == ROUTER_OK) {
         take_page(source, reply);
     } else if (reply->code == ROUTER_DENIED) {
@@ -172,8 +176,11 @@ static void on_page(void *ctx, const struct router_reply *reply) {
 static uint64_t scan(struct backup_source *source) {
     if (source->scan_call || backup_source_is_full(source)) return UINT64_MAX;
     if (source->now_us < source->due_us) return source->due_us;
+    uint64_t timeout_us = PAGE_TIMEOUT_US
+                          << min_u64(source->scan_failures, ROUTER_DEADLINE_DOUBLINGS_MAX);
     const struct router_request request = {
         .op = ROUTER_SCAN,
+        .deadline_us = source->now_us + timeout_us,
         .read_mode = RANGE_READ_AT,
         .at = source->start_ts,
         .start = slice_from_buf(&source->scan_key),

@@ -20,6 +20,7 @@ struct backup_source {
     struct buf scan_key;
     uint32_t ranges_left;               /* to scan; 0: unknown */
     struct backup_scan_call *scan_call; /* under way */
+    uint32_t scan_failures;             /* in a row; each doubles the next page's deadline */
     struct router_watch *watch;
 
     struct backup_events events; /* the feed takes them */

@@ -77,6 +77,7 @@ void etcd_job_ask(struct etcd_job *job, struct router_request request, router_do
         return;
     }
     request.deadline_us = call->deadline_us;
+    request.is_admitted = job->is_admitted;
     direct(job, &request);
     call->caller.io->submit(call->caller.ctx, &request, done, ctx);
 }
@@ -106,6 +107,7 @@ bool etcd_job_accept(struct etcd_job *job, const struct router_reply *reply) {
         etcd_job_fail_router(job, reply->code, reply->text);
         return false;
     }
+    job->is_admitted = true;
     if (job->attempt.snapshot == RANGE_AT_NOW && reply->as_of > 0)
         job->attempt.snapshot = job->read_ts = reply->as_of;
     return true;
@@ -198,6 +200,7 @@ void etcd_job_read_compacted(struct etcd_job *job, etcd_job_fn *then) {
     const struct slice key = etcd_compaction_key(&job->attempt.arena);
     struct router_request request = {.op = ROUTER_GET,
                                      .deadline_us = job->call.deadline_us,
+                                     .is_admitted = job->is_admitted,
                                      .read_mode = RANGE_READ_AT,
                                      .at = job->attempt.snapshot,
                                      .key_count = 1,

@@ -119,6 +119,7 @@ struct etcd_job {
     struct router_fence fence;
     uint64_t fence_hash; /* of its intervals */
     bool has_tried_fence;
+    bool is_admitted; /* the router has served a request of it */
     /* The request under way, and what follows it. */
     struct etcd_read *read;
     uint64_t read_ts;

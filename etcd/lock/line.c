@@ -252,6 +252,7 @@ static void scan(struct line *line, struct slice start) {
                                            .deadline_us = now_us(line) + LINE_REQUEST_US,
                                            .read_mode = RANGE_READ_AT,
                                            .at = line->scan_ts,
+                                           .is_admitted = true,
                                            .start = start,
                                            .end = slice_from_buf(&line->end),
                                            .with_meta = true,

@@ -53,7 +53,8 @@ static void withdraw(struct etcd_lock_call *call) {
     struct txn_op op = {.kind = TXN_OP_DELETE, .key = key};
     const struct txn_command command = {
         .guard_count = 2, .guards = guards, .op_count = 1, .ops = &op};
-    const struct router_request request = {.op = ROUTER_WRITE, .command = &command};
+    const struct router_request request = {
+        .op = ROUTER_WRITE, .is_admitted = true, .command = &command};
     router_submit_narrowed(call->caller.router, &request, call->closed_us, withdrawn, NULL);
 }
 
@@ -75,6 +76,7 @@ static void replied(void *ctx, const struct router_reply *reply) {
     struct etcd_lock_call *call = ctx;
     reply_fn *on_reply = call->on_reply;
     call->on_reply = NULL;
+    call->is_admitted = true;
     /* A contender's only write is its entry. */
     if (call->own.key.len > 0 && reply->code == ROUTER_OK && reply->outcome &&
         reply->outcome->result == TXN_DONE)
@@ -90,6 +92,7 @@ static void replied(void *ctx, const struct router_reply *reply) {
 static void submit(struct etcd_lock_call *call, struct router_request request, reply_fn *on_reply) {
     ASSERT(call->state == QUEUE_RUNNING && !call->on_reply && !call->watch);
     request.deadline_us = now_us(call) + LINE_REQUEST_US;
+    request.is_admitted = call->is_admitted;
     call->on_reply = on_reply;
     call->caller.io->submit(call->caller.ctx, &request, replied, call);
 }

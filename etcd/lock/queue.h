@@ -31,6 +31,7 @@ struct etcd_lock_call {
     queue_step_fn *then;
     void (*on_reply)(struct etcd_lock_call *call,
                      const struct router_reply *reply); /* NULL: idle */
+    bool is_admitted;           /* the router has answered a request of it */
     uint64_t entered_ts;        /* not 0: the own key is to be withdrawn when the call ends */
     struct line_waiter waiter;  /* of a contender */
     struct router_watch *watch; /* of an observer */

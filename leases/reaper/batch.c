@@ -8,6 +8,7 @@ void lease_batch_send(struct lease_batch *batch, struct router_request request,
                       router_done_fn *done) {
     const struct lease_span *span = batch->span;
     request.deadline_us = batch->deadline_us;
+    request.is_admitted = true;
     router_submit(span->env.router, &request, lease_span_now_us(span), done, batch);
 }
 

@@ -139,6 +139,7 @@ static void scan_attachments(struct lease_batch *batch) {
             .op = ROUTER_SCAN,
             .read_mode = RANGE_READ_AT,
             .at = batch->ts,
+            .is_admitted = true,
             .deadline_us = lease_span_now_us(span) + LEASE_TIMEOUT_US,
             .start = lease_attachment_key(&arena, item->id, SLICE_EMPTY),
             .end = lease_row_end(&arena, LEASE_ROW_ATTACHMENT, name_of(item)),

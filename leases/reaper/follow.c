@@ -26,6 +26,7 @@ static void begin_read(struct lease_span *span, struct router_request request,
     ASSERT(!span->reading);
     span->reading = true;
     span->calls++;
+    request.is_admitted = true;
     router_submit(span->env.router, &request, lease_span_now_us(span), done, span);
 }
 

@@ -64,6 +64,7 @@ static void send_if_due(struct lease_span *span, struct lease_probe *probe,
     if (kind != PROBE_READ && router_has(span->env.router, FEATURE_HOLD_STATES))
         request = (struct router_request){.op = ROUTER_WRITE, .command = &command};
     request.deadline_us = now + SPAN_OUTAGE_US;
+    request.is_admitted = true;
     router_submit(span->env.router, &request, now, done, span);
     buf_done(&bytes);
 }

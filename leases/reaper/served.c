@@ -78,6 +78,7 @@ void lease_span_read_served(struct lease_span *span, router_done_fn *done) {
                                            .read_mode = RANGE_READ_AT,
                                            .at = RANGE_AT_NOW,
                                            .deadline_us = now + SPAN_OUTAGE_US,
+                                           .is_admitted = true,
                                            .key_count = 2,
                                            .keys = keys};
     span->calls++;
@@ -122,8 +123,10 @@ static void put(struct lease_span *span, const struct lease_stretches *stretches
     struct txn_guard guard = lease_guard_version(op.key, span->served.version);
     const struct txn_command command = {
         .guard_count = stretches->count > 0, .guards = &guard, .op_count = 1, .ops = &op};
-    const struct router_request request = {
-        .op = ROUTER_WRITE, .deadline_us = now + SPAN_OUTAGE_US, .command = &command};
+    const struct router_request request = {.op = ROUTER_WRITE,
+                                           .deadline_us = now + SPAN_OUTAGE_US,
+                                           .is_admitted = true,
+                                           .command = &command};
     span->calls++;
     router_submit(span->env.router, &request, now, was_written, span);
     arena_done(&arena);

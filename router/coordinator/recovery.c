@@ -132,7 +132,7 @@ static void on_pushed(void *ctx, const struct router_reply *reply) {
 
 void coordinator_recover(struct router_coordinator *coordinator, const struct txn_lock *lock) {
     if (coordinator_find(coordinator, lock)) return; /* it is seen to */
-    if (coordinator->transactions.count >= coordinator->router->config.outstanding_max) return;
+    if (coordinator->recoveries >= coordinator->router->config.outstanding_max) return;
     struct router_transaction *transaction =
         coordinator_new(coordinator, &lock->id, COORDINATOR_RECOVERER);
     struct arena *arena = &transaction->arena;

@@ -37,6 +37,7 @@ struct router_transaction *coordinator_new(struct router_coordinator *coordinato
     transaction->coordinator = coordinator;
     transaction->role = role;
     transaction->id = *id;
+    coordinator->recoveries += role == COORDINATOR_RECOVERER;
     arena_init(&transaction->arena, ARENA_BLOCK_BYTES);
     bytesmap_put(&coordinator->transactions, &transaction->by_id,
                  slice_make(transaction->id.bytes, sizeof(id->bytes)));
@@ -49,6 +50,7 @@ void coordinator_end(struct router_transaction *transaction) {
     coordinator_client_detach(transaction);
     ASSERT(bytesmap_remove(&transaction->coordinator->transactions, transaction->by_id.key));
     router_timer_clear(transaction->coordinator->router, &transaction->stall_alarm.timer);
+    transaction->coordinator->recoveries -= transaction->role == COORDINATOR_RECOVERER;
     buf_done(&transaction->why);
     arena_done(&transaction->arena);
     memory_free(transaction);

@@ -17,6 +17,7 @@
 struct router_coordinator {
     struct router *router;
     struct bytesmap transactions; /* by id */
+    size_t recoveries;            /* how many of them are other routers' */
     struct router_key_waits key_waits;
     struct router_lanes lanes;
     uint64_t stall_us;                /* after which an unanswered participant is stalled */

@@ -105,10 +105,7 @@ static void encode_attempt(struct router_part *part, const struct route *route, 
     if (call->op == ROUTER_SPLIT || call->op == ROUTER_MERGE) request.split_key = call->anchor;
     if (call->op == ROUTER_CHANGE_REPLICAS) request.epoch = call->epoch;
     if (call->op == ROUTER_SCAN) fill_scan(part, &request);
-    if (call->op == ROUTER_WATCH) router_watch_fill(call, &request);
-    /* Whoever is looked for is to answer at once, not when something happens. */
-    if (call->op == ROUTER_WATCH)
-        request.timeout_us = route->searching ? 1 : router_watch_wait_us(call);
+    if (call->op == ROUTER_WATCH) router_watch_fill(part, &request);
     if (call->op == ROUTER_EXPORT) router_export_fill(call, &request);
     if (call->op == ROUTER_IMPORT) router_import_fill(call, &request);
     if (call->op == ROUTER_CLOSE) request.close = call->close;
@@ -136,6 +133,7 @@ static uint64_t patience_us(const struct router_part *part) {
 void router_part_send(struct router_part *part, struct route *route, uint64_t node_id) {
     struct router *router = part->call->router;
     struct router_node *node = router_node(router, node_id);
+    if (part->call->op == ROUTER_WATCH) router_watch_prepare(part, route);
     arena_reset(&router->scratch);
     idmap_put(&router->attempts, &part->attempt, router->next_attempt_id++);
     encode_attempt(part, route, router_node_frame(router, node));
@@ -145,7 +143,7 @@ void router_part_send(struct router_part *part, struct route *route, uint64_t no
     part->sent = route->descriptor.epoch;
     if (!route->searching) part->obstacle = OBSTACLE_NONE;
     bool waits = router_call_is_direct(part->call) || /* its deadline is all the patience with it */
-                 (part->call->op == ROUTER_WATCH && !route->searching); /* to be answered late */
+                 (part->call->op == ROUTER_WATCH && !part->is_probe); /* to be answered late */
     if (!router_part_bypasses_leader(part) && !waits) router_silence_sent(router, route, node_id);
     list_push_back(&node->framed, &part->link);
     router_overload_send(part, route);

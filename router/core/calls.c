@@ -1,4 +1,4 @@
-/* The life of a call: made, charged against the bounds, answered once, recycled. */
+/* The life of a call: made, answered once, recycled. */
 #include <inttypes.h>
 
 #include "base/log.h"
@@ -27,7 +27,6 @@ struct router_call *router_call_new(struct router *router) {
     call->begun_us = router->now_us;
     list_init(&call->parts);
     list_push_back(&router->calls, &call->in_router);
-    router->outstanding++;
     return call;
 }
 
@@ -49,11 +48,6 @@ bool router_call_make_snapshot(struct router_call *call) {
     call->read_mode = RANGE_READ_AT;
     call->at = RANGE_AT_NOW;
     return true;
-}
-
-void router_call_charge(struct router_call *call) {
-    call->router->outstanding_bytes += call->arena.used_bytes - call->charged_bytes;
-    call->charged_bytes = call->arena.used_bytes;
 }
 
 struct router_part *router_part_new(struct router_call *call) {
@@ -98,10 +92,8 @@ void router_call_finish(struct router_call *call, const struct router_reply *rep
     }
     router_timer_clear(router, &call->deadline);
     list_remove(&call->in_router);
-    router->outstanding--;
-    router->watch_calls -= router_op_is_of_watch(call->op);
+    router_place_leave(call);
     router_room_end(call);
-    router->outstanding_bytes -= call->charged_bytes;
     struct router_reply told = *reply;
     if (call->op == ROUTER_WRITE) told.anchor = call->anchor;
     call->done(call->ctx, &told); /* may submit */

@@ -60,9 +60,16 @@ static inline bool router_op_is_of_watch(enum router_op op) {
     return op == ROUTER_WATCH || op == ROUTER_CLOSE;
 }
 
+/* ---- bounds.c ---- */
+enum router_place { PLACE_NONE, PLACE_ORDINARY, PLACE_RESERVE };
+enum router_place router_place_for(const struct router *router,
+                                   const struct router_request *request, enum call_service service);
+void router_place_take(struct router_call *call, enum router_place place); /* its op is set */
+void router_call_charge(struct router_call *call); /* for what its arena has grown by */
+void router_place_leave(const struct router_call *call);
+
 /* ---- calls.c ---- */
 struct router_call *router_call_new(struct router *router);
-void router_call_charge(struct router_call *call);
 /* A read of which nothing is answered yet spans ranges: it becomes a snapshot, by default.
  * False: it stays what it is. */
 bool router_call_make_snapshot(struct router_call *call);

@@ -65,6 +65,7 @@ void router_core_done(struct router *router) {
 }
 
 static void expire(struct router_call *call) {
+    if (call->op == ROUTER_WATCH && router_watch_outlasts_search(call)) return;
     LIST_FOR_EACH (link, &call->parts)
         router_silence_late(CONTAINER_OF(link, struct router_part, in_call));
     router_call_expire(call, NULL);
@@ -96,10 +97,13 @@ bool router_timer_fire_next(struct router *router) {
     return true;
 }
 
-static void answer_at_once(router_done_fn *done, void *ctx, enum router_code code,
-                           const char *text) {
-    struct router_reply reply = {.code = code, .text = slice_from_text(text)};
-    if (code == ROUTER_BUSY) reply.retry_after_us = ROUTER_RETRY_AFTER_US;
+/* Refusals cost time too, so the pause grows while they outnumber the calls that are served. */
+static void refuse_as_full(struct router *router, router_done_fn *done, void *ctx) {
+    limit_reached(LIMIT_ROUTER_REQUESTS);
+    const struct router_reply reply = {
+        .code = ROUTER_BUSY,
+        .text = SLICE_LITERAL("too many requests are under way in the router; retry after a pause"),
+        .retry_after_us = pace_refuse(&router->pace, router->now_us, &router->prng)};
     done(ctx, &reply);
 }
 
@@ -136,37 +140,25 @@ static bool call_begin(struct router_call *call, const struct router_request *re
     return false;
 }
 
-/* The calls that fill the router may be waiting for an urgent step, or for the claims of a write.
- * The writes and recoveries that were admitted bound the number of both. */
-static bool is_exempt(const struct router_request *request, enum call_service service) {
-    return service == CALL_URGENT_STEP ||
-           (request->op == ROUTER_GET && request->claim && request->claim->for_write);
-}
-
-static bool is_full(const struct router *router) {
-    return router->outstanding - router->watch_calls >= router->config.outstanding_max ||
-           router->outstanding_bytes >= router->config.outstanding_bytes_max;
-}
-
 struct router_call *router_call_start(struct router *router, const struct router_request *request,
                                       enum call_service service, uint64_t pause_us,
                                       router_done_fn *done, void *ctx) {
     const struct router_config *config = &router->config;
     if (router->closing) {
-        answer_at_once(done, ctx, ROUTER_UNAVAILABLE, "the router is shutting down");
+        done(ctx, &(struct router_reply){.code = ROUTER_UNAVAILABLE,
+                                         .text = SLICE_LITERAL("the router is shutting down")});
         return NULL;
     }
-    bool of_watch = router_op_is_of_watch(request->op);
-    if (!of_watch && is_full(router) && !is_exempt(request, service)) {
-        limit_reached(LIMIT_ROUTER_REQUESTS);
-        answer_at_once(done, ctx, ROUTER_BUSY,
-                       "too many requests are under way in the router; retry after a pause");
+    enum router_place place = router_place_for(router, request, service);
+    if (place == PLACE_NONE) {
+        refuse_as_full(router, done, ctx);
         return NULL;
     }
     struct router_call *call = router_call_new(router);
     struct router_part *part = router_part_new(call);
     call->op = request->op;
-    router->watch_calls += of_watch;
+    call->is_admitted = request->is_admitted;
+    router_place_take(call, place);
     call->service = service;
     call->narrowed = request->narrowed;
     if (request->user.len > 0) call->user = arena_copy(&call->arena, request->user);
@@ -174,7 +166,7 @@ struct router_call *router_call_start(struct router *router, const struct router
     call->ctx = ctx;
     if (!call_begin(call, request) || !router_room_begin(call, request->account)) return NULL;
     router_standby_adapt(call);
-    if (!of_watch) router_call_charge(call);
+    if (!router_op_is_of_watch(call->op)) router_call_charge(call);
     router_admit_begin(call, request);
     uint64_t deadline_us = request->deadline_us > 0
                                ? request->deadline_us

@@ -30,8 +30,11 @@ enum status router_write_reply(struct router_part *part,
 
 bool router_watch_begin(struct router_call *call, const struct router_request *request);
 void router_watch_fit(struct router_part *part, const struct route *route);
-uint64_t router_watch_wait_us(const struct router_call *call); /* at the node */
-void router_watch_fill(const struct router_call *call, struct range_request *request);
+/* Makes the next attempt a probe or the question itself, and leaves it time for an answer. */
+void router_watch_prepare(struct router_part *part, const struct route *route);
+/* At the deadline. True: it has no leader to ask yet, and the deadline has moved. */
+bool router_watch_outlasts_search(struct router_call *call);
+void router_watch_fill(const struct router_part *part, struct range_request *request);
 enum status router_watch_reply(struct router_part *part,
                                const struct range_reply *reply) MUST_CHECK;
 

@@ -14,7 +14,7 @@
 bool router_room_begin(struct router_call *call, struct account *account) {
     if (!account || call->claim || call->service != CALL_CLIENT) return true;
     size_t bytes = sizeof(*call) + sizeof(struct router_part) + call->arena.used_bytes;
-    if (!account_admits(account, ACCOUNT_REQUESTS, bytes)) {
+    if (!call->is_admitted && !account_admits(account, ACCOUNT_REQUESTS, bytes)) {
         router_call_fail(call, ROUTER_BUSY,
                          SLICE_LITERAL("the router is short of memory for requests"));
         return false;

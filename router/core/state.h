@@ -161,6 +161,7 @@ struct router_part {
     bool too_old;                    /* stale: a replica was, so the leader is asked */
     bool at_follower;                /* the last attempt went to a nearby replica (nearby.c) */
     bool for_leader;                 /* such an attempt has failed */
+    bool is_probe;                   /* WATCH: its last attempt only asked who leads */
     uint64_t route_serial, work; /* FRAMED, SENT: what it counts in which route's pace; 0: not */
     bool is_open_write;          /* it counts in writes_open of that route */
     uint32_t first, last;        /* GET: positions [first, last) of call.order */
@@ -178,10 +179,11 @@ struct router_stage_run {
 enum call_service {
     CALL_CLIENT, /* it is seen through every obstacle, and a failure says what has changed */
     /* One write of a larger operation. It may run twice. Its sender hears of a lock in the way, or
-     * of keys outside the range, as an outcome. */
+     * of keys outside the range, as an outcome. A full router takes it, since the operations that
+     * were admitted bound the number of these. */
     CALL_STEP,
-    /* A step that others may be waiting for. Neither a full router nor an overloaded range refuses
-     * it, and it follows its key through a split. Its sender bounds the number of these. */
+    /* A step that others may be waiting for. Not even an overloaded range refuses it, and
+     * it follows its key through a split. Its sender bounds the number of these. */
     CALL_URGENT_STEP,
 };
 
@@ -228,6 +230,8 @@ struct router_call {
     uint64_t max_age_ms; /* READ_STALE; 0: any */
     struct arena arena;  /* everything that the call owns */
     size_t charged_bytes;
+    bool is_admitted; /* as in its request */
+    bool in_reserve;  /* it counts in router.reserve */
     struct router_room room;
     struct router_admittance admittance;
     uint32_t retry_after_us; /* last said by a node that was BUSY */
@@ -281,6 +285,7 @@ struct router_call {
     struct range_replica_change *changes;
     /* ---- WATCH: [start, piece_end) of [start, end) ---- */
     struct range_watch_question *watch;
+    uint64_t slack_us; /* WATCH: an answer may take so much longer than usual; its sender sets it */
     struct range_close_request *close;    /* CLOSE */
     struct range_renew_request *renew;    /* RENEW */
     struct range_export_question *export; /* EXPORT, with a span like that of WATCH */
@@ -319,6 +324,10 @@ struct router {
     struct list_node unflushed;               /* nodes with a frame */
     size_t outstanding, outstanding_bytes;
     size_t watch_calls; /* the outstanding calls that are of watches */
+    struct {
+        size_t calls, bytes;
+    } reserve;        /* the outstanding calls that came when it was full (bounds.c) */
+    struct pace pace; /* of clients' calls; it says when a refused one may come back */
     struct list_node spare_calls;
     struct list_node spare_parts;
     size_t spare_call_count, spare_part_count;

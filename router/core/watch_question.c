@@ -1,4 +1,9 @@
-/* WATCH: one question of a watch, to the range that holds its first key. */
+/* WATCH: one question of a watch, to the range that holds its first key.
+ *
+ * A search for the leader repeats its attempts after a short silence, and an answer with events may
+ * be slow and costly. So during a search the call sends a *probe* instead: a question from now on,
+ * which a leader answers at once and without events. The question itself follows that answer. */
+#include "base/numbers.h"
 #include "router/core/operations.h"
 
 bool router_watch_begin(struct router_call *call, const struct router_request *request) {
@@ -33,21 +38,47 @@ struct range_watch_position router_position_within(const struct range_watch_posi
     return within;
 }
 
-/* While a question for a part of the interval waits, nobody would watch the rest. */
-uint64_t router_watch_wait_us(const struct router_call *call) {
-    bool from_now = call->watch->position.after == RANGE_WATCH_FROM_NOW; /* it never waits */
-    if (!from_now && !slice_equal(call->piece_end, call->end)) return 1;
-    uint64_t now_us = call->router->now_us, deadline_us = call->deadline.node.key;
-    return deadline_us > now_us + ROUTER_WATCH_MARGIN_US
-               ? deadline_us - now_us - ROUTER_WATCH_MARGIN_US
-               : 1;
+/* When an answer is here that the node gives at once. */
+static uint64_t answered_by_us(const struct router_call *call) {
+    return call->router->now_us + ROUTER_WATCH_MARGIN_US + call->slack_us;
 }
 
-void router_watch_fill(const struct router_call *call, struct range_request *request) {
+static void leave_time_for_answer(struct router_call *call) {
+    if (call->deadline.node.key < answered_by_us(call))
+        router_timer_set(call->router, &call->deadline, answered_by_us(call));
+}
+
+void router_watch_prepare(struct router_part *part, const struct route *route) {
+    part->is_probe = route->searching;
+    if (!part->is_probe) router_overdue_forget(part); /* they are probes */
+    if (part->call->router->now_us > part->call->begun_us) leave_time_for_answer(part->call);
+}
+
+/* A new call would not hear the answers to this one's probes. */
+bool router_watch_outlasts_search(struct router_call *call) {
+    const struct router_part *part = router_call_part(call);
+    if (part->state != PART_WAITING && !part->is_probe) return false;
+    leave_time_for_answer(call);
+    return true;
+}
+
+/* While a question for a part of the interval waits, nobody would watch the rest. */
+static uint64_t wait_at_node_us(const struct router_part *part) {
+    const struct router_call *call = part->call;
+    if (part->is_probe || !slice_equal(call->piece_end, call->end)) return 1;
+    uint64_t deadline_us = call->deadline.node.key;
+    return deadline_us > answered_by_us(call) ? deadline_us - answered_by_us(call) : 1;
+}
+
+void router_watch_fill(const struct router_part *part, struct range_request *request) {
+    const struct router_call *call = part->call;
+    request->timeout_us = wait_at_node_us(part);
     request->start = call->start;
     request->end = call->piece_end;
     struct range_watch_question *watch = arena_alloc(&call->router->scratch, sizeof(*watch));
     watch->position = router_position_within(&call->watch->position, call->start, call->piece_end);
+    if (part->is_probe)
+        watch->position = (struct range_watch_position){.after = RANGE_WATCH_FROM_NOW};
     watch->previous_values = call->watch->previous_values;
     watch->with_meta = call->watch->with_meta;
     watch->exports = call->watch->exports;
@@ -72,6 +103,9 @@ enum status router_watch_reply(struct router_part *part, const struct range_repl
     struct router_reply done = {
         .code = ROUTER_OK, .resume = call->piece_end, .watch = reply->watch};
     if (!events_are_sound(call, reply)) return STATUS_CORRUPTION;
-    router_call_finish(call, &done);
+    if (part->is_probe)
+        router_part_ready(part);
+    else
+        router_call_finish(call, &done);
     return STATUS_OK;
 }

@@ -64,6 +64,7 @@ void router_once_look_up(struct router *router, const struct router_request *req
                                         .user = request->user,
                                         .deadline_us = request->deadline_us,
                                         .account = request->account,
+                                        .is_admitted = request->is_admitted,
                                         .key_count = request->user.len > 0 ? 2 : 1,
                                         .keys = keys};
     struct look_up *look_up = MEMORY_NEW(struct look_up);

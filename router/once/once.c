@@ -103,6 +103,7 @@ static void fail_for_now(struct run *run, const char *why) {
 
 static void on_reply(void *ctx, const struct router_reply *reply) {
     struct run *run = ctx;
+    run->request.is_admitted = true;
     if (reply->code == ROUTER_OK)
         run->then(run, reply);
     else
@@ -390,6 +391,7 @@ static struct run *run_new(struct router *router, const struct router_request *r
                            ? request->deadline_us
                            : router->now_us + router->config.default_timeout_us,
         .account = account_ref(request->account),
+        .is_admitted = request->is_admitted,
         .priority = request->priority};
     run->claim_age = attempt ? request->claim_age : 0;
     run->key = arena_copy(arena, once->key);

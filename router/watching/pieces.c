@@ -68,7 +68,7 @@ const struct router_part *router_piece_waiting_part(const struct watch_piece *pi
     if (!question || question->op != ROUTER_WATCH || piece->position.until > 0) return NULL;
     const struct router_part *part = router_call_part(question);
     bool left = part->state == PART_FRAMED || part->state == PART_SENT;
-    return left && slice_equal(question->piece_end, question->end) ? part : NULL;
+    return left && !part->is_probe && slice_equal(question->piece_end, question->end) ? part : NULL;
 }
 
 uint64_t router_pieces_frontier(const struct router_watch *watch) {
@@ -113,7 +113,9 @@ void router_piece_close(struct watch_piece *piece, uint64_t closed) {
 static void cut(struct watch_piece *piece, struct slice at) {
     struct slice end = slice_from_buf(&piece->end);
     struct range_watch_position position = router_position_within(&piece->position, at, end);
-    piece_new(piece->watch, &piece->link, at, end, &position)->worker = piece->worker;
+    struct watch_piece *rest = piece_new(piece->watch, &piece->link, at, end, &position);
+    rest->worker = piece->worker;
+    rest->slack_us = piece->slack_us;
     buf_assign(&piece->end, at);
     watch_wake_at(piece->watch, 0);
 }
@@ -275,6 +277,18 @@ static void on_now(struct router_watch *watch, uint64_t now) {
     watch_moved(watch);
 }
 
+static void set_slack(struct watch_piece *piece, uint64_t slack_us) {
+    piece->slack_us = min_u64(slack_us, ROUTER_WATCH_SLACK_US_MAX);
+}
+
+/* The next answer may be twice as late as this one. A quick one only halves the slack, because it
+ * may have been small. */
+static void time_answer(struct watch_piece *piece, const struct router_call *question) {
+    uint64_t due_us = question->last_sent_us + piece->wait_us;
+    uint64_t late_us = max_u64(piece->watch->router->now_us, due_us) - due_us;
+    set_slack(piece, max_u64(2 * late_us, piece->slack_us / 2));
+}
+
 static void on_failure(struct watch_piece *piece, const struct router_reply *reply) {
     struct router_watch *watch = piece->watch;
     struct router *router = watch->router;
@@ -287,25 +301,29 @@ static void on_failure(struct watch_piece *piece, const struct router_reply *rep
         watch->events->denied(watch->ctx, reply->text);
         return;
     }
-    /* A timeout only means that there were no events. */
-    if (reply->code != ROUTER_TIMEOUT)
+    /* A range answers even if there were no events. So its node is gone, or its answer is slow. */
+    if (reply->code == ROUTER_TIMEOUT)
+        set_slack(piece, 2 * piece->slack_us + ROUTER_WATCH_MARGIN_US);
+    else
         piece->retry_us =
             router->now_us + router_backoff_us(router, router->config.backoff_min_us,
-                                               ROUTER_WATCH_PAUSE_US_MAX, piece->failures++);
+                                               ROUTER_WATCH_PAUSE_US_MAX, piece->failures);
+    piece->failures++;
     watch_wake_at(watch, piece->retry_us);
 }
 
 static void answered(void *ctx, const struct router_reply *reply) {
     struct watch_piece *piece = ctx;
-    bool withdrawn = !piece->question;
+    const struct router_call *question = piece->question; /* NULL: it was withdrawn */
     piece->question = NULL;
-    if (withdrawn || piece->watch->over) return;
+    if (!question || piece->watch->over) return;
     if (reply->code != ROUTER_OK) {
         on_failure(piece, reply);
         return;
     }
     piece->failures = 0;
     piece->retry_us = 0;
+    time_answer(piece, question);
     if (piece->position.after == RANGE_WATCH_FROM_NOW)
         on_now(piece->watch, reply->as_of);
     else
@@ -320,17 +338,23 @@ static void submit(struct watch_piece *piece, struct router_request *request) {
     request->start = slice_from_buf(&piece->start);
     piece->question =
         router_call_start(piece->watch->router, request, CALL_CLIENT, 0, answered, piece);
-    if (!piece->question) /* the router is full, or closing */
+    if (piece->question)
+        piece->question->slack_us = piece->slack_us;
+    else /* the router is full, or closing */
         on_failure(piece, &(struct router_reply){.code = ROUTER_BUSY});
 }
 
 /* A snapshot of the piece's first key names a new timestamp, in clusters of every version. */
 static void ask_for_now(struct watch_piece *piece) {
+    const struct router *router = piece->watch->router;
+    uint64_t timeout_us = router->config.default_timeout_us
+                          << min_u64(piece->failures, ROUTER_DEADLINE_DOUBLINGS_MAX);
     struct buf behind = buf_from_slice(slice_from_buf(&piece->start));
     buf_append_byte(&behind, 0);
     submit(piece,
            &(struct router_request){
                .op = ROUTER_SCAN,
+               .deadline_us = router->now_us + timeout_us,
                .read_mode = RANGE_READ_AT,
                .at = RANGE_AT_NOW,
                .end = slice_from_buf(behind.len <= TXN_BOUND_BYTES_MAX ? &behind : &piece->end),
@@ -358,7 +382,8 @@ static void ask(struct watch_piece *piece) {
                                             .previous_values = watch->previous_values,
                                             .with_meta = watch->with_meta,
                                             .exports = watch->events->exported != NULL};
-    uint64_t deadline_us = router->now_us + piece->wait_us + ROUTER_WATCH_MARGIN_US;
+    uint64_t deadline_us =
+        router->now_us + piece->wait_us + ROUTER_WATCH_MARGIN_US + piece->slack_us;
     submit(piece, &(struct router_request){.op = ROUTER_WATCH,
                                            .deadline_us = deadline_us,
                                            .end = slice_from_buf(&piece->end),

@@ -184,13 +184,15 @@ static void send_close(struct router_watch *watch, const struct round *round, st
     }
     *call = (struct round_call){
         .watch = watch, .issued = close.issued, .hearing = hearing, .share = share};
+    uint64_t slack_us = 0; /* its answer may come behind a slow one to a question */
     for (uint32_t i = 0; i < count; i++) {
         call->members[i] = members[i];
         questions[i] = members[i].question;
+        slack_us = max_u64(slack_us, members[i].piece->slack_us);
     }
     list_push_back(&watch->rounds.calls, &call->link);
     const struct router_request request = {.op = ROUTER_CLOSE,
-                                           .deadline_us = router->now_us +
+                                           .deadline_us = router->now_us + slack_us +
                                                           2 * router->config.attempt_timeout_us,
                                            .to_node = members[0].node_id,
                                            .close = &close};

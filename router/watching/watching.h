@@ -9,7 +9,8 @@
  *  W1  The pieces are in the order of their keys, do not overlap, and cover the intervals.
  *  W2  Every event that a piece's position covers is told or held, and no other is.
  *  W3  No position and no held event lies above the horizon, and the progress never does.
- *  W4  A question that is under way asks from its piece's position. */
+ *  W4  A question that is under way asks from its piece's position.
+ *  W5  A question that has timed out is not repeated with the same time for its answer. */
 #ifndef FLOTILLA_ROUTER_WATCHING_H
 #define FLOTILLA_ROUTER_WATCHING_H
 
@@ -25,6 +26,7 @@ struct watch_piece {
     struct buf key, within;
     struct router_call *question; /* under way; NULL: none is */
     uint64_t wait_us;             /* of the next question */
+    uint64_t slack_us;            /* its answers may take so much longer than usual */
     uint64_t retry_us;            /* it is not asked before */
     uint32_t failures;            /* in a row */
     uint32_t worker;              /* of its node that had the range last */

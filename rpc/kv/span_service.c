@@ -76,6 +76,7 @@ static void go_on(struct span_call *call) {
         return;
     }
     request.deadline_us = scans ? call->last_scan_us : call->deadline_us;
+    request.is_admitted = call->answered_once;
     charge(call, router_span_delete_portion_bytes(&call->deletion));
     kv_access_submit(&call->caller, &request, on_reply, call);
 }

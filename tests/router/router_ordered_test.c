@@ -373,6 +373,99 @@ Test(router_ordered, a_scan_without_events_is_not_idle) {
     cr_assert_eq(TAKE(2)->request.kind, RANGE_WATCH);
 }
 
+/* Node 1 leads, and has an event for every question. Its answers arrive in order, each after
+ * `distance_us`, and one with an event occupies the link for `transfer_us` before. */
+static struct slow_link {
+    uint64_t distance_us, transfer_us, free_us;
+    uint64_t arrival_us[WIRE_SENT_MAX]; /* of each request's answer; 0: it has come */
+    uint32_t transfers;
+} slow;
+
+static bool asks_for_events(const struct sent *sent) {
+    return sent->node_id == 1 && sent->request.kind == RANGE_WATCH &&
+           sent->request.watch->position.after != RANGE_WATCH_FROM_NOW;
+}
+
+static void answer_slowly(const struct sent *sent) {
+    if (sent->node_id != 1) {
+        REPLY(sent, NOT_LEADER, .leader_node = 1);
+    } else if (sent->request.kind == RANGE_CLOSE) {
+        close_all(sent, (struct range_close_result){0});
+    } else if (asks_for_events(sent)) {
+        uint64_t version = sent->request.watch->position.after + 1;
+        answer(sent, (char[]){'b', (char)('0' + version - 10), 0}, version, 1);
+    } else if (sent->request.kind == RANGE_WATCH) {
+        answer(sent, "", 99, 0);
+    } else {
+        wire_ok(sent);
+    }
+}
+
+static void run_slow_link(uint64_t progress) {
+    const uint64_t end_us = wire.now_us + 30 * (slow.distance_us + slow.transfer_us);
+    while (owner.progress < progress) {
+        cr_assert_lt(wire.now_us, end_us, "the watch is stuck at %lu", owner.progress);
+        for (; wire.taken < wire.sent_count; wire.taken++) {
+            const struct sent *sent = wire.sent[wire.taken];
+            if (slow.free_us < wire.now_us) slow.free_us = wire.now_us;
+            if (asks_for_events(sent)) slow.free_us += slow.transfer_us;
+            slow.transfers += asks_for_events(sent);
+            slow.arrival_us[wire.taken] =
+                (sent->node_id == 1 ? slow.free_us : wire.now_us) + slow.distance_us;
+        }
+        pass(50 * MS);
+        for (uint32_t i = 0; i < wire.taken; i++) {
+            if (slow.arrival_us[i] == 0 || slow.arrival_us[i] > wire.now_us) continue;
+            slow.arrival_us[i] = 0;
+            answer_slowly(wire.sent[i]);
+        }
+    }
+}
+
+/* Once it has an answer, it knows how long they take, and asks for nothing twice. */
+static void expect_all_events(void) {
+    begin("c");
+    run_slow_link(11);
+    uint32_t transfers = slow.transfers;
+    cr_assert_leq(transfers, 8);
+    run_slow_link(15);
+    cr_assert_leq(slow.transfers, transfers + 5);
+    expect_told("b11 <11> b12 <12> b13 <13> b14 <14> b15 <15> ");
+}
+
+Test(router_ordered, a_watch_advances_though_its_events_take_a_minute) {
+    slow.transfer_us = 60000 * MS;
+    expect_all_events();
+}
+
+Test(router_ordered, a_watch_advances_though_every_answer_takes_seconds) {
+    slow.distance_us = 7000 * MS;
+    expect_all_events();
+}
+
+Test(router_ordered, a_watch_from_now_begins_though_every_answer_takes_seconds) {
+    slow.distance_us = 7000 * MS;
+    owner.watch = router_watch_new(wire.router, &(struct router_interval){S("b"), S("c")}, 1,
+                                   RANGE_WATCH_FROM_NOW, false, &events, NULL);
+    router_watch_set_ordered(owner.watch, 0);
+    wire.as_of = 12;
+    run_slow_link(12);
+}
+
+/* A node would close the probe, which knows nothing of the events since the piece's position. */
+Test(router_ordered, a_probe_neither_moves_a_watch_nor_joins_a_round) {
+    begin("c");
+    REPLY(TAKE(1), NOT_LEADER);
+    const struct sent *probe = TAKE(2);
+    cr_assert_eq(probe->request.watch->position.after, RANGE_WATCH_FROM_NOW);
+    router_watch_hurry(owner.watch, 30);
+    pass(ROUTER_SEARCH_PATIENCE_US / 2);
+    NOTHING_SENT();
+    answer(probe, "", 99, 0);
+    cr_assert_eq(TAKE(2)->request.watch->position.after, 10);
+    cr_assert_eq(owner.progress, 0);
+}
+
 Test(router_ordered, pieces_of_merged_ranges_become_one_when_their_positions_agree) {
     begin("x");
     struct sent *questions[3];

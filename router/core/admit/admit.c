@@ -148,8 +148,8 @@ static uint64_t wait_us_max(struct router_call *call, uint64_t node_id) {
     return 2 * half_us - min_u64(max_u64(work_us, half_us / 2), half_us);
 }
 
-/* A call is shed when its patience would end before its turn. Throttled calls also leave half of
- * the router to the others. But bulk work always advances, and a write that wants a range without a
+/* A call is shed when its patience would end before its turn. New throttled work also leaves half
+ * of the router to others. But bulk work always advances, and a write that wants a range without a
  * leader waits until its deadline, to hear which range that is. True: it goes on out of turn. */
 static bool keep_waiting(struct router_call *call, uint64_t expected_us) {
     struct router_admittance *own = &call->admittance;
@@ -160,7 +160,7 @@ static bool keep_waiting(struct router_call *call, uint64_t expected_us) {
     if (own->has_begun || own->waits_in->node_id == 0) {
         router_call_part(call)->state = PART_HELD;
     } else if (router->now_us + (is_bulk(&own->ticket) ? 0 : expected_us) < own->until_us &&
-               !(is_throttled && is_crowded)) {
+               !(is_throttled && is_crowded && !call->is_admitted)) {
         router_part_pause(router_call_part(call), own->until_us - router->now_us);
     } else if (is_bulk(&own->ticket)) {
         router_admit_release(call);

@@ -219,6 +219,22 @@ Test(feed, a_scan_is_repeated_until_all_of_it_is_delivered) {
     cr_assert_null(asked(RANGE_SCAN));
 }
 
+Test(feed, a_scan_advances_though_a_page_takes_half_a_minute) {
+    static uint64_t sent_us[WIRE_SENT_MAX];
+    world.config.definition.scan = true;
+    wire.as_of = 10;
+    start();
+    for (uint32_t seen = 0, steps = 0; !world.batch; steps++) {
+        cr_assert_lt(steps, 3000);
+        for (; seen < wire.sent_count; seen++)
+            sent_us[seen] = wire.now_us;
+        for (; wire.taken < seen && sent_us[wire.taken] + 30000 * MS <= wire.now_us; wire.taken++)
+            wire_ok(wire.sent[wire.taken]);
+        pass(100 * MS);
+    }
+    cr_assert_eq(world.batch->resolved_ts, 10);
+}
+
 static void deliver_first_page(void) {
     world.config.definition.scan = true;
     world.cluster_version = feature_version(FEATURE_LONG_SCANS);

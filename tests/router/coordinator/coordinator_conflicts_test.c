@@ -232,6 +232,14 @@ Test(router_conflicts, full_router_lines_its_writes_up) {
     line_up();
 }
 
+/* Otherwise the writes that fill it would wait for a dead router's locks for ever. */
+Test(router_conflicts, full_router_prewrites_and_recovers) {
+    leader_router->config.outstanding_max = 1;
+    begin();
+    leader_say_locked('h', lock_of("h", YOUNGER));
+    ASKED("push r; prewrite h =h");
+}
+
 Test(router_conflicts, write_that_gives_way_lines_up_again_as_the_oldest) {
     begin();
     cr_assert_eq(line_up()->age, leader_router->now_us);

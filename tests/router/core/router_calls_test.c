@@ -466,7 +466,7 @@ Test(router_calls, too_many_pieces_after_a_split_do_not_hide_an_earlier_attempt)
     }
 }
 
-Test(router_calls, a_full_router_admits_only_what_frees_locks) {
+Test(router_calls, a_full_router_takes_every_step_but_no_new_work) {
     for (int by_bytes = 0; by_bytes < 2; by_bytes++) {
         wire_start();
         wire_get("a");
@@ -475,11 +475,49 @@ Test(router_calls, a_full_router_admits_only_what_frees_locks) {
         else
             wire.router->config.outstanding_max = 1;
         ENDED(wire_get("a"), BUSY, "too many");
-        ENDED(wire_phase(TXN_PREWRITE), BUSY, "too many");
-        wire_phase(TXN_CHECK);
-        wire_ok(TAKE(1));
-        wire_ok(TAKE(1));
+        cr_assert(!wire_phase(TXN_PREWRITE)->done && !wire_phase(TXN_CHECK)->done);
+        for (int i = 0; i < 3; i++)
+            wire_ok(TAKE(1));
         cr_assert(!wire_get("a")->done);
+    }
+}
+
+Test(router_calls, a_full_router_asks_for_longer_pauses_while_it_mostly_refuses) {
+    wire.router->config.outstanding_max = 1;
+    wire_get("a");
+    cr_assert_leq(wire_get("a")->reply.retry_after_us, 10 * MS);
+    for (int i = 0; i < 1000; i++) {
+        wire_get("a");
+        wire_pass(MS);
+    }
+    cr_assert_geq(wire_get("a")->reply.retry_after_us, 100 * MS);
+}
+
+/* Clients can send any number of these, so they must not be without a bound. */
+Test(router_calls, work_that_goes_on_has_a_bounded_reserve) {
+    const struct range_claim release = {.action = RANGE_CLAIM_RELEASE, .request_id = S("id")};
+    const struct range_claim more = {
+        .action = RANGE_CLAIM_ACQUIRE, .request_id = S("id"), .holds_others = true};
+    const struct router_request kinds[] = {
+        {.is_admitted = true}, {.claim_age = 5}, {.claim = &release}, {.claim = &more}};
+    for (size_t i = 0; i < 8; i++) {
+        struct router_request request = kinds[i / 2];
+        request.key_count = 1;
+        wire_start();
+        request.keys = wire_keys("a");
+        wire_get("a");
+        TAKE(1);
+        if (i % 2)
+            wire.router->config.outstanding_bytes_max = wire.router->outstanding_bytes;
+        else
+            wire.router->config.outstanding_max = 1;
+        for (int round = 0; round < 2; round++) {
+            const struct result *taken = wire_submit(request);
+            cr_assert(!taken->done, "kind %zu", i / 2);
+            ENDED(wire_submit(request), BUSY, "too many");
+            REPLY(TAKE(1), DENIED);
+            ENDED(taken, DENIED, "");
+        }
     }
 }
 
