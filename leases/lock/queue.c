@@ -1,12 +1,16 @@
 /* A call looks at one snapshot, decides, and then answers, writes or watches. After a write that
  * does not end it, and after an event, it looks again.
  *
+ * The first in line is the nearest to its deadline. In a crowd, each waiter's time would be over
+ * before it sees that the one before it has left, and nobody would take the key. So a waiter that
+ * finds the key free at its deadline gets *overtime*, which ends as soon as anybody takes the key.
+ *
  * Invariants:
  *  L1  The key is put only while it is absent. That alone excludes other holders.
  *  L2  A waiter has at most one entry, and none while it has the key.
  *  L3  No entry lies before the front, and the key is taken from the line only by its first entry.
- *  L4  A call that has seen its waiter in line never enters again, since another call may have
- * left. L5  A call has one request or one watch under way at most. */
+ *  L4  A call that has seen its waiter in line never enters again: another call may have left.
+ *  L5  A call has one request or one watch under way at most. */
 #include "leases/lock/queue.h"
 
 #include "base/assert.h"
@@ -29,19 +33,25 @@ struct lease_lock {
     struct buf user, key, value;
     struct lock_waiter waiter;
     uint32_t wait_ms;
-    uint64_t until_us; /* when the wait is over */
+    uint64_t until_us, overtime_until_us; /* when the wait is over, and its overtime */
+    /* It only ever rises. DUE: the call looks whether it gets overtime. */
+    enum { WAIT_REGULAR, WAIT_DUE, WAIT_OVERTIME, WAIT_OVER } wait;
+    struct lock_ticket overtime_front; /* the front when its overtime began */
     bool keeps_place;
     bool leaves; /* once it is freed */
     struct lock_view view;
     struct lock_ticket ticket; /* the last one that it has seen, or tried to enter with */
     bool was_in_line;
-    bool was_outrun;    /* it has tried for the key in vain */
-    reply_fn *on_reply; /* NULL: no request is under way */
+    bool reads_in_overtime; /* a failure of its request only ends the wait */
+    bool was_outrun;        /* it has tried for the key in vain */
+    reply_fn *on_reply;     /* NULL: no request is under way */
     struct router_watch *watch;
-    bool is_woken; /* the watch has seen a deletion */
+    bool is_woken;    /* the watch has seen a deletion, or the end of its overtime */
+    bool is_admitted; /* the router has answered a request of it */
 };
 
 static void look(struct lease_lock *lock);
+static void end_wait(struct lease_lock *lock);
 
 static uint64_t now_us(const struct lease_lock *lock) {
     return lock->env.now_us(lock->env.ctx);
@@ -49,6 +59,10 @@ static uint64_t now_us(const struct lease_lock *lock) {
 
 static bool is_in_line(const struct lease_lock *lock) {
     return lock_ticket_is_set(&lock->view.seat);
+}
+
+static uint64_t wait_end_us(const struct lease_lock *lock) {
+    return lock->wait == WAIT_OVERTIME ? lock->overtime_until_us : lock->until_us;
 }
 
 /* ---- answers ---- */
@@ -100,7 +114,8 @@ static void leave_unheard(const struct lease_lock *lock) {
     struct arena arena = {.block_bytes = SCRATCH_BLOCK_BYTES};
     struct txn_command command = lock_write_leave(&arena, &lock->waiter, &lock->ticket);
     name_write(lock, &command, &arena);
-    const struct router_request request = {.op = ROUTER_WRITE, .command = &command};
+    const struct router_request request = {
+        .op = ROUTER_WRITE, .is_admitted = true, .command = &command};
     router_submit(lock->env.router, &request, now_us(lock), left_unheard, NULL);
     arena_done(&arena);
 }
@@ -118,10 +133,13 @@ static void replied(void *ctx, const struct router_reply *reply) {
     struct lease_lock *lock = ctx;
     reply_fn *on_reply = lock->on_reply;
     lock->on_reply = NULL;
+    lock->is_admitted = true;
     if (lock->state == LOCK_FREED) {
         release(lock);
     } else if (reply->code == ROUTER_OK) {
         on_reply(lock, reply);
+    } else if (lock->reads_in_overtime) {
+        end_wait(lock);
     } else if (reply->code == ROUTER_INVALID && reply->reason == REASON_COMPACTED) {
         look(lock); /* It has stalled until its snapshot was gone. */
     } else {
@@ -138,7 +156,12 @@ static void send_take(struct lease_lock *lock, struct arena *arena, struct route
                       reply_fn *on_reply) {
     ASSERT(lock->state == LOCK_RUNNING && !lock->on_reply && !lock->watch);
     lock->on_reply = on_reply;
-    request.deadline_us = min_u64(now_us(lock), lock->until_us) + LEASE_TIMEOUT_US;
+    lock->reads_in_overtime =
+        request.op != ROUTER_WRITE && (lock->wait == WAIT_DUE || lock->wait == WAIT_OVERTIME);
+    request.is_admitted = lock->is_admitted;
+    request.deadline_us = lock->reads_in_overtime
+                              ? lock->overtime_until_us
+                              : min_u64(now_us(lock), lock->until_us) + LEASE_TIMEOUT_US;
     router_submit(lock->env.router, &request, now_us(lock), replied, lock);
     arena_done(arena);
 }
@@ -190,6 +213,7 @@ static void left(struct lease_lock *lock, const struct router_reply *reply) {
 }
 
 static void end_wait(struct lease_lock *lock) {
+    lock->wait = WAIT_OVER;
     if (lock->keeps_place || !is_in_line(lock)) {
         answer_refused(lock);
         return;
@@ -203,7 +227,7 @@ static void end_wait(struct lease_lock *lock) {
 
 static void on_wake_at(void *ctx, uint64_t at_us) {
     struct lease_lock *lock = ctx;
-    lock->events->wake_at(lock->ctx, lock->is_woken ? 0 : min_u64(at_us, lock->until_us));
+    lock->events->wake_at(lock->ctx, lock->is_woken ? 0 : min_u64(at_us, wait_end_us(lock)));
 }
 
 static void wake(struct lease_lock *lock) {
@@ -212,8 +236,13 @@ static void wake(struct lease_lock *lock) {
 }
 
 static bool on_changed(void *ctx, const struct range_event *events, uint32_t count) {
-    for (uint32_t i = 0; i < count; i++)
-        if (events[i].deleted) wake(ctx);
+    struct lease_lock *lock = ctx;
+    for (const struct range_event *event = events; event < events + count; event++) {
+        bool ends_overtime = lock->wait == WAIT_OVERTIME && !event->deleted &&
+                             slice_equal(event->key, lock->waiter.key);
+        if (ends_overtime) lock->wait = WAIT_OVER;
+        if (ends_overtime || event->deleted) wake(lock);
+    }
     return true;
 }
 
@@ -233,7 +262,8 @@ static struct slice key_behind(struct arena *arena, struct slice key) {
     return slice_make(arena_copy_text(arena, key), key.len + 1);
 }
 
-/* It watches the entries from `first` to its own. If that is its own, it watches the key too. */
+/* It watches the entries from `first` to its own. If that is its own, and in overtime, it watches
+ * the key too. */
 static void watch(struct lease_lock *lock, const struct lock_ticket *first) {
     static const struct router_watch_events events = {
         .changed = on_changed, .progress = on_progress, .over = on_over, .wake_at = on_wake_at};
@@ -244,9 +274,10 @@ static void watch(struct lease_lock *lock, const struct lock_ticket *first) {
          key_behind(&arena, lock_entry_key(&arena, &lock->waiter, &lock->view.seat))},
         {lock->waiter.key, key_behind(&arena, lock->waiter.key)}};
     bool is_first = memcmp(first, &lock->view.seat, sizeof(*first)) == 0;
+    uint32_t count = is_first || lock->wait == WAIT_OVERTIME ? 2 : 1;
     lock->is_woken = false;
-    lock->watch = router_watch_new(lock->env.router, intervals, is_first ? 2 : 1, lock->view.ts,
-                                   false, &events, lock);
+    lock->watch =
+        router_watch_new(lock->env.router, intervals, count, lock->view.ts, false, &events, lock);
     arena_done(&arena);
     on_wake_at(lock, 0);
 }
@@ -258,10 +289,23 @@ static void stop_watching(struct lease_lock *lock) {
 
 /* ---- looking ---- */
 
+/* For a waiter in line whose time is over. A front that has moved shows that the key was taken,
+ * even if it is free again. */
+static bool stays_in_overtime(struct lease_lock *lock) {
+    const struct lock_view *view = &lock->view;
+    if (lock->wait < WAIT_OVERTIME) {
+        lock->wait = WAIT_OVERTIME;
+        lock->overtime_front = view->front;
+    }
+    return lock->wait == WAIT_OVERTIME && now_us(lock) < lock->overtime_until_us &&
+           view->key_version == 0 &&
+           memcmp(&view->front, &lock->overtime_front, sizeof(view->front)) == 0;
+}
+
 /* `first` is as for the watch. */
 static void wait_for_turn(struct lease_lock *lock, const struct lock_ticket *first) {
     bool has_time = now_us(lock) < lock->until_us;
-    if (is_in_line(lock) && has_time)
+    if (is_in_line(lock) && (has_time || stays_in_overtime(lock)))
         watch(lock, first);
     else if (!is_in_line(lock) && (has_time || lock->keeps_place))
         enter(lock);
@@ -313,6 +357,8 @@ static void looked(struct lease_lock *lock, const struct router_reply *reply) {
         answer_refused(lock);
     else if (!is_in_line(lock) && is_contended)
         wait_for_turn(lock, &view->seat);
+    else if (view->key_version > 0 && now_us(lock) >= lock->until_us)
+        end_wait(lock);
     else
         scan(lock, SLICE_EMPTY);
 }
@@ -343,6 +389,14 @@ static void begin(struct lease_lock *lock) {
     buf_done(&error);
 }
 
+/* It leaves half of the client's remaining patience for the answer. */
+static uint64_t overtime_us(const struct lease_lock_request *request) {
+    uint64_t wait_us = request->wait_ms * UINT64_C(1000);
+    if (wait_us == 0) return 0;
+    if (request->timeout_us == 0) return LEASE_LOCK_OVERTIME_US;
+    return min_u64((max_u64(request->timeout_us, wait_us) - wait_us) / 2, LEASE_LOCK_OVERTIME_US);
+}
+
 struct lease_lock *lease_lock_new(const struct lease_env *env,
                                   const struct lease_lock_request *request,
                                   const struct lease_lock_events *events, void *ctx) {
@@ -360,6 +414,7 @@ struct lease_lock *lease_lock_new(const struct lease_env *env,
     kept.value = slice_from_buf(&lock->value);
     lock->waiter = lock_waiter_make(&kept);
     lock->until_us = now_us(lock) + request->wait_ms * UINT64_C(1000);
+    lock->overtime_until_us = lock->until_us + overtime_us(request);
     return lock;
 }
 
@@ -368,14 +423,18 @@ void lease_lock_turn(struct lease_lock *lock) {
         begin(lock);
     } else if (lock->state != LOCK_RUNNING || !lock->watch) {
         return;
-    } else if (lock->is_woken) {
+    } else if (lock->is_woken && lock->wait != WAIT_OVER) {
         stop_watching(lock);
         look(lock);
-    } else if (now_us(lock) >= lock->until_us) {
+    } else if (lock->wait == WAIT_OVER || now_us(lock) >= lock->overtime_until_us) {
         stop_watching(lock);
         end_wait(lock);
+    } else if (now_us(lock) >= wait_end_us(lock)) {
+        stop_watching(lock);
+        lock->wait = WAIT_DUE;
+        look(lock);
     } else {
-        lock->events->wake_at(lock->ctx, lock->until_us); /* unless the watch needs a turn sooner */
+        lock->events->wake_at(lock->ctx, wait_end_us(lock)); /* unless the watch wants it sooner */
         router_watch_turn(lock->watch, now_us(lock));
     }
 }

@@ -8,6 +8,8 @@
 #define LEASE_LOCK_WAIT_MS_MAX 600000U
 /* The wait of a client's call. Its next call finds out whether the router still serves. */
 #define LEASE_LOCK_ROUND_MS 10000U
+/* If the key is free when a wait is over, the call waits so much longer at most for its turn. */
+#define LEASE_LOCK_OVERTIME_US 500000U
 
 /* Copied by lease_lock_new. */
 struct lease_lock_request {
@@ -16,6 +18,7 @@ struct lease_lock_request {
     struct slice key, value;
     struct slice waiter; /* calls with the same key, lease and waiter share one place */
     uint32_t wait_ms;
+    uint64_t timeout_us; /* its client waits so long for the answer; 0: not known */
     bool keeps_place; /* another call follows, so the waiter stays in line when the wait is over */
 };
 

@@ -1,5 +1,6 @@
 /* The line of a lock over real stores: in order, one woken at a time, and nothing left behind. */
 #include "leases/lock/queue.h"
+#include "router/core/state.h"
 #include "tests/leases/rig.h"
 
 #define CALLS_MAX 128U
@@ -181,6 +182,80 @@ Test(lock_queue, a_waiter_that_gives_up_is_cancelled_or_dies_leaves_the_line) {
     cr_assert(!settle(last)->done);
     run_ms(1500);
     cr_assert(is(last, LEASE_DONE));
+}
+
+/* The key is free, and each waiter's time is over before the one before it has left. */
+Test(lock_queue, waiters_that_give_up_one_after_another_do_not_leave_the_key_free) {
+    grant(9);
+    WAIT(1);
+    CALL(9, .keeps_place = true);
+    for (int64_t lease = 2; lease <= 8; lease++) {
+        BEGIN(lease, .wait_ms = 1000);
+        run_ms(2);
+    }
+    run_ms(700);
+    delete_key();
+    run_ms(400);
+    cr_assert(is(BEGIN(9, .wait_ms = 1), LEASE_DONE));
+    run_ms(200);
+    for (uint32_t i = 2; i <= 8; i++) /* long before their overtime would end */
+        cr_assert(calls[i].done && is(&calls[i], LEASE_REFUSED));
+}
+
+Test(lock_queue, a_waiter_whose_time_is_over_takes_a_free_key_behind_those_that_leave) {
+    grant(3);
+    WAIT(1);
+    struct call *leaving = WAIT(2);
+    struct call *late = CALL(3, .wait_ms = 400, .keeps_place = true);
+    rig.client.delays_writes = true;
+    cancel(leaving, true);
+    struct call revoked = {0};
+    lease_submit(&rig.reaping.env, &(struct lease_request){LEASE_REVOKE, .id = 1}, on_done,
+                 &revoked);
+    cr_assert(is(&revoked, LEASE_DONE));
+    run_ms(300);
+    rig.client.delays_writes = false;
+    cr_assert(is(late, LEASE_DONE));
+}
+
+Test(lock_queue, overtime_ends_before_the_clients_patience) {
+    grant(4);
+    WAIT(1);
+    CALL(2, .keeps_place = true);
+    delete_key();
+    struct call *hasty = BEGIN(3, .wait_ms = 100, .timeout_us = 300000);
+    struct call *patient = BEGIN(4, .wait_ms = 100, .keeps_place = true);
+    run_ms(300);
+    cr_assert(hasty->done && !patient->done);
+    cr_assert(is(hasty, LEASE_REFUSED) && is(patient, LEASE_REFUSED));
+}
+
+static void ignore_reply(void *ctx, const struct router_reply *reply) {}
+
+/* Reads of a silent range fill the router from now on. */
+static void fill(struct rig_router *side) {
+    const struct slice key = S("r0002/a");
+    const uint64_t now_us = side->env.now_us(side->env.ctx);
+    const struct router_request read = {
+        .op = ROUTER_GET, .deadline_us = now_us + 60000000, .key_count = 1, .keys = &key};
+    side->silent_range = 2;
+    for (int i = 0; i < 8; i++)
+        router_submit(side->env.router, &read, now_us, ignore_reply, NULL);
+    side->env.router->config.outstanding_max = 8;
+}
+
+Test(lock_queue, full_routers_let_waiters_leave_leases_end_and_locks_pass_on) {
+    grant(3);
+    EXPECT(DONE, GRANT, .id = 4, .ttl_ms = 2000);
+    WAIT(4);
+    struct call *cancelled = WAIT(1);
+    struct call *next = WAIT(2);
+    fill(&rig.client);
+    fill(&rig.reaping);
+    cr_assert_eq(WAIT(3)->reply.code, ROUTER_BUSY);
+    cancel(cancelled, true);
+    run_ms(2000);
+    cr_assert(is(next, LEASE_DONE));
 }
 
 Test(lock_queue, an_abandoned_call_does_not_bring_its_waiter_back) {

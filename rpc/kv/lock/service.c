@@ -96,6 +96,7 @@ static enum router_code begin(struct lock_call *call, const Flotilla__V1__LockRe
                                                .value = rpc_slice_from_bytes(message->value),
                                                .waiter = rpc_slice_from_bytes(message->waiter),
                                                .wait_ms = message->wait_ms,
+                                               .timeout_us = rpc_stream_timeout_us(call->stream),
                                                .keeps_place = message->keep_place};
     enum router_code code = authorize(&caller, &request, error);
     if (code != ROUTER_OK) return code;
