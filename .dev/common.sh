@@ -12,7 +12,7 @@ packages_clang="clang libclang-rt-dev"
 packages_go="golang-go golang-google-grpc-dev protoc-gen-go-1-3"
 packages_test="git $packages_go $packages_clang lld llvm valgrind python3 python3-grpcio python3-protobuf
     protobuf-compiler-grpc iproute2 spin zsh fish mandoc man-db chromium chromium-driver kcat curl
-    etcd-client esbuild gnuplot-nox ccache python3-h2 python3-gevent gunicorn systemd"
+    nftables etcd-client esbuild gnuplot-nox ccache python3-h2 python3-gevent gunicorn systemd"
 packages_model="spin gcc libc6-dev python3"
 packages_libraries="cmake liblz4-dev libprotobuf-dev libprotoc-dev"
 packages_compare="etcd-server etcd-client gnuplot-nox python3"
