@@ -337,7 +337,7 @@ func TestAGiveBackIsDroppedWithItsKey(t *testing.T) {
 		Steps: steps{flotilla.Add("spent", 5, flotilla.GiveBackIfExists())}, TTL: time.Hour}))
 	must(db.Write(ctx, steps{flotilla.Delete("spent")}))
 	must(db.Write(ctx, steps{flotilla.ReleaseHold(hold.ID)}))
-	equal(t, valueOf("spent"), "")
+	equal(t, valueOf("spent"), "none")
 }
 
 func TestCloseEndsCallsAndWatches(t *testing.T) {
