@@ -47,6 +47,18 @@ class Shell(unittest.TestCase):
                            lambda: int(self.one("put", "clock", "")["version"]) > later)
         return time_of(later)
 
+    def test_a_deleted_key_refuses_a_give_back_unless_that_may_be_dropped(self):
+        stuck, dropping = (self.one("hold", "reserve", "10m", "--add", f"spent 5 {option}")["id"]
+                           for option in ("", "give-back-if-exists"))
+        self.assertTrue(self.one("hold", "show", dropping)["give_back"][0]["if_exists"])
+        self.shell("delete", "spent")
+        self.shell("hold", "release", dropping)
+        self.assertIn("refused: spent: the key does not exist",
+                      self.shell("hold", "release", stuck, code=1).stderr)
+        self.assertEqual(self.one("hold", "show", stuck)["refused_key"], "spent")
+        self.shell("put", "spent", "5")
+        self.shell("hold", "release", stuck)
+
     def test_wide_amounts_stay_exact(self):
         told = self.one("write", "--add", f"wide {WIDE} wide", "--add", "narrow 7")
         self.assertEqual(told["numbers"], [str(WIDE), 7])
