@@ -1,13 +1,25 @@
 #include "range/formats/entry.h"
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "range/limits.h"
 
-void range_entry_begin(struct buf *out, uint64_t span_version, uint32_t count) {
+#define CLUSTER_VERSION_OFFSET 2U
+
+static bool is_stated(uint32_t cluster_version) {
+    return feature_is_on(FEATURE_CONFINED_EVALUATION, cluster_version);
+}
+
+void range_entry_begin(struct buf *out, enum range_entry_kind kind, uint32_t cluster_version) {
+    bool states = is_stated(cluster_version);
+    encode_u8(out, states ? RANGE_ENTRY_VERSION_WITH_CLUSTER : RANGE_ENTRY_VERSION);
+    encode_u8(out, (uint8_t)kind);
+    if (states) encode_u8(out, (uint8_t)min_u64(cluster_version, CLUSTER_VERSION_NEWEST));
+}
+
+void range_entry_begin_commands(struct buf *out, uint64_t span_version, uint32_t count) {
     ASSERT_CMP(count, >, 0);
     ASSERT_CMP(count, <=, RANGE_ENTRY_COMMANDS_MAX);
-    encode_u8(out, RANGE_ENTRY_VERSION);
-    encode_u8(out, RANGE_ENTRY_COMMANDS);
     encode_varint(out, span_version);
     encode_varint(out, count);
 }
@@ -22,13 +34,24 @@ enum status range_entry_open(struct slice bytes, enum range_entry_kind *ret_kind
                              struct slice *ret_body) {
     struct decoder in = decoder_make(bytes);
     uint8_t version = decode_u8(&in);
-    if (!in.failed && version != RANGE_ENTRY_VERSION) return STATUS_UNSUPPORTED;
+    bool states = version == RANGE_ENTRY_VERSION_WITH_CLUSTER;
+    if (!in.failed && version != RANGE_ENTRY_VERSION && !states) return STATUS_UNSUPPORTED;
     uint8_t kind = decode_u8(&in);
+    uint8_t cluster_version = states ? decode_u8(&in) : CLUSTER_VERSION_UNKNOWN;
     if (in.failed) return STATUS_CORRUPTION;
+    if (states && (!is_stated(cluster_version) || cluster_version > CLUSTER_VERSION_NEWEST))
+        return STATUS_UNSUPPORTED;
     if (kind < RANGE_ENTRY_COMMANDS || kind >= RANGE_ENTRY_KIND_COUNT) return STATUS_UNSUPPORTED;
     *ret_kind = (enum range_entry_kind)kind;
     *ret_body = decode_fixed(&in, decoder_left(&in));
     return STATUS_OK;
+}
+
+bool range_entry_has(struct slice bytes, enum feature feature) {
+    ASSERT(is_stated(feature_version(feature)));
+    if (bytes.data[0] != RANGE_ENTRY_VERSION_WITH_CLUSTER) return false;
+    ASSERT_CMP(bytes.len, >, CLUSTER_VERSION_OFFSET);
+    return feature_is_on(feature, bytes.data[CLUSTER_VERSION_OFFSET]);
 }
 
 enum status range_entry_decode(struct slice body, struct range_entry *ret_entry) {

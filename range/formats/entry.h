@@ -2,22 +2,28 @@
  * versions, so the format is versioned and fuzzed.
  *
  *   entry    := version u8 (1) ‖ kind u8 ‖ body
- *   commands := span_version varint ‖ count varint ‖ command*              body of kind 1
- *   command  := length varint ‖ encoded txn_command, stamped
+ *             | version u8 (2) ‖ kind u8 ‖ cluster version u8 ‖ body       from cluster version 8
+ * on commands := span_version varint ‖ count varint ‖ command*              body of kind 1 command
+ * := length varint ‖ encoded txn_command, stamped
  *
  * The bodies of the other kinds, admin commands, are laid out where each is applied
  * (entry_kinds.c).
  *
  * span_version is the one under which the leader checked the keys. When the range was split or
  * merged in between, every command of the entry is refused at apply, identically on every replica.
+ *
+ * The cluster version is the one that the leader knew. It switches every change to how entries are
+ * applied, because nodes hear of a new version at different moments, and the log is all they share.
  */
 #ifndef FLOTILLA_RANGE_ENTRY_H
 #define FLOTILLA_RANGE_ENTRY_H
 
 #include "base/codec.h"
+#include "base/control/features.h"
 #include "base/status.h"
 
 #define RANGE_ENTRY_VERSION 1u
+#define RANGE_ENTRY_VERSION_WITH_CLUSTER 2U
 
 /* Never renumbered: they are in logs. */
 enum range_entry_kind {
@@ -45,7 +51,10 @@ struct range_entry {
     struct decoder commands; /* for range_entry_next; borrows from the entry */
 };
 
-void range_entry_begin(struct buf *out, uint64_t span_version, uint32_t count);
+/* Begins an entry of any kind; its body follows. `cluster_version` may be unknown. */
+void range_entry_begin(struct buf *out, enum range_entry_kind kind, uint32_t cluster_version);
+/* Begins the body of an entry of commands. */
+void range_entry_begin_commands(struct buf *out, uint64_t span_version, uint32_t count);
 /* Appends one command and returns where its encoded bytes begin in `out`, for the stamp. */
 size_t range_entry_add(struct buf *out, struct slice command);
 
@@ -53,6 +62,8 @@ size_t range_entry_add(struct buf *out, struct slice command);
  * CORRUPTION. */
 enum status range_entry_open(struct slice bytes, enum range_entry_kind *ret_kind,
                              struct slice *ret_body) MUST_CHECK;
+/* Whether an entry that can be opened is applied with a feature of cluster version 8 or later. */
+bool range_entry_has(struct slice bytes, enum feature feature);
 /* Checks a body of commands, all lengths included. CORRUPTION. */
 enum status range_entry_decode(struct slice body, struct range_entry *ret_entry) MUST_CHECK;
 /* The next command; to be called `count` times. */

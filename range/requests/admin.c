@@ -9,8 +9,7 @@ enum status range_admin_propose(struct range_replica *replica, enum range_entry_
     struct buf entry = {0};
     ASSERT(range_replica_may_propose(replica));
     if (replica->range_state.freeze.left_id != 0 && kind != RANGE_ENTRY_THAW) return STATUS_BUSY;
-    encode_u8(&entry, RANGE_ENTRY_VERSION);
-    encode_u8(&entry, (uint8_t)kind);
+    range_entry_begin(&entry, kind, range_store_version(replica->worker->store));
     buf_append(&entry, body);
     struct payload *payload = payload_copy(slice_from_buf(&entry));
     buf_done(&entry);

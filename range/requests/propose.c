@@ -228,7 +228,8 @@ static uint32_t propose_entry(struct range_replica *replica, uint32_t count, uin
     bool knows_wide = range_store_has(worker->store, FEATURE_LEDGERS);
     uint32_t used = 0;
     buf_clear(entry);
-    range_entry_begin(entry, replica->descriptor.epoch.span_version, count);
+    range_entry_begin(entry, RANGE_ENTRY_COMMANDS, range_store_version(worker->store));
+    range_entry_begin_commands(entry, replica->descriptor.epoch.span_version, count);
     const struct list_node *link = replica->commands->waiting.next;
     for (uint32_t i = 0; i < count; i++, link = link->next) {
         const struct range_pending *pending = range_pending_of((struct list_node *)link);

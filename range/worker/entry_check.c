@@ -51,11 +51,11 @@ static enum status check_normal(struct slice bytes, struct buf *why) {
         buf_printf(why, "it is cut short");
         return status;
     }
-    buf_printf(
-        why,
-        "it begins with format version %u and kind %u; this program knows version %u, and no "
-        "such kind",
-        bytes.data[0], bytes.len > 1 ? bytes.data[1] : 0, RANGE_ENTRY_VERSION);
+    buf_printf(why, "it begins with format version %u and kind %u", bytes.data[0],
+               bytes.len > 1 ? bytes.data[1] : 0);
+    if (bytes.data[0] == RANGE_ENTRY_VERSION_WITH_CLUSTER)
+        buf_printf(why, ", for cluster version %u", bytes.data[2]);
+    buf_printf(why, "; this program knows no such kind or version");
     return STATUS_UNSUPPORTED;
 }
 

@@ -205,7 +205,7 @@ static enum status check_entry(enum raft_entry_kind kind, struct slice bytes) {
 }
 
 Test(range_formats, entries) {
-    const uint8_t unknown[][2] = {{2, 1}, {1, 0}, {1, RANGE_ENTRY_KIND_COUNT}};
+    const uint8_t unknown[][2] = {{3, 1}, {1, 0}, {1, RANGE_ENTRY_KIND_COUNT}};
     enum range_entry_kind kind;
     struct slice body;
     for (size_t i = 0; i < SOLO_COUNT(unknown); i++)
@@ -219,12 +219,34 @@ Test(range_formats, entries) {
     cr_assert_eq(check_entry(RAFT_ENTRY_CONF_CHANGE, SLICE_LITERAL("\177")), STATUS_CORRUPTION);
 }
 
+/* Until version 8 the bytes are those that the releases read. */
+Test(range_formats, an_entry_states_its_cluster_version_from_8_on) {
+    enum range_entry_kind kind;
+    struct slice body;
+    for (uint32_t version = CLUSTER_VERSION_UNKNOWN; version <= 8; version++) {
+        struct buf out = {0};
+        range_entry_begin(&out, RANGE_ENTRY_SPLIT, version);
+        buf_append(&out, SLICE_LITERAL("body"));
+        const struct slice entry = solo_keep(&out);
+        cr_assert(slice_equal(entry, version < 8 ? SLICE_LITERAL("\1\2body")
+                                                 : SLICE_LITERAL("\2\2\10body")));
+        cr_assert_eq(range_entry_open(entry, &kind, &body), STATUS_OK);
+        cr_assert(kind == RANGE_ENTRY_SPLIT && slice_equal(body, SLICE_LITERAL("body")));
+        cr_assert_eq(range_entry_has(entry, FEATURE_CONFINED_EVALUATION), version == 8);
+    }
+    const uint8_t later[] = {2, RANGE_ENTRY_SPLIT, CLUSTER_VERSION_NEWEST + 1};
+    cr_assert_eq(check_entry(RAFT_ENTRY_NORMAL, slice_make(later, 3)), STATUS_UNSUPPORTED);
+    cr_assert_eq(check_entry(RAFT_ENTRY_NORMAL, slice_make(later, 2)), STATUS_CORRUPTION);
+    cr_assert_eq(range_entry_open(SLICE_LITERAL("\2\2\7"), &kind, &body), STATUS_UNSUPPORTED);
+}
+
 Test(range_formats, timestamps_grow_within_an_entry) {
     const uint64_t cases[][3] = {{1, 2, 3}, {0, 2, 3}, {2, 2, 3}, {1, 3, 2}};
     struct slice command = solo_put("a", "1").command;
     for (size_t i = 0; i < SOLO_COUNT(cases); i++) {
         struct buf entry = {0};
-        range_entry_begin(&entry, 1, 3);
+        range_entry_begin(&entry, RANGE_ENTRY_COMMANDS, CLUSTER_VERSION_NEWEST);
+        range_entry_begin_commands(&entry, 1, 3);
         for (int j = 0; j < 3; j++) {
             size_t at = range_entry_add(&entry, command);
             if (cases[i][j] > 0) txn_command_stamp(entry.data + at, command.len, cases[i][j]);

@@ -119,7 +119,8 @@ static void inject_entry(enum raft_entry_kind kind, struct slice bytes) {
 
 static struct buf entry_of(const uint64_t *timestamps, uint32_t count) {
     struct buf put = cluster_put(cluster_key(1, "k"), SLICE_LITERAL("x")), out = {0};
-    range_entry_begin(&out, 1, count);
+    range_entry_begin(&out, RANGE_ENTRY_COMMANDS, CLUSTER_VERSION_UNKNOWN);
+    range_entry_begin_commands(&out, 1, count);
     for (uint32_t i = 0; i < count; i++) {
         txn_command_stamp(put.data, put.len, timestamps[i]);
         (void)range_entry_add(&out, slice_from_buf(&put)); /* stamped before */

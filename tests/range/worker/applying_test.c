@@ -9,7 +9,8 @@ SOLO_SUITE(range_applying);
 
 static struct slice entry_of(uint64_t span_version, struct slice command, uint64_t commit_ts) {
     struct buf entry = {0};
-    range_entry_begin(&entry, span_version, 1);
+    range_entry_begin(&entry, RANGE_ENTRY_COMMANDS, CLUSTER_VERSION_NEWEST);
+    range_entry_begin_commands(&entry, span_version, 1);
     size_t at = range_entry_add(&entry, command);
     if (commit_ts > 0) txn_command_stamp(entry.data + at, command.len, commit_ts);
     return solo_keep(&entry);
@@ -54,7 +55,8 @@ Test(range_applying, what_cannot_be_applied_stops_the_process) {
                  {SLICE_LITERAL("\1\1\7"), "list of commands"},
                  {SLICE_LITERAL("\1"), "cut short"},
                  {SLICE_LITERAL("\1\x7f"), "no such kind"},
-                 {SLICE_LITERAL("\2\1"), "format version 2"},
+                 {SLICE_LITERAL("\3\1"), "format version 3"},
+                 {SLICE_LITERAL("\2\1\143"), "cluster version 99"},
                  {SLICE_LITERAL("\1\3x"), "safe point is malformed"},
                  {SLICE_LITERAL("\1\x09x"), "check is malformed"}};
     for (size_t i = 0; i < SOLO_COUNT(cases); i++) {
