@@ -189,6 +189,12 @@ for top in $folders tests; do
     files=$((files + $(find "$top" -name '*.[ch]' | wc -l)))
 done
 
+# The table of locks has those of all ranges. An evaluation that read a neighbour's would diverge.
+while read -r file; do
+    [[ $file =~ ^txn/(evaluation\.h|evaluate\.c|locks/(span_locks|lock_rows)\.c)$ ]] ||
+        complain "$file" "ask the node's locks through txn/locks/span_locks.h, which keeps to the span"
+done < <(grep -rlsw --include='*.[ch]' node_locks txn)
+
 if [[ $files -eq 0 ]]; then
     complain "$PWD" "no source files found"
 fi

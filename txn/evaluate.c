@@ -23,7 +23,7 @@
 
 struct txn_apply *txn_apply_new(struct storage_engine *engine, struct txn_locks *locks) {
     struct txn_apply *apply = MEMORY_NEW(struct txn_apply);
-    apply->locks = locks;
+    apply->node_locks = locks;
     apply->steps_max = TXN_COMMAND_STEPS_MAX;
     txn_overlay_init(&apply->overlay, engine);
     return apply;
@@ -123,7 +123,7 @@ static enum status decide(struct txn_evaluation *eval) {
 }
 
 static bool has_locks(const struct txn_apply *apply) {
-    return apply->locks && txn_locks_count(apply->locks) > 0;
+    return apply->node_locks && txn_locks_count(apply->node_locks) > 0;
 }
 
 /* The record is looked up before the other keys are checked: a command that was done before a split
@@ -143,6 +143,7 @@ enum status txn_evaluate(struct txn_apply *apply, const struct txn_span *span, s
     enum status status = STATUS_OK;
     /* The round keeps its keys at their full length, which the size of the entry does not show. */
     if (command->short_keys) apply->round_steps += txn_command_long_bytes(command) / TXN_STEP_BYTES;
+    apply->overlay.span = span;
     apply->overlay.command_ts = command->commit_ts;
     apply->overlay.observer = span->observer;
     apply->overlay.observer_ctx = span->observer_ctx;
@@ -152,6 +153,7 @@ enum status txn_evaluate(struct txn_apply *apply, const struct txn_span *span, s
         goto out;
     }
     if (command->part) {
+        ASSERT(apply->node_locks);
         status = txn_transaction_evaluate(&eval);
         goto out;
     }
@@ -169,6 +171,7 @@ enum status txn_evaluate(struct txn_apply *apply, const struct txn_span *span, s
     if (status == STATUS_OK && idempotent && !txn_guess_was_wrong(command, &outcome))
         txn_evaluation_remember(&eval, txn_marks_record_plain(command));
 out:
+    apply->overlay.span = NULL;
     apply->overlay.observer = NULL;
     if (status == STATUS_OK) *ret_outcome = outcome;
     return status;

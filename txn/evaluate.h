@@ -69,13 +69,19 @@ struct txn_verdict {
     bool holds;
 };
 
-/* The range that the command is applied in. Keys outside of its span refuse it (WRONG_RANGE). */
+/* The range that the command is applied in. Keys outside of its span refuse it (WRONG_RANGE).
+ *
+ * An evaluation reads and writes no row and no lock outside of the span, and asserts so. The engine
+ * and the table of locks also have those of neighbours, which each node applies at its own pace. */
 struct txn_span {
     struct slice start, end; /* empty end: no end */
     uint64_t safe_point;     /* deletions up to this commit timestamp may be forgotten (sweep.h) */
     uint64_t history_ts;     /* a read before it may have seen writes that this history lacks */
     struct txn_expiry expiry;
     bool unlocked; /* the caller knows that it has no locks: none is looked for */
+    /* The entry is from before cluster version 8. As on the nodes of release 0.4.0, its commands
+     * also meet a neighbour's locks where a bound lies in the head of a journal. */
+    bool unconfined;
     const struct txn_observer *observer; /* NULL: none */
     void *observer_ctx;
     const struct txn_verdict *verdicts; /* TXN_FREE_INTERVALS, by other threads; may be NULL */
@@ -86,6 +92,15 @@ static inline bool txn_span_contains(const struct txn_span *span, struct slice k
            (span->end.len == 0 || slice_compare(key, span->end) < 0);
 }
 
+/* The first counter of the command whose journal is cut by a range that ends at `end`, for an add
+ * at `ts`; empty: none. An `unconfined` evaluation would look at the next range's locks for it, and
+ * replicas could differ. */
+struct slice txn_command_cut_journal(const struct txn_command *command, struct slice end,
+                                     uint64_t ts);
+
+/* Whether a split at `key` would part a counter from an entry that its lock has yet to write. */
+bool txn_apply_split_cuts_journal(struct txn_apply *apply, const struct txn_span *span,
+                                  struct slice key);
 /* Within a round: the range with these bounds is split at `key`. Afterwards every lock is in a row
  * of its own key, and each half has its share of the intervals that were locked across the cut. */
 void txn_apply_split(struct txn_apply *apply, const struct txn_span *span, struct slice key);

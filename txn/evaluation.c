@@ -8,6 +8,7 @@
 #include "txn/journal/journal.h"
 #include "txn/locks/escrow.h"
 #include "txn/locks/fence.h"
+#include "txn/locks/span_locks.h"
 #include "txn/status_probe.h"
 
 static void refuse(struct txn_evaluation *eval, enum txn_result result, uint32_t index) {
@@ -27,7 +28,7 @@ static void refuse_locked(struct txn_evaluation *eval, const struct txn_lock *lo
 static bool meet_key(struct txn_evaluation *eval, struct slice key,
                      const struct txn_lock_filter *filter) {
     struct txn_lock lock;
-    if (!txn_locks_meet(eval->apply->locks, key, filter, eval->arena, &lock)) return false;
+    if (!txn_span_locks_meet(eval, key, filter, &lock)) return false;
     refuse_locked(eval, &lock);
     return true;
 }
@@ -156,7 +157,7 @@ static enum status evaluate_guards(struct txn_evaluation *eval) {
 
 static __attribute__((noinline)) enum txn_result
 add_in_escrow(const struct txn_evaluation *eval, const struct txn_op *op, struct txn_value *value) {
-    const struct txn_adds open = txn_locks_sum_adds(eval->apply->locks, op->key);
+    const struct txn_adds open = txn_span_locks_sum_adds(eval, op->key);
     return txn_escrow_judge(&open, op, value);
 }
 
@@ -265,6 +266,7 @@ static enum status find_record(struct txn_evaluation *eval, struct txn_request_r
     struct txn_overlay *overlay = &eval->apply->overlay;
     struct buf *key = &eval->apply->record_key;
     struct slice bytes;
+    ASSERT(txn_overlay_reaches(overlay, txn_command_anchor(eval->command)));
     buf_clear(key);
     txn_request_record_key(key, eval->command);
     enum status status = txn_overlay_read_record(overlay, slice_from_buf(key), &bytes);
@@ -353,8 +355,7 @@ static bool meet_for_guard(struct txn_evaluation *eval, const struct txn_guard *
     const struct txn_lock_filter writes = {.writes_only = true};
     struct txn_lock lock;
     if (guard->end.len == 0) return meet_key(eval, guard->key, &writes);
-    if (!txn_locks_first(eval->apply->locks, guard->key, guard->end, &writes, eval->arena, &lock))
-        return false;
+    if (!txn_span_locks_first(eval, guard->key, guard->end, &writes, &lock)) return false;
     refuse_locked(eval, &lock);
     return true;
 }
@@ -363,12 +364,7 @@ bool txn_evaluation_meet_for_write(struct txn_evaluation *eval, struct slice key
     const struct txn_lock_filter filter = {.but_adds = escrow};
     struct txn_lock lock;
     if (meet_key(eval, key, &filter)) return true;
-    if (!txn_locks_covering(eval->apply->locks, eval->span->start, key, false, eval->arena, &lock))
-        return false;
-    if (eval->passes_fences && txn_id_is_fence(&lock.id) &&
-        !txn_locks_covering_but_fences(eval->apply->locks, eval->span->start, key, eval->arena,
-                                       &lock))
-        return false;
+    if (!txn_span_locks_covering(eval, key, &lock)) return false;
     lock.key = key; /* that is what it waits for */
     refuse_locked(eval, &lock);
     return true;
@@ -376,9 +372,7 @@ bool txn_evaluation_meet_for_write(struct txn_evaluation *eval, struct slice key
 
 bool txn_evaluation_meet_in_head(struct txn_evaluation *eval, struct slice counter) {
     struct txn_lock lock;
-    if (!txn_locks_in_head(eval->apply->locks, counter, txn_command_first_ts(eval->command),
-                           eval->arena, &lock))
-        return false;
+    if (!txn_span_locks_in_head(eval, counter, &lock)) return false;
     refuse_locked(eval, &lock);
     return true;
 }

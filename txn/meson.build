@@ -38,6 +38,7 @@ txn_sources = files(
   'locks/member_writes.c',
   'locks/open_parts.c',
   'locks/part_rows.c',
+  'locks/span_locks.c',
   'locks/wait_queue.c',
   'participant/check.c',
   'participant/finish.c',

@@ -86,6 +86,7 @@ void txn_overlay_reset(struct txn_overlay *overlay) {
 }
 
 struct txn_overlay_key *txn_overlay_key(struct txn_overlay *overlay, struct slice user_key) {
+    ASSERT(txn_overlay_reaches(overlay, user_key));
     struct bytesmap_node *node = bytesmap_get(&overlay->keys, user_key);
     if (node) return CONTAINER_OF(node, struct txn_overlay_key, node);
     struct txn_overlay_key *key = arena_alloc(&overlay->arena, sizeof(*key));
@@ -351,6 +352,7 @@ static bool on_engine_key(void *ctx, struct slice user_key, const struct mvcc_ve
 enum status txn_overlay_each_newest(struct txn_overlay *overlay, struct slice start,
                                     struct slice end, mvcc_newest_fn *newest, void *ctx,
                                     uint32_t *ret_sorted) {
+    ASSERT(txn_overlay_reaches_all(overlay, start, end));
     *ret_sorted = sort_written(overlay);
     struct merged merged = {
         .overlay = overlay, .at = first_sorted_from(overlay, start), .newest = newest, .ctx = ctx};

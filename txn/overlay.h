@@ -7,7 +7,8 @@
  * Invariants:
  * 1. Between commands nothing is staged.
  * 2. An entry's `newest` equals what mvcc_get would answer if the batch had been written.
- * 3. Per key, commit timestamps only grow. */
+ * 3. Per key, commit timestamps only grow.
+ * 4. A command reads and writes only the keys of its span. */
 #ifndef FLOTILLA_TXN_OVERLAY_H
 #define FLOTILLA_TXN_OVERLAY_H
 
@@ -60,6 +61,7 @@ struct txn_overlay {
     uint64_t deletions;                            /* written since it was made */
     struct txn_row_cache open_records, open_locks; /* of this round and earlier ones */
     size_t longest_counter;                        /* that has been found `head_is_clear` */
+    const struct txn_span *span;                   /* of the command at hand; else NULL */
     uint64_t command_ts;                           /* of the command at hand */
     const struct txn_observer *observer;           /* of the command at hand; NULL: none */
     void *observer_ctx;
@@ -69,6 +71,19 @@ struct txn_overlay_record {
     struct bytesmap_node node; /* by record key */
     struct slice value;        /* empty: no record, or deleted in the round */
 };
+
+/* Whether the command at hand may touch the key. Every way to a row or a lock asserts it. */
+static inline bool txn_overlay_reaches(const struct txn_overlay *overlay, struct slice key) {
+    return overlay->span->unconfined || txn_span_contains(overlay->span, key);
+}
+
+/* The same for all of [start, end); empty end: no end. */
+static inline bool txn_overlay_reaches_all(const struct txn_overlay *overlay, struct slice start,
+                                           struct slice end) {
+    const struct txn_span *span = overlay->span;
+    bool ends_inside = span->end.len == 0 || (end.len > 0 && slice_compare(end, span->end) <= 0);
+    return span->unconfined || (slice_compare(start, span->start) >= 0 && ends_inside);
+}
 
 void txn_overlay_init(struct txn_overlay *overlay, struct storage_engine *engine);
 void txn_overlay_done(struct txn_overlay *overlay);

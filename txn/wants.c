@@ -64,10 +64,15 @@ static bool want_interval(const struct txn_wants *wants, const struct txn_guard 
 /* As txn_journal_judge. A range that ends in the head is not searched. */
 static bool want_head(const struct txn_wants *wants, struct slice counter) {
     const struct txn_evaluation *eval = wants->eval;
-    const struct txn_want wanted = {
+    struct txn_dead_spans *dead = &eval->apply->overlay.dead;
+    struct txn_want wanted = {
         .kind = TXN_WANT_HEAD, .key = counter, .version = txn_command_first_ts(eval->command)};
-    return txn_journal_is_cut(eval->span->end, counter, wanted.version) ||
-           wants->each(wants->ctx, &wanted);
+    if (txn_journal_is_cut(eval->span->end, counter, wanted.version)) return true;
+    if (dead->count > 0) {
+        const struct txn_journal_head head = txn_journal_head(eval->arena, counter, wanted.version);
+        wanted.end = txn_dead_spans_skip(dead, head.start, MVCC_TS_MAX);
+    }
+    return wants->each(wants->ctx, &wanted);
 }
 
 /* As txn_evaluation_stage. Most commands are one put, which reads nothing. */
@@ -104,7 +109,9 @@ void txn_each_want(struct txn_apply *apply, const struct txn_span *span,
                    const struct txn_command *command, struct arena *arena, txn_want_fn *each,
                    void *ctx) {
     struct txn_evaluation eval = {.apply = apply, .span = span, .command = command, .arena = arena};
+    apply->overlay.span = span;
     want_all(&(struct txn_wants){.eval = &eval, .each = each, .ctx = ctx});
+    apply->overlay.span = NULL;
 }
 
 bool txn_want_is_cached(const struct txn_apply *apply, const struct txn_want *want) {
@@ -130,7 +137,7 @@ static bool pass_key(void *ctx, struct slice user_key, const struct mvcc_version
 enum status txn_want_read(struct storage_engine *engine, const struct txn_want *want) {
     struct mvcc_reader reader = {.engine = engine};
     if (want->kind == TXN_WANT_HEAD)
-        return txn_journal_read_head(&reader, want->key, want->version);
+        return txn_journal_read_head(&reader, want->key, want->end, want->version);
     struct walk walk = {
         .version = want->version, .key_steps = 1, .steps_max = TXN_COMMAND_STEPS_MAX};
     struct mvcc_version version;
@@ -267,8 +274,10 @@ enum status txn_apply_prepare(struct txn_apply *apply, struct storage_engine *vi
     struct preparation preparation = {.overlay = overlay, .seeks_before = overlay->round_seeks};
     struct txn_evaluation eval = {.apply = apply, .span = span, .command = command, .arena = arena};
     overlay->reader.engine = view;
+    overlay->span = span;
     want_all(&(struct txn_wants){.eval = &eval, .each = prepare_want, .ctx = &preparation});
     if (preparation.status == STATUS_OK) preparation.status = load_keys(&preparation);
+    overlay->span = NULL;
     overlay->reader.engine = engine;
     /* The evaluation may refuse before it comes to these rows, and the round has read them. */
     overlay->round_seeks += (uint32_t)(preparation.steps / LOOKUP_STEPS);

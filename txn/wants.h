@@ -12,7 +12,7 @@ enum txn_want_kind {
     TXN_WANT_NEWEST,   /* the newest version of `key` */
     TXN_WANT_NOTE,     /* and the note of its oldest one */
     TXN_WANT_INTERVAL, /* the newest versions of [key, end), up to the first above `version` */
-    TXN_WANT_HEAD,     /* the same of the head of the journal of `key`, at `version` */
+    TXN_WANT_HEAD,     /* the same of the head of `key` at `version`; from `end` on, if given */
     TXN_WANT_RECORD,   /* the row `key` of `meta`: a request's record */
     TXN_WANT_PART,     /* the same: the record of a part of a transaction */
     TXN_WANT_LOCK,     /* the row `key` of `lock` */

@@ -4,20 +4,22 @@
 #include <inttypes.h>
 
 #include "base/log.h"
+#include "range/formats/entry.h"
 #include "range/metrics.h"
-#include "txn/locks/locks.h"
+#include "txn/evaluate.h"
 
 /* An add that was accepted since the split was proposed has yet to write its entry there. */
-static bool cuts_journal(const struct range_replica *replica, struct slice key) {
-    struct arena arena = {0};
-    struct txn_lock lock;
-    bool cuts = txn_locks_heading(replica->worker->store->locks, key, &(struct txn_lock_filter){0},
-                                  &arena, &lock);
-    arena_done(&arena);
-    return cuts;
+static bool cuts_journal(const struct range_replica *replica, const struct raft_entry *entry,
+                         struct slice key) {
+    const struct txn_span span = {
+        .start = slice_from_buf(&replica->descriptor.start),
+        .end = slice_from_buf(&replica->descriptor.end),
+        .unconfined = !range_entry_has(payload_slice(entry->payload), FEATURE_CONFINED_EVALUATION)};
+    return txn_apply_split_cuts_journal(replica->worker->apply.txn, &span, key);
 }
 
-static bool fits(const struct range_replica *replica, const struct range_split *split) {
+static bool fits(const struct range_replica *replica, const struct raft_entry *entry,
+                 const struct range_split *split) {
     const struct range_descriptor *descriptor = &replica->descriptor;
     const struct range_replica_ref *leader = range_descriptor_replica(descriptor, split->leader);
     return split->epoch.span_version == descriptor->epoch.span_version &&
@@ -25,7 +27,7 @@ static bool fits(const struct range_replica *replica, const struct range_split *
            leader && leader->role == RANGE_VOTER &&
            range_split_lies_inside(descriptor, split->key) &&
            split->right_id != descriptor->range_id && !range_state_binds(&replica->range_state) &&
-           !cuts_journal(replica, split->key);
+           !cuts_journal(replica, entry, split->key);
 }
 
 /* conf_version rises, so that a range that was born by a split is never taken for one whose
@@ -53,7 +55,7 @@ void range_split_apply(struct range_replica *replica, const struct raft_entry *e
     struct range_split split;
     enum status status = range_split_decode(body, &split);
     if (status != STATUS_OK) range_apply_fail(replica, entry, "its split: %s", status_text(status));
-    if (!fits(replica, &split)) {
+    if (!fits(replica, entry, &split)) {
         log_warn("range_split_void", "%s index=%" PRIu64, replica->log_prefix, entry->id.index);
         return;
     }

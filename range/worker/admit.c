@@ -12,6 +12,7 @@
 #include "range/protocol/import_message.h"
 #include "range/requests/released.h"
 #include "range/worker/reserve.h"
+#include "txn/evaluate.h"
 #include "txn/reserved.h"
 
 /* Of one session in one turn: some 60,000 reserved keys. A byte of a request can stand for the
@@ -234,6 +235,28 @@ static bool check_feature(const struct admission *call, enum feature feature) {
     return false;
 }
 
+/* Before cluster version 8, replicas may disagree on an add whose journal is cut by the range's end
+ * (txn/evaluate.h). No record keeps this refusal, so it speaks for one attempt alone. A group hears
+ * INVALID instead, upon which its members go alone. */
+static bool check_journals(const struct admission *call, const struct txn_command *command) {
+    const struct range_replica *replica = call->replica;
+    if (range_store_has(call->worker->store, FEATURE_CONFINED_EVALUATION)) return true;
+    const struct slice counter = txn_command_cut_journal(
+        command, slice_from_buf(&replica->descriptor.end), replica->applied.last_commit_ts + 1);
+    if (counter.len == 0) return true;
+    struct buf text = {0};
+    buf_printf(&text,
+               "range %" PRIu64 " ends between %s and its journal; find that end with `flotilla "
+               "admin ranges`, and give it to `flotilla admin range merge --hex`",
+               range_replica_id(replica), log_bytes(counter));
+    bool is_group = command->part && txn_part_is_of_group(command->part);
+    range_refuse_text(call->worker, call->client, call->request.call_id,
+                      is_group ? RANGE_REPLY_INVALID : RANGE_REPLY_UNAVAILABLE,
+                      slice_from_buf(&text));
+    buf_done(&text);
+    return false;
+}
+
 /* A group of many ranges would need an entry in each of them to release its locks. Watches and
  * requests that wait for a lock are not kept waiting. */
 static bool may_defer(const struct range_replica *replica, const struct txn_part *part) {
@@ -265,7 +288,7 @@ static void admit_write(struct admission *call) {
     if (!check_open_for(call, &command)) return;
     bool is_step = command.part != NULL;
     if (!check_command(call, &command) || !check_room_for(call, bytes.len, command.part)) return;
-    if (!check_time(call, is_step)) return;
+    if (!check_journals(call, &command) || !check_time(call, is_step)) return;
     if (!range_lock_room_check(call->worker, call->client, call->request.call_id, &command)) {
         note_stall(call, STALL_OVERLOAD);
         return;

@@ -1,7 +1,11 @@
 /* Journals, wide amounts and adds that need their key, in one range. */
+#include <signal.h>
+#include <stdio.h>
+
 #include "base/prng.h"
 #include "tests/txn/harness.h"
 #include "txn/journal/entry.h"
+#include "txn/locks/span_locks.h"
 
 #define WIDE ((txn_amount)1 << 100)
 
@@ -184,6 +188,87 @@ Test(txn_journal, a_bound_in_the_head_refuses_an_add) {
     range.span.end = name(100, 0);
     cr_assert_eq(RUN(0, entry_of(1, "", false)).result, TXN_REFUSED_JOURNAL_BOUND);
     cr_assert_eq(RUN(0, entry_of(1, "", false)).result, TXN_DONE, "its name lies before it now");
+}
+
+/* The next range has locked a part of the head on this node, and perhaps not yet on another. */
+Test(txn_journal, a_neighbours_lock_in_the_head_changes_no_outcome) {
+    const struct slice bounds[] = {SLICE_LITERAL("k\0"), SLICE_LITERAL("k\0a"),
+                                   SLICE_LITERAL("k\0j"), name(900, 0)};
+    for (uint8_t i = 0; i < 8; i++) {
+        const struct slice bound = bounds[i / 2];
+        range.span = (struct txn_span){0};
+        cr_assert_eq(i % 2 ? guard(1 + i, bound, text("l"))
+                           : guard(1 + i, name(800, 0), SLICE_EMPTY),
+                     TXN_DONE);
+        range.span.end = bound;
+        cr_assert_eq(RUN(0, entry_of(1, "", true)).result, TXN_REFUSED_JOURNAL_BOUND);
+        cr_assert_eq(RUN(20 + i, entry_of(1, "", true)).result, TXN_REFUSED_JOURNAL_BOUND);
+        range.span.unconfined = true;
+        cr_assert_eq(RUN(0, entry_of(1, "", true)).result, TXN_LOCKED, "as on nodes of 0.4.0");
+        range.span = (struct txn_span){0};
+        release(1 + i, 0);
+    }
+}
+
+/* An unsafe recovery cuts a range wherever a newer one begins, even under a lock. */
+Test(txn_journal, a_lock_does_not_reach_across_a_bound_that_has_cut_its_head) {
+    cr_assert_eq(RUN(1, entry_of(1, "", true)).commit_ts, 100);
+    range.span = (struct txn_span){.start = name(900, 0)};
+    cr_assert_eq(guard(0, name(800, 0), text("l")), TXN_DONE);
+    cr_assert_eq(guard(0, name(800, 0), SLICE_EMPTY), TXN_DONE);
+    cr_assert_not(txn_apply_split_cuts_journal(range.apply, &range.span, name(800, 0)));
+    range.span.unconfined = true;
+    cr_assert_eq(guard(0, name(800, 0), text("l")), TXN_LOCKED, "as on nodes of 0.4.0");
+    cr_assert(txn_apply_split_cuts_journal(range.apply, &range.span, name(800, 0)));
+    range.span = (struct txn_span){.end = name(900, 0)};
+    cr_assert(txn_apply_split_cuts_journal(range.apply, &range.span, name(950, 0)));
+    release(1, 100);
+    restart();
+    cr_assert_str_eq(range_value(&range, "k"), "1");
+    range.span = (struct txn_span){0};
+    struct txn_guard absent = {.kind = TXN_GUARD_ABSENT, .key = name(100, 0)};
+    cr_assert_eq(run_command(0, (struct txn_command){.guard_count = 1, .guards = &absent}).result,
+                 TXN_DONE, "the entry would have gone into the next range");
+}
+
+static struct txn_evaluation evaluation_below_m(void) {
+    range.span.end = text("m");
+    range.apply->overlay.span = &range.span;
+    return (struct txn_evaluation){
+        .apply = range.apply, .span = &range.span, .arena = &range.arena};
+}
+
+Test(txn_journal, an_evaluation_cannot_read_a_neighbours_row, .signal = SIGABRT) {
+    (void)txn_overlay_key(&evaluation_below_m().apply->overlay, text("m"));
+}
+
+Test(txn_journal, an_evaluation_cannot_ask_for_a_neighbours_locks, .signal = SIGABRT) {
+    const struct txn_evaluation eval = evaluation_below_m();
+    struct txn_lock lock;
+    (void)txn_span_locks_first(&eval, text("l"), text("n"), &(struct txn_lock_filter){0}, &lock);
+}
+
+/* The head of a long counter is searched for each add. */
+Test(txn_journal, deleted_keys_in_a_head_count_as_work_and_are_passed_once) {
+    char key[400];
+    memset(key, 'k', sizeof(key));
+    struct txn_op add = entry_of(1, "", false);
+    add.key = slice_make(key, 300);
+    key[300] = 0;
+    const struct slice in_head = slice_make(key, 304);
+    for (int i = 0; i < 400; i++) {
+        cr_assert_eq(snprintf(key + 301, 4, "%03d", i), 3);
+        RUN(0, put_of(in_head, "x"));
+        RUN(0, (struct txn_op){.kind = TXN_OP_DELETE, .key = in_head});
+    }
+    restart();
+    cr_assert_eq(RUN(0, add).result, TXN_DONE);
+    uint32_t first = txn_apply_round_seeks(range.apply);
+    cr_assert_gt(first, 100);
+    cr_assert_eq(RUN(0, add, add, add).result, TXN_DONE);
+    cr_assert_lt(txn_apply_round_seeks(range.apply), first + 10);
+    RUN(0, put_of(in_head, "x"));
+    cr_assert_eq(RUN(0, add).result, TXN_REFUSED_JOURNAL_KEYS);
 }
 
 Test(txn_journal, a_narrow_add_names_a_wide_number_as_its_cause) {

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "txn/group/members.h"
 #include "txn/locks/lock_rows.h"
+#include "txn/locks/span_locks.h"
 
 static struct txn_group_keys list_keys(const struct txn_evaluation *eval) {
     const struct txn_command *command = eval->command;
@@ -33,7 +34,7 @@ struct txn_group_keys txn_group_find_keys(struct txn_evaluation *eval) {
         struct slice name = key->stored->node.key;
         key->blocked = txn_evaluation_meet_for_write(&probe, name, !key->exclusive) ||
                        (key->journals && txn_evaluation_meet_in_head(&probe, name));
-        if (!key->exclusive) key->others = txn_locks_sum_adds(eval->apply->locks, name);
+        if (!key->exclusive) key->others = txn_span_locks_sum_adds(eval, name);
     }
     if (command->part->patience == TXN_NEVER_WAITS) return all;
     for (uint32_t i = 0; i < command->op_count; i++)

@@ -16,6 +16,36 @@ static bool pass_deleted(void *ctx, struct slice key, const struct mvcc_version 
     return *is_clear;
 }
 
+/* A search of a head, which passes deleted keys. */
+struct search {
+    bool is_clear;
+    struct mvcc_dead_run run;
+};
+
+static bool search_on(void *ctx, struct slice key, const struct mvcc_version *newest) {
+    struct search *search = ctx;
+    if (mvcc_dead_run_takes(&search->run, newest->kind == MVCC_DELETE, newest->commit_ts))
+        buf_assign(&search->run.last, key);
+    return pass_deleted(&search->is_clear, key, newest);
+}
+
+/* Deleted keys must not refuse an add, so they cost its command no steps. They count as work of the
+ * round instead, and are remembered, since one command may search the same head many times. */
+static enum status search_head(struct txn_overlay *overlay, struct txn_journal_head head,
+                               bool *ret_is_clear) {
+    struct search search = {.is_clear = true, .run.until_ts = MVCC_TS_MAX};
+    const struct slice start = txn_dead_spans_skip(&overlay->dead, head.start, MVCC_TS_MAX);
+    enum status status = STATUS_OK;
+    uint32_t sorted;
+    if (slice_compare(start, head.end) < 0)
+        status = txn_overlay_each_newest(overlay, start, head.end, search_on, &search, &sorted);
+    if (status == STATUS_OK) txn_dead_spans_note(&overlay->dead, start, &search.run);
+    overlay->round_seeks += 1 + (uint32_t)(search.run.keys / MVCC_SEEK_STEPS);
+    buf_done(&search.run.last);
+    *ret_is_clear = search.is_clear;
+    return status;
+}
+
 enum status txn_journal_look_at_head(struct txn_overlay *overlay, struct txn_overlay_key *counter,
                                      uint64_t ts, bool *ret_is_clear) {
     *ret_is_clear = true;
@@ -23,20 +53,20 @@ enum status txn_journal_look_at_head(struct txn_overlay *overlay, struct txn_ove
     counter->head_is_clear = txn_overlay_head_is_clear(overlay, counter);
     if (counter->head_is_clear) return STATUS_OK;
     const struct txn_journal_head head = txn_journal_head(&overlay->arena, counter->node.key, ts);
-    uint32_t sorted;
-    overlay->round_seeks++;
-    enum status status =
-        txn_overlay_each_newest(overlay, head.start, head.end, pass_deleted, ret_is_clear, &sorted);
+    enum status status = search_head(overlay, head, ret_is_clear);
     if (status == STATUS_OK && *ret_is_clear) txn_overlay_know_clear_head(overlay, counter);
     return status;
 }
 
 enum status txn_journal_read_head(const struct mvcc_reader *reader, struct slice counter,
-                                  uint64_t ts) {
+                                  struct slice from, uint64_t ts) {
     struct arena arena = {0};
     const struct txn_journal_head head = txn_journal_head(&arena, counter, ts);
+    const struct slice start = from.len > 0 ? from : head.start;
+    enum status status = STATUS_OK;
     bool is_clear;
-    enum status status = mvcc_each_newest(reader, head.start, head.end, pass_deleted, &is_clear);
+    if (slice_compare(start, head.end) < 0)
+        status = mvcc_each_newest(reader, start, head.end, pass_deleted, &is_clear);
     arena_done(&arena);
     return status;
 }
@@ -62,6 +92,14 @@ enum status txn_journal_judge(struct txn_evaluation *eval, struct txn_overlay_ke
     enum status status = txn_journal_look_at_head(&eval->apply->overlay, counter, ts, &is_clear);
     *ret_result = is_clear && !is_overtaken(eval) ? TXN_DONE : TXN_REFUSED_JOURNAL_KEYS;
     return status;
+}
+
+struct slice txn_command_cut_journal(const struct txn_command *command, struct slice end,
+                                     uint64_t ts) {
+    for (uint32_t i = 0; i < command->op_count; i++)
+        if (command->ops[i].journal && txn_journal_is_cut(end, command->ops[i].key, ts))
+            return command->ops[i].key;
+    return SLICE_EMPTY;
 }
 
 /* ---- writing ---- */
@@ -104,6 +142,15 @@ static bool follows_newest(const struct txn_overlay_key *counter) {
     return number == counter->first_entry->sum - counter->first_entry->delta;
 }
 
+/* Only an unsafe recovery cuts a head under a lock. An entry that would then lie in another range
+ * is left out, and the journal shows a gap. */
+static void stage_row(struct txn_overlay *overlay, struct slice key, struct slice value) {
+    if (!txn_overlay_reaches(overlay, key)) return;
+    struct txn_overlay_key *row = txn_overlay_key(overlay, key);
+    ASSERT(!row->staged && (!row->known || row->newest.kind == MVCC_DELETE)); /* invariant 1 */
+    txn_overlay_stage(overlay, row, MVCC_PUT, arena_copy(&overlay->arena, value));
+}
+
 static void stage_rows(struct txn_apply *apply, const struct txn_overlay_key *counter,
                        uint64_t commit_ts) {
     struct txn_overlay *overlay = &apply->overlay;
@@ -116,11 +163,8 @@ static void stage_rows(struct txn_apply *apply, const struct txn_overlay_key *co
         entry.note = at->note;
         buf_clear(&apply->entry);
         txn_journal_value_encode(&apply->entry, &entry);
-        struct txn_overlay_key *row = txn_overlay_key(
-            overlay, txn_journal_key(&overlay->arena, counter->node.key, entry.name));
-        ASSERT(!row->staged && (!row->known || row->newest.kind == MVCC_DELETE)); /* invariant 1 */
-        txn_overlay_stage(overlay, row, MVCC_PUT,
-                          arena_copy(&overlay->arena, slice_from_buf(&apply->entry)));
+        stage_row(overlay, txn_journal_key(&overlay->arena, counter->node.key, entry.name),
+                  slice_from_buf(&apply->entry));
         entry.name.position++;
         entry.previous = commit_ts;
         apply->round_steps++;

@@ -20,9 +20,10 @@
  */
 enum status txn_journal_look_at_head(struct txn_overlay *overlay, struct txn_overlay_key *counter,
                                      uint64_t ts, bool *ret_is_clear) MUST_CHECK;
-/* The same reads of the engine, for another thread. */
+/* The same reads of the engine, for another thread. The keys before `from` are known to be deleted;
+ * empty: none are. */
 enum status txn_journal_read_head(const struct mvcc_reader *reader, struct slice counter,
-                                  uint64_t ts) MUST_CHECK;
+                                  struct slice from, uint64_t ts) MUST_CHECK;
 /* DONE, or why the command cannot add to this journal. */
 enum status txn_journal_judge(struct txn_evaluation *eval, struct txn_overlay_key *counter,
                               enum txn_result *ret_result) MUST_CHECK;

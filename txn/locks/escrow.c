@@ -16,6 +16,7 @@
 #include "txn/journal/journal.h"
 #include "txn/locks/lock_rows.h"
 #include "txn/locks/member_writes.h"
+#include "txn/locks/span_locks.h"
 
 /* ---- which adds ---- */
 
@@ -47,8 +48,7 @@ void txn_escrow_choose(struct txn_evaluation *eval) {
     for (uint32_t i = 0; i < command->op_count; i++) {
         const struct txn_op *op = &command->ops[i];
         eval->escrows[i] = op->escrow && txn_escrow_takes(op->delta) &&
-                           (command->part ||
-                            txn_locks_find(eval->apply->locks, op->key, &any, eval->arena, &lock));
+                           (command->part || txn_span_locks_find(eval, op->key, &any, &lock));
     }
     exclude_repeated_keys(eval);
 }
@@ -92,7 +92,7 @@ void txn_escrow_take(const struct txn_evaluation *eval, struct txn_lock lock) {
 static bool find_lowest(const struct txn_evaluation *eval, struct slice key,
                         struct txn_lock *ret_lock) {
     const struct txn_lock_filter writes = {.writes_only = true};
-    return txn_locks_find(eval->apply->locks, key, &writes, eval->arena, ret_lock);
+    return txn_span_locks_find(eval, key, &writes, ret_lock);
 }
 
 /* The sum fits by invariant 1. Under commit timestamps that no router of ours would say it may not:

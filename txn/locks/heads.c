@@ -47,7 +47,8 @@ static bool meet_counter(struct txn_locks *locks, struct slice counter, struct s
                          const struct txn_lock_filter *filter, struct arena *arena,
                          struct txn_lock *ret_lock) {
     const struct txn_lock_filter writes = {.writes_only = true};
-    if (!may_journal(locks, counter)) return false;
+    if (!may_journal(locks, counter) || slice_compare(counter, filter->counters_from) < 0)
+        return false;
     mutex_lock(&locks->mutex);
     uint64_t ts = lowest_on(locks, counter, key);
     mutex_unlock(&locks->mutex);

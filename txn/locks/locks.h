@@ -112,6 +112,8 @@ struct txn_lock_filter {
     bool but_adds;    /* ESCROW and ADDED ones do not */
     uint64_t at;      /* only those that may commit at or below it; 0: all */
     uint64_t request; /* txn_locks_find only: of attempts of this request alone; 0: of all */
+    /* Of the locks that stand for a head, only those of counters from this key on; empty: all. */
+    struct slice counters_from;
 };
 
 /* The first one in [start, end) that matters; copied into the arena. False: there is none. It is

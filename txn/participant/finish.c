@@ -116,8 +116,7 @@ enum status txn_finish(struct txn_evaluation *eval) {
 static bool is_released(const struct txn_evaluation *eval) {
     const struct txn_part *part = eval->command->part;
     struct txn_lock lock;
-    return part->budgeted && !txn_locks_first_of(eval->apply->locks, eval->span->start,
-                                                 eval->span->end, &part->id, eval->arena, &lock);
+    return part->budgeted && !txn_span_locks_first_of(eval, eval->span->start, eval->arena, &lock);
 }
 
 enum status txn_forget(struct txn_evaluation *eval) {

@@ -77,6 +77,7 @@ struct slice txn_answered_decision(struct slice bytes) {
 struct slice txn_record_key(const struct txn_evaluation *eval) {
     const struct txn_part *part = eval->command->part;
     struct buf *key = &eval->apply->part_key;
+    ASSERT(txn_overlay_reaches(&eval->apply->overlay, part->key));
     buf_clear(key);
     encode_u8(key, MVCC_META_USER_KEYED);
     txn_part_row_encode_key(key, part->key, &part->id);

@@ -27,7 +27,7 @@ static bool want_for_lock(const struct txn_wants *wants, struct txn_lock *lock) 
     if (lock->members.len > 0)
         return txn_members_only_put(lock) || want(wants, TXN_WANT_NEWEST, lock->key);
     return !commits || lock->kind != TXN_LOCK_PUT ||
-           txn_locks_fetch_value(apply->locks, &apply->walked_lock, lock) ||
+           txn_span_locks_fetch_value(wants->eval, &apply->walked_lock, lock) ||
            want(wants, TXN_WANT_LOCK, txn_lock_row_key(apply, lock));
 }
 
@@ -58,8 +58,7 @@ static bool want_behind_guard(const struct txn_wants *wants, const struct txn_lo
     const struct txn_lock_filter writes = {.writes_only = true};
     struct txn_lock lock;
     if (first->kind != TXN_LOCK_READ && first->kind != TXN_LOCK_INTERVAL) return true;
-    return !txn_locks_find(eval->apply->locks, first->key, &writes, eval->arena, &lock) ||
-           want_for_lock(wants, &lock);
+    return !txn_span_locks_find(eval, first->key, &writes, &lock) || want_for_lock(wants, &lock);
 }
 
 /* The first `keys_max` keys from `start` on that the transaction has locked. */
@@ -70,9 +69,7 @@ static bool want_for_locks(const struct txn_wants *wants, struct slice start, ui
     struct txn_lock lock;
     for (uint64_t keys = 0; keys < keys_max; keys++) {
         arena_reset(&apply->walked_lock);
-        if (!txn_locks_first_beside(apply->locks, start, eval->span->end, &eval->command->part->id,
-                                    group, &apply->walked_lock, &lock))
-            break;
+        if (!txn_span_locks_first_beside(eval, start, group, &apply->walked_lock, &lock)) break;
         if (!want_for_lock(wants, &lock) || !want_behind_guard(wants, &lock)) return false;
         buf_assign(&apply->walked_key, lock.key);
         buf_append_byte(&apply->walked_key, 0);

@@ -6,6 +6,7 @@
 #include "txn/evaluation.h"
 #include "txn/locks/lock_rows.h"
 #include "txn/locks/part_rows.h"
+#include "txn/locks/span_locks.h"
 #include "txn/participant/transaction.h"
 #include "txn/wants.h"
 

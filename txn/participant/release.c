@@ -47,9 +47,7 @@ static enum status unlock_anchor(struct txn_evaluation *eval, uint64_t commit_ts
     const struct txn_part *part = eval->command->part;
     struct txn_lock lock;
     enum status status = STATUS_OK;
-    while (status == STATUS_OK &&
-           txn_locks_first_of(eval->apply->locks, part->anchor, eval->span->end, &part->id,
-                              eval->arena, &lock) &&
+    while (status == STATUS_OK && txn_span_locks_first_of(eval, part->anchor, eval->arena, &lock) &&
            slice_equal(lock.key, part->anchor) && can_remove(eval, &lock, commit_ts))
         status = remove_lock(eval, &lock, commit_ts);
     return status;
@@ -76,8 +74,7 @@ enum status txn_remove_locks(struct txn_evaluation *eval, uint64_t commit_ts) {
     struct txn_lock lock;
     enum status status = STATUS_OK;
     arena_reset(walked);
-    while (status == STATUS_OK && txn_locks_first_of(eval->apply->locks, start, eval->span->end,
-                                                     &part->id, walked, &lock)) {
+    while (status == STATUS_OK && txn_span_locks_first_of(eval, start, walked, &lock)) {
         bool is_passed = eval->decision.excerpt && !slice_equal(lock.part, part->key);
         if (!is_passed && !can_remove(eval, &lock, commit_ts)) break;
         if (is_budget_spent(eval) || is_of_another_part(part, &lock)) {

@@ -10,7 +10,6 @@ static bool is_of_the_past(const struct txn_command *command) {
 }
 
 enum status txn_transaction_evaluate(struct txn_evaluation *eval) {
-    ASSERT(eval->apply->locks);
     if (!is_of_the_past(eval->command)) {
         txn_answer(eval, TXN_REFUSED_WRONG_RANGE, 0);
         return STATUS_OK;
