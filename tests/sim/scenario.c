@@ -191,7 +191,7 @@ static const struct scenario scenarios[] = {
      .what = "30 times the transfers that saturate the nodes; in odd seeds under any fault",
      .programs = SIM_PROGRAMS_OVERLOAD},
     {.name = "journals",
-     .what = "journaled transfers and statements; splits in journals, keys in a head; any fault",
+     .what = "journaled transfers and statements; bounds, locks and keys in a head; any fault",
      .faults = EVERYTHING,
      .programs = SIM_PROGRAMS_JOURNALS},
     {.name = "bulk",
@@ -430,6 +430,13 @@ static void choose_times(struct sim *sim, const struct scenario *scenario) {
     }
 }
 
+/* In a third of the seeds, nodes begin with the cluster version of release 0.4.0. */
+static void choose_journals(struct sim *sim) {
+    uint64_t seed = sim->options.seed;
+    sim->config.finalized_us = seed % 3 == 0 ? (3 + seed % 7) * SIM_SECOND_US : 0;
+    sim->config.weights[SIM_FAULT_LAGGARD] += 30;
+}
+
 /* By the seed, and not by chance: seeds that found something stay what they were. */
 static void choose_expiry(struct sim *sim) {
     struct sim_config *config = &sim->config;
@@ -590,7 +597,7 @@ void sim_config_make(struct sim *sim) {
     if (scenario->programs == SIM_PROGRAMS_STANDBY) choose_backup(sim);
     if (scenario->programs == SIM_PROGRAMS_ETCD) choose_etcd(sim);
     if (scenario->programs == SIM_PROGRAMS_OVERLOAD) choose_overload(sim);
-    if (scenario->programs == SIM_PROGRAMS_JOURNALS) config->finalized_us = 0;
+    if (scenario->programs == SIM_PROGRAMS_JOURNALS) choose_journals(sim);
     if (scenario->programs == SIM_PROGRAMS_BULK) choose_bulk(sim);
     if (scenario->programs == SIM_PROGRAMS_DISTANCE) choose_distance(sim);
     if (scenario->plans) choose_fates(sim);

@@ -67,6 +67,7 @@ struct sim_options {
     X(reads_from_locks, "reads served from their locks")         \
     X(programs_resent, "copies of their requests")               \
     X(programs_asked, "answers about their status")              \
+    X(laggards, "ranges held back on one node")                  \
     X(crash_points, "crash points")                              \
     X(jobs, "agents, feeds, prunes and restores started")        \
     X(agents_fenced, "agents that were fenced")                  \

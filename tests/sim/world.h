@@ -357,6 +357,7 @@ enum sim_fault {
     SIM_FAULT_LOST_WAY,  /* a router loses the way to a leader, and nobody else */
     SIM_FAULT_STRAND,    /* a leader reaches only who has no vote */
     SIM_FAULT_INTERRUPT, /* somebody ends in the middle of a change of replicas */
+    SIM_FAULT_LAGGARD,   /* one range falls behind on one node */
     SIM_FAULT_COUNT,
 };
 
@@ -454,6 +455,11 @@ struct sim_operator;
 struct sim_rules;
 struct splitter;
 
+/* faults/laggard.h */
+struct sim_laggard {
+    uint64_t range_id, until_us;
+};
+
 struct sim {
     struct sim_options options;
     struct sim_config config;
@@ -478,6 +484,7 @@ struct sim {
     uint64_t slow_us[SIM_HOSTS_MAX][SIM_HOSTS_MAX];          /* what is sent takes so much longer */
     /* When the newest frame of each stream arrives: what is sent later comes later. */
     uint64_t arrives_us[SIM_HOSTS_MAX][SIM_HOSTS_MAX][SIM_STREAM_DOWN];
+    struct sim_laggard laggards[SIM_NODES_MAX]; /* by node */
     uint32_t loss_per_mille, duplicate_per_mille;
     uint32_t muted_kinds;     /* bits by sim_message_kind: all of these are lost */
     uint64_t extra_delay_us;  /* up to so much on top */

@@ -2,6 +2,7 @@
  * after a while, or is overtaken by the next; sim_nemesis_heal ends them all. */
 #include <inttypes.h>
 
+#include "tests/sim/faults/laggard.h"
 #include "tests/sim/world.h"
 
 /* Something that happens later to a host. */
@@ -96,6 +97,12 @@ static void clog_link(struct sim *sim) {
     uint32_t from = some_host(sim)->index, to = some_host(sim)->index;
     sim->clogged_until_us[from][to] = sim->now_us + some_while(sim);
     sim_note(sim, "network: clogged from host %u to %u", from, to);
+}
+
+static void hold_range_back(struct sim *sim) {
+    struct sim_node *node = CONTAINER_OF(some_node(sim), struct sim_node, host);
+    uint64_t range_id = sim_some_range(sim);
+    sim_laggard_hold(sim, node, range_id, some_while(sim));
 }
 
 /* Cuts the hosts in two; one_way: only one side's words are lost. */
@@ -466,6 +473,7 @@ static void (*const plain_faults[SIM_FAULT_COUNT])(struct sim *) = {
     [SIM_FAULT_LOST_WAY] = lose_way,
     [SIM_FAULT_STRAND] = sim_strand_leader,
     [SIM_FAULT_INTERRUPT] = sim_interrupt_change,
+    [SIM_FAULT_LAGGARD] = hold_range_back,
 };
 
 static void inflict(struct sim *sim, enum sim_fault fault) {

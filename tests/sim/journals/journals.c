@@ -3,10 +3,12 @@
 #include "base/memory.h"
 #include "tests/sim/clients/programs.h"
 #include "tests/sim/faults/operator.h"
+#include "tests/sim/journals/bounds.h"
 #include "tests/sim/rules/rules.h"
 
 /* The conditions of sim_run_until have no argument of their own. */
 static struct journals *current;
+static struct journal_locker locker;
 
 void journals_submit(struct journal_client *client, struct router_request request,
                      router_done_fn *done) {
@@ -24,16 +26,10 @@ void journals_submit(struct journal_client *client, struct router_request reques
     sim_router_settle(router);
 }
 
-/* At a counter, at an entry, or in a head. A bound in a head is refused, or makes adds be. */
+/* A bound in a head is refused, or makes adds be. */
 void sim_journals_cut(struct sim *sim, struct buf *key) {
     uint32_t account = (uint32_t)prng_below(&sim->prng, JOURNAL_ACCOUNTS);
-    uint64_t version = current->told[account];
-    bool in_head = account == JOURNAL_VANDALS_ACCOUNT || (version > 0 && sim_chance(sim, 300));
-    if (in_head) version = sim->rules->last_timestamp + prng_below(&sim->prng, 200U << 18);
-    struct slice cut = txn_journal_key(&current->arena, current->keys[account],
-                                       (struct txn_journal_name){.version = version});
-    if (in_head && sim_chance(sim, 500)) cut.len = current->keys[account].len + 1;
-    buf_append(key, version == 0 || sim_chance(sim, 200) ? current->keys[account] : cut);
+    buf_append(key, sim_chance(sim, 100) ? locker.cut : journals_odd_place(current, account));
 }
 
 static void start_clients(struct journals *all, struct journal_client *clients, uint32_t count,
@@ -48,7 +44,7 @@ static bool all_rest(struct sim *sim) {
     for (uint32_t i = 0; i < JOURNAL_WRITERS; i++)
         if (current->writers[i].busy || (i < JOURNAL_READERS && current->readers[i].busy))
             return false;
-    return sim->errands == 0;
+    return !locker.client.busy && sim->errands == 0;
 }
 
 static bool followers_have_heard(struct sim *sim) {
@@ -84,6 +80,8 @@ static void hurt(struct journals *all) {
     struct sim *sim = all->sim;
     (void)sim_nodes_upgrade(sim); /* whether it was needed does not matter */
     sim_run_until(sim, all_keep_journals, "ranges get leaders, and the newest cluster version");
+    journals_cut_early(all, &locker);
+    sim_run_until(sim, all_rest, "a split is answered");
     for (uint32_t i = 0; i < SIM_ROUTERS; i++) {
         all->followers[i] =
             (struct journal_follower){.all = all, .router = &sim->routers[i], .account = i};
@@ -95,6 +93,7 @@ static void hurt(struct journals *all) {
     sim_orphans_start(sim);
     start_clients(all, all->writers, JOURNAL_WRITERS, journals_write);
     start_clients(all, all->readers, JOURNAL_READERS, journals_read);
+    start_clients(all, &locker.client, 1, journals_lock);
     sim_run_us(sim, sim->options.hurt_us);
 }
 
@@ -107,6 +106,7 @@ static void free_journals(struct journals *all) {
         sim_timer_stop(all->sim, &all->writers[i].timer);
         if (i < JOURNAL_READERS) sim_timer_stop(all->sim, &all->readers[i].timer);
     }
+    sim_timer_stop(all->sim, &locker.client.timer);
     for (size_t i = 0; i < all->sight_count; i++)
         if (all->sights[i].page) router_statement_done(all->sights[i].page);
     memory_free(all->sights);

@@ -2,6 +2,7 @@
 
 #include "base/numbers.h"
 #include "range/lanes/lanes.h"
+#include "tests/sim/faults/laggard.h"
 
 struct way {
     struct sim_node *from;
@@ -91,8 +92,11 @@ enum status sim_lanes_receive(struct sim_node *node, const struct sim_node *from
     if (range_lanes_take(frame))
         status = range_lanes_receive(lanes_of(node, from), frame, node->host.sim->now_us, &storage,
                                      &frame);
+    struct buf kept = {0};
     if (status == STATUS_OK && frame.len > 0)
-        status = range_store_raft_frame(node->store, from->node_id, frame);
+        status = range_store_raft_frame(node->store, from->node_id,
+                                        sim_laggard_filter(node, frame, &kept));
+    buf_done(&kept);
     buf_done(&storage);
     return status;
 }

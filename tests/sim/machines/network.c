@@ -170,6 +170,7 @@ void sim_heal(struct sim *sim) {
     sim->ways_changed_us = sim->now_us;
     memset(sim->clogged_until_us, 0, sizeof(sim->clogged_until_us));
     memset(sim->slow_us, 0, sizeof(sim->slow_us));
+    memset(sim->laggards, 0, sizeof(sim->laggards));
     sim->loss_per_mille = sim->duplicate_per_mille = 0;
     sim->extra_delay_us = 0;
 }

@@ -40,6 +40,7 @@ static uint32_t range_version(const struct sim_node *node) {
 /* Until the upgrade is finalized, nodes keep to the version of one of the releases. */
 static uint32_t version_in_force(const struct sim *sim, uint32_t told) {
     uint32_t released = sim->options.seed / 5 % 2 ? 5 : 4;
+    if (sim->config.programs == SIM_PROGRAMS_JOURNALS) released = feature_version(FEATURE_LEDGERS);
     return told > released && sim->now_us < sim->config.finalized_us ? released : told;
 }
 
