@@ -17,6 +17,7 @@ import time
 import traceback
 
 import cluster
+from bounds import Bounds
 from certificates import hand_lead_to
 from cluster import Cluster, Process, run, wait_until
 from continued import Continued
@@ -517,6 +518,7 @@ def backups(options):
 SCENARIOS = {"rolling": lambda options: Rolling(options).run(),
              "contended": lambda options: Contended(options).run(),
              "continued": lambda options: Continued(options).run(),
+             "bounds": lambda options: Bounds(options).run(),
              "engines": engines, "spread": spread, "backups": backups, "cold": cold}
 
 
@@ -530,6 +532,8 @@ def trials(arguments):
             yield name, commit, options
         if options.version == 5:  # it has leases, but cannot follow their rows beyond a split
             yield "spread", commit, options
+        if options.version == 7:  # it has journals, and looks beyond a bound in their heads
+            yield "bounds", commit, options
         if arguments.engines and options.version >= 6:
             yield "engines", commit, options
     if arguments.first_release:
