@@ -97,8 +97,16 @@ static void replied(void *ctx, const struct router_reply *reply) {
         lease_call_fail(call, reply->code, reply->text);
 }
 
+/* A full router refuses only a client's first request, and none that keeps a lease alive. */
+static bool is_admitted(const struct lease_call *call) {
+    bool has_asked = call->on_reply != NULL;
+    bool is_reapers = call->due.version != 0 || call->tidies;
+    return has_asked || is_reapers || call->request.op == LEASE_KEEP_ALIVE;
+}
+
 void lease_call_submit(struct lease_call *call, struct router_request request,
                        lease_reply_fn *then) {
+    request.is_admitted = is_admitted(call);
     call->on_reply = then;
     request.deadline_us = call->request.deadline_us;
     request.account = call->request.account;

@@ -193,6 +193,7 @@ static void read_droppable(struct write *write) {
     struct router_request read = {.op = ROUTER_GET,
                                   .deadline_us = write->request.deadline_us,
                                   .account = write->request.account,
+                                  .is_admitted = true,
                                   .per_range = true,
                                   .keys = keys};
     for (size_t i = 0; i < write->ends.count; i++)
@@ -224,6 +225,7 @@ static enum router_code take_hold(struct write *write, const struct range_row *r
 
 static void rows_read(void *ctx, const struct router_reply *reply) {
     struct write *write = ctx;
+    write->request.is_admitted = true;
     if (reply->code != ROUTER_OK) {
         finish(write, reply);
         return;
@@ -319,6 +321,7 @@ void lease_end_holds(const struct lease_env *env, const struct router_request *r
                                         .user = write->request.user,
                                         .deadline_us = write->request.deadline_us,
                                         .account = write->request.account,
+                                        .is_admitted = write->request.is_admitted,
                                         .key_count = write->ends.count * ROWS,
                                         .keys = keys};
     submit(write, &read, rows_read);

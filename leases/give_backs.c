@@ -265,6 +265,7 @@ static void read_keys(struct job *job, const struct slice *keys, uint32_t count,
     uint64_t now = now_us(job->owner);
     const struct router_request request = {.op = ROUTER_GET,
                                            .deadline_us = now + READ_US,
+                                           .is_admitted = true,
                                            .per_range = true,
                                            .key_count = count,
                                            .keys = keys};
@@ -324,8 +325,11 @@ static void write_batch(struct job *job, struct txn_command command, struct slic
     command.short_lived = true;
     /* No other command has this id, so nobody needs to hash the keys to tell them apart. */
     if (job->batch.records_ends) command.fingerprint = id[0] | 1;
-    const struct router_request request = {
-        .op = ROUTER_WRITE, .user = user, .deadline_us = now + WRITE_US, .command = &command};
+    const struct router_request request = {.op = ROUTER_WRITE,
+                                           .user = user,
+                                           .deadline_us = now + WRITE_US,
+                                           .is_admitted = true,
+                                           .command = &command};
     router_submit(env->router, &request, now, written, job);
 }
 

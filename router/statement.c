@@ -176,6 +176,7 @@ struct router_request router_statement_next(const struct router_statement *state
     return (struct router_request){.op = ROUTER_SCAN,
                                    .read_mode = RANGE_READ_AT,
                                    .at = statement->as_of,
+                                   .is_admitted = true,
                                    .start = statement->start,
                                    .end = statement->end,
                                    .reverse = !scans_older(statement),

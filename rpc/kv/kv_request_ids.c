@@ -49,6 +49,7 @@ struct inquiry {
     const struct kv_backend *backend;
     struct buf user, scoped_id, anchor;
     bool inserts, at_scoped_id;
+    bool is_admitted; /* a probe has been answered */
     uint64_t deadline_us;
     router_done_fn *done;
     void *ctx;
@@ -64,6 +65,7 @@ static void send_probe(struct inquiry *inquiry) {
     const struct router_request request = {.op = ROUTER_WRITE,
                                            .user = slice_from_buf(&inquiry->user),
                                            .command = &probe.command,
+                                           .is_admitted = inquiry->is_admitted,
                                            .deadline_us = inquiry->deadline_us};
     submit(inquiry->backend, &request, on_probed, inquiry);
 }
@@ -73,6 +75,7 @@ static void on_probed(void *ctx, const struct router_reply *reply) {
     bool refused = reply->code == ROUTER_OK && reply->outcome->result != TXN_DONE;
     if (refused && inquiry->at_scoped_id) {
         inquiry->at_scoped_id = false;
+        inquiry->is_admitted = true;
         send_probe(inquiry);
         return;
     }
@@ -210,6 +213,7 @@ static void look_up_plaintext_id(const struct kv_caller *caller, struct router_r
     *lookup = (struct plaintext_lookup){.request = request, .done = done, .ctx = ctx};
     account_ref(request.account);
     arena_init(&lookup->arena, LOOKUP_BLOCK_BYTES);
+    lookup->request.is_admitted = true; /* it follows the probe */
     lookup->request.user = arena_copy(&lookup->arena, caller->user);
     lookup->caller = (struct kv_caller){.backend = caller->backend, .user = lookup->request.user};
     keep_command(lookup, command);

@@ -33,6 +33,20 @@ Test(holds, lapses_once_and_refuses_a_late_confirmation) {
     cr_assert_eq(rig_rows(), 1);
 }
 
+Test(holds, are_released_and_lapse_though_their_routers_have_filled_up) {
+    EXPECT(DONE, HOLD_RESERVE, .id = 7, .ttl_ms = 2000, .command = add("free", -3, ""));
+    EXPECT(DONE, HOLD_RESERVE, .id = 8, .ttl_ms = 60000, .command = add("free", -4, ""));
+    struct answer *release = SUBMIT(HOLD_RELEASE, .id = 8);
+    rig_fill(&rig.client);
+    rig_fill(&rig.reaping);
+    cr_assert_eq(rig_result(release), LEASE_DONE);
+    cr_assert_eq(ASK(HOLD_RELEASE, .id = 7)->reply.code, ROUTER_BUSY);
+    rig_run_ms(8000);
+    rig.client.silent_range = 0; /* which empties that router */
+    rig_run_ms(3000);
+    cr_assert_str_eq(rig_get("free"), "10");
+}
+
 Test(holds, repeated_requests_get_their_first_answers) {
     const struct txn_command only_id = {.request_id = S("pay")};
     for (int i = 0; i < 2; i++) {

@@ -1,6 +1,5 @@
 /* The line of a lock over real stores: in order, one woken at a time, and nothing left behind. */
 #include "leases/lock/queue.h"
-#include "router/core/state.h"
 #include "tests/leases/rig.h"
 
 #define CALLS_MAX 128U
@@ -230,28 +229,14 @@ Test(lock_queue, overtime_ends_before_the_clients_patience) {
     cr_assert(is(hasty, LEASE_REFUSED) && is(patient, LEASE_REFUSED));
 }
 
-static void ignore_reply(void *ctx, const struct router_reply *reply) {}
-
-/* Reads of a silent range fill the router from now on. */
-static void fill(struct rig_router *side) {
-    const struct slice key = S("r0002/a");
-    const uint64_t now_us = side->env.now_us(side->env.ctx);
-    const struct router_request read = {
-        .op = ROUTER_GET, .deadline_us = now_us + 60000000, .key_count = 1, .keys = &key};
-    side->silent_range = 2;
-    for (int i = 0; i < 8; i++)
-        router_submit(side->env.router, &read, now_us, ignore_reply, NULL);
-    side->env.router->config.outstanding_max = 8;
-}
-
 Test(lock_queue, full_routers_let_waiters_leave_leases_end_and_locks_pass_on) {
     grant(3);
     EXPECT(DONE, GRANT, .id = 4, .ttl_ms = 2000);
     WAIT(4);
     struct call *cancelled = WAIT(1);
     struct call *next = WAIT(2);
-    fill(&rig.client);
-    fill(&rig.reaping);
+    rig_fill(&rig.client);
+    rig_fill(&rig.reaping);
     cr_assert_eq(WAIT(3)->reply.code, ROUTER_BUSY);
     cancel(cancelled, true);
     run_ms(2000);

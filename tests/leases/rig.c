@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "leases/rows.h"
+#include "router/core/state.h"
 #include "txn/reserved.h"
 
 #define STEP_US 2000U
@@ -249,4 +250,17 @@ const char *rig_get(const char *key) {
 
 uint32_t rig_rows(void) {
     return ask_router((struct router_request){.op = ROUTER_SCAN})->rows;
+}
+
+static void ignore_reply(void *ctx, const struct router_reply *reply) {}
+
+void rig_fill(struct rig_router *side) {
+    const struct slice key = S("r0002/a");
+    const uint64_t now_us = side->env.now_us(side->env.ctx);
+    const struct router_request read = {
+        .op = ROUTER_GET, .deadline_us = now_us + 60000000, .key_count = 1, .keys = &key};
+    side->silent_range = 2;
+    for (int i = 0; i < 8; i++)
+        router_submit(side->env.router, &read, now_us, ignore_reply, NULL);
+    side->env.router->config.outstanding_max = 8;
 }

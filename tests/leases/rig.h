@@ -46,6 +46,7 @@ void rig_start(uint64_t seed);
 void rig_start_at(uint64_t seed, uint32_t cluster_version);
 void rig_done(void);
 void rig_run_ms(uint64_t ms);
+void rig_fill(struct rig_router *side); /* for a minute, with reads of the silenced range 2 */
 struct answer *rig_submit(struct lease_request request);
 struct answer *rig_await(struct answer *answer);     /* with any code */
 enum lease_result rig_result(struct answer *answer); /* awaits OK */

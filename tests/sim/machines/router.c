@@ -1,10 +1,12 @@
 /* A router's process: the router library of production, its streams to nodes, and its questions to
  * placement. Clients (clients.c) live in the same process. */
+#include "router/core/state.h"
 #include "tests/sim/world.h"
 
 #define MAP_TIMEOUT_US 300000u
 /* Where commands take time, nodes are about a tenth as fast as real ones. */
 #define SLOW_NODES_WINDOW_MIN 12u
+#define CRAMPED_CALLS 4U
 
 static enum status send_requests(void *ctx, uint64_t node_id, struct slice frame) {
     struct sim_router *router = ctx;
@@ -100,8 +102,18 @@ static void learn_version(struct sim_router *router) {
             router_set_cluster_version(router->router, range_store_version(sim->nodes[i].store));
 }
 
+/* Now and then a few calls fill a router, amid the many requests of holds, locks and etcd. */
+static void set_bound(const struct sim_router *router) {
+    const struct sim *sim = router->host.sim;
+    struct router_config *config = &router->router->config;
+    bool is_cramped = sim->hurting && sim->config.programs == SIM_PROGRAMS_ETCD &&
+                      (sim->now_us / SIM_SECOND_US + config->seed) % 8 == 0;
+    config->outstanding_max = is_cramped ? CRAMPED_CALLS : ROUTER_OUTSTANDING_MAX_DEFAULT;
+}
+
 void sim_router_settle(struct sim_router *router) {
     if (!router->host.up) return;
+    set_bound(router);
     if (router_cluster_version(router->router) != CLUSTER_VERSION_UNKNOWN &&
         router->host.sim->now_us >= router->version_due_us)
         learn_version(router);
