@@ -24,7 +24,7 @@ struct link {
     struct idmap_node by_node;
     uint64_t incarnation, heard_us; /* of its last beat */
     uint32_t late;                  /* bit i: the second i before that of `heard_us` */
-    bool was_delayed;               /* its last beat came HELD_UP_US too late, or more */
+    bool was_delayed;               /* its last beat came too late by held_up_us, or more */
 };
 
 void range_fitness_init(struct range_fitness *fitness) {
@@ -54,16 +54,22 @@ static struct link *link_of(struct range_fitness *fitness, uint64_t node_id) {
     return link;
 }
 
+/* A peer's workers make up for a few late ticks, so a shorter delay may be theirs. */
+static uint64_t held_up_us(const struct range_store_config *config) {
+    return max_u64(HELD_UP_US, (RANGE_LATE_TICKS_MAX + 1) * config->tick_us);
+}
+
 static void note_pause(struct link *link, const struct range_store_config *config,
                        uint64_t now_us) {
     uint64_t pause_us = now_us - link->heard_us;
     uint64_t interval_us = config->heartbeat_ticks * config->tick_us;
+    uint64_t delay_us = held_up_us(config);
     if (pause_us >= config->election_ticks * config->tick_us)
         link->late |= pause_us >= SECOND_US ? 3 : 1;
     /* A beat that is on time follows a delayed one sooner by that delay, or at once. */
-    bool catches_up = pause_us + HELD_UP_US <= max_u64(interval_us, HELD_UP_US + config->tick_us);
+    bool catches_up = pause_us + delay_us <= max_u64(interval_us, delay_us + config->tick_us);
     if (link->was_delayed && catches_up) link->late |= 1;
-    link->was_delayed = pause_us >= interval_us + HELD_UP_US;
+    link->was_delayed = pause_us >= interval_us + delay_us;
 }
 
 /* The time for which a node was stopped says nothing about its link. */

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """A node that loses a tenth of its packets is named by the status, and loses its leaders. The
 packets are really dropped, because how a loss shows depends on the kernel and on socket options."""
-# Takes about 10 s.
+# Takes about 15 s.
 
 import shutil
 import subprocess
@@ -28,8 +28,10 @@ def lose_packets(zone: zones.Zone) -> None:
 def main() -> None:
     if not zones.enter() or not shutil.which("nft"):
         cluster.skip("lossy links cannot be made here (nftables, iproute2, unshare)")
-    # So long that neither a loss nor a busy machine makes the beats pause for a time-out.
-    c = cluster.Cluster(nodes=3, ranges=6, node_options=["--election-timeout-ms", 1000])
+    # The tests' coarse ticks would hide short delays. The time-out is so long that neither a loss
+    # nor a busy machine makes the beats pause for one.
+    c = cluster.Cluster(nodes=3, ranges=6, clock=cluster.DEFAULT_CLOCK,
+                        node_options=["--election-timeout-ms", 1000])
     places = [zones.Zone(number, c.directory) for number in (1, 2, 3)]
     zones.place(c, dict(zip(c.nodes, places)))
     with c:
