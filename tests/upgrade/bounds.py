@@ -40,7 +40,7 @@ class Bounds:
     def locks_behind_the_bound(self):
         """As by transactions that have scanned from there."""
         guard = self.kv.Guard(key=BOUND, unchanged=self.kv.Unchanged(end=b"o", version=2**63))
-        put = self.kv.Operation(key=b"a/audit", put=self.kv.Put(value=b""))
+        put = self.kv.Operation(key=b"a/audit", put=b"")
         stop, answers = threading.Event(), []
 
         def lock():
