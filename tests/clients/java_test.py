@@ -206,7 +206,10 @@ class Java(unittest.TestCase):
               concurrent.futures.ThreadPoolExecutor(1) as pool):
             late.hold_answers()
             outcome = pool.submit(self.reserve, "G", "G-1", 70, late, seconds=20)
-            cluster.wait_until("a second attempt begins", lambda: late.requests_with("G-1") > 1, 60)
+            cluster.wait_until("it is answered", lambda: any(
+                frame[3] == DATA_FRAME for _, frame in late.held), PATIENCE_S)
+            late.swallows = True
+            cluster.wait_until("a second attempt begins", lambda: late.passed["request"] > 1)
             late.pass_answers()
             self.assertEqual(outcome.result(), (DONE, "reserved; the exposure became 70\n"))
 
