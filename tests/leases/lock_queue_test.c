@@ -183,8 +183,8 @@ Test(lock_queue, a_waiter_that_gives_up_is_cancelled_or_dies_leaves_the_line) {
     cr_assert(is(last, LEASE_DONE));
 }
 
-/* The key is free, and each waiter's time is over before the one before it has left. */
-Test(lock_queue, waiters_that_give_up_one_after_another_do_not_leave_the_key_free) {
+/* Otherwise a crowd would only give up later, and again one after another. */
+Test(lock_queue, overtime_ends_for_all_when_anybody_takes_the_key) {
     grant(9);
     WAIT(1);
     CALL(9, .keeps_place = true);
@@ -199,6 +199,54 @@ Test(lock_queue, waiters_that_give_up_one_after_another_do_not_leave_the_key_fre
     run_ms(200);
     for (uint32_t i = 2; i <= 8; i++) /* long before their overtime would end */
         cr_assert(calls[i].done && is(&calls[i], LEASE_REFUSED));
+}
+
+static void ignore_reply(void *ctx, const struct router_reply *reply) {}
+
+/* Each waiter of a crowd holds the lock for 20 ms, and asks again at once. A write takes longer
+ * than the time between two waiters. */
+static uint32_t count_holders(const char *key, uint32_t wait_ms) {
+    enum { CROWD = 40, HOLD_MS = 20, RUN_MS = 1500 };
+    struct txn_op deletion = {.kind = TXN_OP_DELETE, .key = S(key)};
+    const struct txn_command command = {.op_count = 1, .ops = &deletion};
+    const struct lease_env *env = &rig.client.env;
+    uint32_t holders = 0;
+    uint32_t release_ms = 0;
+    for (uint32_t ms = 0; ms < RUN_MS; ms += 2) {
+        for (uint32_t i = 0; i < CROWD && i * 4 <= ms; i++) {
+            if (calls[i].lock && !calls[i].done) continue;
+            if (calls[i].token > 0) {
+                holders++;
+                release_ms = ms + HOLD_MS;
+            }
+            const struct lease_lock_request request = {.lease = i + 1,
+                                                       .key = S(key),
+                                                       .waiter = slice_make(&ms, sizeof(ms)),
+                                                       .wait_ms = wait_ms};
+            static const struct lease_lock_events events = {on_done, on_wake_at};
+            cancel(&calls[i], false);
+            calls[i] = (struct call){.lock = lease_lock_new(env, &request, &events, &calls[i])};
+        }
+        call_count = CROWD;
+        if (holders > 0 && ms == release_ms)
+            router_submit(env->router,
+                          &(struct router_request){.op = ROUTER_WRITE, .command = &command},
+                          env->now_us(env->ctx), ignore_reply, NULL);
+        run_ms(2);
+    }
+    for (uint32_t i = 0; i < CROWD; i++) {
+        cancel(&calls[i], false);
+        calls[i] = (struct call){0};
+    }
+    return holders;
+}
+
+Test(lock_queue, a_hasty_crowd_gets_the_lock_nearly_as_often_as_a_patient_one) {
+    grant(40);
+    rig.client.write_us = 10000;
+    uint32_t patient = count_holders("a", LONG_MS);
+    uint32_t hasty = count_holders("b", 160);
+    cr_assert(patient >= 10 && 3 * hasty >= 2 * patient, "%u against %u", hasty, patient);
 }
 
 Test(lock_queue, a_waiter_whose_time_is_over_takes_a_free_key_behind_those_that_leave) {

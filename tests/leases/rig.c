@@ -11,7 +11,7 @@ struct rig rig;
 
 struct passage {
     struct rig_router *from;
-    uint64_t node_id;
+    uint64_t node_id, due_us;
     struct range_request request;
     struct list_node link;
 };
@@ -83,7 +83,8 @@ static enum status pass_requests(void *ctx, uint64_t node_id, struct slice frame
         struct passage *passage = ARENA_NEW_ARRAY(&rig.arena, struct passage, 1);
         *passage = (struct passage){.from = from, .node_id = node_id, .request = request};
         list_init(&passage->link);
-        if (writes && from->delays_writes)
+        passage->due_us = now_us(NULL) + from->write_us;
+        if (writes && (from->delays_writes || from->write_us > 0))
             list_push_back(&from->delayed, &passage->link);
         else
             deliver(passage);
@@ -107,6 +108,7 @@ static void step_router(struct rig_router *own) {
     LIST_FOR_EACH_SAFE (link, &own->delayed) {
         struct passage *passage = CONTAINER_OF(link, struct passage, link);
         if (own->delays_writes && passage->request.range_id != own->prompt_range) continue;
+        if (now_us(NULL) < passage->due_us) continue;
         list_remove(link);
         deliver(passage);
     }

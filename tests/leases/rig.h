@@ -18,6 +18,7 @@ struct rig_router {
     struct lease_env env;
     bool lacks_map;
     bool delays_writes; /* set by the test; they arrive when it is cleared */
+    uint64_t write_us;  /* set by the test; each write travels so long */
     struct list_node delayed;
     uint64_t prompt_range; /* set by the test; its delayed writes arrive all the same */
     uint64_t silent_range; /* set by the test; requests to it are lost */

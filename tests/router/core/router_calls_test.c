@@ -482,6 +482,23 @@ Test(router_calls, a_full_router_takes_every_step_but_no_new_work) {
     }
 }
 
+/* Otherwise its caller would hear UNKNOWN of a write that was refused. */
+Test(router_calls, a_full_router_records_the_refusal_of_a_keyed_write) {
+    struct txn_op add = {.kind = TXN_OP_ADD, .key = S("z"), .delta = 1};
+    const struct txn_command command = {.op_count = 1, .ops = &add};
+    router_set_cluster_version(wire.router, 6);
+    struct result *write =
+        SUBMIT(.op = ROUTER_WRITE, .command = &command, .once = &(struct router_once){S("pay")});
+    const struct sent *sent = TAKE(1);
+    wire_get("a");
+    TAKE(1);
+    wire.router->config.outstanding_max = 1;
+    REPLY(sent, OK, .kind = RANGE_WRITE, .outcome = {.result = TXN_REFUSED_BOUND, .index = 1});
+    wire_ok(TAKE(1));
+    ENDED(write, OK, "");
+    cr_assert_eq(write->outcome, TXN_REFUSED_BOUND);
+}
+
 Test(router_calls, a_full_router_asks_for_longer_pauses_while_it_mostly_refuses) {
     wire.router->config.outstanding_max = 1;
     wire_get("a");
