@@ -295,10 +295,10 @@ function isInterval(span: Span): span is Exclude<Span, Data> {
   return !prototype || !Object.getPrototypeOf(prototype) || "start" in span || "end" in span;
 }
 
-/** An empty end lies behind the last key. */
 /** The ends of the empty tuple's prefix. A deletion takes them for the end of all keys. */
 export const BEHIND_ALL_TUPLES = new WeakSet<object>();
 
+/** An empty end lies behind the last key. */
 export function toSpan(span: Span): { start: Buffer; end: Buffer } {
   if (isInterval(span)) {
     checkOptions(span, "start", "end");
