@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, Generic
 
 from ._link import Failure
+from ._timeout import Timeout
 from ._values import T
 
 
@@ -27,7 +28,7 @@ class Hedge(Generic[T]):
     def __init__(self, rest: Callable[[], Coroutine[Any, Any, T]]) -> None:
         self._rest = rest
         self._task: asyncio.Task[T] | None = None
-        self._scope: asyncio.Timeout | None = None  # around the attempt, while that runs
+        self._scope: Timeout | None = None  # around the attempt, while that runs
 
     def has_begun(self) -> bool:
         return self._task is not None
@@ -43,7 +44,7 @@ class Hedge(Generic[T]):
         timer = None if overdue_s is None else loop.call_later(overdue_s, self.begin)
         try:
             try:
-                async with asyncio.timeout(None) as self._scope:
+                async with Timeout(None) as self._scope:
                     return await attempt
             except TimeoutError:
                 if not self._task:
@@ -66,4 +67,4 @@ class Hedge(Generic[T]):
         error = task.exception()
         has_given_up = isinstance(error, Failure) and not error.is_final
         if self._scope and not has_given_up:
-            self._scope.reschedule(0)
+            self._scope.expire()

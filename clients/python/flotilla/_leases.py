@@ -13,6 +13,7 @@ from collections.abc import Callable
 from ._errors import Compacted, Conflict, Denied, Error, Invalid, Refused, Unavailable, quoted
 from ._session import Attempts, Session
 from ._threads import cancel
+from ._timeout import Timeout
 from ._values import Written, to_seconds, to_wait
 from ._waiter import Waiter
 from ._watch import AsyncWatch
@@ -254,7 +255,7 @@ class AsyncLock:
         """Where there is no line, all waiters try for the key whenever it is deleted."""
         while not (token := await self._try(lease)) and time.monotonic() < deadline:
             with contextlib.suppress(TimeoutError, Compacted):
-                async with asyncio.timeout(min(deadline - time.monotonic(), self._ttl)):
+                async with Timeout(min(deadline - time.monotonic(), self._ttl)):
                     await self._await_release()
         return token
 

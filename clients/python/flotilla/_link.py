@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable
 
 from ._errors import Denied, Invalid, NotDone, Standby, Unavailable
 from ._http2 import Connection, Headers
+from ._timeout import Timeout
 
 Code = enum.Enum("Code", [
     "OK", "CANCELLED", "UNKNOWN", "INVALID_ARGUMENT", "DEADLINE_EXCEEDED", "NOT_FOUND",
@@ -106,7 +107,7 @@ class Link:
     async def _open_spare(self, spare: Connection) -> None:
         assert self._dial
         try:
-            async with asyncio.timeout(CONNECT_S):
+            async with Timeout(CONNECT_S):
                 await self._dial(spare)
         except OSError as error:
             spare.close(f"all streams are taken, and another connection has failed: {error!r}")
@@ -191,14 +192,14 @@ class Stream:
 
     async def receive(self, timeout_s: float | None = None) -> bytes:
         try:
-            async with asyncio.timeout(timeout_s):
+            async with Timeout(timeout_s):
                 return await self._next()
         except TimeoutError:
             raise self.link.failure(Code.DEADLINE_EXCEEDED, "no answer came in time") from None
 
     async def only_answer(self, timeout_s: float) -> bytes:
         try:
-            async with asyncio.timeout(timeout_s):
+            async with Timeout(timeout_s):
                 message = await self._next()
                 while not self._exchange.ended:
                     await self._exchange.changed()

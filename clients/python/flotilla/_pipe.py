@@ -7,6 +7,7 @@ import os
 from collections.abc import Callable
 
 from ._link import CODES, KEY_VALUE, Code, Failure, Link, Stream, check_size
+from ._timeout import Timeout
 from .v1 import kv_pb2 as kv
 
 # The server ends the stream at a message with over 65,536 list elements, or four times as many
@@ -74,7 +75,7 @@ class Pipe:
     async def is_taken(self, timeout_s: float) -> bool:
         """Waits until the server has named itself."""
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(timeout_s):
+            async with Timeout(timeout_s):
                 await self._has_headers.wait()
         return self._has_headers.is_set() and not self.broken
 

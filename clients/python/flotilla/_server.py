@@ -13,6 +13,7 @@ from ._errors import Invalid
 from ._link import CONNECT_S, Code, Failure, Link
 from ._pipe import Pipe
 from ._threads import resolve
+from ._timeout import Timeout
 from .v1 import auth_pb2 as auth
 
 LINK_S_MIN = 2.0  # a younger link is not given up, so failing calls cause no storm of connections
@@ -152,14 +153,14 @@ class Server:
     async def _open(self) -> Link:
         """Each connection begins with the host's next IP address."""
         tls = self._identity.read_tls()
-        async with asyncio.timeout(CONNECT_S * 10):  # a name server may be slow, but sure
+        async with Timeout(CONNECT_S * 10):  # a name server may be slow, but sure
             ips = await ips_of(self._host)
         for left in reversed(range(len(ips))):
             ip, self._turn = ips[self._turn % len(ips)], self._turn + 1
             self._link = link = Link(self.address, self._identity.token,
                                      lambda: self.on_leaving(self.address))
             try:
-                async with asyncio.timeout(CONNECT_S):
+                async with Timeout(CONNECT_S):
                     await link.open(ip, self._host, self._port, tls)
                 break
             except BaseException as error:

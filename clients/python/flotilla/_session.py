@@ -44,11 +44,14 @@ class Attempts:
         self._pace = pace or Pace()
         self._failures = 0
         self._unanswered = 0  # attempts that are under way, or were cancelled
+        self._answered = 0  # several can be at once, and the caller learns of only one
         self._has_failed_in_doubt = False
 
     @property
     def in_doubt(self) -> bool:
-        return self.writes and (self._has_failed_in_doubt or self._unanswered > 0)
+        """Whether an attempt may have written, other than the one that has answered the call."""
+        return self.writes and (self._has_failed_in_doubt or self._unanswered > 0
+                                or self._answered > 1)
 
     def in_portions(self) -> "Attempts":
         """For a call whose server works until the attempt's time is nearly over."""
@@ -79,6 +82,7 @@ class Attempts:
             self._unanswered -= 1
             raise
         self._unanswered -= 1
+        self._answered += 1
         if not self.alone:
             self._pace.note(time.monotonic() - began)
         return answer
@@ -101,7 +105,7 @@ class Attempts:
         return True
 
     def error(self, last: Failure) -> Error:
-        if not self.in_doubt:
+        if not self.in_doubt and not (self.writes and self._answered > 0):
             return last.not_done()
         write = self._write or kv.WriteRequest()
         return unknown(last, write.request_id, write.idempotency_key,

@@ -38,6 +38,9 @@ class Python(unittest.TestCase):
     def test_extras(self):
         self.run_program("extras.py")
 
+    def test_overlaps(self):
+        self.run_program("overlaps.py")
+
     def test_shapes(self):
         self.run_program("shapes.py")
 
