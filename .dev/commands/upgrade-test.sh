@@ -7,7 +7,7 @@ releases=(72be4605 3931f12e 019a49df 747247ff "$first_release")
 command_help() {
     cat <<TEXT
 ./dev upgrade-test [--production] [--from COMMIT] [--only SCENARIO] [--seed N]
-                   [--release COMMIT=BINARY]...
+                   [--tests PATTERN] [--release COMMIT=BINARY]...
 
 Builds the releases ${releases[*]} from git, once, into $cache.
 The first two scenarios run from each of them but $first_release.
@@ -25,7 +25,10 @@ continued
          From 019a49df on: a cluster rolls forward and back with leases and holds open. Each binary
          continues the other's backups and feeds, and restores the backups. The released agent must
          stop at a backup that the promotion of a standby has closed.
-engines  From 3931f12e, with --production: its RocksDB and the shipped one open each other's files
+own-tests
+         From ${releases[0]}: its own tests of clients and commands run, unchanged, against this
+         tree. tests/upgrade/own_tests.py lists the cases that must fail, with their reasons.
+engines  From 3931f12e on, with --production: its RocksDB and the shipped one open each other's files
          after crashes, also in rare layouts. Snapshots go both ways in a mixed cluster.
 spread   From 019a49df: its router and commands use a cluster with the setting spread-leases. The
          keys of users stay within their reach, and for other rows they are told to upgrade.
@@ -37,6 +40,7 @@ Ends with a line "N passed, N failed". Exit code 0 only if none failed.
     --production             upgrade to the build that is shipped (./dev libraries)
     --from COMMIT            only this release
     --seed N                 random seed for the last order of restarts
+    --tests PATTERN          of own-tests, only the files that match this regular expression
     --release COMMIT=BINARY  use this build of a release: cmd/flotilla in a build directory that has
                              its libflotilla.so too
 TEXT
@@ -102,7 +106,7 @@ add_release() { # commit, its binary or ""
 }
 
 command_run() {
-    local commit mended chosen=("${releases[@]}") options=()
+    local commit mended only="" chosen=("${releases[@]}") options=() targets=(cmd/flotilla)
     local -A binaries=()
     while [[ $# -gt 0 ]]; do
         if [[ $1 == --production ]]; then
@@ -121,7 +125,11 @@ command_run() {
             need_release "${2%%=*}"
             binaries[${2%%=*}]=$(realpath -e "${2#*=}") || die "upgrade-test: there is no ${2#*=}"
             ;;
-        --only | --seed) options+=("$1" "$2") ;;
+        --only)
+            only=$2
+            options+=("$1" "$2")
+            ;;
+        --seed | --tests) options+=("$1" "$2") ;;
         *) die "upgrade-test: unexpected argument '$1'; see ./dev upgrade-test --help" ;;
         esac
         shift 2
@@ -131,12 +139,17 @@ command_run() {
     for commit in "${chosen[@]}"; do
         add_release "$commit" "${binaries[$commit]:-}"
     done
+    if [[ ${chosen[0]} == "${releases[0]}" && ${only:-own-tests} == own-tests ]]; then
+        need "$packages_test"
+        build_node_client
+        targets+=(clients/c/libflotilla.so.1.0.0)
+    fi
     if [[ $tested_build == production ]]; then
-        build_production cmd/flotilla
+        build_production "${targets[@]}"
         mended=$(mended_rocksdb_path) || exit
         options+=(--engines "$mended" "$(production_rocksdb_entry)/lib/pkgconfig")
     else
-        build_debug cmd/flotilla
+        build_debug "${targets[@]}"
     fi
     cluster_test_environment
     exec tests/upgrade/upgrade_test.py "${options[@]}"

@@ -23,6 +23,7 @@ from cluster import Cluster, Process, run, wait_until
 from continued import Continued
 from engines import engines
 from metrics import metric
+from own_tests import RELEASE as LAST_RELEASE, own_tests
 from spread import spread
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -518,7 +519,7 @@ def backups(options):
 SCENARIOS = {"rolling": lambda options: Rolling(options).run(),
              "contended": lambda options: Contended(options).run(),
              "continued": lambda options: Continued(options).run(),
-             "bounds": lambda options: Bounds(options).run(),
+             "bounds": lambda options: Bounds(options).run(), "own-tests": own_tests,
              "engines": engines, "spread": spread, "backups": backups, "cold": cold}
 
 
@@ -527,13 +528,15 @@ def trials(arguments):
     for commit, binary, library, include in arguments.release:
         options = argparse.Namespace(release=binary, library=library, include=include,
                                      version=CLUSTER_VERSIONS[commit], seed=arguments.seed,
-                                     engines=arguments.engines)
+                                     engines=arguments.engines, tests=arguments.tests)
         for name in "rolling", "contended", "continued" if options.version >= 5 else "backups":
             yield name, commit, options
         if options.version == 5:  # it has leases, but cannot follow their rows beyond a split
             yield "spread", commit, options
         if options.version == 7:  # it has journals, and looks beyond a bound in their heads
             yield "bounds", commit, options
+        if commit == LAST_RELEASE:
+            yield "own-tests", commit, options
         if arguments.engines and options.version >= 6:
             yield "engines", commit, options
     if arguments.first_release:
@@ -549,6 +552,7 @@ def main():
     parser.add_argument("--engines", nargs=2, metavar=("OLD", "NEW"),
                         help="where pkg-config finds the release's RocksDB, and this build's")
     parser.add_argument("--seed", type=int, default=1, help="of the shuffled order")
+    parser.add_argument("--tests", default="", help="a pattern for the files of own-tests")
     parser.add_argument("--only", choices=SCENARIOS)
     arguments = parser.parse_args()
     chosen = [trial for trial in trials(arguments) if arguments.only in (None, trial[0])]

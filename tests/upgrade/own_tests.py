@@ -1,0 +1,119 @@
+"""The scenario `own-tests`: the last release's own tests of clients and commands run, unchanged,
+against this tree's program and clients."""
+
+import dataclasses
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+from collections.abc import Iterator
+from typing import Any
+
+import cluster
+
+RELEASE = "72be4605"
+ROOT = pathlib.Path(cluster.ROOT)
+BUILD = pathlib.Path(cluster.BIN).parents[1]
+TREE = ROOT / "build/upgrade-test" / RELEASE / "tree"
+LOGS = ROOT / "build/logs/own-tests"
+PATTERNS = ("clients/*", "commands/*", "ledger/shell", "leases/payments")
+# The tests also run the release's examples, and the programs in its manual.
+RELEASED = ("tests", "bench", "examples", "docs", "README.md", "clients/go/*_test.go")
+C_PROGRAMS = {"examples/transfer": ["transfer.c"], "tests/clients/c/driver": ["driver.c"],
+              "tests/clients/c/calls": ["calls.c", "idempotency.c", "leases.c", "ledger.c"]}
+# A test may run a whole suite in another language, so this finds the failures of Criterion,
+# unittest, Node and Go.
+FAILED_CASE = re.compile(r"\[FAIL\] [\w.]+::(\w+)|^(?:FAIL|ERROR): (\w+) \(|not ok \d+ - (.+)"
+                         r"|--- FAIL: (\w+)", re.MULTILINE)
+
+
+@dataclasses.dataclass(frozen=True)
+class Excuse:
+    """Cases of one test that must fail. All its other cases must still pass."""
+
+    test: str
+    cases: tuple[str, ...]
+    reason: str
+
+
+NOT_RUN = {"commands/reference_test.py":
+           "it compares the release's generated pages with the program, so each addition fails it"}
+# Only for a case that asserts a wrong result, since corrected, or that reaches into a client's
+# private parts. Any other failure is a break of compatibility: mend this tree.
+EXCUSES: list[Excuse] = []
+
+
+def link_entries(source: pathlib.Path, target: pathlib.Path) -> None:
+    """Those that the target lacks."""
+    for entry in source.iterdir():
+        if not (target / entry.name).exists():
+            (target / entry.name).symlink_to(entry)
+
+
+def make_tree() -> None:
+    """A checkout in which the tests are the release's, and what they test is this tree's."""
+    shutil.rmtree(TREE, ignore_errors=True)
+    shutil.copytree(ROOT / "clients/go", TREE / "clients/go",
+                    ignore=shutil.ignore_patterns("*_test.go"))
+    shutil.copytree(ROOT / ".dev", TREE / ".dev")  # go.sh takes the client from beside itself
+    archive = subprocess.check_output(["git", "archive", RELEASE, *RELEASED], cwd=ROOT)
+    subprocess.run(["tar", "-x", "-C", TREE], input=archive, check=True)
+    (TREE / "build").mkdir()
+    link_entries(ROOT / "clients", TREE / "clients")
+    link_entries(ROOT, TREE)
+
+
+def make_build() -> pathlib.Path:
+    """The tests look for their C programs from the real path of flotilla, which this returns."""
+    build, library = TREE / "build" / BUILD.name, BUILD / "clients/c"
+    (build / "cmd").mkdir(parents=True)
+    os.link(cluster.BIN, build / "cmd/flotilla")
+    for program, sources in C_PROGRAMS.items():
+        (build / program).parent.mkdir(parents=True, exist_ok=True)
+        subprocess.run(["gcc", "-D_GNU_SOURCE", "-pthread", "-o", build / program, *sources,
+                        f"-I{ROOT}/clients/c", f"-L{library}", f"-Wl,-rpath,{library}",
+                        "-Wl,--as-needed", "-lflotilla", "-lcriterion"],
+                       cwd=(TREE / program).parent, check=True)
+    link_entries(BUILD, build)
+    return build / "cmd/flotilla"
+
+
+def run_tests(names: list[str], program: pathlib.Path) -> Iterator[tuple[str, int, str]]:
+    """The name, the exit code and the log's path of each."""
+    jobs = min(len(os.sched_getaffinity(0)), 16)
+    lines = subprocess.check_output(
+        [ROOT / ".dev/side_by_side.py", "--jobs", str(jobs), "--logs", LOGS, *names],
+        cwd=TREE / "tests/cluster", text=True,
+        env={**os.environ, "FLOTILLA_BIN": str(program),
+             "PYTHONPATH": f"{TREE}/bench/harness:{TREE}/tests/cluster/support"})
+    for line in lines.splitlines():
+        code, _, name, log = line.split("\t")
+        yield name, int(code), log
+
+
+def complaints(name: str, code: int, log: str) -> list[str]:
+    failed = {"".join(groups).strip() for groups in FAILED_CASE.findall(log)} if code else set()
+    excused = {case for excuse in EXCUSES if excuse.test == name for case in excuse.cases}
+    found = [f"{case} fails" for case in sorted(failed - excused)]
+    found += [f"{case} does not fail, so its excuse must go" for case in sorted(excused - failed)]
+    if code and not (code == 1 and failed):
+        found.append("it was skipped" if code == cluster.SKIP else f"it exits with {code}")
+    return found
+
+
+def own_tests(options: Any) -> Iterator[str]:
+    make_tree()
+    folder = TREE / "tests/cluster"
+    found = sorted(str(path.relative_to(folder)) for pattern in PATTERNS
+                   for path in folder.glob(f"{pattern}_test.py"))
+    names = [name for name in found if name not in NOT_RUN and re.search(options.tests, name)]
+    assert names, f"the release has no test that matches '{options.tests}'"
+    broken = []
+    for name, code, log in run_tests(names, make_build()):
+        if wrong := complaints(name, code, pathlib.Path(log).read_text(errors="replace")):
+            broken.append(f"{name}: {'; '.join(wrong)}; see {log}")
+        else:
+            reasons = [excuse.reason for excuse in EXCUSES if excuse.test == name]
+            yield f"{name} passes" + "".join(f", except that {reason}" for reason in reasons)
+    assert not broken, "\n" + "\n".join(broken)
