@@ -197,11 +197,9 @@ uint32_t lease_ending_add_at(const struct lease_timer *timer, const struct lease
     return LEASE_NO_ADD;
 }
 
-struct lease_refusal lease_ending_refusal(const struct lease_env *env,
-                                          const struct lease_timer *timer, uint32_t add,
+struct lease_refusal lease_ending_refusal(const struct lease_timer *timer, uint32_t add,
                                           enum txn_result result) {
-    bool names_key = add != LEASE_NO_ADD && router_has(env->router, FEATURE_HOLD_GIVE_BACKS);
-    return (struct lease_refusal){result, names_key ? timer->adds[add].key : SLICE_EMPTY};
+    return (struct lease_refusal){result, add == LEASE_NO_ADD ? SLICE_EMPTY : timer->adds[add].key};
 }
 
 bool lease_ending_drop(struct lease_waiver *waiver, const struct lease_timer *timer, uint32_t add,

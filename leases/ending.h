@@ -72,9 +72,8 @@ void lease_ending_tell_missing(const struct lease_env *env, struct txn_command *
 /* The position of the add that a give-back has as its operation `index`; or LEASE_NO_ADD. */
 uint32_t lease_ending_add_at(const struct lease_timer *timer, const struct lease_waiver *waiver,
                              uint32_t index);
-/* What to store of the refusal of an add, or of LEASE_NO_ADD. */
-struct lease_refusal lease_ending_refusal(const struct lease_env *env,
-                                          const struct lease_timer *timer, uint32_t add,
+/* The refusal of an add, or of LEASE_NO_ADD. */
+struct lease_refusal lease_ending_refusal(const struct lease_timer *timer, uint32_t add,
                                           enum txn_result result);
 
 enum lease_waived {

@@ -366,8 +366,7 @@ static void keep_refused(struct job *job, const struct txn_outcome *outcome, uin
             list_remove(link);
             list_insert_before(next, link);
         } else {
-            job->refusal =
-                lease_ending_refusal(&job->owner->env, &batch->members[member].timer, add, refusal);
+            job->refusal = lease_ending_refusal(&batch->members[member].timer, add, refusal);
             batch->members[kept++] = batch->members[member];
         }
         member++;

@@ -23,7 +23,7 @@ struct lease_give_back_report {
     struct lease_lapsed_hold hold;
     enum lease_give_back_fate fate;
     enum txn_result refusal;  /* REFUSED */
-    struct slice refused_key; /* likewise, from cluster version 8 on; valid during the report */
+    struct slice refused_key; /* likewise; valid during the report */
 };
 
 /* Comes once for each hold that was taken, from a router's callback or from `turn`. The hold is no

@@ -103,7 +103,7 @@ static void store_refusal(struct lease_call *call, const struct txn_outcome *out
     struct txn_op ops[LEASE_HOLD_REFUSAL_OPS];
     struct txn_command command = {.guard_count = 1, .guards = &guard, .ops = ops};
     lease_hold_add_refusal(&command, &call->scratch, call->name.id, &call->timer,
-                           lease_ending_refusal(&call->env, &call->timer, add, outcome->result));
+                           lease_ending_refusal(&call->timer, add, outcome->result));
     lease_call_write(call, command, SLICE_EMPTY, refusal_stored);
 }
 

@@ -63,7 +63,7 @@ bool lease_timer_may_drop(const struct lease_timer *timer) {
 }
 
 enum lease_timer_format lease_timer_format(const struct lease_timer *timer) {
-    if (timer->refused_key.len > 0 || lease_timer_may_drop(timer)) return LEASE_TIMER_GIVE_BACKS;
+    if (lease_timer_may_drop(timer)) return LEASE_TIMER_GIVE_BACKS;
     if (timer->on_release.count + timer->on_lapse.count > 0 ||
         has_add_of_ledger(timer->adds, timer->add_count) ||
         has_add_of_ledger(timer->steps, timer->step_count))
@@ -224,8 +224,8 @@ void lease_hold_add_refusal(struct txn_command *command, struct arena *arena, in
     struct lease_timer closed = *timer;
     closed.closed = true;
     closed.refusal = refusal.result;
-    closed.refused_key = refusal.key;
-    if (refusal.result == TXN_REFUSED_MISSING && refusal.key.len == 0)
+    closed.refused_key = lease_timer_may_drop(timer) ? refusal.key : SLICE_EMPTY;
+    if (refusal.result == TXN_REFUSED_MISSING && closed.refused_key.len == 0)
         closed.refusal = TXN_REFUSED_NOT_A_NUMBER;
     ASSERT(has_sound_refusal(&closed));
     add_op(command, TXN_OP_PUT, hold_key(arena, LEASE_ROW_TIMER, id),

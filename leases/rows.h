@@ -21,8 +21,7 @@
  * lists of steps, which may be empty: on confirmation, release and lapse. Each add has its options
  * (txn/ops/ops.h) before its key, and with a journal its note (bytes) at its end.
  *
- * Format 4 is for a hold with an add that has `give_back_if_exists`, or with a refusal that names
- * its key. It is format 3, and goes on:
+ * Format 4 is for a hold with an add that has `give_back_if_exists`. It is format 3, and goes on:
  *
  *          refused key (bytes) ‖ (give_back_if_exists u8)*, one for each add
  *
@@ -73,7 +72,7 @@ enum lease_timer_format {
 
 struct lease_refusal {
     enum txn_result result;
-    struct slice key; /* empty: it is not known, or may not be stored */
+    struct slice key; /* empty: it is not known */
 };
 
 struct lease_hold_end {
@@ -118,7 +117,8 @@ void lease_hold_add_end(struct txn_command *command, struct arena *arena, int64_
                         bool steps_skipped);
 #define LEASE_HOLD_REFUSAL_OPS 2U
 /* Likewise for a give-back that was refused: they close the timer, and delete the marker. The
- * key must be empty before cluster version 8. */
+ * timer keeps its format, so that the programs that have reserved the hold can still read it. Only
+ * format 4 has room for the key. */
 void lease_hold_add_refusal(struct txn_command *command, struct arena *arena, int64_t id,
                             const struct lease_timer *timer, struct lease_refusal refusal);
 struct slice lease_hold_end_encode(struct arena *arena, const struct lease_hold_end *end);

@@ -137,7 +137,8 @@ Test(give_backs, holds_that_lapse_together_drop_it_together) {
     rig_run_ms(20000);
     expect_numbers("99900", "");
     cr_assert_lt(rig.reaping.prewrites, 200);
-    TOLD(REFUSED_MISSING, SPENT, GET, .id = 1);
+    TOLD(REFUSED_NOT_A_NUMBER, "", GET, .id = 1);
+    TOLD(REFUSED_MISSING, SPENT, RELEASE, .id = 1);
 }
 
 Test(give_backs, only_an_absent_key_drops_it) {
@@ -171,19 +172,28 @@ Test(give_backs, a_refusal_names_its_key_and_its_cause) {
     cr_assert_str_eq(refused_key, SPENT);
     TOLD(REFUSED_MISSING, SPENT, RELEASE, .id = 4);
     rig_run_ms(15000);
-    for (int64_t id = 1; id <= 4; id++)
-        TOLD(REFUSED_MISSING, SPENT, GET, .id = id);
-    TOLD(REFUSED_MISSING, SPENT, LIST);
+    for (int64_t id = 1; id <= 4; id++) {
+        TOLD(REFUSED_NOT_A_NUMBER, "", GET, .id = id); /* as released programs can read it */
+        TOLD(REFUSED_MISSING, SPENT, RELEASE, .id = id);
+    }
     cr_assert_eq(rig_put(SPENT, "text", 0), TXN_DONE);
     TOLD(REFUSED_NOT_A_NUMBER, SPENT, RELEASE, .id = 1);
     cr_assert_eq(rig_put(SPENT, "99", 0), TXN_DONE);
     TOLD(REFUSED_BOUND, SPENT, RELEASE, .id = 1);
-    TOLD(REFUSED_BOUND, SPENT, GET, .id = 1);
+    TOLD(REFUSED_BOUND, "", GET, .id = 1);
     cr_assert_eq(rig_put(SPENT, "500", 0), TXN_DONE);
     for (int64_t id = 1; id <= 5; id++)
         TOLD(DONE, "", RELEASE, .id = id);
     expect_numbers("100000", "0");
     cr_assert_eq(rig_rows(), 2 + 5); /* their ends, and no marker */
+}
+
+Test(give_backs, a_hold_with_the_option_remembers_which_key_refused_it) {
+    reserve(1, 2000, payment(true));
+    delete_key("ada");
+    rig_run_ms(15000);
+    TOLD(REFUSED_MISSING, "ada", GET, .id = 1);
+    TOLD(REFUSED_MISSING, "ada", LIST);
 }
 
 Test(give_backs_before_version_8, nothing_is_stored_that_release_0_4_0_cannot_read) {
