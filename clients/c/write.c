@@ -34,6 +34,7 @@ static struct router_txn_outcome outcome_of(const struct write *write,
                                            .steps_differed = told.steps_differed};
     struct slice key =
         told.steps_differed ? SLICE_EMPTY : library_refused_key(&write->command, decided);
+    if (reply->hold_key.len > 0) key = reply->hold_key;
     return (struct router_txn_outcome){.state = ROUTER_TXN_REFUSED,
                                        .replayed = decided->replayed,
                                        .refusal = decided->result,

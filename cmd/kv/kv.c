@@ -431,6 +431,7 @@ struct write_ctx {
     const char *id; /* the request id, or the idempotency key */
     bool keyed;
     const struct router_once_reply *told; /* of the answer; NULL: nothing */
+    struct slice hold_key;                /* likewise: of a hold's step or give-back that refused */
     int exit_code;
 };
 
@@ -469,6 +470,7 @@ static bool has_own_steps(const struct write_ctx *write) {
 }
 
 static struct slice refused_key(const struct write_ctx *write, const struct txn_outcome *outcome) {
+    if (write->hold_key.len > 0) return write->hold_key;
     return has_own_steps(write) ? library_refused_key(write->command, outcome) : SLICE_EMPTY;
 }
 
@@ -599,6 +601,7 @@ static void write_done(void *ctx, const struct router_reply *reply) {
     struct write_ctx *write = ctx;
     if (reply->code == ROUTER_OK) {
         write->told = reply->once;
+        write->hold_key = reply->hold_key;
         write->exit_code = say_decided(write, reply->outcome);
         return;
     }

@@ -286,6 +286,7 @@ static void read_outcome(struct arena *arena, const Flotilla__V1__WriteResponse 
     read_numbers(arena, write, outcome);
     reply->outcome = outcome;
     reply->released = write->released;
+    reply->hold_key = rpc_slice_from_bytes(write->hold_key);
     if (write->result.len == 0 && !write->steps_differed) return;
     struct router_once_reply *once = arena_alloc(arena, sizeof(*once));
     *once = (struct router_once_reply){.result = rpc_slice_from_bytes(write->result),

@@ -502,10 +502,11 @@ static Flotilla__V1__WriteResponse *write_outcome(struct arena *arena,
     return response;
 }
 
-/* `index` cannot point to the steps and give-backs of holds, so the text names their key. */
+/* `index` cannot point to the steps and give-backs of holds, so their key is named. */
 static void name_hold_key(struct arena *arena, struct slice key,
                           Flotilla__V1__WriteResponse *response) {
     struct buf text = {0};
+    response->hold_key = rpc_bytes_from_slice(key);
     buf_printf(&text, "%s (key ", response->text);
     buf_append(&text, key);
     buf_append_byte(&text, ')');

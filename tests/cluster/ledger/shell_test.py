@@ -53,9 +53,11 @@ class Shell(unittest.TestCase):
         self.assertTrue(self.one("hold", "show", dropping)["give_back"][0]["if_exists"])
         self.shell("delete", "spent")
         self.shell("hold", "release", dropping)
+        ending = self.one("write", "--put", "void 1", "--release", stuck, code=1)
+        self.assertEqual((ending["refusal"], ending["key"]), ("missing", "spent"))
         self.assertIn("refused: spent: the key does not exist",
                       self.shell("hold", "release", stuck, code=1).stderr)
-        self.assertEqual(self.one("hold", "show", stuck)["refused_key"], "spent")
+        self.assertIn("a key is deleted", self.one("hold", "show", stuck)["refusal"])
         self.shell("put", "spent", "5")
         self.shell("hold", "release", stuck)
 

@@ -792,8 +792,9 @@ class WriteRequest(_message.Message):
     def __init__(self, request_id: _Optional[bytes] = ..., guards: _Optional[_Iterable[_Union[Guard, _Mapping]]] = ..., operations: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., priority: _Optional[_Union[Priority, str]] = ..., claim_age: _Optional[int] = ..., idempotency_key: _Optional[bytes] = ..., result: _Optional[bytes] = ..., fingerprint: _Optional[bytes] = ..., same_steps: bool = ..., hold_ends: _Optional[_Iterable[_Union[HoldEnd, _Mapping]]] = ...) -> None: ...
 
 class WriteResponse(_message.Message):
-    __slots__ = ["anchor", "index", "number", "numbers", "other_attempt", "refusal", "released", "replayed", "result", "steps_differed", "text", "version", "wide_number", "wide_numbers"]
+    __slots__ = ["anchor", "hold_key", "index", "number", "numbers", "other_attempt", "refusal", "released", "replayed", "result", "steps_differed", "text", "version", "wide_number", "wide_numbers"]
     ANCHOR_FIELD_NUMBER: _ClassVar[int]
+    HOLD_KEY_FIELD_NUMBER: _ClassVar[int]
     INDEX_FIELD_NUMBER: _ClassVar[int]
     NUMBERS_FIELD_NUMBER: _ClassVar[int]
     NUMBER_FIELD_NUMBER: _ClassVar[int]
@@ -808,6 +809,7 @@ class WriteResponse(_message.Message):
     WIDE_NUMBERS_FIELD_NUMBER: _ClassVar[int]
     WIDE_NUMBER_FIELD_NUMBER: _ClassVar[int]
     anchor: bytes
+    hold_key: bytes
     index: int
     number: int
     numbers: _containers.RepeatedScalarFieldContainer[int]
@@ -821,7 +823,7 @@ class WriteResponse(_message.Message):
     version: int
     wide_number: str
     wide_numbers: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, refusal: _Optional[_Union[Refusal, str]] = ..., text: _Optional[str] = ..., replayed: bool = ..., version: _Optional[int] = ..., index: _Optional[int] = ..., number: _Optional[int] = ..., numbers: _Optional[_Iterable[int]] = ..., other_attempt: bool = ..., anchor: _Optional[bytes] = ..., released: bool = ..., result: _Optional[bytes] = ..., steps_differed: bool = ..., wide_number: _Optional[str] = ..., wide_numbers: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, refusal: _Optional[_Union[Refusal, str]] = ..., text: _Optional[str] = ..., replayed: bool = ..., version: _Optional[int] = ..., index: _Optional[int] = ..., number: _Optional[int] = ..., numbers: _Optional[_Iterable[int]] = ..., other_attempt: bool = ..., anchor: _Optional[bytes] = ..., released: bool = ..., result: _Optional[bytes] = ..., steps_differed: bool = ..., wide_number: _Optional[str] = ..., wide_numbers: _Optional[_Iterable[str]] = ..., hold_key: _Optional[bytes] = ...) -> None: ...
 
 class ReadMode(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
