@@ -389,12 +389,15 @@ static void begin(struct lease_lock *lock) {
     buf_done(&error);
 }
 
-/* It leaves half of the client's remaining patience for the answer. */
+/* A client may renew its lease only between two calls, and wait for a third of the time to live in
+ * each. Overtime takes another third at most, and half of the client's remaining patience. */
 static uint64_t overtime_us(const struct lease_lock_request *request) {
     uint64_t wait_us = request->wait_ms * UINT64_C(1000);
     if (wait_us == 0) return 0;
-    if (request->timeout_us == 0) return LEASE_LOCK_OVERTIME_US;
-    return min_u64((max_u64(request->timeout_us, wait_us) - wait_us) / 2, LEASE_LOCK_OVERTIME_US);
+    uint64_t third_us = max_u64(wait_us, LEASE_TTL_MS_MIN * UINT64_C(1000) / 3);
+    uint64_t most_us = min_u64(third_us, LEASE_LOCK_OVERTIME_US);
+    if (request->timeout_us == 0) return most_us;
+    return min_u64((max_u64(request->timeout_us, wait_us) - wait_us) / 2, most_us);
 }
 
 struct lease_lock *lease_lock_new(const struct lease_env *env,

@@ -277,6 +277,19 @@ Test(lock_queue, overtime_ends_before_the_clients_patience) {
     cr_assert(is(hasty, LEASE_REFUSED) && is(patient, LEASE_REFUSED));
 }
 
+/* A client that renews between its calls waits for a third of the time to live in each. */
+Test(lock_queue, overtime_leaves_a_third_of_the_shortest_lease_for_its_renewal) {
+    grant(3);
+    WAIT(1);
+    CALL(2, .keeps_place = true);
+    delete_key();
+    struct call *renewing = BEGIN(3, .wait_ms = LEASE_TTL_MS_MIN / 3, .keeps_place = true);
+    run_ms(LEASE_TTL_MS_MIN / 2);
+    cr_assert(!renewing->done);
+    run_ms(LEASE_TTL_MS_MIN / 5);
+    cr_assert(renewing->done && is(renewing, LEASE_REFUSED));
+}
+
 Test(lock_queue, full_routers_let_waiters_leave_leases_end_and_locks_pass_on) {
     grant(3);
     EXPECT(DONE, GRANT, .id = 4, .ttl_ms = 2000);
